@@ -199,12 +199,14 @@ def sample(
     >>> float(sample(image[None, None], center, "border"))
     1.5
     """
-    size = torch.tensor([images.shape[3], images.shape[2]], device=points.device)
+    size = torch.tensor([images.shape[3], images.shape[2]], device=points.device).view(2, 1, 1)
     # In torch, the frame's edges are at -1 and 1. Pixel p has its centre at p + 0.5 pixels.
-    normalised = (2 * points.movedim(1, -1) + 1) / size - 1
+    normalised = (2 * points + 1) / size - 1
     if offset is not None:
-        normalised = normalised + 2 * offset.movedim(1, -1) / size
-    return F.grid_sample(images, normalised, padding_mode=padding, align_corners=False)
+        normalised = normalised + 2 * offset / size
+    return F.grid_sample(
+        images, normalised.movedim(1, -1), padding_mode=padding, align_corners=False
+    )
 
 
 def stays_inside(flow: torch.Tensor) -> torch.Tensor:

@@ -33,7 +33,7 @@ class Encoder(nn.Sequential):
         layers: list[nn.Module] = [
             nn.Conv2d(inputs, narrow, 7, 2, 3),
             nn.InstanceNorm2d(narrow) if norm else nn.Identity(),
-            nn.ReLU(),
+            nn.ReLU(inplace=True),
         ]
         previous = narrow
         for index, width in enumerate(widths):
@@ -54,10 +54,10 @@ class _Residual(nn.Module):
         self.body = nn.Sequential(
             nn.Conv2d(inputs, outputs, 3, stride, 1),
             normalisation(outputs),
-            nn.ReLU(),
+            nn.ReLU(inplace=True),
             nn.Conv2d(outputs, outputs, 3, 1, 1),
             normalisation(outputs),
-            nn.ReLU(),
+            nn.ReLU(inplace=True),
         )
         same = inputs == outputs and stride == 1
         self.skip = nn.Identity() if same else nn.Conv2d(inputs, outputs, 1, stride)

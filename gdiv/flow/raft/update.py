@@ -36,14 +36,14 @@ class Update(nn.Module):
         narrow, wide = config.cost_layers
         self.costs = nn.Sequential(
             nn.Conv2d(config.costs, narrow, 1),
-            nn.ReLU(),
+            nn.ReLU(inplace=True),
             nn.Conv2d(narrow, wide, 3, padding=1),
-            nn.ReLU(),
+            nn.ReLU(inplace=True),
         )
         self.flow = _flow_layers(config)
         self.motion = nn.Sequential(
             nn.Conv2d(wide + config.flow_layers[-1], hidden - FLOW_CHANNELS, 3, padding=1),
-            nn.ReLU(),
+            nn.ReLU(inplace=True),
         )
         if config.separable:
             shapes = [((1, 5), (0, 2)), ((5, 1), (2, 0))]
@@ -60,7 +60,7 @@ class Update(nn.Module):
         trust = self.offers + 1 if self.offers else 0
         first = nn.Conv2d(hidden, 2 * hidden, 3, padding=1)
         last = nn.Conv2d(2 * hidden, FLOW_CHANNELS + trust, 3, padding=1)
-        self.head = nn.Sequential(first, nn.ReLU(), last)
+        self.head = nn.Sequential(first, nn.ReLU(inplace=True), last)
         # The untrained network relies only on the costs and the steps.
         for parameter in last.parameters():
             nn.init.zeros_(parameter)
@@ -144,9 +144,12 @@ def _flow_layers(config: RaftConfig) -> nn.Sequential:
     first, *others = config.flow_layers
     side = 7 if others else 5
     inputs = FLOW_CHANNELS + 4 * config.steps
-    layers: list[nn.Module] = [nn.Conv2d(inputs, first, side, padding=side // 2), nn.ReLU()]
+    layers: list[nn.Module] = [
+        nn.Conv2d(inputs, first, side, padding=side // 2),
+        nn.ReLU(inplace=True),
+    ]
     for width in others:
-        layers += [nn.Conv2d(first, width, 3, padding=1), nn.ReLU()]
+        layers += [nn.Conv2d(first, width, 3, padding=1), nn.ReLU(inplace=True)]
     return nn.Sequential(*layers)
 
 
@@ -166,7 +169,7 @@ class Upsampling(nn.Module):
         self.stride = config.stride
         first = nn.Conv2d(config.hidden, 2 * config.hidden, 3, padding=1)
         last = nn.Conv2d(2 * config.hidden, 9 * config.stride**2, 1)
-        self.weights = nn.Sequential(first, nn.ReLU(), last)
+        self.weights = nn.Sequential(first, nn.ReLU(inplace=True), last)
         # Position of each pixel of a cell relative to the cell's centre, in cells.
         position = (torch.arange(config.stride) + 0.5) / config.stride - 0.5
         distance = (position[None] - torch.tensor([-1.0, 0.0, 1.0])[:, None]).abs()  # (3, stride)
