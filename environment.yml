@@ -38,6 +38,7 @@ dependencies:
   - scikit-image>=0.25
   - scipy>=1.15
   - shapely>=2.0.6
+  - threadpoolctl>=3.5
   - tqdm>=4.67
   - xarray>=2025.1.2
   - zarr>=3.0.8

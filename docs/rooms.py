@@ -15,9 +15,9 @@ Arrows = dict[str, set[str]]
 
 #: From the ground up. A room imports only rooms before it.
 ORDER = (
-    "installation", "conventions", "version", "memory", "files", "errors", "extras", "catalog",
-    "images", "imagery", "twin", "flow", "velocity", "figures", "accessor", "study", "pretraining",
-    "region", "benchmark", "command",
+    "installation", "conventions", "version", "memory", "threads", "tasks", "files", "errors",
+    "extras", "catalog", "images", "imagery", "twin", "flow", "velocity", "figures", "accessor",
+    "study", "pretraining", "region", "benchmark", "command",
 )  # fmt: skip
 
 

@@ -38,18 +38,14 @@ moves three pixels of 10 m to the east within a year.
 >>> figure = velocity.gdiv.plot()
 """
 
-import os
 import warnings
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-# Read once, when torch is loaded. Idle OpenMP threads then sleep instead of spinning, which would
-# slow down other processes. The command, its kernels and cluster workers inherit the setting.
-os.environ.setdefault("OMP_WAIT_POLICY", "PASSIVE")
-
 from gdiv import accessor as _accessor  # noqa: F401  (registers .gdiv of xarray datasets)
 from gdiv.installation import use_own_projections as _use_own_projections
 from gdiv.memory import reuse_freed_memory as _reuse_freed_memory
+from gdiv.threads import let_idle_threads_sleep as _let_idle_threads_sleep
 from gdiv.version import __version__
 
 if TYPE_CHECKING:
@@ -145,6 +141,7 @@ _MOVED = {
 }
 
 _reuse_freed_memory()
+_let_idle_threads_sleep()
 _use_own_projections()
 
 __all__ = ["__version__", *_PUBLIC]

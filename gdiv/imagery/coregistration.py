@@ -5,6 +5,7 @@ matcher; images are not resampled for it. The displacement that remains on stabl
 of the matcher.
 """
 
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -13,8 +14,9 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.imagery.pair_network import network_shifts
-from gdiv.imagery.pairs import read_pair
-from gdiv.imagery.shift import MAX_SPREAD, MIN_BLOCKS, measure_shift
+from gdiv.imagery.shift import MAX_SPREAD, MIN_BLOCKS, measure_shift, parallel_pairs
+from gdiv.images.arrays import Mask
+from gdiv.tasks import map_tasks
 
 __all__ = ["register_pairs"]
 
@@ -57,7 +59,9 @@ def register_pairs(
     ValueError
         If no pair of a set can be used; the message lists the reasons.
     """
-    rows = [_register_pair(cube, pair, masks) for pair in pairs.itertuples()]
+    register = partial(_register_pair, cube, masks.stable.values, masks.glacier.values)
+    scenes = pairs[["reference", "secondary"]].to_numpy().tolist()
+    rows = map_tasks(register, scenes, "register_pair", parallel_pairs(masks.stable.size))
     table = _register_by_network(pairs.join(pd.DataFrame(rows, index=pairs.index)), cube, masks)
     if not aligned:
         table = _drop_unregistered(table)
@@ -106,14 +110,16 @@ def _drop_unregistered(table: pd.DataFrame) -> pd.DataFrame:
     )
 
 
-def _register_pair(cube: xr.Dataset, pair: Any, masks: xr.Dataset) -> dict[str, Any]:
-    """Shift of one pair, with its verdict and reason."""
-    images = read_pair(cube, pair)
-    snow = cube.snow.sel(scene=[pair.reference, pair.secondary]).any("scene").values
-    ground = masks.stable.values & ~ndimage.binary_dilation(snow, iterations=SNOW_MARGIN)
-    shift = measure_shift(*images, ground)
-    in_both = np.isfinite(np.stack(images)).all(0)
-    common = float(in_both[masks.glacier.values].mean())
+def _register_pair(cube: xr.Dataset, stable: Mask, ice: Mask, scenes: list[str]) -> dict[str, Any]:
+    """Shift from the first to the second scene, with the verdict of the pair and its reason."""
+    pair = cube[["reflectance", "snow"]].reset_coords(drop=True).sel(scene=scenes)
+    pair = pair.compute(scheduler="synchronous")
+    reference, secondary = pair.reflectance.values
+    snow = pair.snow.any("scene").values
+    ground = stable & ~ndimage.binary_dilation(snow, iterations=SNOW_MARGIN)
+    shift = measure_shift(reference, secondary, ground)
+    in_both = np.isfinite(reference) & np.isfinite(secondary)
+    common = float(in_both[ice].mean())
     reason = ""
     if common < MIN_COMMON:
         reason = f"only {common:.0%} of the glacier has data in both (at least {MIN_COMMON:.0%})"

@@ -14,6 +14,7 @@ from gdiv.imagery.classes import SCL_SHADE, classify
 from gdiv.imagery.items import SceneItem
 from gdiv.imagery.offsets import choose_offset
 from gdiv.images.arrays import Mask
+from gdiv.tasks import CLUSTER_FAILURES
 
 __all__ = ["Inspection", "inspect_scene", "reading_fault"]
 
@@ -153,7 +154,9 @@ def _read(item: dict[str, Any], source: Source, role: str, grid: GeoBox) -> npt.
 
 
 def _reading_failure(error: Exception, link: str) -> str:
-    """Reason for a scene whose files cannot be read."""
+    """Reason for a scene whose files cannot be read; a failure of the cluster is raised again."""
+    if type(error).__name__ in CLUSTER_FAILURES:
+        raise error
     reason = f"could not be read ({short_message(error)})"
     if link.startswith("s3://"):
         reason += "; its bucket is requester-pays: set AWS credentials, or use another source"

@@ -18,8 +18,9 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.conventions import DAYS_PER_YEAR
-from gdiv.imagery.shift import MIN_BLOCKS, measure_shift
+from gdiv.imagery.shift import MIN_BLOCKS, measure_shift, parallel_pairs
 from gdiv.images.arrays import Mask
+from gdiv.tasks import map_tasks
 
 __all__ = ["find_outliers", "network_shifts"]
 
@@ -55,14 +56,12 @@ def network_shifts(cube: xr.Dataset, scenes: list[str], ice: Mask) -> pd.DataFra
     days = (chosen.time.values - chosen.time.values.min()) / np.timedelta64(1, "D")
     seasons = chosen.season_year.values
     count = len(scenes)
-    measured = {}
-    for first, second in itertools.combinations(np.argsort(days), 2):
-        if seasons[first] == seasons[second] and days[second] - days[first] > MAX_DAYS:
-            continue
-        images = chosen.reflectance.isel(scene=[first, second]).values
-        shift = measure_shift(images[0], images[1], ice)
-        if shift["blocks"] >= MIN_BLOCKS:
-            measured[first, second] = shift
+    pairs = [
+        (first, second)
+        for first, second in itertools.combinations(np.argsort(days), 2)
+        if seasons[first] != seasons[second] or days[second] - days[first] <= MAX_DAYS
+    ]
+    measured = _measure_pairs(chosen.reflectance.variable, pairs, ice)
     outliers = find_outliers(measured, seasons)
     measured = {pair: shift for pair, shift in measured.items() if not outliers & set(pair)}
     equations = []
@@ -90,6 +89,20 @@ def network_shifts(cube: xr.Dataset, scenes: list[str], ice: Mask) -> pd.DataFra
     table = pd.DataFrame(solution[:-1], index=scenes, columns=columns[:2])
     spread = np.median([shift["shift_spread"] for shift in measured.values()])
     return table.assign(shift_spread=float(spread))[connected]
+
+
+def _measure_pairs(
+    images: xr.Variable, pairs: list[tuple[int, int]], ice: Mask
+) -> dict[tuple[int, int], dict[str, float]]:
+    """Shift of the ice in each pair of images that has enough blocks."""
+
+    def measure(pair: tuple[int, int]) -> dict[str, float]:
+        reference, secondary = images.isel(scene=list(pair)).compute(scheduler="synchronous").values
+        return measure_shift(reference, secondary, ice)
+
+    shifts = map_tasks(measure, pairs, "register_ice", parallel_pairs(ice.size))
+    measured = zip(pairs, shifts, strict=True)
+    return {pair: shift for pair, shift in measured if shift["blocks"] >= MIN_BLOCKS}
 
 
 def find_outliers(

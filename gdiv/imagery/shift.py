@@ -1,5 +1,8 @@
 """Measure the shift between two scenes from blocks of stable ground."""
 
+import math
+from collections.abc import Iterator
+
 import cv2
 import numpy as np
 import numpy.typing as npt
@@ -8,7 +11,7 @@ from gdiv.images.arrays import Image, Mask, as_image
 from gdiv.images.contrast import local_contrast
 from gdiv.images.statistics import nmad, pool_components
 
-__all__ = ["MAX_SPREAD", "MIN_BLOCKS", "measure_shift"]
+__all__ = ["MAX_SPREAD", "MIN_BLOCKS", "measure_shift", "parallel_pairs"]
 
 #: Side of a block in pixels; blocks overlap by half.
 BLOCK = 64
@@ -28,6 +31,12 @@ CONTRAST_SIGMA = 2.0
 ECC_ITERATIONS = 50
 ECC_TOLERANCE = 1e-4
 ECC_FILTER = 5
+#: Pixels of all pairs that one machine registers at the same time, to limit memory.
+PARALLEL_PIXELS = 64_000_000
+#: Pixels of a strip. Larger scenes are processed in strips, to limit memory.
+STRIP_PIXELS = 4_000_000
+#: Rows around a strip that influence its local contrast: four standard deviations.
+STRIP_HALO = 8
 
 
 def measure_shift(reference: Image, secondary: Image, stable: Mask) -> dict[str, float]:
@@ -64,11 +73,8 @@ def measure_shift(reference: Image, secondary: Image, stable: Mask) -> dict[str,
     >>> round(shift["shift_x"], 1), round(abs(shift["shift_y"]), 1), shift["blocks"]
     (1.0, 0.0, 16)
     """
-    first = local_contrast(as_image(reference), CONTRAST_SIGMA)
-    second = local_contrast(as_image(secondary), CONTRAST_SIGMA)
-    ground = (stable & np.isfinite(first) & np.isfinite(second)).astype(np.uint8)
-    shifts = _block_shifts(np.nan_to_num(first), np.nan_to_num(second), ground)
-    x, y = shifts.T
+    strips = _contrast_strips(as_image(reference), as_image(secondary), stable)
+    x, y = np.concatenate([_block_shifts(*strip) for strip in strips]).T
     if x.size < MIN_BLOCKS:
         return {
             "shift_x": 0.0,
@@ -84,6 +90,38 @@ def measure_shift(reference: Image, secondary: Image, stable: Mask) -> dict[str,
         "shift_spread": float(pool_components(nmad(x), nmad(y))),
         "blocks": int(x.size),
     }
+
+
+def parallel_pairs(pixels: int) -> int:
+    """Count the pairs that one machine can register at the same time.
+
+    Parameters
+    ----------
+    pixels : int
+        Pixels of a scene.
+
+    Returns
+    -------
+    int
+        At least one.
+    """
+    return max(1, PARALLEL_PIXELS // pixels)
+
+
+def _contrast_strips(
+    reference: Image, secondary: Image, stable: Mask
+) -> Iterator[tuple[Image, Image, npt.NDArray[np.uint8]]]:
+    """Local contrast of both images and their stable ground, in strips that overlap like blocks."""
+    height, width = reference.shape
+    rows = BLOCK * math.ceil(STRIP_PIXELS / width / BLOCK)
+    for top in range(0, height, rows):
+        bottom = top + rows + BLOCK // 2
+        outer = slice(max(top - STRIP_HALO, 0), bottom + STRIP_HALO)
+        kept = slice(top - outer.start, bottom - outer.start)
+        first = local_contrast(reference[outer], CONTRAST_SIGMA)[kept]
+        second = local_contrast(secondary[outer], CONTRAST_SIGMA)[kept]
+        ground = stable[top:bottom] & np.isfinite(first) & np.isfinite(second)
+        yield np.nan_to_num(first), np.nan_to_num(second), ground.astype(np.uint8)
 
 
 def _block_shifts(

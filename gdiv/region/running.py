@@ -20,6 +20,8 @@ from gdiv.region.one_glacier import compute_glacier
 from gdiv.region.summary import write_summary
 from gdiv.study.execution import environment
 from gdiv.study.workspace import locked
+from gdiv.tasks import CLUSTER_FAILURES
+from gdiv.threads import share_cores
 
 __all__ = ["run_region"]
 
@@ -72,7 +74,7 @@ def run_region(
     rows = {key: _failure(key, reason) for key, reason in (refused or {}).items()}
     waiting = [key for key in glaciers if key not in rows]
     print(f"computing {len(waiting)} glaciers; messages: {folder / 'GLACIER' / 'log.txt'}")
-    with locked(folder), environment(**_threads(workers)):
+    with locked(folder), environment(**share_cores(workers)):
         task = partial(
             _compute, profile=profile, source=source, matcher=matcher, region=folder, store=store
         )
@@ -133,16 +135,6 @@ def _failure(key: str, reason: str) -> dict[str, Any]:
     return {"glacier": key, "status": "failed", "reason": reason}
 
 
-def _threads(workers: int) -> dict[str, str | None]:
-    """Environment variables that limit each process to its share of the cores."""
-    threads_per_worker = str(max(1, (os.cpu_count() or 1) // workers))
-    return {
-        "OMP_NUM_THREADS": threads_per_worker,
-        "NUMBA_NUM_THREADS": threads_per_worker,
-        "DASK_NUM_WORKERS": threads_per_worker,
-    }
-
-
 def _compute(
     key: str, profile: str, source: str, matcher: str, region: Path, store: str
 ) -> dict[str, Any]:
@@ -160,7 +152,8 @@ def _compute(
             return {"status": "done", "reason": ""} | summary
         except Exception as error:  # one glacier must not end the region
             traceback.print_exc()
-            reason = " ".join(str(error).split()) or type(error).__name__
+            kind = type(error).__name__
+            reason = CLUSTER_FAILURES.get(kind) or " ".join(str(error).split()) or kind
             return {"status": "failed", "reason": reason}
 
 

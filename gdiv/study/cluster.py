@@ -15,11 +15,12 @@ from typing import TYPE_CHECKING, Any
 from gdiv.extras import requires
 from gdiv.study.execution import environment
 from gdiv.study.workspace import StudyError
+from gdiv.tasks import count_threads
 
 if TYPE_CHECKING:
     from distributed import Client
 
-__all__ = ["ADDRESS", "compute_threads", "connect", "use_cluster"]
+__all__ = ["ADDRESS", "connect", "use_cluster"]
 
 #: Environment variable of Dask with the address of the scheduler.
 ADDRESS = "DASK_SCHEDULER_ADDRESS"
@@ -28,8 +29,6 @@ PATIENCE = 30.0
 #: Without workers: seconds between messages, and seconds after which the run is aborted.
 REMINDER = 30.0
 ABORT_AFTER = 600.0
-#: Maximum number of tasks computed in parallel by the threads of this machine.
-MAX_THREADS = 8
 
 
 @contextmanager
@@ -115,32 +114,32 @@ def connect() -> "Client | None":
         client.close()
         raise StudyError(f"the scheduler {address} has no worker; start one, or {cure}") from None
     try:
-        client.get_versions(check=True)
+        _check_versions(client)
     except ValueError as error:
         client.close()
         raise StudyError(f"use equal versions on the workers of {address}: {error}") from None
     threading.Thread(target=_watch, args=(client, address), daemon=True).start()
-    print(f"computing on {_threads(client)} threads of {address}", flush=True)
+    print(f"computing on {count_threads()} threads of {address}", flush=True)
     return client
 
 
-def compute_threads() -> int:
-    """Count the tasks that can be computed in parallel.
+def _check_versions(client: "Client") -> None:
+    """Raise `ValueError` unless the whole cluster has the packages and the gdiv of this process."""
+    client.get_versions(check=True)
 
-    Returns
-    -------
-    int
-        Threads of the cluster's workers, or those of this machine, at most eight.
-    """
-    client = connect()
-    if client is not None:
-        return max(_threads(client), 1)
-    return min(os.cpu_count() or 1, MAX_THREADS)
+    def describe() -> str:  # local, so that a process without gdiv can receive it
+        try:
+            from gdiv.study.provenance import code_hash, versions
+        except ImportError as error:
+            return f"no gdiv ({error})"
+        return f"gdiv {code_hash()}, {versions()}"
 
-
-def _threads(client: "Client") -> int:
-    """Threads of all workers."""
-    return sum(client.nthreads().values())
+    own = describe().split(", ")
+    # The scheduler unpacks the tasks, so it also imports gdiv.
+    remote = client.run(describe) | {"the scheduler": client.run_on_scheduler(describe)}
+    for name, description in remote.items():
+        if different := [entry for entry in description.split(", ") if entry not in own]:
+            raise ValueError(f"{name} has {', '.join(different)}; here: {', '.join(own)}")
 
 
 def _watch(client: "Client", address: str) -> None:

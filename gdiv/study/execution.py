@@ -16,6 +16,7 @@ from gdiv.files import redacted
 from gdiv.study.journal import JOURNAL, read_journal
 from gdiv.study.scrubbing import read_notebook, scrub_notebook
 from gdiv.study.space import is_full
+from gdiv.tasks import CLUSTER_FAILURES
 
 __all__ = ["RunError", "environment", "run_notebook", "usable_home"]
 
@@ -90,6 +91,8 @@ def run_notebook(
     except papermill.PapermillExecutionError as error:
         if is_full(folder):
             raise _full_disk_error(path, folder) from None
+        if error.ename in CLUSTER_FAILURES:
+            raise RunError(f"{path.name}: {CLUSTER_FAILURES[error.ename]}") from None
         source = error.source.strip().splitlines()[0] if error.source else ""
         raise RunError(
             f"{path.name}, cell {error.cell_index} ({source!r}): {error.ename}: "

@@ -2,38 +2,26 @@
 
 import os
 import sys
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 import xarray as xr
-from dask.base import compute, tokenize
+from dask.base import tokenize
 from tqdm import tqdm
 from zarr.codecs import ZstdCodec
 
-from gdiv.files import (
-    ZARR_ROOT,
-    Location,
-    publish,
-    read_record,
-    remove,
-    retry,
-    short_message,
-    write_json,
-)
+from gdiv.files import ZARR_ROOT, Location, publish, read_record, remove, write_json
 from gdiv.memory import return_freed_memory
-from gdiv.study.cluster import compute_threads, connect
+from gdiv.study.cluster import connect
 from gdiv.study.integrity import describe_damage, measure_size
+from gdiv.study.parts import Part, batch_pairs, pair_tasks, scene_tasks
 from gdiv.study.provenance import code_hash
 from gdiv.study.space import check_space
 from gdiv.study.storage import zarr_target
+from gdiv.tasks import run_tasks
 from gdiv.velocity.annual import ROWS
 from gdiv.velocity.export import with_crs
-
-if TYPE_CHECKING:
-    from distributed import Future
 
 __all__ = ["ATTEMPT", "write_dataset"]
 
@@ -51,10 +39,10 @@ def write_dataset(
 ) -> list[str]:
     """Write a dataset with its CRS as a Zarr store.
 
-    A lazy dataset of pairs or scenes is computed and stored in parts. A journal beside the store
-    allows the next call with the same content to resume. If an interrupted notebook runs again, the
-    stores that it had completed are kept. Reading a scene is retried; if it still fails, the scene
-    is omitted from the store.
+    A lazy dataset of pairs or scenes is computed and stored in parts: scenes, pairs, or the blocks
+    of large pairs. A journal beside the store allows the next call with the same content to resume.
+    If an interrupted notebook runs again, the stores that it had completed are kept. Reading a
+    scene is retried; if it still fails, the scene is omitted from the store.
 
     Parameters
     ----------
@@ -81,7 +69,7 @@ def write_dataset(
     attempt = os.environ.get(ATTEMPT, "")
     coords = {str(name): dataset[name].values for name in dataset.coords}
     # A hash, because coordinates such as the map scale are as large as a scene.
-    recipe = tokenize(dataset.attrs, coords, code_hash(), attempt)
+    recipe = tokenize(dataset.attrs, coords, dict(dataset.chunks), code_hash(), attempt)
     # Datasets computed from this store copy the time, so that they do not resume with changed
     # input.
     dataset = with_crs(dataset.assign_attrs(written=datetime.now(UTC).isoformat()), crs)
@@ -92,6 +80,7 @@ def write_dataset(
         print(f"{path.stem}: finished before the interruption, kept")
         return []
     check_space(dataset, path)
+    connect()
     failed: dict[int, str] = {}
     if dimension:
         failed = _write_parts(dataset, dimension, partial, journal, recipe)
@@ -126,45 +115,42 @@ def _dimension_of_parts(dataset: xr.Dataset) -> Dimension | None:
 def _write_parts(
     dataset: xr.Dataset, dimension: Dimension, partial: Location, journal: Path, recipe: str
 ) -> dict[int, str]:
-    """Write each pair or scene; return the scenes that failed, by index, with the reason."""
+    """Write the missing parts; return the scenes that failed, by index, with the reason."""
+    dataset = _chunk_parts(dataset, dimension)
     done = _resume(journal, partial, recipe)
     if not done:
         _write_template(dataset, partial, journal)
-    parts = _parts(dataset, dimension)
-    count = dataset.sizes[dimension]
-    waiting = [index for index in range(count) if index not in done]
-    workers = compute_threads()
+    make_tasks = pair_tasks if dimension == "pair" else scene_tasks
+    tasks = make_tasks(dataset, zarr_target(partial) | _OPTIONS)
+    waiting = {part: task for part, task in tasks.items() if part not in done}
+    unit = dimension if len(tasks) == dataset.sizes[dimension] else "block"
+    bar = tqdm(total=len(tasks), initial=len(done), desc=partial.stem, unit=unit, file=sys.stdout)
     failed: dict[int, str] = {}
-    with tqdm(
-        total=count, initial=len(done), desc=partial.stem, unit=dimension, file=sys.stdout
-    ) as bar:
-        if dimension == "pair" and _in_blocks(dataset):
-            workers = 1  # the blocks of a part are computed in parallel
-        for start in range(0, len(waiting), workers):
-            batch = waiting[start : start + workers]
-            computed, errors = _compute(parts, dimension, batch)
-            failed |= errors
-            for index, part in computed.items():
-                region: dict[str, slice] = {dimension: slice(index, index + 1)}
-                part.to_zarr(**zarr_target(partial), region=region, **_OPTIONS)
-            done += list(computed)
-            write_json(journal, {"recipe": recipe, "done": done})
-            bar.update(len(batch))
-    if len(failed) == count:
-        first = next(iter(failed.values()))
-        raise OSError(f"none of the {count} scenes could be read; first error: {first}")
-    return failed
+
+    def record(part: Part, reason: str | None) -> None:
+        if reason:
+            failed[part[0]] = reason
+        else:
+            done.add(part)
+            write_json(journal, {"recipe": recipe, "done": sorted(done)}, indent=None)
+        bar.update()
+
+    with bar:
+        for batch in batch_pairs(waiting) if dimension == "pair" else [waiting]:
+            run_tasks(batch, record)
+    if len(failed) == len(tasks):
+        raise OSError(f"none of the {len(tasks)} scenes could be read; first error: {failed[0]}")
+    return dict(sorted(failed.items()))
 
 
-def _in_blocks(dataset: xr.Dataset) -> bool:
-    """Check whether pairs are matched in blocks, which are stored as they finish."""
-    return len(dataset.chunks.get("y", ())) > 1
-
-
-def _parts(dataset: xr.Dataset, dimension: Dimension) -> xr.Dataset:
-    """Select the variables written in parts; other coordinates are stored with the template."""
-    parts = dataset[[name for name in dataset.data_vars if dimension in dataset[name].dims]]
-    return parts.drop_vars([name for name in parts.coords if name != dimension])
+def _chunk_parts(dataset: xr.Dataset, dimension: Dimension) -> xr.Dataset:
+    """Give each scene or pair its own chunks, so that no two tasks write the same file."""
+    variables = {}
+    for name, array in dataset.items():
+        if dimension in array.dims:
+            whole = dict.fromkeys(set(array.dims) - {"y", "x"}, -1)
+            variables[name] = array.variable.chunk(whole | {dimension: 1})
+    return dataset.assign(variables).unify_chunks()
 
 
 def _is_complete(path: Location, journal: Path, recipe: str) -> bool:
@@ -178,23 +164,24 @@ def _is_complete(path: Location, journal: Path, recipe: str) -> bool:
     )
 
 
-def _resume(journal: Path, partial: Location, recipe: str) -> list[int]:
-    """Indices of the parts that an interrupted call with the same recipe has written."""
+def _resume(journal: Path, partial: Location, recipe: str) -> set[Part]:
+    """Parts that an interrupted call with the same recipe has written."""
     if not (partial / ZARR_ROOT).exists():
-        return []
+        return set()
     content = read_record(journal)
-    return content.get("done", []) if content.get("recipe") == recipe else []
+    done = content.get("done", []) if content.get("recipe") == recipe else []
+    return {tuple(part) for part in done}
 
 
 def _write_template(dataset: xr.Dataset, partial: Location, journal: Path) -> None:
     """Write the store without its data, and discard an earlier one."""
     journal.unlink(missing_ok=True)
     remove(partial)
-    # Each pair is written whole, but all pairs are read a few rows at a time.
+    # Each block is written whole, but all pairs are read a few rows at a time.
     encoding = _checksum_encoding(dataset)
     for name, variable in dataset.data_vars.items():
         if variable.dims == ("pair", "y", "x"):
-            chunks = (1, min(ROWS, dataset.sizes["y"]), dataset.sizes["x"])
+            chunks = (1, min(ROWS, dataset.sizes["y"]), variable.chunksizes["x"][0])
             encoding[name] = encoding.get(name, {}) | {"chunks": chunks}
     dataset.to_zarr(**zarr_target(partial), mode="w", compute=False, encoding=encoding, **_OPTIONS)
 
@@ -206,43 +193,6 @@ def _checksum_encoding(dataset: xr.Dataset) -> dict[Any, dict[str, Any]]:
         name for name, variable in dataset.variables.items() if variable.dtype.kind in "biuf"
     ]
     return {name: {"compressors": (codec,)} for name in numbers}
-
-
-def _compute(
-    parts: xr.Dataset, dimension: Dimension, batch: list[int]
-) -> tuple[dict[int, xr.Dataset], dict[int, str]]:
-    """Compute a batch of parts; return those that succeeded, and the errors of scenes."""
-    selected = [parts.isel({dimension: [index]}) for index in batch]
-    if dimension == "pair" and _in_blocks(parts):
-        return dict(zip(batch, selected, strict=True)), {}  # computed while being stored
-    if dimension == "pair":
-        return dict(zip(batch, compute(*selected), strict=True)), {}
-    client = connect()
-    if client is None:
-        with ThreadPoolExecutor(len(batch)) as pool:
-            results = list(pool.map(_read_scene, selected))
-    else:
-        # One graph for all, because Dask's scheduler can fail if several threads submit graphs with
-        # a common task.
-        results = list(map(_read_scene, selected, client.compute(selected)))
-    read = dict(zip(batch, results, strict=True))
-    errors = {index: part for index, part in read.items() if isinstance(part, str)}
-    computed = {index: part for index, part in read.items() if not isinstance(part, str)}
-    return computed, errors
-
-
-def _read_scene(part: xr.Dataset, first: "Future[xr.Dataset] | None" = None) -> xr.Dataset | str:
-    """Read a scene, or return the error, since one bad file must not end a long load.
-
-    `first` is the first attempt, if it is already running.
-    """
-    if first is not None:
-        with suppress(OSError, RuntimeError):
-            return first.result()
-    try:
-        return retry(part.compute)
-    except (OSError, RuntimeError) as error:
-        return f"could not be read ({short_message(error)})"
 
 
 def _without_scenes(failed: set[int], partial: Location, whole: Location) -> Location:

@@ -137,7 +137,7 @@ def zarr_target(path: Location) -> dict[str, Any]:
         other processes replace datasets.
     """
     if isinstance(path, Path):
-        return {"store": path}
+        return {"store": path.absolute()}  # workers start in other folders
     return {"store": str(path), "storage_options": dict(path.storage_options)}
 
 

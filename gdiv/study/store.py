@@ -14,6 +14,7 @@ from gdiv.study.results import Kind
 from gdiv.study.resumable import write_dataset
 from gdiv.study.storage import zarr_target
 from gdiv.study.workspace import relative
+from gdiv.velocity.large_pairs import is_large
 
 __all__ = ["move_links", "read_result", "write_result"]
 
@@ -39,7 +40,7 @@ def read_result(path: Location, kind: Kind) -> Any:
         A lazy dataset, a table, STAC items, or a network.
     """
     if kind == "dataset":
-        return xr.open_zarr(**zarr_target(path), consolidated=False)
+        return _read_dataset(path)
     file = Path(str(path))
     if kind == "table":
         return _read_table(file)
@@ -48,6 +49,14 @@ def read_result(path: Location, kind: Kind) -> Any:
     with requires("train", f"reading {file.name}"):
         from gdiv.flow.raft.checkpoints import load_weights
     return load_weights(file)[0]
+
+
+def _read_dataset(path: Location) -> xr.Dataset:
+    """Open a dataset; pairs that were stored in blocks are read in whole rows, as mosaics need."""
+    dataset = xr.open_zarr(**zarr_target(path), consolidated=False)
+    if "pair" in dataset.dims and is_large(dataset.sizes["y"], dataset.sizes["x"]):
+        return xr.open_zarr(**zarr_target(path), consolidated=False, chunks={"x": -1})
+    return dataset
 
 
 def _read_table(path: Path) -> pd.DataFrame:

@@ -9,17 +9,18 @@ The truth is stored beside the scenes, and only `gdiv.twin.truth` reads it.
 """
 
 import hashlib
-import os
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import numpy as np
+from dask.delayed import delayed
 from odc.geo.geobox import GeoBox
 
 from gdiv.catalog import Glacier
 from gdiv.files import read_record, write_json
+from gdiv.tasks import run_tasks
 from gdiv.twin.acquisitions import Acquisition, plan_acquisitions
 from gdiv.twin.clock import clock_of
 from gdiv.twin.distortion import Distortion, draw_distortion
@@ -35,6 +36,8 @@ __all__ = ["render_twin"]
 #: Maximum number of scenes rendered in parallel; each needs memory for all of its layers.
 MAX_PARALLEL = 4
 
+Distortions = dict[Acquisition, Distortion]
+
 
 def render_twin(
     glacier: Glacier,
@@ -46,7 +49,8 @@ def render_twin(
 ) -> Path:
     """Render the twin of a glacier, unless the folder already contains it.
 
-    An interrupted rendering resumes with the next scene.
+    An interrupted rendering resumes with the missing scenes. On a cluster, the workers render
+    the scenes and need access to the folder.
 
     Parameters
     ----------
@@ -87,31 +91,51 @@ def render_twin(
     progress_file = folder / "progress.json"
     items = _rendered_before(progress_file, recipe)
     plan = plan_acquisitions(glacier, usable, seed)
-    world = _build_world(glacier, geobox, plan, seed)
-    distortions = _draw_distortions(plan, world, seed)
+    # The world is large, so it is built where the scenes are rendered.
+    world = delayed(partial(_build_world, glacier, geobox, plan, seed))()
+    distortions = delayed(partial(_draw_distortions, plan))(world, seed)
+    inputs = (folder.absolute(), world, distortions)
+    tasks = {
+        acquisition.identifier: delayed(_render_scene)(*inputs, acquisition, seed)
+        for acquisition in plan
+        if acquisition.identifier not in items
+    }
+    truth = delayed(_write_companions)(*inputs)
+
+    def record(identifier: str, item: dict[str, Any]) -> None:
+        if identifier in tasks:
+            items[identifier] = item
+            write_json(progress_file, {"recipe": recipe, "items": items})
+            progress(len(items), len(plan))
+
     progress(len(items), len(plan))
-    threads = min(os.cpu_count() or 1, MAX_PARALLEL)
-    with ThreadPoolExecutor(threads) as pool:
-        for first in range(len(items), len(plan), threads):
-            batch = plan[first : first + threads]
-            images = pool.map(lambda one: image_world(world, one, distortions[one], seed), batch)
-            for acquisition, image in zip(batch, images, strict=True):
-                items.append(write_scene(folder, glacier, geobox, acquisition, image))
-                write_json(progress_file, {"recipe": recipe, "items": items})
-                progress(len(items), len(plan))
-    write_truth(folder, world, distortions)
-    write_outline(folder, world)
-    write_stakes(folder, world)
+    run_tasks(tasks | {"truth": truth}, record, MAX_PARALLEL)
+    features = [items[acquisition.identifier] for acquisition in plan]
     write_json(recipe_file, recipe)
-    write_json(items_file, {"type": "FeatureCollection", "features": items})
+    write_json(items_file, {"type": "FeatureCollection", "features": features})
     progress_file.unlink()
     return items_file
 
 
-def _rendered_before(progress_file: Path, recipe: dict[str, Any]) -> list[dict[str, Any]]:
-    """Items of the scenes that an interrupted call with the same recipe has rendered."""
+def _render_scene(
+    folder: Path, world: World, distortions: Distortions, acquisition: Acquisition, seed: int
+) -> dict[str, Any]:
+    """Render and write one scene; return its item."""
+    image = image_world(world, acquisition, distortions[acquisition], seed)
+    return write_scene(folder, world.glacier, world.geobox, acquisition, image)
+
+
+def _write_companions(folder: Path, world: World, distortions: Distortions) -> None:
+    """Write the truth, the outline and the stakes."""
+    write_truth(folder, world, distortions)
+    write_outline(folder, world)
+    write_stakes(folder, world)
+
+
+def _rendered_before(progress_file: Path, recipe: dict[str, Any]) -> dict[str, dict[str, Any]]:
+    """Items by id of the scenes that an interrupted call with the same recipe has rendered."""
     content = read_record(progress_file)
-    return content["items"] if content.get("recipe") == recipe else []
+    return content["items"] if content.get("recipe") == recipe else {}
 
 
 def _recipe(glacier: Glacier, geobox: GeoBox, usable: list[int], seed: int) -> dict[str, Any]:
@@ -140,9 +164,7 @@ def _build_world(glacier: Glacier, geobox: GeoBox, plan: list[Acquisition], seed
     return World(glacier, geobox, epoch, longest, seed)
 
 
-def _draw_distortions(
-    plan: list[Acquisition], world: World, seed: int
-) -> dict[Acquisition, Distortion]:
+def _draw_distortions(plan: list[Acquisition], world: World, seed: int) -> Distortions:
     """Draw the geolocation errors of each scene."""
     rng = np.random.default_rng([seed, SHIFT_KEY])
     return {

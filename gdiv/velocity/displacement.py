@@ -189,8 +189,7 @@ def _match_in_blocks(
         )
         for index, shift in enumerate(_shifts(pairs).values)
     ]
-    # Chunk by whole rows, as in the store.
-    fields = da.stack([each for each, _ in found]).rechunk({3: -1})
+    fields = da.stack([each for each, _ in found])
     ground = xr.DataArray(da.stack([each for _, each in found]), dims=("pair", "statistic"))
     coords = {name: cube[name].variable for name in ("y", "x")}
     layers = [

@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 import rasterio
+from scipy import ndimage
 
 from gdiv.imagery import shift
 from gdiv.images.textures import fractal_texture
@@ -32,3 +33,11 @@ def test_shift_between_two_real_orbits_equals_an_independent_correlation(real):
     images = [rasterio.open(path).read(1).astype(np.float32) for path in files]
     measured = shift.measure_shift(*images, np.ones(images[0].shape, bool))
     assert (measured["shift_x"], measured["shift_y"]) == pytest.approx((0.54, 0.76), abs=0.1)
+
+
+def test_strips_of_a_large_scene_give_the_shift_of_the_whole(monkeypatch):
+    texture = ndimage.gaussian_filter(np.random.default_rng(0).normal(size=(390, 160)), 1.5)
+    inputs = texture, ndimage.shift(texture, (0.3, -0.6)), np.ones(texture.shape, bool)
+    whole = shift.measure_shift(*inputs)
+    monkeypatch.setattr("gdiv.imagery.shift.STRIP_PIXELS", 128 * 160)
+    assert shift.measure_shift(*inputs) == pytest.approx(whole, abs=1e-3)

@@ -1,19 +1,29 @@
 """Compute on the workers of a cluster."""
 
+import os
+from collections import Counter
 from contextlib import suppress
+from pathlib import Path
 
-import dask.array as da
-import numpy as np
 import pytest
 import xarray as xr
-from distributed import Client, LocalCluster, default_client
+from dask.utils import key_split
+from distributed import Client, LocalCluster, default_client, get_task_stream
+from local_archive import judge
+from places import file_source
 
+import gdiv
 from gdiv.command import main
-from gdiv.study import cluster
-from gdiv.study.cluster import ADDRESS, compute_threads, connect, use_cluster
+from gdiv.imagery.grid import study_grid
+from gdiv.imagery.outlines import read_outline
+from gdiv.study import cluster, provenance
+from gdiv.study.cluster import ADDRESS, connect, use_cluster
 from gdiv.study.opening import open_study
 from gdiv.study.resumable import write_dataset
+from gdiv.study.store import read_result
 from gdiv.study.workspace import StudyError
+from gdiv.tasks import CLUSTER_FAILURES, count_threads, map_tasks
+from gdiv.twin.scenes import render_twin
 
 pytestmark = [pytest.mark.enable_socket, pytest.mark.timeout(600)]
 
@@ -28,32 +38,69 @@ def workers(monkeypatch):
             default_client().close()
 
 
-def make_pairs():
-    """Make lazy displacements of six pairs."""
-    values = da.random.default_rng(0).normal(size=(6, 40, 40), chunks=(1, 40, 40))
-    coords = {"pair": range(6), "y": np.arange(40.0), "x": np.arange(40.0)}
-    return xr.Dataset({"u": (("pair", "y", "x"), values)}, coords)
+def compute_small_study(glacier, folder):
+    """Render a twin, and store its cube, two matched pairs, their mosaic and their time series."""
+
+    def store(name, dataset):
+        write_dataset(dataset, folder / f"{name}.zarr", glacier.epsg)
+        return read_result(folder / f"{name}.zarr", "dataset")
+
+    grid = study_grid(glacier.bbox, glacier.epsg)
+    source = file_source(render_twin(glacier, grid, [1, 2, 1], folder).absolute())
+    items = gdiv.find_items(source, glacier, [2020, 2021])
+    masks = gdiv.make_masks(read_outline(folder / "outline.geojson", glacier, grid), grid)
+    table = judge(items, source, glacier, {"grid": grid, "masks": masks})
+    cube = store("cube", gdiv.load_cube(items, table, source, grid))
+    pairs = gdiv.register_pairs(cube, gdiv.choose_pairs(table, glacier, [2020, 2021], 2), masks)
+    matched = store("raft", gdiv.match_pairs(cube, pairs, masks.stable.values, "raft"))
+    velocity = gdiv.to_velocity(matched)
+    mosaic = store("mosaic", gdiv.combine_pairs(velocity))
+    return cube, matched, mosaic, store("series", gdiv.invert_network(velocity))
 
 
-def test_workers_and_threads_give_equal_results(workers, tmp_path, monkeypatch):
-    write_dataset(make_pairs(), tmp_path / "cluster.zarr", 32632)
-    client = connect()
-    assert compute_threads() == 2
-    done = client.run_on_scheduler(
-        lambda dask_scheduler: sum(
-            prefix.state_counts["memory"] + prefix.state_counts["released"]
-            for prefix in dask_scheduler.task_prefixes.values()
-        )
-    )
-    assert done > 0
-    client.close()
+@pytest.mark.run
+def test_every_step_runs_on_the_workers_and_equals_that_of_threads(
+    workers, glacier, tmp_path, monkeypatch
+):
+    monkeypatch.chdir(tmp_path)  # the workers stay in another folder
+    with connect() as client, get_task_stream(client) as stream:
+        on_workers = compute_small_study(glacier, Path("cluster"))
+    counts = Counter(key_split(task["key"]) for task in stream.data)
+    assert counts["render_scene"] == len(list(Path("cluster").glob("synthetic-*")))
+    assert counts["store_scene"] == on_workers[0].sizes["scene"]
+    assert counts["register_pair"] == counts["match_one"] == counts["store_block"] == 2
+    assert all(any(step in name for name in counts) for step in ("combine", "solve"))
+    assert len({task["worker"] for task in stream.data}) == 2
     monkeypatch.delenv(ADDRESS)
-    write_dataset(make_pairs(), tmp_path / "threads.zarr", 32632)
-    stores = (
-        xr.open_zarr(tmp_path / f"{n}.zarr", consolidated=False) for n in ("cluster", "threads")
-    )
-    first, second = (store.u.values for store in stores)
-    assert np.array_equal(first, second)
+    in_threads = compute_small_study(glacier, Path("threads"))
+    for first, second in zip(on_workers, in_threads, strict=True):
+        xr.testing.assert_equal(first, second)
+
+
+def test_the_task_of_a_dead_worker_is_repeated_by_another(workers, tmp_path):
+    def die_once(number):
+        if number == 1 and not (tmp_path / "died").exists():
+            (tmp_path / "died").touch()
+            os._exit(1)
+        return number
+
+    connect()
+    assert map_tasks(die_once, range(4), "die_once") == [0, 1, 2, 3]
+    assert (tmp_path / "died").exists()
+
+
+def test_a_task_that_kills_its_workers_is_explained(workers):
+    workers.scheduler.allowed_failures = 0
+    connect()
+    with pytest.raises(Exception, match="exit") as raised:
+        map_tasks(os._exit, [1], "exit")
+    assert "memory limit" in CLUSTER_FAILURES[raised.typename]
+
+
+def test_workers_with_another_gdiv_are_refused(workers, monkeypatch):
+    monkeypatch.setattr(provenance, "code_hash", lambda: "edited")
+    with pytest.raises(StudyError, match=r"equal versions .* has gdiv \w{16}; here: gdiv edited"):
+        connect()
 
 
 def test_a_study_connects_when_it_opens(workers, tmp_path, capsys):
@@ -95,7 +142,7 @@ def test_the_loss_of_all_workers_is_reported_and_aborts(workers, monkeypatch, ca
 def test_a_local_cluster_is_started_and_closed_even_after_an_error():
     with pytest.raises(StudyError), use_cluster("local:1"):
         client = connect()
-        assert compute_threads() == 1
+        assert count_threads() == 1
         raise StudyError("a notebook failed")
     assert client.status == "closed"
 
@@ -112,7 +159,7 @@ def test_without_a_cluster_the_threads_of_this_machine_compute(monkeypatch):
     monkeypatch.delenv(ADDRESS, raising=False)
     with use_cluster(""):
         assert connect() is None
-        assert 1 <= compute_threads() <= 8
+        assert 1 <= count_threads() <= 8
 
 
 @pytest.mark.parametrize("named", ["local", "local:", "local:many", "local:0"])

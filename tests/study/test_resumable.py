@@ -16,7 +16,7 @@ pytestmark = pytest.mark.usefixtures("short_waits")
 
 def test_an_interrupted_save_resumes(tmp_path, monkeypatch):
     """Stored pairs are not computed again, and the store appears when it is complete."""
-    monkeypatch.setattr("os.cpu_count", lambda: 2)
+    monkeypatch.setattr("dask.system.cpu_count", lambda: 2)
     path = tmp_path / "labels.zarr"
     calls = []
     with pytest.raises(KeyboardInterrupt):
@@ -39,7 +39,7 @@ def write_with_scale(scale, path, calls, **kwargs):
 def test_the_journal_tells_large_coordinates_apart_and_stays_small(
     tmp_path, monkeypatch, scale, computed
 ):
-    monkeypatch.setattr("os.cpu_count", lambda: 2)
+    monkeypatch.setattr("dask.system.cpu_count", lambda: 2)
     path, calls = tmp_path / "labels.zarr", []
     with pytest.raises(KeyboardInterrupt):
         write_with_scale(1.0, path, [], killed_from=2)
@@ -115,15 +115,15 @@ def test_a_scene_lost_while_storing_is_omitted_and_reported(glacier, twin_folder
 
 
 def test_an_interrupted_load_reads_no_scene_twice(glacier, twin_folder, twin, tmp_path):
-    def stop_before_the_last(path, content):
-        write_json(path, content)
+    def stop_before_the_last(path, content, indent):
+        write_json(path, content, indent)
         if len(content["done"]) == data.sizes["scene"] - 1:
             raise KeyboardInterrupt
 
     with StacServer(twin_folder) as server:
         data, _ = load_lazily(server, glacier, twin, twin_folder)
         with pytest.MonkeyPatch.context() as patched:
-            patched.setattr("os.cpu_count", lambda: 1)
+            patched.setattr("dask.system.cpu_count", lambda: 1)
             patched.setattr("gdiv.study.resumable.write_json", stop_before_the_last)
             with pytest.raises(KeyboardInterrupt):
                 write_dataset(data, tmp_path / "cube.zarr", glacier.epsg)

@@ -138,7 +138,7 @@ def test_a_save_that_is_killed_at_its_end_loses_nothing(
 
 def test_an_interrupted_save_resumes_on_an_object_store(bucket, tmp_path, monkeypatch):
     calls = []
-    monkeypatch.setattr("os.cpu_count", lambda: 2)
+    monkeypatch.setattr("dask.system.cpu_count", lambda: 2)
     write_json(tmp_path / STORAGE, {"url": f"{bucket}/run"})
     path, journal = dataset_folder(tmp_path) / "labels.zarr", tmp_path / "labels.journal.json"
     with pytest.raises(KeyboardInterrupt):

@@ -25,6 +25,7 @@ def test_an_interrupted_rendering_resumes_with_the_next_scene(
         return write_scene(folder, glacier, geobox, acquisition, image)
 
     monkeypatch.setattr(scenes, "write_scene", counting)
+    monkeypatch.setattr(scenes, "MAX_PARALLEL", 1)
     resumed = False
     (tmp_path / "progress.json").write_text('{"recipe": "')  # cut off, so it counts as none
     with pytest.raises(KeyboardInterrupt):

@@ -8,6 +8,7 @@ from velocity_fields import make_pair_table
 
 from gdiv.images.textures import fractal_texture
 from gdiv.study.resumable import write_dataset
+from gdiv.study.store import read_result
 from gdiv.velocity import displacement, large_pairs
 
 SIZE = 600
@@ -89,7 +90,36 @@ def test_blocks_are_stored_as_they_finish(scene, small_blocks, tmp_path):
     write_dataset(lazy, tmp_path / "pairs.zarr", 32632)
     stored = xr.open_zarr(tmp_path / "pairs.zarr", consolidated=False)
     assert np.array_equal(stored.u.values, lazy.u.values, equal_nan=True)
-    assert stored.u.encoding["chunks"] == (1, 128, SIZE)
+    assert stored.u.encoding["chunks"] == (1, 128, 256)
+    opened = read_result(tmp_path / "pairs.zarr", "dataset")
+    assert opened.u.data.chunksize == (1, 128, SIZE)
+
+
+def test_an_interrupted_pair_resumes_with_the_missing_blocks(
+    scene, small_blocks, tmp_path, monkeypatch
+):
+    data, _, stable = scene
+    match_block = large_pairs._match_block
+    matched = []
+    interruptions = [KeyboardInterrupt]
+
+    def counting(match, images, window, *others):
+        if len(matched) == 3 and interruptions:
+            raise interruptions.pop()
+        matched.append(window.inner)
+        return match_block(match, images, window, *others)
+
+    expected = displacement.match_pairs(data, PAIRS, stable, "zero").compute()
+    monkeypatch.setattr(large_pairs, "_match_block", counting)
+    monkeypatch.setattr("dask.system.cpu_count", lambda: 1)
+    path = tmp_path / "pairs.zarr"
+    with pytest.raises(KeyboardInterrupt):
+        write_dataset(displacement.match_pairs(data, PAIRS, stable, "zero"), path, 32632)
+    write_dataset(displacement.match_pairs(data, PAIRS, stable, "zero"), path, 32632)
+    assert len(matched) == 4, "each of the 2 x 2 blocks once"
+    stored = read_result(path, "dataset")
+    for name in expected:
+        np.testing.assert_array_equal(stored[name], expected[name], name)
 
 
 def test_a_scene_is_large_by_its_pixels():

@@ -34,6 +34,7 @@ from gdiv.flow.raft.encoders import Encoder
 from gdiv.flow.raft.gauss_newton import GaussNewton
 from gdiv.flow.raft.update import Update, Upsampling
 from gdiv.images.tensors import local_contrast
+from gdiv.threads import without_nested_threads
 
 __all__ = ["PRESETS", "Raft", "RaftConfig", "predict_flow"]
 
@@ -177,7 +178,7 @@ def _error_layers(hidden: int) -> nn.Sequential:
     """Layers that predict the scale of the error from the state."""
     last = nn.Conv2d(hidden, 2, 3, padding=1)
     nn.init.constant_(last.get_parameter("bias"), FIRST_ERROR)
-    return nn.Sequential(nn.Conv2d(hidden, hidden, 3, padding=1), nn.ReLU(), last)
+    return nn.Sequential(nn.Conv2d(hidden, hidden, 3, padding=1), nn.ReLU(inplace=True), last)
 
 
 @torch.inference_mode()
@@ -234,7 +235,9 @@ def predict_flow(
     training = network.training
     predict = partial(_predict_block, network.eval())
     halo = HALO * network.config.stride
-    flow = predict_in_blocks(predict, images[0], images[1], BLOCK, halo)
+    torch.get_num_threads()  # the first call of PyTorch in a thread would undo the limit
+    with without_nested_threads():
+        flow = predict_in_blocks(predict, images[0], images[1], BLOCK, halo)
     network.train(training)
     return flow
 

@@ -1,0 +1,155 @@
+"""Run Dask tasks with local threads or on a cluster, and explain the failures of a cluster."""
+
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from operator import call
+from typing import TYPE_CHECKING, Any, TypeVar
+from uuid import uuid4
+
+from dask.base import compute, get_scheduler
+from dask.callbacks import Callback
+from dask.delayed import Delayed, delayed
+
+from gdiv.threads import count_cores
+
+if TYPE_CHECKING:
+    from distributed import Client
+
+__all__ = ["CLUSTER_FAILURES", "count_threads", "make_tasks", "map_tasks", "run_tasks"]
+
+Item = TypeVar("Item")
+Result = TypeVar("Result")
+
+#: Maximum number of tasks computed in parallel by the threads of this machine.
+MAX_THREADS = 8
+#: Cause and cure by the name of Dask's error; the kernel of a notebook reports only the name.
+CLUSTER_FAILURES = {
+    "KilledWorker": (
+        "several workers died on the same task, most likely at their memory limit; give them 3 GB "
+        "per thread and repeat the command, which then resumes"
+    ),
+    **dict.fromkeys(
+        ("FutureCancelledError", "FuturesCancelledError", "CommClosedError", "ClosedClientError"),
+        "the cluster has lost its scheduler or all of its workers; start it again and repeat the "
+        "command, which then resumes",
+    ),
+}
+
+
+def count_threads() -> int:
+    """Count the tasks that can be computed in parallel.
+
+    Returns
+    -------
+    int
+        Threads of the cluster's workers, or the cores of this process, at most eight.
+    """
+    if client := _client():
+        return max(sum(client.nthreads().values()), 1)
+    return min(count_cores(), MAX_THREADS)
+
+
+def make_tasks(function: Callable[[Item], Any], items: Sequence[Item], name: str) -> list[Delayed]:
+    """Make one task per item.
+
+    Parameters
+    ----------
+    function : callable
+        Function of one item, sent to each worker once. It may refer to lazy arrays, and must then
+        compute them with a local scheduler: a worker that waits for other workers can block them.
+    items : sequence
+        Argument of each call.
+    name : str
+        Name of the tasks in Dask's dashboard and logs.
+
+    Returns
+    -------
+    list of dask.delayed.Delayed
+        The calls, not yet computed.
+    """
+    shared = delayed(lambda: function)()
+    return [delayed(call)(shared, item, dask_key_name=f"{name}-{uuid4().hex}") for item in items]
+
+
+def run_tasks(
+    tasks: Mapping[Item, Delayed],
+    finished: Callable[[Item, Any], object],
+    max_threads: int = MAX_THREADS,
+) -> None:
+    """Compute tasks together, and report each as soon as it is finished.
+
+    Parameters
+    ----------
+    tasks : mapping to dask.delayed.Delayed
+        Tasks by any label. Inputs that several of them share are computed once.
+    finished : callable
+        Called in this thread with the label and the result of each task.
+    max_threads : int, optional
+        Maximum number of threads without a cluster, to limit memory.
+
+    Examples
+    --------
+    >>> run_tasks({"sum": delayed(sum)([1, 2])}, print)
+    sum 3
+    """
+    labels = {task.key: label for label, task in tasks.items()}
+
+    def report(key: Any, result: Any, *_: Any) -> None:
+        if key in labels:
+            finished(labels[key], result)
+
+    if client := _client():
+        from distributed import as_completed
+
+        futures = client.compute(list(tasks.values()))
+        try:
+            for future in as_completed(futures, loop=client.loop):
+                report(future.key, future.result())
+        finally:
+            for future in futures:  # after an error or an interruption, the others must stop
+                future.release()
+    else:
+        # Dask's hooks in their order: start, start_state, pretask, posttask, finish.
+        hooks = [*Callback.active, (None, None, None, report, None)]
+        compute(*tasks.values(), callbacks=hooks, num_workers=min(count_threads(), max_threads))
+
+
+def map_tasks(
+    function: Callable[[Item], Result],
+    items: Sequence[Item],
+    name: str,
+    max_threads: int = MAX_THREADS,
+) -> list[Result]:
+    """Call a function with each item, in parallel.
+
+    Parameters
+    ----------
+    function : callable
+        As in `make_tasks`.
+    items : sequence
+        Argument of each call.
+    name : str
+        As in `make_tasks`.
+    max_threads : int, optional
+        As in `run_tasks`.
+
+    Returns
+    -------
+    list
+        Results in the order of the items.
+
+    Examples
+    --------
+    >>> map_tasks(abs, [-2, 3], "absolute")
+    [2, 3]
+    """
+    results: dict[int, Result] = {}
+    run_tasks(dict(enumerate(make_tasks(function, items, name))), results.__setitem__, max_threads)
+    return [results[number] for number in sorted(results)]
+
+
+def _client() -> "Client | None":
+    """Client of the cluster on which Dask computes; None for a local scheduler."""
+    distributed = sys.modules.get("distributed")
+    owner = getattr(get_scheduler(), "__self__", None)
+    return owner if distributed and isinstance(owner, distributed.Client) else None
