@@ -2,20 +2,29 @@
 
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from operator import call
 from typing import TYPE_CHECKING, Any, TypeVar
 from uuid import uuid4
 
-from dask.base import compute, get_scheduler
-from dask.callbacks import Callback
+from dask.base import compute, get_scheduler, is_dask_collection
+from dask.callbacks import local_callbacks
 from dask.delayed import Delayed, delayed
+from dask.local import SynchronousExecutor, get_sync
 
 from gdiv.threads import count_cores
 
 if TYPE_CHECKING:
     from distributed import Client
 
-__all__ = ["CLUSTER_FAILURES", "count_threads", "make_tasks", "map_tasks", "run_tasks"]
+__all__ = [
+    "CLUSTER_FAILURES",
+    "count_threads",
+    "load_in_task",
+    "make_tasks",
+    "map_tasks",
+    "run_tasks",
+]
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
@@ -46,7 +55,7 @@ def count_threads() -> int:
     """
     if client := _client():
         return max(sum(client.nthreads().values()), 1)
-    return min(count_cores(), MAX_THREADS)
+    return 1 if get_scheduler() is get_sync else min(count_cores(), MAX_THREADS)
 
 
 def make_tasks(function: Callable[[Item], Any], items: Sequence[Item], name: str) -> list[Delayed]:
@@ -56,7 +65,7 @@ def make_tasks(function: Callable[[Item], Any], items: Sequence[Item], name: str
     ----------
     function : callable
         Function of one item, sent to each worker once. It may refer to lazy arrays, and must then
-        compute them with a local scheduler: a worker that waits for other workers can block them.
+        compute them with `load_in_task`.
     items : sequence
         Argument of each call.
     name : str
@@ -106,12 +115,38 @@ def run_tasks(
             for future in as_completed(futures, loop=client.loop):
                 report(future.key, future.result())
         finally:
-            for future in futures:  # after an error or an interruption, the others must stop
+            for future in futures:  # after an error or an interruption, no other may start
                 future.release()
     else:
-        # Dask's hooks in their order: start, start_state, pretask, posttask, finish.
-        hooks = [*Callback.active, (None, None, None, report, None)]
-        compute(*tasks.values(), callbacks=hooks, num_workers=min(count_threads(), max_threads))
+        # Leaving the pool waits for running tasks, so that none writes after an error.
+        pool = ThreadPoolExecutor(min(count_threads(), max_threads))
+        with pool, local_callbacks() as others:
+            # Dask's hooks in their order: start, start_state, pretask, posttask, finish.
+            hooks = [*others, (None, None, None, report, None)]
+            compute(*tasks.values(), scheduler="threads", pool=pool, callbacks=hooks)
+
+
+def load_in_task(lazy: Result, threads: int = 1) -> Result:
+    """Compute lazy data within a task; waiting for other tasks instead could block all workers.
+
+    Parameters
+    ----------
+    lazy : Dask array or xarray object
+        Data to compute.
+    threads : int, optional
+        Chunks that are read at the same time.
+
+    Returns
+    -------
+    ndarray or xarray object
+        The data in memory.
+    """
+    distributed = sys.modules.get("distributed")
+    if distributed and is_dask_collection(lazy) and distributed.futures_of(lazy):
+        with distributed.worker_client() as client:  # the data are persisted on other workers
+            return compute(lazy, scheduler=client)[0]
+    with ThreadPoolExecutor(threads) if threads > 1 else SynchronousExecutor() as pool:
+        return compute(lazy, scheduler="threads", pool=pool)[0]
 
 
 def map_tasks(

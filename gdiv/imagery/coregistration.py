@@ -16,7 +16,7 @@ from scipy import ndimage
 from gdiv.imagery.pair_network import network_shifts
 from gdiv.imagery.shift import MAX_SPREAD, MIN_BLOCKS, measure_shift, parallel_pairs
 from gdiv.images.arrays import Mask
-from gdiv.tasks import map_tasks
+from gdiv.tasks import load_in_task, map_tasks
 
 __all__ = ["register_pairs"]
 
@@ -112,8 +112,7 @@ def _drop_unregistered(table: pd.DataFrame) -> pd.DataFrame:
 
 def _register_pair(cube: xr.Dataset, stable: Mask, ice: Mask, scenes: list[str]) -> dict[str, Any]:
     """Shift from the first to the second scene, with the verdict of the pair and its reason."""
-    pair = cube[["reflectance", "snow"]].reset_coords(drop=True).sel(scene=scenes)
-    pair = pair.compute(scheduler="synchronous")
+    pair = load_in_task(cube[["reflectance", "snow"]].reset_coords(drop=True).sel(scene=scenes))
     reference, secondary = pair.reflectance.values
     snow = pair.snow.any("scene").values
     ground = stable & ~ndimage.binary_dilation(snow, iterations=SNOW_MARGIN)

@@ -20,7 +20,7 @@ import xarray as xr
 from gdiv.conventions import DAYS_PER_YEAR
 from gdiv.imagery.shift import MIN_BLOCKS, measure_shift, parallel_pairs
 from gdiv.images.arrays import Mask
-from gdiv.tasks import map_tasks
+from gdiv.tasks import load_in_task, map_tasks
 
 __all__ = ["find_outliers", "network_shifts"]
 
@@ -97,7 +97,7 @@ def _measure_pairs(
     """Shift of the ice in each pair of images that has enough blocks."""
 
     def measure(pair: tuple[int, int]) -> dict[str, float]:
-        reference, secondary = images.isel(scene=list(pair)).compute(scheduler="synchronous").values
+        reference, secondary = load_in_task(images.isel(scene=list(pair))).values
         return measure_shift(reference, secondary, ice)
 
     shifts = map_tasks(measure, pairs, "register_ice", parallel_pairs(ice.size))

@@ -33,7 +33,8 @@ ECC_TOLERANCE = 1e-4
 ECC_FILTER = 5
 #: Pixels of all pairs that one machine registers at the same time, to limit memory.
 PARALLEL_PIXELS = 64_000_000
-#: Pixels of a strip. Larger scenes are processed in strips, to limit memory.
+#: Pixels of a strip. Larger scenes are processed in strips to limit memory, each with its own
+#: floor of the local contrast.
 STRIP_PIXELS = 4_000_000
 #: Rows around a strip that influence its local contrast: four standard deviations.
 STRIP_HALO = 8

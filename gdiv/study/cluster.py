@@ -5,6 +5,7 @@ notebooks, such as cubes, labels, matches, mosaics and time series.
 """
 
 import os
+import re
 import sys
 import threading
 import time
@@ -132,7 +133,8 @@ def _check_versions(client: "Client") -> None:
             from gdiv.study.provenance import code_hash, versions
         except ImportError as error:
             return f"no gdiv ({error})"
-        return f"gdiv {code_hash()}, {versions()}"
+        releases = re.sub(r"\+\w+", "", versions())  # builds for CPU and GPU may be mixed
+        return f"gdiv {code_hash()}, {releases}"
 
     own = describe().split(", ")
     # The scheduler unpacks the tasks, so it also imports gdiv.

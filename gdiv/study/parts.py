@@ -5,20 +5,27 @@ Each part is written where it is computed, so on a cluster no pixel passes throu
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterator
+from functools import partial
 from itertools import groupby
 from typing import Any
+from uuid import uuid4
 
+import numpy as np
+import numpy.typing as npt
 import xarray as xr
 from dask.array.core import slices_from_chunks
-from dask.delayed import Delayed, delayed
+from dask.delayed import Delayed
+from dask.highlevelgraph import HighLevelGraph
 
 from gdiv.files import retry, short_message
-from gdiv.tasks import count_threads, make_tasks
+from gdiv.tasks import count_threads, load_in_task, make_tasks
 
 __all__ = ["Part", "batch_pairs", "pair_tasks", "scene_tasks"]
 
-#: Index of a scene or pair, and the first row and column of a block of it.
-Part = tuple[int, int, int]
+#: Index of a scene, or indices of a pair and of a block of it.
+Part = tuple[int, ...]
+#: Chunks of a scene that are requested at the same time, to hide the latency of an archive.
+READERS = 4
 
 
 def scene_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delayed]:
@@ -42,14 +49,14 @@ def scene_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delay
     def store_scene(index: int) -> str | None:
         region = {"scene": slice(index, index + 1)}
         try:
-            scene = retry(lambda: scenes.isel(region).compute(scheduler="threads"))
+            scene = retry(lambda: load_in_task(scenes.isel(region), READERS))
         except (OSError, RuntimeError) as error:
             return f"could not be read ({short_message(error)})"
         scene.to_zarr(region=region, **target)
         return None
 
     tasks = make_tasks(store_scene, range(dataset.sizes["scene"]), "store_scene")
-    return {(index, 0, 0): task for index, task in enumerate(tasks)}
+    return {(index,): task for index, task in enumerate(tasks)}
 
 
 def pair_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delayed]:
@@ -68,19 +75,25 @@ def pair_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delaye
     dict of Part to dask.delayed.Delayed
         Tasks, ordered by pair. Numbers of a whole pair are stored with its first block.
     """
-    variables: dict[Part, dict[Hashable, Any]] = defaultdict(dict)
+    pairs = _select_variables(dataset, "pair")
+    keys: dict[Part, dict[Hashable, Any]] = defaultdict(dict)
     regions: dict[Part, dict[Hashable, slice]] = defaultdict(dict)
-    for name, variable in _select_variables(dataset, "pair").items():
-        # Optimising the variables separately could give each its own copy of the match.
-        chunks = variable.data.to_delayed(optimize_graph=False)
-        for chunk, slices in zip(chunks.flat, slices_from_chunks(variable.chunks), strict=True):
-            region = dict(zip(variable.dims, slices, strict=True))
-            starts = {dimension: span.start for dimension, span in region.items()}
-            part = (starts["pair"], starts.get("y", 0), starts.get("x", 0))
-            variables[part][name] = (variable.dims, chunk)
-            regions[part] |= region
-    store = delayed(_store_block)
-    return {part: store(variables[part], regions[part], target) for part in sorted(variables)}
+    for name, array in pairs.items():
+        indices = np.ndindex(array.data.numblocks)
+        for index, slices in zip(indices, slices_from_chunks(array.chunks), strict=True):
+            position = dict(zip(array.dims, index, strict=True))
+            part = (position["pair"], position.get("y", 0), position.get("x", 0))
+            keys[part][name] = (array.data.name, *index)
+            regions[part].update(zip(array.dims, slices, strict=True))
+    # One layer for all parts, because each call of `delayed` would traverse the whole graph.
+    label = f"store_block-{uuid4().hex}"
+    layer: dict[Any, Any] = {}
+    for part, inputs in keys.items():
+        layout = {name: pairs.variables[name].dims for name in inputs}
+        store = partial(_store_block, target, regions[part], layout)
+        layer[label, *part] = (store, *inputs.values())
+    graph = HighLevelGraph.from_collections(label, layer, [array.data for array in pairs.values()])
+    return {part: Delayed((label, *part), graph, layer=label) for part in sorted(keys)}
 
 
 def batch_pairs(tasks: dict[Part, Delayed]) -> Iterator[dict[Part, Delayed]]:
@@ -115,7 +128,11 @@ def _select_variables(dataset: xr.Dataset, dimension: str) -> xr.Dataset:
 
 
 def _store_block(
-    variables: dict[Hashable, Any], region: dict[str, slice], target: dict[str, Any]
+    target: dict[str, Any],
+    region: dict[Any, slice],
+    layout: dict[Hashable, tuple[Hashable, ...]],
+    *arrays: npt.NDArray[Any],
 ) -> None:
-    """Write computed variables to their region of the store."""
-    xr.Dataset(variables).to_zarr(region=region, **target)
+    """Write arrays to a region of the store; `layout` has their names and dimensions."""
+    block = {name: (layout[name], array) for name, array in zip(layout, arrays, strict=True)}
+    xr.Dataset(block).to_zarr(region=region, **target)

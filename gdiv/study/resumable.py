@@ -1,7 +1,9 @@
 """Write datasets of many scenes or pairs one by one, and resume after an interruption."""
 
+import math
 import os
 import sys
+from collections.abc import Hashable
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Literal
@@ -66,6 +68,7 @@ def write_dataset(
         If no scene could be read.
     """
     dataset = dataset.drop_encoding().drop_vars(("spatial_ref", "mapping"), errors="ignore")
+    dataset = dataset.unify_chunks()
     attempt = os.environ.get(ATTEMPT, "")
     coords = {str(name): dataset[name].values for name in dataset.coords}
     # A hash, because coordinates such as the map scale are as large as a scene.
@@ -120,8 +123,8 @@ def _write_parts(
     done = _resume(journal, partial, recipe)
     if not done:
         _write_template(dataset, partial, journal)
-    make_tasks = pair_tasks if dimension == "pair" else scene_tasks
-    tasks = make_tasks(dataset, zarr_target(partial) | _OPTIONS)
+    plan_tasks = pair_tasks if dimension == "pair" else scene_tasks
+    tasks = plan_tasks(dataset, zarr_target(partial) | _OPTIONS)
     waiting = {part: task for part, task in tasks.items() if part not in done}
     unit = dimension if len(tasks) == dataset.sizes[dimension] else "block"
     bar = tqdm(total=len(tasks), initial=len(done), desc=partial.stem, unit=unit, file=sys.stdout)
@@ -144,13 +147,22 @@ def _write_parts(
 
 
 def _chunk_parts(dataset: xr.Dataset, dimension: Dimension) -> xr.Dataset:
-    """Give each scene or pair its own chunks, so that no two tasks write the same file."""
-    variables = {}
+    """Give each part its own chunks, and load all else, so that it is stored with the template."""
+    parts = {}
     for name, array in dataset.items():
         if dimension in array.dims:
-            whole = dict.fromkeys(set(array.dims) - {"y", "x"}, -1)
-            variables[name] = array.variable.chunk(whole | {dimension: 1})
-    return dataset.assign(variables).unify_chunks()
+            chunks = {axis: _block_sizes(dataset, axis) for axis in array.dims}
+            parts[name] = array.variable.chunk(chunks | {dimension: 1})
+    return dataset.drop_vars(parts).compute().assign(parts)
+
+
+def _block_sizes(dataset: xr.Dataset, axis: Hashable) -> int | tuple[int, ...]:
+    """Chunks along an axis, changed only if two blocks would write the same file of the store."""
+    if axis not in ("y", "x") or axis not in dataset.chunks:
+        return -1
+    sizes = dataset.chunks[axis]
+    regular = ROWS * math.ceil(sizes[0] / ROWS)
+    return sizes if set(sizes[:-1]) <= {regular} else regular
 
 
 def _is_complete(path: Location, journal: Path, recipe: str) -> bool:

@@ -18,6 +18,7 @@ from gdiv.flow.blocks import BlockWindow, block_windows
 from gdiv.flow.matchers.matching import Match
 from gdiv.images.arrays import Image, Mask
 from gdiv.memory import return_freed_memory
+from gdiv.tasks import load_in_task
 from gdiv.velocity.stable_ground import (
     MIN_RELIABLE,
     excess_variance,
@@ -188,7 +189,7 @@ class _LazyImage:
 
     def read(self, window: tuple[slice, ...]) -> npt.NDArray[Any]:
         """Read a window."""
-        values: npt.NDArray[Any] = self.array[window].compute(scheduler="synchronous")
+        values: npt.NDArray[Any] = load_in_task(self.array[window])
         return values
 
 

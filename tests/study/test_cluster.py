@@ -5,6 +5,7 @@ from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 
+import numpy as np
 import pytest
 import xarray as xr
 from dask.utils import key_split
@@ -75,6 +76,14 @@ def test_every_step_runs_on_the_workers_and_equals_that_of_threads(
     in_threads = compute_small_study(glacier, Path("threads"))
     for first, second in zip(on_workers, in_threads, strict=True):
         xr.testing.assert_equal(first, second)
+
+
+def test_a_cube_that_is_persisted_on_the_workers_can_be_stored(workers, tmp_path):
+    values = np.arange(48.0).reshape(3, 4, 4)
+    cube = xr.Dataset({"nir": (("scene", "y", "x"), values)}, {"y": range(4), "x": range(4)})
+    connect()
+    write_dataset((cube.chunk(scene=1) + 1).persist(), tmp_path / "cube.zarr", 32632)
+    assert np.array_equal(read_result(tmp_path / "cube.zarr", "dataset").nir, values + 1)
 
 
 def test_the_task_of_a_dead_worker_is_repeated_by_another(workers, tmp_path):

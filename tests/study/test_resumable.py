@@ -7,7 +7,7 @@ from counted_pairs import make_counted_pairs
 from local_archive import load_lazily
 from stac_server import StacServer
 
-from gdiv.files import write_json
+from gdiv.files import read_record, write_json
 from gdiv.imagery import scene_table
 from gdiv.study.resumable import ATTEMPT, write_dataset
 
@@ -128,9 +128,11 @@ def test_an_interrupted_load_reads_no_scene_twice(glacier, twin_folder, twin, tm
             with pytest.raises(KeyboardInterrupt):
                 write_dataset(data, tmp_path / "cube.zarr", glacier.epsg)
         assert not (tmp_path / "cube.zarr").exists()
+        done = read_record(tmp_path / "cube.journal.json")["done"]
+        (missing,) = np.delete(data.scene.values, np.ravel(done))
         mark = len(server.requested)
         write_dataset(data, tmp_path / "cube.zarr", glacier.epsg)
         requested = {name.split("/")[0] for name in server.requested[mark:]}
-    assert requested == {data.scene.values[-1]}
+    assert requested == {missing}
     stored = xr.open_zarr(tmp_path / "cube.zarr", consolidated=False)
     assert np.isfinite(stored.reflectance).any(("y", "x")).all()

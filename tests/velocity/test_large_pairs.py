@@ -10,6 +10,7 @@ from gdiv.images.textures import fractal_texture
 from gdiv.study.resumable import write_dataset
 from gdiv.study.store import read_result
 from gdiv.velocity import displacement, large_pairs
+from gdiv.velocity.filters import remove_stripes
 
 SIZE = 600
 PAIRS = make_pair_table(0.4, -0.3)
@@ -124,3 +125,20 @@ def test_an_interrupted_pair_resumes_with_the_missing_blocks(
 
 def test_a_scene_is_large_by_its_pixels():
     assert large_pairs.is_large(10980, 10980) and not large_pairs.is_large(2000, 2000)
+
+
+@pytest.mark.parametrize("change", ["crop", "destripe", "lazy mask"])
+def test_changed_pairs_are_stored_with_all_their_values(change, scene, small_blocks, tmp_path):
+    data, _, stable = scene
+    pairs = PAIRS.loc[[0, 0]].reset_index(drop=True)
+    lazy = displacement.match_pairs(data, pairs, stable, "zero")
+    if change == "crop":
+        lazy = lazy.isel(y=slice(7, 500), x=slice(30, 400))
+    elif change == "destripe":
+        lazy = remove_stripes(lazy, stable, 12.0)
+    else:
+        lazy["stable"] = lazy.u[0].variable.isnull() | stable
+    write_dataset(lazy, tmp_path / "pairs.zarr", 32632)
+    stored = read_result(tmp_path / "pairs.zarr", "dataset")
+    for name, expected in lazy.compute().variables.items():
+        np.testing.assert_array_equal(stored[name].values, expected.values, name)
