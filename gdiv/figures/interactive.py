@@ -98,7 +98,7 @@ def interactive_map(
     every = {"x": slice(None, None, step), "y": slice(None, None, step)}
     product = product.isel(every)
     below = [] if image is None else [_draw_background(image[::step, ::step], product)]
-    thinned = {name: speed.isel(every) for name, speed in others.items()}
+    thinned = {name: speed.isel(every).compute() for name, speed in others.items()}
     layers = _draw_layers(product, thinned, max_speed)
     above = [_draw_stakes(stake_table, stakes, crs)] if len(stake_table) else []
     arrows = _draw_arrows(product, max_speed)

@@ -74,7 +74,10 @@ class Study(Publishing):
             Velocity, errors and flags on ice and stable ground.
         """
         masks = self.open("masks").load()
-        mosaic = self.open(f"mosaic-{matcher}").load().where(masks.glacier | masks.stable)
+        mosaic = self.open(f"mosaic-{matcher}").drop_vars("spatial_ref").load()
+        measured = masks.glacier | masks.stable
+        for name in list(mosaic):  # one by one, because a large mosaic takes a gigabyte
+            mosaic[name] = mosaic[name].where(measured)
         elevation = self.elevation_on(self.grid)
         uphill = None
         if elevation is not None:

@@ -28,6 +28,8 @@ Mosaics = Mapping[str, xr.Dataset]
 #: Methods with correlated errors, which must not be used to check each other: RAFT starts from
 #: Horn-Schunck.
 RELATED = ("horn-schunck", "raft")
+#: Variables that comparisons need, a third of a mosaic.
+COMPONENTS = ["vx", "vy", "vx_error", "vy_error"]
 
 
 def add_errors_to_all(
@@ -57,8 +59,10 @@ def add_errors_to_all(
     mosaic : xarray.Dataset
         The mosaic in memory, with errors from `gdiv.add_errors`.
     """
-    components = ["vx", "vy", "vx_error", "vy_error"]
-    checks = {name: add_errors(season, ice, stable)[components] for name, season in seasons.items()}
+    checks = {
+        name: add_errors(season, ice, stable)[COMPONENTS].reset_coords(drop=True)
+        for name, season in seasons.items()
+    }
     for name, mosaic in mosaics.items():
         other = "dis" if name.startswith(RELATED) else "horn-schunck"
         yield name, add_errors(mosaic, ice, stable, checks.get(other))
@@ -133,10 +137,10 @@ def check_all(
     pandas.DataFrame
         One row per mosaic with the values of `check_mosaic`.
     """
-    rows = {
-        name: check_mosaic(mosaic.compute(), truth, ice, stable, stakes[stakes.matcher == name])
-        for name, mosaic in mosaics.items()
-    }
+    rows = {}
+    for name, mosaic in mosaics.items():
+        loaded = mosaic[COMPONENTS].compute()
+        rows[name] = check_mosaic(loaded, truth, ice, stable, stakes[stakes.matcher == name])
     return pd.DataFrame(rows).T
 
 

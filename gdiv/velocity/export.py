@@ -73,8 +73,14 @@ def with_crs(dataset: xr.Dataset, crs: int | str, name: str = GRID_MAPPING) -> x
     xarray.Dataset
         The dataset with its grid mapping.
     """
-    georeferenced = dataset.rio.write_crs(crs, grid_mapping_name=name)
-    return georeferenced.rio.write_grid_mapping(name)
+    # rioxarray gets no pixels: it would copy them, and keep the copies in reference cycles.
+    empty = dataset.isel({dimension: slice(0) for dimension in dataset.dims}).copy(deep=True)
+    empty = empty.rio.write_crs(crs, grid_mapping_name=name).rio.write_grid_mapping(name)
+    georeferenced = dataset.copy().assign_coords({name: empty[name].variable})
+    for key, variable in georeferenced.variables.items():
+        variable.attrs, variable.encoding = empty[key].attrs, empty[key].encoding
+    georeferenced.attrs, georeferenced.encoding = empty.attrs, empty.encoding
+    return georeferenced
 
 
 def require_crs(product: xr.Dataset) -> xr.Dataset:
@@ -245,7 +251,7 @@ def write_geotiffs(
         names = [name for name in DEFAULT_LAYERS if name in product]
     for name in names:
         path = folder / f"{name}.tif"
-        layer = product[name].copy()
+        layer = product[name].copy(deep=False)
         for key in ("_FillValue", "dtype", "scale_factor", "add_offset"):
             layer.encoding.pop(key, None)  # encoding of the store from which it was read
         if np.issubdtype(layer.dtype, np.floating):

@@ -113,7 +113,7 @@ def add_errors(
     ground = ~everywhere if stable is None else _crop_mask(stable, mosaic) == 1
     _check_grids(mosaic, inside, ground, repeat)
     if repeat is not None:
-        mosaic, repeat = xr.align(mosaic, repeat, join="exact")
+        mosaic, repeat = xr.align(mosaic, repeat, join="exact", copy=False)
     result = mosaic.copy()
     for axis in "xy":
         error = _component_error(mosaic, axis, ground)
