@@ -61,7 +61,8 @@ def summary_table(claims: Claims, benchmark: Mapping[str, Any]) -> str:
         "Each matcher is scored where it has a velocity, so one with gaps is scored on easier ice. "
         "*Difference from RAFT hybrid* is the RMSE minus that of RAFT hybrid where both have a "
         "velocity. "
-        "*Zero motion* is the baseline, and *perfect matching* the error that no matcher can "
+        "*Zero motion* is the baseline; its bias is not exactly -100 % because registration "
+        "shifts are subtracted. *Perfect matching* shows the error that no matcher can "
         "avoid, because the scenes have geolocation errors. [Results](docs/results.md) explains "
         "the scores."
     )

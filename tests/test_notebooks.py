@@ -75,7 +75,7 @@ def test_notebooks_define_no_methods_and_no_paths(notebook):
 
 def test_notebooks_begin_with_their_contract(notebook):
     _, text, kinds = load(notebook)
-    first = text[0]
+    first = "\n".join(text).partition("\nglacier: str")[0]  # all before the parameters
     assert kinds[0] == "markdown" and first.startswith(f"# {notebook.name[:2]} · ")
     assert re.search(r"^\*\*.*\?.*\*\*", first, re.M | re.S), "question and answer in bold"
     for row in ("| reads |", "| writes |", "| takes |", "next |", "| differs from the paper |"):
@@ -153,7 +153,7 @@ def test_cells_can_be_repeated_in_any_order(notebook):
 
 def test_the_first_table_lists_the_results_that_a_notebook_opens(notebook):
     _, text, _ = load(notebook)
-    row = re.search(r"\| reads \|(.*)\|", text[0])[1]
+    row = re.search(r"\| reads \|(.*)\|", "\n".join(text))[1]
     known = re.findall(r"`([^`]+)`", row.replace("MATCHER", "*"))
     for call, name in re.findall(r'study\.(open|save)\(f?"([^"]+)"', "\n".join(text)):
         result = re.sub("{.*}", "*", name)

@@ -126,3 +126,15 @@ def test_pages_fit_phone_and_desktop_and_the_map_is_interactive(site, browser):
         assert [path.name for path, over in zip(reference, excess, strict=True) if over > 0] == []
     assert not [url for url in asked if url.startswith("http")] and not errors
     page.close()
+
+
+@needs_chromium
+def test_the_first_screen_of_the_study_shows_the_map_and_the_findings(site, browser):
+    page, _, _ = watch_page(browser, width=1920, height=1000)
+    page.goto((site / "notebooks" / "00_the_study_on_one_page.html").as_uri())
+    findings = page.locator("article ol").first
+    assert findings.locator("li").count() == 3
+    for element in (page.locator("article img").first, findings):
+        box = element.bounding_box()
+        assert box["y"] + box["height"] <= 1000
+    page.close()
