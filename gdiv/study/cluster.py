@@ -4,6 +4,7 @@ A connected client becomes Dask's default scheduler, so its workers compute all 
 notebooks, such as cubes, labels, matches, mosaics and time series.
 """
 
+import logging
 import os
 import re
 import sys
@@ -65,11 +66,20 @@ def use_cluster(named: str) -> Iterator[None]:
             )
             address = stack.enter_context(cluster).scheduler_address
         stack.enter_context(environment(**{ADDRESS: address or None}))
+        if address:  # the client logs a traceback for a lost scheduler, which the run reports
+            logger = logging.getLogger("distributed.client")
+            logger.addFilter(_has_no_traceback)
+            stack.callback(logger.removeFilter, _has_no_traceback)
         try:
             yield
         finally:
             if address:  # otherwise the client of this process is the user's
                 _disconnect()
+
+
+def _has_no_traceback(record: logging.LogRecord) -> bool:
+    """Check whether a logged message is plain text."""
+    return not record.exc_info
 
 
 def _disconnect() -> None:

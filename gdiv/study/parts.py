@@ -82,7 +82,7 @@ def pair_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delaye
         indices = np.ndindex(array.data.numblocks)
         for index, slices in zip(indices, slices_from_chunks(array.chunks), strict=True):
             position = dict(zip(array.dims, index, strict=True))
-            part = (position["pair"], position.get("y", 0), position.get("x", 0))
+            part: Part = (position["pair"], position.get("y", 0), position.get("x", 0))
             keys[part][name] = (array.data.name, *index)
             regions[part].update(zip(array.dims, slices, strict=True))
     # One layer for all parts, because each call of `delayed` would traverse the whole graph.

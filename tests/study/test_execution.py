@@ -208,3 +208,15 @@ def test_a_full_disk_is_reported_whatever_a_library_raises(tmp_path, monkeypatch
     monkeypatch.setattr(shutil, "disk_usage", lambda folder: SimpleNamespace(free=0))
     with pytest.raises(RunError, match="the disk of .* is full; free some space and repeat"):
         run_notebook(path, run, {})
+
+
+def test_a_lost_scheduler_gives_one_sentence(tmp_path):
+    cell = """
+import time, distributed
+cluster = distributed.LocalCluster(n_workers=0, dashboard_address=":0")
+future = distributed.Client(cluster).submit(time.sleep, 1)
+cluster.sync(cluster.scheduler.close)
+future.result(timeout=600)"""
+    path, run = write_notebook(tmp_path, cell)
+    with pytest.raises(RunError, match=r"^00_a_test.ipynb: the cluster has lost its scheduler.*$"):
+        run_notebook(path, run, {})
