@@ -39,7 +39,7 @@ weights: $(ENV)/study.ready  ## train both networks that ship, two hours and a h
 	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining \
 		--preset refinement --stages rest --begin gdiv/flow/raft/weights/gdiv.safetensors --ship
 
-bench: study $(ENV)/bench.ready  ## every matcher and network side by side, tuned on other pairs, the ablation, the designs, the stated errors and the hypothesis; five hours
+bench: study $(ENV)/bench.ready  ## every matcher and network side by side, tuned on other pairs, the ablation, the designs, the stated errors and the hypothesis; six hours
 	$(RUN)/python -m pip install -q --no-deps torchvision==0.28.0
 	$(RUN)/python bench/leaderboard.py
 	$(RUN)/python bench/networks.py
@@ -48,10 +48,12 @@ bench: study $(ENV)/bench.ready  ## every matcher and network side by side, tune
 	$(RUN)/python bench/calibration.py
 	$(RUN)/python bench/hypothesis.py
 	$(RUN)/python bench/whole_tile.py
+	$(RUN)/python bench/large_study.py
 	$(RUN)/python results/render.py
 
-gate: $(ENV)/bench.ready  ## throughput of the kernels relative to named libraries, two minutes; fails if one is a tenth slower than published
-	cd bench && ../$(RUN)/python gate.py
+BASE := HEAD
+gate: $(ENV)/study.ready  ## throughput of the kernels relative to named libraries, three minutes; fails if one is a tenth slower than in the revision BASE
+	$(RUN)/python bench/gate.py $(BASE)
 
 publish: study $(ENV)/test.ready  ## the demo's claims and pictures into results/published, and from there into the README
 	cp runs/mer-de-glace-demo/claims.json results/published/claims.json

@@ -1,14 +1,21 @@
 """Throughput check: time of each kernel relative to that of a named library, in one run.
 
-Run `python bench/gate.py`; it fails if a ratio exceeds the published one by more than 10 %.
-`--record` publishes the ratios of this machine instead. Both sides run alternately and the shortest
-processor times are used, so that other load on the machine has little effect.
+Run `python bench/gate.py REVISION`; it fails if a ratio is more than 10 % above that of the Git
+revision. The ratios depend on the processor, so both versions are measured in the same run. Kernel
+and library run alternately, and their shortest processor times are used.
 """
 
 import argparse
+import json
+import os
+import subprocess
+import sys
+import tempfile
 import time
 from collections.abc import Callable
+from io import BytesIO
 from pathlib import Path
+from zipfile import ZipFile
 
 import cv2
 import numpy as np
@@ -18,7 +25,6 @@ from skimage.registration import optical_flow_tvl1
 from threads import set_threads
 
 import gdiv
-from gdiv.files import write_json
 from gdiv.flow.horn_schunck.median import median_filter
 from gdiv.flow.horn_schunck.settings import QUADRATIC
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
@@ -26,11 +32,13 @@ from gdiv.flow.inverse_search import to_bytes
 from gdiv.images.contrast import local_contrast
 from gdiv.images.textures import fractal_texture
 
-__all__ = ["main", "measure_ratios"]
+__all__ = ["find_slower", "main", "measure_ratios"]
 
-TARGET = Path(__file__).parent.parent / "results" / "published" / "gate.json"
-#: Maximum allowed ratio, relative to the published one.
+ROOT = Path(__file__).resolve().parent.parent
+#: Maximum allowed ratio, relative to that of the earlier revision.
 ALLOWED = 1.10
+#: Measurements that must all exceed it, because a shared machine disturbs single ones.
+ATTEMPTS = 3
 #: Side of the images, pixels.
 SIZE = 256
 #: True displacement, pixels.
@@ -111,23 +119,41 @@ def _ratio(ours: Call, peer: Call) -> float:
     return shortest[0] / shortest[1]
 
 
+def _measure_version(folder: Path) -> dict[str, float]:
+    """Ratios of the gdiv in a folder, measured in a new process."""
+    environment = os.environ | {"PYTHONPATH": str(folder)}
+    return json.loads(subprocess.check_output([sys.executable, __file__], env=environment))
+
+
+def find_slower(before: Path, after: Path) -> set[str]:
+    """Compare the gdiv in two folders; return the kernels that are slower in every attempt."""
+    slower: set[str] = set()
+    for attempt in range(ATTEMPTS):
+        old, new = _measure_version(before), _measure_version(after)
+        for name in new:
+            print(f"{name}: {new[name]:.3f}, {new[name] / old[name]:.2f} times the earlier ratio")
+        suspects = slower if attempt else set(new)
+        slower = {name for name in suspects if new[name] > ALLOWED * old[name]}
+        if not slower:
+            break
+    return slower
+
+
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--record", action="store_true", help="publish the ratios of this machine")
-    record = parser.parse_args().record
-    ratios = measure_ratios()
-    if record:
-        write_json(TARGET, {name: round(ratio, 4) for name, ratio in ratios.items()})
+    parser.add_argument("revision", nargs="?", help="without it, the ratios are printed as JSON")
+    revision = parser.parse_args().revision
+    if not revision:
+        print(json.dumps(measure_ratios()))
         return
-    published = gdiv.load_published("gate")
-    slower = {name: ratio / published[name] for name, ratio in ratios.items()}
-    for name, change in slower.items():
-        print(f"{name}: {ratios[name]:.3f}, {change:.2f} times the published ratio")
-    if max(slower.values()) > ALLOWED:
-        raise SystemExit(f"a ratio is more than {ALLOWED:.2f} times the published one")
+    archive = subprocess.check_output(["git", "archive", "--format=zip", revision], cwd=ROOT)
+    with tempfile.TemporaryDirectory() as folder:
+        ZipFile(BytesIO(archive)).extractall(folder)
+        if slower := find_slower(Path(folder), ROOT):
+            raise SystemExit(f"slower than {revision}: {'; '.join(sorted(slower))}")
 
 
 if __name__ == "__main__":

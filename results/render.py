@@ -45,7 +45,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
         DOCS / "index.md": {"answer": front_answer(claims, load_published("benchmark"))},
         DOCS / "rerun.md": {
             "costs": cost_table(load_published("costs")),
-            "tile": whole_tile_table(load_published("whole-tile")),
+            "tile": whole_tile_table(load_published("whole-tile"), load_published("large-study")),
         },
         DOCS / "results.md": {
             "results": demo_table(claims),

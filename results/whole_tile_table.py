@@ -12,16 +12,18 @@ __all__ = ["whole_tile_table"]
 #: Megapixels of a whole tile.
 TILE = 10.980**2
 
+Rows = Mapping[str, Mapping[str, float]]
 
-def whole_tile_table(results: Mapping[str, Mapping[str, float]]) -> str:
-    """Format the published results of `bench/whole_tile.py`, one row per matcher."""
+
+def whole_tile_table(results: Rows, notebooks: Rows) -> str:
+    """Format the published results of `bench/whole_tile.py` and `bench/large_study.py`."""
     introduction = (
         "Images of more than four million pixels are matched in blocks of 1024 x 1024 pixels with "
         f"a halo of {HALO} pixels, so memory depends on the size of a block and not on that of the "
-        "scene. Each notebook takes at most about 4 GB for four scenes of 6000 x 4000 pixels. "
+        "scene. An interrupted run resumes with the missing blocks. "
         "The table is for a synthetic pair of whole Sentinel-2 tiles, 10,980 x 10,980 pixels, on "
         "two cores of 2 GHz. *Relative throughput* is the number of pixels per second relative to "
-        "pairs of 1024 x 1024 pixels, which need no halo."
+        "pairs of 1024 x 1024 pixels, which need no halo (`python bench/whole_tile.py`)."
     )
     heads = ("matcher", "minutes", "peak memory", "relative throughput")
     rows = [
@@ -33,7 +35,14 @@ def whole_tile_table(results: Mapping[str, Mapping[str, float]]) -> str:
         )
         for name, values in results.items()
     ]
-    return "\n".join([introduction, "", *format_table(heads, rows)])
+    study = (
+        "The notebooks also hold whole maps, so their memory grows with the scene. For four "
+        "synthetic scenes of 6000 x 4000 pixels, two pairs and four matchers "
+        "(`python bench/large_study.py`):"
+    )
+    memory = ("peak memory, GB", *(f"{row['memory']:.1f}" for row in notebooks.values()))
+    by_notebook = format_table(("notebook", *notebooks), [memory])
+    return "\n".join([introduction, "", *format_table(heads, rows), "", study, "", *by_notebook])
 
 
 def _label(title: str) -> str:

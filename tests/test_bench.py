@@ -11,6 +11,7 @@ sys.path.insert(0, str(ROOT / "bench"))
 import ablation
 import calibration
 import designs
+import gate
 import hypothesis
 import peers
 
@@ -120,3 +121,12 @@ def test_zero_motion_has_a_bias_of_minus_one():
     images = np.zeros((2, 64, 64), np.float32)
     score = hypothesis.score([np.zeros_like(flow)], [(images, flow)])
     assert score["error"] == pytest.approx(3 * 2**0.5) and score["along"] == pytest.approx(-1)
+
+
+def test_the_gate_reports_only_kernels_that_are_slower_in_every_attempt(monkeypatch):
+    ratios = {
+        "before": [{"slower": 2.0, "disturbed": 2.0, "equal": 2.0}] * 3,
+        "after": [{"slower": 2.3, "disturbed": each, "equal": 2.1} for each in (3.0, 2.0, 3.0)],
+    }
+    monkeypatch.setattr(gate, "_measure_version", lambda version: ratios[version].pop())
+    assert gate.find_slower("before", "after") == {"slower"}
