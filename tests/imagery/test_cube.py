@@ -57,9 +57,10 @@ def test_signatures_are_renewed_and_never_stored(
         )
         data = cube.load_cube(archive_items, table, source, twin["grid"])
         server.expire()
+        monkeypatch.setattr("dask.system.cpu_count", lambda: 1)  # one scene after the other
         monkeypatch.setattr(
             "gdiv.study.resumable.write_json",
-            lambda *content: (write_json(*content), server.expire()),
+            lambda *content, indent: (write_json(*content), server.expire()),
         )
         before = server.tokens
         assert write_dataset(data, tmp_path / "cube.zarr", glacier.epsg) == []
