@@ -14,7 +14,6 @@ from gdiv.study.results import Kind
 from gdiv.study.resumable import write_dataset
 from gdiv.study.storage import zarr_target
 from gdiv.study.workspace import relative
-from gdiv.velocity.large_pairs import is_large
 
 __all__ = ["move_links", "read_result", "write_result"]
 
@@ -54,7 +53,8 @@ def read_result(path: Location, kind: Kind) -> Any:
 def _read_dataset(path: Location) -> xr.Dataset:
     """Open a dataset; pairs that were stored in blocks are read in whole rows, as mosaics need."""
     dataset = xr.open_zarr(**zarr_target(path), consolidated=False)
-    if "pair" in dataset.dims and is_large(dataset.sizes["y"], dataset.sizes["x"]):
+    pairs = [array for array in dataset.values() if {"pair", "x"} <= set(array.dims)]
+    if any(len(array.chunksizes["x"]) > 1 for array in pairs):
         return xr.open_zarr(**zarr_target(path), consolidated=False, chunks={"x": -1})
     return dataset
 
