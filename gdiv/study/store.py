@@ -53,7 +53,7 @@ def read_result(path: Location, kind: Kind) -> Any:
 def _read_dataset(path: Location) -> xr.Dataset:
     """Open a dataset; pairs that were stored in blocks are read in whole rows, as mosaics need."""
     dataset = xr.open_zarr(**zarr_target(path), consolidated=False)
-    pairs = [array for array in dataset.values() if {"pair", "x"} <= set(array.dims)]
+    pairs = [array for array in dataset.variables.values() if {"pair", "x"} <= set(array.dims)]
     if any(len(array.chunksizes["x"]) > 1 for array in pairs):
         return xr.open_zarr(**zarr_target(path), consolidated=False, chunks={"x": -1})
     return dataset
