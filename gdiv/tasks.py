@@ -1,8 +1,10 @@
 """Run Dask tasks with local threads or on a cluster, and explain the failures of a cluster."""
 
+import os
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from operator import call
 from typing import TYPE_CHECKING, Any, TypeVar
 from uuid import uuid4
@@ -43,6 +45,8 @@ CLUSTER_FAILURES = {
         "command, which then resumes",
     ),
 }
+#: Pools that no call is using, by process ID and size. Threads do not survive a fork.
+_IDLE_POOLS: dict[tuple[int, int], ThreadPoolExecutor] = {}
 
 
 def count_threads() -> int:
@@ -118,9 +122,8 @@ def run_tasks(
             for future in futures:  # after an error or an interruption, no other may start
                 future.release()
     else:
-        # Leaving the pool waits for running tasks, so that none writes after an error.
-        pool = ThreadPoolExecutor(min(count_threads(), max_threads))
-        with pool, local_callbacks() as others:
+        threads = min(count_threads(), max_threads)
+        with _reused_pool(threads) as pool, local_callbacks() as others:
             # Dask's hooks in their order: start, start_state, pretask, posttask, finish.
             hooks = [*others, (None, None, None, report, None)]
             compute(*tasks.values(), scheduler="threads", pool=pool, callbacks=hooks)
@@ -181,6 +184,19 @@ def map_tasks(
     results: dict[int, Result] = {}
     run_tasks(dict(enumerate(make_tasks(function, items, name))), results.__setitem__, max_threads)
     return [results[number] for number in sorted(results)]
+
+
+@contextmanager
+def _reused_pool(threads: int) -> Iterator[ThreadPoolExecutor]:
+    """Provide the threads of the previous call, since new ones would not reuse its freed memory."""
+    key = os.getpid(), threads
+    pool = _IDLE_POOLS.pop(key, None) or ThreadPoolExecutor(threads)
+    try:
+        yield pool
+    except BaseException:
+        pool.shutdown()  # waits for running tasks, so that none writes after an error
+        raise
+    _IDLE_POOLS[key] = pool
 
 
 def _client() -> "Client | None":

@@ -34,3 +34,20 @@ def test_no_task_is_still_running_after_an_error():
     with dask.config.set(num_workers=2), pytest.raises(OSError, match="disk full"):
         map_tasks(work, [True, False], "work")
     assert finished
+
+
+def test_calls_reuse_their_threads_and_with_them_their_memory():
+    first, second = (
+        map_tasks(lambda _: threading.current_thread(), [0], "thread", max_threads=1)
+        for _ in range(2)
+    )
+    assert first == second
+
+
+@pytest.mark.timeout(120)
+def test_a_task_may_run_further_tasks():
+    def inner(number):
+        return map_tasks(abs, [number], "inner", max_threads=1)
+
+    assert inner(-1) == [1]
+    assert map_tasks(inner, [-2], "outer", max_threads=1) == [[2]]
