@@ -9,10 +9,19 @@ import dask.config
 import dask.system
 from threadpoolctl import ThreadpoolController
 
-__all__ = ["count_cores", "let_idle_threads_sleep", "share_cores", "without_nested_threads"]
+__all__ = [
+    "count_cores",
+    "let_idle_threads_sleep",
+    "share_cores",
+    "single_blas_thread",
+    "without_nested_threads",
+]
 
 #: Environment variables with the threads of a process. PyTorch and BLAS follow the first.
 VARIABLES = ("OMP_NUM_THREADS", "NUMBA_NUM_THREADS", "OPENCV_FOR_THREADS_NUM", "DASK_NUM_WORKERS")
+#: Checks for new work before an idle thread sleeps: some tens of microseconds, enough to bridge the
+#: gap between two operations of PyTorch. Without them, two threads train no faster than one.
+SPINS = 1000
 
 
 def let_idle_threads_sleep() -> None:
@@ -20,7 +29,9 @@ def let_idle_threads_sleep() -> None:
 
     Importing gdiv calls this function. PyTorch reads the setting once, when it is imported.
     """
-    os.environ.setdefault("OMP_WAIT_POLICY", "PASSIVE")
+    if "OMP_WAIT_POLICY" not in os.environ:
+        os.environ["OMP_WAIT_POLICY"] = "PASSIVE"
+        os.environ.setdefault("GOMP_SPINCOUNT", str(SPINS))
 
 
 def count_cores() -> int:
@@ -49,6 +60,17 @@ def share_cores(processes: int) -> dict[str, str]:
         Environment variables for each of them.
     """
     return dict.fromkeys(VARIABLES, str(max(1, count_cores() // processes)))
+
+
+def single_blas_thread() -> AbstractContextManager[Any]:
+    """Limit BLAS to one thread while Dask uses all cores, as on the workers of a cluster.
+
+    Returns
+    -------
+    context manager
+        Restores the previous number on exit.
+    """
+    return ThreadpoolController().select(user_api="blas").limit(limits=1)
 
 
 def without_nested_threads() -> AbstractContextManager[Any]:

@@ -22,8 +22,9 @@ from gdiv.study.provenance import code_hash
 from gdiv.study.space import check_space
 from gdiv.study.storage import zarr_target
 from gdiv.tasks import run_tasks
+from gdiv.threads import single_blas_thread
 from gdiv.velocity.annual import ROWS
-from gdiv.velocity.export import with_crs
+from gdiv.velocity.grid_mapping import with_crs
 
 __all__ = ["ATTEMPT", "write_dataset"]
 
@@ -70,6 +71,7 @@ def write_dataset(
     dataset = dataset.drop_encoding().drop_vars(("spatial_ref", "mapping"), errors="ignore")
     dataset = dataset.unify_chunks()
     attempt = os.environ.get(ATTEMPT, "")
+    dataset = dataset.assign_coords(dataset.coords.to_dataset().compute().coords)
     coords = {str(name): dataset[name].values for name in dataset.coords}
     # A hash, because coordinates such as the map scale are as large as a scene.
     recipe = tokenize(dataset.attrs, coords, dict(dataset.chunks), code_hash(), attempt)
@@ -92,7 +94,8 @@ def write_dataset(
     else:
         remove(partial)
         encoding = _checksum_encoding(dataset)
-        dataset.to_zarr(**zarr_target(partial), mode="w", encoding=encoding, **_OPTIONS)
+        with single_blas_thread():
+            dataset.to_zarr(**zarr_target(partial), mode="w", encoding=encoding, **_OPTIONS)
     return_freed_memory()
     publish(partial, path)
     if dimension and attempt and not failed:

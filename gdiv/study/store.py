@@ -21,6 +21,9 @@ __all__ = ["move_links", "read_result", "write_result"]
 MARK = "synthetic"
 #: Columns read as text, even if all their values look like numbers.
 TEXT_COLUMNS = ("id", "reference", "secondary", "name", "baseline")
+#: Maximum number of values of a variable whose pairs are read whole. For so few, the tasks of
+#: smaller chunks take longer than the computation.
+MAX_SMALL = 2**23
 
 
 def read_result(path: Location, kind: Kind) -> Any:
@@ -51,9 +54,11 @@ def read_result(path: Location, kind: Kind) -> Any:
 
 
 def _read_dataset(path: Location) -> xr.Dataset:
-    """Open a dataset; pairs that were stored in blocks are read in whole rows, as mosaics need."""
+    """Open a dataset. Small pairs are read whole, and large ones in whole rows, as mosaics need."""
     dataset = xr.open_zarr(**zarr_target(path), consolidated=False)
     pairs = [array for array in dataset.variables.values() if {"pair", "x"} <= set(array.dims)]
+    if pairs and all(array.size <= MAX_SMALL for array in pairs):
+        return xr.open_zarr(**zarr_target(path), consolidated=False, chunks={"y": -1, "x": -1})
     if any(len(array.chunksizes["x"]) > 1 for array in pairs):
         return xr.open_zarr(**zarr_target(path), consolidated=False, chunks={"x": -1})
     return dataset

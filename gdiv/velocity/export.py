@@ -11,13 +11,10 @@ import rioxarray  # noqa: F401  (registers .rio)
 import xarray as xr
 
 from gdiv.files import ZARR_ROOT, replacing
-from gdiv.imagery.projection import without_cf_notes
+from gdiv.velocity.grid_mapping import require_crs
 
 __all__ = [
-    "ITSLIVE_MAPPING",
     "int16_encoding",
-    "require_crs",
-    "with_crs",
     "write_geotiffs",
     "write_points",
     "write_zarr",
@@ -38,10 +35,6 @@ DEFAULT_LAYERS = (
     "v", "vx", "vy", "v_east", "v_north",
     "v_error", "vx_error", "vy_error", "v_east_error", "v_north_error", "flags",
 )  # fmt: skip
-#: Name of the CF grid mapping, which rioxarray and odc-geo also find where the link to it was lost.
-GRID_MAPPING = "spatial_ref"
-#: The same in cubes of ITS_LIVE.
-ITSLIVE_MAPPING = "mapping"
 #: Files of which every Zarr store has one.
 STORE_FILES = (".zgroup", ZARR_ROOT)
 #: Fill value of velocities in int16, as in ITS_LIVE.
@@ -51,68 +44,6 @@ MAX_PACKED = 32000
 #: Packing steps of velocities, m/yr. The last one is used for any faster ice.
 FINE_STEPS = (0.01, 0.1, 1.0)
 COARSE_STEP = 10.0
-
-
-@without_cf_notes()
-def with_crs(dataset: xr.Dataset, crs: int | str, name: str = GRID_MAPPING) -> xr.Dataset:
-    """Add a CRS as a CF grid mapping.
-
-    Call this last, because arithmetic drops the link to the grid mapping.
-
-    Parameters
-    ----------
-    dataset : xarray.Dataset
-        Dataset with dimensions ``y`` and ``x``.
-    crs : int or str
-        EPSG code or WKT.
-    name : str, optional
-        Name of the grid mapping.
-
-    Returns
-    -------
-    xarray.Dataset
-        The dataset with its grid mapping.
-    """
-    # rioxarray gets no pixels: it would copy them, and keep the copies in reference cycles.
-    empty = dataset.isel({dimension: slice(0) for dimension in dataset.dims}).copy(deep=True)
-    empty = empty.rio.write_crs(crs, grid_mapping_name=name).rio.write_grid_mapping(name)
-    georeferenced = dataset.copy().assign_coords({name: empty[name].variable})
-    for key, variable in georeferenced.variables.items():
-        variable.attrs, variable.encoding = empty[key].attrs, empty[key].encoding
-    georeferenced.attrs, georeferenced.encoding = empty.attrs, empty.encoding
-    return georeferenced
-
-
-def require_crs(product: xr.Dataset) -> xr.Dataset:
-    """Restore the CRS of a dataset that has lost the link to it.
-
-    Arithmetic and `xarray.Dataset.where` drop the link, and a store opened without
-    ``decode_coords`` has the CRS as a plain variable.
-
-    Parameters
-    ----------
-    product : xarray.Dataset
-        With a CRS, or with a grid mapping as a variable.
-
-    Returns
-    -------
-    xarray.Dataset
-        The dataset with its CRS as a coordinate.
-
-    Raises
-    ------
-    ValueError
-        If the dataset has no CRS.
-    """
-    names = [name for name in (ITSLIVE_MAPPING, GRID_MAPPING) if name in product]
-    stored = [product[name].attrs.get("crs_wkt") for name in names]
-    crs = next(filter(None, [product.rio.crs, *stored]), None)
-    if crs is None:
-        raise ValueError(
-            "the product has no CRS; open its store with decode_coords='all', or assign one: "
-            "product.rio.write_crs(32632)"
-        )
-    return with_crs(product.drop_vars(names), crs, *names[:1])
 
 
 def int16_encoding(dataset: xr.Dataset) -> dict[str, dict[str, Any]]:
@@ -232,7 +163,7 @@ def write_geotiffs(
     >>> coordinates = {"y": [5086010.0, 5086000.0], "x": [340000.0, 340010.0]}
     >>> product = xr.Dataset({"v": (("y", "x"), np.full((2, 2), 3.0))}, coordinates)
     >>> folder = Path(tempfile.mkdtemp())
-    >>> files = write_geotiffs(with_crs(product, 32632), folder, names=["v"])
+    >>> files = write_geotiffs(product.rio.write_crs(32632), folder, names=["v"])
     >>> [file.name for file in files]
     ['v.tif']
     """

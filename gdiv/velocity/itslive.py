@@ -17,7 +17,7 @@ import xarray as xr
 from gdiv.catalog import Glacier
 from gdiv.images.arrays import Mask
 from gdiv.images.statistics import nmad, pool_components
-from gdiv.velocity.export import with_crs
+from gdiv.velocity.grid_mapping import with_crs
 from gdiv.velocity.true_north import reproject_velocity
 
 __all__ = ["compare_velocities", "find_cube", "load_velocity", "read_map"]

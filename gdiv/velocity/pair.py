@@ -18,8 +18,8 @@ from gdiv.imagery.single_image import SYNTHETIC_MARK, PairError
 from gdiv.images.arrays import Image
 from gdiv.velocity.annual import MIN_QUALITY, speed
 from gdiv.velocity.displacement import ATTRIBUTES, subtract_shift
-from gdiv.velocity.export import with_crs
 from gdiv.velocity.flags import HALF, flag_pixels
+from gdiv.velocity.grid_mapping import with_crs
 from gdiv.velocity.large_pairs import crop_options, is_large, match_in_blocks
 from gdiv.velocity.pair_summary import format_dates
 from gdiv.velocity.products import layer_attributes

@@ -9,7 +9,7 @@ import pyproj
 import xarray as xr
 
 from gdiv.images.arrays import Mask
-from gdiv.velocity.export import ITSLIVE_MAPPING, with_crs
+from gdiv.velocity.grid_mapping import ITSLIVE_MAPPING, with_crs
 from gdiv.velocity.mean_error import CORRELATION_LENGTH
 
 __all__ = ["layer_attributes", "pair_cube", "scene_provenance", "velocity_product"]

@@ -12,7 +12,7 @@ from gdiv.imagery.outlines import read_vector
 from gdiv.imagery.placement import box_polygon
 from gdiv.imagery.tables import read_table
 from gdiv.images.sampling import sample_at
-from gdiv.velocity.export import require_crs
+from gdiv.velocity.grid_mapping import require_crs
 
 __all__ = ["compare_with_stakes", "read_stakes", "sample_series"]
 

@@ -8,7 +8,7 @@ import pyproj
 import xarray as xr
 
 from gdiv.imagery.projection import meridian_convergence
-from gdiv.velocity.export import require_crs, with_crs
+from gdiv.velocity.grid_mapping import require_crs, with_crs
 from gdiv.velocity.products import layer_attributes
 from gdiv.velocity.uncertainty import speed_error
 

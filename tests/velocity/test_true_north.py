@@ -5,7 +5,7 @@ import pytest
 import xarray as xr
 from pyproj import Geod, Transformer
 
-from gdiv.velocity.export import with_crs
+from gdiv.velocity.grid_mapping import with_crs
 from gdiv.velocity.true_north import reproject_velocity, rotate_to_true_north
 
 GEOD = Geod(ellps="WGS84")
