@@ -31,7 +31,7 @@ TARGET = Path(__file__).parent.parent / "results" / "published" / "whole-tile.js
 #: Side of a Sentinel-2 tile at 10 m, and of small pairs, in pixels; and number of small pairs.
 TILE = 10980
 SMALL = 1024
-SMALL_PAIRS = 4
+SMALL_PAIRS = 8
 #: Name of the matcher and its options, by title.
 MATCHERS: dict[str, tuple[str, dict[str, Any]]] = {
     "dis": ("dis", {}),

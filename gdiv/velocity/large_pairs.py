@@ -17,7 +17,6 @@ from tqdm import tqdm
 from gdiv.flow.blocks import BlockWindow, block_windows
 from gdiv.flow.matchers.matching import Match
 from gdiv.images.arrays import Image, Mask
-from gdiv.memory import return_freed_memory
 from gdiv.tasks import load_in_task
 from gdiv.velocity.stable_ground import (
     MIN_RELIABLE,
@@ -215,7 +214,6 @@ def _match_window(
     shift: npt.NDArray[np.float32],
 ) -> Match:
     """Match one window, and remove its halo and the registration shift."""
-    return_freed_memory()  # of the last window, which the thread would keep
     reference, secondary = (image.read(window.outer) for image in images)
     found = match(reference, secondary, window.outer)
     kept = Match(*(field[window.kept] for field in found))
