@@ -1,6 +1,6 @@
 # README's commands: `make study` and `make test`. They need Python 3.11 to 3.14 and make, nothing else.
 ENV := .venv
-# Two processes of the tests share the cores better than one with two threads.
+# Two single-threaded test processes use the cores better than one with two threads.
 ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 # Containers often forbid bytecode. Every process would then compile all packages anew, for six seconds.
 export PYTHONDONTWRITEBYTECODE :=
@@ -11,16 +11,16 @@ RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 help:  ## list the commands
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
 
-study: $(ENV)/study.ready  ## the whole study on the synthetic Mer de Glace, no network
+study: $(ENV)/study.ready  ## run the whole study on the synthetic Mer de Glace
 	$(RUN)/gdiv run mer-de-glace --profile demo
 
-test: $(ENV)/test.ready lint  ## linters, types and every test
+test: $(ENV)/test.ready lint  ## run linters, type checks and every test
 	$(ONE_THREAD) $(RUN)/python -m pytest -n 2
 
-quick: $(ENV)/test.ready  ## the tests that need no run of the study, in about five minutes
+quick: $(ENV)/test.ready  ## run the tests that need no finished study
 	$(ONE_THREAD) $(RUN)/python -m pytest -n auto -m "not run"
 
-lint: $(ENV)/test.ready  ## linters and types alone
+lint: $(ENV)/test.ready  ## run linters and type checks
 	$(RUN)/ruff check .
 	$(RUN)/ruff format --check .
 	$(RUN)/codespell
@@ -30,16 +30,16 @@ lint: $(ENV)/test.ready  ## linters and types alone
 	$(RUN)/nbstripout --verify notebooks/*.ipynb
 	$(RUN)/repo-review . --show err
 
-constraints:  ## solve for the versions of constraints.txt anew; UPGRADE=--upgrade moves those that stand
+constraints:  ## regenerate constraints.txt; UPGRADE=--upgrade also upgrades existing pins
 	uv pip compile pyproject.toml --all-extras --universal --python-version 3.11.0 --fork-strategy fewest \
 		--no-annotate --quiet --custom-compile-command "make constraints" $(UPGRADE) --output-file constraints.txt
 
-weights: $(ENV)/study.ready  ## train both networks that ship, two hours and a half on two cores; resumes
+weights: $(ENV)/study.ready  ## train both shipped networks (2.5 hours on two cores, resumable)
 	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining --ship
 	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining \
 		--preset refinement --stages rest --begin gdiv/flow/raft/weights/gdiv.safetensors --ship
 
-bench: study $(ENV)/bench.ready  ## every matcher and network side by side, tuned on other pairs, the ablation, the designs, the stated errors and the hypothesis; six hours
+bench: study $(ENV)/bench.ready  ## run all benchmarks and publish their results (six hours)
 	$(RUN)/python -m pip install -q --no-deps torchvision==0.28.0
 	$(RUN)/python bench/leaderboard.py
 	$(RUN)/python bench/networks.py
@@ -52,28 +52,28 @@ bench: study $(ENV)/bench.ready  ## every matcher and network side by side, tune
 	$(RUN)/python results/render.py
 
 BASE := HEAD
-gate: $(ENV)/study.ready  ## throughput of the kernels relative to named libraries, three minutes; fails if one is a tenth slower than in the revision BASE
+gate: $(ENV)/study.ready  ## check that no kernel is over 10 % slower than in the revision BASE (three minutes)
 	$(RUN)/python bench/gate.py $(BASE)
 
-publish: study $(ENV)/test.ready  ## the demo's claims and pictures into results/published, and from there into the README
+publish: study $(ENV)/test.ready  ## copy the demo's claims and figures to results/published, and update the README
 	cp runs/mer-de-glace-demo/claims.json results/published/claims.json
-	cd runs/mer-de-glace-demo/figures && cp site.png motion.png mosaic.png speed.png profile.png reliability.png differences.png figure-3.png tiles.png fewer-pairs.png ../../../results/published/
+	cd runs/mer-de-glace-demo/figures && cp site.png motion.png mosaic.png speed.png profile.png reliability.png differences.png figure-3.png stakes.png tiles.png fewer-pairs.png ../../../results/published/
 	$(RUN)/python results/checks.py
 	$(RUN)/python results/render.py
 
-glaciers: $(ENV)/study.ready  ## every glacier of the catalog on its twin, smoke, for notebook 09; half an hour, resumes
+glaciers: $(ENV)/study.ready  ## run the smoke profile on every twin, for notebook 09 (30 minutes, resumable)
 	$(RUN)/python results/glaciers.py
 	$(RUN)/python results/render.py
 
-real: $(ENV)/study.ready  ## the study on the real scenes of a folder, with SCENES=folder: claims and speeds into results/published
+real: $(ENV)/study.ready  ## run the study on the real scenes in SCENES=folder, and publish the results
 	$(RUN)/python results/real.py $(SCENES)
 	$(RUN)/python results/render.py
 
-site: study $(ENV)/site.ready  ## the study, its results and the package's reference as HTML in site/, which needs no network
+site: study $(ENV)/site.ready  ## build the offline web site in site/
 	$(RUN)/sphinx-build -q -W --keep-going -E -b html docs site
 	@echo "open site/index.html"
 
-links: $(ENV)/study.ready  ## badges for Binder, Colab and Codespaces of this fork into the README
+links: $(ENV)/study.ready  ## add this fork's badges for Binder, Colab and Codespaces to the README
 	$(RUN)/python results/render.py --links
 
 lab: $(ENV)/study.ready  ## open the notebooks
@@ -82,13 +82,13 @@ lab: $(ENV)/study.ready  ## open the notebooks
 clean:  ## remove the environment and all runs
 	rm -rf $(ENV) runs site jupyter_execute docs/notebooks docs/published docs/extra docs/api docs/modules
 
-# autoRIFT, for the leaderboard, which leaves it out where it is missing; CONDA names conda, mamba or micromamba.
+# Optional environment; without it, the leaderboard omits autoRIFT. CONDA names conda, mamba or micromamba.
 CONDA := conda
 $(ENV)/autorift: bench/autorift.yml
 	$(CONDA) env create --yes --prefix $@ --file $<
 
-# One environment; each of these says that an extra of pyproject.toml is installed in it.
-# CUDA asked for by name is installed over the CPU build.
+# Each .ready file marks an extra of pyproject.toml as installed in the shared environment.
+# TORCH=cuda replaces the CPU build with the CUDA build.
 $(ENV)/%.ready: constraints.txt pyproject.toml .ci/environment $(if $(filter cuda,$(TORCH)),FORCE)
 	sh .ci/environment $(ENV) $*
 	touch $@

@@ -106,14 +106,24 @@ def test_notebooks_have_one_parameters_cell_of_annotated_literals(notebook):
 ENDS = ("", "_low", "_high")
 QUOTED = {
     "00": [f"mosaic.{name}.rmse{end}" for name in ("raft", "horn-schunck") for end in ENDS],
-    "02": ["pairs.before", "pairs.after"],
+    "02": ["pairs.before", *(f"pairs.after{end}" for end in ENDS)],
     "03": [*(f"labels.error{end}" for end in ENDS), "labels.motion"],
-    "04": [f"training.{name}.truth" for name in ("as-shipped", "the-labels-themselves")],
+    "04": [
+        f"training.{name}.truth{end}"
+        for name in ("as-shipped", "on-labels", "the-labels-themselves")
+        for end in ENDS
+    ],
     "05": [
         f"pairs.{n}.error{end}" for n in ("raft", "ilk", "horn-schunck", "zero") for end in ENDS
     ],
     "06": [f"mosaic.raft.rmse{end}" for end in ENDS],
-    "08": ["choices.all_pairs", "choices.one_pair", "choices.unregistered"],
+    "07": [f"product.error{end}" for end in ENDS],
+    "08": [
+        *(f"choices.registration{end}" for end in ENDS),
+        "choices.all_pairs",
+        "choices.one_pair",
+        "choices.unregistered",
+    ],
 }
 FIXED = {"7.69", "1.71", "2.18", "2.45", "2.71", "0.1", "0.5", "2.5", "6.08"}
 

@@ -86,9 +86,9 @@ def plot_relative_errors(errors: Mapping[str, tuple[float, float, float]], unit:
     """
     figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, ROW_HEIGHT * len(errors) + 0.9))
     for place, (name, (value, low, high)) in enumerate(errors.items()):
-        colour = VERMILION if name.startswith(OWN) else INK
+        colour, marker = (VERMILION, "s") if name.startswith(OWN) else (INK, "o")
         axis.plot([low, high], [place, place], color=colour, linewidth=1.4)
-        axis.plot(value, place, "o", color=colour, markersize=4)
+        axis.plot(value, place, marker, color=colour)
     axis.axvline(1, color=INK, linewidth=0.8, linestyle=":")
     axis.set(
         yticks=range(len(errors)),
@@ -99,5 +99,5 @@ def plot_relative_errors(errors: Mapping[str, tuple[float, float, float]], unit:
     )
     axis.set_xticks([0.6, 0.8, 1, 1.5, 2, 3], ["0.6", "0.8", "1", "1.5", "2", "3"])
     axis.minorticks_off()
-    figure.suptitle("Pairs with known displacement (synthetic); orange: gdiv's own matchers")
+    figure.suptitle("Pairs with known displacement (synthetic); squares: gdiv's own matchers")
     return figure

@@ -7,12 +7,11 @@ import numpy as np
 import pandas as pd
 from matplotlib.figure import Figure
 
-from gdiv.figures.style import FIGURE_WIDTH, INK, PALETTE, styled
+from gdiv.figures.style import FIGURE_WIDTH, INK, MARKERS, PALETTE, styled
 from gdiv.flow.matchers.registry import matcher_colour, matcher_label
 
 __all__ = ["plot_error_by_displacement", "plot_glaciers", "plot_reliability", "plot_subsampling"]
 
-MARKERS = ("o", "s", "^")
 ROW_HEIGHT = 0.42  # inch per glacier
 ROW_SPREAD = 0.18  # largest offset of a point from its row, in rows
 COLUMN_SPREAD = 0.25  # the same for columns
@@ -33,12 +32,12 @@ def plot_error_by_displacement(tables: dict[str, pd.DataFrame]) -> Figure:
         One line per matcher.
     """
     figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 3))
-    for name, table in tables.items():
+    for marker, (name, table) in zip(cycle(MARKERS), tables.items()):
         axis.plot(
             table.displacement,
             table.error,
             color=matcher_colour(name),
-            marker=".",
+            marker=marker,
             label=matcher_label(name),
         )
     axis.set(xlabel="true displacement (px)", ylabel="mean error (px)")
@@ -70,12 +69,14 @@ def plot_reliability(pairs: pd.DataFrame, mosaic: pd.DataFrame, blocks: pd.DataF
     parts = zip(axes, ("single pairs", "mosaic"), (pairs, mosaic), strict=False)
     for axis, title, table in parts:
         axis.plot([0, 1], [0, 1], color=INK, lw=0.8)
-        for colour, (name, rows) in zip(cycle(PALETTE), table.groupby("speed", sort=False)):
+        classes = table.groupby("speed", sort=False)
+        for colour, marker, (name, rows) in zip(cycle(PALETTE), cycle(MARKERS), classes):
             axis.plot(
                 rows.stated,
                 rows.found,
                 color=colour,
-                marker=".",
+                marker=marker,
+                markersize=3,
                 lw=2 if name == "all" else 1,
                 label=name,
             )
@@ -119,7 +120,7 @@ def plot_subsampling(table: pd.DataFrame, reference_name: str) -> Figure:
     ):
         places = np.arange(len(errors)) + offset
         axis.vlines(places, 0, errors[method], color=colour, lw=1)
-        axis.scatter(places, errors[method], color=colour, marker=marker, label=method)
+        axis.scatter(places, errors[method], color=colour, marker=marker, s=34, label=method)
     axis.set_xticks(range(len(errors)), errors.index)
     axis.set(xlabel="number of pairs", ylim=(0, 1.1 * errors.max(axis=None)))
     axis.set_ylabel(f"RMS difference from\n{reference_name} (m/yr)")
@@ -145,11 +146,12 @@ def plot_glaciers(table: pd.DataFrame) -> Figure:
     figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, ROW_HEIGHT * len(table) + 1))
     # Points of one row are offset, so that equal errors stay visible.
     offsets = np.linspace(-ROW_SPREAD, ROW_SPREAD, len(table.columns))
-    for name, offset in zip(table, offsets, strict=True):
+    for name, offset, marker in zip(table, offsets, cycle(MARKERS), strict=False):
         axis.scatter(
             table[name],
             np.arange(len(table)) + offset,
             color=matcher_colour(name),
+            marker=marker,
             s=34,
             label=matcher_label(name),
             alpha=0.8,
@@ -157,7 +159,7 @@ def plot_glaciers(table: pd.DataFrame) -> Figure:
     axis.set_yticks(range(len(table)), table.index)
     axis.invert_yaxis()
     axis.grid(axis="y", lw=0.4, alpha=0.5)
-    axis.set(xlabel="RMS error (% of median speed)", xlim=(0, None))
+    axis.set(xlabel="RMSE (% of median speed)", xlim=(0, None))
     figure.suptitle("Synthetic twins of the catalog's glaciers (not satellite imagery)")
     figure.legend(loc="outside lower center", ncols=len(table.columns))
     return figure

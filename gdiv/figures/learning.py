@@ -12,7 +12,7 @@ from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 
 from gdiv.figures.panels import NO_DATA, NO_VALUE, draw_colour_bar
 from gdiv.figures.scale_bar import draw_pixel_scale
-from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, PALETTE, QUANTITY, SPEED, styled
+from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, MARKERS, PALETTE, QUANTITY, SPEED, styled
 from gdiv.images.arrays import Flow
 
 if TYPE_CHECKING:
@@ -127,9 +127,10 @@ def plot_learning(history: pd.DataFrame, lines: dict[str, float]) -> Figure:
         Two panels with logarithmic scales, one line per network.
     """
     figure, (left, right) = plt.subplots(1, 2, figsize=(FIGURE_WIDTH, 3.2))
-    for colour, (name, rows) in zip(cycle(PALETTE), history.groupby("network", sort=False)):
-        left.plot(rows.step, rows.loss, color=colour, marker=".")
-        right.plot(rows.step, rows.validation, color=colour, marker=".", label=name)
+    networks = history.groupby("network", sort=False)
+    for colour, marker, (name, rows) in zip(cycle(PALETTE), cycle(MARKERS), networks):
+        left.plot(rows.step, rows.loss, color=colour, marker=marker)
+        right.plot(rows.step, rows.validation, color=colour, marker=marker, label=name)
     for style, (name, value) in zip(cycle(LINE_STYLES), lines.items()):
         right.axhline(value, color=INK, ls=style, lw=1, label=name)
     left.set(xlabel="training step", ylabel="training loss (px)", yscale="log")

@@ -53,12 +53,13 @@ def plot_pair_network(scenes: pd.DataFrame, pairs: pd.DataFrame) -> Figure:
     sets = pairs.groupby("set", sort=False)
     for number, (colour, (name, table)) in enumerate(zip(cycle(PALETTE), sets)):
         height = ARC_HEIGHT * FLATTER**number  # so that sets with the same pairs stay visible
+        kept_line = "--" if number % 2 else "-"
         for pair in table.itertuples():
-            line = "-" if pair.verdict == "use" else ":"
+            line = kept_line if pair.verdict == "use" else ":"
             ends = points[pair.reference], points[pair.secondary]
             _draw_arc(axis, *ends, height / np.ptp(x), color=colour, ls=line)
         count = (table.verdict == "use").sum()
-        axis.plot([], [], color=colour, label=f"{name} ({count} pairs)")
+        axis.plot([], [], color=colour, ls=kept_line, label=f"{name} ({count} pairs)")
     if (pairs.verdict != "use").any():
         axis.plot([], [], color=INK, lw=0.8, ls=":", label="dropped pairs")
     axis.scatter(x, y, color=INK, s=16, zorder=3)

@@ -6,20 +6,23 @@ import matplotlib.dates as mdates
 import matplotlib.pyplot as plt
 import numpy as np
 import pandas as pd
+from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from gdiv.catalog import Season
-from gdiv.figures.style import FIGURE_WIDTH, INK, PALETTE, styled
+from gdiv.figures.style import FIGURE_WIDTH, INK, MARKERS, PALETTE, styled
 from gdiv.flow.matchers.registry import matcher_colour, matcher_label
 
 __all__ = ["plot_profile", "plot_series", "plot_stakes"]
 
 MIN_OPACITY = 0.25  # of an interval with a large error
 COLUMN_WIDTH = 0.6  # of the distance between two stakes, for the points of all matchers
+PROFILE_HEIGHT = 2.4  # inch, of the panel of the speed
+STRIP_HEIGHT = 0.7  # inch, of the panel of the difference of one matcher
 
 
 @styled()
-def plot_stakes(table: pd.DataFrame) -> Figure:
+def plot_stakes(table: pd.DataFrame, paper: pd.DataFrame | None = None) -> Figure:
     """Plot estimated minus measured speed at the stakes.
 
     Parameters
@@ -27,15 +30,36 @@ def plot_stakes(table: pd.DataFrame) -> Figure:
     table : pandas.DataFrame
         One row per stake and matcher, with ``matcher``, ``name`` of the stake, ``measured`` and
         ``estimated`` speed and the ``error`` of the latter (1 sigma), in m/yr.
+    paper : pandas.DataFrame, optional
+        Speeds of the paper for a second panel, from `gdiv.study.paper.paper_stakes`.
 
     Returns
     -------
     matplotlib.figure.Figure
-        One column per stake, the slowest first, and one colour per matcher, with error bars.
+        One column per stake, the slowest first, and one marker per matcher, with error bars.
     """
+    panels = {"": table}
+    if paper is not None:
+        panels = {"this study": table, "for comparison: the paper, on real scenes": paper}
+    matchers = dict.fromkeys(name for rows in panels.values() for name in rows.matcher)
+    markers = dict(zip(matchers, cycle(MARKERS)))
+    figure = plt.figure(figsize=(FIGURE_WIDTH, 3.4))
+    figure.subplots(1, len(panels), sharey=True)
+    handles = {}
+    for axis, (title, rows) in zip(figure.axes, panels.items(), strict=True):
+        _draw_residuals(axis, rows, markers)
+        axis.set_title(title, loc="left")
+        points, labels = axis.get_legend_handles_labels()
+        handles |= dict(zip(labels, points, strict=True))
+    figure.axes[0].set_ylabel("estimated − measured (m/yr)")
+    figure.legend(handles.values(), handles, loc="outside lower center", ncols=4)
+    return figure
+
+
+def _draw_residuals(axis: Axes, table: pd.DataFrame, markers: dict[str, str]) -> None:
+    """Draw one column per stake, with one point per matcher."""
     measured = table.groupby("name").measured.first().sort_values()
     matchers = list(table.matcher.unique())
-    figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 2.8))
     axis.axhline(0, color=INK, lw=0.8)
     for number, matcher in enumerate(matchers):
         rows = table[table.matcher == matcher].groupby("name").mean(numeric_only=True)
@@ -46,13 +70,11 @@ def plot_stakes(table: pd.DataFrame) -> Figure:
         differences = rows.estimated - rows.measured
         colour = matcher_colour(matcher)
         axis.errorbar(places, differences, rows.error, color=colour, fmt="none", elinewidth=1)
-        axis.scatter(places, differences, color=colour, s=26, label=matcher_label(matcher))
+        label = matcher_label(matcher)
+        axis.scatter(places, differences, color=colour, marker=markers[matcher], s=26, label=label)
     labels = [f"{name}\n{speed:.1f} m/yr" for name, speed in measured.items()]
     axis.set_xticks(range(len(measured)), labels)
-    axis.set(xlabel="stake and its measured speed", ylabel="estimated − measured (m/yr)")
-    axis.set_xlim(-0.5, len(measured) - 0.5)
-    figure.legend(loc="outside right upper")
-    return figure
+    axis.set(xlabel="stake and its measured speed", xlim=(-0.5, len(measured) - 0.5))
 
 
 @styled()
@@ -74,21 +96,22 @@ def plot_profile(tables: dict[str, pd.DataFrame], stakes: pd.DataFrame, highligh
     -------
     matplotlib.figure.Figure
         Speed of the highlighted matcher with one sigma, the stakes and the true speed; below, one
-        line per matcher: its speed minus the true speed, or minus that of the highlighted one.
+        panel per matcher: its speed minus the true speed, or minus that of the highlighted one.
     """
     best = tables[highlighted]
     baseline = "truth" if "truth" in tables else highlighted
     known = tables[baseline]
     colour = matcher_colour(highlighted)
-    figure, (above, below) = plt.subplots(
-        2, 1, figsize=(FIGURE_WIDTH, 4.6), sharex=True, height_ratios=(3, 2)
-    )
+    compared = [name for name in tables if name != baseline]
+    heights = [PROFILE_HEIGHT] + [STRIP_HEIGHT] * len(compared)
+    figure = plt.figure(figsize=(FIGURE_WIDTH, sum(heights) + 1))
+    figure.subplots(len(heights), sharex=True, height_ratios=heights)
+    above, *strips = figure.axes
     above.plot(best.distance, best.speed, color=colour, lw=1.5, label=matcher_label(highlighted))
-    band = {"color": colour, "alpha": 0.2, "lw": 0}
     if baseline == "truth":
         above.plot(known.distance, known.speed, color=INK, lw=1, ls="--", label="truth")
     low, high = best.speed - best.error, best.speed + best.error
-    above.fill_between(best.distance, low, high, label="1 sigma", **band)
+    above.fill_between(best.distance, low, high, label="1 sigma", color=colour, alpha=0.2, lw=0)
     if len(stakes):
         above.scatter(stakes.distance, stakes.speed, color=INK, zorder=5, s=22, label="stakes")
     for row in stakes.itertuples():
@@ -100,21 +123,27 @@ def plot_profile(tables: dict[str, pd.DataFrame], stakes: pd.DataFrame, highligh
             fontsize=7,
             color=INK,
         )
-    below.axhline(0, color=matcher_colour(baseline), lw=1)
-    away = best.speed - known.speed
-    below.fill_between(best.distance, away - best.error, away + best.error, **band)
-    for name, table in tables.items():
-        if name != baseline:
-            line = {"color": matcher_colour(name), "label": matcher_label(name)}
-            width = 1.5 if name == highlighted else 0.9
-            below.plot(table.distance, table.speed - known.speed, lw=width, **line)
     above.set(ylabel="speed (m/yr)", ylim=(0, None))
-    below.set(xlabel="distance along the centreline (km)")
-    below.set_ylabel(f"difference from\n{matcher_label(baseline)} (m/yr)")
     above.legend(loc="upper right")
-    if len(tables) > 1:
-        below.legend(loc="upper left", ncols=len(tables) - 1)
+    for strip, name in zip(strips, compared, strict=True):
+        strip.sharey(strips[0])
+        _draw_difference(strip, tables[name], known.speed, name)
+    if strips:
+        title = f"difference from {matcher_label(baseline)} (m/yr), with 1 sigma"
+        strips[0].set_title(title, loc="left")
+    figure.axes[-1].set_xlabel("distance along the centreline (km)")
     return figure
+
+
+def _draw_difference(axis: Axes, table: pd.DataFrame, baseline: pd.Series, matcher: str) -> None:
+    """Draw the speed of one matcher minus a baseline, with a band of one sigma."""
+    colour = matcher_colour(matcher)
+    difference = table.speed - baseline
+    low, high = difference - table.error, difference + table.error
+    axis.axhline(0, color=INK, lw=0.6)
+    axis.fill_between(table.distance, low, high, color=colour, alpha=0.2, lw=0)
+    axis.plot(table.distance, difference, color=colour, lw=1)
+    axis.set_ylabel(matcher_label(matcher), rotation=0, ha="right", va="center")
 
 
 @styled()
@@ -140,13 +169,16 @@ def plot_series(table: pd.DataFrame, measured: pd.DataFrame, season: Season) -> 
     """
     figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 2.8))
     surveyed = False
-    for colour, (name, rows) in zip(cycle(PALETTE), table.groupby("name", sort=False)):
+    stakes = table.groupby("name", sort=False)
+    for colour, marker, (name, rows) in zip(cycle(PALETTE), cycle(MARKERS), stakes):
         start, end = mdates.date2num(rows.start), mdates.date2num(rows.end)
         # Intervals that are weakly constrained by the pairs fade. No line joins them, since a step
         # between intervals is not an observed change.
         opacity = (rows.error.min() / rows.error).clip(MIN_OPACITY, 1).fillna(1)
         axis.hlines(rows.speed, start, end, color=colour, lw=2, alpha=opacity.to_numpy())
-        axis.plot([], [], color=colour, lw=2, label=name)
+        longest = np.argmax(end - start)
+        middle = (start[longest] + end[longest]) / 2
+        axis.plot(middle, rows.speed.iloc[longest], color=colour, marker=marker, ms=6, label=name)
         low, high = (rows.speed - rows.error).clip(0), rows.speed + rows.error
         edges = [*start, end[-1]]
         axis.stairs(high, edges, baseline=low, fill=True, color=colour, alpha=0.15, lw=0)

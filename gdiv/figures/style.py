@@ -15,6 +15,7 @@ __all__ = [
     "FIGURE_WIDTH",
     "GREY",
     "INK",
+    "MARKERS",
     "MOVING_FRACTION",
     "ORANGE",
     "PALETTE",
@@ -49,6 +50,8 @@ VERMILION = "#D55E00"
 ORANGE = "#E69F00"
 #: Colours of series that are not matchers, such as networks, stakes or kinds of mosaic.
 PALETTE = [BLUE, VERMILION, "#009E73", "#CC79A7", ORANGE, "#56B4E9", "#000000"]
+#: Shapes of the series of a graph, in order. Colours alone cannot be told apart in grey print.
+MARKERS = ("o", "s", "^", "D", "v", "X", "P", "*")
 
 MOVING_FRACTION = 0.1  # of the colour limit; slower pixels get no arrow. Chosen by eye on the twin.
 
@@ -63,6 +66,8 @@ STYLE: dict[str, Any] = {
     "axes.edgecolor": INK,
     "axes.spines.top": False,
     "axes.spines.right": False,
+    "lines.markersize": 4,
+    "hatch.linewidth": 0.4,
     "legend.fontsize": 7,
     "legend.frameon": False,
     "legend.title_fontsize": 7,

@@ -44,6 +44,8 @@ SIGMA_HEADROOM = 1.1
 ARROWS_PER_ROW = 20  # chosen by eye
 ARROWS_PER_WIDTH = 22  # length of an arrow, as a fraction 1 / 22 of the panel's width
 ARROW_WIDTH = 0.005  # of the panel's width
+#: Style of ice without a match. In grey print, its colour alone would look like the fastest ice.
+NO_MATCH = {"color": NO_DATA, "edgecolor": INK, "linewidth": 0, "hatch": 7 * "/"}
 
 
 @styled()
@@ -102,7 +104,7 @@ def plot_mosaics(
     Returns
     -------
     matplotlib.figure.Figure
-        The scene and one panel per matcher. Ice without a match is light orange.
+        The scene and one panel per matcher. Ice without a match is hatched.
     """
     if stakes is None:
         stakes = outline[:0]
@@ -114,12 +116,12 @@ def plot_mosaics(
         title = _title_of(name, notes)
         picture = draw_image(axis, values.values, grid, title, SPEED, norm, image)
         # Between the scene and the speed, so that it shows where the ice has no match.
-        outline_in_km(outline).plot(ax=axis, color=NO_DATA, zorder=0.5)
+        outline_in_km(outline).plot(ax=axis, zorder=0.5, **NO_MATCH)
         picture.set_zorder(0.6)
     points = stakes.drop_duplicates("name").to_crs(outline.crs) if len(stakes) else stakes
     for axis in axes:
         _draw_outline_and_stakes(axis, outline, points, grid)
-    draw_colour_bar(figure, picture, axes, "speed (m/yr); orange: no match", "max")
+    draw_colour_bar(figure, picture, axes, "speed (m/yr); hatched: no match", "max")
     draw_scale_bar(axes[0])
     return figure
 

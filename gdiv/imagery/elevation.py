@@ -16,7 +16,7 @@ from gdiv.imagery.items import PARTS, RESAMPLED
 from gdiv.imagery.rasters import exact_warp, open_raster
 from gdiv.images.arrays import Image
 
-__all__ = ["TERRAIN_FILE", "ElevationError", "read_elevation"]
+__all__ = ["TERRAIN_FILE", "ElevationError", "read_elevation", "shade_terrain"]
 
 #: Optional file beside the scenes with the elevation of the ground, m.
 TERRAIN_FILE = "dem.tif"
@@ -71,6 +71,33 @@ def read_elevation(location: str | Path, glacier: Glacier, grid: GeoBox) -> Imag
     if np.isnan(elevation).all():
         raise ElevationError(f"terrain model {name} has no data over {glacier.label}")
     return elevation
+
+
+def shade_terrain(elevation: Image, spacing: float) -> Image:
+    """Compute a hillshade, lit from the north-west at 45 degrees as is customary for maps.
+
+    Parameters
+    ----------
+    elevation : ndarray, shape (H, W)
+        Elevation in metres; rows run south.
+    spacing : float
+        Size of a pixel in metres.
+
+    Returns
+    -------
+    ndarray, shape (H, W)
+        Brightness from 0 to 1; NaN beside missing elevations.
+
+    Examples
+    --------
+    A ridge is bright on its western side:
+
+    >>> shade_terrain(np.array([[0.0, 10.0, 0.0]] * 2), 10)[0].round(2).tolist()
+    [0.85, 0.71, 0.15]
+    """
+    slope_south, slope_east = np.gradient(elevation, spacing)
+    towards_light = 0.5**0.5 + 0.5 * (slope_south + slope_east)
+    return np.clip(towards_light / np.sqrt(1 + slope_south**2 + slope_east**2), 0, 1)
 
 
 def _read_file(location: str, grid: GeoBox) -> Image:

@@ -26,12 +26,17 @@ CLAIMS = (
     DeclaredClaim(
         "scenes.synthetic", "1", "fraction of scenes that are synthetic: rendered, not acquired"
     ),
+    DeclaredClaim("scenes.clear", "1", "median clear fraction of the glacier in the scenes used"),
+    DeclaredClaim("scenes.clear_low", "1", "lowest clear fraction of a scene used"),
+    DeclaredClaim("scenes.clear_high", "1", "highest clear fraction of a scene used"),
     # 02, from scenes to pairs
     DeclaredClaim("pairs.train", "pairs", "for training"),
     DeclaredClaim("pairs.validation", "pairs", "of the validation seasons"),
     DeclaredClaim("pairs.shift", "px", "median registration shift between two scenes"),
     DeclaredClaim("pairs.before", "px", "NMAD about zero of the shifts of blocks of stable ground"),
     DeclaredClaim("pairs.after", "px", "median spread of the blocks after registration"),
+    DeclaredClaim("pairs.after_low", "px", "lowest spread of a pair after registration"),
+    DeclaredClaim("pairs.after_high", "px", "highest spread of a pair after registration"),
     # 03, Horn-Schunck labels
     DeclaredClaim(
         "labels.error", "px", "mean error of Horn-Schunck labels against the truth, on ice"
@@ -50,6 +55,8 @@ CLAIMS = (
     # 04, training RAFT
     DeclaredClaim("training.*.labels", "px", "{row}: distance to the labels, on test tiles"),
     DeclaredClaim("training.*.truth", "px", "{row}: mean error against the truth, on test tiles"),
+    DeclaredClaim("training.*.truth_low", "px", "{row}: lowest mean error of a test tile"),
+    DeclaredClaim("training.*.truth_high", "px", "{row}: highest mean error of a test tile"),
     DeclaredClaim(
         "training.figure_2",
         "m/yr",
@@ -120,6 +127,8 @@ CLAIMS = (
     # 07, maps and products
     DeclaredClaim("product.pairs", "pairs", "in the published mosaic"),
     DeclaredClaim("product.error", "m/yr", "median stated error of the published speed on ice"),
+    DeclaredClaim("product.error_low", "m/yr", "5th percentile of the stated error on ice"),
+    DeclaredClaim("product.error_high", "m/yr", "95th percentile of the stated error on ice"),
     DeclaredClaim(
         "product.gcos_goal", "1", "fraction of vectors on ice with two sigma of at most 10 m/yr"
     ),
@@ -143,6 +152,9 @@ CLAIMS = (
         "m/yr",
         "RAFT hybrid mosaic, shifts not subtracted: RMS difference from {against}",
     ),
+    DeclaredClaim("choices.registration", "m/yr", "reduction of the RMSE by registration"),
+    DeclaredClaim("choices.registration_low", "m/yr", "lower end of its 95 % interval"),
+    DeclaredClaim("choices.registration_high", "m/yr", "upper end of its 95 % interval"),
 )
 
 
@@ -191,7 +203,7 @@ def row_claims(prefix: str) -> dict[str, DeclaredClaim]:
     Examples
     --------
     >>> list(row_claims("training"))
-    ['labels', 'truth']
+    ['labels', 'truth', 'truth_low', 'truth_high']
     """
     return {
         claim.key.rpartition(".")[2]: claim

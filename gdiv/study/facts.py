@@ -227,8 +227,8 @@ class Facts:
             return None
         try:
             return read_elevation(location, self.glacier, grid)
-        except ElevationError as error:  # only one flag of the products needs the elevation
-            print(f"motion against the slope is not flagged: {error}")
+        except ElevationError as error:  # the velocities do not depend on the elevation
+            print(f"no hillshade, and motion against the slope is not flagged: {error}")
             return None
 
     def stakes(self, year: int | None = None) -> gpd.GeoDataFrame:

@@ -5,7 +5,7 @@
 
 import pandas as pd
 
-__all__ = ["STAKES"]
+__all__ = ["STAKES", "paper_stakes"]
 
 #: Printed speed at three stakes from September 2020 to September 2021, m/yr. The paper does not
 #: state their positions.
@@ -17,3 +17,22 @@ STAKES = pd.DataFrame(
     },
     index=["stake 1", "stake 3", "stake 4"],
 )
+
+
+def paper_stakes() -> pd.DataFrame:
+    """List the speeds of the paper in the form of a study's table ``stakes``.
+
+    Returns
+    -------
+    pandas.DataFrame
+        One row per stake and method: ``name``, ``matcher``, and the ``measured`` and ``estimated``
+        speed in m/yr. ``error`` is NaN, because the paper states none.
+
+    Examples
+    --------
+    >>> paper_stakes().iloc[-1].tolist()
+    ['stake 4', 31.28, 'RAFT of the paper', 25.05, nan]
+    """
+    speeds = STAKES.rename(columns={"raft": "RAFT of the paper"}).reset_index(names="name")
+    table = speeds.melt(["name", "measured"], var_name="matcher", value_name="estimated")
+    return table.assign(error=float("nan"))

@@ -203,6 +203,19 @@ class SavedResults(Facts):
             recorded.pop(key, None)
         write_json(self.folder / "claims.json", dict(sorted(recorded.items())))
 
+    def record_range(self, key: str, value: float, low: float, high: float) -> None:
+        """Record a claim with the ends of its range, whose keys end in ``_low`` and ``_high``.
+
+        Parameters
+        ----------
+        key : str
+            Key of the claim.
+        value, low, high : float
+            Values in the declared unit, as in `record`.
+        """
+        for ending, number in {"": value, "_low": low, "_high": high}.items():
+            self.record(key + ending, number)
+
     def record_rows(self, prefix: str, table: pd.DataFrame) -> None:
         """Record the declared claims of each row of a table.
 

@@ -7,11 +7,13 @@ import pandas as pd
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
+from gdiv.imagery.elevation import shade_terrain
 from gdiv.imagery.grid import grid_of_items
 from gdiv.imagery.outlines import read_outline
 from gdiv.imagery.pixel_checks import crs_name
 from gdiv.images.arrays import Image
 from gdiv.study.publishing import Publishing
+from gdiv.twin.truth import read_truth
 from gdiv.velocity import products
 from gdiv.velocity.filters import against_slope
 from gdiv.velocity.flags import flag_pixels
@@ -59,6 +61,14 @@ class Study(Publishing):
         reflectance = self.open("cube").reflectance
         clearest = reflectance.notnull().sum(("y", "x")).argmax("scene")
         return reflectance.isel(scene=int(clearest)).values
+
+    def hillshade(self) -> Image:
+        """Shaded terrain as a background for maps; `background` if there is no terrain model."""
+        truth = read_truth(self.companions, self.open("masks"), ["elevation"])
+        elevation = self.elevation_on(self.grid) if truth is None else truth.elevation.values
+        if elevation is None:
+            return self.background()
+        return shade_terrain(elevation, self.grid.resolution.x)
 
     def product(self, matcher: str) -> xr.Dataset:
         """Make the velocity product of a matcher from its mosaic.

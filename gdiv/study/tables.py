@@ -50,6 +50,8 @@ HEADINGS = {
     "quality": "quality (0 to 1)",
     "labels": "distance from labels (px)",
     "truth": "distance from truth (px)",
+    "truth_low": "in the best tile (px)",
+    "truth_high": "in the worst tile (px)",
     # velocity
     "speed": "speed (m/yr)",
     "rmse": "RMSE (m/yr)",

@@ -96,7 +96,9 @@ def write_truth(folder: Path, world: World, distortions: dict[Acquisition, Disto
     truth.to_zarr(folder / TRUTH, mode="w", zarr_format=2, consolidated=False)
 
 
-def read_truth(folder: Path, like: xr.Dataset | None = None) -> xr.Dataset | None:
+def read_truth(
+    folder: Path, like: xr.Dataset | None = None, variables: list[str] | None = None
+) -> xr.Dataset | None:
     """Read the truth of a twin.
 
     Parameters
@@ -105,6 +107,8 @@ def read_truth(folder: Path, like: xr.Dataset | None = None) -> xr.Dataset | Non
         Folder that holds the items of a source.
     like : xarray.Dataset, optional
         Data whose grid, a part of the twin's, the truth is regridded to; NaN outside the twin.
+    variables : list of str, optional
+        Variables to read; by default all.
 
     Returns
     -------
@@ -118,7 +122,8 @@ def read_truth(folder: Path, like: xr.Dataset | None = None) -> xr.Dataset | Non
     path = Path(folder) / TRUTH
     if not path.exists():
         return None
-    truth = xr.open_zarr(path, consolidated=False).load()
+    truth = xr.open_zarr(path, consolidated=False)
+    truth = (truth[variables] if variables else truth).load()
     if like is None:
         return truth
     tolerance = 0.5 * truth.attrs["spacing"]

@@ -53,5 +53,5 @@ def test_glaciers_are_rows_and_matchers_colours():
     figure = plot_glaciers(table)
     (axis,) = figure.axes
     assert [label.get_text() for label in axis.get_yticklabels()] == ["Aletsch", "Tasman"]
-    assert axis.get_xlabel() == "RMS error (% of median speed)"
+    assert axis.get_xlabel() == "RMSE (% of median speed)"
     assert legend_of(figure) == ["DIS", "RAFT hybrid"]

@@ -8,6 +8,7 @@ from matplotlib.dates import num2date
 
 from gdiv.catalog import load_catalog
 from gdiv.figures import plot_profile, plot_series, plot_stakes
+from gdiv.study.paper import paper_stakes
 
 pytestmark = pytest.mark.usefixtures("close_figures")
 
@@ -29,6 +30,17 @@ def test_stakes_show_the_difference_from_the_measured_speed_of_every_matcher():
     assert dis[0, 0] < raft[0, 0], "points of one stake lie side by side"
 
 
+def test_the_stakes_of_the_paper_are_drawn_beside_ours_on_the_same_scale():
+    figure = plot_stakes(make_stake_table(), paper_stakes())
+    ours, paper = figure.axes
+    assert "real" in paper.get_title("left")
+    assert ours.get_ylim() == paper.get_ylim()
+    assert paper.collections[-1].get_offsets()[-1, 1] == pytest.approx(29.97 - 40.43)
+    handles = figure.legends[0].legend_handles
+    shapes = {handle.get_paths()[0].vertices.tobytes() for handle in handles}
+    assert len(shapes) == len(handles) == 4, "methods can be told apart without colour"
+
+
 def test_profiles_show_the_error_of_the_highlighted_matcher():
     table = pd.DataFrame({"distance": [0.0, 1.0], "speed": [10.0, 20.0], "error": [1.0, 2.0]})
     stakes = pd.DataFrame({"name": ["A"], "distance": [0.5], "speed": [14.0]})
@@ -37,8 +49,8 @@ def test_profiles_show_the_error_of_the_highlighted_matcher():
     assert below.get_xlabel() == "distance along the centreline (km)"
     assert above.get_ylabel() == "speed (m/yr)"
     assert legend_of(above) == ["RAFT hybrid", "1 sigma", "stakes"]
-    assert below.get_ylabel() == "difference from\nRAFT hybrid (m/yr)"
-    assert legend_of(below) == ["DIS"]
+    assert below.get_title("left").startswith("difference from RAFT hybrid (m/yr)")
+    assert below.get_ylabel() == "DIS"
     assert below.lines[-1].get_ydata().tolist() == [-2, -2]
     band = above.collections[0].get_paths()[0].get_extents()
     assert (band.ymin, band.ymax) == (9, 22)

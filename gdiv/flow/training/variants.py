@@ -6,14 +6,17 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import numpy as np
+
 from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.loop import Draw, TrainConfig, train_network
 from gdiv.flow.training.samples import Samples
 from gdiv.flow.training.scores import (
+    Sample,
     predict_samples,
     score_flows,
-    score_zero_motion,
 )
+from gdiv.images.arrays import Flow
 
 __all__ = ["HeldOutScores", "Variant", "score_variants", "train_variants"]
 
@@ -55,10 +58,14 @@ class HeldOutScores(NamedTuple):
         Distance to the labels.
     truth : float
         Distance to the true motion, on the same tiles.
+    truth_low, truth_high : float
+        Lowest and highest distance of one tile to the true motion.
     """
 
     labels: float
     truth: float
+    truth_low: float
+    truth_high: float
 
 
 def train_variants(
@@ -129,11 +136,20 @@ def score_variants(
         Scores by title.
     """
     labels, truth = labelled.spread(TEST_TILES), exact.spread(TEST_TILES)
-    scores = {"zero motion": HeldOutScores(score_zero_motion(labels), score_zero_motion(truth))}
+    flows = {"zero motion": [np.zeros_like(label) for _, label in labels]}
     networks = {"as shipped": shipped} | {one.title: one.network for one in variants}
-    for title, network in networks.items():
-        flows = predict_samples(network, labels)
-        scores[title] = HeldOutScores(score_flows(flows, labels), score_flows(flows, truth))
+    flows |= {title: predict_samples(network, labels) for title, network in networks.items()}
+    scores = {
+        title: HeldOutScores(score_flows(predicted, labels), *_score_tiles(predicted, truth))
+        for title, predicted in flows.items()
+    }
     errors = [(pair, label - flow) for (pair, label), (_, flow) in zip(labels, truth, strict=True)]
-    scores["the labels themselves"] = HeldOutScores(0, score_zero_motion(errors))
+    scores["the labels themselves"] = HeldOutScores(0, *_score_tiles(flows["zero motion"], errors))
     return scores
+
+
+def _score_tiles(flows: Sequence[Flow], samples: Sequence[Sample]) -> tuple[float, float, float]:
+    """Mean, lowest and highest error of the tiles that have valid pixels."""
+    errors = [score_flows([flow], [sample]) for flow, sample in zip(flows, samples, strict=True)]
+    valid = [error for error in errors if np.isfinite(error)] or [np.nan]
+    return float(np.mean(valid)), min(valid), max(valid)
