@@ -140,7 +140,9 @@ def leaderboard_page(results: Mapping[str, Any]) -> str:
         "",
         "![Relative error of every matcher with its interval](published/leaderboard.png)",
         "",
-        "`gdiv bench --matchers package.module:function` scores your own matcher on these cases. "
+        "`gdiv bench --matchers package.module:function --split test --cases drawn,twin` scores "
+        "your own matcher. Compare the result with the tables *drawn* and *twin*; the other "
+        "glacier cases need real scenes that gdiv does not distribute. "
         "The rest of this page has every table: by kind of case, by displacement and width of the "
         "ice, and for real pairs.",
         "",

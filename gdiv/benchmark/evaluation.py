@@ -3,6 +3,7 @@
 import hashlib
 import json
 import time
+import traceback
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -26,6 +27,7 @@ from gdiv.images.arrays import Flow, Image
 __all__ = [
     "CaseScores",
     "Contestant",
+    "describe_failure",
     "evaluate",
     "evaluate_real",
     "hash_arrays",
@@ -98,6 +100,7 @@ def evaluate(
     scores: dict[str, dict[str, CaseScores]] = {each.name: {} for each in contestants}
     skipped = {}
     warm = set()
+    reused = 0
     for case in tqdm(cases, desc="benchmark", unit="case"):
         try:
             pair = load_case(case, scenes, store / "twins")
@@ -107,7 +110,9 @@ def evaluate(
         content = hash_arrays(pair)
         for contestant in contestants:
             file = _score_file(store, contestant, f"{case.name}-{content}.npz")
-            if not file.is_file():
+            if file.is_file():
+                reused += 1
+            else:
                 if contestant.name not in warm:
                     warm.add(contestant.name)
                     match_contestant(contestant, *(image[:WARM_UP, :WARM_UP] for image in pair[:2]))
@@ -115,11 +120,34 @@ def evaluate(
                     _write(file, _score(contestant, pair))
                 except Exception as error:
                     raise BenchmarkError(
-                        f"{contestant.name} failed in the case {case.name}: {error!r}; finished "
-                        f"scores are stored, so the same command continues here"
+                        f"{contestant.name} failed in the case {case.name}: "
+                        f"{describe_failure(error)}; the same command resumes with this case"
                     ) from error
             scores[contestant.name][case.name] = _read(file)
+    if reused:
+        print(f"scores reused: {reused}; to compute them again, remove {store / 'scores'}")
     return scores, skipped
+
+
+def describe_failure(error: Exception) -> str:
+    """Describe the error of a matcher, with the last line of its author's code.
+
+    Parameters
+    ----------
+    error : Exception
+        A caught error.
+
+    Returns
+    -------
+    str
+        Type and message, with file and line unless all frames are in gdiv or installed packages.
+    """
+    message = traceback.format_exception_only(error)[-1].strip()
+    for frame in reversed(traceback.extract_tb(error.__traceback__)):
+        file = Path(frame.filename)
+        if not file.is_relative_to(Path(__file__).parents[1]) and "site-packages" not in file.parts:
+            return f"{message} ({file.name}, line {frame.lineno})"
+    return message
 
 
 def hash_arrays(arrays: Iterable[npt.NDArray[Any]]) -> str:

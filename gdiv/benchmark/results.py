@@ -167,9 +167,10 @@ def format_results(results: Mapping[str, Any], group: str = "ice") -> str:
     -------
     str
         One line per matcher. A matcher shares a rank unless the first matcher of the rank has a
-        smaller error in the same resamples. *coverage* is the fraction of errors within one stated
-        standard error, 0.68 if well calibrated. An asterisk marks a matcher that was trained on the
-        texture or the glacier of some cases.
+        smaller error in the same resamples. *missing* is the fraction of the ice without a
+        vector, which counts as no motion in the relative error and is left out of the others.
+        *in 1 sigma* is the coverage of the stated errors, 0.68 if well calibrated. An asterisk
+        marks a matcher that was trained on the texture or the glacier of some cases.
     """
     rows = [row for row in results["rows"] if row["group"] == group]
     rows = [row for row in rows if "ice" in row["relative"]]
@@ -180,17 +181,20 @@ def format_results(results: Mapping[str, Any], group: str = "ice") -> str:
     width = max(map(len, names))
     lines = [
         f"{'':3} {'':{width}}  {'error on ice rel. to ' + UNIT:>27}  {'on ice, px':>10}  "
-        f"{'margin, px':>10}  {'bias, >2 px':>11}  {'coverage':>8}  {'s/Mpx':>6}"
+        f"{'margin, px':>10}  {'bias, >2 px':>11}  {'missing':>7}  {'in 1 sigma':>10}  "
+        f"{'s/Mpx':>6}"
     ]
     for rank, name, row in zip(shared_ranks(rows), names, rows, strict=True):
         value, low, high = row["relative"]["ice"]
         error = _format_score(row, "ice", "error", "{:.3f}")
         margin = _format_score(row, "margin", "error", "{:.3f}")
         bias = _format_score(row, "ice", "bias", "{:+.1%}").replace("%", " %")
+        missing = _format_score(row, "ice", "missing", "{:.0%}").replace("%", " %")
         coverage = _format_score(row, "ice", "coverage", "{:.2f}")
         lines.append(
             f"{rank:3} {name:{width}}  {value:12.2f} ({low:.2f} to {high:.2f})  {error:>10}  "
-            f"{margin:>10}  {bias:>11}  {coverage:>8}  {row['seconds_per_megapixel']:6.2f}"
+            f"{margin:>10}  {bias:>11}  {missing:>7}  {coverage:>10}  "
+            f"{row['seconds_per_megapixel']:6.2f}"
         )
     count = max(row["trained_on"] for row in rows)
     if count:

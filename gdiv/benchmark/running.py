@@ -4,6 +4,7 @@ import hashlib
 import importlib
 import sys
 import tempfile
+import warnings
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
@@ -14,6 +15,7 @@ import numpy as np
 from gdiv.benchmark.cases import Split
 from gdiv.benchmark.evaluation import (
     Contestant,
+    describe_failure,
     evaluate,
     evaluate_real,
     hash_arrays,
@@ -23,9 +25,10 @@ from gdiv.benchmark.kinds import BenchmarkError
 from gdiv.benchmark.results import UNIT, summarise_benchmark
 from gdiv.benchmark.suite import cache_folder, list_cases
 from gdiv.flow.matchers.matching import match_images
-from gdiv.flow.matchers.protocol import Matcher
+from gdiv.flow.matchers.protocol import Matcher, check_matcher
 from gdiv.flow.matchers.registry import get_matcher
 from gdiv.flow.matchers.source_code import source_files, source_hash
+from gdiv.images.arrays import Flow
 from gdiv.images.textures import fractal_texture
 from gdiv.study.provenance import code_hash
 
@@ -37,6 +40,8 @@ TRAINED_ON = {
 }
 #: Side in pixels of the pair on which matchers outside gdiv are tested.
 TEST_SIDE = 128
+#: Its displacements (u, v) in pixels. The second reveals settings that only affect large motion.
+TEST_SHIFTS = ((2, 1), (16, -12))
 
 
 def contestant(name: str) -> Contestant:
@@ -77,26 +82,43 @@ def contestant(name: str) -> Contestant:
 
 
 def _tested(entry: Contestant) -> Contestant:
-    """Test a matcher outside gdiv on a small pair, and add the result to its identity.
+    """Test a matcher outside gdiv on small pairs, and add the results to its identity.
 
     The files of its package do not determine its results: it may read weights, import other
     modules, or be defined in a notebook.
     """
-    texture = fractal_texture(TEST_SIDE + 8, 1.3, seed=0).astype(np.float32)
-    reference, secondary = texture[4:-4, 4:-4], texture[3:-5, 2:-6]
+    reference = fractal_texture(TEST_SIDE, 1.3, seed=0).astype(np.float32)
+    secondaries = [np.roll(reference, shift, axis=(1, 0)) for shift in TEST_SHIFTS]
     try:
-        flow, sigma = match_contestant(entry, reference, secondary)
+        matches = [match_contestant(entry, reference, secondary) for secondary in secondaries]
     except Exception as error:
         raise BenchmarkError(
-            f"{entry.name} fails on a pair of {TEST_SIDE} x {TEST_SIDE} pixels: {error}"
+            f"{entry.name} fails on a pair of {TEST_SIDE} x {TEST_SIDE} pixels: "
+            f"{describe_failure(error)}"
         ) from error
-    arrays = [flow] if sigma is None else [flow, sigma]
+    flow, _ = matches[0]
+    _check_direction(entry.name, flow)
+    arrays = [array for match in matches for array in match if array is not None]
     return entry._replace(identity=entry.identity + hash_arrays(arrays))
+
+
+def _check_direction(name: str, flow: Flow) -> None:
+    """Warn if a matcher finds the first test displacement with another sign or order."""
+    u, v = TEST_SHIFTS[0]
+    median = tuple(round(float(np.median(part))) for part in np.nan_to_num(flow.astype(float)))
+    if median in ((-u, -v), (v, u), (-v, -u)):
+        warnings.warn(
+            f"{name} returns (u, v) = {median} for a displacement of {(u, v)}; check the sign and "
+            f"the order: secondary(x + u, y + v) = reference(x, y)",
+            stacklevel=2,
+        )
 
 
 def _import(name: str) -> Any:
     """Import ``package.module:function``, or a matcher, also from the current folder."""
     module, _, function = name.partition(":")
+    if module.endswith(".py"):
+        raise BenchmarkError(f"name the module without .py: {module[:-3]}:{function}")
     here = str(Path.cwd())
     if here not in sys.path:
         sys.path.insert(0, here)
@@ -110,8 +132,11 @@ def _import(name: str) -> Any:
         raise BenchmarkError(
             f"{name} is a class; name an object of it, or a function of two images"
         )
-    if not callable(found) and not isinstance(found, Matcher):
-        raise BenchmarkError(f"{name} is neither a function of two images nor a matcher")
+    if not callable(found):
+        try:
+            check_matcher(found)
+        except (TypeError, ValueError) as error:
+            raise BenchmarkError(f"{name} is neither a function nor a matcher: {error}") from None
     return found
 
 
@@ -189,7 +214,9 @@ def run_benchmark(
 
 def _require_names(values: Any, advice: str) -> Sequence[str]:
     """Names, given as one or several; raise an error with the advice for anything else."""
-    names = [values] if isinstance(values, str) or not isinstance(values, Sequence) else values
+    if isinstance(values, str):
+        return values.split(",")
+    names = values if isinstance(values, Sequence) else [values]
     if any(not isinstance(name, str) for name in names):
         raise TypeError(advice)
     return names

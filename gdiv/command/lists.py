@@ -4,7 +4,7 @@ import argparse
 from collections import Counter
 from pathlib import Path
 
-from gdiv.benchmark.kinds import KINDS
+from gdiv.benchmark.kinds import KINDS, BenchmarkError
 from gdiv.catalog import CATALOG_FILE, OWN_CATALOG, load_catalog, own_catalog
 from gdiv.files import write_json
 from gdiv.flow.matchers.registry import list_matchers, matcher_label
@@ -26,6 +26,9 @@ def show_benchmark(arguments: argparse.Namespace) -> None:
     from gdiv.benchmark.results import format_real, format_results
     from gdiv.benchmark.running import run_benchmark
 
+    output = Path(arguments.output)
+    if arguments.output and (output.is_dir() or not output.parent.is_dir()):
+        raise BenchmarkError(f"--output {output} must name a file in an existing folder")
     results = run_benchmark(
         arguments.matchers.split(","),
         arguments.split,
@@ -40,11 +43,11 @@ def show_benchmark(arguments: argparse.Namespace) -> None:
         groups.pop("ice", None)  # it has the same cases as the other group
     for group, count in groups.items():
         title = "all but smooth" if group == "ice" else f"{group}: {KINDS[group]}"
-        print(f"\n{title} ({count} cases, {arguments.split})")
+        print(f"\n{title} ({count} {'case' if count == 1 else 'cases'}, {arguments.split})")
         print(format_results(results, group))
     print(format_real(results.get("real", {})))
     if arguments.output:
-        write_json(Path(arguments.output), results)
+        write_json(output, results)
         print(f"wrote {arguments.output}")
 
 

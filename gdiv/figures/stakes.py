@@ -6,6 +6,7 @@ import matplotlib.dates as mdates
 import matplotlib.pyplot as plt
 import numpy as np
 import pandas as pd
+from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
@@ -40,12 +41,13 @@ def plot_stakes(table: pd.DataFrame, paper: pd.DataFrame | None = None) -> Figur
     """
     panels = {"": table}
     if paper is not None:
-        panels = {"this study": table, "for comparison: the paper, on real scenes": paper}
+        panels = {"this study": table, "for comparison, the paper:\nreal Mer de Glace": paper}
     matchers = dict.fromkeys(name for rows in panels.values() for name in rows.matcher)
     markers = dict(zip(matchers, cycle(MARKERS)))
     figure = plt.figure(figsize=(FIGURE_WIDTH, 3.4))
-    figure.subplots(1, len(panels), sharey=True)
-    handles = {}
+    widths = [rows.name.nunique() for rows in panels.values()]
+    figure.subplots(1, len(panels), sharey=True, width_ratios=widths)
+    handles: dict[str, Artist] = {}
     for axis, (title, rows) in zip(figure.axes, panels.items(), strict=True):
         _draw_residuals(axis, rows, markers)
         axis.set_title(title, loc="left")
@@ -72,9 +74,9 @@ def _draw_residuals(axis: Axes, table: pd.DataFrame, markers: dict[str, str]) ->
         axis.errorbar(places, differences, rows.error, color=colour, fmt="none", elinewidth=1)
         label = matcher_label(matcher)
         axis.scatter(places, differences, color=colour, marker=markers[matcher], s=26, label=label)
-    labels = [f"{name}\n{speed:.1f} m/yr" for name, speed in measured.items()]
+    labels = [f"{name}\n{speed:.1f}" for name, speed in measured.items()]
     axis.set_xticks(range(len(measured)), labels)
-    axis.set(xlabel="stake and its measured speed", xlim=(-0.5, len(measured) - 0.5))
+    axis.set(xlabel="stake, measured speed (m/yr)", xlim=(-0.5, len(measured) - 0.5))
 
 
 @styled()

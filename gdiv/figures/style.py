@@ -50,7 +50,7 @@ VERMILION = "#D55E00"
 ORANGE = "#E69F00"
 #: Colours of series that are not matchers, such as networks, stakes or kinds of mosaic.
 PALETTE = [BLUE, VERMILION, "#009E73", "#CC79A7", ORANGE, "#56B4E9", "#000000"]
-#: Shapes of the series of a graph, in order. Colours alone cannot be told apart in grey print.
+#: Shapes of the series of a graph, in order. Colours alone cannot be distinguished in grey print.
 MARKERS = ("o", "s", "^", "D", "v", "X", "P", "*")
 
 MOVING_FRACTION = 0.1  # of the colour limit; slower pixels get no arrow. Chosen by eye on the twin.

@@ -33,6 +33,7 @@ def paper_stakes() -> pd.DataFrame:
     >>> paper_stakes().iloc[-1].tolist()
     ['stake 4', 31.28, 'RAFT of the paper', 25.05, nan]
     """
-    speeds = STAKES.rename(columns={"raft": "RAFT of the paper"}).reset_index(names="name")
+    labels = {"horn-schunck": "Horn-Schunck of the paper", "raft": "RAFT of the paper"}
+    speeds = STAKES.rename(columns=labels).reset_index(names="name")
     table = speeds.melt(["name", "measured"], var_name="matcher", value_name="estimated")
     return table.assign(error=float("nan"))

@@ -24,8 +24,12 @@ DPI = 150
 TITLE_SIZE = 9
 #: Tag that makes phones display a page at device width.
 VIEWPORT = '<meta name="viewport" content="width=device-width, initial-scale=1">'
-#: JavaScript that names the handles of sliders for screen readers.
-NAME_HANDLES = """
+#: JavaScript that names parts of the map for screen readers, and lets the Enter key open a tab.
+ACCESSIBILITY = """
+document.querySelector("[data-root-id]").role = "main"
+document.addEventListener("keydown", event => {
+  if (event.key == "Enter") event.composedPath()[0].closest(".bk-tab")?.click()
+})
 for (const slider of sliders) {
   const handle = Bokeh.index.find_one(slider).shadow_el.querySelector("[role=slider]")
   handle.setAttribute("aria-label", slider.title)
@@ -139,7 +143,7 @@ class Publishing(SavedResults):
         document = Document()
         document.add_root(view)
         sliders = {"sliders": list(view.select({"type": Slider}))}
-        document.js_on_event("document_ready", CustomJS(args=sliders, code=NAME_HANDLES))
+        document.js_on_event("document_ready", CustomJS(args=sliders, code=ACCESSIBILITY))
         html = file_html(document, INLINE, f"gdiv: {self.subject}")
         # Panel, imported by hvplot, adds an external script that the map does not need.
         html = re.sub(r'<script src="static/.*?</script>', "", html, flags=re.DOTALL)

@@ -3,6 +3,7 @@
 import importlib
 import sys
 
+import numpy as np
 import pytest
 
 import gdiv
@@ -33,11 +34,30 @@ def test_an_unwritable_store_raises_an_error_at_once(tmp_path):
         gdiv.run_benchmark(["zero"], "dev", CASES, store=tmp_path / "file" / "store")
 
 
-def test_a_benchmark_resumes_without_matching_again(tmp_path, monkeypatch):
+def test_a_benchmark_resumes_without_matching_again(tmp_path, monkeypatch, capsys):
     first = gdiv.run_benchmark(["zero"], "dev", CASES, store=tmp_path)
     monkeypatch.setattr(evaluation, "match_contestant", lambda *_: pytest.fail("matched again"))
     second = gdiv.run_benchmark(["zero"], "dev", CASES, store=tmp_path)
     assert first["rows"] == second["rows"]
+    assert capsys.readouterr().out.count("scores reused") == 1
+
+
+def test_a_setting_that_only_affects_large_motion_is_noticed(monkeypatch):
+    def match(reference, secondary):
+        return np.clip(gdiv.match_images(reference, secondary, "dis")[:2], -limit, limit)
+
+    monkeypatch.setattr(running, "_import", lambda _: match)
+    limit = 40
+    first = running.contestant("fractions:match").identity
+    assert running.contestant("fractions:match").identity == first
+    limit = 6
+    assert running.contestant("fractions:match").identity != first
+
+
+def test_a_reversed_sign_gives_a_warning(monkeypatch):
+    monkeypatch.setattr(running, "_import", lambda _: lambda a, b: gdiv.match_images(b, a, "dis"))
+    with pytest.warns(UserWarning, match=r"\(-2, -1\) for a displacement of \(2, 1\)"):
+        running.contestant("fractions:match")
 
 
 def test_new_weights_of_a_function_are_scored_anew(tmp_path, monkeypatch):
@@ -61,7 +81,8 @@ def test_new_weights_of_a_function_are_scored_anew(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("result", "message"),
     [
-        ("reference", "fails on a pair of 128 x 128 pixels: matcher 'faulty:match' returned 128"),
+        ("reference", r"fails on a pair of 128 x 128 pixels: .* values of shape \(128, 128\)"),
+        ("{}['flow']", r"KeyError: 'flow' \(faulty.py, line 2\)"),
         ("[reference * 0 - 3] * 4", "return standard errors in pixels, not their logarithm"),
         (
             "reference.reshape(128, 128), reference",
@@ -119,6 +140,9 @@ def test_a_matcher_scored_on_its_training_cases_is_marked(tmp_path, monkeypatch)
         (["--matcher", "horn"], "no matcher 'horn'"),
         (["--matcher", "no_module:match"], "in the folder of no_module.py, or install"),
         (["--matcher", "fractions:Fraction"], "fractions:Fraction is a class"),
+        (["--matcher", "mine.py:match"], "without .py: mine:match"),
+        (["--matcher", "math:pi"], "neither a function nor a matcher: "),
+        (["--output", "nowhere/scores.json"], "must name a file in an existing folder"),
         (["--cases", "surge"], "no case 'surge'"),
         (["--scenes", "nowhere"], "the folder of real scenes, nowhere, does not exist"),
         (

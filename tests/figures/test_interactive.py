@@ -126,7 +126,7 @@ def test_the_saved_map_works_without_a_network(smoke, browser):
     page.wait_for_function(
         f"{SERIES_TITLE}.includes('RAFT hybrid: ') && {SERIES_TITLE}.includes(' E, ')"
     )
-    tabs.last.click()
+    tabs.last.press("Enter")
     page.wait_for_function(f"{SERIES_TITLE}.includes('Horn-Schunck: ')")
     page.locator(".noUi-handle").focus()
     page.keyboard.press("Home")

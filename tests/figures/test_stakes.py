@@ -20,7 +20,7 @@ def test_stakes_show_the_difference_from_the_measured_speed_of_every_matcher():
     assert axis.get_ylabel() == "estimated − measured (m/yr)"
     assert legend_of(figure) == ["DIS", "RAFT hybrid"]
     labels = [label.get_text() for label in axis.get_xticklabels()]
-    assert labels == ["A\n10.0 m/yr", "B\n20.0 m/yr"]
+    assert labels == ["A\n10.0", "B\n20.0"]
     bars, dis, _, raft = axis.collections
     dis, raft = dis.get_offsets(), raft.get_offsets()
     lengths = [np.ptp(segment[:, 1]) for segment in bars.get_segments()]
@@ -38,7 +38,7 @@ def test_the_stakes_of_the_paper_are_drawn_beside_ours_on_the_same_scale():
     assert paper.collections[-1].get_offsets()[-1, 1] == pytest.approx(29.97 - 40.43)
     handles = figure.legends[0].legend_handles
     shapes = {handle.get_paths()[0].vertices.tobytes() for handle in handles}
-    assert len(shapes) == len(handles) == 4, "methods can be told apart without colour"
+    assert len(shapes) == len(handles) == 4, "methods can be distinguished without colour"
 
 
 def test_profiles_show_the_error_of_the_highlighted_matcher():

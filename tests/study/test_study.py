@@ -2,6 +2,7 @@
 
 import re
 
+import numpy as np
 import pandas as pd
 import pytest
 
@@ -80,3 +81,12 @@ def test_numeric_names_remain_text(tmp_path):
     study.save("stakes", stakes.assign(name=["1", "2"]))
     assert study.open("scenes").id.tolist() == ["20200731"]
     assert study.open("stakes").name.tolist() == ["1", "2"]
+
+
+def test_maps_lie_on_a_hillshade_only_if_there_is_a_terrain_model(smoke, monkeypatch):
+    study = open_study("mer-de-glace", "smoke", workspace=str(smoke))
+    scene = study.background()
+    assert study.hillshade().shape == scene.shape
+    assert not np.allclose(study.hillshade(), scene, equal_nan=True)
+    monkeypatch.setattr("gdiv.study.study.read_truth", lambda *_: None)
+    assert np.array_equal(study.hillshade(), scene, equal_nan=True)

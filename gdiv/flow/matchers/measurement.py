@@ -203,7 +203,7 @@ def check_components(
         raise ValueError(f"matcher {name!r} returned no equal arrays: {error}") from None
     if len(found) not in (2, 4) or found.shape[1:] != shape:
         raise ValueError(
-            f"matcher {name!r} returned {len(found)} arrays of shape {found.shape[1:]}; "
+            f"matcher {name!r} returned values of shape {found.shape}; "
             f"return u and v of shape {shape}, optionally followed by sigma_u and sigma_v"
         )
     flow, sigma = found[:2], found[2:]

@@ -56,6 +56,11 @@ class UnknownMatcherError(FixableError, ValueError):
     def __init__(self, name: str) -> None:
         close = difflib.get_close_matches(name.lower(), list_matchers(), n=1)
         hint = f" Did you mean {close[0]!r}?" if close else ""
+        if ":" in name:
+            hint = (
+                " Only the benchmark imports a matcher by its module. Elsewhere, use "
+                f"gdiv.register_matcher or an entry point of the group {ENTRY_POINTS}."
+            )
         existing = ", ".join(list_matchers())
         super().__init__(f"no matcher {name!r}; choose from: {existing}.{hint}")
 

@@ -120,7 +120,7 @@ def test_a_wrong_shape_raises_an_error_that_names_the_matcher(shifted):
     kept = Shifted.match
     Shifted.match = lambda self, a, b: (a[:2], b[:2])
     try:
-        with pytest.raises(ValueError, match="matcher 'shifted' returned 2 arrays"):
+        with pytest.raises(ValueError, match="matcher 'shifted' returned values of shape"):
             gdiv.match_images(*np.zeros((2, 64, 64), np.float32), "shifted")
     finally:
         Shifted.match = kept
