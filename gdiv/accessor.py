@@ -1,5 +1,6 @@
 """The accessor ``.gdiv`` of xarray datasets with velocities: export, reproject and plot."""
 
+import warnings
 from pathlib import Path
 from typing import Any
 
@@ -106,11 +107,16 @@ class GdivAccessor:
         Returns
         -------
         tuple of two floats
-            Mean speed and its standard error (one sigma), over pixels that are not NaN.
+            Mean speed and its standard error (one sigma), over pixels that are not NaN. Both are
+            NaN, with a warning, if there is no such pixel.
         """
         from gdiv.velocity.mean_error import mean_speed
 
-        return mean_speed(self._require_map("v", "v_error"), length)
+        dataset = self._require_map("v", "v_error")
+        if dataset.v.isnull().all():
+            message = "no pixel has a speed; check the selected coordinates and flags"
+            warnings.warn(message, stacklevel=2)
+        return mean_speed(dataset, length)
 
     def plot(self, max_speed: float | None = None, image: Any = None) -> Any:
         """Plot speed, arrows along the flow, and the error of the speed.

@@ -2,11 +2,13 @@
 
 import argparse
 import hashlib
+import shlex
 import shutil
 from pathlib import Path
 
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.files import read_record
+from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.folder import describe_files
 from gdiv.imagery.folder_items import write_items
 from gdiv.imagery.folder_table import format_files
@@ -79,6 +81,8 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
         )
     scenes = describe_files(folder, arguments.band)
     print(format_files(scenes))
+    if (folder / TERRAIN_FILE).exists():
+        print(f"{TERRAIN_FILE} is used for the hillshade, and to flag velocities that point uphill")
     key = key_of(folder.name)
     if key in load_catalog().glaciers:
         key += "-own"
@@ -91,6 +95,9 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
         arguments.workspace = str(default_workspace(name, arguments.profile, ""))
     catalog = write_catalog(folder, key, entry)
     print(f"\nentry of the catalog, {catalog}:\n{catalog.read_text(encoding='utf-8')}")
+    command = ["gdiv", "run", key, "--profile", arguments.profile, "--catalog", str(catalog)]
+    command += ["--source", arguments.source, "--workspace", arguments.workspace]
+    print(f"after editing it, run: {shlex.join(command)}\n")
     return catalog
 
 
@@ -103,7 +110,9 @@ def _report(folder: Path) -> None:
         for number, title in titles.items()
         if number in state
     }
-    print(f"\n{claims.format_claims(claims.read_claims(folder), groups)}\n")
+    recorded = claims.read_claims(folder)
+    groups["in short"] = ["scenes.synthetic", "mosaic.speed", "product.error", "product.pairs"]
+    print(f"\n{claims.format_claims(recorded, groups)}\n")
     results = _relative_if_below(folder)
     print(f"results: {results}")
     print("  claims.json, notebooks/ (executed), figures/, data/, products/")

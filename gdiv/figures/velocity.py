@@ -195,7 +195,7 @@ def plot_velocity(
         ``(y, x)``. If it has ``flags``, the outline is drawn on the speed.
     max_speed : float, optional
         Upper colour limit in m/yr; by default the 98th percentile of the speed. Pixels slower than
-        10 % of it have no arrow.
+        10 % of it, or than twice their error, have no arrow.
     image : ndarray, shape (H, W), optional
         Image below the maps.
 
@@ -277,15 +277,15 @@ def _draw_counts(
 
 
 def _draw_arrows(axis: Axes, product: xr.Dataset, min_speed: float) -> None:
-    """Draw arrows of one length along the flow, where the ice is faster than `min_speed`."""
+    """Draw arrows of one length along the flow, where the speed exceeds `min_speed` and 2 sigma."""
     step = max(product.sizes["x"] // ARROWS_PER_ROW, 1)
     every = slice(step // 2, None, step)
-    thinned = product[["vx", "vy"]].isel(x=every, y=every)
+    thinned = product[["vx", "vy", "v_error"]].isel(x=every, y=every)
     x, y = np.meshgrid(thinned.x / METRES_PER_KM, thinned.y / METRES_PER_KM)
     vx = thinned.vx.transpose("y", "x").values
     vy = thinned.vy.transpose("y", "x").values
     length = np.hypot(vx, vy)
-    moving = length > min_speed
+    moving = length > np.fmax(min_speed, 2 * thinned.v_error.transpose("y", "x").values)
     axis.quiver(
         x[moving],
         y[moving],

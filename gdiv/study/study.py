@@ -3,6 +3,7 @@
 from functools import cached_property
 
 import geopandas as gpd
+import numpy as np
 import pandas as pd
 import xarray as xr
 from odc.geo.geobox import GeoBox
@@ -15,11 +16,18 @@ from gdiv.images.arrays import Image
 from gdiv.study.publishing import Publishing
 from gdiv.twin.truth import read_truth
 from gdiv.velocity import products
+from gdiv.velocity.annual import combine_displacements
 from gdiv.velocity.filters import against_slope
 from gdiv.velocity.flags import flag_pixels
 from gdiv.version import __version__
 
 __all__ = ["Study"]
+
+#: Pairs, and pixels per side, from which the colour limit of speeds is estimated.
+SAMPLED_PAIRS = 3
+SAMPLED_SIDE = 300
+#: Fraction of the ice that the colour scale covers at least; faster vectors are often outliers.
+FAST_QUANTILE = 0.95
 
 
 class Study(Publishing):
@@ -69,6 +77,14 @@ class Study(Publishing):
         if elevation is None:
             return self.background()
         return shade_terrain(elevation, self.grid.resolution.x)
+
+    def speed_limit(self) -> float:
+        """Upper colour limit of speeds, m/yr: that of the catalog, unless much ice is faster."""
+        every = slice(None, None, max(self.grid.shape) // SAMPLED_SIDE + 1)
+        labels = self.open("labels").isel(pair=slice(SAMPLED_PAIRS), y=every, x=every)
+        ice = self.open("masks").glacier.isel(y=every, x=every).values
+        speeds = pd.Series(combine_displacements(labels, "median").v.values[ice])
+        return float(np.fmax(self.glacier.speed[1], speeds.quantile(FAST_QUANTILE)))
 
     def product(self, matcher: str) -> xr.Dataset:
         """Make the velocity product of a matcher from its mosaic.

@@ -138,6 +138,13 @@ def format_summary(summary: dict[str, Any]) -> str:
             "surface, or the ice moved by more pixels than the matcher finds; try other dates or "
             "larger pixels"
         )
+    speed, error = summary["median_speed"], summary["median_error"]
+    if summary["target"] == "ice" and speed is not None and error and speed < 2 * error:
+        lines.append(
+            f"little motion: the median displacement, {speed / summary['pixel_speed']:.2f} px, is "
+            "less than twice the error, so many vectors are noise; try images that are farther "
+            "apart in time"
+        )
     return "\n".join(lines)
 
 

@@ -1,5 +1,7 @@
 """Commands of a study."""
 
+import shlex
+
 import geopandas as gpd
 import pytest
 import shapely
@@ -49,3 +51,7 @@ def test_user_scenes_run_without_a_catalog_entry(tmp_path, monkeypatch, capsys, 
     assert called["source"] == str(scenes / "items.json")
     out = capsys.readouterr().out
     assert "rule: annual" in out and "epsg: 32632" in out and "outline: ../outline.gpkg" in out
+    first = called.copy()
+    called.clear()
+    assert main(shlex.split(out.partition("run: gdiv")[2])) == 0
+    assert called == first, "the printed command repeats the same study"

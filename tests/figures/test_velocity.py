@@ -58,6 +58,12 @@ def test_velocity_has_panels_for_speed_error_and_pairs_or_quality():
     assert titles_of(plot_velocity(alone).axes[:3]) == [*titles[:2], "quality (0 to 1)"]
 
 
+def test_noise_has_no_arrows():
+    velocity = make_velocity()
+    (arrows,) = plot_velocity(velocity.assign(v_error=velocity.v)).axes[0].collections
+    assert arrows.N == 0
+
+
 def test_the_outline_is_drawn_on_the_speed():
     """Without it, the apparent motion of the ground beside the ice would look like ice."""
     velocity = make_velocity()

@@ -1,6 +1,7 @@
 """Save, open and record the results of a study."""
 
 import re
+from dataclasses import replace
 
 import numpy as np
 import pandas as pd
@@ -90,3 +91,10 @@ def test_maps_lie_on_a_hillshade_only_if_there_is_a_terrain_model(smoke, monkeyp
     assert not np.allclose(study.hillshade(), scene, equal_nan=True)
     monkeypatch.setattr("gdiv.study.study.read_truth", lambda *_: None)
     assert np.array_equal(study.hillshade(), scene, equal_nan=True)
+
+
+def test_the_colour_limit_is_raised_for_ice_that_is_faster_than_expected(smoke):
+    study = open_study("mer-de-glace", "smoke", workspace=str(smoke))
+    assert study.speed_limit() == 90
+    slow = replace(study, glacier=study.glacier.model_copy(update={"speed": (0, 10)}))
+    assert 60 < slow.speed_limit() < 90

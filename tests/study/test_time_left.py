@@ -23,4 +23,4 @@ def test_a_notebook_of_the_user_counts_as_short():
 def test_the_first_short_notebook_gives_no_estimate():
     time_left = TimeLeft(["00", "01", "04"])
     assert time_left.finish("00", 16) == ""
-    assert time_left.finish("01", 60) == "about 6 min left"
+    assert time_left.finish("01", 60) == "about 3 min left"

@@ -45,7 +45,8 @@ def test_ice_and_stable_ground_are_summarised(pair, velocity):
     assert summarise_pair(pair, rising)["speed_p95"] == pytest.approx(95, abs=1)
     text = format_summary(summary)
     assert "ice with a velocity: 50 %" in text and "(+0.25, -0.50) px from 9 blocks" in text
-    assert "few vectors" not in text
+    assert "few vectors" not in text and "little motion" not in text
+    assert "displacement, 0.50 px, is less" in format_summary(summary | {"median_speed": 5.0})
     assert "few vectors: new snow" in format_summary(summary | {"with_velocity": 0.02})
     times = {"reference_date": "2023-08-01T08:00:00", "secondary_date": "2023-08-01T20:00:00"}
     hourly = format_summary(summary | times | {"days": 0.5})
