@@ -128,7 +128,7 @@ def test_idioms_can_be_checked_in_a_downloaded_archive(tmp_path):
     script.parent.mkdir()
     script.write_bytes((ROOT / ".ci" / "idioms").read_bytes())
     done = subprocess.run([sys.executable, script], capture_output=True, text=True)
-    assert (done.returncode, done.stderr) == (0, "") and "no clone" in done.stdout
+    assert (done.returncode, done.stderr) == (0, "") and "not a clone" in done.stdout
 
 
 def test_links_in_documents_have_a_target():

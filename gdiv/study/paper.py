@@ -30,7 +30,7 @@ def paper_stakes() -> pd.DataFrame:
 
     Examples
     --------
-    >>> paper_stakes().iloc[-1].tolist()
+    >>> paper_stakes().values[-1].tolist()
     ['stake 4', 31.28, 'RAFT of the paper', 25.05, nan]
     """
     labels = {"horn-schunck": "Horn-Schunck of the paper", "raft": "RAFT of the paper"}

@@ -14,7 +14,6 @@ from gdiv.imagery.outlines import read_outline
 from gdiv.imagery.pixel_checks import crs_name
 from gdiv.images.arrays import Image
 from gdiv.study.publishing import Publishing
-from gdiv.twin.truth import read_truth
 from gdiv.velocity import products
 from gdiv.velocity.annual import combine_displacements
 from gdiv.velocity.filters import against_slope
@@ -72,6 +71,8 @@ class Study(Publishing):
 
     def hillshade(self) -> Image:
         """Shaded terrain as a background for maps; `background` if there is no terrain model."""
+        from gdiv.twin.truth import read_truth  # loads Numba, which most commands do not need
+
         truth = read_truth(self.companions, self.open("masks"), ["elevation"])
         elevation = self.elevation_on(self.grid) if truth is None else truth.elevation.values
         if elevation is None:

@@ -89,7 +89,7 @@ def test_maps_lie_on_a_hillshade_only_if_there_is_a_terrain_model(smoke, monkeyp
     scene = study.background()
     assert study.hillshade().shape == scene.shape
     assert not np.allclose(study.hillshade(), scene, equal_nan=True)
-    monkeypatch.setattr("gdiv.study.study.read_truth", lambda *_: None)
+    monkeypatch.setattr("gdiv.twin.truth.read_truth", lambda *_: None)
     assert np.array_equal(study.hillshade(), scene, equal_nan=True)
 
 

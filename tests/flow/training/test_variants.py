@@ -42,7 +42,8 @@ def test_variants_are_trained_in_place_and_scored(samples, tmp_path):
     assert scores["the labels themselves"].truth == pytest.approx(0)
     # Here the labels are the truth.
     assert all(np.isclose(score.labels, score.truth) for score in scores.values())
-    assert scores["fine-tuned"].truth_low < scores["fine-tuned"].truth_high
+    several = score_variants([], shipped, samples["train"], samples["train"])["as shipped"]
+    assert several.truth_low < several.truth < several.truth_high
 
 
 def test_repeating_a_study_replaces_its_checkpoints_without_a_warning(samples, tmp_path, recwarn):
