@@ -20,7 +20,8 @@ def samples():
     pair, flow = make_renderer(3 * SIDE).samples(1)[0]
     sets = ("train", "validation", "test")
     tiles = {name: [Tile(0, SIDE * row, 0, 0, name)] for row, name in enumerate(sets)}
-    return {name: Samples(pair, [(0, 1)], flow[None], tiles[name], SIDE) for name in sets}
+    tiles["all"] = [tile for name in sets for tile in tiles[name]]
+    return {name: Samples(pair, [(0, 1)], flow[None], tiles[name], SIDE) for name in tiles}
 
 
 def test_variants_are_trained_in_place_and_scored(samples, tmp_path):
@@ -42,7 +43,7 @@ def test_variants_are_trained_in_place_and_scored(samples, tmp_path):
     assert scores["the labels themselves"].truth == pytest.approx(0)
     # Here the labels are the truth.
     assert all(np.isclose(score.labels, score.truth) for score in scores.values())
-    several = score_variants([], shipped, samples["train"], samples["train"])["as shipped"]
+    several = score_variants([], shipped, samples["all"], samples["all"])["as shipped"]
     assert several.truth_low < several.truth < several.truth_high
 
 
