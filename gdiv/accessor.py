@@ -1,6 +1,5 @@
 """The accessor ``.gdiv`` of xarray datasets with velocities: export, reproject and plot."""
 
-import warnings
 from pathlib import Path
 from typing import Any
 
@@ -112,11 +111,7 @@ class GdivAccessor:
         """
         from gdiv.velocity.mean_error import mean_speed
 
-        dataset = self._require_map("v", "v_error")
-        if dataset.v.isnull().all():
-            message = "no pixel has a speed; check the selected coordinates and flags"
-            warnings.warn(message, stacklevel=2)
-        return mean_speed(dataset, length)
+        return mean_speed(self._require_map("v", "v_error"), length)
 
     def plot(self, max_speed: float | None = None, image: Any = None) -> Any:
         """Plot speed, arrows along the flow, and the error of the speed.

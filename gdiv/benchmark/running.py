@@ -1,10 +1,9 @@
-"""Run the benchmark for registered matchers or user-defined functions, given by name."""
+"""Run the benchmark for registered matchers or user-defined functions."""
 
 import hashlib
-import importlib
-import sys
 import tempfile
 import warnings
+from collections import Counter
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
@@ -25,9 +24,8 @@ from gdiv.benchmark.kinds import BenchmarkError
 from gdiv.benchmark.results import UNIT, summarise_benchmark
 from gdiv.benchmark.suite import cache_folder, list_cases
 from gdiv.flow.matchers.matching import match_images
-from gdiv.flow.matchers.protocol import Matcher, check_matcher
-from gdiv.flow.matchers.registry import get_matcher
-from gdiv.flow.matchers.source_code import source_files, source_hash
+from gdiv.flow.matchers.source_code import source_files
+from gdiv.flow.matchers.unregistered import FunctionMatcher, MatcherLike, as_matcher
 from gdiv.images.arrays import Flow
 from gdiv.images.textures import fractal_texture
 from gdiv.study.provenance import code_hash
@@ -44,15 +42,14 @@ TEST_SIDE = 128
 TEST_SHIFTS = ((2, 1), (16, -12))
 
 
-def contestant(name: str) -> Contestant:
+def contestant(matcher: MatcherLike) -> Contestant:
     """Make a contestant from a registered matcher or a function.
 
     Parameters
     ----------
-    name : str
-        Name of a registered matcher, or ``package.module:function``. The function takes the
-        reference and the secondary ``(H, W)`` and returns u and v, or u, v and their standard
-        errors, in pixels.
+    matcher : str, Matcher or callable
+        Matcher, as in `run_benchmark`. A function takes the reference and the secondary ``(H, W)``
+        and returns u and v, or u, v and their standard errors, in pixels.
 
     Returns
     -------
@@ -62,23 +59,23 @@ def contestant(name: str) -> Contestant:
     Raises
     ------
     BenchmarkError
-        If the function cannot be imported, or fails on a small pair.
-    UnknownMatcherError
+        If the matcher fails on a small pair.
+    UnknownMatcherError, MatcherImportError
         If no matcher has this name.
     """
-    if ":" in name:
-        function = _import(name)
-        if isinstance(function, Matcher):
-            function = partial(match_images, matcher=function)
-        package = name.partition(":")[0].partition(".")[0]
-        sources = b"".join(path.read_bytes() for path in source_files(package))
-        identity = code_hash() + hashlib.sha256(sources).hexdigest()[:16]
-        return _tested(Contestant(name, function, identity))
-    matcher = get_matcher(name)  # raises if the matcher is unknown or a package is missing
-    identity = code_hash() + source_hash([name])
-    function = partial(match_images, matcher=name)
-    entry = Contestant(name, function, identity, TRAINED_ON.get(name, ()))
-    return entry if type(matcher).__module__.startswith("gdiv.") else _tested(entry)
+    chosen = as_matcher(matcher)
+    name = matcher if isinstance(matcher, str) else chosen.name
+    if isinstance(chosen, FunctionMatcher):
+        function = chosen.match  # without gdiv's estimate of errors, to time the function alone
+    else:
+        function = partial(match_images, matcher=chosen)
+    module = name.partition(":")[0] if ":" in name else type(chosen).__module__
+    package = module.partition(".")[0]
+    if package == "gdiv" and matcher == chosen.name:
+        return Contestant(name, function, code_hash(), TRAINED_ON.get(name, ()))
+    sources = b"".join(path.read_bytes() for path in source_files(package))
+    identity = code_hash() + hashlib.sha256(sources).hexdigest()[:16]
+    return _tested(Contestant(name, function, identity))
 
 
 def _tested(entry: Contestant) -> Contestant:
@@ -114,34 +111,8 @@ def _check_direction(name: str, flow: Flow) -> None:
         )
 
 
-def _import(name: str) -> Any:
-    """Import ``package.module:function``, or a matcher, also from the current folder."""
-    module, _, function = name.partition(":")
-    if module.endswith(".py"):
-        raise BenchmarkError(f"name the module without .py: {module[:-3]}:{function}")
-    here = str(Path.cwd())
-    if here not in sys.path:
-        sys.path.insert(0, here)
-    try:
-        found = getattr(importlib.import_module(module), function)
-    except Exception as error:  # the module may fail in any way
-        missing = isinstance(error, ModuleNotFoundError) and error.name == module
-        cure = f"; run the command in the folder of {module}.py, or install it" if missing else ""
-        raise BenchmarkError(f"{name} cannot be imported: {error}{cure}") from error
-    if isinstance(found, type):
-        raise BenchmarkError(
-            f"{name} is a class; name an object of it, or a function of two images"
-        )
-    if not callable(found):
-        try:
-            check_matcher(found)
-        except (TypeError, ValueError) as error:
-            raise BenchmarkError(f"{name} is neither a function nor a matcher: {error}") from None
-    return found
-
-
 def run_benchmark(
-    matchers: str | Sequence[str],
+    matchers: MatcherLike | Sequence[MatcherLike],
     split: Split = "dev",
     cases: str | Sequence[str] = (),
     scenes: str | Path | None = None,
@@ -151,9 +122,9 @@ def run_benchmark(
 
     Parameters
     ----------
-    matchers : str or sequence of str
-        Registered matchers, or functions as ``package.module:function``; ``__main__:function`` for
-        one defined in a notebook. DIS, whose error is the unit of relative errors, is always added.
+    matchers : str, Matcher, callable, or a sequence of these
+        Names of registered matchers, matcher objects, functions of two images, or either of the
+        last two as ``package.module:object``. DIS, the unit of relative errors, is always added.
     split : {"dev", "test"}, optional
         Choose methods and settings on "dev", and score once on "test".
     cases : str or sequence of str, optional
@@ -173,10 +144,10 @@ def run_benchmark(
     Raises
     ------
     BenchmarkError
-        If a function cannot be imported, all cases are skipped, or scores cannot be stored.
+        If a matcher fails, all cases are skipped, or scores cannot be stored.
     TypeError
-        If a matcher or a case is not given by its name.
-    UnknownCaseError, UnknownMatcherError
+        If a case is not given by its name.
+    UnknownCaseError, UnknownMatcherError, MatcherImportError
         If there is no such case or matcher.
 
     Examples
@@ -187,15 +158,12 @@ def run_benchmark(
     >>> [row["matcher"] for row in results["rows"] if row["group"] == "ice"]
     ['dis', 'zero']
     """
-    matchers = _require_names(
-        matchers,
-        "matchers must be names: of registered matchers, or of functions as "
-        "'package.module:function', in a notebook '__main__:function'",
-    )
-    cases = _require_names(cases, "cases must be names, such as case.name")
+    cases = _as_list(cases)
+    if not all(isinstance(name, str) for name in cases):
+        raise TypeError("cases must be names, such as case.name")
     if split == "dev" and "real" in cases:
         raise BenchmarkError("real pairs belong to the test split; add --split test")
-    contestants = [contestant(name) for name in dict.fromkeys([UNIT, *matchers])]
+    contestants = _contestants([UNIT, *_as_list(matchers)])
     wanted = [name for name in cases if name != "real"]
     exact = list_cases(split, wanted) if wanted or not cases else []
     folder = _prepare_store(store)
@@ -212,14 +180,21 @@ def run_benchmark(
     return results
 
 
-def _require_names(values: Any, advice: str) -> Sequence[str]:
-    """Names, given as one or several; raise an error with the advice for anything else."""
+def _as_list(values: Any) -> list[Any]:
+    """Convert one value, a sequence, or names separated by commas to a list."""
     if isinstance(values, str):
         return values.split(",")
-    names = values if isinstance(values, Sequence) else [values]
-    if any(not isinstance(name, str) for name in names):
-        raise TypeError(advice)
-    return names
+    return list(values) if isinstance(values, Sequence) else [values]
+
+
+def _contestants(matchers: list[MatcherLike]) -> list[Contestant]:
+    """Make one contestant per matcher; scores are stored by name, so names must differ."""
+    distinct = [each for index, each in enumerate(matchers) if each not in matchers[:index]]
+    contestants = [contestant(matcher) for matcher in distinct]
+    name, count = Counter(each.name for each in contestants).most_common(1)[0]
+    if count > 1:
+        raise BenchmarkError(f"{count} matchers are named {name}; give each a different name")
+    return contestants
 
 
 def _prepare_store(store: str | Path | None) -> Path:

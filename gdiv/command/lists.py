@@ -8,6 +8,7 @@ from gdiv.benchmark.kinds import KINDS, BenchmarkError
 from gdiv.catalog import CATALOG_FILE, OWN_CATALOG, load_catalog, own_catalog
 from gdiv.files import write_json
 from gdiv.flow.matchers.registry import list_matchers, matcher_label
+from gdiv.wording import counted
 
 __all__ = ["show_benchmark", "show_catalogs", "show_glaciers", "show_matchers", "show_sources"]
 
@@ -37,13 +38,13 @@ def show_benchmark(arguments: argparse.Namespace) -> None:
         arguments.store or None,
     )
     for reason, count in Counter(results["skipped"].values()).items():
-        print(f"skipped {count} {'case' if count == 1 else 'cases'}: {reason}")
+        print(f"skipped {counted(count, 'case')}: {reason}")
     groups = dict(results.get("cases", {}))
     if len(groups.keys() - {"ice", "smooth"}) == 1:
         groups.pop("ice", None)  # it has the same cases as the other group
     for group, count in groups.items():
         title = "all but smooth" if group == "ice" else f"{group}: {KINDS[group]}"
-        print(f"\n{title} ({count} {'case' if count == 1 else 'cases'}, {arguments.split})")
+        print(f"\n{title} ({counted(count, 'case')}, {arguments.split})")
         print(format_results(results, group))
     print(format_real(results.get("real", {})))
     if arguments.output:

@@ -76,6 +76,12 @@ def make_parser() -> argparse.ArgumentParser:
     pair = commands.add_parser(
         "pair", help="compute the velocity between two images of any sensor and target"
     )
+    sample = commands.add_parser(
+        "sample", help="write two synthetic images and an outline, to try gdiv pair"
+    )
+    sample.add_argument(
+        "folder", nargs="?", default=".", metavar="FOLDER", help="default: the current folder"
+    )
     region = commands.add_parser(
         "region", help="plan or run all glaciers in a file of outlines or a catalog"
     )
@@ -161,7 +167,8 @@ def _add_pair_options(command: argparse.ArgumentParser) -> None:
         "--matcher",
         default="raft",
         metavar="NAME",
-        help="a matcher from `gdiv matchers`; default raft; dis is the fastest",
+        help="a matcher from `gdiv matchers`, or your own as module:object; default raft; dis is "
+        "the fastest",
     )
     command.add_argument(
         "--network",

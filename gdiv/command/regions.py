@@ -15,6 +15,7 @@ from gdiv.study.cluster import connect, use_cluster
 from gdiv.study.dependencies import hash_content
 from gdiv.study.execution import environment
 from gdiv.study.workspace import StudyError
+from gdiv.wording import counted
 
 __all__ = ["plan_or_run"]
 
@@ -86,7 +87,7 @@ def _plan(arguments: argparse.Namespace, folder: Path, keys: list[str]) -> dict[
         if reason and not (folder / key / SUMMARY).exists()
     }
     if len(refused) == len(keys):
-        raise StudyError(f"none of {len(keys)} glaciers can run; see {folder / PLAN}")
+        raise StudyError(f"no glacier can run; see {folder / PLAN}")
     print(f"\n{summarise_plan(plan, arguments.core_hour, arguments.gigabyte_month)}")
     return refused
 
@@ -151,8 +152,8 @@ def _run(
         )
     failed = table[table.status == "failed"]
     if len(failed) == len(table):
-        raise StudyError(f"all {len(table)} glaciers failed; see {folder / 'summary.csv'}")
-    print(f"\n{len(table) - len(failed)} of {len(table)} glaciers done")
+        raise StudyError(f"every glacier failed; see {folder / 'summary.csv'}")
+    print(f"\n{len(table) - len(failed)} of {counted(len(table), 'glacier')} done")
     for row in failed.itertuples():
         print(f"  failed: {row.glacier}: {shorten(str(row.reason), 200)}")
     print(f"results: {folder}: summary.csv, map.gpkg, map.png, collection.json")

@@ -1,6 +1,7 @@
 """Commands for user images: describe a folder of scenes, or compute one pair."""
 
 import argparse
+import shlex
 from pathlib import Path
 
 from gdiv.files import write_json
@@ -10,7 +11,7 @@ from gdiv.imagery.folder_table import format_files
 from gdiv.imagery.single_image import PairError
 from gdiv.study.space import is_full
 
-__all__ = ["compute_pair", "describe_folder"]
+__all__ = ["compute_pair", "describe_folder", "render_sample"]
 
 
 def describe_folder(arguments: argparse.Namespace) -> None:
@@ -26,16 +27,27 @@ def describe_folder(arguments: argparse.Namespace) -> None:
     )
 
 
+def render_sample(arguments: argparse.Namespace) -> None:
+    """Write a pair of synthetic images, and print the command that matches them."""
+    from gdiv.twin.sample import write_sample  # loads Numba, which most commands do not need
+
+    print("rendering the synthetic Mer de Glace (not satellite data)", flush=True)
+    files = [shlex.quote(file.as_posix()) for file in write_sample(Path(arguments.folder))]
+    reference, secondary, outline, _ = files
+    print(f"wrote {', '.join(files)}")
+    print(f"next: gdiv pair {reference} {secondary} --outline {outline} -o velocity")
+
+
 def compute_pair(arguments: argparse.Namespace) -> None:
     """Compute the velocity between two images, with a map and a summary."""
     # Imported here, so that other commands start fast.
     import gdiv
     from gdiv.flow.matchers.measurement import MIN_SIDE, check_options
-    from gdiv.flow.matchers.registry import get_matcher
+    from gdiv.flow.matchers.unregistered import as_matcher
     from gdiv.velocity.pair_summary import format_summary, summarise_pair
 
     # An unknown matcher or a wrong network ends the command before images are read.
-    matcher = get_matcher(arguments.matcher)
+    matcher = as_matcher(arguments.matcher)
     options = {"network": arguments.network} if arguments.network else {}
     try:
         check_options(matcher, options)
@@ -64,9 +76,9 @@ def compute_pair(arguments: argparse.Namespace) -> None:
     except OSError as error:
         raise PairError(f"cannot write to {folder} ({error.strerror or error})") from None
     size = f"{images.sizes['x']} x {images.sizes['y']} pixels"
-    print(f"matching {size} by {arguments.matcher}", flush=True)
+    print(f"matching {size} with {matcher.label}", flush=True)
     velocity = gdiv.velocity_from_pair(
-        images, matcher=arguments.matcher, min_quality=arguments.min_quality, **options
+        images, matcher=matcher, min_quality=arguments.min_quality, **options
     )
     summary = summarise_pair(images, velocity)
     try:

@@ -15,6 +15,7 @@ from gdiv.figures.panels import draw_colour_bar, draw_image, make_panels
 from gdiv.figures.scale_bar import draw_scale_bar
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, PALETTE, QUANTITY, SIGNED, SPEED, styled
 from gdiv.images.arrays import Component, Image, Mask
+from gdiv.wording import counted
 
 __all__ = ["colour_limit", "plot_pair", "plot_pair_network", "plot_pyramid", "plot_stripes"]
 
@@ -59,7 +60,7 @@ def plot_pair_network(scenes: pd.DataFrame, pairs: pd.DataFrame) -> Figure:
             ends = points[pair.reference], points[pair.secondary]
             _draw_arc(axis, *ends, height / np.ptp(x), color=colour, ls=line)
         count = (table.verdict == "use").sum()
-        axis.plot([], [], color=colour, ls=kept_line, label=f"{name} ({count} pairs)")
+        axis.plot([], [], color=colour, ls=kept_line, label=f"{name} ({counted(count, 'pair')})")
     if (pairs.verdict != "use").any():
         axis.plot([], [], color=INK, lw=0.8, ls=":", label="dropped pairs")
     axis.scatter(x, y, color=INK, s=16, zorder=3)

@@ -41,6 +41,8 @@ GAMMA = 0.75  # below 1 brightens dark rock, chosen by eye on the twin
 GLOBE_BOX = (1.03, 0.73, 0.27, 0.27)  # of the panel: left, bottom, width and height
 GLOBE_TILT = 0.7  # of the latitude, so that the globe shows more than the pole at high latitudes
 MARGIN = pd.Timedelta(days=5)  # before the first and after the last scene of all seasons
+#: Days up to which a timeline has several ticks per month; a longer one has at least two months.
+SHORT_SEASON = 62
 LABEL_LIFT = 6  # points from a dropped scene to its label
 LABEL_STEP = 9  # points, between the labels of neighbouring scenes
 # Labels of dropped scenes: the first entry whose key occurs in the reason.
@@ -168,6 +170,7 @@ def plot_timeline(scenes: pd.DataFrame) -> Figure:
     starts = {year: pd.Timestamp(year=int(year), month=3, day=1) for year in years}
     days = scenes.date - scenes.season_year.map(starts)
     first, last = days.min() - MARGIN, days.max() + MARGIN
+    tick_days = [1] if (last - first).days > SHORT_SEASON else [1, 5, 10, 15, 20, 25]
     figure, axes = plt.subplots(len(years), 1, figsize=size, squeeze=False)
     for axis, year in zip(axes.ravel(), years, strict=True):
         season = scenes[scenes.season_year == year].sort_values("date")
@@ -192,7 +195,7 @@ def plot_timeline(scenes: pd.DataFrame) -> Figure:
         axis.set_ylim(-0.5, 2.3)
         axis.set_title(f"season {year:.0f}", loc="left", color=INK)
         axis.spines["left"].set_visible(False)
-        axis.xaxis.set_major_locator(mdates.MonthLocator())
+        axis.xaxis.set_major_locator(mdates.DayLocator(tick_days))
         axis.xaxis.set_major_formatter(mdates.DateFormatter("%d %b"))
         axis.set_xlim(starts[year] + first, starts[year] + last)
     return figure

@@ -23,6 +23,7 @@ from gdiv.imagery.screening import link_reason
 
 if TYPE_CHECKING:
     from pystac_client import Client
+from gdiv.wording import counted
 
 __all__ = ["SceneError", "UnreachableError", "find_items", "open_service"]
 
@@ -98,7 +99,8 @@ def find_items(source: Source, glacier: Glacier, years: list[int]) -> list[dict[
     if not dated:
         spans = ", ".join("{} to {}".format(*glacier.season.dates(year)) for year in years)
         raise SceneError(
-            f"{location} has {len(items)} scenes over {glacier.label}, none of them within {spans}"
+            f"{location} has {counted(len(items), 'scene')} over {glacier.label}, "
+            f"but none within {spans}"
         )
     dated.sort(key=lambda entry: entry[:2])
     located = [_with_position_of_file(item, source) for _, _, item in dated]

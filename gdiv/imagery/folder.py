@@ -33,6 +33,7 @@ from gdiv.imagery.orbits import read_orbit
 from gdiv.imagery.pixel_checks import GridError, check_control, check_pixels, check_values
 from gdiv.imagery.rasters import find_fill, open_raster
 from gdiv.imagery.tables import read_table
+from gdiv.wording import counted
 
 __all__ = [
     "FolderError",
@@ -82,6 +83,8 @@ class SceneFile:
         Path of its scene classification below the folder; empty without one.
     band_count : int
         Number of bands in the file, including one of transparency.
+    scale_assumed : bool
+        True if the file states no scale, so that it was chosen by the data type.
     """
 
     name: str
@@ -96,6 +99,7 @@ class SceneFile:
     offset: float
     classification: str = ""
     band_count: int = 1
+    scale_assumed: bool = False
 
 
 def describe_files(folder: Path, band: str = "") -> list[SceneFile]:
@@ -153,7 +157,8 @@ def describe_files(folder: Path, band: str = "") -> list[SceneFile]:
     if faults:
         listed = "\n  ".join(faults[:MAX_FAULTS])
         more = f"\n  and {len(faults) - MAX_FAULTS} more" if len(faults) > MAX_FAULTS else ""
-        raise FolderError(f"{len(faults)} of {len(paths)} files cannot be used:\n  {listed}{more}")
+        files = counted(len(paths), "file")
+        raise FolderError(f"{len(faults)} of {files} cannot be used:\n  {listed}{more}")
     return sorted(scenes, key=lambda scene: (scene.moment, scene.name))
 
 
@@ -200,7 +205,8 @@ def _read_metadata(
         fill = find_fill(lambda window: file.read(number, window=window), file.shape)
         nodata = fill or nodata
     scale, offset = file.scales[number - 1], file.offsets[number - 1]
-    if (scale, offset) == (1, 0):
+    scale_assumed = (scale, offset) == (1, 0)
+    if scale_assumed:
         scale = SCALES.get(dtype, 1.0)
     return SceneFile(
         name=name,
@@ -214,6 +220,7 @@ def _read_metadata(
         scale=scale,
         offset=offset,
         band_count=file.count,
+        scale_assumed=scale_assumed,
     )
 
 

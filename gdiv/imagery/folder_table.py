@@ -20,6 +20,11 @@ PARTLY_MASKED = (
     "note: clouds are masked in no scene, because some scenes have no cloud mask; move these to "
     "another folder, or leave cloudy scenes out"
 )
+#: Printed if files state no scale.
+ASSUMED_SCALE = (
+    "note: the reflectance scale is assumed from the data type, because the files state none. "
+    "Matching uses local contrast, which does not depend on the scale"
+)
 
 
 def format_files(scenes: Sequence[SceneFile]) -> str:
@@ -33,7 +38,7 @@ def format_files(scenes: Sequence[SceneFile]) -> str:
     Returns
     -------
     str
-        Table with one row per scene, and notes on unknown orbits and missing cloud masks.
+        Table with one row per scene, and notes on missing orbits, cloud masks and scales.
     """
     rows = [
         {
@@ -56,6 +61,8 @@ def format_files(scenes: Sequence[SceneFile]) -> str:
         lines.append(UNKNOWN_ORBITS)
     if len({bool(scene.classification) for scene in scenes}) > 1:
         lines.append(PARTLY_MASKED)
+    if all(scene.scale_assumed for scene in scenes):
+        lines.append(ASSUMED_SCALE)
     return "\n".join(lines)
 
 

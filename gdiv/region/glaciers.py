@@ -81,8 +81,8 @@ def describe_glaciers(
     ice["identifier"] = _identifiers(ice)
     chosen = ice[ice.km2 >= min_area].sort_values("km2", ascending=False)
     if chosen.empty:
-        raise StudyError(f"{outlines} has {len(ice)} glaciers, none of at least {min_area:g} km²")
-    print(f"{len(chosen)} of {len(ice)} glaciers have at least {min_area:g} km²")
+        raise StudyError(f"{outlines} has no glacier of at least {min_area:g} km²")
+    print(f"glaciers of at least {min_area:g} km²: {len(chosen)} of {len(ice)}")
     folder.mkdir(parents=True, exist_ok=True)
     entries: dict[str, dict[str, Any]] = {}
     for row in chosen.itertuples():

@@ -13,6 +13,7 @@ from gdiv.imagery.archive import SceneError, UnreachableError
 from gdiv.imagery.grid import study_grid
 from gdiv.study.dry_run import BYTES, DIS_SECONDS, SCENE_BYTES, Plan, plan_run
 from gdiv.study.opening import PairingError, resolve_source
+from gdiv.wording import counted
 
 __all__ = ["CORE_HOUR", "GIGABYTE_MONTH", "PLAN", "plan_region", "summarise_plan"]
 
@@ -152,8 +153,8 @@ def summarise_plan(
     area = float(runnable.box.sum())
     rate = f"{1000 * cost / area:.2f}" if area else "unknown"
     return (
-        f"{len(plan)} glaciers, {len(plan) - len(runnable)} of which cannot run; "
-        f"{total.scenes:.0f} scenes, {total.pairs:.0f} pairs\n"
+        f"{counted(len(plan), 'glacier')}, {len(plan) - len(runnable)} of which cannot run; "
+        f"{total.scenes:.0f} scenes, {counted(total.pairs, 'pair')}\n"
         f"about {_format(total.gigabytes_read)} GB to read, {_format(total.core_hours)} "
         f"core-hours, {_format(total.gigabytes_stored)} GB stored\n"
         f"about {cost:.2f} US dollars at {core_hour:g} per core-hour and {gigabyte_month:g} per "

@@ -22,6 +22,7 @@ from gdiv.study.execution import environment
 from gdiv.study.workspace import locked
 from gdiv.tasks import CLUSTER_FAILURES
 from gdiv.threads import share_cores
+from gdiv.wording import counted
 
 __all__ = ["run_region"]
 
@@ -73,7 +74,8 @@ def run_region(
     folder.mkdir(parents=True, exist_ok=True)
     rows = {key: _failure(key, reason) for key, reason in (refused or {}).items()}
     waiting = [key for key in glaciers if key not in rows]
-    print(f"computing {len(waiting)} glaciers; messages: {folder / 'GLACIER' / 'log.txt'}")
+    log = folder / "GLACIER" / "log.txt"
+    print(f"computing {counted(len(waiting), 'glacier')}; messages: {log}")
     with locked(folder), environment(**share_cores(workers)):
         task = partial(
             _compute, profile=profile, source=source, matcher=matcher, region=folder, store=store
@@ -161,4 +163,5 @@ def _line(row: dict[str, Any]) -> str:
     """One line about a finished glacier."""
     if row["status"] == "failed":
         return f"{row['glacier']}: failed: {shorten(row['reason'], 160)}"
-    return f"{row['glacier']}: {row['pairs']} pairs, {row['speed']} ± {row['error']} m/yr"
+    pairs = counted(row["pairs"], "pair")
+    return f"{row['glacier']}: {pairs}, {row['speed']} ± {row['error']} m/yr"

@@ -142,7 +142,9 @@ CLAIMS = (
         "choices.one_pair", "m/yr", "RAFT hybrid, a single pair: RMS difference from {against}"
     ),
     DeclaredClaim(
-        "choices.all_pairs", "m/yr", "RAFT hybrid, all {count} pairs: RMS difference from {against}"
+        "choices.all_pairs",
+        "m/yr",
+        "RAFT hybrid, all pairs ({count}): RMS difference from {against}",
     ),
     DeclaredClaim(
         "choices.default", "m/yr", "RAFT hybrid mosaic, default: RMS difference from {against}"

@@ -31,7 +31,7 @@ from gdiv.twin.survey import write_outline, write_stakes
 from gdiv.twin.truth import write_truth
 from gdiv.twin.world import World
 
-__all__ = ["render_twin"]
+__all__ = ["render_acquisitions", "render_twin"]
 
 #: Maximum number of scenes rendered in parallel; each needs memory for all of its layers.
 MAX_PARALLEL = 4
@@ -115,6 +115,31 @@ def render_twin(
     write_json(items_file, {"type": "FeatureCollection", "features": features})
     progress_file.unlink()
     return items_file
+
+
+def render_acquisitions(
+    glacier: Glacier, geobox: GeoBox, plan: list[Acquisition], folder: Path, seed: int = 0
+) -> None:
+    """Render a few scenes of chosen dates with their truth, without items or resumption.
+
+    Parameters
+    ----------
+    glacier : Glacier
+        Entry of the catalog, with a description of its twin.
+    geobox : GeoBox
+        Grid of the scenes.
+    plan : list of Acquisition
+        Scenes in order of date.
+    folder : Path
+        Existing folder to write into.
+    seed : int, optional
+        Seed of all random numbers.
+    """
+    world = _build_world(glacier, geobox, plan, seed)
+    distortions = _draw_distortions(plan, world, seed)
+    for acquisition in plan:
+        _render_scene(folder, world, distortions, acquisition, seed)
+    _write_companions(folder, world, distortions)
 
 
 def _render_scene(

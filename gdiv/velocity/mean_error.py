@@ -1,6 +1,7 @@
 """Errors of means over an area, from the spatial correlation of errors."""
 
 import math
+import warnings
 from typing import NamedTuple
 
 import numpy as np
@@ -166,6 +167,10 @@ def mean_speed(velocity: xr.Dataset, length: float | None = None) -> tuple[float
     >>> round(mean, 1), round(error, 1)
     (30.0, 0.8)
     """
+    measured = velocity.v.notnull()
+    if not measured.any():
+        message = "no pixel has a speed; check the selected coordinates and flags"
+        warnings.warn(message, stacklevel=2)
     length = velocity.attrs.get(CORRELATION_LENGTH) if length is None else length
     if length is None or not length > 0:
         raise ValueError(
@@ -176,6 +181,5 @@ def mean_speed(velocity: xr.Dataset, length: float | None = None) -> tuple[float
             "the pixel size in metres is unknown; use a projected CRS and at least two columns"
         )
     spacing = abs(float(velocity.x[1] - velocity.x[0]))
-    measured = velocity.v.notnull()
     sigma = velocity.v_error.where(measured).values
     return float(velocity.v.mean()), error_of_mean(sigma, spacing, length).total

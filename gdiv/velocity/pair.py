@@ -10,8 +10,7 @@ import xarray as xr
 
 from gdiv.conventions import DAYS_PER_YEAR
 from gdiv.flow.matchers.matching import Match, match_images
-from gdiv.flow.matchers.measurement import as_matcher
-from gdiv.flow.matchers.protocol import Matcher
+from gdiv.flow.matchers.unregistered import MatcherLike, as_matcher
 from gdiv.imagery.items import MARKS
 from gdiv.imagery.shift import MAX_SPREAD, MIN_BLOCKS, measure_shift
 from gdiv.imagery.single_image import SYNTHETIC_MARK, PairError
@@ -31,7 +30,7 @@ __all__ = ["velocity_from_pair"]
 
 def velocity_from_pair(
     pair: xr.Dataset,
-    matcher: str | Matcher = "raft",
+    matcher: MatcherLike = "raft",
     *,
     min_quality: float = MIN_QUALITY,
     **options: Any,
@@ -44,8 +43,8 @@ def velocity_from_pair(
     ----------
     pair : xarray.Dataset
         Pair from `gdiv.open_pair`.
-    matcher : str or Matcher, optional
-        Name of a matcher, or a matcher object; `gdiv.list_matchers` lists the names. ``"raft"``
+    matcher : str, Matcher or callable, optional
+        Matcher, as in `gdiv.match_images`; `gdiv.list_matchers` lists the names. ``"raft"``
         needs PyTorch, ``"dis"`` is the fastest.
     min_quality : float, optional
         Minimum local correlation of a vector, 0 to 1; 0.3 by default. A larger value trades
@@ -183,7 +182,7 @@ def _title(pair: xr.Dataset, label: str) -> str:
     """Title with the matcher and the dates of both images."""
     dates = format_dates(pair.attrs["reference_date"], pair.attrs["secondary_date"])
     kind = " (synthetic images)" if SYNTHETIC_MARK in pair.attrs else ""
-    return f"Surface velocity by {label}, {dates}{kind}"
+    return f"Surface velocity from {label}, {dates}{kind}"
 
 
 def _as_dataset(

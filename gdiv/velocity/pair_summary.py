@@ -9,11 +9,28 @@ from gdiv.conventions import DAYS_PER_YEAR
 from gdiv.imagery.shift import MIN_BLOCKS
 from gdiv.velocity.flags import GCOS_GOAL, GCOS_THRESHOLD, HALF, share_within
 from gdiv.velocity.validation import stable_ground_velocity
+from gdiv.wording import counted
 
 __all__ = ["format_dates", "format_summary", "summarise_pair"]
 
 #: Fraction of the target with a velocity below which the summary suggests other dates.
 FEW = 0.1
+#: Unit of each number of a summary, and its meaning where the name does not show it.
+UNITS = {
+    "days": "days",
+    "min_quality": "local correlation, 0 to 1",
+    "pixel_speed": "m/yr, for a displacement of one pixel",
+    "registration_shift": "pixels, right and down",
+    "registration_blocks": "number of blocks of stable ground",
+    "with_velocity": "fraction of the target",
+    "median_speed": "m/yr",
+    "speed_p95": "m/yr, 95th percentile",
+    "median_error": "m/yr, one sigma",
+    "gcos_goal": f"fraction of vectors with two sigma of at most {GCOS_GOAL:g} m/yr",
+    "gcos_threshold": f"fraction of vectors with two sigma of at most {GCOS_THRESHOLD:g} m/yr",
+    "stable_bias": "m/yr, apparent velocity of stable ground",
+    "stable_nmad": "m/yr, robust standard deviation on stable ground",
+}
 
 
 def summarise_pair(pair: xr.Dataset, velocity: xr.Dataset) -> dict[str, Any]:
@@ -29,12 +46,9 @@ def summarise_pair(pair: xr.Dataset, velocity: xr.Dataset) -> dict[str, Any]:
     Returns
     -------
     dict
-        Dates, days, matcher and ``min_quality``; ``target`` ("ice" with an outline, otherwise
-        "image"); for the target ``with_velocity`` (fraction), ``median_speed``, ``speed_p95`` and
-        ``median_error`` (m/yr), ``gcos_goal`` and ``gcos_threshold`` (fractions with two standard
-        errors of at most 10 and 100 m/yr); ``pixel_speed`` (m/yr) for a displacement of one pixel;
-        ``registration_shift`` (pixels, right and down) and ``registration_blocks``; apparent
-        velocity of stable ground: ``stable_bias`` and ``stable_nmad`` (m/yr). NaN becomes None.
+        Dates, matcher, ``target`` ("ice" with an outline, otherwise "image"), and statistics of
+        speed, error, registration and stable ground. ``units`` explains each number. NaN becomes
+        None.
     """
     pair = pair.transpose("y", "x")
     # Masks of a coarsened pair are fractions.
@@ -69,6 +83,7 @@ def summarise_pair(pair: xr.Dataset, velocity: xr.Dataset) -> dict[str, Any]:
         "registration_shift": [velocity.attrs["shift_x"], velocity.attrs["shift_y"]],
         "registration_blocks": velocity.attrs["registration_blocks"],
         **{name: float(v) if np.isfinite(v) else None for name, v in values.items()},
+        "units": dict(UNITS),
     }
 
 
@@ -119,10 +134,10 @@ def format_summary(summary: dict[str, Any]) -> str:
             f"each 0.1 px of shift between the images adds {effect} to every vector"
         )
     days = summary["days"]
-    duration = f"{days:.0f} days" if days >= 1 else f"{24 * days:.3g} hours"
+    duration = counted(days, "day") if days >= 1 else f"{24 * days:.3g} hours"
     lines = [
         f"{format_dates(summary['reference_date'], summary['secondary_date'])}, {duration}, "
-        f"by {summary['matcher']}",
+        f"matcher {summary['matcher']}",
         f"{summary['target']} with a velocity: {_percent(summary['with_velocity'])} (vectors with "
         f"a quality below {summary['min_quality']:g} are removed; --min-quality changes this)",
         f"speed: median {_metres(summary['median_speed'])}, "

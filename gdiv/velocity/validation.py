@@ -12,9 +12,9 @@ from gdiv.extras import requires
 from gdiv.images.arrays import Mask, Series
 from gdiv.images.statistics import along_flow_ratio, nmad, pool_components
 from gdiv.twin.truth import true_velocity
+from gdiv.velocity.error_checks import coverage
 from gdiv.velocity.intervals import INTERVALS, score_intervals
 from gdiv.velocity.scores import MIN_SPEED
-from gdiv.velocity.uncertainty import coverage
 
 __all__ = [
     "check_mosaic",

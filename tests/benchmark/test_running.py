@@ -11,6 +11,7 @@ from gdiv.benchmark import evaluation, running
 from gdiv.benchmark.kinds import BenchmarkError
 from gdiv.benchmark.results import format_results
 from gdiv.command import main
+from gdiv.flow.matchers import zero
 
 CASES = ["dev-drawn-tongue", "dev-drawn-bend"]
 
@@ -42,22 +43,20 @@ def test_a_benchmark_resumes_without_matching_again(tmp_path, monkeypatch, capsy
     assert capsys.readouterr().out.count("scores reused") == 1
 
 
-def test_a_setting_that_only_affects_large_motion_is_noticed(monkeypatch):
+def test_a_setting_that_only_affects_large_motion_is_noticed():
     def match(reference, secondary):
         return np.clip(gdiv.match_images(reference, secondary, "dis")[:2], -limit, limit)
 
-    monkeypatch.setattr(running, "_import", lambda _: match)
     limit = 40
-    first = running.contestant("fractions:match").identity
-    assert running.contestant("fractions:match").identity == first
+    first = running.contestant(match).identity
+    assert running.contestant(match).identity == first
     limit = 6
-    assert running.contestant("fractions:match").identity != first
+    assert running.contestant(match).identity != first
 
 
-def test_a_reversed_sign_gives_a_warning(monkeypatch):
-    monkeypatch.setattr(running, "_import", lambda _: lambda a, b: gdiv.match_images(b, a, "dis"))
+def test_a_reversed_sign_gives_a_warning():
     with pytest.warns(UserWarning, match=r"\(-2, -1\) for a displacement of \(2, 1\)"):
-        running.contestant("fractions:match")
+        running.contestant(lambda a, b: gdiv.match_images(b, a, "dis"))
 
 
 def test_new_weights_of_a_function_are_scored_anew(tmp_path, monkeypatch):
@@ -105,10 +104,18 @@ def test_cases_are_given_by_name():
         gdiv.run_benchmark("zero", cases=gdiv.list_cases("dev", CASES))
 
 
-@pytest.mark.parametrize("matchers", [max, [max]])
-def test_functions_are_given_by_name(matchers):
-    with pytest.raises(TypeError, match="'__main__:function'"):
-        gdiv.run_benchmark(matchers)
+def test_functions_and_matcher_objects_are_scored_directly(tmp_path):
+    def static(reference, secondary):
+        return 0 * reference, 0 * reference
+
+    results = gdiv.run_benchmark([static, zero.MATCHER], "dev", CASES, store=tmp_path)
+    rows = {row["matcher"]: row for row in results["rows"] if row["group"] == "ice"}
+    assert rows[f"{__name__}:static"]["relative"] == rows["zero"]["relative"]
+
+
+def test_matchers_of_the_same_name_are_rejected():
+    with pytest.raises(BenchmarkError, match=r"2 matchers are named .*<lambda>"):
+        gdiv.run_benchmark([lambda a, b: (0 * a, 0 * b), lambda a, b: (0 * a + 1, 0 * b)])
 
 
 def test_stated_errors_of_a_function_are_scored(tmp_path, monkeypatch):
@@ -139,7 +146,7 @@ def test_a_matcher_scored_on_its_training_cases_is_marked(tmp_path, monkeypatch)
     [
         (["--matcher", "horn"], "no matcher 'horn'"),
         (["--matcher", "no_module:match"], "in the folder of no_module.py, or install"),
-        (["--matcher", "fractions:Fraction"], "fractions:Fraction is a class"),
+        (["--matcher", "fractions:Fraction"], "Fraction is a class"),
         (["--matcher", "mine.py:match"], "without .py: mine:match"),
         (["--matcher", "math:pi"], "neither a function nor a matcher: "),
         (["--output", "nowhere/scores.json"], "must name a file in an existing folder"),

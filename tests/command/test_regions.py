@@ -21,7 +21,7 @@ def test_a_region_is_planned_before_it_runs(outlines, twin_folder, tmp_path, cap
     source = ["--source", str(twin_folder / "items.json"), "--profile", "smoke"]
     assert main([*arguments, *source]) == 0
     shown = capsys.readouterr().out
-    assert "1 glaciers, 0 of which cannot run" in shown and "add --run" in shown
+    assert "1 glacier, 0 of which cannot run" in shown and "add --run" in shown
     assert (folder / "plan.csv").is_file() and (folder / "glaciers.yaml").is_file()
     assert not (folder / "rgi60-11-03643").exists()
 
@@ -48,7 +48,7 @@ def test_a_region_without_runnable_glaciers_gives_one_sentence(outlines, tmp_pat
     region = ["region", str(outlines), "--years", "2020", "2021", "-o", str(tmp_path / "region")]
     assert main([*region, "--profile", "smoke", "--run"]) == 1
     output = capsys.readouterr()
-    assert "no twin description" in output.out and "none of 1 glaciers can run" in output.err
+    assert "no twin description" in output.out and "no glacier can run" in output.err
     assert "add --run" not in output.out
 
 
@@ -57,7 +57,10 @@ def test_a_region_without_runnable_glaciers_gives_one_sentence(outlines, tmp_pat
     [
         (["none.gpkg"], "none.gpkg does not exist"),
         (["{outlines}"], "--years 2020 2021"),
-        (["{outlines}", "--years", "2020", "2021", "--min-area", "900"], "none of at least 900 km"),
+        (
+            ["{outlines}", "--years", "2020", "2021", "--min-area", "900"],
+            "no glacier of at least 900 km",
+        ),
         (["{outlines}", "--years", "2021", "2020"], "earlier season first"),
         (["{empty}"], "has no glaciers"),
         (["{empty}", "--years", "2020", "2021"], "edit empty.yaml instead"),

@@ -28,7 +28,7 @@ def test_the_network_has_one_row_per_orbit_and_counts_used_pairs():
     )
     (axis,) = plot_pair_network(scenes, pairs).axes
     assert [label.get_text() for label in axis.get_yticklabels()] == ["orbit 65", "orbit 108"]
-    assert legend_of(axis) == ["train (1 pairs)", "validation (0 pairs)", "dropped pairs"]
+    assert legend_of(axis) == ["train (1 pair)", "validation (0 pairs)", "dropped pairs"]
 
 
 def test_a_pair_has_four_panels_with_units():

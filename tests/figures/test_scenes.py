@@ -46,6 +46,7 @@ def test_the_timeline_has_one_panel_per_season_and_short_reasons():
     assert reasons == [["snow"], ["unreadable", "other"]]
     first, second = (axis.get_xlim()[0] for axis in axes)
     assert second - first == 365, "the dates must be aligned, also after a leap day"
+    assert len(plot_timeline(scenes[:1]).axes[0].get_xticks()) >= 2, "also for a single day"
 
 
 def test_images_are_titled_by_their_names():

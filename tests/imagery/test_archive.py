@@ -129,7 +129,7 @@ def test_an_unreachable_service_raises_an_error(glacier):
 
 
 def test_a_season_without_scenes_raises_an_error(glacier, twin_folder):
-    with pytest.raises(archive.SceneError, match="none of them within 2018-06-15 to 2018-10-15"):
+    with pytest.raises(archive.SceneError, match="none within 2018-06-15 to 2018-10-15"):
         archive.find_items(file_source(twin_folder / "items.json"), glacier, [2018])
 
 

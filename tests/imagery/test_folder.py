@@ -304,6 +304,12 @@ def test_scale_and_offset_of_the_file_are_used(tmp_path):
     assert (source.scale, source.offset) == (2e-5, -0.1)
     table = folder_table.format_files(folder.describe_files(tmp_path))
     assert "2e-05 * value -0.1" in table
+    assert "assumed" not in table
+
+
+def test_a_scale_that_no_file_states_is_marked_as_assumed(tmp_path):
+    write(tmp_path / "scene_20200731.tif")
+    assert "scale is assumed" in folder_table.format_files(folder.describe_files(tmp_path))
 
 
 def test_the_band_is_chosen_by_number_or_name(tmp_path):

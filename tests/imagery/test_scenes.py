@@ -53,7 +53,7 @@ def test_faulty_items_do_not_affect_the_others(twin, glacier, tmp_path):
     before = before[~before.reason.str.startswith("duplicate")]
     assert table.reason[before.index].tolist() == before.reason.tolist()
     path.write_text(json.dumps({"features": [by_id[used[0]]]}), encoding="utf-8")
-    with pytest.raises(archive.SceneError, match="none of them within"):
+    with pytest.raises(archive.SceneError, match="none within"):
         archive.find_items(source, glacier, [2020, 2021, 2022])
 
 

@@ -84,5 +84,5 @@ def test_a_glacier_across_180_degrees_has_a_small_box(tmp_path):
 
 
 def test_too_small_glaciers_are_counted(outlines, tmp_path):
-    with pytest.raises(StudyError, match="has 6 glaciers, none of at least 1000 km"):
+    with pytest.raises(StudyError, match="has no glacier of at least 1000 km"):
         describe_glaciers(outlines, [2020, 2021], tmp_path / "outlines", 1000)

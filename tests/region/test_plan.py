@@ -43,7 +43,7 @@ def test_a_glacier_without_scenes_has_its_reason(twin_folder):
     source = str(twin_folder / "items.json")
     plan = plan_region(["mer-de-glace", "aletsch"], "full", source, "dis")
     reasons = plan.set_index("glacier").reason
-    assert reasons["mer-de-glace"] == "" and "none of them within" in reasons["aletsch"]
+    assert reasons["mer-de-glace"] == "" and "none within" in reasons["aletsch"]
     assert "1 of which cannot run" in summarise_plan(plan)
     assert plan.pairs.max() >= 1 and plan.gigabytes_read.max() >= 0
 

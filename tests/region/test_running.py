@@ -25,7 +25,7 @@ def test_a_failure_is_listed_and_the_others_continue(region):
     folder, _, table = region
     rows = table.set_index("glacier")
     assert rows.status.tolist() == ["failed", "done"]
-    assert "none of them within" in rows.reason["aletsch"]
+    assert "none within" in rows.reason["aletsch"]
     stored = pd.read_csv(folder / "summary.csv").set_index("glacier")
     assert stored.speed["mer-de-glace"] == rows.speed["mer-de-glace"]
     assert "scenes" in (folder / "mer-de-glace" / "log.txt").read_text()

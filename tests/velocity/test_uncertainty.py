@@ -5,7 +5,7 @@ import pytest
 import xarray as xr
 from velocity_fields import make_displacement, make_mosaic
 
-from gdiv.velocity import annual, uncertainty, validation
+from gdiv.velocity import annual, error_checks, uncertainty, validation
 
 
 def test_errors_cover_independent_noise():
@@ -14,7 +14,7 @@ def test_errors_cover_independent_noise():
         annual.to_velocity(make_displacement(3, 0, pairs=30, size=80, noise=0.3))
     )
     noisy = uncertainty.add_errors(noisy, ice, ~ice)
-    covered = uncertainty.coverage((noisy.vx - 30).values, noisy.vx_error.values)
+    covered = error_checks.coverage((noisy.vx - 30).values, noisy.vx_error.values)
     # Half of the pairs count as independent: errors of independent pairs are overestimated.
     assert 0.68 < covered < 0.95
 
@@ -28,7 +28,7 @@ def test_one_season_pair_is_well_calibrated_if_its_pairs_are(ratio, shared, alon
     with_errors = uncertainty.add_errors(mosaic, ice, ~ice)
     for half in (slice(0, 60), slice(60, 120)):
         error = (mosaic.vx - 30).values[half]
-        covered = uncertainty.coverage(error, with_errors.vx_error.values[half])
+        covered = error_checks.coverage(error, with_errors.vx_error.values[half])
         # Independent errors are overestimated: only half of the pairs count as independent, and
         # their spread is noisy.
         assert 0.6 < covered < (0.76 if shared > alone else 0.96)
@@ -48,10 +48,10 @@ def test_a_second_season_pair_increases_underestimated_errors():
         uncertainty.add_errors(make_mosaic(seed, 0.2, 0.05, stated=0.25), ice, ~ice)
         for seed in (1, 2)
     )
-    assert uncertainty.coverage((first.vx - 30).values, first.vx_error.values) < 0.3
+    assert error_checks.coverage((first.vx - 30).values, first.vx_error.values) < 0.3
     checked = uncertainty.add_errors(first, ice, ~ice, second)
     assert checked.attrs["error_factor"] > 2
-    assert 0.6 < uncertainty.coverage((first.vx - 30).values, checked.vx_error.values) < 0.76
+    assert 0.6 < error_checks.coverage((first.vx - 30).values, checked.vx_error.values) < 0.76
 
 
 def test_a_second_season_pair_never_decreases_errors():
@@ -83,7 +83,7 @@ def test_a_change_of_speed_is_not_an_error(change):
     assert checked.attrs["season_change"] == pytest.approx(change, abs=0.01)
     assert checked.attrs["error_factor"] == pytest.approx(1, abs=0.1)
     error = (later.vx - 30 * (1 + change)).values
-    assert 0.63 < uncertainty.coverage(error, checked.vx_error.values) < 0.76
+    assert 0.63 < error_checks.coverage(error, checked.vx_error.values) < 0.76
 
 
 def test_too_few_pixels_give_no_check():
@@ -93,7 +93,7 @@ def test_too_few_pixels_give_no_check():
         uncertainty.add_errors(make_mosaic(seed, 0.2, 0.05, stated=1.0), few, ~few)
         for seed in (1, 2)
     )
-    assert np.isnan(uncertainty.season_check(first, second, few)).all()
+    assert np.isnan(error_checks.season_check(first, second, few)).all()
     checked = uncertainty.add_errors(first, few, ~few, second)
     xr.testing.assert_allclose(checked.vx_error, first.vx_error)
 

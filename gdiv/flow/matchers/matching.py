@@ -6,8 +6,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gdiv.flow.matchers.calibration import ANY, FAILED, calibrated_errors, is_calibrated
-from gdiv.flow.matchers.measurement import as_matcher, measure_displacement
-from gdiv.flow.matchers.protocol import Matcher
+from gdiv.flow.matchers.measurement import measure_displacement
+from gdiv.flow.matchers.unregistered import MatcherLike, as_matcher
 from gdiv.images.arrays import Component, Image
 
 __all__ = ["Match", "match_images"]
@@ -42,10 +42,10 @@ class Match(NamedTuple):
 def match_images(
     reference: Image,
     secondary: Image,
-    matcher: str | Matcher = "raft",
+    matcher: MatcherLike = "raft",
     *,
     check_consistency: bool = False,
-    prewarp: str | Matcher | None = None,
+    prewarp: MatcherLike | None = None,
     **options: Any,
 ) -> Match:
     """Find the displacement between two images.
@@ -54,12 +54,13 @@ def match_images(
     ----------
     reference, secondary : ndarray, shape (H, W)
         Images of one shape on any brightness scale; NaN is no data.
-    matcher : str or Matcher, optional
-        Name of a registered matcher (see `gdiv.list_matchers`), or a matcher object.
+    matcher : str, Matcher or callable, optional
+        Name of a registered matcher (see `gdiv.list_matchers`), a matcher object, or a function
+        that takes both images and returns ``u`` and ``v``.
     check_consistency : bool, optional
         Also match the secondary to the reference and compute the forward-backward error. It also
         improves the calibrated errors of matchers that state none. Takes twice the time.
-    prewarp : str or Matcher, optional
+    prewarp : str, Matcher or callable, optional
         Matcher whose displacement is removed from the secondary first, so that `matcher` only
         measures the residual motion. With ``"horn-schunck"``, other matchers follow faster and
         narrower ice; RAFT always starts from it.

@@ -9,7 +9,8 @@ import numpy as np
 from gdiv.flow.horn_schunck.warping import remove_motion, warp_back
 from gdiv.flow.matchers.errors import estimate_errors
 from gdiv.flow.matchers.protocol import Matcher, matcher_options
-from gdiv.flow.matchers.registry import get_matcher, matchers_with_option
+from gdiv.flow.matchers.registry import matchers_with_option
+from gdiv.flow.matchers.unregistered import MatcherLike, as_matcher
 from gdiv.images.arrays import Component, Flow, Image, Layers, Mask, as_image
 from gdiv.images.contrast import local_contrast
 from gdiv.images.sampling import compose_flows, forward_backward_error
@@ -17,7 +18,6 @@ from gdiv.images.sampling import compose_flows, forward_backward_error
 __all__ = [
     "MIN_SIDE",
     "Measurement",
-    "as_matcher",
     "check_components",
     "check_options",
     "local_correlation",
@@ -65,7 +65,7 @@ def measure_displacement(
     secondary: Image,
     *,
     check_consistency: bool = False,
-    prewarp: str | Matcher | None = None,
+    prewarp: MatcherLike | None = None,
     **options: Any,
 ) -> Measurement:
     """Measure the displacement between two images and the predictors of its error.
@@ -116,33 +116,6 @@ def measure_displacement(
     image_error = np.stack(estimate_errors(first, moved, valid, flow[0], flow[1], correlation))
     valid = valid & np.isfinite(flow).all(axis=0)
     return Measurement(flow, correlation, residual, image_error, stated, valid)
-
-
-def as_matcher(matcher: str | Matcher) -> Matcher:
-    """Return the matcher object for a name.
-
-    Parameters
-    ----------
-    matcher : str or Matcher
-        Name of a registered matcher, or a matcher.
-
-    Returns
-    -------
-    Matcher
-        The matcher.
-
-    Raises
-    ------
-    UnknownMatcherError
-        If no matcher has this name.
-    TypeError
-        If it is neither a name nor a matcher.
-    """
-    if isinstance(matcher, str):
-        return get_matcher(matcher)
-    if not hasattr(matcher, "match"):
-        raise TypeError(f"expected a matcher or its name, got {type(matcher).__name__}")
-    return matcher
 
 
 def _find_flow(

@@ -58,8 +58,8 @@ class UnknownMatcherError(FixableError, ValueError):
         hint = f" Did you mean {close[0]!r}?" if close else ""
         if ":" in name:
             hint = (
-                " Only the benchmark imports a matcher by its module. Elsewhere, use "
-                f"gdiv.register_matcher or an entry point of the group {ENTRY_POINTS}."
+                " A study runs in several processes, which find your matcher through an entry "
+                f"point of the group {ENTRY_POINTS} (docs/howto/add_a_matcher.md)."
             )
         existing = ", ".join(list_matchers())
         super().__init__(f"no matcher {name!r}; choose from: {existing}.{hint}")

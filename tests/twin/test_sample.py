@@ -1,0 +1,39 @@
+"""The sample pair works with the command that `gdiv sample` prints."""
+
+import json
+import shlex
+
+import rioxarray
+
+from gdiv.command import main
+
+OWN_MATCHER = """
+import gdiv
+def match(reference, secondary):
+    return gdiv.match_images(reference, secondary, "dis")[:2]
+"""
+
+
+def test_a_function_of_the_user_finds_the_true_speed_of_the_sample(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "own_matcher.py").write_text(OWN_MATCHER)
+    assert main(["sample", "a folder"]) == 0
+    command = shlex.split(capsys.readouterr().out.partition("next: gdiv")[2])
+    assert main([*command, "--matcher", "own_matcher:match"]) == 0
+
+    speed = rioxarray.open_rasterio("velocity/v.tif")
+    true_speed = rioxarray.open_rasterio("a folder/true_speed.tif")
+    assert abs(speed / true_speed - 1).where(true_speed > 30).median() < 0.1
+    for layer in (speed, true_speed):
+        assert "synthetic" in map(str.lower, layer.attrs)
+    summary = json.loads((tmp_path / "velocity" / "summary.json").read_text())
+    numbers = {name for name, value in summary.items() if not isinstance(value, str | dict)}
+    assert numbers == set(summary["units"])
+
+
+def test_files_of_the_user_are_not_replaced(tmp_path, capsys):
+    outline = tmp_path / "glacier.gpkg"
+    outline.write_text("mine")
+    assert main(["sample", str(tmp_path)]) == 1
+    assert "glacier.gpkg exists" in capsys.readouterr().err
+    assert outline.read_text() == "mine"
