@@ -21,7 +21,7 @@ glaciers:
       - {name: Tacul, lon: 6.93652, lat: 45.89188, speed: {2018: 71.7, 2019: 69.4, 2020: 69.5, 2021: 68.9, 2022: 75.5}, source: "GLACIOCLIM, quoted"}
       - {name: Trélaporte, lon: 6.93893, lat: 45.91245, speed: {2016: 39.0, 2020: 34.1, 2021: 31.5, 2022: 32.3}, source: "GLACIOCLIM, quoted"}
       - {name: Échelets, lon: 6.92416, lat: 45.92560, speed: {2018: 18.0, 2022: 12.3}, source: "GLACIOCLIM, quoted"}
-    twin: # the centrelines pass through the stakes and have their speeds there
+    twin: # the centrelines pass through the stakes and match the stake speeds there
       elevation: [1500, 2450]
       relief: 1100
       snow_line: 2750
@@ -424,7 +424,7 @@ profiles:
     matchers: [horn-schunck, raft, correlation, dis, tv-l1, ilk]
   full:
     label: the real archive; takes hours and needs a GPU for training. Pairs follow the rule of the glacier, within one orbit and with similar sun
-    source: earth-search-c1 # reprocessed as a whole, with one terrain model
+    source: earth-search-c1 # reprocessed as a whole, with one elevation model
     usable_scenes: [7, 10, 17]
     tile: 256
     train_steps: 20000
@@ -432,7 +432,7 @@ profiles:
     matchers: [horn-schunck, raft, correlation, dis, tv-l1, ilk]
   paper:
     label: as `full`, but pairs every scene of one season with every scene of the next, as in the paper
-    source: earth-search-c1 # reprocessed as a whole, with one terrain model
+    source: earth-search-c1 # reprocessed as a whole, with one elevation model
     pairing: paper
     usable_scenes: [7, 10, 17]
     tile: 256

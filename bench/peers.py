@@ -232,7 +232,7 @@ PEERS = {
     "autoRIFT": Peer(_autorift, [{"light": [0, 5, 3], "chip": [16, 12, 8], "width": [5, 3, 9]}]),
     "OpenPIV": Peer(_openpiv, [{"light": LIGHT, "window": [32, 24, 16, 48], "reach": [12, 20]}]),
     "phase correlation": Peer(_phase_correlation, [{"light": LIGHT, "window": [32, 48, 64, 24]}]),
-    "DIS": Peer(_dis, [{"light": LIGHT, "patch": PATCHES, "finest": [1]}]),
+    "DIS, finest scale 1": Peer(_dis, [{"light": LIGHT, "patch": PATCHES, "finest": [1]}]),
     "DIS, finest scale 0": Peer(_dis, [{"light": LIGHT, "patch": PATCHES, "finest": [0]}]),
     "Farnebäck": Peer(
         _farneback,

@@ -43,14 +43,14 @@ def main() -> None:
     parser.add_argument("--scenes", type=Path, required=True)
     scenes = parser.parse_args().scenes
     (narrow,) = gdiv.list_cases("test", "test-published-rhone-mdg-8px")
-    title = "Real texture moved by a published field of narrow ice (synthetic pair)"
+    title = "Real texture warped by the published velocity of a narrow glacier (synthetic)"
     _draw_case(narrow, scenes, title, PUBLISHED / "hard-case-narrow.png")
     fastest = max(gdiv.list_cases("test", "drawn"), key=lambda case: case.reach)
     title = "Random texture warped by a random motion field of fast ice (synthetic pair)"
     _draw_case(fastest, scenes, title, PUBLISHED / "hard-case-fast.png")
     rows = best_rows(gdiv.load_published("benchmark"))
     errors = {label_row(row["matcher"]): tuple(row["relative"]["ice"]) for row in rows}
-    figure = plot_relative_errors(errors, "DIS, finest scale 0")
+    figure = plot_relative_errors(errors, "DIS")
     save_picture(figure, PUBLISHED / "leaderboard.png")
 
 

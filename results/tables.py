@@ -72,7 +72,7 @@ def summary_table(claims: Claims, benchmark: Mapping[str, Any]) -> str:
         "vector RMSE on valid ice, m/yr",
         "difference from RAFT hybrid, m/yr",
         "bias along flow, %",
-        "coverage of 1 sigma (0.68 if well calibrated)",
+        "fraction of errors within 1 sigma (ideally 0.68)",
     )
     rows = []
     for name in STUDY_MATCHERS:
@@ -84,9 +84,10 @@ def summary_table(claims: Claims, benchmark: Mapping[str, Any]) -> str:
     rows.append(_perfect_row(len(heads)))
     relative = {label_row(row["matcher"]): row["relative"]["ice"] for row in best_rows(benchmark)}
     conclusion = (
-        f"On {benchmark['test']['cases']['ice']} other synthetic pairs, the error relative to that "
-        f"of DIS is {format_interval(relative['RAFT hybrid'])} for RAFT hybrid and "
-        f"{format_interval(relative['autoRIFT'])} for autoRIFT, the tool of ITS_LIVE "
+        f"On {benchmark['test']['cases']['ice']} other synthetic pairs, RAFT hybrid has "
+        f"{format_interval(relative['RAFT hybrid'])} times the error of DIS. For autoRIFT, the "
+        "matcher behind the global ITS_LIVE velocity maps, this ratio is "
+        f"{format_interval(relative['autoRIFT'])} "
         "([leaderboard](results/leaderboard.md))."
     )
     return "\n".join([introduction, "", *format_table(heads, rows), "", conclusion])

@@ -50,6 +50,7 @@ def label_row(name: str) -> str:
         Name without a remark on the settings.
     """
     plain = name.removesuffix(TUNED).removesuffix(", default settings")
+    plain = plain.removesuffix(", finest scale 0")  # the default of the matcher "dis"
     return plain.replace("horn-schunck", "Horn-Schunck").replace("zero", "zero motion")
 
 

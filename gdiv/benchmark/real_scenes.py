@@ -80,7 +80,8 @@ SITES = (
         pairs=(("2016-07-18", "2016-08-03"),),
         stable="rock.geojson",
         field="carst_vx_vy.tif",
-        caveat="Landsat 8, 15 m, 16 days. The published field is no ground truth: CARST, "
+        caveat="Landsat 8, 15 m panchromatic band, 16 days. The published field is not ground "
+        "truth: it comes from the CARST feature tracker on "
         "32 px chips, with the sign of its east component corrected. Rock is 4 % of the frame.",
     ),
     Site(
@@ -99,7 +100,8 @@ SITES = (
         triplet=("2020-01-31", "2020-02-10", "2020-02-20"),
         stable="around",
         caveat="JPEG renderings of Sentinel-2: the compression grid, fixed to the pixels, biases "
-        "every matcher to zero, so closure and stable ground look too good. Nominal pixel: 6.08 m.",
+        "every matcher towards zero, so closure and stable ground look too good. "
+        "Nominal pixel: 6.08 m.",
     ),
 )
 

@@ -93,7 +93,7 @@ class TwinConditions(Entry):
     )
     thinning: Annotated[float, Field(ge=0)] = Field(
         3.0,
-        description="thinning at the terminus, m/yr; scenes are rectified with terrain models of "
+        description="thinning at the terminus, m/yr; scenes are rectified with elevation models of "
         "earlier years, so that thinned ice appears to move",
     )
     jitter: Annotated[float, Field(ge=0)] = Field(
@@ -160,7 +160,7 @@ class Glacier(Entry):
     )
     dem: str | None = Field(
         None,
-        description="terrain model used to flag motion against the slope: a GeoTIFF or a "
+        description="elevation model used to flag motion against the slope: a GeoTIFF or a "
         "STAC collection, such as "
         "https://earth-search.aws.element84.com/v1/collections/cop-dem-glo-30",
     )

@@ -74,7 +74,7 @@ def make_parser() -> argparse.ArgumentParser:
         "items", help="describe a folder of scenes, so that a study can run on it"
     )
     pair = commands.add_parser(
-        "pair", help="compute the velocity between two images of any sensor and target"
+        "pair", help="compute the velocity between two images of any target, from any sensor"
     )
     sample = commands.add_parser(
         "sample", help="write two synthetic images and an outline, to try gdiv pair"
@@ -99,14 +99,14 @@ def make_parser() -> argparse.ArgumentParser:
         nargs="?",
         default="",
         metavar="GLACIER",
-        help="key of the catalog; `gdiv glaciers` lists them",
+        help="catalog key; `gdiv glaciers` lists them",
     )
-    search.add_argument("glacier", metavar="GLACIER", help="key of the catalog")
+    search.add_argument("glacier", metavar="GLACIER", help="catalog key")
     for command in (check, clean):
         command.add_argument(
             "glacier",
             metavar="GLACIER|FOLDER",
-            help="key of the catalog, or folder of a run or region",
+            help="catalog key, or folder of a run or region",
         )
     for command in (search, region):
         command.add_argument("--profile", default="full", help="extent of the study; default full")
@@ -114,7 +114,7 @@ def make_parser() -> argparse.ArgumentParser:
             "--source",
             default="",
             metavar="NAME|FILE|URL",
-            help="as for gdiv run; default that of the profile",
+            help="as for gdiv run; default: the profile's source",
         )
     search.add_argument("--matchers", default="", metavar="NAME,...", help="as for gdiv run")
     for command in (run, check, clean):
@@ -153,7 +153,7 @@ def _add_pair_options(command: argparse.ArgumentParser) -> None:
         "--band",
         default=None,
         metavar="N|NAME",
-        help="band of the files, by number or description; default near infrared if described so, "
+        help="band of the files, by number or description; default near infrared if so labelled, "
         "else the first",
     )
     command.add_argument(
@@ -188,7 +188,7 @@ def _add_pair_options(command: argparse.ArgumentParser) -> None:
         "--output",
         default="velocity",
         metavar="DIR",
-        help="folder of the results; files of the same names are replaced; default velocity",
+        help="folder of the results; files with the same name are replaced; default velocity",
     )
 
 
@@ -198,8 +198,8 @@ def _add_bench_options(command: argparse.ArgumentParser) -> None:
         "--matchers",  # also --matcher, as in version 0.2.0, because argparse accepts abbreviations
         default="horn-schunck,correlation",
         metavar="NAME,...",
-        help="registered matchers, or functions of two images as package.module:function; default "
-        "horn-schunck,correlation. DIS is always added: its error is the unit",
+        help="registered matchers, or your own matchers or functions as module:object; default "
+        "horn-schunck,correlation. DIS is always added: errors are relative to it",
     )
     command.add_argument(
         "--split",
@@ -223,7 +223,7 @@ def _add_bench_options(command: argparse.ArgumentParser) -> None:
         "--store",
         default="",
         metavar="DIR",
-        help="folder for scores and rendered twins, with which a benchmark resumes; default in the "
+        help="folder for scores and rendered twins, used to resume a benchmark; default in the "
         "user's cache",
     )
     command.add_argument("--output", default="", metavar="FILE", help="write the results as JSON")

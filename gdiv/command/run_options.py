@@ -96,7 +96,7 @@ def add_scene_options(command: argparse.ArgumentParser) -> None:
     command.add_argument(
         "--aligned",
         action="store_true",
-        help="the scenes are co-registered: use pairs without stable ground without a correction",
+        help="the scenes are co-registered: keep pairs that lack stable ground, uncorrected",
     )
 
 
@@ -119,7 +119,7 @@ def add_region_options(command: argparse.ArgumentParser) -> None:
         "--season",
         nargs=2,
         metavar="MM-DD",
-        help="first and last day of the snow-free season; default summer of the hemisphere",
+        help="first and last day of the snow-free season; default: local summer",
     )
     command.add_argument("--matcher", default="raft", metavar="NAME", help="matcher; default raft")
     command.add_argument("--run", action="store_true", help="run the plan; repeat to resume")

@@ -29,7 +29,7 @@ def describe_folder(arguments: argparse.Namespace) -> None:
 
 def render_sample(arguments: argparse.Namespace) -> None:
     """Write a pair of synthetic images, and print the command that matches them."""
-    from gdiv.twin.sample import write_sample  # loads Numba, which most commands do not need
+    from gdiv.twin.sample_pair import write_sample  # loads Numba, which few commands need
 
     print("rendering the synthetic Mer de Glace (not satellite data)", flush=True)
     files = [shlex.quote(file.as_posix()) for file in write_sample(Path(arguments.folder))]

@@ -7,7 +7,7 @@ import numpy as np
 import xarray as xr
 from matplotlib.figure import Figure
 
-from gdiv.figures.panels import draw_colour_bar, make_panels
+from gdiv.figures.panels import NO_VALUE, draw_colour_bar, make_panels
 from gdiv.figures.scale_bar import draw_pixel_scale
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, SPEED, VERMILION, styled
 from gdiv.images.arrays import Flow, Image, Mask
@@ -15,7 +15,8 @@ from gdiv.images.arrays import Flow, Image, Mask
 __all__ = ["plot_case", "plot_relative_errors"]
 
 ROW_HEIGHT = 0.27  # inch, of a matcher
-OWN = ("RAFT", "Horn-Schunck")  # first words of gdiv's own matchers
+RATIO_TICKS = (0.3, 0.4, 0.5, 0.7, 1, 1.5, 2, 3, 4)
+OWN = ("RAFT", "Horn-Schunck")  # first words of the matchers that are drawn as squares
 
 
 @styled()
@@ -51,7 +52,7 @@ def plot_case(
     figure, axes = make_panels(len(images) + len(panels), xr.DataArray(ice, dims=("y", "x")))
     figure.suptitle(title)
     for axis in axes:
-        axis.set(xticks=[], yticks=[])
+        axis.set(xticks=[], yticks=[], facecolor=NO_VALUE)
     for axis, image, name in zip(axes, images, ("reference", "secondary"), strict=False):
         low, high = np.nanpercentile(image, [1, 99])
         axis.imshow(image, cmap=GREY, vmin=low, vmax=high)
@@ -97,7 +98,7 @@ def plot_relative_errors(errors: Mapping[str, tuple[float, float, float]], unit:
         ylim=(len(errors) - 0.4, -0.6),
         xscale="log",
     )
-    axis.set_xticks([0.6, 0.8, 1, 1.5, 2, 3], ["0.6", "0.8", "1", "1.5", "2", "3"])
+    axis.set_xticks(RATIO_TICKS, [f"{tick:g}" for tick in RATIO_TICKS])
     axis.minorticks_off()
-    figure.suptitle("Pairs with known displacement (synthetic); squares: gdiv's own matchers")
+    figure.suptitle("Pairs with known displacement (synthetic); squares: Horn-Schunck and RAFT")
     return figure

@@ -12,7 +12,17 @@ from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 
 from gdiv.figures.panels import NO_DATA, NO_VALUE, draw_colour_bar
 from gdiv.figures.scale_bar import draw_pixel_scale
-from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, MARKERS, PALETTE, QUANTITY, SPEED, styled
+from gdiv.figures.style import (
+    FIGURE_WIDTH,
+    GREY,
+    INK,
+    MARKERS,
+    PALETTE,
+    QUANTITY,
+    SPEED,
+    speed_norm,
+    styled,
+)
 from gdiv.images.arrays import Flow
 
 if TYPE_CHECKING:
@@ -39,11 +49,12 @@ def plot_drawn_pairs(samples: Sequence["Sample"]) -> Figure:
         One column per sample.
     """
     max_displacement = max(float(np.nanmax(np.hypot(*flow))) for _, flow in samples)
+    norm = speed_norm([np.hypot(*flow) for _, flow in samples], max_displacement)
     figure, axes = plt.subplots(3, len(samples), figsize=(1.7 * len(samples), 5), squeeze=False)
     for column, (pair, flow) in zip(axes.T, samples, strict=True):
         column[0].imshow(pair[0], cmap=GREY)
         column[1].imshow(pair[1], cmap=GREY)
-        picture = column[2].imshow(np.hypot(*flow), cmap=SPEED, vmin=0, vmax=max_displacement)
+        picture = column[2].imshow(np.hypot(*flow), cmap=SPEED, norm=norm)
     for axis, label in zip(axes[:, 0], ("reference", "secondary", "displacement"), strict=True):
         axis.set_ylabel(label)
     for axis in axes.flat:
@@ -129,15 +140,16 @@ def plot_learning(history: pd.DataFrame, lines: dict[str, float]) -> Figure:
     figure, (left, right) = plt.subplots(1, 2, figsize=(FIGURE_WIDTH, 3.2))
     networks = history.groupby("network", sort=False)
     for colour, marker, (name, rows) in zip(cycle(PALETTE), cycle(MARKERS), networks):
-        left.plot(rows.step, rows.loss, color=colour, marker=marker)
-        right.plot(rows.step, rows.validation, color=colour, marker=marker, label=name)
+        line = {"color": colour, "marker": marker, "ms": 7, "mfc": "none"}
+        left.plot(rows.step, rows.loss, **line)
+        right.plot(rows.step, rows.validation, label=name, **line)
     for style, (name, value) in zip(cycle(LINE_STYLES), lines.items()):
         right.axhline(value, color=INK, ls=style, lw=1, label=name)
     left.set(xlabel="training step", ylabel="training loss (px)", yscale="log")
     right.set(xlabel="training step", yscale="log")
     for axis in (left, right):
         axis.locator_params(axis="x", integer=True)
-        axis.yaxis.set_major_locator(LogLocator(subs=(1, 2, 3, 5)))
+        axis.yaxis.set_major_locator(LogLocator(subs=(1, 1.5, 2, 3, 5, 7)))
         axis.yaxis.set_major_formatter(StrMethodFormatter("{x:g}"))
         axis.yaxis.set_minor_locator(NullLocator())
     right.set_ylabel("distance from labels on\nvalidation tiles (px)")

@@ -11,7 +11,7 @@ import xarray as xr
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from gdiv.figures.panels import draw_colour_bar, draw_image, make_panels
+from gdiv.figures.panels import draw_colour_bar, draw_image, make_panels, scene_norm
 from gdiv.figures.scale_bar import draw_scale_bar
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, PALETTE, QUANTITY, SIGNED, SPEED, styled
 from gdiv.images.arrays import Component, Image, Mask
@@ -110,7 +110,7 @@ def plot_pair(pair: xr.Dataset, image: Image, max_displacement: float) -> Figure
     """
     figure, axes = make_panels(4, pair, bars=2)
     limits = (-max_displacement, max_displacement)
-    draw_image(axes[0], image, pair, "reference image")
+    draw_image(axes[0], image, pair, "reference image", limits=scene_norm(image))
     u = draw_image(axes[1], pair.u.values, pair, "u, to the right (px)", SIGNED, limits)
     draw_colour_bar(figure, u, axes[1])
     v = draw_image(axes[2], pair.v.values, pair, "v, down (px)", SIGNED, limits)

@@ -9,10 +9,10 @@ import numpy.typing as npt
 import xarray as xr
 from matplotlib.axes import Axes
 from matplotlib.colorbar import Colorbar
-from matplotlib.colors import Normalize
+from matplotlib.colors import Normalize, PowerNorm
 from matplotlib.figure import Figure
 from matplotlib.image import AxesImage
-from matplotlib.ticker import MaxNLocator
+from matplotlib.ticker import MaxNLocator, StrMethodFormatter
 
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK
 from gdiv.images.arrays import Image
@@ -31,6 +31,7 @@ __all__ = [
     "draw_image",
     "make_panels",
     "outline_in_km",
+    "scene_norm",
     "thin_image",
 ]
 
@@ -39,6 +40,8 @@ Gridded: TypeAlias = xr.DataArray | xr.Dataset
 
 METRES_PER_KM = 1000
 STRETCH = (2, 98)  # percentiles of an image shown as black and white
+SCENE_GAMMA = 0.5  # brightens ice and rock, which are much darker than snow
+STRETCHED_TICK = 0.2  # position of an extra tick on a square-root scale, as a fraction of a step
 # White would look like snow in an image, and like a value in a map.
 NO_DATA = "#fdd0a2"  # pixels without data in grey images, ice without a match: light orange
 NO_VALUE = "#d9d9d9"  # pixels without a value in maps that have no image below: light grey
@@ -188,6 +191,22 @@ def thin_image(values: Image) -> Image:
     return values[::step, ::step].copy()  # a view would keep the whole image in memory
 
 
+def scene_norm(image: Image) -> Normalize:
+    """Choose the grey scale of a whole scene, which shows ice and rock as well as snow.
+
+    Parameters
+    ----------
+    image : ndarray, shape (H, W)
+        The scene.
+
+    Returns
+    -------
+    matplotlib.colors.Normalize
+        Square root between the 2nd and the 98th percentile.
+    """
+    return PowerNorm(SCENE_GAMMA, *np.nanpercentile(thin_image(image), STRETCH))
+
+
 def draw_image(
     axis: Axes,
     values: Image,
@@ -287,7 +306,7 @@ def draw_colour_bar(
         )
         bar.ax.xaxis.set_major_locator(MaxNLocator(MAX_TICKS))
         return bar
-    return figure.colorbar(
+    bar = figure.colorbar(
         picture,
         ax=axes,
         location=location,
@@ -296,3 +315,8 @@ def draw_colour_bar(
         label=label,
         extend=extend,
     )
+    if isinstance(picture.norm, PowerNorm):  # its first step fills almost half of the bar
+        ticks = [tick for tick in bar.get_ticks() if tick <= picture.get_clim()[1]]
+        bar.set_ticks(sorted([*ticks, STRETCHED_TICK * ticks[1]]))
+        bar.formatter = StrMethodFormatter("{x:g}")
+    return bar

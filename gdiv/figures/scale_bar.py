@@ -22,7 +22,7 @@ def _length_label(length: float) -> str:
     return f"{length:g} km" if length >= SMALLEST_KM else f"{length * METRES_PER_KM:.3g} m"
 
 
-def draw_scale_bar(axis: Axes) -> None:
+def draw_scale_bar(axis: Axes, mirrored: bool = False) -> None:
     """Draw a scale bar at the lower left and a north arrow at the upper right.
 
     The bar has the largest round length up to 35 % of the panel's width.
@@ -31,12 +31,14 @@ def draw_scale_bar(axis: Axes) -> None:
     ----------
     axis : matplotlib.axes.Axes
         Panel with an image or a map, whose coordinates are kilometres.
+    mirrored : bool, optional
+        Exchange left and right.
     """
-    _draw_length(axis, SCALE_LENGTHS, _length_label)
+    _draw_length(axis, SCALE_LENGTHS, _length_label, mirrored)
     outline = dark_outline()
     axis.annotate(
         "N",
-        (0.94, 0.97),
+        (0.06 if mirrored else 0.94, 0.97),
         (0, -ARROW),
         xycoords="axes fraction",
         textcoords="offset points",
@@ -57,14 +59,17 @@ def draw_pixel_scale(axis: Axes) -> None:
     _draw_length(axis, PIXEL_LENGTHS, "{:g} px".format)
 
 
-def _draw_length(axis: Axes, lengths: Sequence[float], label: Callable[[float], str]) -> None:
-    """Draw a bar of the largest round length up to 35 % of the panel's width, at the lower left."""
+def _draw_length(
+    axis: Axes, lengths: Sequence[float], label: Callable[[float], str], mirrored: bool = False
+) -> None:
+    """Draw a bar of the largest round length up to 35 % of the panel's width, in a lower corner."""
     left, right = axis.get_xlim()
     bottom, top = axis.get_ylim()
     width = right - left
     longest = MAX_SCALE_FRACTION * width
     length = max((step for step in lengths if step <= longest), default=longest)
-    x, y = left + 0.05 * width, bottom + 0.05 * (top - bottom)
+    x = right - 0.05 * width - length if mirrored else left + 0.05 * width
+    y = bottom + 0.05 * (top - bottom)
     line: dict[str, Any] = {"solid_capstyle": "butt", "zorder": 3}
     axis.plot([x, x + length], [y, y], color=INK, lw=5, **line)
     axis.plot([x, x + length], [y, y], color="white", lw=2, **line)

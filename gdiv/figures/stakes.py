@@ -172,15 +172,14 @@ def plot_series(table: pd.DataFrame, measured: pd.DataFrame, season: Season) -> 
     figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 2.8))
     surveyed = False
     stakes = table.groupby("name", sort=False)
-    for colour, marker, (name, rows) in zip(cycle(PALETTE), cycle(MARKERS), stakes):
+    for colour, (name, rows) in zip(cycle(PALETTE), stakes):
         start, end = mdates.date2num(rows.start), mdates.date2num(rows.end)
         # Intervals that are weakly constrained by the pairs fade. No line joins them, since a step
         # between intervals is not an observed change.
         opacity = (rows.error.min() / rows.error).clip(MIN_OPACITY, 1).fillna(1)
         axis.hlines(rows.speed, start, end, color=colour, lw=2, alpha=opacity.to_numpy())
-        longest = np.argmax(end - start)
-        middle = (start[longest] + end[longest]) / 2
-        axis.plot(middle, rows.speed.iloc[longest], color=colour, marker=marker, ms=6, label=name)
+        beside = (1.01, rows.speed.ffill().iloc[-1])
+        axis.annotate(name, beside, xycoords=axis.get_yaxis_transform(), va="center")
         low, high = (rows.speed - rows.error).clip(0), rows.speed + rows.error
         edges = [*start, end[-1]]
         axis.stairs(high, edges, baseline=low, fill=True, color=colour, alpha=0.15, lw=0)
@@ -190,6 +189,7 @@ def plot_series(table: pd.DataFrame, measured: pd.DataFrame, season: Season) -> 
             year = mdates.date2num([first, last])
             axis.plot(year, [row.speed] * 2, color=colour, ls="--", lw=1)
             surveyed = True
+    axis.plot([], [], color=INK, lw=2, label="from the images")
     if surveyed:
         axis.plot([], [], color=INK, ls="--", lw=1, label="measured at the stake")
     axis.xaxis_date()

@@ -18,6 +18,7 @@ from gdiv.figures.panels import (
     draw_image,
     make_panels,
     outline_in_km,
+    scene_norm,
     thin_image,
 )
 from gdiv.figures.scale_bar import draw_scale_bar
@@ -71,7 +72,10 @@ def plot_speeds(speeds: dict[str, Image], data: Gridded, max_speed: float) -> Fi
     for axis, (name, values) in zip(axes, speeds.items(), strict=True):
         picture = draw_image(axis, values, data, matcher_label(name), SPEED, norm)
     draw_colour_bar(figure, picture, axes, "speed (m/yr)", "max")
-    draw_scale_bar(axes[0])
+    # The scale bar goes into the lower corner with fewer values.
+    has_value = np.isfinite(next(iter(speeds.values())))
+    left, _, right = np.array_split(has_value[-len(has_value) // 4 :], 3, axis=1)
+    draw_scale_bar(axes[0], mirrored=bool(right.mean() < left.mean()))
     return figure
 
 
@@ -110,7 +114,8 @@ def plot_mosaics(
         stakes = outline[:0]
     grid = next(iter(speeds.values()))
     figure, axes = make_panels(len(speeds) + 1, grid)
-    draw_image(axes[0], image, grid, "scene and stakes" if len(stakes) else "scene")
+    title = "scene and stakes" if len(stakes) else "scene"
+    draw_image(axes[0], image, grid, title, limits=scene_norm(image))
     norm = speed_norm([values.values for values in speeds.values()], max_speed)
     for axis, (name, values) in zip(axes[1:], speeds.items(), strict=True):
         title = _title_of(name, notes)
@@ -120,7 +125,7 @@ def plot_mosaics(
         picture.set_zorder(0.6)
     points = stakes.drop_duplicates("name").to_crs(outline.crs) if len(stakes) else stakes
     for axis in axes:
-        _draw_outline_and_stakes(axis, outline, points, grid)
+        _draw_outline_and_stakes(axis, outline, points, grid, "white" if axis is axes[0] else INK)
     draw_colour_bar(figure, picture, axes, "speed (m/yr); hatched: no match", "max")
     draw_scale_bar(axes[0])
     return figure
@@ -134,10 +139,10 @@ def _title_of(name: str, notes: dict[str, str] | None) -> str:
 
 
 def _draw_outline_and_stakes(
-    axis: Axes, outline: gpd.GeoDataFrame, points: gpd.GeoDataFrame, grid: xr.DataArray
+    axis: Axes, outline: gpd.GeoDataFrame, points: gpd.GeoDataFrame, grid: xr.DataArray, colour: str
 ) -> None:
     """Draw an outline and stakes, both in metres, without changing the limits of the panel."""
-    outline_in_km(outline).boundary.plot(ax=axis, color=INK, lw=0.7)
+    outline_in_km(outline).boundary.plot(ax=axis, color=colour, lw=0.7)
     if len(points):
         x = points.geometry.x / METRES_PER_KM
         y = points.geometry.y / METRES_PER_KM

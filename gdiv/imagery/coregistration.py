@@ -121,11 +121,11 @@ def _register_pair(cube: xr.Dataset, stable: Mask, ice: Mask, scenes: list[str])
     common = float(in_both[ice].mean())
     reason = ""
     if common < MIN_COMMON:
-        reason = f"only {common:.0%} of the glacier has data in both (at least {MIN_COMMON:.0%})"
+        reason = f"only {common:.0%} of the glacier has data in both ({MIN_COMMON:.0%} required)"
     elif shift["shift_spread"] > MAX_SPREAD:
         reason = (
             f"the shifts on stable ground have a spread of {shift['shift_spread']:.2f} px "
-            f"(at most {MAX_SPREAD} px)"
+            f"(limit {MAX_SPREAD} px)"
         )
     verdict = "drop" if reason else "use"
     return shift | {"common": common, "verdict": verdict, "reason": reason}

@@ -22,19 +22,19 @@ __all__ = ["TERRAIN_FILE", "ElevationError", "read_elevation", "shade_terrain"]
 TERRAIN_FILE = "dem.tif"
 #: Part of the URL of a collection of a STAC service.
 COLLECTIONS = "/collections/"
-#: Value for no data in terrain models whose file does not define one.
+#: Value for no data in elevation models whose file does not define one.
 NO_ELEVATION = -32768
-#: Maximum number of tiles of a terrain model over one glacier. The largest box covers about 110
+#: Maximum number of tiles of an elevation model over one glacier. The largest box covers about 110
 #: tiles of one degree at 80 degrees north.
 MAX_TILES = 200
 
 
 class ElevationError(ValueError):
-    """A terrain model cannot be read; the message names it."""
+    """An elevation model cannot be read; the message names it."""
 
 
 def read_elevation(location: str | Path, glacier: Glacier, grid: GeoBox) -> Image:
-    """Read a terrain model on a grid.
+    """Read an elevation model on a grid.
 
     Parameters
     ----------
@@ -54,7 +54,7 @@ def read_elevation(location: str | Path, glacier: Glacier, grid: GeoBox) -> Imag
     Raises
     ------
     ElevationError
-        If there is no terrain model over the grid, or it cannot be read.
+        If there is no elevation model over the grid, or it cannot be read.
     """
     name = redacted(str(location))
     try:
@@ -66,10 +66,10 @@ def read_elevation(location: str | Path, glacier: Glacier, grid: GeoBox) -> Imag
         raise
     except Exception as error:  # the service, its client or any file may fail
         raise ElevationError(
-            f"terrain model {name} could not be read ({redacted(str(error))})"
+            f"elevation model {name} could not be read ({redacted(str(error))})"
         ) from None
     if np.isnan(elevation).all():
-        raise ElevationError(f"terrain model {name} has no data over {glacier.label}")
+        raise ElevationError(f"elevation model {name} has no data over {glacier.label}")
     return elevation
 
 
@@ -126,7 +126,7 @@ def _read_collection(location: str, glacier: Glacier, grid: GeoBox) -> Image:
     )
     tiles = list(search.items_as_dicts())
     if not tiles:
-        raise ElevationError(f"{redacted(location)} has no terrain model over {glacier.label}")
+        raise ElevationError(f"{redacted(location)} has no elevation model over {glacier.label}")
     if len(tiles) > MAX_TILES:
         raise ElevationError(
             f"{redacted(location)} has more than {MAX_TILES} tiles over {glacier.label}; use a "
@@ -135,7 +135,7 @@ def _read_collection(location: str, glacier: Glacier, grid: GeoBox) -> Image:
     asset = next(iter(tiles[0]["assets"]))
     signed = "planetarycomputer" in service
     source = Source(
-        label="terrain model",
+        label="elevation model",
         kind="stac",
         url=service,
         collection=collection.strip("/"),

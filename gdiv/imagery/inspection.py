@@ -166,11 +166,11 @@ def _reading_failure(error: Exception, link: str) -> str:
 def _reason_without_mask(data: float, cloud_cover: float, max_cloud: float) -> str:
     """Reason based on the fraction with data and the cloud cover of the whole scene, percent."""
     if data < MIN_CLEAR:
-        return f"only {data:.0%} of the glacier has data (at least {MIN_CLEAR:.0%})"
+        return f"only {data:.0%} of the glacier has data ({MIN_CLEAR:.0%} required)"
     if cloud_cover > max_cloud:
         return (
             f"cloud over {cloud_cover:.0f} % of the scene "
-            f"(at most {max_cloud:.0f} %, max_cloud in the catalog; there is no mask)"
+            f"(limit {max_cloud:.0f} %, max_cloud in the catalog; there is no mask)"
         )
     return ""
 
@@ -178,7 +178,7 @@ def _reason_without_mask(data: float, cloud_cover: float, max_cloud: float) -> s
 def _visibility_reason(clear: float, snow: float) -> str:
     """Reason based on the clear and snow-covered fractions; snow may be NaN."""
     if clear < MIN_CLEAR:
-        return f"only {clear:.0%} of the glacier is clear (at least {MIN_CLEAR:.0%})"
+        return f"only {clear:.0%} of the glacier is clear ({MIN_CLEAR:.0%} required)"
     if snow > MAX_SNOW:
-        return f"snow on {snow:.0%} of the ground beside the glacier (at most {MAX_SNOW:.0%})"
+        return f"snow on {snow:.0%} of the ground beside the glacier (limit {MAX_SNOW:.0%})"
     return ""

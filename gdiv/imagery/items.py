@@ -39,7 +39,7 @@ ALIGNED = "gdiv:aligned"
 #: Fields added to items in memory: further tiles, and a mark for resampled pixels.
 PARTS = "gdiv:parts"
 RESAMPLED = "gdiv:resampled"
-NOTICE = "Synthetic data: rendered by gdiv's twin, not satellite imagery."
+NOTICE = "Synthetic data: rendered by gdiv, not satellite imagery."
 #: Attributes that mark datasets and products of synthetic scenes.
 MARKS = {"synthetic": "true", "description": NOTICE}
 #: Processing baseline of Sentinel-2, "05.09" or "N0509", and in the name of a product.

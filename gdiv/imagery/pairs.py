@@ -13,7 +13,7 @@ from gdiv.images.arrays import Image
 
 __all__ = ["choose_pairs", "label_sets", "read_pair", "terrain_note"]
 
-#: First processing baseline of Sentinel-2 with the Copernicus terrain model, of 30 March 2021.
+#: First processing baseline of Sentinel-2 with the Copernicus elevation model, of 30 March 2021.
 TERRAIN_BASELINE = "03.00"
 
 
@@ -138,7 +138,7 @@ def _describe_pair(
 
 
 def _mixed_terrain(reference: dict[Any, Any], secondary: dict[Any, Any]) -> bool:
-    """Check whether ESA rectified two scenes of Sentinel-2 with different terrain models."""
+    """Check whether ESA rectified two scenes of Sentinel-2 with different elevation models."""
     earlier, later = (scene.get("baseline") for scene in (reference, secondary))
     if not isinstance(earlier, str) or not isinstance(later, str) or not (earlier and later):
         return False  # unknown: empty, or NaN in a table read from a file
@@ -199,7 +199,7 @@ def read_pair(cube: xr.Dataset, pair: Any) -> tuple[Image, Image]:
 
 
 def terrain_note(pairs: pd.DataFrame) -> str:
-    """Describe the pairs whose scenes were rectified with different terrain models.
+    """Describe the pairs whose scenes were rectified with different elevation models.
 
     Parameters
     ----------
@@ -216,6 +216,6 @@ def terrain_note(pairs: pd.DataFrame) -> str:
         return ""
     return (
         f"{count} of {len(pairs)} pairs compare scenes before and after processing baseline "
-        f"{TERRAIN_BASELINE}, which ESA rectified with different terrain models: slopes and "
+        f"{TERRAIN_BASELINE}, which ESA rectified with different elevation models: slopes and "
         f"thinned ice appear to move. Use the source earth-search-c1, which is processed uniformly."
     )

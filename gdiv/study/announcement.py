@@ -38,7 +38,7 @@ def announce(output: Path, study: Study, claims: Claims) -> None:
         Claims that the notebook recorded.
     """
     notebook = read_notebook(output)
-    synthetic = "The scenes of this run are synthetic images, rendered by gdiv's twin."
+    synthetic = "The scenes of this run are synthetic images, rendered by gdiv."
     if output.name.startswith(PUBLISHED):
         notice = f"> **{NOTICE}**"
     elif study.synthetic and study.key == DESCRIBED:

@@ -206,7 +206,7 @@ class Facts:
         return None
 
     def elevation_on(self, grid: GeoBox) -> Image | None:
-        """Read the terrain model on a grid.
+        """Read the elevation model on a grid.
 
         Parameters
         ----------

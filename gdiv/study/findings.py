@@ -22,7 +22,7 @@ def published_findings() -> str:
     Examples
     --------
     >>> published_findings().splitlines()[0][:25]
-    '1. **Accuracy.** The mosa'
+    '1. **Accuracy.** The aver'
     """
     claims = load_published()
     rows = {
@@ -45,18 +45,18 @@ def published_findings() -> str:
     )
     behind = load_published("checks")["difference_from_raft"]["values"]["horn-schunck"]
     return (
-        f"1. **Accuracy.** The mosaic of {pairs:.0f} pairs of synthetic scenes has an RMSE of "
+        f"1. **Accuracy.** The average (*mosaic*) of {pairs:.0f} synthetic pairs has an RMSE of "
         f"{_rmse(raft_rmse)} for RAFT hybrid and {_rmse(horn_schunck_rmse)} for Horn-Schunck, over "
         f"{_percent(claims['mosaic.raft.valid']['value'])} and "
         f"{_percent(claims['mosaic.horn-schunck.valid']['value'])} of the ice. Where "
-        f"both have a velocity, the RMSE of Horn-Schunck is larger by {_rmse(behind)}. Zero "
-        f"motion, the baseline, has {zero:.0f} m/yr.\n"
+        f"both have a velocity, the RMSE of Horn-Schunck is larger by {_rmse(behind)}. Assuming "
+        f"no motion at all gives an RMSE of {zero:.0f} m/yr.\n"
         "2. **Uncertainty.** Every velocity has a stated error. "
         f"{_fraction(_estimate(claims, 'mosaic.raft.covered'))} of the true errors of RAFT hybrid "
         "lie within one stated sigma (68 % if well calibrated). On real pairs the stated errors "
         f"may be too small: {100 * min(near):.0f} to {_percent(max(near))} of the velocity "
-        "components agree within one stated sigma with reliable matches of small image windows; "
-        f"{100 * min(expected):.0f} to {_percent(max(expected))} would if the errors were right.\n"
+        "components lie within one sigma of reliable feature-tracking matches, against an "
+        f"expected {100 * min(expected):.0f} to {_percent(max(expected))}.\n"
         "3. **Limitation.** Where ice is narrower than 16 pixels and moves by more than two "
         f"pixels, RAFT hybrid underestimates its displacement by {_lost_motion(raft)} and "
         f"Horn-Schunck by {_lost_motion(horn_schunck)}, on textures warped by known displacements."

@@ -62,7 +62,7 @@ class Publishing(SavedResults):
             metadata["Description"] = NOTICE
             if not figure.get_suptitle():  # figures of other subjects have their own title
                 name_of_twin = f"Synthetic {self.glacier.label}"
-                title = f"{name_of_twin} (rendered by gdiv's twin, not satellite imagery)"
+                title = f"{name_of_twin} (rendered by gdiv, not satellite imagery)"
                 figure.suptitle(title, x=0.01, ha="left", fontsize=TITLE_SIZE)
         options: dict[str, dict[str, Any]] = {
             "png": {"dpi": DPI, "metadata": metadata},

@@ -70,7 +70,7 @@ class Study(Publishing):
         return reflectance.isel(scene=int(clearest)).values
 
     def hillshade(self) -> Image:
-        """Shaded terrain as a background for maps; `background` if there is no terrain model."""
+        """Shaded terrain as a background for maps; `background` if there is no elevation model."""
         from gdiv.twin.truth import read_truth  # loads Numba, which most commands do not need
 
         truth = read_truth(self.companions, self.open("masks"), ["elevation"])

@@ -19,8 +19,9 @@ HEADINGS = {
     "no_data": "no data (%)",
     "shadow": "shadow (%)",
     "snow": "snow (%)",
-    "offset_flag": "offset removed",
-    "raster_offset": "stated offset",
+    "offset_flag": "flagged as removed",
+    "raster_offset": "offset in metadata",
+    "offset": "offset applied",
     "dark": "first percentile",
     "offset_reason": "reason for the offset",
     # pairs of scenes
@@ -64,10 +65,10 @@ HEADINGS = {
     "itslive_bias": "bias relative to ITS_LIVE (m/yr)",
     "itslive_nmad": "NMAD of the difference from ITS_LIVE (m/yr)",
     # errors of real pairs in the benchmark, px
-    "agreement": "from chips",
+    "agreement": "against chips",
     "stable": "on stable ground",
     "null": "in null pairs",
-    "field": "from published field",
+    "field": "against published field",
 }
 #: Format of numbers by the unit at the end of a heading.
 FORMATS = {

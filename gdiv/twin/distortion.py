@@ -4,7 +4,7 @@ A pixel `q` of a scene shows the point ``q - shift - relief_shift relief(q) - th
 thinning(q) - jitter(row of q)`` of the world, in pixels. The first is the mis-registration of the
 whole scene. The second and third act along columns, across the track: an error `dh` of the terrain
 model displaces a pixel by ``dh tan(incidence)`` (Altena and Kääb 2017, doi:10.3390/rs9030300).
-Errors of the relief are constant; thinning ice sinks further below the terrain model each year.
+Errors of the relief are constant; thinning ice sinks further below the elevation model each year.
 Jitter varies along the track.
 """
 
@@ -25,13 +25,13 @@ __all__ = ["Distortion", "Patterns", "draw_distortion"]
 
 MAX_SHIFT = 0.3  # pixels in each direction, about Sentinel-2's multi-temporal registration
 SHIFT_DECIMALS = 3  # of a pixel
-# Shift of the highest ground due to errors of the terrain model, in pixels. It nearly cancels
+# Shift of the highest ground due to errors of the elevation model, in pixels. It nearly cancels
 # within an orbit, whose scenes have the same view, but not between orbits.
 RELIEF_SHIFTS = {ORBIT: 0.1, OTHER_ORBIT: 1.0}
 # Tangent of the angle of incidence, positive if the sensor looks from the west; Sentinel-2's swath
 # spans about 0.19 to both sides.
 TAN_INCIDENCE = {ORBIT: 0.12, OTHER_ORBIT: -0.15}
-# Since this day, ESA has used the Copernicus terrain model, with TanDEM-X data of about 2013;
+# Since this day, ESA has used the Copernicus elevation model, with TanDEM-X data of about 2013;
 # before, PlanetDEM with data of about 2000 to 2011 over mountains (ESA, baseline 03.00).
 MODEL_SWITCH = date(2021, 3, 30)
 OLD_MODEL = date(2008, 7, 1)
@@ -161,7 +161,7 @@ def draw_distortion(
     wobble = np.stack([smooth_field((rows, 4), JITTER_LENGTH, rng)[:, 0] for _ in range(2)])
     model = OLD_MODEL if acquisition.day < MODEL_SWITCH else NEW_MODEL
     years = (acquisition.day - model).days / DAYS_PER_YEAR
-    # The ice is below the terrain model, so it appears shifted towards the sensor.
+    # The ice is below the elevation model, so it appears shifted towards the sensor.
     lowering = conditions.thinning * years
     return Distortion(
         shift,

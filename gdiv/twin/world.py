@@ -25,7 +25,7 @@ AGEING_YEARS = 8
 # All numbers were chosen by eye on the twin of the Mer de Glace.
 LATTICE_MARGIN = 12  # pixels beyond the farthest travel, for interpolation
 MAX_PAD = 400  # pixels, so that the lattice of a very fast glacier fits into memory
-RELIEF_SMOOTHING = 300  # m, sigma; errors of a terrain model are smooth
+RELIEF_SMOOTHING = 300  # m, sigma; errors of an elevation model are smooth
 
 # Stable ground.
 PATCH_LENGTHS = (400, 90)  # m, correlation lengths of patches of snow and plants

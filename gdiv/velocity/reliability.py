@@ -153,7 +153,7 @@ def _class_label(low: float, high: float) -> str:
     """Label of a class of speed."""
     if np.isfinite(high):
         return f"{low:g} to {high:g}"
-    return f"from {low:g}" if low else "all"
+    return f"{low:g} and above" if low else "all"
 
 
 def block_ratios(mosaic: xr.Dataset, truth: xr.Dataset | None, ice: Mask) -> pd.DataFrame:

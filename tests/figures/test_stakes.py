@@ -66,7 +66,8 @@ def test_series_show_measured_speeds_where_there_are_any():
     season = load_catalog().glaciers["mer-de-glace"].season
     (axis,) = plot_series(table, measured, season).axes
     assert axis.get_ylabel() == "speed (m/yr)"
-    assert legend_of(axis) == ["A", "B", "measured at the stake"]
+    assert legend_of(axis) == ["from the images", "measured at the stake"]
+    assert [(text.get_text(), text.xy[1]) for text in axis.texts] == [("A", 12), ("B", 22)]
     opacity = axis.collections[0].get_alpha()
     assert opacity[0] > opacity[1], "an interval with a larger error is fainter"
     (survey,) = (
@@ -75,4 +76,4 @@ def test_series_show_measured_speeds_where_there_are_any():
     surveys = [season.dates(year)[1] for year in (2020, 2021)]
     assert [date.date() for date in num2date(survey.get_xdata())] == surveys
     (axis,) = plot_series(table, measured[:0], season).axes
-    assert legend_of(axis) == ["A", "B"]
+    assert legend_of(axis) == ["from the images"]

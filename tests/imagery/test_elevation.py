@@ -18,7 +18,7 @@ from gdiv.imagery.grid import study_grid
 
 
 def write(path, west, columns=90):
-    """Write a terrain model in degrees that rises by 1000 m per degree to the east."""
+    """Write an elevation model in degrees that rises by 1000 m per degree to the east."""
     step, top = 1 / 1800, 45.92
     east = west + step * (np.arange(columns) + 0.5)
     heights = np.tile(1000 + 1000 * (east - 6.9), (90, 1)).astype(np.float32)
@@ -54,7 +54,7 @@ def test_the_tiles_of_a_collection_are_joined(glacier, tmp_path, monkeypatch):
     grid = study_grid(glacier.bbox, glacier.epsg)
     with StacServer(tmp_path) as server:
         elevation = read_elevation(f"{server.url}/collections/cop-dem-glo-30", glacier, grid)
-        with pytest.raises(ElevationError, match="no terrain model over Mer de Glace"):
+        with pytest.raises(ElevationError, match="no elevation model over Mer de Glace"):
             read_elevation(f"{server.url}/collections/none", glacier, grid)
         monkeypatch.setattr(terrain, "MAX_TILES", 1)
         with pytest.raises(ElevationError, match="more than 1 tiles over Mer de Glace"):

@@ -120,7 +120,7 @@ def test_a_matcher_object_need_not_be_registered(pair, velocity):
         name, label = "mine", "My DIS"
 
     own = gdiv.velocity_from_pair(pair, matcher=Unregistered())
-    assert own.attrs["matcher"] == "mine" and "by My DIS" in own.attrs["title"]
+    assert own.attrs["matcher"] == "mine" and "from My DIS" in own.attrs["title"]
     assert own.vx.median() == pytest.approx(float(velocity.vx.median()), abs=0.1)
 
 

@@ -21,7 +21,7 @@ __all__ = [
 
 #: Function with the arguments and results of `gdiv.Matcher.match`.
 MatchFunction: TypeAlias = Callable[..., tuple[Component, ...]]
-#: Everything that `as_matcher` accepts.
+#: A matcher, or a name or function that `as_matcher` converts to one.
 MatcherLike: TypeAlias = str | Matcher | MatchFunction
 
 
@@ -50,7 +50,7 @@ class FunctionMatcher:
         self.name = f"{getattr(function, '__module__', '')}:{self.label}"
 
 
-def as_matcher(matcher: MatcherLike) -> Matcher:
+def as_matcher(matcher: object) -> Matcher:
     """Convert a name or a function to a matcher.
 
     Parameters

@@ -70,7 +70,7 @@ def write_sample(folder: Path) -> list[Path]:
     return files
 
 
-def _write_true_speed(twin: Path, crs: str, file: Path) -> None:
+def _write_true_speed(twin: Path, crs: int | str, file: Path) -> None:
     """Write the mean speed between both dates as a GeoTIFF."""
     truth = read_truth(twin)
     assert truth is not None, "a twin is rendered together with its truth"
