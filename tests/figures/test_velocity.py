@@ -88,6 +88,5 @@ def test_a_stretched_colour_bar_has_no_label_beyond_its_limit():
     figure = plot_velocity(slow, max_speed=72)
     figure.canvas.draw()
     bar = next(axis for axis in figure.axes if axis.get_yscale() == "function")
-    height = bar.transAxes.transform((0, 1))[1]
-    ends = [tick for tick in bar.get_yticks() if tick > 72]
-    assert ends and all(bar.transData.transform((0, tick))[1] > height + 1 for tick in ends)
+    assert max(bar.get_yticks()) <= 72
+    assert 0 < bar.get_yticks()[1] < 72 / 9, "the lowest third of the bar has a label, too"
