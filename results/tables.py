@@ -57,7 +57,8 @@ def summary_table(claims: Claims, benchmark: Mapping[str, Any]) -> str:
     count = format_claim(claims, "pairs.validation", "{:.0f}")
     introduction = (
         "Errors of the annual velocity of the synthetic Mer de Glace (twin, not satellite data): a "
-        f"robust average of {count} pairs against the exact motion, with 95 % bootstrap intervals. "
+        f"robust average of {count} pairs is compared with the exact motion. Ranges are 95 % "
+        "bootstrap intervals. "
         "Each matcher is scored where it has a velocity, so one with gaps is scored on easier ice. "
         "*Difference from RAFT hybrid* is the RMSE minus that of RAFT hybrid where both have a "
         "velocity. "
@@ -85,9 +86,9 @@ def summary_table(claims: Claims, benchmark: Mapping[str, Any]) -> str:
     relative = {label_row(row["matcher"]): row["relative"]["ice"] for row in best_rows(benchmark)}
     conclusion = (
         f"On {benchmark['test']['cases']['ice']} other synthetic pairs, RAFT hybrid has "
-        f"{format_interval(relative['RAFT hybrid'])} times the error of DIS. For autoRIFT, the "
-        "matcher behind the global ITS_LIVE velocity maps, this ratio is "
-        f"{format_interval(relative['autoRIFT'])} "
+        f"{format_interval(relative['RAFT hybrid'])} times the error of DIS. The matcher behind "
+        "the global ITS_LIVE velocity maps, autoRIFT, has "
+        f"{format_interval(relative['autoRIFT'])} times the error of DIS "
         "([leaderboard](results/leaderboard.md))."
     )
     return "\n".join([introduction, "", *format_table(heads, rows), "", conclusion])

@@ -91,7 +91,7 @@ SITES = (
         null=(("2017-08-15", "2017-08-25"), ("2018-08-30", "2018-09-19")),
         triplet=("2017-08-15", "2017-08-25", "2018-08-30"),
         chip=24,
-        caveat="Sentinel-2, 10 m, one year. No stable ground: all but the glacier is masked.",
+        caveat="Sentinel-2, 10 m, one year. No stable ground: only the glacier has data.",
     ),
     Site(
         "perito-moreno-2020",

@@ -190,6 +190,8 @@ def format_results(results: Mapping[str, Any], group: str = "ice") -> str:
         margin = _format_score(row, "margin", "error", "{:.3f}")
         bias = _format_score(row, "ice", "bias", "{:+.1%}").replace("%", " %")
         missing = _format_score(row, "ice", "missing", "{:.0%}").replace("%", " %")
+        if "ice" not in row["classes"]:  # classes without any vector have no scores
+            missing = "100 %"
         coverage = _format_score(row, "ice", "coverage", "{:.2f}")
         lines.append(
             f"{rank:3} {name:{width}}  {value:12.2f} ({low:.2f} to {high:.2f})  {error:>10}  "

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+from dask.base import tokenize
 
 from gdiv.benchmark.cases import Split
 from gdiv.benchmark.evaluation import (
@@ -75,6 +76,8 @@ def contestant(matcher: MatcherLike) -> Contestant:
         return Contestant(name, function, code_hash(), TRAINED_ON.get(name, ()))
     sources = b"".join(path.read_bytes() for path in source_files(package))
     identity = code_hash() + hashlib.sha256(sources).hexdigest()[:16]
+    if not isinstance(matcher, str):
+        identity += tokenize(matcher)  # its settings, which no file contains
     return _tested(Contestant(name, function, identity))
 
 
@@ -193,7 +196,7 @@ def _contestants(matchers: list[MatcherLike]) -> list[Contestant]:
     contestants = [contestant(matcher) for matcher in distinct]
     name, count = Counter(each.name for each in contestants).most_common(1)[0]
     if count > 1:
-        raise BenchmarkError(f"{count} matchers are named {name}; give each a different name")
+        raise BenchmarkError(f"{count} matchers are named {name}; define one function for each")
     return contestants
 
 

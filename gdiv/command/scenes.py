@@ -48,6 +48,10 @@ def compute_pair(arguments: argparse.Namespace) -> None:
 
     # An unknown matcher or a wrong network ends the command before images are read.
     matcher = as_matcher(arguments.matcher)
+    if ":" in arguments.matcher:
+        from gdiv.benchmark.running import contestant
+
+        contestant(arguments.matcher)  # tests it on a small pair, and warns of a reversed sign
     options = {"network": arguments.network} if arguments.network else {}
     try:
         check_options(matcher, options)

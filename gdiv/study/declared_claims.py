@@ -22,7 +22,7 @@ class DeclaredClaim(NamedTuple):
 CLAIMS = (
     # 01, usable scenes
     DeclaredClaim("scenes.found", "scenes", "found in the study's seasons"),
-    DeclaredClaim("scenes.used", "scenes", "whose pixels pass all checks"),
+    DeclaredClaim("scenes.used", "scenes", "that pass all checks"),
     DeclaredClaim(
         "scenes.synthetic", "1", "fraction of scenes that are synthetic: rendered, not acquired"
     ),
@@ -33,7 +33,7 @@ CLAIMS = (
     DeclaredClaim("pairs.train", "pairs", "for training"),
     DeclaredClaim("pairs.validation", "pairs", "of the validation seasons"),
     DeclaredClaim("pairs.shift", "px", "median registration shift between two scenes"),
-    DeclaredClaim("pairs.before", "px", "NMAD about zero of the shifts of blocks of stable ground"),
+    DeclaredClaim("pairs.before", "px", "median spread of the blocks before registration"),
     DeclaredClaim("pairs.after", "px", "median spread of the blocks after registration"),
     DeclaredClaim("pairs.after_low", "px", "lowest spread of a pair after registration"),
     DeclaredClaim("pairs.after_high", "px", "highest spread of a pair after registration"),

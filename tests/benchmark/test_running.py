@@ -2,6 +2,7 @@
 
 import importlib
 import sys
+from functools import partial
 
 import numpy as np
 import pytest
@@ -52,6 +53,17 @@ def test_a_setting_that_only_affects_large_motion_is_noticed():
     assert running.contestant(match).identity == first
     limit = 6
     assert running.contestant(match).identity != first
+
+
+def test_a_setting_that_only_affects_large_images_is_noticed():
+    def match(reference, secondary, scale=1):
+        return 0 * reference + scale * (len(reference) > side), 0 * reference
+
+    side = 200
+    first = running.contestant(match).identity
+    side = 1000
+    assert running.contestant(match).identity != first
+    assert running.contestant(partial(match, scale=2)).name.endswith(":match(scale=2)")
 
 
 def test_a_reversed_sign_gives_a_warning():
@@ -111,6 +123,13 @@ def test_functions_and_matcher_objects_are_scored_directly(tmp_path):
     results = gdiv.run_benchmark([static, zero.MATCHER], "dev", CASES, store=tmp_path)
     rows = {row["matcher"]: row for row in results["rows"] if row["group"] == "ice"}
     assert rows[f"{__name__}:static"]["relative"] == rows["zero"]["relative"]
+
+
+def test_a_matcher_without_vectors_misses_all_ice(tmp_path):
+    results = gdiv.run_benchmark(
+        lambda a, b: (a * np.nan, b * np.nan), "dev", CASES, store=tmp_path
+    )
+    assert " 100 %" in format_results(results).splitlines()[-1]
 
 
 def test_matchers_of_the_same_name_are_rejected():

@@ -1,6 +1,7 @@
 """Commands for user images."""
 
 import json
+import re
 
 import numpy as np
 import pytest
@@ -69,3 +70,12 @@ def test_items_are_tabulated_before_they_are_written(images, capsys):
     for words in ("a_20200801.tif", "2021-08-01 00:00", "uint16", "0.0001 * value", "EPSG:32632"):
         assert words in out
     assert len(json.loads((folder / "items.json").read_text())["features"]) == 2
+
+
+@pytest.mark.parametrize(
+    ("matcher", "message"),
+    [("operator:is_", "cannot be read .*; return u and v"), ("my.flow", "with a colon")],
+)
+def test_a_faulty_matcher_is_rejected_before_the_images_are_read(matcher, message, capsys):
+    assert main(["pair", "absent.tif", "absent.tif", "--matcher", matcher]) == 1
+    assert re.search(message, capsys.readouterr().err)

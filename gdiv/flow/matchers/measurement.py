@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 import cv2
 import numpy as np
 
+from gdiv.errors import FixableError
 from gdiv.flow.horn_schunck.warping import remove_motion, warp_back
 from gdiv.flow.matchers.errors import estimate_errors
 from gdiv.flow.matchers.protocol import Matcher, matcher_options
@@ -17,6 +18,7 @@ from gdiv.images.sampling import compose_flows, forward_backward_error
 
 __all__ = [
     "MIN_SIDE",
+    "MatcherResultError",
     "Measurement",
     "check_components",
     "check_options",
@@ -30,6 +32,10 @@ CORRELATION_SIGMA = 4.0
 MIN_SIDE = 12
 #: Minimum fraction of valid neighbours, to avoid division by zero.
 MIN_VALID = 1e-3
+
+
+class MatcherResultError(FixableError, ValueError):
+    """A matcher returned something other than displacements and their errors."""
 
 
 class Measurement(NamedTuple):
@@ -167,21 +173,23 @@ def check_components(
 
     Raises
     ------
-    ValueError
+    MatcherResultError
         If the arrays have other shapes, or a vector has no valid error.
     """
+    advice = f"return u and v of shape {shape}, optionally followed by sigma_u and sigma_v"
     try:
         found = np.stack([np.asarray(component, np.float32) for component in components])
     except Exception as error:  # tensors with a gradient, or arrays of different shapes
-        raise ValueError(f"matcher {name!r} returned no equal arrays: {error}") from None
+        raise MatcherResultError(
+            f"the result of matcher {name!r} cannot be read ({error}); {advice}"
+        ) from None
     if len(found) not in (2, 4) or found.shape[1:] != shape:
-        raise ValueError(
-            f"matcher {name!r} returned values of shape {found.shape}; "
-            f"return u and v of shape {shape}, optionally followed by sigma_u and sigma_v"
+        raise MatcherResultError(
+            f"matcher {name!r} returned values of shape {found.shape}; {advice}"
         )
     flow, sigma = found[:2], found[2:]
     if (~(sigma >= 0) & np.isfinite(flow).all(0)).any():
-        raise ValueError(
+        raise MatcherResultError(
             f"matcher {name!r} returned negative or missing errors for some of its "
             f"vectors; return standard errors in pixels, not their logarithm"
         )

@@ -61,6 +61,8 @@ class UnknownMatcherError(FixableError, ValueError):
                 " A study runs in several processes, which find your matcher through an entry "
                 f"point of the group {ENTRY_POINTS} (docs/howto/add_a_matcher.md)."
             )
+        elif "." in name:
+            hint = " Name your own matcher with a colon, as module:object."
         existing = ", ".join(list_matchers())
         super().__init__(f"no matcher {name!r}; choose from: {existing}.{hint}")
 

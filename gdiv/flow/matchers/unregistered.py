@@ -1,8 +1,10 @@
 """Matchers that are not registered: plain functions, and objects named as ``module:object``."""
 
 import importlib
+import reprlib
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TypeAlias
 
@@ -44,8 +46,11 @@ class FunctionMatcher:
 
     def __init__(self, match: MatchFunction) -> None:
         self.match = match
-        function = getattr(match, "func", match)  # of a functools.partial
+        function = match.func if isinstance(match, partial) else match
         self.label: str = getattr(function, "__name__", type(function).__name__)
+        if isinstance(match, partial):
+            settings = (f"{key}={reprlib.repr(value)}" for key, value in match.keywords.items())
+            self.label += f"({', '.join(settings)})"
         # With its module, a function named "dis" does not get the error calibration of DIS.
         self.name = f"{getattr(function, '__module__', '')}:{self.label}"
 
@@ -85,6 +90,8 @@ def as_matcher(matcher: object) -> Matcher:
     if isinstance(matcher, type):
         raise TypeError(f"{matcher.__name__} is a class; use an instance of it, or a function")
     if hasattr(matcher, "match"):
+        if not (hasattr(matcher, "name") and hasattr(matcher, "label")):
+            check_matcher(matcher)  # raises, and names all missing attributes
         return matcher  # type: ignore[return-value]
     if not callable(matcher):
         kind = type(matcher).__name__

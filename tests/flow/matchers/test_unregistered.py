@@ -1,5 +1,7 @@
 """Plain functions and objects of any module serve as matchers."""
 
+from types import SimpleNamespace
+
 import numpy as np
 import pytest
 
@@ -28,7 +30,14 @@ def test_a_function_does_not_get_the_calibration_of_a_matcher_of_its_name():
     assert not is_calibrated(as_matcher(dis).name)
 
 
-@pytest.mark.parametrize(("value", "message"), [(3, "got int"), (dict, "dict is a class")])
+@pytest.mark.parametrize(
+    ("value", "message"),
+    [
+        (3, "got int"),
+        (dict, "dict is a class"),
+        (SimpleNamespace(match=dis), "attributes name, label"),
+    ],
+)
 def test_other_values_are_rejected(value, message):
     with pytest.raises(TypeError, match=message):
         as_matcher(value)
