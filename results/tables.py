@@ -60,10 +60,11 @@ def summary_table(claims: Claims, benchmark: Mapping[str, Any]) -> str:
         f"robust average of {count} pairs is compared with the exact motion. Ranges are 95 % "
         "bootstrap intervals. "
         "Each matcher is scored where it has a velocity, so one with gaps is scored on easier ice. "
-        "*Difference from RAFT hybrid* is the RMSE minus that of RAFT hybrid where both have a "
+        "*Difference from RAFT hybrid* compares the RMSE only on ice where both have a "
         "velocity. "
-        "*Zero motion* is the baseline; its bias is not exactly -100 % because registration "
-        "shifts are subtracted. *Perfect matching* shows the error that no matcher can "
+        "*Zero motion* is the baseline; its bias is not exactly -100 % because the measured "
+        "misalignment of each pair is subtracted from every result. "
+        "*Perfect matching* shows the error that no matcher can "
         "avoid, because the scenes have geolocation errors. [Results](docs/results.md) explains "
         "the scores."
     )
@@ -167,7 +168,7 @@ def demo_table(claims: Claims) -> str:
     note = (
         "Default settings are a compromise between cases. Tuned settings were chosen on the dev "
         "split of [the benchmark](benchmark.md), which uses other glaciers. They equal the "
-        "default settings of Horn-Schunck, DIS and ILK; RAFT hybrid has no settings to tune. With "
+        "default settings of Horn-Schunck, DIS and ILK; RAFT hybrid has no user settings. With "
         "the network as shipped, not trained on this glacier, RAFT hybrid has an RMSE of "
         f"{shipped:.2f} m/yr."
     )

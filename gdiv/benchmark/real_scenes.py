@@ -101,7 +101,7 @@ SITES = (
         stable="around",
         caveat="JPEG renderings of Sentinel-2: the compression grid, fixed to the pixels, biases "
         "every matcher towards zero, so closure and stable ground look too good. "
-        "Nominal pixel: 6.08 m.",
+        "The JPEG pixels are nominally 6.08 m wide.",
     ),
 )
 

@@ -219,7 +219,7 @@ def drop_duplicates(candidates: list[Candidate]) -> None:
             if candidate not in rivals:
                 explanation = ", which shows more of the glacier"
             else:
-                explanation = f", with processor version {kept.baseline}" if kept.baseline else ""
+                explanation = f" (version {kept.baseline}), which is kept" if kept.baseline else ""
             candidate.reason = f"duplicate of {kept.scene.id}{explanation}"
 
 

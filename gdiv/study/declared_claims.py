@@ -32,7 +32,7 @@ CLAIMS = (
     # 02, from scenes to pairs
     DeclaredClaim("pairs.train", "pairs", "for training"),
     DeclaredClaim("pairs.validation", "pairs", "of the validation seasons"),
-    DeclaredClaim("pairs.shift", "px", "median registration shift between two scenes"),
+    DeclaredClaim("pairs.shift", "px", "median absolute shift in x or y, whichever is larger"),
     DeclaredClaim("pairs.before", "px", "median spread of the blocks before registration"),
     DeclaredClaim("pairs.after", "px", "median spread of the blocks after registration"),
     DeclaredClaim("pairs.after_low", "px", "lowest spread of a pair after registration"),
@@ -125,8 +125,8 @@ CLAIMS = (
     ),
     DeclaredClaim("series.closure", "m/yr", "median residual of pairs from the series, on ice"),
     # 07, maps and products
-    DeclaredClaim("product.pairs", "pairs", "in the published mosaic"),
-    DeclaredClaim("product.error", "m/yr", "median stated error of the published speed on ice"),
+    DeclaredClaim("product.pairs", "pairs", "in the exported mosaic"),
+    DeclaredClaim("product.error", "m/yr", "median stated error of the exported speed on ice"),
     DeclaredClaim("product.error_low", "m/yr", "5th percentile of the stated error on ice"),
     DeclaredClaim("product.error_high", "m/yr", "95th percentile of the stated error on ice"),
     DeclaredClaim(

@@ -55,11 +55,12 @@ def published_findings() -> str:
         f"RAFT hybrid, {_fraction(_estimate(claims, 'mosaic.raft.covered'))} of the true errors "
         "lie within it (ideally 68 %). On real pairs it may be too small: "
         f"{100 * min(near):.0f} to {_percent(max(near))} of the velocity components agree with "
-        "feature tracking within one sigma. Given the noise of that tracking, we expect "
+        "feature tracking within one sigma. Because the tracking is noisy too, a correct sigma "
+        "would give "
         f"{100 * min(expected):.0f} to {_percent(max(expected))}.\n"
-        "3. **Limitation.** Where ice is narrower than 16 pixels and moves by more than two "
-        f"pixels, RAFT hybrid underestimates its displacement by {_lost_motion(raft)} and "
-        f"Horn-Schunck by {_lost_motion(horn_schunck)}, on textures warped by known displacements."
+        "3. **Limitation.** In separate tests on warped images, RAFT hybrid underestimates the "
+        f"motion by {_lost_motion(raft)} and Horn-Schunck by {_lost_motion(horn_schunck)} where "
+        "ice is narrower than 16 pixels and moves by more than two pixels."
     )
 
 

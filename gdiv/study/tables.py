@@ -15,13 +15,13 @@ __all__ = ["tabulate"]
 #: Headings of columns of saved tables. Fractions are shown in per cent if the unit is %.
 HEADINGS = {
     # scenes
-    "clear": "clear (%)",
+    "clear": "glacier clear (%)",
     "no_data": "no data (%)",
-    "shadow": "shadow (%)",
-    "snow": "snow (%)",
+    "shadow": "glacier in shadow (%)",
+    "snow": "snow beside the glacier (%)",
     "offset_flag": "flagged as removed",
     "raster_offset": "offset in metadata",
-    "offset": "offset applied",
+    "offset": "correction applied",
     "dark": "first percentile",
     "offset_reason": "reason for the offset",
     # pairs of scenes
@@ -51,8 +51,8 @@ HEADINGS = {
     "quality": "quality (0 to 1)",
     "labels": "distance from labels (px)",
     "truth": "distance from truth (px)",
-    "truth_low": "in the best tile (px)",
-    "truth_high": "in the worst tile (px)",
+    "truth_low": "from truth, best tile (px)",
+    "truth_high": "from truth, worst tile (px)",
     # velocity
     "speed": "speed (m/yr)",
     "rmse": "RMSE (m/yr)",

@@ -46,7 +46,7 @@ def test_the_newest_baseline_of_an_acquisition_is_kept():
         make_candidate("other", datetime="2020-08-08T10:26:00Z"),
     ]
     screening.drop_duplicates(candidates)
-    assert old.reason == "duplicate of new, with processor version 05.00"
+    assert old.reason == "duplicate of new (version 05.00), which is kept"
     assert new.reason == other.reason == ""
 
 

@@ -90,7 +90,7 @@ def as_matcher(matcher: object) -> Matcher:
     if isinstance(matcher, type):
         raise TypeError(f"{matcher.__name__} is a class; use an instance of it, or a function")
     if hasattr(matcher, "match"):
-        if not (hasattr(matcher, "name") and hasattr(matcher, "label")):
+        if not hasattr(matcher, "name"):
             check_matcher(matcher)  # raises, and names all missing attributes
         return matcher  # type: ignore[return-value]
     if not callable(matcher):
