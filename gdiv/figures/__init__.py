@@ -9,6 +9,7 @@ from gdiv.extras import requires
 
 with requires("maps", "drawing"):
     from gdiv.figures.benchmark import plot_case, plot_relative_errors
+    from gdiv.figures.comparison import plot_differences, plot_mosaics, plot_speeds
     from gdiv.figures.drawing import draw_outline
     from gdiv.figures.errors import (
         plot_error_by_displacement,
@@ -27,12 +28,7 @@ with requires("maps", "drawing"):
     )
     from gdiv.figures.scenes import plot_images, plot_site, plot_timeline
     from gdiv.figures.stakes import plot_profile, plot_series, plot_stakes
-    from gdiv.figures.velocity import (
-        plot_differences,
-        plot_mosaics,
-        plot_speeds,
-        plot_velocity,
-    )
+    from gdiv.figures.velocity import plot_velocity
 
 __all__ = [
     "colour_limit",

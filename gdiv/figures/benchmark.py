@@ -7,7 +7,8 @@ import numpy as np
 import xarray as xr
 from matplotlib.figure import Figure
 
-from gdiv.figures.panels import NO_VALUE, draw_colour_bar, make_panels
+from gdiv.figures.colour_bars import draw_colour_bar
+from gdiv.figures.panels import NO_VALUE, make_panels
 from gdiv.figures.scale_bar import draw_pixel_scale
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, SPEED, VERMILION, styled
 from gdiv.images.arrays import Flow, Image, Mask

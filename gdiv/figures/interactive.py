@@ -11,9 +11,10 @@ import pandas as pd
 import xarray as xr
 from matplotlib.colors import to_hex
 
+from gdiv.figures.colour_bars import count_ticks
 from gdiv.figures.interactive_layout import fit_to_window, opacity_slider, place_side_by_side
 from gdiv.figures.interactive_series import connect_series, draw_series
-from gdiv.figures.panels import BACKGROUND_OPACITY, STRETCH, count_ticks
+from gdiv.figures.panels import BACKGROUND_OPACITY, STRETCH
 from gdiv.figures.style import (
     MOVING_FRACTION,
     QUANTITY,

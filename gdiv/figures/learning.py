@@ -10,7 +10,8 @@ import pandas as pd
 from matplotlib.figure import Figure
 from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 
-from gdiv.figures.panels import NO_DATA, NO_VALUE, draw_colour_bar
+from gdiv.figures.colour_bars import draw_colour_bar
+from gdiv.figures.panels import NO_DATA, NO_VALUE
 from gdiv.figures.scale_bar import draw_pixel_scale
 from gdiv.figures.style import (
     FIGURE_WIDTH,
@@ -48,13 +49,13 @@ def plot_drawn_pairs(samples: Sequence["Sample"]) -> Figure:
     matplotlib.figure.Figure
         One column per sample.
     """
-    max_displacement = max(float(np.nanmax(np.hypot(*flow))) for _, flow in samples)
-    norm = speed_norm([np.hypot(*flow) for _, flow in samples], max_displacement)
+    lengths = [np.hypot(*flow) for _, flow in samples]
+    norm = speed_norm(lengths, max(float(np.nanmax(length)) for length in lengths))
     figure, axes = plt.subplots(3, len(samples), figsize=(1.7 * len(samples), 5), squeeze=False)
-    for column, (pair, flow) in zip(axes.T, samples, strict=True):
+    for column, (pair, _), length in zip(axes.T, samples, lengths, strict=True):
         column[0].imshow(pair[0], cmap=GREY)
         column[1].imshow(pair[1], cmap=GREY)
-        picture = column[2].imshow(np.hypot(*flow), cmap=SPEED, norm=norm)
+        picture = column[2].imshow(length, cmap=SPEED, norm=norm)
     for axis, label in zip(axes[:, 0], ("reference", "secondary", "displacement"), strict=True):
         axis.set_ylabel(label)
     for axis in axes.flat:

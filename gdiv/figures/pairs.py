@@ -11,7 +11,8 @@ import xarray as xr
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from gdiv.figures.panels import draw_colour_bar, draw_image, make_panels, scene_norm
+from gdiv.figures.colour_bars import draw_colour_bar
+from gdiv.figures.panels import draw_image, make_panels, scene_norm
 from gdiv.figures.scale_bar import draw_scale_bar
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, PALETTE, QUANTITY, SIGNED, SPEED, styled
 from gdiv.images.arrays import Component, Image, Mask

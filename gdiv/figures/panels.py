@@ -1,6 +1,6 @@
-"""Panels for images and maps: extents, images and colour bars."""
+"""Panels for images and maps: layout, extents and images."""
 
-from typing import Any, Literal, TypeAlias
+from typing import Any, TypeAlias
 
 import geopandas as gpd
 import matplotlib.pyplot as plt
@@ -8,11 +8,9 @@ import numpy as np
 import numpy.typing as npt
 import xarray as xr
 from matplotlib.axes import Axes
-from matplotlib.colorbar import Colorbar
 from matplotlib.colors import Normalize, PowerNorm
 from matplotlib.figure import Figure
 from matplotlib.image import AxesImage
-from matplotlib.ticker import MaxNLocator, StrMethodFormatter
 
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK
 from gdiv.images.arrays import Image
@@ -26,8 +24,6 @@ __all__ = [
     "Gridded",
     "choose_columns",
     "compute_extent",
-    "count_ticks",
-    "draw_colour_bar",
     "draw_image",
     "make_panels",
     "outline_in_km",
@@ -41,7 +37,6 @@ Gridded: TypeAlias = xr.DataArray | xr.Dataset
 METRES_PER_KM = 1000
 STRETCH = (2, 98)  # percentiles of an image shown as black and white
 SCENE_GAMMA = 0.5  # brightens ice and rock, which are much darker than snow
-STRETCHED_TICK = 0.2  # position of an extra tick on a square-root scale, as a fraction of a step
 # White would look like snow in an image, and like a value in a map.
 NO_DATA = "#fdd0a2"  # pixels without data in grey images, ice without a match: light orange
 NO_VALUE = "#d9d9d9"  # pixels without a value in maps that have no image below: light grey
@@ -50,10 +45,6 @@ MAX_SIDE = 2000  # pixels drawn along the longer side; a page does not show more
 PANEL_HEIGHT_EXTRA = 0.3  # inch, for the title
 MAX_COLUMNS = 4
 BAR_WIDTH = 0.5  # inch, of a colour bar with its numbers
-BAR_ASPECT = 25  # length of a colour bar over its width
-MAX_TICKS = 5  # of a horizontal colour bar
-MAX_COUNT_TICKS = 6  # about, on a colour bar of numbers of pairs
-EMPTY_PANEL_BAR = (0.1, 0.55, 0.8, 0.07)  # left, bottom, width and height in an empty panel
 
 
 def compute_extent(data: Gridded) -> tuple[float, float, float, float]:
@@ -146,27 +137,6 @@ def choose_columns(count: int) -> int:
     if count <= MAX_COLUMNS:
         return 2 if count == MAX_COLUMNS else count
     return min((3, MAX_COLUMNS), key=lambda columns: -count % columns)
-
-
-def count_ticks(largest: int) -> list[int]:
-    """Choose ticks for a colour bar of whole numbers.
-
-    Parameters
-    ----------
-    largest : int
-        Largest number.
-
-    Returns
-    -------
-    list of int
-        Numbers from 1.
-
-    Examples
-    --------
-    >>> count_ticks(4), count_ticks(12)
-    ([1, 2, 3, 4], [1, 3, 5, 7, 9, 11])
-    """
-    return list(range(1, largest + 1, max(largest // MAX_COUNT_TICKS, 1)))
 
 
 def thin_image(values: Image) -> Image:
@@ -263,60 +233,3 @@ def draw_image(
     axis.set_xticks([])
     axis.set_yticks([])
     return picture
-
-
-def draw_colour_bar(
-    figure: Figure,
-    picture: AxesImage,
-    axes: Axes | npt.NDArray[Any],
-    label: str = "",
-    extend: Literal["neither", "both", "min", "max"] = "neither",
-    shrink: float = 0.75,
-    location: Literal["right", "bottom"] = "right",
-) -> Colorbar:
-    """Draw a colour bar in an empty panel of the figure, or beside the panels.
-
-    Parameters
-    ----------
-    figure : matplotlib.figure.Figure
-        Figure of the panels.
-    picture : matplotlib.image.AxesImage
-        Drawn values.
-    axes : matplotlib.axes.Axes or ndarray of Axes
-        The panels described by the colour bar.
-    label : str
-        Quantity and unit; leave empty if the panel's title has them.
-    extend : {"neither", "both", "min", "max"}
-        Ends of the bar where values beyond the limits exist.
-    shrink : float
-        Length of the bar as a fraction of the panels' height or width.
-    location : {"right", "bottom"}
-        Side of the panels.
-
-    Returns
-    -------
-    matplotlib.colorbar.Colorbar
-        The colour bar.
-    """
-    empty = [axis for axis in figure.axes if not axis.axison]
-    if empty and isinstance(axes, np.ndarray):
-        bar_axes = empty[0].inset_axes(EMPTY_PANEL_BAR)
-        bar = figure.colorbar(
-            picture, cax=bar_axes, orientation="horizontal", label=label, extend=extend
-        )
-        bar.ax.xaxis.set_major_locator(MaxNLocator(MAX_TICKS))
-        return bar
-    bar = figure.colorbar(
-        picture,
-        ax=axes,
-        location=location,
-        shrink=shrink,
-        aspect=BAR_ASPECT,
-        label=label,
-        extend=extend,
-    )
-    if isinstance(picture.norm, PowerNorm):  # its first step fills almost half of the bar
-        ticks = [tick for tick in bar.get_ticks() if tick <= picture.get_clim()[1]]
-        bar.set_ticks(sorted([*ticks, STRETCHED_TICK * ticks[1]]))
-        bar.formatter = StrMethodFormatter("{x:g}")
-    return bar
