@@ -44,15 +44,17 @@ def test_a_benchmark_resumes_without_matching_again(tmp_path, monkeypatch, capsy
     assert capsys.readouterr().out.count("scores reused") == 1
 
 
-def test_a_setting_that_only_affects_large_motion_is_noticed():
+def test_a_setting_that_only_affects_large_motion_is_noticed(monkeypatch):
     def match(reference, secondary):
         return np.clip(gdiv.match_images(reference, secondary, "dis")[:2], -limit, limit)
 
+    # By name, so that only its results on the test pairs can reveal the setting.
+    monkeypatch.setattr("fractions.match", match, raising=False)
     limit = 40
-    first = running.contestant(match).identity
-    assert running.contestant(match).identity == first
+    first = running.contestant("fractions:match").identity
+    assert running.contestant("fractions:match").identity == first
     limit = 6
-    assert running.contestant(match).identity != first
+    assert running.contestant("fractions:match").identity != first
 
 
 def test_a_setting_that_only_affects_large_images_is_noticed():
