@@ -23,6 +23,8 @@ import gdiv
 
 #: Lines in which a running notebook reports its progress.
 PROGRESS = re.compile(r"^(saved |published |.*%\|).*\n?", re.MULTILINE)
+#: Start of a link from an executed notebook to a page of results in the checkout.
+RESULTS_LINK = re.compile(r"\]\((\.\./)+results/")
 
 project = "gdiv"
 author = "The gdiv developers"
@@ -47,8 +49,6 @@ myst_heading_anchors = 3
 nb_execution_mode = "off"
 nb_ipywidgets_js = {}  # there are no widgets; the defaults are links into the web
 nb_merge_streams = True
-# Bokeh's second copy of each output, for JupyterLab alone.
-suppress_warnings = ["mystnb.unknown_mime_type"]
 default_role = "literal"
 autodoc_member_order = "bysource"
 autodoc_typehints = "none"  # the docstrings have them
@@ -62,6 +62,7 @@ html_static_path = ["gdiv.css", "gdiv.js"]
 html_css_files = ["gdiv.css"]
 html_js_files = ["gdiv.js"]
 html_copy_source = False
+html_search_scorer = "search_order.js"
 html_theme_options = {
     "use_download_button": False,
     "use_fullscreen_button": False,
@@ -113,7 +114,8 @@ def copy_study(app, config):
 
 
 def tidy_cell(cell):
-    """Leave out what only matters while a notebook runs, and keep the descriptions of pictures."""
+    """Adapt a cell to the site: its links, no lines of progress, descriptions of its pictures."""
+    cell["source"] = RESULTS_LINK.sub("](../results/", "".join(cell["source"]))
     outputs = cell.get("outputs", [])
     for output in outputs:
         if output["output_type"] == "stream":

@@ -18,17 +18,8 @@ document.addEventListener("DOMContentLoaded", () => {
   document.querySelector(".bd-sidebar-primary").role = "complementary"
   document.querySelector(".search-button-field")?.removeAttribute("aria-label") // it has a text
 })
-// The map of notebook 07 is drawn later. Enter opens its tabs, and its slider gets a name.
-document.addEventListener("keydown", event => {
-  if (event.key == "Enter") event.composedPath()[0].closest(".bk-tab")?.click()
-})
-window.addEventListener("load", () => {
-  if (!document.querySelector("[data-root-id]")) return
-  const waiting = setInterval(() => {
-    const slider = Bokeh.index.query_one(view => view.model.type == "Slider")
-    const handle = slider?.shadow_el.querySelector("[role=slider]")
-    if (!handle) return
-    handle.ariaLabel = slider.model.title
-    clearInterval(waiting)
-  }, 200)
+// The map on the front page reports its height, which depends on the width of the window.
+window.addEventListener("message", event => {
+  const frame = document.querySelector(".live-map")
+  if (frame && event.source == frame.contentWindow) frame.style.height = event.data.mapHeight
 })

@@ -11,6 +11,8 @@ from places import ROOT
 
 import gdiv
 
+#: Folders of the pages that are generated from docstrings.
+REFERENCE = ("api", "modules")
 #: Pixels by which a page is wider than the browser's window.
 EXCESS_WIDTH = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
 #: The same for each page of a list, with its article shown in the open page.
@@ -104,13 +106,14 @@ def test_the_site_contains_no_local_path(site, smoke):
 @needs_chromium
 def test_pages_fit_phone_and_desktop_and_the_map_is_interactive(site, browser):
     page, asked, errors = watch_page(browser, width=1300, height=900)
-    reference = [path for path in pages(site) if path.parent.name in ("api", "modules")]
+    reference = [path for path in pages(site) if path.parent.name in REFERENCE]
     for path in set(pages(site)) - set(reference):
         page.goto(path.as_uri())
         page.wait_for_timeout(300)
         if path.name.startswith("07"):
-            page.locator(".bk-tab").first.wait_for()
-            assert page.locator(".bk-tab").count() >= 6
+            tabs = page.frame_locator("iframe").locator(".bk-tab")
+            tabs.first.wait_for()
+            assert tabs.count() >= 6
         for width in (1300, 390):
             page.set_viewport_size({"width": width, "height": 900})
             over = page.evaluate(EXCESS_WIDTH)
@@ -125,6 +128,32 @@ def test_pages_fit_phone_and_desktop_and_the_map_is_interactive(site, browser):
         excess = page.evaluate(EXCESS_WIDTH_OF_ARTICLES, texts)
         assert [path.name for path, over in zip(reference, excess, strict=True) if over > 0] == []
     assert not [url for url in asked if url.startswith("http")] and not errors
+    page.close()
+
+
+@needs_chromium
+@pytest.mark.parametrize("name", ["index.html", "notebooks/07_maps_and_products.html"])
+def test_the_frame_of_the_map_shows_the_time_series_without_scrolling(site, browser, name):
+    page, _, _ = watch_page(browser, width=1400, height=900)
+    page.goto((site / name).as_uri())
+    page.locator("iframe").scroll_into_view_if_needed()
+    frame = page.locator("iframe").element_handle().content_frame()
+    canvases = frame.locator(".bk-Canvas")
+    canvases.first.wait_for()
+    maps, series = canvases.first.bounding_box(), canvases.last.bounding_box()
+    assert series["x"] >= maps["x"] + maps["width"], "beside the map"
+    page.set_viewport_size({"width": 390, "height": 844})
+    page.locator("iframe").scroll_into_view_if_needed()
+    frame.wait_for_function("Math.abs(document.body.offsetHeight - innerHeight) < 2")
+    page.close()
+
+
+@needs_chromium
+def test_the_search_lists_guides_before_the_reference(site, browser):
+    page, _, _ = watch_page(browser, width=1300, height=900)
+    page.goto((site / "search.html").as_uri() + "?q=stakes")
+    page.locator("ul.search a[href^='modules/']").first.wait_for()
+    assert not page.locator("ul.search a").first.get_attribute("href").startswith(REFERENCE)
     page.close()
 
 

@@ -14,15 +14,19 @@ if TYPE_CHECKING:
 __all__ = ["fit_to_window", "opacity_slider", "place_side_by_side"]
 
 MAP_WIDTH = 900  # screen pixels; a narrower window scales the map down
-SIDE_WIDTH = 420  # least width beside the map for the time series, screen pixels
+#: Least widths of the map and of the time series beside it, screen pixels. Together they fit the
+#: text column of a notebook.
+MIN_MAP_WIDTH = 440
+MIN_SIDE_WIDTH = 280
 #: Maximum height in screen pixels; the map of a tall glacier is narrower to fit the screen.
 MAP_HEIGHT = 720
 #: Style of the tabs, which wrap in a narrow window.
 TABS_STYLE = ".bk-headers-wrapper { flex-wrap: wrap !important; }"
 #: Format of values on hover: one decimal, none for numbers of pairs.
 FORMAT = "return Number.isInteger(value) ? value.toString() : value.toFixed(1)"
-#: Filter that hides the tooltip where the layer has no value.
-HAS_VALUE = "export default (args, tool, {value}) => !isNaN(value)"
+#: Filter that hides the tooltip of a layer where it has no value, and where a stake has a tooltip.
+HAS_VALUE = """export default ({stakes}, tool, {value}) =>
+  !isNaN(value) && stakes.every(source => source.inspected.is_empty())"""
 SCALE_LENGTH = 0.15  # about, as a fraction of the map's width
 #: Width and height of the colour bar and of the scale, as fractions of the map.
 CORNER = (0.25, 0.1)
@@ -72,9 +76,9 @@ def place_side_by_side(tabs: "Tabs", others: list[Any]) -> "Row":
 
     panels: list[Any] = tabs.tabs
     width = panels[0].child.width
-    tabs.styles = {"flex": f"1 1 {width}px", "max-width": f"{width}px"}
+    tabs.styles = {"flex": f"3 1 {min(width, MIN_MAP_WIDTH)}px", "max-width": f"{width}px"}
     side = column(*others, sizing_mode="stretch_width")
-    side.styles = {"flex": f"1 1 {SIDE_WIDTH}px", "max-width": f"{MAP_WIDTH}px"}
+    side.styles = {"flex": f"1 1 {MIN_SIDE_WIDTH}px", "max-width": f"{MAP_WIDTH}px"}
     return row(tabs, side, sizing_mode="stretch_width", styles={"flex-wrap": "wrap"})
 
 
@@ -92,6 +96,7 @@ def fit_to_window(tabs: "Tabs", grid: xr.Dataset) -> None:
         ``v`` with coordinates ``x`` and ``y`` in metres; NaN where the maps are empty.
     """
     from bokeh.models import InlineStyleSheet
+    from bokeh.models.tools import WheelZoomTool
 
     proportion = grid.sizes["y"] / grid.sizes["x"]
     width = round(min(MAP_WIDTH, MAP_HEIGHT / proportion))
@@ -112,11 +117,14 @@ def fit_to_window(tabs: "Tabs", grid: xr.Dataset) -> None:
             toolbar_location="right",
             toolbar_inner=True,
         )
-        # Otherwise a wheel or a finger would move the map instead of the page.
-        plot.toolbar.update(autohide=True, logo=None, active_scroll=None, active_drag=None)
+        # Without Ctrl, the wheel scrolls the page; so does a finger.
+        zoom = plot.select_one({"type": WheelZoomTool})
+        zoom.update(modifiers={"ctrl": True}, maintain_focus=False)
+        plot.toolbar.update(autohide=True, logo=None, active_scroll=zoom, active_drag=None)
         _show_whole(plot.x_range, grid.x.values)
         _show_whole(plot.y_range, grid.y.values)
-        _finish_map(plot, corners)
+        _place_keys(plot, corners)
+        _format_tooltips(plot)
     tabs.stylesheets = [InlineStyleSheet(css=TABS_STYLE)]
     tabs.sizing_mode = "scale_width"
 
@@ -143,11 +151,9 @@ def _free_corners(grid: xr.Dataset) -> list[str]:
     return sorted(taken, key=lambda corner: taken[corner])
 
 
-def _finish_map(plot: Any, corners: list[str]) -> None:
-    """Move colour bar and scale to free corners, and show no values where there are none."""
-    from bokeh.models import CustomJS
-    from bokeh.models.annotations import ColorBar, ScaleBar
-    from bokeh.models.tools import CustomJSHover, HoverTool
+def _place_keys(plot: Any, corners: list[str]) -> None:
+    """Move colour bar, scale and legend to free corners."""
+    from bokeh.models.annotations import ColorBar, Legend, ScaleBar
 
     for bar in plot.select(ColorBar):
         plot.right.remove(bar)
@@ -166,9 +172,23 @@ def _finish_map(plot: Any, corners: list[str]) -> None:
         scale.update(
             location=corners[1], bar_length=SCALE_LENGTH, background_fill_alpha=0.8, title="N ↑"
         )
+    for legend in plot.select(Legend):
+        plot.right.remove(legend)
+        legend.update(location=corners[2], padding=3, background_fill_alpha=0.8)
+        plot.add_layout(legend, "center")
+
+
+def _format_tooltips(plot: Any) -> None:
+    """Round the values on hover, and show at most one tooltip."""
+    from bokeh.models import CustomJS
+    from bokeh.models.tools import CustomJSHover, HoverTool
+
     rounded = CustomJSHover(code=FORMAT)
-    for tool in plot.select(HoverTool):
+    stakes = [each.data_source for each in plot.renderers if "name" in each.data_source.data]
+    for tool in list(plot.select(HoverTool)):
         fields = re.findall(r"(@\w+|@{\w+}){custom}", str(tool.tooltips))
         if fields:
             tool.formatters = dict.fromkeys(fields, rounded)
-            tool.filters = {fields[0]: CustomJS(code=HAS_VALUE)}
+            tool.filters = {fields[0]: CustomJS(args={"stakes": stakes}, code=HAS_VALUE)}
+            # Last, so that the stakes have been inspected when its filter runs.
+            plot.tools = [*(other for other in plot.tools if other is not tool), tool]

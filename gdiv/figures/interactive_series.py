@@ -18,6 +18,7 @@ __all__ = ["connect_series", "draw_series"]
 
 HEIGHT = 240  # screen pixels
 DATE_TICKS = 5
+HEADROOM = 1.05  # the speed axis ends at least this factor above the band
 FAST = 0.99  # quantile of the speed of the pixel drawn first; the fastest are often outliers
 MAX_VALUES = 400_000  # total of all time series, so that the saved page stays below 5 MB
 REACH = 2  # maximum distance from a click to its time series, in steps between the series
@@ -42,6 +43,7 @@ if (found) {
     start: Array.from(start[m]), end: Array.from(end[m]), speed: speed,
     low: speed.map((v, i) => v - error[i]), high: speed.map((v, i) => v + error[i]),
   }
+  plot.y_range.end = Math.max(max_speed, ...lines.data.high.filter(isFinite).map(v => headroom * v))
   const [east, north] = [x[m][nearest].toFixed(0), y[m][nearest].toFixed(0)]
   plot.title.text = `${labels[m]}: speed between scenes\nat ${east} E, ${north} N`
 } else {
@@ -72,7 +74,7 @@ def draw_series(series: xr.Dataset, max_speed: float) -> tuple["BokehFigure", "C
         ``vx``, ``vy`` and ``error`` (m/yr) ``(interval, y, x)`` with coordinates ``start`` and
         ``end``.
     max_speed : float
-        Upper end of the speed axis in m/yr, unless a speed is larger.
+        Upper end of the speed axis in m/yr, unless the band extends higher.
 
     Returns
     -------
@@ -101,7 +103,7 @@ def draw_series(series: xr.Dataset, max_speed: float) -> tuple["BokehFigure", "C
             "high": speed + error,
         }
     )
-    top = max(max_speed, float(np.nanmax(thinned.speed, initial=0)))
+    top = max(max_speed, HEADROOM * float(np.nanmax(speed + error, initial=0)))
     plot = figure(
         height=HEIGHT,
         x_axis_type="datetime",
@@ -130,6 +132,7 @@ def connect_series(
     series_plot: tuple["BokehFigure", "ColumnDataSource"],
     series: Mapping[str, xr.Dataset],
     of_tab: list[str],
+    max_speed: float,
 ) -> "CustomJS":
     """Update the time series on a click on the map or a change of the tab.
 
@@ -143,6 +146,8 @@ def connect_series(
         Time series by name of the matcher, as in `draw_series`.
     of_tab : list of str
         Name of the matcher of each tab.
+    max_speed : float
+        Upper end of the speed axis, as in `draw_series`.
 
     Returns
     -------
@@ -171,6 +176,8 @@ def connect_series(
             "start": [each.start for each in thinned],
             "end": [each.end for each in thinned],
             "reach": [each.reach for each in thinned],
+            "max_speed": max_speed,
+            "headroom": HEADROOM,
         },
         code=ON_CHANGE,
     )

@@ -1,6 +1,6 @@
 """Publish figures and products of a study in the formats of other tools."""
 
-import re
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +13,7 @@ from gdiv.imagery.items import NOTICE
 from gdiv.memory import return_freed_memory
 from gdiv.study.journal import log_access
 from gdiv.study.saved_results import SavedResults
+from gdiv.study.scrubbing import EMBEDDED_PAGE
 from gdiv.velocity.export import write_geotiffs, write_points, write_zarr
 from gdiv.velocity.stac_item import write_stac_item
 
@@ -22,19 +23,6 @@ __all__ = ["Publishing"]
 DPI = 150
 #: Size of the title that names a twin, points.
 TITLE_SIZE = 9
-#: Tag that makes phones display a page at device width.
-VIEWPORT = '<meta name="viewport" content="width=device-width, initial-scale=1">'
-#: JavaScript that names parts of the map for screen readers, and lets the Enter key open a tab.
-ACCESSIBILITY = """
-document.querySelector("[data-root-id]").role = "main"
-document.addEventListener("keydown", event => {
-  if (event.key == "Enter") event.composedPath()[0].closest(".bk-tab")?.click()
-})
-for (const slider of sliders) {
-  const handle = Bokeh.index.find_one(slider).shadow_el.querySelector("[role=slider]")
-  handle.setAttribute("aria-label", slider.title)
-}
-"""
 
 
 class Publishing(SavedResults):
@@ -125,29 +113,28 @@ class Publishing(SavedResults):
     def publish_map(self, view: Any) -> None:
         """Save an interactive map as one offline HTML file, ``products/map.html``.
 
+        A notebook shows the page.
+
         Parameters
         ----------
         view : bokeh.model.Model
             Map, from `gdiv.figures.interactive_map`.
         """
-        with requires("maps", "the interactive map"):
-            from bokeh.document import Document
-            from bokeh.embed import file_html
-            from bokeh.models import CustomJS
-            from bokeh.models.widgets import Slider
-            from bokeh.resources import INLINE
+        from gdiv.figures.interactive_page import embed_page, render_page
 
+        page = render_page(view, f"gdiv: {self.subject}")
         path = self.folder / "products" / "map.html"
-        if view.document:  # a notebook that has displayed the map still holds it
-            view.document.clear()
-        document = Document()
-        document.add_root(view)
-        sliders = {"sliders": list(view.select({"type": Slider}))}
-        document.js_on_event("document_ready", CustomJS(args=sliders, code=ACCESSIBILITY))
-        html = file_html(document, INLINE, f"gdiv: {self.subject}")
-        # Panel, imported by hvplot, adds an external script that the map does not need.
-        html = re.sub(r'<script src="static/.*?</script>', "", html, flags=re.DOTALL)
-        path.write_text(html.replace("<head>", f"<head>\n    {VIEWPORT}", 1), encoding="utf-8")
-        document.clear()  # detach the map from the page, so that a notebook can display it
+        path.write_text(page, encoding="utf-8")
         log_access("wrote", "products/map.html")
         print(f"published products/map.html, {path.stat().st_size / 1e6:.1f} MB")
+        if _in_notebook():
+            from IPython.display import display
+
+            title = f"Interactive map: {self.subject}"
+            output = {"text/html": embed_page(page, title), "text/plain": title}
+            display(output, raw=True, metadata={EMBEDDED_PAGE: True})
+
+
+def _in_notebook() -> bool:
+    """Check whether this process is the kernel of a notebook."""
+    return "ipykernel.zmqshell" in sys.modules

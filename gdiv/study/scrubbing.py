@@ -10,7 +10,11 @@ from typing import Any
 from gdiv.files import redacted, write_json
 from gdiv.installation import PACKAGE, checkout
 
-__all__ = ["read_notebook", "scrub_notebook"]
+__all__ = ["EMBEDDED_PAGE", "read_notebook", "scrub_notebook"]
+
+#: Key in the metadata of an output that holds a published page. Replacing text that resembles a
+#: path or a URL would damage its scripts and encoded data.
+EMBEDDED_PAGE = "gdiv_embedded_page"
 
 
 def read_notebook(path: Path) -> dict[str, Any]:
@@ -35,8 +39,8 @@ def read_notebook(path: Path) -> dict[str, Any]:
 def scrub_notebook(path: Path) -> None:
     """Replace local paths and secrets in URLs in the text of an executed notebook.
 
-    Warnings, tracebacks and papermill's metadata contain paths. Images are not changed. For
-    overwritten lines, such as progress bars, only the last state is kept.
+    Warnings, tracebacks and papermill's metadata contain paths. Images and embedded pages are not
+    changed.
 
     Parameters
     ----------
@@ -53,8 +57,9 @@ def scrub_notebook(path: Path) -> None:
         return
     labels = _folder_labels(workspace=path.parent.parent)
     for cell in notebook["cells"]:
-        if "outputs" in cell:
-            cell["outputs"] = _scrub(cell["outputs"], labels)
+        for output in cell.get("outputs", []):
+            if EMBEDDED_PAGE not in output.get("metadata", {}):
+                output.update(_scrub(output, labels))
     notebook["metadata"] = _scrub(notebook["metadata"], labels)
     try:
         write_json(path, notebook)

@@ -29,7 +29,7 @@ def draw_map(product, others, table):
     series = dict.fromkeys(["raft", *others], make_series())
     view = interactive_map(product, others, table, make_stakes(), EPSG, 40, series, IMAGE)
     title, row = view.children
-    tabs, (_, plot) = row.children[0], row.children[1].children
+    tabs, (_, plot, _) = row.children[0], row.children[1].children
     return [tab.title for tab in tabs.tabs], plot, title.text
 
 

@@ -25,7 +25,8 @@ def connect(series):
     def connect(**changed):
         tabs = Tabs(tabs=[TabPanel(child=figure(), title=title) for title in "abc"])
         both = {"raft": series, "dis": changed.get("dis", series)}
-        return connect_series(tabs, draw_series(series, 40), both, ["raft", "raft", "dis"]), tabs
+        of_tab = ["raft", "raft", "dis"]
+        return connect_series(tabs, draw_series(series, 40), both, of_tab, 40), tabs
 
     return connect
 
@@ -36,6 +37,11 @@ def test_fast_ice_is_drawn_first_with_its_error(series):
     assert lines.data["high"].tolist() == [13, 23]
     assert plot.y_range.end == 40
     assert plot.yaxis.axis_label == "speed (m/yr)"
+
+
+def test_the_axis_includes_the_whole_band(series):
+    plot, _ = draw_series(series, 21)
+    assert plot.y_range.end > 23
 
 
 def test_an_outlier_is_not_drawn_first(series):

@@ -6,7 +6,7 @@ import sys
 import pytest
 from places import ROOT
 
-from gdiv.study.scrubbing import scrub_notebook
+from gdiv.study.scrubbing import EMBEDDED_PAGE, scrub_notebook
 
 
 @pytest.mark.parametrize("home", ["/", "/t", "/users/someone"])
@@ -41,6 +41,15 @@ def test_paths_are_removed_from_texts_only(home, tmp_path, monkeypatch):
         "text/html": "<b>.</b>",
         "application/json": {"/t/key": "."},
     }
+
+
+def test_an_embedded_page_is_not_changed(tmp_path):
+    page = {"text/html": "<iframe srcdoc='url = https://a.org/b?c:d'>"}
+    shown = {"output_type": "display_data", "data": page, "metadata": {EMBEDDED_PAGE: True}}
+    output = tmp_path / "07.ipynb"
+    output.write_text(json.dumps({"cells": [{"outputs": [shown]}], "metadata": {}}))
+    scrub_notebook(output)
+    assert json.loads(output.read_text())["cells"][0]["outputs"] == [shown]
 
 
 def test_executed_notebooks_have_no_paths_and_no_errors(smoke):
