@@ -13,6 +13,7 @@ help:  ## list the commands
 
 study: $(ENV)/study.ready  ## run the whole study on the synthetic Mer de Glace
 	$(RUN)/gdiv run mer-de-glace --profile demo
+	@echo 'To read the study, run "make lab" for JupyterLab or "make site" for a web site.'
 
 test: $(ENV)/test.ready lint  ## run linters, type checks and every test
 	$(ONE_THREAD) $(RUN)/python -m pytest -n 2
@@ -76,8 +77,12 @@ site: study $(ENV)/site.ready  ## build the offline web site in site/
 links: $(ENV)/study.ready  ## add this fork's badges for Binder, Colab and Codespaces to the README
 	$(RUN)/python results/render.py --links
 
-lab: $(ENV)/study.ready  ## open the notebooks
-	PATH="$(abspath $(RUN)):$$PATH" jupyter lab notebooks/00_the_study_on_one_page.ipynb  # for !gdiv in cells
+# Before a run there are only the stored notebooks. PATH is for `!gdiv` in cells.
+STUDY := runs/mer-de-glace-demo
+FIRST := notebooks/00_the_study_on_one_page.ipynb
+lab: $(ENV)/study.ready  ## open the executed notebooks in JupyterLab; STUDY=folder selects another run
+	PATH="$(abspath $(RUN)):$$PATH" jupyter lab --ServerApp.root_dir=. --LabApp.app_settings_dir=binder \
+		$(firstword $(wildcard $(STUDY)/$(FIRST)) $(FIRST))
 
 clean:  ## remove the environment and all runs
 	rm -rf $(ENV) runs site jupyter_execute docs/notebooks docs/published docs/extra docs/api docs/modules

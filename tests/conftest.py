@@ -35,6 +35,12 @@ paths = [str(FOREIGN), os.environ.get("PYTHONPATH")]
 os.environ["PYTHONPATH"] = os.pathsep.join(path for path in paths if path)
 
 
+@pytest.fixture(scope="session", autouse=True)
+def own_signatures(tmp_path_factory):
+    """Keep the signatures of executed notebooks out of the user's home directory."""
+    os.environ["JUPYTER_DATA_DIR"] = str(tmp_path_factory.mktemp("jupyter"))
+
+
 def pytest_collection_modifyitems(items):
     """Mark tests that use the smoke run, and begin with the files that run the whole study."""
     with_smoke = [item for item in items if "smoke" in getattr(item, "fixturenames", ())]

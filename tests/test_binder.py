@@ -49,9 +49,10 @@ def test_the_image_is_built_even_if_the_demo_fails(tmp_path):
         command.write_text(f'#!/bin/sh\necho {name} "$@" >> {calls}\nexit {status}\n')
         command.chmod(0o755)
     path = f"{tmp_path}{os.pathsep}{os.environ['PATH']}"
-    own = {"PATH": path, "HOME": str(tmp_path)}
+    own = {"PATH": path, "NB_PYTHON_PREFIX": str(tmp_path)}
     done = subprocess.run([ROOT / "binder" / "postBuild"], cwd=ROOT, env=os.environ | own)
     assert done.returncode == 0
+    assert (tmp_path / "share" / "jupyter" / "lab" / "settings" / "overrides.json").is_file()
     assert calls.read_text().splitlines()[-1] == "gdiv run mer-de-glace"
 
 

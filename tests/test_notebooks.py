@@ -4,6 +4,7 @@ import dis
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import time
@@ -197,6 +198,8 @@ def lab(smoke, tmp_path_factory):
         source = "".join(cell["source"]).replace('profile: str = "demo"', 'profile: str = "smoke"')
         cell["source"] = source.replace('workspace: str = ""', f'workspace: str = "{smoke}"')
         (folder / "notebooks" / path.name).write_text(json.dumps(content), encoding="utf-8")
+    (executed,) = (smoke / "notebooks").glob("07_*.ipynb")
+    shutil.copy(executed, folder / "notebooks" / "executed.ipynb")
     make_map().rio.write_crs(EPSG).rio.to_raster(folder / "notebooks" / "scene.tif")
     content["cells"] = [
         {"cell_type": "code", "id": str(number), "metadata": {}, "source": source}
@@ -241,6 +244,29 @@ def open_in_lab(page, lab, name):
         question.first.click()
 
 
+def hover_over_map(page):
+    """Scroll to the map of notebook 07, and wait for the values under the pointer."""
+    page.evaluate(
+        "(notebook => notebook.scrollToCell(notebook.widgets.at(-4)))"
+        "(window.jupyterapp.shell.currentWidget.content)"
+    )
+    frame = page.frame_locator(".jp-OutputArea iframe")
+    canvas = frame.locator(".bk-Canvas").first
+    canvas.scroll_into_view_if_needed(timeout=90_000)
+    box = canvas.bounding_box()
+    canvas.hover(position={"x": 0.45 * box["width"], "y": 0.5 * box["height"]}, force=True)
+    frame.locator(".bk-tooltip-row-label").get_by_text("speed (m/yr)").first.wait_for()
+
+
+@needs_chromium
+@pytest.mark.timeout(3600)
+def test_the_executed_notebook_shows_its_map_without_being_run(lab, browser):
+    page, _, _ = watch_page(browser, width=1300, height=1000)
+    open_in_lab(page, lab, "executed")
+    hover_over_map(page)
+    page.close()
+
+
 @needs_chromium
 @pytest.mark.timeout(3600)
 def test_the_workspace_of_binder_opens_the_first_notebook(lab, browser):
@@ -270,19 +296,7 @@ def test_jupyterlab_runs_all_cells_and_draws(lab, browser, smoke, name):
     if name.startswith("08"):
         assert "image/png" in kinds
     if name.startswith("07"):
-        tab = page.locator(".bk-tab").first
-        page.wait_for_timeout(1000)
-        page.evaluate(
-            "window.jupyterapp.shell.currentWidget.content.widgets.at(-3).node.scrollIntoView()"
-        )
-        tab.wait_for(timeout=30_000)
-        tab.scroll_into_view_if_needed()
-        page.locator(".bk-Canvas").first.scroll_into_view_if_needed()
-        box = page.locator(".bk-Canvas").first.bounding_box()
-        page.mouse.move(box["x"] + 0.45 * box["width"], box["y"] + 0.45 * box["height"])
-        page.get_by_text("speed (m/yr)").and_(
-            page.locator(".bk-tooltip-row-label")
-        ).first.wait_for()
+        hover_over_map(page)
     page.screenshot(path=smoke.parent / f"{name}.png")
     page.close()
 

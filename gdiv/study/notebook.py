@@ -11,6 +11,7 @@ from gdiv.study import claims, dependencies
 from gdiv.study.announcement import announce
 from gdiv.study.execution import environment, run_notebook
 from gdiv.study.integrity import RECORD, describe_damage, measure_size
+from gdiv.study.jupyter import prepare_for_jupyter
 from gdiv.study.results import locate
 from gdiv.study.resumable import ATTEMPT
 from gdiv.study.study import Study
@@ -89,11 +90,9 @@ class Notebook:
         reads = [name for name in reads if name not in outputs]
         recorded = claims.read_claims(self.folder)
         made = sorted(set(recorded) - others)
-        announce(
-            self.folder / "notebooks" / self.path.name,
-            self.study,
-            {key: recorded[key] for key in made},
-        )
+        executed = self.folder / "notebooks" / self.path.name
+        announce(executed, self.study, {key: recorded[key] for key in made})
+        prepare_for_jupyter(executed)
         state[self.number] = {
             "fingerprint": self._fingerprint(state, reads, signatures),
             "seconds": round(seconds, 1),

@@ -138,6 +138,8 @@ def tabulate(table: pd.DataFrame, quantity: str = "") -> "Styler":
                 {"selector": "td", "props": width},
             ]
     style = shown.style.format(formats, na_rep="–", escape="html")
+    for axis in (0, 1):  # labels, such as names of stakes, may come from the user's files
+        style = style.format_index(axis=axis, escape="html")
     style = style.set_table_styles(HEADING_STYLE).set_table_styles(styles, overwrite=False)
     if quantity:
         style = style.set_caption(quantity)

@@ -48,3 +48,9 @@ def test_text_is_not_squeezed_on_a_narrow_screen():
     style = tabulate(table).to_html()
     assert re.search(r"td\.col0 \{\s*white-space: nowrap", style)
     assert re.search(r"td\.col1 \{\s*min-width: 20ch", style)
+
+
+def test_labels_from_files_are_not_markup():
+    table = pd.DataFrame({"<i>": [1.0]}, index=["<script>"])
+    html = tabulate(table).to_html()
+    assert "<script>" not in html and "<i>" not in html
