@@ -7,27 +7,35 @@ import shutil
 from pathlib import Path
 
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
-from gdiv.files import read_record
 from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.folder import describe_files
 from gdiv.imagery.folder_items import write_items
 from gdiv.imagery.folder_table import format_files
 from gdiv.region.plan import PLAN
-from gdiv.study import claims
+from gdiv.study.claims import read_claims
 from gdiv.study.dry_run import format_plan, plan_run
 from gdiv.study.execution import environment
 from gdiv.study.integrity import RECORD, check_run
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
-from gdiv.study.parameters import notebooks
 from gdiv.study.run import run_study
 from gdiv.study.storage import choose_storage, remove_datasets
+from gdiv.study.summary import summarise_run
 from gdiv.study.workspace import StudyError, default_workspace, locked, relative
 
 __all__ = ["check", "clean", "run_named", "search_scenes"]
 
+#: Files and folders of a run that a reader opens, and their content.
+CONTENTS = {
+    "notebooks/": "the executed study",
+    "products/map.html": "the interactive map; open it in a browser",
+    "products/": "the velocity as GeoTIFF and Zarr",
+    "figures/": "every figure as PNG and SVG",
+    "claims.json": "all numbers, with units and meanings",
+}
+
 
 def run_named(arguments: argparse.Namespace) -> None:
-    """Run a study, and print its claims and the location of its results."""
+    """Run a study, and print its main results and their location."""
     if arguments.scenes:
         own = own_catalog()
         if own is not None:
@@ -102,23 +110,15 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
 
 
 def _report(folder: Path) -> None:
-    """Print the claims of a run and the location of its results."""
-    state = read_record(folder / RECORD)
-    titles = {path.name[:2]: path.stem.replace("_", " ") for path in notebooks()}
-    groups = {
-        title: state[number].get("claims", [])
-        for number, title in titles.items()
-        if number in state
-    }
-    recorded = claims.read_claims(folder)
-    groups["in short"] = ["scenes.synthetic", "mosaic.speed", "product.error", "product.pairs"]
-    print(f"\n{claims.format_claims(recorded, groups)}\n")
+    """Print the main results of a run and where to find the others."""
+    if summary := summarise_run(read_claims(folder)):
+        print(f"\n{summary}")
     results = _relative_if_below(folder)
-    print(f"results: {results}")
-    print("  claims.json, notebooks/ (executed), figures/, data/, products/")
-    first = results / "products" / "map.html"
-    if not first.exists():  # a part of the notebooks was run
-        first = min((results / "notebooks").glob("*.ipynb"))
+    print(f"\nresults: {results}")
+    for name, content in CONTENTS.items():
+        if (results / name).exists():
+            print(f"  {name:<19}{content}")
+    first = min((results / "notebooks").glob("*.ipynb"))
     print(f"start with: {first}")
 
 

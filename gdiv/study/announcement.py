@@ -56,8 +56,9 @@ def announce(output: Path, study: Study, claims: Claims) -> None:
             f"tables and figures are for {label}."
         )
         notice = f"> **{synthetic} {described}**" if study.synthetic else f"> **{described}**"
-        results = format_claims(claims, {f"Results of this notebook for {label}:": list(claims)})
-        notice += f"\n\n```text\n{results}\n```" if results else ""
+        if claims:
+            results = f"Results of this notebook for {label}:\n{format_claims(claims)}"
+            notice += f"\n\n```text\n{results}\n```"
     cell = {"cell_type": "markdown", "id": "notice", "metadata": {}, "source": notice}
     notebook["cells"].insert(1, cell)
     write_json(output, notebook)

@@ -14,7 +14,7 @@ from gdiv.study.workspace import StudyError
 
 __all__ = ["Claim", "forget_claims", "format_claims", "read_claims"]
 
-#: Width of a terminal, characters.
+#: Width of the text, characters.
 WIDTH = 96
 #: More claims of one kind than this are printed as a table.
 ROWS = 8
@@ -84,39 +84,27 @@ def forget_claims(folder: Path, keys: Iterable[str]) -> None:
         write_json(folder / "claims.json", kept)
 
 
-def format_claims(claims: Claims, groups: dict[str, list[str]]) -> str:
-    """Format claims for a terminal, at most `WIDTH` columns wide.
+def format_claims(claims: Claims) -> str:
+    """Format claims as plain text, at most `WIDTH` columns wide.
 
     Parameters
     ----------
     claims : dict
         Claims by key, from `read_claims`.
-    groups : dict of list of str
-        Keys of claims by the title to print above them.
 
     Returns
     -------
     str
-        One block per group. Claims of one kind for several matchers or networks form a table with
-        one row each; each other claim takes one line with its meaning.
+        One line per claim with its meaning. Claims of one kind for several matchers or networks
+        follow as a table with one row each.
     """
-    blocks = []
-    for title, keys in groups.items():
-        chosen = {key: claims[key] for key in keys if key in claims}
-        if chosen:
-            blocks.append("\n".join([title, *_format_group(chosen)]))
-    return "\n\n".join(blocks)
-
-
-def _format_group(claims: Claims) -> list[str]:
-    """Format the claims of one group: single lines first, then tables."""
     tables = _tables(claims)
     in_tables = {key for keys in tables for key in keys}
     single = {key: claim for key, claim in claims.items() if key not in in_tables}
     parts = [_format_lines(single)] if single else []
     for keys in tables:
         parts.append(_format_table({key: claims[key] for key in keys}))
-    return parts
+    return "\n".join(parts)
 
 
 def _tables(claims: Claims) -> list[list[str]]:

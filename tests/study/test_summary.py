@@ -1,0 +1,26 @@
+"""The summary at the end of a run."""
+
+import gdiv
+from gdiv.study.summary import summarise_run
+
+
+def test_the_summary_of_the_demo_fits_one_screen_and_states_the_error():
+    claims = gdiv.load_published()
+    text = summarise_run(claims)
+    lines = text.splitlines()
+    assert len(lines) < 16 and max(map(len, lines)) <= 88
+    assert "synthetic, not satellite data" in lines[0]
+    rmse = claims["mosaic.raft.rmse"]["value"]
+    assert f"true motion: {rmse:.1f} m/yr (95 % interval" in text
+    (row,) = (line for line in lines if line.startswith("RAFT hybrid"))
+    assert f"{rmse:.2f}" in row.split()
+
+
+def test_real_scenes_have_no_error_against_the_truth():
+    text = summarise_run(gdiv.load_published("yahtse"))
+    assert "true motion is unknown" in text and "stable" in text
+    assert "RMSE" not in text and "synthetic" not in text
+
+
+def test_a_run_without_claims_has_no_summary():
+    assert summarise_run({}) == ""
