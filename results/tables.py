@@ -36,19 +36,22 @@ GLACIER_MATCHERS = ("horn-schunck", "raft", "correlation", "dis")
 
 
 def front_answer(claims: Claims, benchmark: Mapping[str, Any]) -> str:
-    """Answer to the question of the front page, in two sentences."""
+    """Answer to the question of the front page."""
     speed = check_values("true_speed")["median"]
     error = format_claim(claims, "mosaic.raft.rmse", "{:.1f}")
+    one_pair = format_claim(claims, "choices.one_pair", "{:.1f}")
+    count = format_claim(claims, "pairs.validation", "{:.0f}")
     narrow = next(
         row["classes"][NARROW]["bias"][0]
         for row in benchmark["test"]["rows"]
         if row["matcher"] == "RAFT hybrid" and row["group"] == "ice"
     )
     return (
-        f"**The synthetic Mer de Glace flows at a median speed of {speed:.0f} m/yr, and the most "
-        f"accurate method measures it with an RMSE of {error} m/yr. In the benchmark, the same "
-        "method underestimates the fast motion of ice narrower than 16 pixels by "
-        f"{-100 * narrow:.0f} %. The accuracy on real satellite images is unknown.**"
+        f"**The synthetic Mer de Glace flows at a median speed of {speed:.0f} m/yr. The most "
+        f"accurate method has an RMSE of {one_pair} m/yr with one image pair, and of {error} m/yr "
+        f"with {count} pairs. In the benchmark, the same method underestimates the fast motion of "
+        f"ice narrower than 16 pixels by {-100 * narrow:.0f} %. The accuracy on real satellite "
+        "images is unknown.**"
     )
 
 
