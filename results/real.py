@@ -15,6 +15,7 @@ from pictures import save_picture
 
 from gdiv import open_study, run_study
 from gdiv.figures import plot_speeds
+from gdiv.figures.style import dark_outline
 from gdiv.flow.matchers.registry import matcher_label
 from gdiv.velocity.annual import speed
 
@@ -27,6 +28,8 @@ SITES = {
     "yahtse": ("smoke", "yahtse-2016-west", "Landsat 8"),
     "zmutt": ("smoke", "zmutt-2017-2018", "Sentinel-2"),
 }
+#: Names of the ice streams where a site has several, and their positions as fractions of a panel.
+NAMES = {"yahtse": {"Guyot": (0.2, 0.62), "Yahtse": (0.62, 0.84)}}
 
 
 def publish(glacier: str, profile: str, scenes: str, sensor: str) -> None:
@@ -44,6 +47,9 @@ def publish(glacier: str, profile: str, scenes: str, sensor: str) -> None:
     maps = maps.isel(y=slice(rows[0], rows[-1] + 1), x=slice(columns[0], columns[-1] + 1))
     speeds = {matcher_label(name): values.values for name, values in maps.items()}
     figure = plot_speeds(speeds, maps, study.glacier.speed[1])
+    for name, position in NAMES.get(glacier, {}).items():
+        style = {"color": "white", "ha": "center", "path_effects": dark_outline()}
+        figure.axes[0].annotate(name, position, xycoords="axes fraction", **style)
     pairs = study.open("pairs").query("set == 'validation'")
     period = f"{pairs.reference_date.min():%d %b %Y} to {pairs.secondary_date.max():%d %b %Y}"
     title = f"{study.glacier.label}, real scenes ({sensor})\n{period}; grey: no ice or no match"

@@ -18,6 +18,7 @@ from gdiv.figures.panels import (
     scene_norm,
 )
 from gdiv.figures.scale_bar import draw_scale_bar
+from gdiv.figures.signs import draw_signs
 from gdiv.figures.style import INK, SIGNED, SPEED, VERMILION, speed_norm, styled
 from gdiv.flow.matchers.registry import matcher_label
 from gdiv.images.arrays import Image
@@ -148,7 +149,8 @@ def plot_differences(speeds: dict[str, xr.DataArray], matcher: str, image: Image
     Returns
     -------
     matplotlib.figure.Figure
-        One panel per other matcher: red where it is faster, blue where slower.
+        One panel per other matcher: red with plus signs where it is faster, blue with minus
+        signs where it is slower.
     """
     baseline = "truth" if "truth" in speeds else matcher
     differences = {
@@ -162,6 +164,7 @@ def plot_differences(speeds: dict[str, xr.DataArray], matcher: str, image: Image
     for axis, (name, values) in zip(axes, differences.items(), strict=True):
         title = f"{matcher_label(name)} − {matcher_label(baseline)}"
         picture = draw_image(axis, values.values, values, title, SIGNED, (-limit, limit), image)
+        draw_signs(axis, values, limit)
     draw_colour_bar(figure, picture, axes, "speed difference (m/yr)", "both")
     draw_scale_bar(axes[0])
     return figure

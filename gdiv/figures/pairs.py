@@ -14,6 +14,7 @@ from matplotlib.figure import Figure
 from gdiv.figures.colour_bars import draw_colour_bar
 from gdiv.figures.panels import draw_image, make_panels, scene_norm
 from gdiv.figures.scale_bar import draw_scale_bar
+from gdiv.figures.signs import draw_signs
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, PALETTE, QUANTITY, SIGNED, SPEED, styled
 from gdiv.images.arrays import Component, Image, Mask
 from gdiv.wording import counted
@@ -112,10 +113,11 @@ def plot_pair(pair: xr.Dataset, image: Image, max_displacement: float) -> Figure
     figure, axes = make_panels(4, pair, bars=2)
     limits = (-max_displacement, max_displacement)
     draw_image(axes[0], image, pair, "reference image", limits=scene_norm(image))
-    u = draw_image(axes[1], pair.u.values, pair, "u, to the right (px)", SIGNED, limits)
-    draw_colour_bar(figure, u, axes[1])
-    v = draw_image(axes[2], pair.v.values, pair, "v, down (px)", SIGNED, limits)
-    draw_colour_bar(figure, v, axes[2])
+    components = {"u, to the right (px)": pair.u, "v, down (px)": pair.v}
+    for axis, (title, component) in zip(axes[1:3], components.items(), strict=True):
+        picture = draw_image(axis, component.values, pair, title, SIGNED, limits)
+        draw_signs(axis, component, max_displacement)
+        draw_colour_bar(figure, picture, axis)
     quality = draw_image(
         axes[3], pair.quality.values, pair, "match quality (0 to 1)", QUANTITY, (0, 1)
     )
