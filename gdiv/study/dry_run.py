@@ -21,7 +21,7 @@ BYTES = 1.5
 #: Bytes per pixel of a stored scene, measured on the demo.
 SCENE_BYTES = 3.0
 #: Seconds per megapixel for DIS on one core; the cost of a matcher is a multiple of it.
-DIS_SECONDS = 0.45
+DIS_SECONDS = 0.7
 #: Requester-pays buckets.
 REQUESTER_PAYS = "s3://"
 

@@ -152,7 +152,7 @@ class Correlation:
     name = "correlation"
     label = "Correlation"
     colour = "#009E73"
-    cost = 10.0
+    cost = 2.0
     needs = ()
 
     def match(self, reference: Image, secondary: Image) -> tuple[Component, Component]:

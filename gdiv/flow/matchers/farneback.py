@@ -30,7 +30,7 @@ class Farneback:
     name = "farneback"
     label = "Farnebäck"
     colour = "#999933"
-    cost = 5.0
+    cost = 1.0
     needs = ()
 
     def match(self, reference: Image, secondary: Image) -> tuple[Component, Component]:

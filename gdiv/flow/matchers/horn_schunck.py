@@ -20,7 +20,7 @@ class HornSchunck:
     name = "horn-schunck"
     label = "Horn-Schunck"
     colour = "#0072B2"
-    cost = 10.0
+    cost = 5.0
     needs = ()
 
     def match(

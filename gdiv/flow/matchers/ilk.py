@@ -22,7 +22,7 @@ class Ilk:
     name = "ilk"
     label = "ILK"
     colour = "#56B4E9"
-    cost = 20.0
+    cost = 10.0
     needs = ()
 
     def match(self, reference: Image, secondary: Image) -> tuple[Component, Component]:

@@ -46,7 +46,7 @@ class RaftMatcher:
     name = "raft"
     label = "RAFT hybrid"
     colour = "#D55E00"
-    cost = 10.0
+    cost = 20.0
     needs = ("torch", "safetensors")
 
     def match(

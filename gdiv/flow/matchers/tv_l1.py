@@ -22,7 +22,7 @@ class TvL1:
     name = "tv-l1"
     label = "TV-L1"
     colour = "#E69F00"
-    cost = 100.0
+    cost = 10.0
     needs = ()
 
     def match(self, reference: Image, secondary: Image) -> tuple[Component, Component]:
