@@ -113,7 +113,7 @@ def plot_pair(pair: xr.Dataset, image: Image, max_displacement: float) -> Figure
     figure, axes = make_panels(4, pair, bars=2)
     limits = (-max_displacement, max_displacement)
     draw_image(axes[0], image, pair, "reference image", limits=scene_norm(image))
-    components = {"u, to the right (px)": pair.u, "v, down (px)": pair.v}
+    components = {"u, eastwards (px)": pair.u, "v, southwards (px)": pair.v}
     for axis, (title, component) in zip(axes[1:3], components.items(), strict=True):
         picture = draw_image(axis, component.values, pair, title, SIGNED, limits)
         draw_signs(axis, component, max_displacement)

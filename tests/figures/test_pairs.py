@@ -37,8 +37,8 @@ def test_a_pair_has_four_panels_with_units():
     figure = plot_pair(pair, motion.values, 2.0)
     assert titles_of(figure.axes[:4]) == [
         "reference image",
-        "u, to the right (px)",
-        "v, down (px)",
+        "u, eastwards (px)",
+        "v, southwards (px)",
         "match quality (0 to 1)",
     ]
     assert figure.axes[1].images[0].get_clim() == (-2, 2)
