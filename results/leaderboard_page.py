@@ -6,7 +6,7 @@ from typing import Any
 from published_values import MISSING, format_interval, format_table
 
 from gdiv.benchmark.kinds import KINDS
-from gdiv.benchmark.ranking import REPEATED, TUNED, best_rows, label_row, sorted_rows
+from gdiv.benchmark.ranking import REPEATED, TUNED, best_rows, label_row, sorted_rows, spell_row
 from gdiv.benchmark.results import shared_ranks
 from gdiv.benchmark.scores import DISPLACEMENT_CLASSES, WIDTH_CLASSES
 
@@ -27,6 +27,12 @@ DESIGN = (
     "The default settings of gdiv's own matchers were designed there too, with about 500 settings "
     "of Horn-Schunck."
 )
+#: Names of the real sites by their folder.
+SITES = {
+    "yahtse-2016-west": "Yahtse and Guyot",
+    "zmutt-2017-2018": "Zmutt",
+    "perito-moreno-2020": "Perito Moreno",
+}
 
 
 def leaderboard_table(results: Mapping[str, Any]) -> str:
@@ -88,7 +94,7 @@ def _rank_lines(results: Mapping[str, Any], rows: Sequence[Mapping[str, Any]]) -
         cells.append(
             (
                 str(rank),
-                row["matcher"] + (" *" if row["trained_on"] else ""),
+                spell_row(row["matcher"]) + (" *" if row["trained_on"] else ""),
                 format_interval(row["relative"]["ice"]),
                 format_interval(ice["error"]),
                 format_interval(margin) if margin else MISSING,
@@ -190,7 +196,7 @@ def _class_lines(
     form = _percent if score == "bias" else format_interval
     cells = [
         (
-            row["matcher"],
+            spell_row(row["matcher"]),
             *(
                 form(row["classes"][name][score]) if name in row["classes"] else MISSING
                 for name in classes
@@ -208,12 +214,12 @@ def _real_lines(results: Mapping[str, Any]) -> list[str]:
         scores = {name: row for name, row in result["scores"].items() if name not in REPEATED}
         names = list(next(iter(scores.values())))
         cells = [
-            (matcher, *(format_interval(row[name], ".3f") for name in names))
+            (spell_row(matcher), *(format_interval(row[name], ".3f") for name in names))
             for matcher, row in scores.items()
         ]
         lines += [
             "",
-            f"## Real pairs of {place}, no exact truth",
+            f"## Real pairs of {SITES[place]}, no exact truth",
             "",
             f"{result['caveat']} Brightness steps at every eighth row and column are on "
             f"average {result['block_grid']:.2f} times as large as elsewhere. "
@@ -237,7 +243,7 @@ def _settings_lines(results: Mapping[str, Any]) -> list[str]:
         settings = ", ".join(f"{key} {value}" for key, value in facts["settings"].items())
         cells.append(
             (
-                name,
+                spell_row(name),
                 settings or "default",
                 str(facts["tried"] or MISSING),
                 f"{facts['parameters']:,}" if facts["parameters"] else MISSING,

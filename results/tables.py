@@ -17,6 +17,7 @@ from published_values import (
 )
 
 from gdiv.benchmark.ranking import best_rows, label_row
+from gdiv.catalog import load_catalog
 from gdiv.flow.matchers.registry import matcher_label
 from gdiv.pretraining.twins import GLACIERS as TRAINED_ON
 from gdiv.study.findings import NARROW
@@ -231,7 +232,7 @@ def real_sites_table(
                 f"{field['field'][0]:.2f}" if "field" in field else MISSING,
             )
             if set(values) != {MISSING}:  # Zmutt has no stable ground
-                rows.append((place, matcher_label(name), *values))
+                rows.append((place.capitalize(), matcher_label(name), *values))
     return "\n".join([introduction, "", *format_table(heads, rows)])
 
 
@@ -289,7 +290,8 @@ def glacier_table(glaciers: Mapping[str, Claims]) -> str:
         ]
         coverage = format_claim(claims, "mosaic.raft.covered")
         mark = " †" if key in TRAINED_ON else ""
-        rows.append((f"`{key}`{mark}", pairs, speed, *errors, coverage))
+        label = load_catalog().glaciers[key].label
+        rows.append((f"{label}{mark}", pairs, speed, *errors, coverage))
     notes = (
         "",
         "† RAFT hybrid was trained on the twin of this glacier, with the same velocity field but "
