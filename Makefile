@@ -1,8 +1,8 @@
-# README's commands: `make study` and `make test`. They need Python 3.11 to 3.14 and make, nothing else.
+# The README's commands: `make study` and `make test`. They need Python 3.11 to 3.14 and make, nothing else.
 ENV := .venv
 # Two single-threaded test processes use the cores better than one with two threads.
 ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
-# Containers often forbid bytecode. Every process would then compile all packages anew, for six seconds.
+# Containers often forbid bytecode. Every process would then recompile all packages, which takes six seconds.
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 

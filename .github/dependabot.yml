@@ -10,7 +10,7 @@ updates:
       actions:
         patterns: ["*"]
 
-  # Moves versions in constraints.txt, one group for one solution of all of them. `make constraints` solves anew.
+  # Upgrades constraints.txt as one group, so that the versions stay compatible. `make constraints` regenerates it.
   - package-ecosystem: pip
     directory: /
     schedule:

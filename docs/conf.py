@@ -47,13 +47,13 @@ autosummary_imported_members = False
 myst_enable_extensions = ["dollarmath"]
 myst_heading_anchors = 3
 nb_execution_mode = "off"
-nb_ipywidgets_js = {}  # there are no widgets; the defaults are links into the web
+nb_ipywidgets_js = {}  # there are no widgets; the defaults are links to the web
 nb_merge_streams = True
 default_role = "literal"
 autodoc_member_order = "bysource"
 autodoc_typehints = "none"  # the docstrings have them
 autodoc_use_type_comments = False  # there are none, and looking for them takes time
-autodoc_preserve_defaults = True  # as they are written: some are paths of this machine
+autodoc_preserve_defaults = True  # as they are written: some are local paths
 napoleon_google_docstring = False
 napoleon_use_ivar = True  # the attributes of a class are a list, beside its documented members
 html_theme = "sphinx_book_theme"
@@ -62,14 +62,14 @@ html_static_path = ["gdiv.css", "gdiv.js"]
 html_css_files = ["gdiv.css"]
 html_js_files = ["gdiv.js"]
 html_copy_source = False
-html_search_scorer = "search_order.js"
+html_search_scorer = str(Path(__file__).with_name("search_order.js"))
 html_theme_options = {
     "use_download_button": False,
     "use_fullscreen_button": False,
     "show_toc_level": 2,
     # Each page lists only the pages beside it; with all 300, the site takes twice as long to build.
     "collapse_navbar": True,
-    "navbar_persistent": [],  # the side bar has the search field
+    "navbar_persistent": [],  # the sidebar has the search field
 }
 
 
@@ -95,8 +95,8 @@ def copy_study(app, config):
     """
     here, study = Path(app.srcdir), Path(app.srcdir, config.study)
     if not (study / "products" / "map.html").exists():
-        raise SystemExit(f"{study} holds no finished study; make one first: make study")
-    for name in ("api", "modules", "notebooks"):  # pages of what has been renamed would remain
+        raise SystemExit(f"{study} contains no finished study; run one first: make study")
+    for name in ("api", "modules", "notebooks"):  # pages of renamed items would remain
         shutil.rmtree(here / name, ignore_errors=True)
     (here / "notebooks").mkdir()
     for path in sorted((study / "notebooks").glob("*.ipynb")):
@@ -114,7 +114,7 @@ def copy_study(app, config):
 
 
 def tidy_cell(cell):
-    """Adapt a cell to the site: its links, no lines of progress, descriptions of its pictures."""
+    """Adapt a cell to the site: fix its links, drop progress lines, add alt text to images."""
     cell["source"] = RESULTS_LINK.sub("](../results/", "".join(cell["source"]))
     outputs = cell.get("outputs", [])
     for output in outputs:
@@ -146,9 +146,9 @@ def rejoin_colon(app, what, name, value, options, lines):
 
 
 def skip_members(app, what, name, value, skip, options):
-    """Leave out what a reader cannot use.
+    """Leave out members that a reader cannot use.
 
-    These are the fields of named tuples, which the docstring lists, paths of this machine, and
+    These are the fields of named tuples, which the docstring lists, local paths, and
     constants that a module does not list as public.
     """
     if what == "class":
@@ -196,7 +196,7 @@ def _class_paths():
 
 
 def inline_formula(writer, node):
-    """Write a formula within a line."""
+    """Write an inline formula."""
     writer.body.append(tex2mathml(node.astext()))
     raise SkipNode
 

@@ -1,4 +1,4 @@
-"""The accessor ``.gdiv`` of xarray datasets with velocities: export, reproject and plot."""
+"""The ``.gdiv`` accessor for xarray datasets with velocities: export, reproject and plot."""
 
 from pathlib import Path
 from typing import Any
@@ -75,7 +75,7 @@ class GdivAccessor:
         return rotate_to_true_north(self._require("vx", "vy"))
 
     def reproject(self, crs: int | str, resolution: float) -> xr.Dataset:
-        """Resample to another projection, with components along the axes there.
+        """Resample to another projection, with components along its axes.
 
         Parameters
         ----------
@@ -153,9 +153,9 @@ class GdivAccessor:
             dataset = dataset.assign(v=speed(dataset))
         missing = [name for name in names if name not in dataset]
         if missing:
-            cure = "; gdiv.add_errors adds errors to a mosaic" if missing == ["v_error"] else ""
+            fix = "; gdiv.add_errors adds errors to a mosaic" if missing == ["v_error"] else ""
             raise ValueError(
-                f"the dataset has no {', '.join(missing)}, which this method needs{cure}"
+                f"the dataset has no {', '.join(missing)}, which this method needs{fix}"
             )
         return dataset
 

@@ -4,7 +4,7 @@ __all__ = ["FixableError"]
 
 
 class FixableError(Exception):
-    """An error whose message names the fault and the cure, so that no traceback is shown."""
+    """An error whose message states the problem and the fix, so that no traceback is shown."""
 
     def _render_traceback_(self) -> list[str]:
         """Return the lines that IPython and Jupyter show instead of the traceback."""

@@ -1,7 +1,7 @@
 """Read, replace and move files safely.
 
 Text files may have any encoding, network reads may fail temporarily, and a killed process must
-never leave a partial file. Stores may also lie on an object store, such as S3.
+never leave a partial file. Stores may also be on an object store, such as S3.
 """
 
 import codecs

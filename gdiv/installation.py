@@ -44,7 +44,7 @@ def shipped_path(name: str) -> Path:
 
 
 def use_own_projections() -> None:
-    """Let rasterio use the database of PROJ that its wheel includes.
+    """Let rasterio use the PROJ database that its wheel includes.
 
     It prefers the one that the environment names. QGIS, conda and PostGIS name that of their own
     version of PROJ there, in which rasterio finds no projection. pyproj and pyogrio ignore it.

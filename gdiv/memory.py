@@ -38,7 +38,7 @@ def reuse_freed_memory() -> bool:
 
 
 def return_freed_memory() -> None:
-    """Give freed memory back to the system, so that other threads can have it.
+    """Give freed memory back to the system, so that other threads can use it.
 
     Each thread keeps what it has freed, and a network needs more than a gigabyte for a large image.
     """

@@ -33,7 +33,7 @@ Result = TypeVar("Result")
 
 #: Maximum number of tasks computed in parallel by the threads of this machine.
 MAX_THREADS = 8
-#: Cause and cure by the name of Dask's error; the kernel of a notebook reports only the name.
+#: Cause and fix by the name of Dask's error; the kernel of a notebook reports only the name.
 CLUSTER_FAILURES = {
     "KilledWorker": (
         "several workers died on the same task, most likely at their memory limit; give them 3 GB "

@@ -73,7 +73,7 @@ def test_a_missing_package_is_named_with_its_extra(code, package, extra):
     assert status == 1 and package in last and f'pip install "gdiv[{extra}]"' in last
 
 
-def test_a_run_without_its_packages_raises_one_sentence():
+def test_a_run_without_its_packages_raises_a_one_sentence_error():
     code, out = run_core("from gdiv.command import main; sys.exit(main(['run', 'mer-de-glace']))")
     assert (
         code == 1

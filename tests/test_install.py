@@ -79,7 +79,7 @@ def test_another_python_is_chosen_if_python3_is_not_supported(path):
 
 
 @posix
-def test_no_usable_python_raises_one_sentence(path):
+def test_no_usable_python_gives_a_one_sentence_error(path):
     write_script(path, "python3", OLD)
     done = make_environment(path)
     assert done.returncode == 1 and done.stderr.count("\n") == 1
@@ -90,7 +90,7 @@ def test_no_usable_python_raises_one_sentence(path):
 
 
 @posix
-def test_a_named_unsupported_python_raises_one_sentence(path):
+def test_a_named_unsupported_python_gives_a_one_sentence_error(path):
     old = write_script(path, "old", OLD)
     done = make_environment(path, PYTHON=str(old))
     assert done.returncode == 1 and done.stderr.count("\n") == 1

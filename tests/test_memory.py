@@ -41,5 +41,5 @@ def test_a_freed_block_is_reused_where_the_library_allows_it():
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows does not count pages")
 @pytest.mark.parametrize("name", VARIABLES)
-def test_a_setting_of_the_environment_is_kept(name):
+def test_an_environment_setting_is_kept(name):
     assert not measure_reuse(**{name: "1048576"})[0]

@@ -63,7 +63,7 @@ def test_every_mutation_of_an_item_leaves_the_other_scenes_unchanged(twin, glaci
     assert count > 400
 
 
-def test_every_mutation_of_the_catalog_is_valid_or_one_error():
+def test_every_mutation_of_the_catalog_is_valid_or_gives_one_error():
     content = yaml.safe_load(CATALOG_FILE.read_text(encoding="utf-8"))
     keys = ("glaciers", "sources", "profiles")
     first = {kind: dict(list(content[kind].items())[:3]) for kind in keys}
@@ -81,7 +81,7 @@ def test_every_mutation_of_the_catalog_is_valid_or_one_error():
 
 
 @pytest.mark.parametrize("name", ["matcher", "pair", "packed", "profile", "nonsense", ""])
-def test_every_mutation_of_a_parameter_is_converted_or_one_error(name):
+def test_every_mutation_of_a_parameter_is_converted_or_gives_one_error(name):
     for value in ("", "x", "-1", "1e99", "nan", "true", True, "[]", "../..", "é", "1" * 50):
         try:
             checked = check_parameters({name: value}, notebooks())
@@ -108,7 +108,7 @@ SHAPES = {
 
 @pytest.mark.parametrize("kind", SHAPES)
 @pytest.mark.parametrize("driver", ["geojson", "gpkg"])
-def test_every_shape_of_an_outline_is_read_or_one_error(kind, driver, twin, glacier, tmp_path):
+def test_every_outline_shape_is_read_or_gives_one_error(kind, driver, twin, glacier, tmp_path):
     path = tmp_path / f"outline.{driver}"
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
@@ -123,7 +123,7 @@ def test_every_shape_of_an_outline_is_read_or_one_error(kind, driver, twin, glac
 
 @pytest.mark.parametrize("column", ["name", "year", "speed"])
 @pytest.mark.parametrize("value", ["x", "", None, -5.0, 2021.0, True])
-def test_every_value_of_a_stake_is_read_or_one_error(column, value, glacier, tmp_path):
+def test_every_value_of_a_stake_is_read_or_gives_one_error(column, value, glacier, tmp_path):
     row = {"name": ["A"], "year": [2021], "speed": [10.0]} | {column: [value]}
     stake = gpd.GeoDataFrame(row, geometry=[shapely.Point(6.94, 45.895)], crs=4326)
     stake.to_file(tmp_path / "stakes.geojson")

@@ -61,7 +61,7 @@ class Contestant(NamedTuple):
 
 
 class CaseScores(NamedTuple):
-    """Scores of one matcher in one case."""
+    """Scores of one matcher on one case."""
 
     blocks: BlockScores
     seconds_per_megapixel: float
@@ -120,7 +120,7 @@ def evaluate(
                     _write(file, _score(contestant, pair))
                 except Exception as error:
                     raise BenchmarkError(
-                        f"{contestant.name} failed in the case {case.name}: "
+                        f"{contestant.name} failed on case {case.name}: "
                         f"{describe_failure(error)}; the same command resumes with this case"
                     ) from error
             scores[contestant.name][case.name] = _read(file)

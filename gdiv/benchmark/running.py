@@ -103,7 +103,7 @@ def _tested(entry: Contestant) -> Contestant:
 
 
 def _check_direction(name: str, flow: Flow) -> None:
-    """Warn if a matcher finds the first test displacement with another sign or order."""
+    """Warn if a matcher finds the first test displacement with the wrong sign or order."""
     u, v = TEST_SHIFTS[0]
     median = tuple(round(float(np.median(part))) for part in np.nan_to_num(flow.astype(float)))
     if median in ((-u, -v), (v, u), (-v, -u)):

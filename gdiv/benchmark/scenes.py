@@ -1,4 +1,4 @@
-"""Textures that fields move: drawn ones, and windows of real scenes in a folder.
+"""Textures to be moved by fields: drawn ones, and windows of real scenes in a folder.
 
 A folder of scenes holds an ItemCollection ``items.json`` and GeoTIFFs. No scene is part of gdiv; a
 case whose scene is absent is skipped, with the reason.

@@ -21,7 +21,7 @@ def list_cases(split: Split = "dev", names: str | Iterable[str] = ()) -> list[Ca
     split : {"dev", "test"}, optional
         Choose methods and settings on "dev", and score once on "test".
     names : str or iterable of str, optional
-        Kinds of `KINDS`, names of cases, or their beginnings, such as ``"drawn-tongue"``; all cases
+        Kinds of `KINDS`, names of cases, or their prefixes, such as ``"drawn-tongue"``; all cases
         by default.
 
     Returns
@@ -32,7 +32,7 @@ def list_cases(split: Split = "dev", names: str | Iterable[str] = ()) -> list[Ca
     Raises
     ------
     UnknownCaseError
-        If a name is neither a kind nor the beginning of the name of a case.
+        If a name is neither a kind nor a prefix of a case name.
 
     Examples
     --------

@@ -1,6 +1,6 @@
 """Differences between the two dates of a pair whose displacement is known exactly.
 
-Every pair has partly new texture, different light and noise; `CONDITIONS` come in addition.
+Every pair has partly new texture, different light and noise; `CONDITIONS` are added on top.
 Images have no unit; all amplitudes are relative to `brightness_range`, the 1 to 99 % range.
 """
 
@@ -62,7 +62,7 @@ def brightness_range(image: Image) -> float:
 
 
 def renew_texture(image: Image, ice: Mask, other: Image) -> Image:
-    """Replace part of the fine texture on ice by that of another image.
+    """Replace part of the fine texture on ice with that of another image.
 
     Parameters
     ----------
@@ -88,7 +88,7 @@ def renew_texture(image: Image, ice: Mask, other: Image) -> Image:
 
 
 def _fine(image: Image) -> Image:
-    """Part of an image below `RENEWED_SCALE` pixels."""
+    """Image detail finer than `RENEWED_SCALE` pixels."""
     return image - ndimage.gaussian_filter(image, RENEWED_SCALE / 2)
 
 

@@ -127,7 +127,7 @@ def load_catalog() -> Catalog:
 
 @cache
 def _load_merged(own: Path | None, edited: int) -> Catalog:
-    """Load the built-in catalog and merge the catalog `own` into it, again after it was edited."""
+    """Load the built-in catalog and merge the catalog `own` into it; reload after an edit."""
     built_in = _parse(read_text(CATALOG_FILE), CATALOG_FILE.name)
     if own is None:
         return _validate(built_in, CATALOG_FILE.name)

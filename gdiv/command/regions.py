@@ -69,7 +69,7 @@ def _find_catalog(arguments: argparse.Namespace, folder: Path) -> Path:
 
 
 def _plan(arguments: argparse.Namespace, folder: Path, keys: list[str]) -> dict[str, str]:
-    """Write and print the plan; return the reasons of glaciers that cannot run, by key."""
+    """Write and print the plan; return the reason why each rejected glacier cannot run, by key."""
     # Imported here, so that other commands start fast and write no caches before a run has its own
     # home folder.
     from gdiv.region.one_glacier import SUMMARY

@@ -40,7 +40,7 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
         "needs --outline",
     )
     command.add_argument(
-        "--outline", default="", metavar="FILE", help="polygons of the ice; required by --scenes"
+        "--outline", default="", metavar="FILE", help="polygons of the ice; required with --scenes"
     )
     command.add_argument(
         "--speed",
@@ -133,7 +133,7 @@ def add_region_options(command: argparse.ArgumentParser) -> None:
         type=float,
         default=CORE_HOUR,
         metavar="USD",
-        help="price of an hour of one core; default %(default)s",
+        help="price per core-hour; default %(default)s",
     )
     command.add_argument(
         "--gigabyte-month",

@@ -75,7 +75,7 @@ def _run(arguments: argparse.Namespace) -> Path:
 def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
     """Write items and a catalog for a folder of scenes, and set the arguments that name them."""
     if arguments.glacier or arguments.source:
-        raise StudyError("--scenes replaces GLACIER and --source; omit these")
+        raise StudyError("--scenes replaces GLACIER and --source; omit both")
     if not arguments.outline:
         raise StudyError("--scenes also needs the outline of the ice: --outline FILE")
     folder, outline = Path(arguments.scenes).resolve(), Path(arguments.outline).resolve()
@@ -84,7 +84,7 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
     beside = folder / "outline.geojson"
     if beside.exists() and beside.resolve() != outline:
         raise StudyError(
-            f"{beside} lies beside the scenes and would be used instead of {arguments.outline}; "
+            f"{beside} is next to the scenes and would be used instead of {arguments.outline}; "
             f"remove one of them"
         )
     scenes = describe_files(folder, arguments.band)
@@ -102,7 +102,7 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
         name = f"{key}-{hashlib.sha256(str(folder).encode()).hexdigest()[:6]}"
         arguments.workspace = str(default_workspace(name, arguments.profile, ""))
     catalog = write_catalog(folder, key, entry)
-    print(f"\nentry of the catalog, {catalog}:\n{catalog.read_text(encoding='utf-8')}")
+    print(f"\ncatalog entry in {catalog}:\n{catalog.read_text(encoding='utf-8')}")
     command = ["gdiv", "run", key, "--profile", arguments.profile, "--catalog", str(catalog)]
     command += ["--source", arguments.source, "--workspace", arguments.workspace]
     print(f"after editing it, run: {shlex.join(command)}\n")
@@ -134,7 +134,7 @@ def _split_parameters(texts: list[str]) -> dict[str, str]:
 
 
 def _relative_if_below(folder: Path) -> Path:
-    """Make a folder relative to the current one if it lies below it."""
+    """Make a folder relative to the current one if it is inside it."""
     here = Path.cwd()
     return folder.relative_to(here) if folder.is_relative_to(here) else folder
 
@@ -200,7 +200,7 @@ def _folder_of_run(arguments: argparse.Namespace) -> Path:
 
 
 def _runs_in(folder: Path) -> list[Path]:
-    """The folder itself if it is that of a run, or those of the glaciers of a region."""
+    """The folder itself if it is a run folder, or the run folders of a region's glaciers."""
     if (folder / RECORD).exists():
         return [folder]
     if not (folder / PLAN).exists():

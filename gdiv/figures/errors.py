@@ -19,7 +19,7 @@ COLUMN_SPREAD = 0.25  # the same for columns
 
 @styled()
 def plot_error_by_displacement(tables: dict[str, pd.DataFrame]) -> Figure:
-    """Plot the mean error of single pairs over the true displacement.
+    """Plot the mean error of single pairs against the true displacement.
 
     Parameters
     ----------
@@ -97,7 +97,7 @@ def plot_reliability(pairs: pd.DataFrame, mosaic: pd.DataFrame, blocks: pd.DataF
 
 @styled()
 def plot_subsampling(table: pd.DataFrame, reference_name: str) -> Figure:
-    """Plot the error of a mosaic over the number of its pairs.
+    """Plot the error of a mosaic against the number of pairs.
 
     Parameters
     ----------

@@ -133,7 +133,7 @@ def _draw_counts(
 
 
 def _draw_arrows(axis: Axes, product: xr.Dataset, min_speed: float) -> None:
-    """Draw arrows of one length along the flow, where the speed exceeds `min_speed` and 2 sigma."""
+    """Draw equal-length arrows along the flow, where the speed exceeds `min_speed` and 2 sigma."""
     step = max(product.sizes["x"] // ARROWS_PER_ROW, 1)
     every = slice(step // 2, None, step)
     thinned = product[["vx", "vy", "v_error"]].isel(x=every, y=every)

@@ -159,7 +159,7 @@ def _items_of_file(source: Source, glacier: Glacier) -> list[dict[str, Any]]:
 
 
 def _require_signatures(items: list[dict[str, Any]], source: Source) -> None:
-    """Request a signature, which each file would otherwise await for minutes without network."""
+    """Request a signature first; without a network, each file would wait minutes for one."""
     with requires("study", "this source"):
         from planetary_computer.sas import get_token
         from planetary_computer.utils import parse_blob_url
@@ -172,7 +172,7 @@ def _require_signatures(items: list[dict[str, Any]], source: Source) -> None:
         get_token(*parse_blob_url(urlparse(link)), retry_total=2)
     except requests.RequestException as error:
         raise UnreachableError(
-            f"Planetary Computer does not sign the links of {source.path}: "
+            f"Planetary Computer did not sign the links of {source.path}: "
             f"{redacted(str(error))}; check the network, or download the scenes"
         ) from None
 

@@ -96,7 +96,7 @@ def _register_by_network(table: pd.DataFrame, cube: xr.Dataset, masks: xr.Datase
 
 
 def _drop_unregistered(table: pd.DataFrame) -> pd.DataFrame:
-    """Drop pairs that nothing registers: their shift would count as motion."""
+    """Drop pairs that cannot be registered: their shift would count as motion."""
     is_unregistered = (table.registered_on == "nothing") & (table.verdict == "use")
     reason = (
         f"not registered: fewer than {MIN_BLOCKS} blocks of stable ground, and no other scene of "

@@ -131,7 +131,7 @@ def load_cube(
 
 
 def scene_items(items: list[dict[str, Any]], scenes: pd.DataFrame) -> dict[str, dict[str, Any]]:
-    """Look up the items of the usable scenes, with their further tiles.
+    """Look up the items of the usable scenes, with their additional tiles.
 
     Parameters
     ----------

@@ -51,7 +51,7 @@ MAX_FAULTS = 20
 
 
 class FolderError(FixableError, ValueError):
-    """A folder without scenes, or with unusable files; the message names each and the cure."""
+    """A folder without scenes, or with unusable files; the message names each and the fix."""
 
 
 @dataclass(frozen=True)
@@ -134,8 +134,8 @@ def describe_files(folder: Path, band: str = "") -> list[SceneFile]:
     if not paths:
         endings = ", ".join(f"*{suffix}" for suffix in SUFFIXES)
         packed = [path.name for path in folder.rglob("*") if path.suffix.lower() in ARCHIVES]
-        cure = f"; unpack its archives, such as {min(packed)}" if packed else ""
-        raise FolderError(f"{folder} contains no GeoTIFF or JPEG 2000 ({endings}){cure}")
+        fix = f"; unpack its archives, such as {min(packed)}" if packed else ""
+        raise FolderError(f"{folder} contains no GeoTIFF or JPEG 2000 ({endings}){fix}")
     table = _read_table(folder)
     classifications = find_classifications(folder)
     scenes: list[SceneFile] = []
@@ -250,7 +250,7 @@ def _orbit(name: str, row: dict[str, Any]) -> int | None:
     try:
         return int(row["orbit"])
     except (ValueError, OverflowError):
-        raise FolderError(f"{name}: the orbit {row['orbit']!r} in {TABLE} is no integer") from None
+        raise FolderError(f"{name}: orbit {row['orbit']!r} in {TABLE} is not an integer") from None
 
 
 def _choose_band(file: DatasetReader, name: str, band: str) -> int:

@@ -131,7 +131,7 @@ def _make_item(scene: SceneFile, name: str, folder: Path) -> dict[str, Any]:
 
 
 def _asset(name: str, grid: GeoBox) -> dict[str, Any]:
-    """Link, format and grid of a file below the folder."""
+    """Link, format and grid of a file inside the folder."""
     is_jpeg = name.lower().endswith(".jp2")
     return {
         "href": f"./{name}",

@@ -13,11 +13,11 @@ __all__ = ["format_files", "short_names"]
 #: Printed if scenes have no orbit.
 UNKNOWN_ORBITS = (
     "note: some orbits are unknown; scenes of different orbits may be paired, and terrain then "
-    "shows apparent motion. A column orbit in scenes.csv prevents this"
+    "shows apparent motion. An orbit column in scenes.csv prevents this"
 )
 #: Printed if only some scenes have a cloud mask.
 PARTLY_MASKED = (
-    "note: clouds are masked in no scene, because some scenes have no cloud mask; move these to "
+    "note: no scene is masked for clouds, because some scenes have no cloud mask; move these to "
     "another folder, or leave cloudy scenes out"
 )
 #: Printed if files state no scale.

@@ -55,12 +55,12 @@ def open_pair(
         ``time`` of DataArrays or from file names.
     margin : float, optional
         Minimum distance of stable ground from the ice, in metres. The default of 100 m suits pixels
-        of 10 m and outlines that are some years old. A larger value leaves less stable ground.
+        of 10 m and outlines that are a few years old. A larger value leaves less stable ground.
     band : int or str, optional
         Number of the band of the files, from 1, or its description. By default near infrared, which
         is best on ice, if a description says so, otherwise the first band.
     nodata : float, optional
-        Value of pixels without data; by default that of the file, 0, usual fill values, such as
+        Value of pixels without data; by default that of the file, 0, common fill values, such as
         -9999, and the value that fills a corner of the image.
     geobox : odc.geo.geobox.GeoBox, optional
         Grid of images given as NumPy arrays.
@@ -169,7 +169,7 @@ def _on_common_grid(first: xr.DataArray, second: xr.DataArray) -> tuple[xr.DataA
 
 
 def _have_equal_codes(one: GeoBox, two: GeoBox) -> bool:
-    """Check for one EPSG code, which a CRS also gets if a program has written it without datum."""
+    """Check that the EPSG codes match, even if a program wrote a CRS without its datum."""
     epsg = grid_crs(one).epsg
     return epsg is not None and epsg == grid_crs(two).epsg
 
@@ -186,7 +186,7 @@ def _warp_to(grid: GeoBox) -> str:
 
 
 def _crop_around(polygons: gpd.GeoDataFrame, image: xr.DataArray) -> xr.DataArray:
-    """Image within a box around those polygons that it shows."""
+    """Image cropped to a box around the polygons that it covers."""
     shown = polygons[polygons.intersects(shapely.box(*image.odc.geobox.boundingbox))]
     left, bottom, right, top = shown.total_bounds
     return image.sel(
@@ -219,10 +219,10 @@ def _make_masks(
     if ice is None:
         masks = masks[["stable"]]
     elif not masks.glacier.any():
-        raise PairError("the outline contains no centre of a pixel; check its size and CRS")
+        raise PairError("the outline contains no pixel centre; check its size and CRS")
     if not masks.stable.any():
         warnings.warn(
-            f"no pixel is farther than {margin:g} m from the ice and stable, so the images are "
+            f"no stable pixel is farther than {margin:g} m from the ice, so the images are "
             f"not registered; pass a smaller margin",
             stacklevel=3,
         )

@@ -87,7 +87,7 @@ def read_date(path: Path) -> datetime | None:
 
 
 def _of_band(paths: list[Path], folder: Path, band: str) -> list[Path]:
-    """Images of a band among those of one moment; all if none has its name."""
+    """Images of a band among those of one acquisition; all if none has its name."""
     of_landsat = [path for path in paths if LANDSAT_NEAR_INFRARED.search(path.stem)]
     if of_landsat and not band:
         return of_landsat  # its B8 is panchromatic, not near infrared as that of Sentinel-2
@@ -99,7 +99,7 @@ def _of_band(paths: list[Path], folder: Path, band: str) -> list[Path]:
 
 
 def find_classifications(folder: Path) -> dict[str, str]:
-    """Find the classifications of scenes in a folder, as products of Sentinel-2 and Landsat have.
+    """Find the scene classifications in a folder, as supplied with Sentinel-2 and Landsat.
 
     Parameters
     ----------
@@ -163,7 +163,7 @@ def names_band(path: Path, band: str) -> bool:
 
 
 def _rasters(folder: Path) -> list[Path]:
-    """Files with the ending of an image in a folder and its subfolders, by name.
+    """Files with an image extension in a folder and its subfolders, by name.
 
     Results of gdiv, and the hidden files that macOS writes to other disks, are left out.
     """

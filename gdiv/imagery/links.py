@@ -13,7 +13,7 @@ __all__ = ["local_path", "make_links_absolute", "remove_signatures"]
 
 
 def remove_signatures(item: dict[str, Any]) -> None:
-    """Remove the queries of links, in place; each file is signed anew when it is opened.
+    """Remove the queries of links, in place; each file is signed again when it is opened.
 
     Parameters
     ----------

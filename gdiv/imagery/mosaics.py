@@ -64,7 +64,7 @@ def join_tiles(candidates: list[Candidate], glacier: Glacier) -> None:
 
 
 def _is_same_tile(one: Candidate, other: Candidate) -> bool:
-    """Check whether two scenes of Sentinel-2 are of one tile.
+    """Check whether two Sentinel-2 scenes belong to the same tile.
 
     It may be received in two parts, both with the footprint of the whole tile.
     """

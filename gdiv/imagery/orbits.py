@@ -138,7 +138,7 @@ def read_tile(name: str, properties: dict[str, Any]) -> str:
 
 
 def read_product(name: str, properties: dict[str, Any]) -> str:
-    """Read the name of the product of the agency.
+    """Read the agency's product name.
 
     Parameters
     ----------

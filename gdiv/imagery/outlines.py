@@ -33,7 +33,7 @@ RGI_COLUMNS = ("rgiid", "rgi_id")
 
 
 class VectorError(ValueError):
-    """A vector file cannot be used; the message names it and the cure."""
+    """A vector file cannot be used; the message names it and the fix."""
 
 
 def read_outline(path: str | Path, glacier: Glacier, grid: GeoBox) -> gpd.GeoDataFrame:
@@ -232,7 +232,7 @@ def read_vector(path: str | Path, **options: Any) -> gpd.GeoDataFrame:
 
 
 def _read_layer(locations: list[str], path: str | Path, **options: Any) -> gpd.GeoDataFrame:
-    """Only layer of files, or the one with polygons; `path` is the name of the file in errors."""
+    """The only layer, or the one with polygons; `path` is the file name shown in errors."""
     layers = [
         (name, gpd.read_file(location, layer=name, **options))
         for location in locations
@@ -252,7 +252,7 @@ def _read_layer(locations: list[str], path: str | Path, **options: Any) -> gpd.G
 
 
 def _fault_in_json(text: str) -> str:
-    """Fault of a text that is not a GeoJSON, with its line if it is no JSON either."""
+    """Reason why a text is not GeoJSON, with the line number if it is not JSON either."""
     try:
         json.loads(text)
     except ValueError as error:

@@ -50,11 +50,11 @@ def find_dates(
     start, end = (_parse_date(date) for date in given)
     day = start.normalize()
     if start == end or (day == end.normalize() and day in (start, end)):  # one has no time
-        raise PairError(f"both images are of {start:%Y-%m-%d}; {HINT}")
+        raise PairError(f"both images are dated {start:%Y-%m-%d}; {HINT}")
     if start > end:
         raise PairError(
             f"the reference ({start:%Y-%m-%d}) must be earlier than the secondary "
-            f"({end:%Y-%m-%d}); swap the images, or give the dates of both in their order"
+            f"({end:%Y-%m-%d}); swap the images, or give both dates in the same order"
         )
     return start, end
 

@@ -209,7 +209,7 @@ def terrain_note(pairs: pd.DataFrame) -> str:
     Returns
     -------
     str
-        Their number and the cure; empty if there are none.
+        Their number and the fix; empty if there are none.
     """
     count = int(pairs.mixed_terrain.sum())
     if not count:

@@ -29,11 +29,11 @@ MAX_SCALE_ERROR = 0.05
 
 
 class PairError(FixableError, ValueError):
-    """Two images cannot be compared; the message names the difference and the cure."""
+    """Two images cannot be compared; the message names the difference and the fix."""
 
 
 class GridError(PairError):
-    """The pixels of an image cannot be matched; the message names it and the cure."""
+    """The pixels of an image cannot be matched; the message names it and the fix."""
 
 
 def check_pixels(grid: GeoBox, name: str) -> None:

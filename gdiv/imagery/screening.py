@@ -122,7 +122,7 @@ def _metadata_reason(
     if scene.tile and glacier.tile and scene.tile != glacier.tile:
         return f"is tile {scene.tile}, the study's is {glacier.tile}"
     if LANDSAT_7.fullmatch(scene.platform) and scene.day >= LANDSAT_7_FAILURE:
-        return "is of Landsat 7, whose scenes have gaps since 2003"
+        return "is from Landsat 7, whose scenes have had gaps since 2003"
     read = [name for name in (*required, *source.colour.values()) if name in scene.assets]
     return next(filter(None, (link_reason(scene.assets[name], source) for name in read)), "")
 
@@ -171,7 +171,7 @@ def link_reason(link: str, source: Source) -> str:
 
 
 def _is_below(link: str, source: Source) -> bool:
-    """Check whether a file lies below the folder of its ItemCollection."""
+    """Check whether a file is inside the folder of its ItemCollection."""
     folder, file = (
         Path(os.path.normpath(path.absolute()))
         for path in (Path(str(source.path)).parent, Path(link))

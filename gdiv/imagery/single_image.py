@@ -163,7 +163,7 @@ def _north_up(opened: xr.DataArray, name: str) -> xr.DataArray:
     if opened.rio.crs is None:
         raise PairError(
             f"{name} has no CRS; assign one: gdal_edit.py -a_srs EPSG:326NN file.tif, "
-            f"or image.rio.write_crs(32632) to a DataArray"
+            f"or image.rio.write_crs(32632) for a DataArray"
         )
     if geobox is not None and not isinstance(geobox, GeoBox):
         raise PairError(f"{name} has only ground control points; warp it: gdalwarp in.tif out.tif")
@@ -190,7 +190,7 @@ def _north_up(opened: xr.DataArray, name: str) -> xr.DataArray:
 
 
 def _check_units(opened: xr.DataArray, name: str) -> None:
-    """Raise an error if the coordinates state another unit than the metre of the CRS."""
+    """Raise an error if the coordinates are not in metres, the unit of the CRS."""
     for axis in opened.odc.spatial_dims:
         attributes = opened[axis].attrs
         # GDAL states the unit of a NetCDF file in an attribute of the image.

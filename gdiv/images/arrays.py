@@ -57,7 +57,7 @@ def as_image(values: Any) -> Image:
     void = np.ma.getmaskarray(values) if isinstance(values, np.ma.MaskedArray) else None
     array = np.asarray(np.ma.getdata(values) if void is not None else values)
     if array.dtype.kind not in "buif":
-        raise ValueError(f"an image must have real numbers, got {array.dtype}")
+        raise ValueError(f"an image must contain real numbers, got {array.dtype}")
     if array.ndim != 2:
         raise ValueError(f"an image must have two dimensions, (H, W), got shape {array.shape}")
     dtype = np.float64 if array.dtype.itemsize > 4 else np.float32

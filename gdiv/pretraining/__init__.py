@@ -1,1 +1,1 @@
-"""Training of the networks that ship with gdiv; no part of a study."""
+"""Training of the networks that ship with gdiv; not part of a study."""

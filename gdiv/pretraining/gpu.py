@@ -46,7 +46,7 @@ SEED = 1
 
 @dataclass(frozen=True)
 class Scale:
-    """Size of a training.
+    """Size of a training run.
 
     Attributes
     ----------

@@ -188,7 +188,7 @@ def show_progress(bar: "tqdm[NoReturn]", row: Mapping[str, float]) -> None:
 
 
 def device_name(device: str) -> str:
-    """Name a device for the card of weights.
+    """Name a device for the model card.
 
     Parameters
     ----------
@@ -268,6 +268,6 @@ def _parser() -> argparse.ArgumentParser:
     )
     parser.add_argument("--begin", type=Path, help="initial weights, instead of random ones")
     parser.add_argument(
-        "--ship", action="store_true", help="replace the weights shipped with gdiv by the result"
+        "--ship", action="store_true", help="replace the weights shipped with gdiv with the result"
     )
     return parser

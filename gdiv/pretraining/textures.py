@@ -82,7 +82,7 @@ def read_scenes(folder: Path, asset: str) -> dict[str, npt.NDArray[np.float32]]:
 
 
 def hash_scenes(folder: Path) -> dict[str, str]:
-    """Hash the scenes whose textures are used for training, for the card of the weights.
+    """Hash the scenes whose textures are used for training, for the model card.
 
     Parameters
     ----------

@@ -46,7 +46,7 @@ TURNS = 4
 
 
 def render_glacier(folder: Path, glacier: str) -> Path:
-    """Render the twin of a glacier, unless it exists already.
+    """Render the twin of a glacier, unless it already exists.
 
     Parameters
     ----------

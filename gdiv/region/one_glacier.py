@@ -118,7 +118,7 @@ class _Steps:
         write_json(folder / RECORD, self.state)
 
     def _results(self, name: str) -> list[str]:
-        """Results of a step, as paths below the folder of the study."""
+        """Results of a step, as paths within the folder of the study."""
         if name != PRODUCTS:
             return [f"data/{self.study.path(name).name}"]
         written = sorted((self.study.folder / PRODUCTS).iterdir())

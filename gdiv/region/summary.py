@@ -68,7 +68,7 @@ def _collection(items: dict[str, dict[str, Any]], folder: Path) -> dict[str, Any
         pystac.TemporalExtent([_span(items)]),
     )
     collection = pystac.Collection(
-        id=folder.resolve().name, description="Glacier velocity by gdiv", extent=extent
+        id=folder.resolve().name, description="Glacier velocity from gdiv", extent=extent
     )
     content = collection.to_dict(include_self_link=False)
     content["links"] = [

@@ -114,21 +114,21 @@ def connect() -> "Client | None":
         return default_client()
     except ValueError:
         pass
-    cure = f"check {ADDRESS} or --cluster, or omit both to compute locally"
+    fix = f"check {ADDRESS} or --cluster, or omit both to compute locally"
     try:
         client = Client(address, timeout=PATIENCE)
     except (OSError, ValueError) as error:
-        raise StudyError(f"the scheduler {address} cannot be reached ({error}); {cure}") from None
+        raise StudyError(f"the scheduler {address} cannot be reached ({error}); {fix}") from None
     try:
         client.wait_for_workers(1, timeout=PATIENCE)
     except TimeoutError:
         client.close()
-        raise StudyError(f"the scheduler {address} has no worker; start one, or {cure}") from None
+        raise StudyError(f"the scheduler {address} has no worker; start one, or {fix}") from None
     try:
         _check_versions(client)
     except ValueError as error:
         client.close()
-        raise StudyError(f"use equal versions on the workers of {address}: {error}") from None
+        raise StudyError(f"use the same versions on the workers of {address}: {error}") from None
     threading.Thread(target=_watch, args=(client, address), daemon=True).start()
     print(f"computing on {count_threads()} threads of {address}", flush=True)
     return client

@@ -213,7 +213,7 @@ def _image_states(items: Path) -> list[list[Any]]:
 
 
 def _with_companions(path: Path) -> list[Path]:
-    """A file and those with other endings that GDAL reads with it: masks, world files, tables."""
+    """A file and the sidecar files that GDAL reads with it: masks, world files, tables."""
     # A geodatabase is a folder of files.
     found = path.rglob("*") if path.is_dir() else path.parent.glob(f"{glob.escape(path.stem)}.*")
     return sorted(file for file in found if file.is_file())

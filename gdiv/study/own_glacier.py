@@ -105,7 +105,7 @@ def write_catalog(folder: Path, key: str, entry: dict[str, Any]) -> Path:
     Raises
     ------
     StudyError
-        If the file exists already with other content that was not written by gdiv.
+        If the file already exists with other content that was not written by gdiv.
     """
     path = folder / "catalog.yaml"
     content = yaml.safe_dump({"glaciers": {key: entry}}, sort_keys=False, allow_unicode=True)
@@ -119,12 +119,12 @@ def write_catalog(folder: Path, key: str, entry: dict[str, Any]) -> Path:
 
 
 def _header(content: str) -> str:
-    """First line of a catalog, with a hash of the rest, by which an edited one is recognised."""
+    """First line of a catalog, with a hash of the rest, so that edits can be detected."""
     return HEADER.format(hashlib.sha256(content.encode()).hexdigest()[:8])
 
 
 def _was_edited(existing: str, content: str) -> bool:
-    """Check whether a catalog has other content than `content`, and was not written by gdiv."""
+    """Check whether a catalog differs from `content` and was not written by gdiv."""
     first, _, rest = existing.replace("\r\n", "\n").partition("\n")
     return rest != content and f"{first}\n" != _header(rest)
 

@@ -122,7 +122,7 @@ def batch_pairs(tasks: dict[Part, Delayed]) -> Iterator[dict[Part, Delayed]]:
 
 
 def _select_variables(dataset: xr.Dataset, dimension: str) -> xr.Dataset:
-    """Select the variables along a dimension, without coordinates, which are stored already."""
+    """Select the variables along a dimension, without coordinates, which are already stored."""
     names = [name for name in dataset.data_vars if dimension in dataset[name].dims]
     return dataset.drop_vars(list(dataset.coords))[names]
 

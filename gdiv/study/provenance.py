@@ -53,7 +53,7 @@ def load_published(name: str = "claims") -> Any:
     Parameters
     ----------
     name : str, optional
-        Name of a JSON file of ``results/published`` without its ending, such as ``"benchmark"``;
+        Name of a JSON file of ``results/published`` without its extension, such as ``"benchmark"``;
         by default the claims of the demo run.
 
     Returns

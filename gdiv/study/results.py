@@ -129,7 +129,7 @@ def result_path(folder: Path, name: str) -> Location:
 
 
 def locate(folder: Path, name: str) -> Location:
-    """Return the path of an output of a run, of which datasets may lie elsewhere.
+    """Return the path of an output of a run, whose datasets may be stored elsewhere.
 
     Parameters
     ----------

@@ -150,7 +150,7 @@ def _write_parts(
 
 
 def _chunk_parts(dataset: xr.Dataset, dimension: Dimension) -> xr.Dataset:
-    """Give each part its own chunks, and load all else, so that it is stored with the template."""
+    """Give each part its own chunks, and load the rest, so that it is stored with the template."""
     parts = {}
     for name, array in dataset.items():
         if dimension in array.dims:

@@ -53,7 +53,7 @@ def run_study(
     parameters : dict, optional
         Parameters of single notebooks, such as ``{"packed": True}``.
     matchers : str or sequence of str, optional
-        Names of matchers, or one text with commas; those of the profile if empty.
+        Names of matchers, or one comma-separated string; those of the profile if empty.
     cluster : str, optional
         Address of a Dask scheduler, or ``"local:N"`` for N processes on this machine. If empty, the
         environment variable ``DASK_SCHEDULER_ADDRESS`` is used if set, otherwise local threads.
@@ -102,7 +102,7 @@ def _run(
         # Fails before a folder is created if a package is missing.
         if not is_installed(get_matcher(name)):
             raise StudyError(
-                f"the matcher {name} is registered in this process alone, but each notebook runs "
+                f"the matcher {name} is registered only in this process, but each notebook runs "
                 f"in its own; provide it through an entry point (docs/howto/add_a_matcher.md)"
             )
     study = open_study(glacier, profile, source, workspace)

@@ -113,7 +113,7 @@ def check_space(dataset: xr.Dataset, path: Location) -> None:
     if free < needed:
         raise OSError(
             errno.ENOSPC,
-            f"{path.stem} takes at least {format_bytes(int(needed))}, but only "
+            f"{path.stem} needs at least {format_bytes(int(needed))}, but only "
             f"{format_bytes(free)} are free in its folder; free some space and repeat the command, "
             f"which then resumes",
         )

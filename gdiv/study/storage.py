@@ -82,7 +82,7 @@ def choose_storage(folder: Path, url: str = "") -> None:
         ) from None
     if owner != identity:
         fault = "has the datasets of another run" if owner else "is not empty"
-        raise StudyError(f"the store {url} {fault}; use an empty URL of its own for each run")
+        raise StudyError(f"the store {url} {fault}; use a separate, empty location for each run")
     if not chosen:
         write_json(folder / STORAGE, {"url": url, "id": identity})
 
@@ -145,8 +145,8 @@ def _absolute(url: str) -> str:
     """URL without a secret, or the absolute path of a folder."""
     if SECRET.search(url):
         raise StudyError(
-            "--store contains a password or a query; give credentials by the environment variables "
-            "of the storage"
+            "--store contains a password or a query; pass credentials through the storage "
+            "service's environment variables"
         )
     if url.startswith("file:"):
         url = url2pathname(urlsplit(url).path)
@@ -165,5 +165,5 @@ def _open(url: str) -> Location:
     except ImportError as error:
         raise MissingPackageError(f"the store {url}: {error}") from None
     except ValueError as error:
-        raise StudyError(f"the store {url} is not a URL of fsspec ({error})") from None
+        raise StudyError(f"the store {url} is not an fsspec URL ({error})") from None
     return path

@@ -65,7 +65,7 @@ def _read_dataset(path: Location) -> xr.Dataset:
 
 
 def _read_table(path: Path) -> pd.DataFrame:
-    """Read a table with its dates, and without the mark of synthetic data."""
+    """Read a table with its dates, and without the synthetic-data marker."""
     table = pd.read_csv(path, dtype=dict.fromkeys(TEXT_COLUMNS, str))
     dates = [column for column in table if column == "date" or column.endswith("_date")]
     table = table.astype(dict.fromkeys(dates, "datetime64[ns]"))
@@ -145,7 +145,7 @@ def move_links(items: list[dict[str, Any]], folder: Path) -> list[dict[str, Any]
 
 
 def _without_secrets(value: Any) -> Any:
-    """Copy of a JSON value with `redacted` texts."""
+    """Copy of a JSON value with `redacted` strings."""
     if isinstance(value, dict):
         return {key: _without_secrets(each) for key, each in value.items()}
     if isinstance(value, list):

@@ -1,4 +1,4 @@
-"""Estimate the time that the remaining notebooks of a run take."""
+"""Estimate the time that the remaining notebooks of a run will take."""
 
 from collections.abc import Iterable
 

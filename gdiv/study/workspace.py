@@ -41,7 +41,7 @@ PAUSE = 0.2
 
 
 class StudyError(FixableError, RuntimeError):
-    """An unusable or incomplete workspace; the message names the fault and the cure."""
+    """An unusable or incomplete workspace; the message states the problem and the fix."""
 
 
 def split_source(name: str) -> tuple[str, str]:
@@ -126,14 +126,14 @@ def prepare(folder: Path) -> None:
         probe.unlink()
     except (FileExistsError, NotADirectoryError):
         raise StudyError(
-            f"the workspace {folder} is a file, or lies below one; name a folder: --workspace DIR"
+            f"the workspace {folder} is a file, or is inside one; name a folder: --workspace DIR"
         ) from None
     except OSError as error:
         raise _not_writable(folder, error) from None
 
 
 def _not_writable(folder: Path, error: OSError) -> StudyError:
-    """Error for a workspace without the right to write."""
+    """Error for a workspace without write permission."""
     return StudyError(
         f"cannot write to the workspace {folder} ({error.strerror or error}); "
         f"choose a writable folder: --workspace DIR"
@@ -223,11 +223,11 @@ def _clear(file: TextIO) -> None:
 
 
 def _holder(path: Path) -> str:
-    """Describe the process that holds the lock, if it can be read, and the cure."""
-    cure = "; wait for it, stop it, or name another folder: --workspace DIR"
+    """Describe the process that holds the lock, if it can be read, and the fix."""
+    fix = "; wait for it, stop it, or name another folder: --workspace DIR"
     try:
         record = json.loads(path.read_text(encoding="utf-8"))
         holder = " (process {process} on {host}, since {since})".format(**record)
     except (OSError, ValueError, KeyError, TypeError):
         holder = ""
-    return holder + cure
+    return holder + fix

@@ -147,7 +147,7 @@ def check_all(
 def compare_all_with_itslive(
     mosaics: Mosaics, glacier: Glacier, pairs: pd.DataFrame, ice: Mask
 ) -> pd.DataFrame:
-    """Compare each mosaic with ITS_LIVE for the same time.
+    """Compare each mosaic with ITS_LIVE for the same period.
 
     Parameters
     ----------

@@ -68,7 +68,7 @@ def match_pairs(
     matcher : str
         Name of a registered matcher; `gdiv.list_matchers` lists them.
     check_consistency : bool, optional
-        Also compute the forward-backward error. Takes twice the time.
+        Also compute the forward-backward error. Takes twice as long.
     prewarp : str, optional
         Name of a matcher that is run first, as in `gdiv.match_images`.
     **options

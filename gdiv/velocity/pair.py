@@ -67,7 +67,7 @@ def velocity_from_pair(
     MissingPackageError
         If the matcher needs a package that is not installed.
     PairError
-        If `min_quality` is not between 0 and 1, or an image has one value only.
+        If `min_quality` is not between 0 and 1, or an image has only one value.
 
     Notes
     -----
@@ -120,7 +120,7 @@ def velocity_from_pair(
         _warn_if_unregistered(shift)
     elif "stable" not in pair:
         warnings.warn(
-            "the images are not registered, and the errors do not contain a shift between them; "
+            "the images are not registered, and the errors do not include any shift between them; "
             "pass an outline or stable ground: outline= or stable= of open_pair, or --outline or "
             "--stable",
             stacklevel=2,
@@ -159,7 +159,7 @@ def _warn_if_unregistered(shift: dict[str, float]) -> None:
     spread = shift["shift_spread"]
     if blocks < MIN_BLOCKS:
         fault = f"{blocks} of its blocks could be matched, {MIN_BLOCKS} are needed"
-        cure = (
+        fix = (
             "use images that show more ground beside the ice, or a smaller margin: margin= of "
             "open_pair, or --margin"
         )
@@ -168,12 +168,12 @@ def _warn_if_unregistered(shift: dict[str, float]) -> None:
             f"the shifts of its blocks have a spread of {spread:.2f} px, above {MAX_SPREAD} px, as "
             "between rotated or distorted images"
         )
-        cure = "align the images as docs/howto/match_two_images.md describes"
+        fix = "align the images as docs/howto/match_two_images.md describes"
     else:
         return
     warnings.warn(
         f"stable ground could not be registered: {fault}. Its apparent motion is included in the "
-        f"errors if enough of its pixels were matched. To register the images, {cure}",
+        f"errors if enough of its pixels were matched. To register the images, {fix}",
         stacklevel=3,
     )
 

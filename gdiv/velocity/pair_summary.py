@@ -88,7 +88,7 @@ def summarise_pair(pair: xr.Dataset, velocity: xr.Dataset) -> dict[str, Any]:
 
 
 def format_dates(reference_date: str, secondary_date: str) -> str:
-    """Format the dates of a pair, with the time if both are of one day.
+    """Format the dates of a pair, with the time if both are on the same day.
 
     Parameters
     ----------
@@ -150,8 +150,8 @@ def format_summary(summary: dict[str, Any]) -> str:
     if summary["with_velocity"] < FEW:
         lines.append(
             "few vectors: new snow, clouds or a long time between the images may have changed the "
-            "surface, or the ice moved by more pixels than the matcher finds; try other dates or "
-            "larger pixels"
+            "surface, or the ice moved by more pixels than the matcher can detect; try other "
+            "dates or larger pixels"
         )
     speed, error = summary["median_speed"], summary["median_error"]
     if summary["target"] == "ice" and speed is not None and error and speed < 2 * error:

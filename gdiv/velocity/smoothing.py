@@ -115,7 +115,7 @@ def choose_smoothing(velocity: xr.Dataset) -> float:
 
 
 def _moving_pixels(sample: xr.Dataset) -> xr.Dataset:
-    """Select at least `SAMPLE` of the pixels that move, if there are so many."""
+    """Select at least `SAMPLE` of the pixels that move, if there are that many."""
     mean = sample[["vx", "vy"]].weighted(prior_weight(sample)).mean("pair")
     speed = np.hypot(mean.vx, mean.vy).fillna(0)  # no vector has both components
     fast = float(speed.quantile(0.99)) if speed.size else 0.0

@@ -61,7 +61,7 @@ def stack_pairs(velocity: xr.Dataset | Sequence[xr.Dataset]) -> xr.Dataset:
     ]
     stacked = xr.concat(layers, "pair", join="inner", combine_attrs="drop_conflicts")
     if not stacked.vx.size:
-        raise ValueError("the pairs have no pixel in common; open all images on one grid")
+        raise ValueError("the pairs have no pixels in common; open all images on one grid")
     start, end = (
         np.array([single.attrs[name] for single in velocity], "datetime64[ns]")
         for name in ("date_start", "date_end")

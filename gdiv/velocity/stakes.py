@@ -115,7 +115,7 @@ def compare_with_stakes(
     year: int | None = None,
     crs: int | str | None = None,
 ) -> pd.DataFrame:
-    """Compare the speed of a velocity with that of stakes.
+    """Compare the speed of a velocity field with that of stakes.
 
     The displacement of a pixel, like that of a stake, is stored at its initial position. The
     velocity is therefore interpolated bilinearly at the first position of each stake.
@@ -127,7 +127,7 @@ def compare_with_stakes(
         ``v_error``.
     stakes : geopandas.GeoDataFrame
         ``name``, ``speed`` (m/yr) and the position of the first survey, in any CRS; ``year`` if
-        they are of several years.
+        they cover several years.
     year : int, optional
         Year of the second survey; by default all stakes are compared.
     crs : int or str, optional

@@ -65,7 +65,7 @@ def rotate_to_true_north(velocity: xr.Dataset) -> xr.Dataset:
 
 
 def reproject_velocity(velocity: xr.Dataset, crs: int | str, resolution: float) -> xr.Dataset:
-    """Resample a velocity to another projection, and rotate its components to the axes there.
+    """Resample a velocity to another projection, and rotate its components to the new axes.
 
     General tools such as ``gdalwarp`` resample both components without rotating them, so the
     direction is wrong by the angle between the axes of the projections.
@@ -145,7 +145,7 @@ def _rotate(
     cosine: xr.DataArray,
     sine: xr.DataArray,
 ) -> dict[str, Any]:
-    """Both components along axes turned by an angle, and their errors if the dataset has them."""
+    """Both components along axes rotated by an angle, and their errors if the dataset has them."""
     x, y = (velocity[name] for name in names)
     new_x, new_y = new_names
     rotated: dict[str, Any] = {new_x: x * cosine + y * sine, new_y: y * cosine - x * sine}

@@ -78,7 +78,7 @@ def add_errors(
     -----
     Half of the pairs count as independent, because pairs share scenes. The NMAD is corrected for
     small numbers of pairs. It is itself uncertain, so independent errors are overestimated where
-    there are few pairs. Without errors of the pairs, the apparent velocity of stable ground is
+    there are few pairs. If the pairs have no errors, the apparent velocity of stable ground is
     added in quadrature; the errors of `gdiv.match_pairs` include it. The uncertainty of the speed
     follows by propagation: ``sqrt((sx * vx / v)**2 + (sy * vy / v)**2)``.
 

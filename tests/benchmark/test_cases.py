@@ -28,7 +28,7 @@ def test_secondary_at_the_true_displacement_shows_the_reference(monkeypatch):
     assert correlation[0, 1] > 0.999
 
 
-def test_equal_cases_give_equal_pairs_whose_rim_is_not_counted():
+def test_equal_cases_give_equal_pairs_whose_border_is_not_counted():
     case = drawn_cases()[0]
     pair = cases.make_moved(case, None)
     assert np.isfinite(pair.reference).all()

@@ -7,7 +7,7 @@ from block_scores import make_scores
 from gdiv.benchmark import intervals
 
 
-def test_the_mean_over_cases_weighs_each_case_equally():
+def test_the_mean_over_cases_weights_each_case_equally():
     scores = {"a": make_scores([1.0] * 10), "b": make_scores([3.0])}
     resampling = intervals.Resampling({name: len(each.pixels) for name, each in scores.items()})
     summary = intervals.summarise(scores, resampling)["ice"]

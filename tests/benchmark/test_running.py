@@ -73,7 +73,7 @@ def test_a_reversed_sign_gives_a_warning():
         running.contestant(lambda a, b: gdiv.match_images(b, a, "dis"))
 
 
-def test_new_weights_of_a_function_are_scored_anew(tmp_path, monkeypatch):
+def test_new_weights_of_a_function_are_scored_again(tmp_path, monkeypatch):
     (tmp_path / "weighted.py").write_text(
         "from pathlib import Path\n"
         "def match(reference, secondary):\n"
@@ -99,7 +99,7 @@ def test_new_weights_of_a_function_are_scored_anew(tmp_path, monkeypatch):
         ("[reference * 0 - 3] * 4", "return standard errors in pixels, not their logarithm"),
         (
             "reference.reshape(128, 128), reference",
-            "failed in the case dev-",
+            "failed on case dev-",
         ),
     ],
 )

@@ -48,7 +48,7 @@ def test_an_unknown_argument_is_reported_with_the_valid_ones(
         assert word in message
 
 
-def test_a_full_disk_is_one_sentence(capsys, monkeypatch):
+def test_a_full_disk_is_reported_in_one_sentence(capsys, monkeypatch):
     def fill(arguments):
         raise OSError(errno.ENOSPC, "No space left on device")
 
@@ -110,7 +110,7 @@ def test_a_closed_output_raises_no_error(monkeypatch):
     assert main(["glaciers"]) == 0
 
 
-def test_the_style_of_the_user_does_not_reach_the_figures_of_a_command(tmp_path):
+def test_a_user_style_does_not_affect_the_figures_of_a_command(tmp_path):
     """LaTeX may be missing, and fails at the underscore of a file name."""
     (tmp_path / "style").write_text("text.usetex: True")
     environment = os.environ | {"MATPLOTLIBRC": str(tmp_path / "style")}

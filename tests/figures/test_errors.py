@@ -14,7 +14,7 @@ from gdiv.figures import (
 pytestmark = pytest.mark.usefixtures("close_figures")
 
 
-def test_errors_are_plotted_over_the_displacement_in_pixels():
+def test_errors_are_plotted_against_the_displacement_in_pixels():
     table = pd.DataFrame({"displacement": [1.0, 2.0], "error": [0.1, 0.3]})
     figure = plot_error_by_displacement({"dis": table, "raft": table})
     (axis,) = figure.axes
@@ -38,7 +38,7 @@ def test_coverage_is_plotted_by_class_of_speed_and_ratios_by_side_of_the_block()
     assert ratios.get_ylabel() == "true / stated error"
 
 
-def test_errors_are_plotted_over_the_number_of_pairs():
+def test_errors_are_plotted_against_the_number_of_pairs():
     table = pd.DataFrame({"mosaic": ["robust", "mean"] * 2, "pairs": [1, 1, 4, 4], "rmse": 3.0})
     figure = plot_subsampling(table, "the truth")
     (axis,) = figure.axes

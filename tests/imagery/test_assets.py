@@ -120,7 +120,7 @@ def test_usual_fill_values_are_no_data(tmp_path):
 
 
 @pytest.mark.parametrize("stated", [None, 255])
-def test_a_coarse_mask_is_read_alike_from_any_path(stated, tmp_path):
+def test_a_coarse_mask_is_read_identically_from_any_path(stated, tmp_path):
     """stackstac cannot read paths with braces. Zero is clear ground in the Fmask."""
     numbers = np.arange(64, dtype=np.uint8).reshape(8, 8)
     numbers[0, :4] = 255

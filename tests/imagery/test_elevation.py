@@ -71,7 +71,7 @@ def test_a_missing_or_distant_terrain_model_is_named(glacier, tmp_path):
         read_elevation(write(tmp_path / "far.tif", 10.0), glacier, grid)
 
 
-def test_without_a_declared_value_sea_level_is_no_gap(glacier, tmp_path):
+def test_without_a_declared_value_sea_level_is_not_a_gap(glacier, tmp_path):
     grid = study_grid(glacier.bbox, glacier.epsg)
     heights = np.zeros(grid.shape, np.float32)
     heights[:100] = NO_ELEVATION

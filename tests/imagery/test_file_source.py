@@ -74,7 +74,7 @@ def test_one_item_without_near_infrared_does_not_change_the_band(tmp_path):
     assert (source.image, source.mask) == ("B08", "SCL")
 
 
-def test_links_of_planetary_computer_are_signed_anew(glacier, tmp_path, monkeypatch):
+def test_links_of_planetary_computer_are_signed_again(glacier, tmp_path, monkeypatch):
     """Its client saves items with signatures that expire."""
     file = "https://sentinel2l2a01.blob.core.windows.net/sentinel2-l2/B08.tif"
     path = write_items(tmp_path, {"B08": {"href": f"{file}?se=2020-08-03&sig=secret"}})
@@ -84,7 +84,7 @@ def test_links_of_planetary_computer_are_signed_anew(glacier, tmp_path, monkeypa
     source = adapt_to_items(file_source(path), path)
     assert source.signing == "planetary-computer"
     monkeypatch.setattr(Settings.get(), "sas_url", "http://127.0.0.1:9")
-    with pytest.raises(UnreachableError, match="does not sign the links of .*check the network"):
+    with pytest.raises(UnreachableError, match="did not sign the links of .*check the network"):
         find_items(source, glacier, [2020])
     monkeypatch.setattr("planetary_computer.sas.get_token", lambda *container, **options: None)
     (item,) = find_items(source, glacier, [2020])

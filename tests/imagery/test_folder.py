@@ -283,7 +283,7 @@ def test_bands_without_a_date_in_their_names_are_one_scene(tmp_path):
     assert describe(tmp_path).name == "B08.tif"
 
 
-def test_images_with_ground_control_points_alone_are_rejected_with_the_cure(tmp_path):
+def test_images_with_ground_control_points_alone_are_rejected_with_a_remedy(tmp_path):
     """As radar images are delivered; assigning a CRS to them would not position them."""
     points = [
         GroundControlPoint(row, column, 7 + column * 1e-4, 46 - row * 1e-4)
@@ -323,7 +323,7 @@ def test_the_band_is_chosen_by_number_or_name(tmp_path):
         describe(tmp_path, "swir")
 
 
-def test_the_first_band_is_read_beside_one_of_transparency(tmp_path):
+def test_the_first_band_is_read_when_the_other_is_an_alpha_band(tmp_path):
     path = tmp_path / "ortho_20200731.tif"
     with rasterio.open(path, "w", **PROFILE | {"count": 2}) as file:
         file.colorinterp = (ColorInterp.gray, ColorInterp.alpha)

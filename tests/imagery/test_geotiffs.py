@@ -253,7 +253,7 @@ def test_missing_dates_files_bands_and_grids_raise_an_error_that_names_them(file
         gdiv.open_pair(files[0], undated)
     with pytest.raises(PairError, match="must be earlier"):
         gdiv.open_pair(*files[::-1])
-    with pytest.raises(PairError, match="both images are of 2020-08-01; give dates="):
+    with pytest.raises(PairError, match="both images are dated 2020-08-01; give dates="):
         gdiv.open_pair(files[0], files[0])
     with pytest.raises(PairError, match=r"nothing.tif cannot be read"):
         gdiv.open_pair(tmp_path / "nothing.tif", files[1])
@@ -428,11 +428,11 @@ def test_a_negative_margin_is_rejected(files):
 
 def test_a_margin_that_leaves_no_stable_ground_is_reported(files):
     outline = gpd.GeoDataFrame(geometry=[shapely.box(340300, 5089400, 340600, 5089700)], crs=32632)
-    with pytest.warns(UserWarning, match="no pixel is farther than 5000 m"):
+    with pytest.warns(UserWarning, match="no stable pixel is farther than 5000 m"):
         gdiv.open_pair(*files, outline=outline, margin=5000)
 
 
 def test_an_outline_smaller_than_a_pixel_is_rejected(files):
     outline = gpd.GeoDataFrame(geometry=[shapely.box(340301, 5089401, 340304, 5089404)], crs=32632)
-    with pytest.raises(PairError, match="contains no centre of a pixel"):
+    with pytest.raises(PairError, match="contains no pixel centre"):
         gdiv.open_pair(*files, outline=outline)

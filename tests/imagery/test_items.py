@@ -34,7 +34,7 @@ def test_orbit_is_parsed_from_fields_or_the_product_name(properties, orbit):
     assert items.parse_item(make_item(**properties), "nir").orbit == orbit
 
 
-def test_scenes_of_hls_have_a_track_by_their_day():
+def test_hls_scenes_get_their_track_from_their_day():
     """Sentinel-2 repeats a track after 5 days, Landsat after 8."""
     dates = ["2020-08-03", "2020-08-08", "2020-08-11"]
     sentinel, landsat = (

@@ -9,7 +9,7 @@ from scipy import ndimage
 from gdiv.imagery import masks
 
 
-def test_stable_ground_keeps_a_margin_to_the_ice(twin):
+def test_stable_ground_keeps_a_margin_from_the_ice(twin):
     made, grid = twin["masks"], twin["grid"]
     assert not (made.glacier & made.stable).any()
     distance = ndimage.distance_transform_edt(~made.glacier.values) * grid.resolution.x

@@ -65,7 +65,7 @@ def test_shapes_other_than_polygons_are_rejected_by_name(shape, message, twin, g
         outlines.read_outline(tmp_path / "a.geojson", glacier, twin["grid"])
 
 
-def test_a_shapefile_without_projection_is_rejected_with_the_cure(
+def test_a_shapefile_without_projection_is_rejected_with_a_remedy(
     twin, glacier, twin_folder, tmp_path
 ):
     gpd.read_file(twin_folder / "outline.geojson").to_file(tmp_path / "a.shp")
@@ -127,7 +127,7 @@ def test_the_layer_with_polygons_is_read_and_several_are_rejected(twin, twin_fol
         outlines.read_polygons(path, "outline", twin["grid"])
 
 
-def test_rock_within_the_ice_of_a_glims_download_is_no_ice(twin, glacier, tmp_path):
+def test_rock_within_the_ice_of_a_glims_download_is_not_ice(twin, glacier, tmp_path):
     """The archive also contains points, and stores nunataks as polygons of their own."""
     west, south, east, north = glacier.bbox
     ice = shapely.box(west, south, east, north)

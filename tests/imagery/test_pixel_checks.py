@@ -46,12 +46,12 @@ def test_square_pixels_in_metres_are_accepted(crs, transform):
         ("EPSG:32632", (10, 0, 3e5, 0, -10.0001, 5e6), "square"),
     ],
 )
-def test_other_pixels_are_rejected_with_the_cure(crs, transform, message):
+def test_other_pixels_are_rejected_with_a_remedy(crs, transform, message):
     with pytest.raises(GridError, match=message):
         check_pixels(grid(crs, transform), "a.tif")
 
 
-def test_the_cure_of_an_array_names_no_file():
+def test_the_remedy_for_an_array_names_no_file():
     with pytest.raises(GridError, match=r"^the DataArray is in .* in.tif out.tif$"):
         check_pixels(grid("EPSG:4326", (1e-4, 0, 7, 0, -1e-4, 46)), "the DataArray")
 

@@ -48,7 +48,7 @@ def test_the_code_follows_from_a_definition_in_json():
 @pytest.mark.parametrize(
     "fields", [{"proj:projjson": {"init": "epsg:32632"}}, {"proj:wkt2": "+init=epsg:32632"}]
 )
-def test_parameters_of_proj_are_no_definition(fields):
+def test_proj_parameters_do_not_count_as_a_definition(fields):
     """They can name a file, which an item must not make PROJ read."""
     assert placement.read_epsg({"properties": fields, "assets": {}}) is None
 

@@ -136,7 +136,7 @@ def test_unsafe_links_are_rejected(kind, link, reason, glacier, twin):
     ("link", "below"),
     [("scenes/a.tif", True), ("a.tif", True), ("../a.tif", False), ("scenes/../../a.tif", False)],
 )
-def test_a_local_collection_may_only_link_below_its_folder(
+def test_a_local_collection_may_only_link_inside_its_folder(
     link, below, glacier, twin, tmp_path, monkeypatch
 ):
     """Symbolic links are allowed; their target is the user's choice."""

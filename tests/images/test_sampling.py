@@ -57,7 +57,7 @@ def test_composition_follows_the_first_flow():
     assert composed[INNER] == pytest.approx((3 + 0.1 * (columns + 3))[INNER])
 
 
-def test_a_rim_is_left_out_on_all_sides():
+def test_a_border_is_left_out_on_all_sides():
     counted = np.zeros((5, 7), bool)
     counted[1:-1, 1:-1] = True
     assert np.array_equal(stays_inside(np.zeros((2, 5, 7)), rim=1), counted)

@@ -17,7 +17,7 @@ def small(monkeypatch):
     return replace(gpu.REDUCED, samples=4)
 
 
-def test_an_interrupted_training_resumes_and_leaves_weights(tmp_path, small):
+def test_interrupted_training_resumes_and_leaves_weights(tmp_path, small):
     first = gpu.train_slices(tmp_path, small, "cpu", seconds=1e-3)
     assert not first["gdiv"]["done"] and len(first["gdiv"]["history"]) == 1
     second = gpu.train_slices(tmp_path, small, "cpu", seconds=600)
@@ -43,7 +43,7 @@ def test_speeds_are_measured_in_both_precisions(small):
     assert all(row["samples_per_second"] > 0 for row in rows)
 
 
-def test_without_a_gpu_the_command_names_the_cure(monkeypatch, capsys, tmp_path):
+def test_without_a_gpu_the_command_names_the_remedy(monkeypatch, capsys, tmp_path):
     monkeypatch.setattr(gpu.torch.cuda, "is_available", lambda: False)
     monkeypatch.setattr("sys.argv", ["gpu", "--folder", str(tmp_path)])
     with pytest.raises(SystemExit):

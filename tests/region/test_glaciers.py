@@ -30,7 +30,7 @@ def outlines(tmp_path):
     return path
 
 
-def test_every_glacier_of_a_size_gets_a_valid_entry(outlines, tmp_path):
+def test_every_large_enough_glacier_gets_a_valid_entry(outlines, tmp_path):
     entries = describe_glaciers(outlines, [2020, 2021], tmp_path / "outlines")
     assert "rgi60-11-00003" not in entries, "below one square kilometre"
     codes = [(key, entry["epsg"]) for key, entry in entries.items()]
@@ -83,6 +83,6 @@ def test_a_glacier_across_180_degrees_has_a_small_box(tmp_path):
     assert (east - west) % 360 < 1 and len(gpd.read_file(entry["outline"])) == 1
 
 
-def test_too_small_glaciers_are_counted(outlines, tmp_path):
+def test_glaciers_that_are_too_small_are_counted(outlines, tmp_path):
     with pytest.raises(StudyError, match="has no glacier of at least 1000 km"):
         describe_glaciers(outlines, [2020, 2021], tmp_path / "outlines", 1000)

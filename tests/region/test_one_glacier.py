@@ -70,7 +70,7 @@ def test_a_damaged_step_and_those_after_it_are_repeated(finished, monkeypatch):
     assert done == ["_mask", "_pair", "_match", "_combine"]
 
 
-def test_a_glacier_without_scenes_raises_its_reason(twin_folder, tmp_path):
+def test_a_glacier_without_scenes_raises_an_error_with_the_reason(twin_folder, tmp_path):
     with pytest.raises(SceneError, match="none within"):
         compute_glacier("aletsch", "smoke", str(twin_folder / "items.json"), "dis", tmp_path)
 

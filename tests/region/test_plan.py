@@ -39,7 +39,7 @@ def test_a_twin_without_the_years_that_are_compared_cannot_run(tmp_path, monkeyp
     assert planned.reason[1] == ""
 
 
-def test_a_glacier_without_scenes_has_its_reason(twin_folder):
+def test_a_glacier_without_scenes_is_listed_with_a_reason(twin_folder):
     source = str(twin_folder / "items.json")
     plan = plan_region(["mer-de-glace", "aletsch"], "full", source, "dis")
     reasons = plan.set_index("glacier").reason
@@ -48,13 +48,13 @@ def test_a_glacier_without_scenes_has_its_reason(twin_folder):
     assert plan.pairs.max() >= 1 and plan.gigabytes_read.max() >= 0
 
 
-def test_a_glacier_that_the_profile_cannot_pair_has_its_reason(twin_folder):
+def test_a_glacier_that_the_profile_cannot_pair_is_listed_with_a_reason(twin_folder):
     source = str(twin_folder / "items.json")
     planned = plan_region(["mer-de-glace", "perito-moreno"], "paper", source, "dis")
     assert planned.reason[0] == "" and "within one season" in planned.reason[1]
 
 
-def test_an_unreachable_archive_is_asked_once(monkeypatch):
+def test_an_unreachable_archive_is_queried_once(monkeypatch):
     asked = []
 
     def search(key, *_):

@@ -108,7 +108,7 @@ def test_a_task_that_kills_its_workers_is_explained(workers):
 
 def test_workers_with_another_gdiv_are_refused(workers, monkeypatch):
     monkeypatch.setattr(provenance, "code_hash", lambda: "edited")
-    with pytest.raises(StudyError, match=r"equal versions .* has gdiv \w{16}; here: gdiv edited"):
+    with pytest.raises(StudyError, match=r"same versions .* has gdiv \w{16}; here: gdiv edited"):
         connect()
 
 
@@ -156,7 +156,7 @@ def test_a_local_cluster_is_started_and_closed_even_after_an_error():
     assert client.status == "closed"
 
 
-def test_a_client_of_the_user_stays_open(workers, monkeypatch):
+def test_a_user_client_stays_open(workers, monkeypatch):
     monkeypatch.delenv(ADDRESS)
     with Client(workers.scheduler_address) as client:
         with use_cluster(""):
@@ -164,7 +164,7 @@ def test_a_client_of_the_user_stays_open(workers, monkeypatch):
         assert client.status == "running"
 
 
-def test_without_a_cluster_the_threads_of_this_machine_compute(monkeypatch):
+def test_without_a_cluster_local_threads_are_used(monkeypatch):
     monkeypatch.delenv(ADDRESS, raising=False)
     with use_cluster(""):
         assert connect() is None

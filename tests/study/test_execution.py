@@ -56,7 +56,7 @@ def install_broken_kernel(folder):
     return str(folder)
 
 
-def test_a_kernel_that_cannot_start_raises_one_sentence(tmp_path, monkeypatch):
+def test_a_kernel_that_cannot_start_raises_a_one_sentence_error(tmp_path, monkeypatch):
     environment_path = [install_broken_kernel(tmp_path / "jupyter")]
     monkeypatch.setattr("jupyter_core.paths.ENV_JUPYTER_PATH", environment_path)
     path, run = write_notebook(tmp_path, "1 + 1")

@@ -40,7 +40,7 @@ def test_synthetic_items_of_a_file_are_recognised(twin, twin_folder, tmp_path):
     assert study.synthetic
 
 
-def test_companions_lie_beside_the_scenes(twin_folder, twin_study, service_study, tmp_path):
+def test_companion_files_are_next_to_the_scenes(twin_folder, twin_study, service_study, tmp_path):
     scenes = tmp_path / "scenes"
     scenes.mkdir()
     shutil.copy(twin_folder / "items.json", scenes)

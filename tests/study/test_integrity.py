@@ -86,7 +86,7 @@ def test_a_damaged_result_is_named_with_the_notebook_that_makes_it(tmp_path):
     assert len(study.open("blocks")) == 2, "a result saved by hand is not damaged"
 
 
-def test_damaged_claims_are_named_with_the_cure(tmp_path):
+def test_damaged_claims_are_named_with_a_remedy(tmp_path):
     (tmp_path / "claims.json").write_text('{"mosaic.rmse": {"val')
     with pytest.raises(StudyError, match=r"claims.json is damaged .*; remove it and run.json"):
         claims.read_claims(tmp_path)

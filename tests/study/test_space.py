@@ -25,7 +25,7 @@ def make_dataset(values):
 def test_a_store_that_does_not_fit_is_refused_before_it_is_computed(tmp_path, little_room):
     path = tmp_path / "displacement-dis.zarr"
     check_space(make_dataset(800_000), path)
-    with pytest.raises(OSError, match=r"displacement-dis takes at least .* free some") as error:
+    with pytest.raises(OSError, match=r"displacement-dis needs at least .* free some") as error:
         check_space(make_dataset(900_000), path)
     assert error.value.errno == errno.ENOSPC
 

@@ -160,12 +160,12 @@ def test_a_folder_of_a_shared_file_system_is_a_store(tmp_path):
     assert again.open(NAME).sizes["pair"] == 4, "the folder of the run names its store"
 
 
-def test_unusable_stores_are_refused_with_the_cure(bucket, tmp_path):
+def test_unusable_stores_are_rejected_with_a_remedy(bucket, tmp_path):
     with pytest.raises(StudyError, match="a password or a query"):
         choose_storage(tmp_path, "s3://me:secret@bucket/run")
     with pytest.raises(StudyError, match="the store s3://no-such-bucket/run cannot be used"):
         choose_storage(tmp_path, "s3://no-such-bucket/run")
-    with pytest.raises(StudyError, match="is not a URL of fsspec"):
+    with pytest.raises(StudyError, match="is not an fsspec URL"):
         choose_storage(tmp_path, "magic://bucket/run")
     assert not (tmp_path / STORAGE).exists()
     choose_storage(tmp_path, f"{bucket}/one")
@@ -176,16 +176,16 @@ def test_unusable_stores_are_refused_with_the_cure(bucket, tmp_path):
         choose_storage(tmp_path / "other", f"{bucket}/one")
 
 
-def test_a_folder_with_other_files_is_not_taken(tmp_path):
+def test_a_folder_with_other_files_is_not_used(tmp_path):
     """`gdiv clean` removes the store of a run, which therefore holds nothing else."""
     other = tmp_path / "shared" / "mine.zarr"
     other.mkdir(parents=True)
-    with pytest.raises(StudyError, match="is not empty; use an empty URL of its own"):
+    with pytest.raises(StudyError, match="is not empty; use a separate, empty location"):
         choose_storage(tmp_path / "run", str(tmp_path / "shared"))
     assert other.exists() and not (tmp_path / "run").exists()
 
 
-def test_a_store_that_is_gone_is_one_message(bucket, tmp_path, capsys):
+def test_a_store_that_is_gone_gives_one_message(bucket, tmp_path, capsys):
     study = open_on(tmp_path, f"{bucket}/run")
     study.save(NAME, make_pairs())
     write_json(tmp_path / RECORD, {"05": {"measures": {}}})

@@ -84,7 +84,7 @@ def test_numeric_names_remain_text(tmp_path):
     assert study.open("stakes").name.tolist() == ["1", "2"]
 
 
-def test_maps_lie_on_a_hillshade_only_if_there_is_a_terrain_model(smoke, monkeypatch):
+def test_maps_are_drawn_on_a_hillshade_only_if_there_is_a_terrain_model(smoke, monkeypatch):
     study = open_study("mer-de-glace", "smoke", workspace=str(smoke))
     scene = study.background()
     assert study.hillshade().shape == scene.shape

@@ -16,7 +16,7 @@ def test_notebooks_that_are_up_to_date_take_no_time():
     assert time_left.finish("01", 35) == ""
 
 
-def test_a_notebook_of_the_user_counts_as_short():
+def test_a_user_notebook_counts_as_short():
     assert TimeLeft(["01", "99"]).finish("01", 35) == "under a minute left"
 
 

@@ -58,16 +58,16 @@ def test_a_lock_can_be_awaited(holding_process, tmp_path):
         assert holding_process.wait() != 0
 
 
-def test_a_file_instead_of_a_folder_raises_one_sentence(tmp_path):
+def test_a_file_instead_of_a_folder_raises_a_one_sentence_error(tmp_path):
     (tmp_path / "taken").write_text("a file")
     for path in (tmp_path / "taken", tmp_path / "taken" / "below"):
         with pytest.raises(
-            StudyError, match=r"is a file, or lies below one; name a folder: --workspace"
+            StudyError, match=r"is a file, or is inside one; name a folder: --workspace"
         ):
             prepare(path)
 
 
-def test_a_read_only_folder_raises_one_sentence(unprivileged_user, tmp_path):
+def test_a_read_only_folder_raises_a_one_sentence_error(unprivileged_user, tmp_path):
     tmp_path.chmod(0o500)
     code = "import sys; from gdiv.command import main; sys.exit(main(sys.argv[1:]))"
     command = ["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(tmp_path / "run")]

@@ -14,7 +14,7 @@ def match(reference, secondary):
 """
 
 
-def test_a_function_of_the_user_finds_the_true_speed_of_the_sample(tmp_path, monkeypatch, capsys):
+def test_a_user_function_finds_the_true_speed_of_the_sample(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "own_matcher.py").write_text(OWN_MATCHER)
     assert main(["sample", "a folder"]) == 0
@@ -31,7 +31,7 @@ def test_a_function_of_the_user_finds_the_true_speed_of_the_sample(tmp_path, mon
     assert numbers == set(summary["units"])
 
 
-def test_files_of_the_user_are_not_replaced(tmp_path, capsys):
+def test_user_files_are_not_replaced(tmp_path, capsys):
     outline = tmp_path / "glacier.gpkg"
     outline.write_text("mine")
     assert main(["sample", str(tmp_path)]) == 1

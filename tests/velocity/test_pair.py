@@ -169,7 +169,7 @@ def test_the_mean_speed_of_an_area_has_an_error(velocity):
         middle.gdiv.mean_speed()
 
 
-def test_unusable_arguments_raise_an_error_that_names_the_cure(pair):
+def test_unusable_arguments_raise_an_error_that_names_the_remedy(pair):
     with pytest.raises(TypeError, match=r"needs a pair from gdiv\.open_pair"):
         gdiv.velocity_from_pair("a.tif")
     with pytest.raises(ValueError, match="between 0 and 1, got 2"):
@@ -178,7 +178,7 @@ def test_unusable_arguments_raise_an_error_that_names_the_cure(pair):
         pair.assign(vx=pair.reference, vy=pair.reference).gdiv.plot()
 
 
-def test_an_image_of_one_value_is_rejected_before_it_is_matched(pair):
+def test_a_constant_image_is_rejected_before_it_is_matched(pair):
     blank = pair.assign(secondary=xr.ones_like(pair.secondary))
     with pytest.raises(ValueError, match="the secondary has the same value in all pixels"):
         gdiv.velocity_from_pair(blank)

@@ -68,7 +68,7 @@ def test_pairs_are_cropped_to_their_common_area(pairs, velocities):
     rounded = velocities[1].assign_coords(x=velocities[1].x + 1e-9)
     assert gdiv.combine_pairs(each for each in (velocities[0], rounded)).sizes["x"] == 128
     shifted = velocities[1].assign_coords(x=velocities[1].x + 3)
-    with pytest.raises(ValueError, match="no pixel in common"):
+    with pytest.raises(ValueError, match="no pixels in common"):
         gdiv.combine_pairs([velocities[0], shifted])
     with pytest.raises(ValueError, match="different CRSs"):
         gdiv.combine_pairs([velocities[0], velocities[1].rio.write_crs(32633)])

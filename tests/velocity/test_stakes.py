@@ -40,7 +40,7 @@ def test_mosaics_are_interpolated_at_stakes_inside_the_map():
         stakes.compare_with_stakes(data, pd.DataFrame(surveyed.drop(columns="geometry")), crs=epsg)
 
 
-def test_stakes_beside_the_map_have_no_series():
+def test_stakes_outside_the_map_have_no_series():
     dates = np.array(["2020-08-01", "2020-09-01"], "datetime64[ns]")
     ramp = np.tile(np.arange(20.0), (1, 20, 1))
     axes = ("interval", "y", "x")

@@ -119,7 +119,7 @@ def _settings_for_blocks(
 
 
 def _measure_grain(image: Image, row_spans: list[tuple[int, int]]) -> float:
-    """Grain of a whole image as in `features.measure_grain`, read some rows at a time."""
+    """Grain of a whole image as in `features.measure_grain`, read a few rows at a time."""
     total = 0.0
     count = 0.0
     for top, bottom in row_spans:

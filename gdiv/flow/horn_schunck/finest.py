@@ -54,7 +54,7 @@ class FinestLevel:
         return self._crop(*fuse(self.first, self.second, padded, handicaps))
 
     def search(self, radius: int) -> Flow:
-        """Search for displacements of whole pixels, made consistent along paths.
+        """Search for whole-pixel displacements, made consistent along paths.
 
         Parameters
         ----------
@@ -70,7 +70,7 @@ class FinestLevel:
         return self._crop(*(repeat_nodes(part, STEP, self.first.shape) for part in nodes))
 
     def solve(self, start: Flow, warps: int) -> Flow:
-        """Solve the robust equations from a start.
+        """Solve the robust equations from an initial displacement.
 
         Parameters
         ----------

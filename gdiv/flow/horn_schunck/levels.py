@@ -229,7 +229,7 @@ def _divide(
 
 
 def _pad(image: FloatArray, below: int, right: int, border: int) -> FloatArray:
-    """Pad an image at the bottom and at the right, by OpenCV's kind of `border`."""
+    """Pad an image at the bottom and at the right, with the OpenCV border type `border`."""
     return np.asarray(cv2.copyMakeBorder(image, 0, below, 0, right, border), np.float32)
 
 
@@ -253,6 +253,6 @@ def blur(image: FloatArray, kernel: FloatArray) -> FloatArray:
 
 
 def _halve_image(image: FloatArray) -> FloatArray:
-    """Average the pixels two by two."""
+    """Average blocks of 2 x 2 pixels."""
     size = (image.shape[1] // 2, image.shape[0] // 2)
     return np.asarray(cv2.resize(image, size, interpolation=cv2.INTER_LINEAR), np.float32)

@@ -1,4 +1,4 @@
-"""Search for displacements at whole pixels: local correlation, made consistent along paths.
+"""Search for whole-pixel displacements: local correlation, made consistent along paths.
 
 Where ice moves farther than the width of its texture, the energy of Horn-Schunck has many minima. A
 pyramid does not help if the ice is narrower than the pixels of its coarse levels. The search

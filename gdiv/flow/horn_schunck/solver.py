@@ -249,7 +249,7 @@ def _check_shapes(reference: Image, secondary: Image, mask: Mask | None) -> None
     if min(shape) < 2:
         raise ValueError(f"images must have at least 2 x 2 pixels, got {shape}")
     if mask is not None and mask.shape != shape:
-        raise ValueError(f"the mask's shape {mask.shape} is not the images' {shape}")
+        raise ValueError(f"the mask's shape {mask.shape} differs from the images' {shape}")
 
 
 def _filter_flow(u: FloatArray, v: FloatArray, size: int) -> tuple[FloatArray, FloatArray]:

@@ -16,7 +16,7 @@ _MAX_PIXELS = 2**31
 
 
 def pad_for_bicubic(image: FloatArray) -> FloatArray:
-    """Repeat the rim of an image, so that the bicubic kernel never reads outside it.
+    """Repeat the edge of an image, so that the bicubic kernel never reads outside it.
 
     Parameters
     ----------

@@ -1,4 +1,4 @@
-"""Normalised cross-correlation of chips, by OpenCV."""
+"""Normalised cross-correlation of chips, using OpenCV."""
 
 import cv2
 import numpy as np

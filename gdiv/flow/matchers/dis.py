@@ -1,4 +1,4 @@
-"""Dense inverse search, by OpenCV."""
+"""Dense inverse search, using OpenCV."""
 
 from gdiv.flow.inverse_search import search_patches
 from gdiv.images.arrays import Component, Image

@@ -1,4 +1,4 @@
-"""Polynomial expansion, by OpenCV."""
+"""Polynomial expansion, using OpenCV."""
 
 import cv2
 

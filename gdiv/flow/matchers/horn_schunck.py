@@ -1,4 +1,4 @@
-"""Multi-level Horn-Schunck, by `gdiv.flow.horn_schunck`."""
+"""Multi-level Horn-Schunck, using `gdiv.flow.horn_schunck`."""
 
 import numpy as np
 

@@ -1,4 +1,4 @@
-"""Iterative Lucas-Kanade, by scikit-image."""
+"""Iterative Lucas-Kanade, using scikit-image."""
 
 import numpy as np
 

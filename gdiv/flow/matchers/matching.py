@@ -53,13 +53,13 @@ def match_images(
     Parameters
     ----------
     reference, secondary : ndarray, shape (H, W)
-        Images of one shape on any brightness scale; NaN is no data.
+        Images of the same shape on any brightness scale; NaN is no data.
     matcher : str, Matcher or callable, optional
         Name of a registered matcher (see `gdiv.list_matchers`), a matcher object, or a function
         that takes both images and returns ``u`` and ``v``.
     check_consistency : bool, optional
         Also match the secondary to the reference and compute the forward-backward error. It also
-        improves the calibrated errors of matchers that state none. Takes twice the time.
+        improves the calibrated errors of matchers that state none. Takes twice as long.
     prewarp : str, Matcher or callable, optional
         Matcher whose displacement is removed from the secondary first, so that `matcher` only
         measures the residual motion. With ``"horn-schunck"``, other matchers follow faster and
@@ -78,7 +78,7 @@ def match_images(
     UnknownMatcherError
         If no matcher has this name.
     ValueError
-        If the images do not have one two-dimensional shape, or the matcher does not accept an
+        If the images are not two-dimensional and of equal shape, or the matcher does not accept an
         option.
     MissingPackageError
         If the matcher needs a package that is not installed.

@@ -29,7 +29,7 @@ class Matcher(Protocol):
     colour : str
         Colour of its lines and points, as ``"#RRGGBB"``.
     cost : float
-        Time for a pair of 256 x 256 pixels as a multiple of DIS, to order of magnitude.
+        Time for a pair of 256 x 256 pixels as a multiple of DIS, to an order of magnitude.
     needs : tuple of str
         Packages that `match` imports beyond gdiv's core, by their import names.
 

@@ -1,4 +1,4 @@
-"""RAFT from the better of Horn-Schunck's and its own displacement, by `gdiv.flow.raft.hybrid`."""
+"""RAFT started from the better of its own and Horn-Schunck's flow (`gdiv.flow.raft.hybrid`)."""
 
 from functools import cache, partial
 from pathlib import Path

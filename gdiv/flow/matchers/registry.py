@@ -130,7 +130,7 @@ def register_matcher(matcher: Matcher, replace: bool = False) -> None:
 
     See Also
     --------
-    gdiv.match_images : Match two images by a registered matcher.
+    gdiv.match_images : Match two images with a registered matcher.
 
     Notes
     -----
@@ -151,7 +151,7 @@ def register_matcher(matcher: Matcher, replace: bool = False) -> None:
     check_matcher(matcher)
     if matcher.name in _matchers() and not replace:
         raise ValueError(
-            f"matcher {matcher.name!r} exists already; choose another name, or pass replace=True"
+            f"matcher {matcher.name!r} already exists; choose another name, or pass replace=True"
         )
     _matchers()[matcher.name] = matcher
 

@@ -1,4 +1,4 @@
-"""Total variation and absolute differences, by scikit-image."""
+"""Total variation and absolute differences, using scikit-image."""
 
 import numpy as np
 

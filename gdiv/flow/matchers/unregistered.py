@@ -111,8 +111,8 @@ def _import_matcher(name: str) -> Matcher:
         imported = getattr(importlib.import_module(module), attribute)
     except Exception as error:  # the module may fail in any way
         missing = isinstance(error, ModuleNotFoundError) and error.name == module
-        cure = f"; run the command in the folder of {module}.py, or install it" if missing else ""
-        raise MatcherImportError(f"{name} cannot be imported: {error}{cure}") from error
+        fix = f"; run the command in the folder of {module}.py, or install it" if missing else ""
+        raise MatcherImportError(f"{name} cannot be imported: {error}{fix}") from error
     try:
         if not callable(imported):
             check_matcher(imported)

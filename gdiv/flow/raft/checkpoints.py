@@ -231,7 +231,7 @@ def resume(
             same_run = metadata["run"] == run
     except Exception as error:  # a folder, other tensors, or no safetensors at all
         raise ValueError(
-            f"{path} is no checkpoint of gdiv.train_network; name another file"
+            f"{path} is not a gdiv.train_network checkpoint; use another file"
         ) from error
     if not same_run:
         warnings.warn(

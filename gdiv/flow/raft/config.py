@@ -93,7 +93,7 @@ class RaftConfig:
 
     @property
     def padded_side(self) -> int:
-        """Number of pixels to a multiple of which the sides of an image are padded."""
+        """Padding unit: the sides of an image are padded to a multiple of this many pixels."""
         return max(MIN_PADDED_SIDE, self.stride * 2 ** (self.levels - 1))
 
 

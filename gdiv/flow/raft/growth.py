@@ -1,11 +1,11 @@
 """Extend the motion of fast ice into ice whose motion was missed.
 
 Ice that moves far also deforms, so rigid patches of it match poorly, and a search often finds its
-motion on parts of a glacier only. From there it is extended, as in region growing (Otto and Chau
+motion on only parts of a glacier. From there it is extended, as in region growing (Otto and Chau
 1989, Image and Vision Computing 7, 83-94). Each round makes two proposals and keeps them where they
 improve the correlation of the images:
 
-1. The mean motion of fast ice nearby, and what a search finds after this motion is removed.
+1. The mean motion of fast ice nearby, and the residual that a search finds after removing it.
 2. The displacement of a neighbouring area, extrapolated with its gradient.
 
 A displacement that varies enough from pixel to pixel can give a high correlation by chance. Such a
@@ -150,7 +150,7 @@ def _extrapolate(contrasts: Contrasts, flow: Flow, correlation: Component) -> Fl
 
 
 def _find_plausible(contrasts: Contrasts, start: Flow, flow: Flow, before: Component) -> Mask:
-    """Find the regions with another flow than the start in which it is regular and matches well."""
+    """Find the regions where the flow differs from the start, is regular and matches well."""
     regions, count = ndimage.label(np.hypot(*(flow - start)) > 1)
     numbers = np.arange(1, count + 1)
     correlation = _correlate(contrasts, smooth_flow(flow, 2))
@@ -171,7 +171,7 @@ def _area_change(flow: Flow, sigma: float) -> Component:
 
 
 def smooth_flow(flow: Flow, sigma: float) -> Flow:
-    """Smooth both components of a displacement by a Gaussian.
+    """Smooth both components of a displacement with a Gaussian.
 
     Parameters
     ----------

@@ -1,12 +1,12 @@
 """A network that refines the better of two displacements: Horn-Schunck's and another network's.
 
-1. At each pixel, the better of both proposals becomes the start (`gdiv.flow.horn_schunck.fusion`).
+1. At each pixel, the better of the two proposals is the start (`gdiv.flow.horn_schunck.fusion`).
 2. The motion of fast ice is extended into ice whose motion both missed (`gdiv.flow.raft.growth`).
 3. The secondary is warped back by the start. The refining network, whose cells are half as wide,
    measures the residual displacement and predicts its error. A network alone loses narrow ice that
    moves fast between its cells; after a good start, little motion remains.
 4. The equations of Horn-Schunck are solved from that displacement, and the result is the weighted
-   mean of both. Their errors are partly independent, because one relies on learned motion of ice
+   mean of the two. Their errors are partly independent, because one relies on learned motion of ice
    and the other only on the images.
 
 Related work: MicroFlow (Bertrand et al. 2025, arXiv:2504.13452) and WAFT (Wang and Deng 2025,
@@ -114,7 +114,7 @@ def find_start(network: Raft, reference: Image, secondary: Image) -> Flow:
 
 
 def _choose_start(level: FinestLevel, network: Raft, reference: Image, secondary: Image) -> Flow:
-    """The better of both proposals, smoothed."""
+    """The better of the two proposals, smoothed."""
     solved = np.stack(solve_horn_schunck(reference, secondary))
     predicted = predict_flow(network, reference, secondary)[:2]
     chosen = level.choose([solved, predicted], (HORN_SCHUNCK_HANDICAP, 0))

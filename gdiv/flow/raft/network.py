@@ -168,7 +168,7 @@ class Raft(nn.Module):
         return self.upsampling(self.config.stride * flow.float(), state)[..., :height, :width]
 
     def _pad(self, image: torch.Tensor) -> torch.Tensor:
-        """Pad an image with NaN at its right and lower edge to whole cells."""
+        """Pad an image with NaN at its right and bottom edges to whole cells."""
         height, width = image.shape[-2:]
         side = self.config.padded_side
         return F.pad(image, (0, -width % side, 0, -height % side), value=float("nan"))

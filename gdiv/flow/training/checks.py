@@ -1,4 +1,4 @@
-"""Check samples before a training starts, which may take hours."""
+"""Check samples before training, which may take hours."""
 
 import hashlib
 from collections.abc import Sequence

@@ -109,7 +109,7 @@ def train_network(
         Settings.
     checkpoint : path
         Safetensors file, written at every validation. An unfinished run of the same settings,
-        first weights and samples is resumed from it.
+        initial weights and samples is resumed from it.
     device : str, optional
         Device to train on.
     report : callable, optional
@@ -128,11 +128,11 @@ def train_network(
     Raises
     ------
     ValueError
-        If the batch cannot be divided equally among the processes, or samples have another form.
+        If the batch cannot be divided equally among the processes, or samples have the wrong form.
     """
     if config.batch % _process_count():
         raise ValueError(
-            f"a batch of {config.batch} does not divide among {_process_count()} processes; "
+            f"a batch of {config.batch} cannot be split among {_process_count()} processes; "
             "make it a multiple of their number"
         )
     validation = as_samples(validation, 2 * network.config.channels)
@@ -250,7 +250,7 @@ def _process_count() -> int:
 
 
 def _run_identity(network: Raft, draw: Draw, config: TrainConfig) -> str:
-    """Identity of a run: its settings, first weights and samples, as JSON."""
+    """Identity of a run: its settings, initial weights and samples, as JSON."""
     first = config.seed * SEED_STRIDE
     batch = draw(range(first, first + config.batch))
     parts = {

@@ -1,4 +1,4 @@
-"""Training samples whose secondary has been warped back by a start.
+"""Training samples whose secondary has been warped back by an initial displacement (the start).
 
 A network that refines another displacement learns the residual motion; see
 `gdiv.flow.raft.hybrid`.

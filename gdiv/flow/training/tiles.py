@@ -118,7 +118,7 @@ def list_tiles(
     if size > min(height, width):
         raise ValueError(
             f"a tile of {size} pixels does not fit into images of {height} x {width}; "
-            "take a smaller tile"
+            "use a smaller tile"
         )
     if split not in SPLITS:
         raise ValueError(f"unknown split {split!r}; choose from: {', '.join(SPLITS)}")
@@ -140,7 +140,7 @@ def list_tiles(
         if name
     ]
     if empty := [name for name in SETS if not any(tile.set == name for tile in tiles)]:
-        advice = "take more scenes" if split == "date" else "take a smaller tile"
+        advice = "use more scenes" if split == "date" else "use a smaller tile"
         raise ValueError(
             f"no tile of {size} pixels is left for {', '.join(empty)} under the {split} split; "
             f"{advice}"

@@ -82,7 +82,7 @@ def test_a_matcher_is_installed_whatever_the_name_of_its_entry_point(monkeypatch
 
 
 def test_a_name_can_be_registered_once(shifted):
-    with pytest.raises(ValueError, match="matcher 'shifted' exists already"):
+    with pytest.raises(ValueError, match="matcher 'shifted' already exists"):
         gdiv.register_matcher(Shifted())
     gdiv.register_matcher(Shifted(), replace=True)
 
@@ -143,6 +143,6 @@ def test_a_class_and_needs_as_text_are_rejected():
         gdiv.register_matcher(matcher)
 
 
-def test_a_study_refuses_a_matcher_of_this_process_alone(shifted, tmp_path):
-    with pytest.raises(StudyError, match="registered in this process alone"):
+def test_a_study_rejects_a_matcher_registered_only_in_this_process(shifted, tmp_path):
+    with pytest.raises(StudyError, match="registered only in this process"):
         gdiv.run_study("mer-de-glace", "smoke", workspace=str(tmp_path), matchers="shifted")

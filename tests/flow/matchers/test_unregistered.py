@@ -25,7 +25,7 @@ def test_a_function_gets_its_options_a_quality_and_errors():
     assert np.nanmedian(right.sigma_u) < np.nanmedian(wrong.sigma_u)
 
 
-def test_a_function_does_not_get_the_calibration_of_a_matcher_of_its_name():
+def test_a_function_does_not_get_the_calibration_of_a_matcher_with_the_same_name():
     assert is_calibrated(as_matcher("dis").name)
     assert not is_calibrated(as_matcher(dis).name)
 

@@ -26,7 +26,7 @@ def test_saved_weights_are_not_replaced_by_a_checkpoint(tmp_path):
     checkpoints.save_weights(network, path)
     optimiser = torch.optim.AdamW(network.parameters())
     for other in (path, path.parent):
-        with pytest.raises(ValueError, match=r"is no checkpoint of gdiv.train_network"):
+        with pytest.raises(ValueError, match=r"is not a gdiv.train_network checkpoint"):
             checkpoints.resume(network, optimiser, "run", other, "cpu")
 
 

@@ -23,14 +23,14 @@ def make_draws(*seeds):
     ],
     ids=["uniform", "normal", "likely", "choice", "field", "noise"],
 )
-def test_a_pair_does_not_depend_on_the_others_of_its_batch(draw):
+def test_a_pair_does_not_depend_on_the_others_in_its_batch(draw):
     alone = draw(make_draws(7))
     among = draw(make_draws(5, 7, 9))
     assert among.shape[0] == 3
     assert torch.equal(alone[0], among[1])
 
 
-def test_draws_have_their_distribution():
+def test_draws_follow_their_distribution():
     draws = make_draws(*range(200))
     uniform = draws.uniform(2, 4)
     assert uniform.min() >= 2

@@ -178,7 +178,7 @@ def test_an_indivisible_batch_raises_an_error(monkeypatch, tmp_path):
     monkeypatch.setattr(train.dist, "is_initialized", lambda: True)
     monkeypatch.setattr(train.dist, "get_rank", lambda: 0)
     monkeypatch.setattr(train.dist, "get_world_size", lambda: 3)
-    with pytest.raises(ValueError, match="batch of 4 does not divide among 3"):
+    with pytest.raises(ValueError, match="batch of 4 cannot be split among 3"):
         train.train_network(
             make_network(), make_renderer().draw, [], train.TrainConfig(batch=4), tmp_path / "s"
         )

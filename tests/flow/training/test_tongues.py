@@ -25,7 +25,7 @@ def test_tongues_are_narrow_and_fast_and_leave_stable_ground():
     assert (moving < 0.9).float().mean() > 0.6
 
 
-def test_a_tongue_does_not_depend_on_the_others_of_its_batch():
+def test_a_tongue_does_not_depend_on_the_others_in_its_batch():
     alone = draw_many([7])[0]
     among = draw_many([5, 6, 7])[2]
     assert torch.allclose(alone, among, atol=1e-5)
