@@ -39,9 +39,11 @@ MAX_CELLS = 40_000  # maximum per layer, so that the saved page stays below 5 MB
 DIFFERENCE_PERCENTILE = 98  # percentile of the absolute differences used as colour limit
 COLOURS = 1024  # of speeds, enough for slow ice where the colours are stretched
 ARROW_STEP = 12  # spacing of arrows in cells, chosen by eye
+#: Legend and instructions. They are beside the map, where they hide no ice.
+STAKE_KEY = f'<span style="color: {VERMILION}">●</span> stake<br>'
 HOW_TO_USE = (
-    "The band is one standard error. Hover over the map for values; hold Ctrl and scroll to zoom, "
-    "and drag to move."
+    "○ pixel of the time series; the band is one standard error<br>"
+    "Hover over the map for values, hold Ctrl and scroll to zoom, and drag to move."
 )
 
 
@@ -118,7 +120,8 @@ def interactive_map(
     of_tab = [matcher for _, matcher, _ in layers]
     connect_series(rendered, (plot, lines), series, of_tab, max_speed)
     slider = [] if image is None else [opacity_slider(rendered)]
-    beside = [*slider, plot, Div(text=HOW_TO_USE)]
+    legend = Div(text=STAKE_KEY + HOW_TO_USE if above else HOW_TO_USE)
+    beside = [*slider, plot, legend]
     text = ""
     if title := product.attrs.get("title"):
         text += f'<h1 style="font-size: 1.2em; margin: 0">{escape(title)}</h1>'
@@ -238,7 +241,7 @@ def _draw_stakes(table: pd.DataFrame, stakes: gpd.GeoDataFrame, crs: int | str) 
     positions = pd.DataFrame({"name": points.name, "x": points.geometry.x, "y": points.geometry.y})
     rows = positions.merge(table[["name", *speeds]], on="name").round(1)
     dots = hvplot.hvPlot(rows).points(
-        "x", "y", hover_cols=["name", *speeds], color=VERMILION, size=110, label="stake"
+        "x", "y", hover_cols=["name", *speeds], color=VERMILION, size=110
     )
     tooltips = [("stake", "@name"), *((f"{name} (m/yr)", f"@{name}") for name in speeds)]
-    return dots.opts(line_color="white", show_legend=True, hover_tooltips=tooltips, **MAP_OPTIONS)
+    return dots.opts(line_color="white", hover_tooltips=tooltips, **MAP_OPTIONS)

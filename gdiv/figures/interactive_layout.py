@@ -152,16 +152,17 @@ def _free_corners(grid: xr.Dataset) -> list[str]:
 
 
 def _place_keys(plot: Any, corners: list[str]) -> None:
-    """Move colour bar, scale and legend to free corners."""
-    from bokeh.models.annotations import ColorBar, Legend, ScaleBar
+    """Move the colour bar and the scale to free corners."""
+    from bokeh.models.annotations import ColorBar, ScaleBar
 
     for bar in plot.select(ColorBar):
         plot.right.remove(bar)
         bar.update(
             orientation="horizontal",
             location=corners[0],
-            width=150,
-            height=9,
+            width=120,
+            height=8,
+            margin=2,
             padding=6,
             title_standoff=3,
             background_fill_alpha=0.8,
@@ -169,13 +170,10 @@ def _place_keys(plot: Any, corners: list[str]) -> None:
         plot.add_layout(bar, "center")
     for scale in plot.select(ScaleBar):
         scale.dimensional.include = ["m", "km"]
+        scale.margin = 2
         scale.update(
             location=corners[1], bar_length=SCALE_LENGTH, background_fill_alpha=0.8, title="N ↑"
         )
-    for legend in plot.select(Legend):
-        plot.right.remove(legend)
-        legend.update(location=corners[2], padding=3, background_fill_alpha=0.8)
-        plot.add_layout(legend, "center")
 
 
 def _format_tooltips(plot: Any) -> None:

@@ -53,7 +53,7 @@ def test_ctrl_and_the_wheel_zoom_and_the_mouse_drags(page):
 
 
 def test_a_stake_has_a_legend_and_one_tooltip(page):
-    assert page.evaluate(f"{MAP}.center.find(each => each.type == 'Legend').items.length") == 1
+    assert page.get_by_text("● stake").is_visible()
     x, y = page.evaluate(STAKE)
     labels = page.locator(".bk-tooltip-row-label").filter(visible=True)
     page.mouse.move(x + 40, y)
