@@ -154,6 +154,8 @@ def leaderboard_page(results: Mapping[str, Any]) -> str:
         "",
         "## About the tables",
         "",
+        "The row *DIS, finest scale 0* calls OpenCV directly. The matcher `dis`, the unit of "
+        "relative errors, also leaves out vectors at gaps in the images, so the two differ. "
         "95 % intervals are from resampled cases and blocks of 64 px. The settings of *tuned* rows "
         "were chosen on the dev split; the other rows were not tuned, or tuning kept their default "
         "settings. The test split was scored twelve times during the design of gdiv's matchers, "

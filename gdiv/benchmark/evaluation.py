@@ -4,6 +4,7 @@ import hashlib
 import json
 import time
 import traceback
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -23,6 +24,7 @@ from gdiv.files import replacing, write_json
 from gdiv.flow.matchers.matching import Match
 from gdiv.flow.matchers.measurement import check_components
 from gdiv.images.arrays import Flow, Image
+from gdiv.wording import counted
 
 __all__ = [
     "CaseScores",
@@ -100,7 +102,7 @@ def evaluate(
     scores: dict[str, dict[str, CaseScores]] = {each.name: {} for each in contestants}
     skipped = {}
     warm = set()
-    reused = 0
+    reused: Counter[str] = Counter()
     for case in tqdm(cases, desc="benchmark", unit="case"):
         try:
             pair = load_case(case, scenes, store / "twins")
@@ -111,7 +113,7 @@ def evaluate(
         for contestant in contestants:
             file = _score_file(store, contestant, f"{case.name}-{content}.npz")
             if file.is_file():
-                reused += 1
+                reused[contestant.name] += 1
             else:
                 if contestant.name not in warm:
                     warm.add(contestant.name)
@@ -125,7 +127,8 @@ def evaluate(
                     ) from error
             scores[contestant.name][case.name] = _read(file)
     if reused:
-        print(f"scores reused: {reused}; to compute them again, remove {store / 'scores'}")
+        listed = ", ".join(f"{name} ({counted(count, 'case')})" for name, count in reused.items())
+        print(f"scores reused: {listed}; to compute them again, remove {store / 'scores'}")
     return scores, skipped
 
 

@@ -2,14 +2,12 @@
 
 import hashlib
 import tempfile
-import warnings
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 from dask.base import tokenize
 
 from gdiv.benchmark.cases import Split
@@ -24,11 +22,10 @@ from gdiv.benchmark.evaluation import (
 from gdiv.benchmark.kinds import BenchmarkError
 from gdiv.benchmark.results import UNIT, summarise_benchmark
 from gdiv.benchmark.suite import cache_folder, list_cases
+from gdiv.flow.matchers import trial
 from gdiv.flow.matchers.matching import match_images
-from gdiv.flow.matchers.source_code import source_files
+from gdiv.flow.matchers.source_code import neighbouring_modules, source_files
 from gdiv.flow.matchers.unregistered import FunctionMatcher, MatcherLike, as_matcher
-from gdiv.images.arrays import Flow
-from gdiv.images.textures import fractal_texture
 from gdiv.study.provenance import code_hash
 
 __all__ = ["TRAINED_ON", "contestant", "run_benchmark"]
@@ -37,10 +34,8 @@ __all__ = ["TRAINED_ON", "contestant", "run_benchmark"]
 TRAINED_ON = {
     "raft": ("dev-moved", "dev-twin-argentiere", "dev-twin-tasman"),
 }
-#: Side in pixels of the pair on which matchers outside gdiv are tested.
-TEST_SIDE = 128
-#: Its displacements (u, v) in pixels. The second reveals settings that only affect large motion.
-TEST_SHIFTS = ((2, 1), (16, -12))
+#: Displacement (u, v) in pixels of a second trial, for settings that only affect large motion.
+LARGE_SHIFT = (16, -12)
 
 
 def contestant(matcher: MatcherLike) -> Contestant:
@@ -74,44 +69,33 @@ def contestant(matcher: MatcherLike) -> Contestant:
     package = module.partition(".")[0]
     if package == "gdiv" and matcher == chosen.name:
         return Contestant(name, function, code_hash(), TRAINED_ON.get(name, ()))
-    sources = b"".join(path.read_bytes() for path in source_files(package))
-    identity = code_hash() + hashlib.sha256(sources).hexdigest()[:16]
+    entry = Contestant(name, function)
+    identity = code_hash() + _try_matcher(entry)
+    # After the trial, which loads the modules that the matcher imports only when it is called.
+    files = sorted({*source_files(package), *neighbouring_modules(package)})
+    identity += hashlib.sha256(b"".join(path.read_bytes() for path in files)).hexdigest()[:16]
     if not isinstance(matcher, str):
         identity += tokenize(matcher)  # its settings, which no file contains
-    return _tested(Contestant(name, function, identity))
+    return entry._replace(identity=identity)
 
 
-def _tested(entry: Contestant) -> Contestant:
-    """Test a matcher outside gdiv on small pairs, and add the results to its identity.
+def _try_matcher(entry: Contestant) -> str:
+    """Try a matcher outside gdiv on small pairs, and return a hash of the results.
 
-    The files of its package do not determine its results: it may read weights, import other
-    modules, or be defined in a notebook.
+    Its source files do not determine its results: it may read weights, or be defined in a notebook.
     """
-    reference = fractal_texture(TEST_SIDE, 1.3, seed=0).astype(np.float32)
-    secondaries = [np.roll(reference, shift, axis=(1, 0)) for shift in TEST_SHIFTS]
+    pairs = [trial.make_trial_pair(shift) for shift in (trial.SHIFT, LARGE_SHIFT)]
     try:
-        matches = [match_contestant(entry, reference, secondary) for secondary in secondaries]
+        matches = [match_contestant(entry, *pair) for pair in pairs]
     except Exception as error:
+        hint = "; matchers receive NumPy arrays (H, W)" if "ndarray" in str(error) else ""
         raise BenchmarkError(
-            f"{entry.name} fails on a pair of {TEST_SIDE} x {TEST_SIDE} pixels: "
-            f"{describe_failure(error)}"
+            f"{entry.name} fails on a pair of {trial.SIDE} x {trial.SIDE} pixels: "
+            f"{describe_failure(error)}{hint}"
         ) from error
     flow, _ = matches[0]
-    _check_direction(entry.name, flow)
-    arrays = [array for match in matches for array in match if array is not None]
-    return entry._replace(identity=entry.identity + hash_arrays(arrays))
-
-
-def _check_direction(name: str, flow: Flow) -> None:
-    """Warn if a matcher finds the first test displacement with the wrong sign or order."""
-    u, v = TEST_SHIFTS[0]
-    median = tuple(round(float(np.median(part))) for part in np.nan_to_num(flow.astype(float)))
-    if median in ((-u, -v), (v, u), (-v, -u)):
-        warnings.warn(
-            f"{name} returns (u, v) = {median} for a displacement of {(u, v)}; check the sign and "
-            f"the order: secondary(x + u, y + v) = reference(x, y)",
-            stacklevel=2,
-        )
+    trial.warn_of_mistakes(entry.name, flow)
+    return hash_arrays(array for match in matches for array in match if array is not None)
 
 
 def run_benchmark(

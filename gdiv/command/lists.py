@@ -18,6 +18,7 @@ The built-in catalog is
 To add glaciers, sources or profiles, write them to a YAML file of the same format and pass it with
 --catalog FILE or the environment variable {OWN_CATALOG}; its entries are merged with the built-in
 ones."""
+COMPARE = "Compare each table with the one for the same cases in results/leaderboard.md."
 
 
 def show_benchmark(arguments: argparse.Namespace) -> None:
@@ -40,12 +41,15 @@ def show_benchmark(arguments: argparse.Namespace) -> None:
     for reason, count in Counter(results["skipped"].values()).items():
         print(f"skipped {counted(count, 'case')}: {reason}")
     groups = dict(results.get("cases", {}))
-    if len(groups.keys() - {"ice", "smooth"}) == 1:
+    kinds = [group for group in groups if group not in ("ice", "smooth")]
+    if len(kinds) == 1:
         groups.pop("ice", None)  # it has the same cases as the other group
     for group, count in groups.items():
-        title = "all but smooth" if group == "ice" else f"{group}: {KINDS[group]}"
+        title = f"{', '.join(kinds)} together" if group == "ice" else f"{group}: {KINDS[group]}"
         print(f"\n{title} ({counted(count, 'case')}, {arguments.split})")
         print(format_results(results, group))
+    if groups and arguments.split == "test":
+        print(f"\n{COMPARE}")
     print(format_real(results.get("real", {})))
     if arguments.output:
         write_json(output, results)

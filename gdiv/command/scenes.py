@@ -51,7 +51,7 @@ def compute_pair(arguments: argparse.Namespace) -> None:
     if ":" in arguments.matcher:
         from gdiv.benchmark.running import contestant
 
-        contestant(arguments.matcher)  # tests it on a small pair, and warns of a reversed sign
+        contestant(arguments.matcher)  # tests it on a small pair, and warns of common mistakes
     options = {"network": arguments.network} if arguments.network else {}
     try:
         check_options(matcher, options)

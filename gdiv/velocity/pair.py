@@ -10,6 +10,8 @@ import xarray as xr
 
 from gdiv.conventions import DAYS_PER_YEAR
 from gdiv.flow.matchers.matching import Match, match_images
+from gdiv.flow.matchers.protocol import Matcher
+from gdiv.flow.matchers.trial import make_trial_pair, warn_of_mistakes
 from gdiv.flow.matchers.unregistered import MatcherLike, as_matcher
 from gdiv.imagery.items import MARKS
 from gdiv.imagery.shift import MAX_SPREAD, MIN_BLOCKS, measure_shift
@@ -45,7 +47,8 @@ def velocity_from_pair(
         Pair from `gdiv.open_pair`.
     matcher : str, Matcher or callable, optional
         Matcher, as in `gdiv.match_images`; `gdiv.list_matchers` lists the names. ``"raft"``
-        needs PyTorch, ``"dis"`` is the fastest.
+        needs PyTorch, ``"dis"`` is the fastest. A matcher of your own is first tried on a small
+        pair, and a warning is given if its sign or scale is wrong.
     min_quality : float, optional
         Minimum local correlation of a vector, 0 to 1; 0.3 by default. A larger value trades
         coverage for fewer outliers.
@@ -97,7 +100,10 @@ def velocity_from_pair(
         raise TypeError("velocity_from_pair needs a pair from gdiv.open_pair(reference, secondary)")
     if not 0 <= min_quality <= 1:
         raise PairError(f"min_quality must be between 0 and 1, got {min_quality}")
+    is_own = not isinstance(matcher, str) or ":" in matcher
     matcher = as_matcher(matcher)
+    if is_own:
+        _try_matcher(matcher, options)
     pair = pair.transpose("y", "x")
     reference = pair.reference.values
     secondary = pair.secondary.values
@@ -153,6 +159,15 @@ def velocity_from_pair(
     return with_crs(_with_attributes(velocity), pair.attrs["crs"])
 
 
+def _try_matcher(matcher: Matcher, options: dict[str, Any]) -> None:
+    """Warn if a user's matcher has a common mistake, such as a reversed sign."""
+    try:
+        match = match_images(*make_trial_pair(), matcher, **options)
+    except Exception:  # it may accept only the user's images; other errors recur with those
+        return
+    warn_of_mistakes(matcher.name, np.stack([match.u, match.v]))
+
+
 def _warn_if_unregistered(shift: dict[str, float]) -> None:
     """Warn if stable ground has no clear shift, so that `gdiv.register_pairs` would reject it."""
     blocks = int(shift["blocks"])
@@ -160,8 +175,8 @@ def _warn_if_unregistered(shift: dict[str, float]) -> None:
     if blocks < MIN_BLOCKS:
         fault = f"{blocks} of its blocks could be matched, {MIN_BLOCKS} are needed"
         fix = (
-            "use images that show more ground beside the ice, or a smaller margin: margin= of "
-            "open_pair, or --margin"
+            "use images that show ground beside the ice. If they do, try a smaller margin: margin= "
+            "of open_pair, or --margin"
         )
     elif spread > MAX_SPREAD:
         fault = (

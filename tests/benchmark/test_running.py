@@ -68,6 +68,21 @@ def test_a_setting_that_only_affects_large_images_is_noticed():
     assert running.contestant(partial(match, scale=2)).name.endswith(":match(scale=2)")
 
 
+def test_an_edit_of_a_module_that_the_matcher_imports_is_noticed(tmp_path, monkeypatch):
+    (tmp_path / "wrapper.py").write_text(
+        "def match(reference, secondary):\n"
+        "    import its_settings\n"
+        "    return 0 * reference, 0 * reference\n"
+    )
+    (tmp_path / "its_settings.py").write_text("LEVELS = 2")
+    monkeypatch.chdir(tmp_path)
+    first = running.contestant("wrapper:match").identity
+    (tmp_path / "unrelated.py").write_text("")
+    assert running.contestant("wrapper:match").identity == first
+    (tmp_path / "its_settings.py").write_text("LEVELS = 5")
+    assert running.contestant("wrapper:match").identity != first
+
+
 def test_a_reversed_sign_gives_a_warning():
     with pytest.warns(UserWarning, match=r"\(-2, -1\) for a displacement of \(2, 1\)"):
         running.contestant(lambda a, b: gdiv.match_images(b, a, "dis"))
@@ -128,9 +143,10 @@ def test_functions_and_matcher_objects_are_scored_directly(tmp_path):
 
 
 def test_a_matcher_without_vectors_misses_all_ice(tmp_path):
-    results = gdiv.run_benchmark(
-        lambda a, b: (a * np.nan, b * np.nan), "dev", CASES, store=tmp_path
-    )
+    with pytest.warns(UserWarning, match="returns only NaN"):
+        results = gdiv.run_benchmark(
+            lambda a, b: (a * np.nan, b * np.nan), "dev", CASES, store=tmp_path
+        )
     assert " 100 %" in format_results(results).splitlines()[-1]
 
 

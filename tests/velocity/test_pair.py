@@ -218,3 +218,11 @@ def test_a_store_replaces_nothing_else(velocity, tmp_path):
 def test_a_few_pixels_are_plotted(velocity):
     small = velocity.isel(x=slice(100, 108), y=slice(100, 108))
     assert len(small.gdiv.plot().axes) >= 3
+
+
+def test_a_user_function_with_a_reversed_sign_gives_a_warning(pair):
+    def backwards(reference, secondary):
+        return gdiv.match_images(secondary, reference, "dis")[:2]
+
+    with pytest.warns(UserWarning, match="backwards returns .* check the sign"):
+        gdiv.velocity_from_pair(pair, backwards)

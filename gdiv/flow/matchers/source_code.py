@@ -8,7 +8,7 @@ from pathlib import Path
 
 from gdiv.flow.matchers.registry import get_matcher
 
-__all__ = ["source_files", "source_hash"]
+__all__ = ["neighbouring_modules", "source_files", "source_hash"]
 
 
 def source_hash(names: Iterable[str]) -> str:
@@ -58,3 +58,30 @@ def source_files(package: str) -> list[Path]:
         # Python and Numba write their caches there while the package is used.
         return sorted(path for path in files if "__pycache__" not in path.parts)
     return [Path(spec.origin)] if spec.origin and spec.origin.endswith(".py") else []
+
+
+def neighbouring_modules(package: str) -> list[Path]:
+    """List the imported modules that are in the same folder as a user's module.
+
+    Parameters
+    ----------
+    package : str
+        Name of the user's module or package. Code in a notebook counts as in the current folder.
+
+    Returns
+    -------
+    list of Path
+        Source files of these modules and of the packages among them, except gdiv. Empty if the
+        user's module is installed, since its neighbours are then unrelated.
+    """
+    module = sys.modules.get(package)
+    location = next(iter(getattr(module, "__path__", [])), getattr(module, "__file__", None))
+    folder = Path(location).parent if location else Path.cwd()
+    if folder.is_relative_to(sys.prefix) or folder.is_relative_to(sys.base_prefix):
+        return []
+    imported = {name.partition(".")[0] for name in list(sys.modules)} - {"gdiv"}
+    files: list[Path] = []
+    for entry in folder.iterdir():
+        if entry.name.removesuffix(".py") in imported:
+            files += entry.rglob("*.py") if entry.is_dir() else [entry]
+    return files
