@@ -13,7 +13,7 @@ help:  ## list the commands
 
 study: $(ENV)/study.ready  ## run the whole study on the synthetic Mer de Glace
 	$(RUN)/gdiv run mer-de-glace --profile demo
-	@echo 'To read the study, run "make lab" for JupyterLab or "make site" for a web site.'
+	@echo "or build a web site: make site"
 
 test: $(ENV)/test.ready lint  ## run linters, type checks and every test
 	$(ONE_THREAD) $(RUN)/python -m pytest -n 2
@@ -77,12 +77,14 @@ site: study $(ENV)/site.ready  ## build the offline web site in site/
 links: $(ENV)/study.ready  ## add this fork's badges for Binder, Colab and Codespaces to the README
 	$(RUN)/python results/render.py --links
 
-# Before a run there are only the stored notebooks. PATH is for `!gdiv` in cells.
-STUDY := runs/mer-de-glace-demo
-FIRST := notebooks/00_the_study_on_one_page.ipynb
+# Before the demo has run, `make lab` opens the stored notebooks. JupyterLab starts in the checkout, so that links
+# to its pages work, unless the run is elsewhere. PATH is for `!gdiv` in cells.
+STUDY := $(if $(wildcard runs/mer-de-glace-demo/notebooks/*.ipynb),runs/mer-de-glace-demo,.)
 lab: $(ENV)/study.ready  ## open the executed notebooks in JupyterLab; STUDY=folder selects another run
-	PATH="$(abspath $(RUN)):$$PATH" jupyter lab --ServerApp.root_dir=. --LabApp.app_settings_dir=binder \
-		$(firstword $(wildcard $(STUDY)/$(FIRST)) $(FIRST))
+	@set -- "$(STUDY)"/notebooks/*.ipynb; \
+	test -f "$$1" || { echo "STUDY=$(STUDY) is not the folder of a run" >&2; exit 1; }; \
+	case "$$(cd "$(STUDY)" && pwd)/" in "$$PWD"/*) root=. ;; *) root="$(STUDY)" ;; esac; \
+	PATH="$$PWD/$(RUN):$$PATH" jupyter lab --ServerApp.root_dir="$$root" --LabApp.app_settings_dir="$$PWD/binder" "$$1"
 
 clean:  ## remove the environment and all runs
 	rm -rf $(ENV) runs site jupyter_execute docs/notebooks docs/published docs/extra docs/api docs/modules

@@ -11,7 +11,9 @@ from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.folder import describe_files
 from gdiv.imagery.folder_items import write_items
 from gdiv.imagery.folder_table import format_files
+from gdiv.installation import checkout
 from gdiv.region.plan import PLAN
+from gdiv.study.announcement import is_described
 from gdiv.study.claims import read_claims
 from gdiv.study.dry_run import format_plan, plan_run
 from gdiv.study.execution import environment
@@ -54,7 +56,7 @@ def run_named(arguments: argparse.Namespace) -> None:
         )
     else:
         folder = _run(arguments)
-    _report(folder)
+    _report(folder, arguments.glacier)
 
 
 def _run(arguments: argparse.Namespace) -> Path:
@@ -109,17 +111,25 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
     return catalog
 
 
-def _report(folder: Path) -> None:
+def _report(folder: Path, glacier: str) -> None:
     """Print the main results of a run and where to find the others."""
-    if summary := summarise_run(read_claims(folder)):
+    claims = read_claims(folder)
+    if summary := summarise_run(claims):
         print(f"\n{summary}")
     results = _relative_if_below(folder)
     print(f"\nresults: {results}")
     for name, content in CONTENTS.items():
         if (results / name).exists():
             print(f"  {name:<19}{content}")
-    first = min((results / "notebooks").glob("*.ipynb"))
+    # Notebook 00 summarises the demo; 06 has the velocity of any other run.
+    number = "00" if is_described(glacier, "scenes.synthetic" in claims) else "06"
+    executed = sorted((results / "notebooks").glob("*.ipynb"))
+    first = next((path for path in executed if path.name.startswith(number)), executed[-1])
     print(f"start with: {first}")
+    if root := checkout():
+        study = folder.relative_to(root) if folder.is_relative_to(root) else folder
+        where = "" if root == Path.cwd() else f" (in {root})"
+        print(f"open the notebooks: make lab STUDY={shlex.quote(study.as_posix())}{where}")
 
 
 def _split_parameters(texts: list[str]) -> dict[str, str]:

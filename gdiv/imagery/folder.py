@@ -157,8 +157,8 @@ def describe_files(folder: Path, band: str = "") -> list[SceneFile]:
     if faults:
         listed = "\n  ".join(faults[:MAX_FAULTS])
         more = f"\n  and {len(faults) - MAX_FAULTS} more" if len(faults) > MAX_FAULTS else ""
-        files = counted(len(paths), "file")
-        raise FolderError(f"{len(faults)} of {files} cannot be used:\n  {listed}{more}")
+        problems, files = counted(len(faults), "problem"), counted(len(paths), "file")
+        raise FolderError(f"{problems} with the {files} in {folder}:\n  {listed}{more}")
     return sorted(scenes, key=lambda scene: (scene.moment, scene.name))
 
 
@@ -238,7 +238,7 @@ def _moment(path: Path, name: str, row: dict[str, Any]) -> datetime:
     if moment is None:
         raise FolderError(
             f"{name} has no date in its name; rename it, for example to scene_20200731.tif, or "
-            f"write a {TABLE} with the columns file and date"
+            f"write a {TABLE} with the columns file and date; if it is not a scene, move it away"
         )
     return moment
 
@@ -270,16 +270,19 @@ def _choose_band(file: DatasetReader, name: str, band: str) -> int:
 
 
 def _repeated_scenes(scenes: Sequence[SceneFile]) -> list[str]:
-    """Faults of scenes with the same time and position."""
+    """One fault for all files with the same time and position, which are usually bands."""
     groups: dict[Any, list[str]] = {}
     for scene in scenes:
         extent = (scene.moment, scene.grid.crs, tuple(round(v, 3) for v in scene.grid.boundingbox))
         groups.setdefault(extent, []).append(scene.name)
+    repeated = [names for names in groups.values() if len(names) > 1]
+    if not repeated:
+        return []
+    more = len(repeated) - 1
+    others = f", as do the files of {counted(more, 'other scene')}" if more else ""
     return [
-        f"{', '.join(names)} have the same time and position; remove all but one, or "
-        f"choose a band with --band NAME"
-        for names in groups.values()
-        if len(names) > 1
+        f"{', '.join(repeated[0])} have the same time and position{others}; choose a band with "
+        f"--band NAME, or remove all but one"
     ]
 
 

@@ -8,10 +8,12 @@ from gdiv.study.claims import Claims, format_claims
 from gdiv.study.scrubbing import read_notebook
 from gdiv.study.study import Study
 
-__all__ = ["announce"]
+__all__ = ["announce", "is_described"]
 
 #: Glacier that the text of the notebooks describes, on its synthetic twin.
 DESCRIBED = "mer-de-glace"
+#: Notebook that summarises the demo in every run.
+OVERVIEW = "00"
 #: Notebook that shows published results alone, and its notice.
 PUBLISHED = "10"
 NOTICE = (
@@ -20,6 +22,24 @@ NOTICE = (
 )
 #: End of the question that begins each notebook, followed by its answer for the demo.
 END_OF_QUESTION = re.compile(r"\? (?=[A-Z])")
+
+
+def is_described(glacier: str, synthetic: bool) -> bool:
+    """Check whether a run is for the twin that the text of the notebooks describes.
+
+    Parameters
+    ----------
+    glacier : str
+        Key of the catalog.
+    synthetic : bool
+        True if the scenes are synthetic.
+
+    Returns
+    -------
+    bool
+        True for the synthetic Mer de Glace.
+    """
+    return synthetic and glacier == DESCRIBED
 
 
 def announce(output: Path, study: Study, claims: Claims) -> None:
@@ -41,8 +61,13 @@ def announce(output: Path, study: Study, claims: Claims) -> None:
     synthetic = "The scenes of this run are synthetic images, rendered by gdiv."
     if output.name.startswith(PUBLISHED):
         notice = f"> **{NOTICE}**"
-    elif study.synthetic and study.key == DESCRIBED:
+    elif is_described(study.key, study.synthetic):
         notice = f"> **{synthetic}**"
+    elif output.name.startswith(OVERVIEW):
+        notice = (
+            "> **This notebook shows the demo, a synthetic Mer de Glace. The results for "
+            f"{study.glacier.label} are in [notebook 06](06_a_year_of_motion.ipynb).**"
+        )
     else:
         introduction = notebook["cells"][0]
         introduction["source"] = END_OF_QUESTION.sub(

@@ -32,9 +32,13 @@ CLAIMS = (
     # 02, from scenes to pairs
     DeclaredClaim("pairs.train", "pairs", "for training"),
     DeclaredClaim("pairs.validation", "pairs", "of the validation seasons"),
+    DeclaredClaim("pairs.dropped", "pairs", "of the validation seasons that were dropped"),
+    DeclaredClaim(
+        "pairs.without_ground", "pairs", "of the validation seasons with too little stable ground"
+    ),
     DeclaredClaim("pairs.shift", "px", "median absolute shift in x or y, whichever is larger"),
     DeclaredClaim("pairs.before", "px", "median spread of the blocks before registration"),
-    DeclaredClaim("pairs.after", "px", "median spread of the blocks after registration"),
+    DeclaredClaim("pairs.after", "px", "median spread of the pairs after registration"),
     DeclaredClaim("pairs.after_low", "px", "lowest spread of a pair after registration"),
     DeclaredClaim("pairs.after_high", "px", "highest spread of a pair after registration"),
     # 03, Horn-Schunck labels
@@ -126,6 +130,7 @@ CLAIMS = (
     DeclaredClaim("series.closure", "m/yr", "median residual of pairs from the series, on ice"),
     # 07, maps and products
     DeclaredClaim("product.pairs", "pairs", "in the exported mosaic"),
+    DeclaredClaim("product.valid", "1", "fraction of the ice that has a velocity in the product"),
     DeclaredClaim("product.error", "m/yr", "median stated error of the exported speed on ice"),
     DeclaredClaim("product.error_low", "m/yr", "5th percentile of the stated error on ice"),
     DeclaredClaim("product.error_high", "m/yr", "95th percentile of the stated error on ice"),

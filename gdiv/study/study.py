@@ -37,7 +37,7 @@ class Study(Publishing):
     """
 
     def __repr__(self) -> str:
-        parts = [self.subject, f"profile {self.profile_key}", self.source.label]
+        parts = [self.subject, f"profile {self.profile_key}", f"source {self.source.label}"]
         if self.path("items").exists():
             size = f"{self.grid.width} x {self.grid.height} px"
             parts[-1] += f", {size} of {abs(self.grid.resolution.x):g} m in {crs_name(self.grid)}"

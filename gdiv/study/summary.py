@@ -1,5 +1,7 @@
 """Summarise the main results of a run in words, for the terminal."""
 
+from collections.abc import Iterator
+
 import pandas as pd
 
 from gdiv.flow.matchers.registry import matcher_label
@@ -39,23 +41,43 @@ def summarise_run(claims: Claims) -> str:
     'Scenes: 18 of 27 are usable.'
     """
     values = {key: claim["value"] for key, claim in claims.items()}
-    lines = []
+    sentences = [*_describe_data(values), *_describe_velocity(values)]
+    return "\n\n".join(filter(None, ["\n".join(sentences), _format_scores(values)]))
+
+
+def _describe_data(values: dict[str, float]) -> Iterator[str]:
+    """Sentences on the scenes and the pairs."""
     if "scenes.used" in values:
         note = " They are synthetic, not satellite data." if "scenes.synthetic" in values else ""
         used, found = values["scenes.used"], values["scenes.found"]
-        lines.append(f"Scenes: {used:.0f} of {found:.0f} are usable.{note}")
-    if "mosaic.speed" in values:
-        pairs = counted(values.get("pairs.validation", 0), "image pair")
-        lines.append(f"Median speed of the ice: {values['mosaic.speed']:.1f} m/yr, from {pairs}.")
-    if "product.error" in values:
-        lines.append(f"Median stated error (1 sigma): {values['product.error']:.1f} m/yr.")
+        yield f"Scenes: {used:.0f} of {found:.0f} are usable.{note}"
+    if "pairs.validation" in values:
+        dropped = values.get("pairs.dropped")
+        note = f" Dropped pairs: {dropped:.0f}; notebook 02 gives the reasons." if dropped else ""
+        yield f"The velocity is from {counted(values['pairs.validation'], 'image pair')}.{note}"
+    if count := values.get("pairs.without_ground"):
+        yield (
+            f"Too little stable ground in {counted(count, 'pair')}: a shift between the scenes "
+            "may appear as motion."
+        )
+
+
+def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
+    """Sentences on the speed and its error."""
+    if "mosaic.speed" not in values:
+        return
+    yield f"Median speed of the ice from RAFT hybrid: {values['mosaic.speed']:.1f} m/yr."
+    if "product.error" in values and "product.valid" in values:
+        yield (
+            f"The product covers {100 * values['product.valid']:.0f} % of the ice, with a median "
+            f"stated error (1 sigma) of {values['product.error']:.1f} m/yr."
+        )
     if "mosaic.raft.rmse" in values:
         rmse, low, high = (values.get(f"mosaic.raft.rmse{end}") for end in ("", "_low", "_high"))
         interval = f" (95 % interval {low:.1f} to {high:.1f})" if low and high else ""
-        lines.append(f"RMSE of RAFT hybrid against the true motion: {rmse:.1f} m/yr{interval}.")
-    elif "mosaic.speed" in values:
-        lines.append("The true motion is unknown, so treat the stated errors as lower bounds.")
-    return "\n\n".join(filter(None, ["\n".join(lines), _format_scores(values)]))
+        yield f"RMSE of RAFT hybrid against the true motion: {rmse:.1f} m/yr{interval}."
+    else:
+        yield "The true motion is unknown, so treat the stated errors as lower bounds."
 
 
 def _format_scores(values: dict[str, float]) -> str:

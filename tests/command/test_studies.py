@@ -6,7 +6,9 @@ import geopandas as gpd
 import pytest
 import shapely
 
+from gdiv import load_published
 from gdiv.command import main, studies
+from gdiv.files import write_json
 
 
 @pytest.mark.parametrize(
@@ -45,7 +47,7 @@ def test_user_scenes_run_without_a_catalog_entry(tmp_path, monkeypatch, capsys, 
         return tmp_path
 
     monkeypatch.setattr(studies, "run_study", run_study)
-    monkeypatch.setattr(studies, "_report", lambda folder: None)
+    monkeypatch.setattr(studies, "_report", lambda *_: None)
     assert main(["run", "--scenes", str(scenes), "--outline", str(outline)]) == 0
     assert called["glacier"] == "mont-miné"
     assert called["source"] == str(scenes / "items.json")
@@ -55,3 +57,18 @@ def test_user_scenes_run_without_a_catalog_entry(tmp_path, monkeypatch, capsys, 
     called.clear()
     assert main(shlex.split(out.partition("run: gdiv")[2])) == 0
     assert called == first, "the printed command repeats the same study"
+
+
+@pytest.mark.parametrize(("glacier", "first"), [("mer-de-glace", "00_a"), ("argentiere", "06_b")])
+def test_a_run_ends_with_the_notebook_that_has_its_results(
+    glacier, first, tmp_path, monkeypatch, capsys
+):
+    (tmp_path / "notebooks").mkdir()
+    for name in ("00_a", "06_b", "10_c"):
+        (tmp_path / "notebooks" / f"{name}.ipynb").touch()
+    write_json(tmp_path / "claims.json", load_published())
+    monkeypatch.setattr(studies, "run_study", lambda *_: tmp_path)
+    assert main(["run", glacier]) == 0
+    printed = capsys.readouterr().out
+    assert f"start with: {tmp_path / 'notebooks' / first}.ipynb" in printed
+    assert "RMSE of RAFT hybrid" in printed and len(printed.splitlines()) < 25

@@ -197,7 +197,7 @@ def test_all_faults_are_listed_at_once(tmp_path):
     write(tmp_path / "b_20200731.tif", count=3)
     (tmp_path / "c_20200801.tif").write_bytes(b"II*\0broken")
     write(tmp_path / "d_20200802.tif")
-    with pytest.raises(folder.FolderError, match="3 of 4 files cannot be used") as error:
+    with pytest.raises(folder.FolderError, match="3 problems with the 4 files") as error:
         folder_items.write_items(tmp_path)
     for name in (
         "a.tif has no date",

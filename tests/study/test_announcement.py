@@ -28,3 +28,11 @@ def test_numbers_of_the_demo_are_marked_in_other_runs(glacier, tmp_path):
             "best?**\n\nAnswer for the demo, a rendered Mer de Glace: **RAFT hybrid" in introduction
         )
         assert "figures are for Argentière" in notice and "pairs.raft.error       0.7 px" in notice
+
+
+def test_the_overview_of_another_run_points_to_its_results(tmp_path):
+    notebook = tmp_path / "00.ipynb"
+    notebook.write_text(json.dumps({"cells": [{"source": INTRODUCTION}]}))
+    announce(notebook, open_study("argentiere", "smoke", workspace=str(tmp_path / "run")), {})
+    notice = json.loads(notebook.read_text())["cells"][1]["source"]
+    assert "shows the demo" in notice and "for Argentière are in [notebook 06]" in notice

@@ -22,5 +22,13 @@ def test_real_scenes_have_no_error_against_the_truth():
     assert "RMSE" not in text and "synthetic" not in text
 
 
+def test_dropped_pairs_missing_ground_and_gaps_are_reported():
+    values = {"pairs.dropped": 2, "pairs.without_ground": 4, "product.valid": 0.54}
+    claims = gdiv.load_published("zmutt") | {key: {"value": values[key]} for key in values}
+    text = summarise_run(claims)
+    assert "Dropped pairs: 2" in text and "covers 54 % of the ice" in text
+    assert "Too little stable ground in 4 pairs" in text
+
+
 def test_a_run_without_claims_has_no_summary():
     assert summarise_run({}) == ""
