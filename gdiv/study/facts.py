@@ -30,8 +30,9 @@ from gdiv.version import __version__
 
 __all__ = ["STABLE_FILES", "UNSTABLE_FILE", "Facts"]
 
-#: Start of a Markdown link with a scheme other than HTTP, such as ``javascript:``.
-LINK = re.compile(r"\]\(\s*<?(?!https?:|mailto:)[\w+.-]*\s*:", re.IGNORECASE)
+#: Start of the target of a Markdown link or of a link definition, unless it is a web or mail
+#: address. Other schemes, such as ``javascript:``, can be spelt in too many ways to list them.
+LINK = re.compile(r"(\][(:])(?!\s*(?:https?://|mailto:))\s*", re.IGNORECASE)
 #: Optional files beside the scenes with polygons of stable ground.
 STABLE_FILES = ("stable.geojson", "rock.geojson")
 #: Optional file beside the scenes with polygons of other moving terrain: landslides, water.
@@ -123,7 +124,7 @@ class Facts:
         log_access("read", "NOTE.md")
         file = self.companions / "NOTE.md"
         text = html.escape(read_text(file), quote=False) if file.exists() else ""
-        return LINK.sub(r"](#", text.replace("&gt;", ">"))
+        return LINK.sub(r"\1#", text.replace("&gt;", ">"))
 
     def scene_source(self) -> Source:
         """Prepare the source for a search: render the twin if its scenes do not exist yet."""

@@ -102,11 +102,13 @@ def test_seasons_shared_by_training_and_validation_are_reported(twin_study, glac
 
 
 def test_a_note_is_shown_as_text_without_live_html(twin_study):
-    links = "[a](https://x.org) [b](javajavascript:script:1)"
+    links = "[a](https://x.org) [b](javajavascript:script:1) [c](javascript\\:1) [d][e]"
+    links += "\n\n[e]: javascript:alert(1)"
     note = f"# Scenes\n> clear <script>alert(1)</script> {links}"
     twin_study.companions.mkdir(parents=True)
     (twin_study.companions / "NOTE.md").write_text(note)
     assert "<script>" not in twin_study.note and "&lt;script>" in twin_study.note
     assert "[a](https://x.org)" in twin_study.note
     assert "](#" in twin_study.note and "](java" not in twin_study.note
+    assert "[e]:#javascript" in twin_study.note
     assert twin_study.note.startswith("# Scenes\n> clear")
