@@ -9,7 +9,7 @@ __all__ = ["REPEATED", "TUNED", "best_rows", "label_row", "sorted_rows", "spell_
 REPEATED = ("dis",)
 #: End of the name of a row with settings chosen on the dev split.
 TUNED = ", tuned"
-#: Labels of the rows that are named by the key of a matcher.
+#: Labels of the rows that are named by the key of a matcher. Other rows are named in words.
 LABELS = {"horn-schunck": "Horn-Schunck", "correlation": "Correlation", "zero": "zero motion"}
 
 

@@ -82,7 +82,7 @@ def compute_pair(arguments: argparse.Namespace) -> None:
     size = f"{images.sizes['x']} x {images.sizes['y']} pixels"
     print(f"matching {size} with {matcher.label}", flush=True)
     velocity = gdiv.velocity_from_pair(
-        images, matcher=matcher, min_quality=arguments.min_quality, **options
+        images, matcher=arguments.matcher, min_quality=arguments.min_quality, **options
     )
     summary = summarise_pair(images, velocity)
     try:

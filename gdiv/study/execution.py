@@ -116,7 +116,8 @@ def _kernel_settings() -> Iterator[None]:
     """Keep the user's settings out of the kernel, so that they cannot change the notebooks.
 
     These are the startup files of Python and IPython, the backend and style of Matplotlib, and
-    kernels of other environments. Nothing is written to the home directory, which may be full.
+    kernels of other environments. The kernel writes nothing to the home directory, which may be
+    full.
     """
     with (
         tempfile.TemporaryDirectory(prefix="gdiv-kernel-", ignore_cleanup_errors=True) as private,

@@ -2,11 +2,14 @@
 
 import hashlib
 import sys
+import sysconfig
 from collections.abc import Iterable
 from importlib.util import find_spec
 from pathlib import Path
+from types import ModuleType
 
 from gdiv.flow.matchers.registry import get_matcher
+from gdiv.installation import PACKAGE
 
 __all__ = ["neighbouring_modules", "source_files", "source_hash"]
 
@@ -71,17 +74,20 @@ def neighbouring_modules(package: str) -> list[Path]:
     Returns
     -------
     list of Path
-        Source files of these modules and of the packages among them, except gdiv. Empty if the
-        user's module is installed, since its neighbours are then unrelated.
+        Source files of the imported modules in that folder and below it, except those of gdiv and
+        of installed packages.
     """
     module = sys.modules.get(package)
     location = next(iter(getattr(module, "__path__", [])), getattr(module, "__file__", None))
     folder = Path(location).parent if location else Path.cwd()
-    if folder.is_relative_to(sys.prefix) or folder.is_relative_to(sys.base_prefix):
-        return []
-    imported = {name.partition(".")[0] for name in list(sys.modules)} - {"gdiv"}
-    files: list[Path] = []
-    for entry in folder.iterdir():
-        if entry.name.removesuffix(".py") in imported:
-            files += entry.rglob("*.py") if entry.is_dir() else [entry]
-    return files
+    # Not `getattr`, which makes lazy modules import their content.
+    loaded = (vars(each) for each in list(sys.modules.values()) if isinstance(each, ModuleType))
+    files = (Path(names["__file__"]) for names in loaded if names.get("__file__"))
+    return [file for file in files if file.is_relative_to(folder) and _is_own_source(file)]
+
+
+def _is_own_source(file: Path) -> bool:
+    """Check that a file exists and belongs neither to gdiv nor to Python or installed packages."""
+    is_installed = not {"site-packages", "dist-packages"}.isdisjoint(file.parts)
+    others = (PACKAGE, sysconfig.get_path("stdlib"))
+    return not is_installed and not any(map(file.is_relative_to, others)) and file.is_file()
