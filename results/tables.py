@@ -309,7 +309,7 @@ def cost_table(costs: Sequence[Mapping[str, Any]]) -> str:
             f"`{run['profile']}`",
             run["source"],
             str(run["cores"]),
-            f"{run['minutes']:.0f}",
+            f"{run['minutes']:.1f}",
             f"{run['memory']:.1f} GB",
             f"{run['disk']:.1f} GB",
         )

@@ -238,7 +238,8 @@ IDLE = """window.jupyterapp?.shell.currentWidget?.context?.isReady
 
 def open_in_lab(page, lab, name):
     """Open a notebook in JupyterLab and wait for its kernel."""
-    page.goto(f"{lab}/lab/tree/notebooks/{name}.ipynb?reset")
+    # In a workspace of its own, so that the default one remains that of Binder.
+    page.goto(f"{lab}/lab/workspaces/test/tree/notebooks/{name}.ipynb?reset")
     page.wait_for_function(IDLE, timeout=90_000)
     if (question := page.get_by_role("button", name="No", exact=True)).count():
         question.first.click()

@@ -82,7 +82,9 @@ def plot_reliability(pairs: pd.DataFrame, mosaic: pd.DataFrame, blocks: pd.DataF
             )
         axis.set(xlabel="nominal coverage", xlim=(0, 1), ylim=(0, 1), title=title)
     axes[0].set_ylabel("observed coverage")
-    axes[1].legend(title="true speed (m/yr)")
+    lines, labels = axes[1].get_legend_handles_labels()
+    title = "true speed (m/yr)"
+    figure.legend(lines, labels, title=title, loc="outside lower center", ncols=len(labels))
     axes[2].axhspan(0.9, 1.1, color=INK, alpha=0.1, lw=0)
     axes[2].axhline(1, color=INK, lw=0.8)
     axes[2].plot(blocks.side, blocks.ratio, color=INK, marker="o")

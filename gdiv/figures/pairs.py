@@ -13,7 +13,7 @@ from matplotlib.figure import Figure
 
 from gdiv.figures.colour_bars import draw_colour_bar
 from gdiv.figures.panels import draw_image, make_panels, scene_norm
-from gdiv.figures.scale_bar import draw_scale_bar
+from gdiv.figures.scale_bar import draw_pixel_scale, draw_scale_bar
 from gdiv.figures.signs import draw_signs
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, PALETTE, QUANTITY, SIGNED, SPEED, styled
 from gdiv.images.arrays import Component, Image, Mask
@@ -172,6 +172,7 @@ def plot_pyramid(
         axes[0, index].set_title(f"1/{scale} resolution" if scale > 1 else "full resolution")
         for axis in axes[:, index]:
             axis.set(xticks=[], yticks=[])
+    draw_pixel_scale(axes[0, -1])
     axes[0, 0].set_ylabel("local contrast")
     axes[1, 0].set_ylabel("displacement")
     draw_colour_bar(figure, picture, axes, "displacement (px)", "max", shrink=0.9)

@@ -42,6 +42,7 @@ def draw_scale_bar(axis: Axes, mirrored: bool = False) -> None:
         (0, -ARROW),
         xycoords="axes fraction",
         textcoords="offset points",
+        ha="center",
         va="top",
         arrowprops={"arrowstyle": "->", "color": "white", "lw": 1.5, "path_effects": outline},
         **_text_style(),
@@ -75,9 +76,10 @@ def _draw_length(
     axis.plot([x, x + length], [y, y], color="white", lw=2, **line)
     axis.annotate(
         label(length),
-        (x + length / 2, y),
+        (x + length if mirrored else x, y),  # if centred, it could extend beyond a small panel
         (0, 5),
         textcoords="offset points",
+        ha="right" if mirrored else "left",
         va="bottom",
         **_text_style(),
     )
@@ -86,5 +88,5 @@ def _draw_length(
 def _text_style() -> dict[str, Any]:
     """Style of white text on an image."""
     outline = dark_outline()
-    font = {"fontsize": 8, "weight": "bold", "ha": "center"}
+    font = {"fontsize": 8, "weight": "bold"}
     return {"color": "white", "path_effects": outline, **font}

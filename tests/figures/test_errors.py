@@ -29,11 +29,12 @@ def test_coverage_is_plotted_by_class_of_speed_and_ratios_by_side_of_the_block()
         | {"stated": [0.5, 0.9] * 2, "found": [0.4, 0.8, 0.5, 0.9]}
     )
     blocks = pd.DataFrame({"side": [100.0, 400.0], "blocks": [90, 8], "ratio": [0.9, 1.2]})
-    single, mosaic, ratios = plot_reliability(table, table, blocks).axes
+    figure = plot_reliability(table, table, blocks)
+    single, mosaic, ratios = figure.axes
     assert (single.get_title(), mosaic.get_title()) == ("single pairs", "mosaic")
     assert single.get_ylabel() == "observed coverage"
-    assert legend_of(mosaic) == ["all", "10 to 30"]
-    assert mosaic.get_legend().get_title().get_text() == "true speed (m/yr)"
+    assert legend_of(figure) == ["all", "10 to 30"]
+    assert figure.legends[0].get_title().get_text() == "true speed (m/yr)"
     assert ratios.lines[-1].get_ydata().tolist() == [0.9, 1.2]
     assert ratios.get_ylabel() == "true / stated error"
 

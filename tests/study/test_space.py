@@ -37,7 +37,7 @@ def test_the_unfinished_part_counts_as_free_and_an_earlier_store_does_not(tmp_pa
         (store / "c").write_bytes(bytes(500_000))
     check_space(make_dataset(1_200_000), path)
     shutil.rmtree(path.with_suffix(".part"))
-    with pytest.raises(OSError, match="labels takes"):
+    with pytest.raises(OSError, match="labels needs"):
         check_space(make_dataset(1_200_000), path)
 
 
