@@ -415,7 +415,7 @@ profiles:
     batch: 2
     matchers: [horn-schunck, raft, correlation, dis]
   demo:
-    label: the twin with all matchers of the study; takes 7 to 20 minutes on two cores; the default
+    label: the twin with all matchers of the study; takes about 7 minutes on two idle cores; the default
     source: twin
     usable_scenes: [4, 6, 8]
     max_pairs: 12

@@ -310,7 +310,7 @@ def cost_table(costs: Sequence[Mapping[str, Any]]) -> str:
             run["source"],
             str(run["cores"]),
             f"{run['minutes']:.1f}",
-            f"{run['memory']:.1f} GB",
+            f"{run['memory']:.2f} GB",
             f"{run['disk']:.1f} GB",
         )
         for run in costs
