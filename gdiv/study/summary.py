@@ -89,7 +89,4 @@ def _format_scores(values: dict[str, float]) -> str:
             if key == f"mosaic.{name}.{score}" and not name.endswith(OTHER_MOSAICS):
                 cell = number_format.format(value).replace("%", " %")
                 columns.setdefault((heading, unit), {})[matcher_label(name)] = cell
-    if not columns:
-        return ""
-    table = pd.DataFrame(columns).fillna("")
-    return table.to_string(col_space=8)
+    return pd.DataFrame(columns).fillna("").to_string(col_space=8) if columns else ""

@@ -6,7 +6,6 @@ import sysconfig
 from collections.abc import Iterable
 from importlib.util import find_spec
 from pathlib import Path
-from types import ModuleType
 
 from gdiv.flow.matchers.registry import get_matcher
 from gdiv.installation import PACKAGE
@@ -80,8 +79,8 @@ def neighbouring_modules(package: str) -> list[Path]:
     module = sys.modules.get(package)
     location = next(iter(getattr(module, "__path__", [])), getattr(module, "__file__", None))
     folder = Path(location).parent if location else Path.cwd()
-    # Not `getattr`, which makes lazy modules import their content.
-    loaded = (vars(each) for each in list(sys.modules.values()) if isinstance(each, ModuleType))
+    # Asking a lazy module for an attribute that it lacks would make it import its content.
+    loaded = (getattr(each, "__dict__", {}) for each in list(sys.modules.values()))
     files = (Path(names["__file__"]) for names in loaded if names.get("__file__"))
     return [file for file in files if file.is_relative_to(folder) and _is_own_source(file)]
 
@@ -89,5 +88,6 @@ def neighbouring_modules(package: str) -> list[Path]:
 def _is_own_source(file: Path) -> bool:
     """Check that a file exists and belongs neither to gdiv nor to Python or installed packages."""
     is_installed = not {"site-packages", "dist-packages"}.isdisjoint(file.parts)
-    others = (PACKAGE, sysconfig.get_path("stdlib"))
-    return not is_installed and not any(map(file.is_relative_to, others)) and file.is_file()
+    others = (PACKAGE, Path(sysconfig.get_path("stdlib")))
+    is_foreign = is_installed or any(file.is_relative_to(folder) for folder in others)
+    return not is_foreign and file.is_file()
