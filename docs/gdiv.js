@@ -2,6 +2,9 @@
 document.addEventListener("DOMContentLoaded", () => {
   for (const table of document.querySelectorAll("main table"))
     if (table.scrollWidth > table.clientWidth) table.tabIndex = 0
+  // In a narrow column, a per cent sign stays on the line of its number.
+  for (const cell of document.querySelectorAll("main td > p"))
+    if (!cell.children.length) cell.textContent = cell.textContent.replaceAll(" %", "\u00a0%")
   // On a phone a figure is small; a click opens it at its full size.
   for (const picture of document.querySelectorAll("article img"))
     if (!picture.closest("a")) {
