@@ -6,9 +6,10 @@ from typing import Any
 from published_values import MISSING, format_interval, format_table
 
 from gdiv.benchmark.kinds import KINDS
-from gdiv.benchmark.ranking import REPEATED, TUNED, best_rows, label_row, sorted_rows, spell_row
+from gdiv.benchmark.ranking import REPEATED, TUNED, best_rows, label_row, sorted_rows
 from gdiv.benchmark.results import shared_ranks
 from gdiv.benchmark.scores import DISPLACEMENT_CLASSES, WIDTH_CLASSES
+from gdiv.flow.matchers.registry import matcher_label
 
 __all__ = ["leaderboard_page", "leaderboard_table"]
 
@@ -94,7 +95,7 @@ def _rank_lines(results: Mapping[str, Any], rows: Sequence[Mapping[str, Any]]) -
         cells.append(
             (
                 str(rank),
-                spell_row(row["matcher"]) + (" *" if row["trained_on"] else ""),
+                matcher_label(row["matcher"]) + (" *" if row["trained_on"] else ""),
                 format_interval(row["relative"]["ice"]),
                 format_interval(ice["error"]),
                 format_interval(margin) if margin else MISSING,
@@ -198,7 +199,7 @@ def _class_lines(
     form = _percent if score == "bias" else format_interval
     cells = [
         (
-            spell_row(row["matcher"]),
+            matcher_label(row["matcher"]),
             *(
                 form(row["classes"][name][score]) if name in row["classes"] else MISSING
                 for name in classes
@@ -216,7 +217,7 @@ def _real_lines(results: Mapping[str, Any]) -> list[str]:
         scores = {name: row for name, row in result["scores"].items() if name not in REPEATED}
         names = list(next(iter(scores.values())))
         cells = [
-            (spell_row(matcher), *(format_interval(row[name], ".3f") for name in names))
+            (matcher_label(matcher), *(format_interval(row[name], ".3f") for name in names))
             for matcher, row in scores.items()
         ]
         lines += [
@@ -245,7 +246,7 @@ def _settings_lines(results: Mapping[str, Any]) -> list[str]:
         settings = ", ".join(f"{key} {value}" for key, value in facts["settings"].items())
         cells.append(
             (
-                spell_row(name),
+                matcher_label(name),
                 settings or "default",
                 str(facts["tried"] or MISSING),
                 f"{facts['parameters']:,}" if facts["parameters"] else MISSING,

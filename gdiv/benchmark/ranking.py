@@ -3,14 +3,14 @@
 from collections.abc import Mapping
 from typing import Any
 
-__all__ = ["REPEATED", "TUNED", "best_rows", "label_row", "sorted_rows", "spell_row"]
+from gdiv.flow.matchers.registry import matcher_label
+
+__all__ = ["REPEATED", "TUNED", "best_rows", "label_row", "sorted_rows"]
 
 #: Row that duplicates the unit.
 REPEATED = ("dis",)
 #: End of the name of a row with settings chosen on the dev split.
 TUNED = ", tuned"
-#: Labels of the rows that are named by the key of a matcher. Other rows are named in words.
-LABELS = {"horn-schunck": "Horn-Schunck", "correlation": "Correlation", "zero": "zero motion"}
 
 
 def best_rows(results: Mapping[str, Any]) -> list[Mapping[str, Any]]:
@@ -53,29 +53,7 @@ def label_row(name: str) -> str:
     """
     plain = name.removesuffix(TUNED).removesuffix(", default settings")
     plain = plain.removesuffix(", finest scale 0")  # the default of the matcher "dis"
-    return spell_row(plain)
-
-
-def spell_row(name: str) -> str:
-    """Replace the key of a matcher in the name of a row by its label.
-
-    Parameters
-    ----------
-    name : str
-        Name of the row.
-
-    Returns
-    -------
-    str
-        Label, with any remark on the settings.
-
-    Examples
-    --------
-    >>> spell_row("horn-schunck, quick, tuned"), spell_row("phase correlation")
-    ('Horn-Schunck, quick, tuned', 'phase correlation')
-    """
-    key, comma, remark = name.partition(",")
-    return LABELS.get(key, key) + comma + remark
+    return matcher_label(plain)
 
 
 def sorted_rows(results: Mapping[str, Any], group: str) -> list[Mapping[str, Any]]:

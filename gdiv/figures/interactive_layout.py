@@ -170,9 +170,12 @@ def _place_keys(plot: Any, corners: list[str]) -> None:
         plot.add_layout(bar, "center")
     for scale in plot.select(ScaleBar):
         scale.dimensional.include = ["m", "km"]
-        scale.margin = 2
         scale.update(
-            location=corners[1], bar_length=SCALE_LENGTH, background_fill_alpha=0.8, title="N ↑"
+            location=corners[1],
+            margin=2,
+            bar_length=SCALE_LENGTH,
+            background_fill_alpha=0.8,
+            title="N ↑",
         )
 
 
