@@ -1,0 +1,97 @@
+"""Everything that a release offered is still offered; ``surface.py`` writes the lists."""
+
+import inspect
+import json
+from functools import reduce
+from importlib import import_module
+
+import pytest
+import surface
+from places import ROOT
+
+LISTS = sorted((ROOT / "tests" / "releases").glob("*.json"))
+HINT = "keep it, or add a row to gdiv/old_names/table.py"
+
+pytestmark = pytest.mark.filterwarnings("ignore:gdiv:DeprecationWarning")
+
+
+@pytest.fixture(params=LISTS, ids=lambda path: path.stem)
+def offered(request):
+    return json.loads(request.param.read_text(encoding="utf-8"))
+
+
+def check_calls(recorded, value):
+    """Raise TypeError unless the calls that a signature allowed reach the same parameters."""
+    old = inspect.signature(eval(f"lambda {recorded[1:-1]}: None")).parameters.values()
+    now = inspect.signature(value)
+    positional = [each for each in old if each.kind <= each.POSITIONAL_OR_KEYWORD]
+    keywords = [each for each in old if each.kind == each.KEYWORD_ONLY]
+    unnamed = [each for each in old if each.kind == each.POSITIONAL_ONLY]
+
+    def bind(arguments, named):
+        return now.bind(*(each.name for each in arguments), **{each.name: ... for each in named})
+
+    def required(parameters):
+        return [each for each in parameters if each.default is each.empty]
+
+    bind(required(positional), required(keywords))
+    bind(unnamed, positional[len(unnamed) :] + keywords)
+    bound = bind(positional, keywords)
+    for target, source in bound.arguments.items():
+        if isinstance(source, str) and source != target and not unnamed:
+            raise TypeError(f"the argument {source} now goes to {target}")
+    kinds = {each.kind for each in bound.signature.parameters.values()}
+    for each in old:
+        if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD) and each.kind not in kinds:
+            raise TypeError(f"{each} is gone")
+
+
+def test_names_keep_their_arguments(offered):
+    broken = []
+    for module, names in offered["names"].items():
+        for name, recorded in names.items():
+            try:
+                value = reduce(getattr, name.split("."), import_module(module))
+                if recorded:
+                    check_calls(recorded, value)
+            except (ImportError, AttributeError, TypeError) as error:
+                broken.append(f"{module}.{name}{recorded}: {error}")
+    assert not broken, "\n".join([HINT, *broken])
+
+
+@pytest.mark.parametrize(
+    "now",
+    [
+        lambda a: 0,
+        lambda a, b, *, c=0, **more: 0,
+        lambda a, renamed=0, *, c=0, **more: 0,
+        lambda a, inserted=0, b=0, *, c=0, **more: 0,
+        lambda a, b=0, *, new, c=0, **more: 0,
+        lambda a, b=0, *, c=0: 0,
+    ],
+)
+def test_a_changed_argument_is_noticed(now):
+    recorded = "(a, b=..., *, c=..., **more)"
+    check_calls(recorded, lambda a, b=0, added=0, *, c=0, **more: 0)
+    with pytest.raises(TypeError):
+        check_calls(recorded, now)
+
+
+@pytest.mark.parametrize(
+    ("section", "list_today"),
+    [
+        ("commands", surface.list_commands),
+        ("notebooks", lambda: surface.list_parameters(ROOT)),
+        ("catalog", surface.list_catalog),
+    ],
+    ids=["commands", "notebooks", "catalog"],
+)
+def test_flags_parameters_and_keys_remain(offered, section, list_today):
+    today = list_today()
+    missing = [
+        f"{holder}: {word}"
+        for holder, words in offered[section].items()
+        for word in words
+        if word not in today.get(holder, ())
+    ]
+    assert not missing
