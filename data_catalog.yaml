@@ -4,6 +4,8 @@
 # `glaciers`. An invalid entry is reported with its key, its value and the allowed values.
 # Units: degrees (WGS 84), metres, m/yr; dates are MM-DD. A season that includes 1 January belongs to the year in which it ends.
 
+gdiv_format: 2
+
 glaciers:
   mer-de-glace:
     label: Mer de Glace

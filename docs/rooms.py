@@ -16,8 +16,8 @@ Arrows = dict[str, set[str]]
 #: From the ground up. A room imports only rooms before it.
 ORDER = (
     "installation", "conventions", "version", "memory", "threads", "tasks", "files", "errors",
-    "wording", "extras", "catalog", "images", "imagery", "twin", "flow", "velocity", "figures",
-    "accessor", "study", "pretraining", "region", "benchmark", "command",
+    "formats", "wording", "extras", "catalog", "images", "imagery", "twin", "flow", "velocity",
+    "figures", "accessor", "study", "pretraining", "region", "benchmark", "command",
 )  # fmt: skip
 
 

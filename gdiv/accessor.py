@@ -5,6 +5,8 @@ from typing import Any
 
 import xarray as xr
 
+from gdiv.formats import FORMAT_KEY, check_format
+
 __all__ = ["GdivAccessor"]
 
 #: Errors that equal the ``error`` of a time series.
@@ -22,6 +24,7 @@ class GdivAccessor:
     """
 
     def __init__(self, dataset: xr.Dataset) -> None:
+        check_format(dataset.attrs.get(FORMAT_KEY), "the dataset")
         self._dataset = dataset
 
     def to_geotiff(self, folder: str | Path) -> list[Path]:

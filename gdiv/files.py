@@ -5,6 +5,7 @@ never leave a partial file. Stores may also be on an object store, such as S3.
 """
 
 import codecs
+import itertools
 import json
 import os
 import re
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 __all__ = [
     "Location",
     "file_sizes",
+    "free_name",
     "publish",
     "read_record",
     "read_text",
@@ -183,6 +185,23 @@ def publish(source: Location, target: Location) -> None:
     chunks = [name for name in source.fs.find(source.path) if name != root]
     source.fs.copy(chunks, [f"{target}{name.removeprefix(source.path)}" for name in chunks])
     source.fs.copy(root, f"{target}/{ZARR_ROOT}")
+
+
+def free_name(path: Path) -> Path:
+    """Number a path, if it is taken.
+
+    Parameters
+    ----------
+    path : Path
+        Preferred name.
+
+    Returns
+    -------
+    Path
+        `path`, or the first free one of ``NAME-2.SUFFIX``, ``NAME-3.SUFFIX`` and so on.
+    """
+    numbered = (path.with_stem(f"{path.stem}-{number}") for number in itertools.count(2))
+    return next(each for each in itertools.chain([path], numbered) if not each.exists())
 
 
 def write_json(path: Path, content: Any, indent: int | None = 1) -> None:

@@ -20,6 +20,7 @@ from gdiv.catalog.models import Catalog
 from gdiv.catalog.services import Services
 from gdiv.catalog.source import Source
 from gdiv.files import read_text
+from gdiv.formats import FORMAT_KEY, check_format
 from gdiv.installation import shipped_path
 
 __all__ = [
@@ -207,7 +208,9 @@ def _read_own(own: Path) -> dict[str, dict[str, Any]]:
     except OSError as error:
         raise CatalogError(f"the catalog {own} cannot be read: {error.strerror or error}") from None
     is_map = isinstance(content, dict)
+    if is_map:
+        check_format(content.pop(FORMAT_KEY, None), own.name)
     if not is_map or not all(isinstance(entries, dict) for entries in content.values()):
-        kinds = ", ".join(Catalog.model_fields)
+        kinds = ", ".join(kind for kind in Catalog.model_fields if kind != FORMAT_KEY)
         raise CatalogError(f"{own.name} must contain mappings of entries under any of: {kinds}")
     return content

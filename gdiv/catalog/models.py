@@ -9,6 +9,7 @@ from gdiv.catalog.entries import CatalogError, Entry
 from gdiv.catalog.glacier import Glacier
 from gdiv.catalog.services import Bucket, Services
 from gdiv.catalog.source import Source
+from gdiv.formats import FORMAT
 
 __all__ = ["REQUIRED_MATCHERS", "Catalog", "Profile"]
 
@@ -77,6 +78,7 @@ class Catalog(Entry):
         default_factory=Services.model_construct, description="addresses of other data"
     )
     buckets: dict[str, Bucket] = Field({}, description="S3 buckets of scenes and elevation by name")
+    gdiv_format: int = Field(FORMAT, description="version of the format of this file; optional")
 
     @model_validator(mode="after")
     def _check_sources_of_profiles(self) -> Self:

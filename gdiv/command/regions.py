@@ -9,6 +9,7 @@ import yaml
 
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.files import read_text
+from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.region.glaciers import MIN_AREA, describe_glaciers
 from gdiv.region.plan import PLAN, plan_region, summarise_plan
 from gdiv.study.cluster import connect, use_cluster
@@ -113,7 +114,8 @@ def _write_catalog(arguments: argparse.Namespace, outlines: Path, folder: Path) 
         entries = describe_glaciers(
             outlines, arguments.years, folder / "outlines", arguments.min_area, season
         )
-        content = yaml.safe_dump({"glaciers": entries}, sort_keys=False, allow_unicode=True)
+        described = {FORMAT_KEY: FORMAT, "glaciers": entries}
+        content = yaml.safe_dump(described, sort_keys=False, allow_unicode=True)
         catalog.write_text(header + content, encoding="utf-8")
     elif not read_text(catalog).startswith(header):
         raise StudyError(

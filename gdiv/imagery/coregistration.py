@@ -14,6 +14,7 @@ import pandas as pd
 import xarray as xr
 from scipy import ndimage
 
+from gdiv.formats import with_scene_ids
 from gdiv.imagery.pair_network import network_shifts
 from gdiv.imagery.shift import MAX_SPREAD, MIN_BLOCKS, measure_shift, parallel_pairs
 from gdiv.images.arrays import Mask
@@ -62,6 +63,7 @@ def register_pairs(
     ValueError
         If no pair of a set can be used; the message lists the reasons.
     """
+    cube = with_scene_ids(cube)
     register = partial(_register_pair, cube, masks.stable.values, masks.glacier.values)
     scenes = pairs[["reference", "secondary"]].to_numpy().tolist()
     rows = map_tasks(register, scenes, "register_pair", parallel_pairs(masks.stable.size))

@@ -9,6 +9,7 @@ import xarray as xr
 
 from gdiv.catalog import Glacier, Pairing
 from gdiv.conventions import DAYS_PER_YEAR
+from gdiv.formats import with_scene_ids
 from gdiv.images.arrays import Image
 
 __all__ = ["can_pair", "choose_pairs", "choose_sets", "label_sets", "read_pair", "terrain_note"]
@@ -245,6 +246,7 @@ def read_pair(cube: xr.Dataset, pair: Any) -> tuple[Image, Image]:
     reference, secondary : ndarray of float32, shape (H, W)
         Reflectance; NaN where there is no data.
     """
+    cube = with_scene_ids(cube)
     reference = cube.reflectance.sel(scene=pair.reference).values
     secondary = cube.reflectance.sel(scene=pair.secondary).values
     return reference, secondary

@@ -15,6 +15,7 @@ import yaml
 
 from gdiv.catalog import Season
 from gdiv.files import read_text
+from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.imagery.folder import SceneFile
 from gdiv.imagery.grid import grid_crs
 from gdiv.imagery.masks import SURROUNDINGS
@@ -108,7 +109,8 @@ def write_catalog(folder: Path, key: str, entry: dict[str, Any]) -> Path:
         If the file already exists with other content that was not written by gdiv.
     """
     path = folder / "catalog.yaml"
-    content = yaml.safe_dump({"glaciers": {key: entry}}, sort_keys=False, allow_unicode=True)
+    catalog = {FORMAT_KEY: FORMAT, "glaciers": {key: entry}}
+    content = yaml.safe_dump(catalog, sort_keys=False, allow_unicode=True)
     if path.exists() and _was_edited(read_text(path), content):
         raise StudyError(
             f"{path} exists and would be overwritten; to use it: gdiv run {key} --catalog {path} "

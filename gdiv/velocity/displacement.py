@@ -16,6 +16,7 @@ from gdiv.flow.matchers.matching import Match, RatedMatch, rate_match
 from gdiv.flow.matchers.measurement import check_options
 from gdiv.flow.matchers.registry import get_matcher
 from gdiv.flow.matchers.source_code import source_hash
+from gdiv.formats import with_scene_ids
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.large_pairs import crop_options, is_large, match_large_pair
 from gdiv.velocity.selection import is_reliable
@@ -101,6 +102,7 @@ def match_pairs(
             "there is no pair to match; see the scene table for the scenes of each season"
         )
 
+    cube = with_scene_ids(cube)
     # Resolve the matcher now, to raise errors early and to send workers the matcher, not its name.
     main_matcher = get_matcher(matcher)
     check_options(main_matcher, options)

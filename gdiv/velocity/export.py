@@ -11,6 +11,7 @@ import rioxarray  # noqa: F401  (registers .rio)
 import xarray as xr
 
 from gdiv.files import ZARR_ROOT, replacing
+from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.velocity.grid_mapping import require_crs
 
 __all__ = [
@@ -110,7 +111,7 @@ def write_zarr(dataset: xr.Dataset, path: str | Path, packed: bool = False) -> P
             f"{path} exists and is not a Zarr store; choose another name, such as "
             f"{path.with_name('velocity.zarr')}"
         )
-    dataset = require_crs(dataset).copy()
+    dataset = require_crs(dataset).assign_attrs({FORMAT_KEY: FORMAT})
     for name, variable in dataset.variables.items():
         # Without the encoding of the store from which it was read, but with its grid mapping.
         variable.encoding = {k: v for k, v in variable.encoding.items() if k == "grid_mapping"}
@@ -183,7 +184,7 @@ def write_geotiffs(
         TIFF_TAGS.get(key, key.upper()): product.attrs[key]
         for key in REPEATED_ATTRIBUTES
         if key in product.attrs
-    }
+    } | {FORMAT_KEY.upper(): FORMAT}
     paths = []
     if names is None:
         names = [name for name in DEFAULT_LAYERS if name in product]
@@ -244,5 +245,7 @@ def write_points(
         return None
     with replacing(path) as partial:
         for layer, content in layers.items():
-            content.assign(**(attributes or {})).to_file(partial, layer=layer, driver="GPKG")
+            content.assign(**(attributes or {})).to_file(
+                partial, layer=layer, driver="GPKG", metadata={FORMAT_KEY: str(FORMAT)}
+            )
     return path

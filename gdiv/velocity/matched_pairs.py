@@ -7,6 +7,7 @@ import numpy.typing as npt
 import pandas as pd
 import xarray as xr
 
+from gdiv.formats import with_scene_ids
 from gdiv.images.arrays import Mask
 from gdiv.velocity.selection import is_reliable
 from gdiv.velocity.stable_ground import STATISTICS
@@ -41,7 +42,7 @@ def training_arrays(
         Labels in pixels, NaN outside `where` and where they are not reliable: a quality below 0.5,
         or a stated error above 0.5 pixels.
     """
-    position = {name: index for index, name in enumerate(cube.scene.values.tolist())}
+    position = {name: index for index, name in enumerate(with_scene_ids(cube).scene.values)}
     references = labels.reference.values.tolist()
     secondaries = labels.secondary.values.tolist()
     scenes = [

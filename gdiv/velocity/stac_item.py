@@ -16,6 +16,7 @@ from pystac.extensions.file import FileExtension
 from pystac.extensions.projection import ProjectionExtension
 
 from gdiv.files import write_json
+from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.imagery.items import SYNTHETIC
 from gdiv.imagery.placement import box_polygon
 from gdiv.version import __version__
@@ -64,6 +65,7 @@ def write_stac_item(
             **_description(product.attrs),
             "processing:software": {"gdiv": __version__},
             "processing:lineage": lineage,
+            FORMAT_KEY: FORMAT,
         },
         stac_extensions=[PROCESSING],
     )

@@ -15,8 +15,9 @@ import torch
 from safetensors import safe_open
 from safetensors.torch import save
 
-from gdiv.files import replacing
+from gdiv.files import free_name, replacing
 from gdiv.flow.raft.network import Raft, RaftConfig
+from gdiv.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 
 __all__ = [
     "SHIPPED",
@@ -82,14 +83,18 @@ def load_weights(path: str | Path | None = None) -> tuple[Raft, dict[str, Any]]:
     Raises
     ------
     ValueError
-        If the file is missing, is not safetensors, or was not written by `save_weights`.
+        If the file is missing, is not safetensors, was not written by `save_weights`, or has a
+        newer format.
     """
     path = SHIPPED if path is None else path
     try:
         with safe_open(path, "pt") as file:
             metadata = file.metadata() or {}
+            check_format(metadata.get(FORMAT_KEY), path)
             network = Raft(_read_config(metadata["config"]))
             network.load_state_dict({key: file.get_tensor(key) for key in file.keys()})
+    except FormatError:
+        raise
     except Exception as error:
         raise ValueError(
             f"{path} holds no gdiv weights ({error}); write them with gdiv.save_weights"
@@ -219,7 +224,7 @@ def resume(
 ) -> tuple[int, list[dict[str, float]]]:
     """Load the state of an interrupted run into a network and its optimiser.
 
-    The state of another run is ignored, with a warning.
+    The state of another run is kept under another name, with a warning.
 
     Parameters
     ----------
@@ -256,10 +261,13 @@ def resume(
         raise ValueError(
             f"{path} is not a gdiv.train_network checkpoint; use another file"
         ) from error
+    check_format(metadata.get(FORMAT_KEY), path)
     if not same_run:
+        kept = free_name(path.with_stem(f"{path.stem}-replaced"))
+        path.rename(kept)
         warnings.warn(
             f"{path.name} is from another run (other settings, initial weights or samples) and "
-            "will be replaced",
+            f"is kept as {kept.name}",
             stacklevel=3,
         )
         return 0, []
@@ -297,4 +305,4 @@ def _write(tensors: dict[str, torch.Tensor], path: Path, metadata: dict[str, str
     path.parent.mkdir(parents=True, exist_ok=True)
     with replacing(path) as partial:
         # `save_file` makes files that other users cannot read.
-        partial.write_bytes(save(tensors, metadata))
+        partial.write_bytes(save(tensors, metadata | {FORMAT_KEY: str(FORMAT)}))
