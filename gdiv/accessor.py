@@ -5,6 +5,7 @@ from typing import Any
 
 import xarray as xr
 
+from gdiv.escaping import escape_figure
 from gdiv.formats import FORMAT_KEY, check_format
 
 __all__ = ["GdivAccessor"]
@@ -161,7 +162,7 @@ class GdivAccessor:
 
         dataset = self._require_map("vx", "vy", "v_error")
         figure = plot(dataset, max_speed, image)
-        figure.suptitle(dataset.attrs.get("title", ""), x=0.01, ha="left")
+        figure.suptitle(escape_figure(dataset.attrs.get("title", "")), x=0.01, ha="left")
         if "inline" in plt.get_backend():  # a notebook would show an open figure twice
             plt.close(figure)
         return figure

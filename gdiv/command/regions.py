@@ -8,6 +8,7 @@ from textwrap import shorten
 import yaml
 
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
+from gdiv.escaping import write_csv
 from gdiv.files import read_text
 from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.region.glaciers import MIN_AREA, describe_glaciers
@@ -15,6 +16,7 @@ from gdiv.region.plan import PLAN, plan_region, summarise_plan
 from gdiv.study.cluster import connect, use_cluster
 from gdiv.study.dependencies import hash_content
 from gdiv.study.execution import environment
+from gdiv.study.own_glacier import key_of
 from gdiv.study.workspace import StudyError
 from gdiv.wording import counted
 
@@ -24,6 +26,8 @@ __all__ = ["plan_or_run"]
 CATALOGS = (".yaml", ".yml")
 #: Month and day.
 DAY = re.compile(r"(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])")
+#: Keys that would leave the folder of the region, or that no file system accepts.
+NOT_A_FOLDER = re.compile(r"[/\\\0]|^\.*$|^\w:|.{200}")
 
 
 def plan_or_run(arguments: argparse.Namespace) -> None:
@@ -76,7 +80,7 @@ def _plan(arguments: argparse.Namespace, folder: Path, keys: list[str]) -> dict[
     from gdiv.region.one_glacier import SUMMARY
 
     plan = plan_region(keys, arguments.profile, arguments.source, arguments.matcher)
-    plan.to_csv(folder / PLAN, index=False)
+    write_csv(plan, folder / PLAN)
     print(plan.drop(columns=["label", "reason"]).to_string(index=False))
     for reason, rejected in plan[plan.reason != ""].groupby("reason"):
         names = shorten(", ".join(rejected.glacier), 80, placeholder=" …")
@@ -132,6 +136,11 @@ def _keys(catalog: Path) -> list[str]:
     glaciers = yaml.safe_load(read_text(catalog)).get("glaciers")
     if not glaciers:
         raise StudyError(f"{catalog} has no glaciers; add entries under glaciers:")
+    for key in glaciers:
+        if NOT_A_FOLDER.search(key):
+            raise StudyError(
+                f"the key {key!r} in {catalog} cannot name a folder; rename it to {key_of(key)}"
+            )
     return list(glaciers)
 
 

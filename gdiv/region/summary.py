@@ -14,6 +14,7 @@ from matplotlib.colors import LogNorm, Normalize
 from matplotlib.figure import Figure
 from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 
+from gdiv.escaping import escape_figure, write_csv
 from gdiv.figures.style import QUANTITY, SPEED, styled
 from gdiv.files import write_json
 from gdiv.imagery.placement import box_polygon
@@ -37,7 +38,7 @@ def write_summary(table: pd.DataFrame, folder: Path) -> None:
     folder : Path
         Folder of the region, with one folder per glacier.
     """
-    table.to_csv(folder / "summary.csv", index=False)
+    write_csv(table, folder / "summary.csv")
     done = {key: folder / key / PRODUCTS for key in table.glacier[table.status == "done"]}
     if not done:
         return
@@ -101,7 +102,7 @@ def _plot(mapped: gpd.GeoDataFrame) -> Figure:
         picture = axis.scatter(points.x, points.y, c=values, s=12, cmap=colours, norm=norm)
         if len(mapped) <= MAX_NAMES:
             for name, x, y in zip(mapped.name, points.x, points.y, strict=True):
-                axis.annotate(name, (x, y), ha="center", fontsize=7)
+                axis.annotate(escape_figure(name), (x, y), ha="center", fontsize=7)
         axis.set_title(f"{synthetic}median {quantity} (m/yr)")
         axis.set(xlabel="longitude (°E)", ylabel="latitude (°N)" if quantity == "speed" else "")
         bar = figure.colorbar(picture, ax=axis, shrink=0.8)

@@ -3,6 +3,7 @@
 import re
 from pathlib import Path
 
+from gdiv.escaping import escape_markdown
 from gdiv.files import write_json
 from gdiv.study.claims import Claims, format_claims
 from gdiv.study.scrubbing import read_notebook
@@ -58,6 +59,7 @@ def announce(output: Path, study: Study, claims: Claims) -> None:
         Claims that the notebook recorded.
     """
     notebook = read_notebook(output)
+    label = escape_markdown(study.glacier.label)
     synthetic = "The scenes of this run are synthetic images, rendered by gdiv."
     if output.name.startswith(PUBLISHED):
         notice = f"> **{NOTICE}**"
@@ -66,7 +68,7 @@ def announce(output: Path, study: Study, claims: Claims) -> None:
     elif output.name.startswith(OVERVIEW):
         notice = (
             "> **This notebook shows the demo, a synthetic Mer de Glace. The results for "
-            f"{study.glacier.label} are in [notebook 06](06_a_year_of_motion.ipynb).**"
+            f"{label} are in [notebook 06](06_a_year_of_motion.ipynb).**"
         )
     else:
         introduction = notebook["cells"][0]
@@ -75,15 +77,14 @@ def announce(output: Path, study: Study, claims: Claims) -> None:
             "".join(introduction["source"]),
             count=1,
         )
-        label = study.glacier.label
         described = (
             "The text of the notebooks describes the demo, a rendered Mer de Glace; "
             f"tables and figures are for {label}."
         )
         notice = f"> **{synthetic} {described}**" if study.synthetic else f"> **{described}**"
         if claims:
-            results = f"Results of this notebook for {label}:\n{format_claims(claims)}"
-            notice += f"\n\n```text\n{results}\n```"
+            results = f"```text\n{format_claims(claims)}\n```"
+            notice += f"\n\nResults of this notebook for {label}:\n\n{results}"
     cell = {"cell_type": "markdown", "id": "notice", "metadata": {}, "source": notice}
     notebook["cells"].insert(1, cell)
     write_json(output, notebook)

@@ -1,7 +1,6 @@
 """Make the catalog entry of a glacier from user-supplied scenes and an outline."""
 
 import hashlib
-import re
 from collections import Counter
 from collections.abc import Sequence
 from datetime import date, timedelta
@@ -14,6 +13,7 @@ import shapely
 import yaml
 
 from gdiv.catalog import Season
+from gdiv.escaping import escape_file_name
 from gdiv.files import read_text
 from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.imagery.folder import SceneFile
@@ -149,7 +149,7 @@ def key_of(name: str) -> str:
     >>> key_of("Mont Miné 2020")
     'mont-miné-2020'
     """
-    return re.sub(r"[^\w]+", "-", name.lower()).strip("-") or "glacier"
+    return escape_file_name(name) or "glacier"
 
 
 def _box(scenes: Sequence[SceneFile], outline: Path) -> list[float]:

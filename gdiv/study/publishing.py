@@ -8,6 +8,7 @@ import geopandas as gpd
 import pandas as pd
 import xarray as xr
 
+from gdiv.escaping import escape_figure
 from gdiv.imagery.items import NOTICE
 from gdiv.memory import return_freed_memory
 from gdiv.study.journal import log_access
@@ -47,7 +48,7 @@ class Publishing(SavedResults):
         if self.synthetic:
             metadata["Description"] = NOTICE
             if not figure.get_suptitle():  # figures of other subjects have their own title
-                name_of_twin = f"Synthetic {self.glacier.label}"
+                name_of_twin = f"Synthetic {escape_figure(self.glacier.label)}"
                 title = f"{name_of_twin} (rendered by gdiv, not satellite imagery)"
                 figure.suptitle(title, x=0.01, ha="left", fontsize=TITLE_SIZE)
         options: dict[str, dict[str, Any]] = {

@@ -7,6 +7,7 @@ from typing import Any
 import pandas as pd
 import xarray as xr
 
+from gdiv.escaping import read_csv, write_csv
 from gdiv.extras import requires
 from gdiv.files import Location, redacted, replacing, write_json
 from gdiv.imagery.placement import dictionary
@@ -66,7 +67,7 @@ def _read_dataset(path: Location) -> xr.Dataset:
 
 def _read_table(path: Path) -> pd.DataFrame:
     """Read a table with its dates, and without the synthetic-data marker."""
-    table = pd.read_csv(path, dtype=dict.fromkeys(TEXT_COLUMNS, str))
+    table = read_csv(path, TEXT_COLUMNS)
     dates = [column for column in table if column == "date" or column.endswith("_date")]
     table = table.astype(dict.fromkeys(dates, "datetime64[ns]"))
     return table.drop(columns=MARK, errors="ignore")
@@ -105,7 +106,7 @@ def write_result(
     file = Path(str(path))
     if kind == "table":
         with replacing(file) as partial:
-            value.assign(**marks).to_csv(partial, index=False)
+            write_csv(value.assign(**marks), partial)
     elif kind == "items":
         write_json(file, {"type": "FeatureCollection", "features": value})
     else:
