@@ -1,33 +1,50 @@
-"""Read glacier outlines and other polygons."""
+"""Read glacier outlines and other polygons, in the same way for a pair, a study and a region."""
 
 import io
 import json
+import re
 import zipfile
+from collections.abc import Sequence
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
 import geopandas as gpd
+import pandas as pd
 import shapely
 from odc.geo.geobox import GeoBox
 
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.errors import FixableError
 from gdiv.files import read_text, redacted
+from gdiv.imagery.companions import VECTOR_SUFFIXES
 from gdiv.imagery.downloads import fetch_outlines, outline_addresses
 from gdiv.imagery.grid import grid_crs
+from gdiv.imagery.ice_selection import LAYER, select_ice, select_layers
+from gdiv.imagery.limits import LIMITS, LimitError, check_limit
 from gdiv.imagery.placement import box_polygon
 
 __all__ = [
     "VectorError",
+    "middle_of_years",
     "polygon_parts",
+    "read_area",
+    "read_inventory",
     "read_other_ice",
     "read_outline",
     "read_polygons",
+    "read_shapes",
     "read_vector",
 ]
 
-#: Suffixes of vector files in a zip archive.
-VECTOR_SUFFIXES = (".shp", ".gpkg", ".geojson", ".json", ".fgb", ".kml")
+#: A file, or shapes with a CRS.
+Shapes = str | Path | gpd.GeoDataFrame | gpd.GeoSeries
+#: Distance from the images beyond which shapes are not needed, m; far above any margin of the ice.
+REACH = 10_000
+#: Shapes with more vertices are simplified by this fraction of a pixel, since the time to find the
+#: ground around a traced outline grows faster than the number of its vertices.
+DENSE = 50_000
+TOLERANCE = 0.02
 #: Types of shapes that may contain an area.
 POLYGONS = ("Polygon", "MultiPolygon", "GeometryCollection")
 #: Columns of the identifier in the Randolph Glacier Inventory, versions 5 to 7, in lower case.
@@ -107,14 +124,13 @@ def _read_ice(
     box = gpd.GeoSeries([box_polygon(glacier.bbox)], crs=4326)
     try:
         location = fetch_outlines(outline_addresses(path, load_catalog().services))
-        ice = read_polygons(location, "outline", grid, bbox=box)
-    except VectorError:
-        raise
     except Exception as error:
         raise VectorError(
             f"outline {redacted(str(path))} could not be read ({redacted(str(error))}); "
-            f"repair it, or put a valid outline.geojson beside the scenes' items.json"
+            f"put an outline.geojson beside the scenes' items.json"
         ) from error
+    when = middle_of_years(glacier.years.validation)
+    ice = read_polygons(location, "outline", grid, when=when, bbox=box)
     ice = ice[ice.intersects(shapely.box(*grid.boundingbox))]
     for name in ice.columns:
         if glacier.rgi and name.lower() in RGI_COLUMNS and glacier.rgi in set(ice[name]):
@@ -123,51 +139,131 @@ def _read_ice(
     return ice, ice[:0]
 
 
-def read_polygons(path: str | Path, kind: str, grid: GeoBox, **options: Any) -> gpd.GeoDataFrame:
-    """Read polygons in the projection of a grid.
+def middle_of_years(years: Sequence[int]) -> datetime:
+    """Find the time for which the outline of a study is selected.
 
     Parameters
     ----------
-    path : str or Path
-        Vector file or URL.
+    years : sequence of int
+        Season years that are compared.
+
+    Returns
+    -------
+    datetime
+        Time halfway between their middles.
+    """
+    first, last = datetime(min(years), 7, 1), datetime(max(years), 7, 1)
+    return first + (last - first) / 2
+
+
+def read_area(
+    source: Shapes, kind: str, grid: GeoBox, when: datetime | None = None
+) -> gpd.GeoDataFrame:
+    """Read polygons of which at least one lies within a grid.
+
+    Parameters
+    ----------
+    source : str, Path or geopandas.GeoDataFrame
+        Vector file, URL or shapes.
     kind : str
-        Description of its content, for messages.
+        Its content, as for `read_polygons`.
+    grid : odc.geo.geobox.GeoBox
+        Grid of the images.
+    when : datetime, optional
+        Time of the images.
+
+    Returns
+    -------
+    geopandas.GeoDataFrame
+        Polygons in and near the grid, in its projection.
+
+    Raises
+    ------
+    VectorError
+        As `read_polygons`, or if no polygon lies within the grid.
+    """
+    polygons = read_polygons(source, kind, grid, when=when)
+    if not polygons.intersects(shapely.box(*grid.boundingbox)).any():
+        raise VectorError(
+            f"{_name(source, kind)} has no polygon within the images; check its shapes, CRS and "
+            f"position"
+        )
+    return polygons
+
+
+def read_polygons(
+    path: Shapes, kind: str, grid: GeoBox, *, when: datetime | None = None, **options: Any
+) -> gpd.GeoDataFrame:
+    """Read the polygons in and near a grid, in its projection.
+
+    Layers are joined. Of an outline, one survey is read, without the rock within it. Warnings state
+    these choices.
+
+    Parameters
+    ----------
+    path : str, Path or geopandas.GeoDataFrame
+        Vector file, URL or shapes.
+    kind : str
+        Its content: "outline", "stable ground", or other words for messages.
     grid : odc.geo.geobox.GeoBox
         Grid.
+    when : datetime, optional
+        Time of the scenes, to which the nearest survey is read; by default the latest.
     **options
         Passed to `geopandas.read_file`.
 
     Returns
     -------
     geopandas.GeoDataFrame
-        Polygons, repaired where they are invalid; may be empty if nothing was read.
+        Polygons, repaired where they are invalid; may be empty.
 
     Raises
     ------
     VectorError
-        If the file has no CRS, contains shapes but no polygon, or has polygons in several layers.
+        As `read_shapes`, or if the polygons have too many vertices.
     """
-    without_crs = (
-        f"{kind} {path} has no CRS; add its .prj file, or assign the one it was drawn in, such as "
-        f"EPSG:4326 for degrees: ogr2ogr -a_srs EPSG:4326 out.gpkg {path}"
-    )
-    try:
-        shapes = read_vector(path, **options)
-    except VectorError as error:
-        raise VectorError(f"{kind} {error}") from None
-    except ValueError as error:
-        if "Must pass either crs or epsg" in str(error):  # geopandas, for a box with a CRS
-            raise VectorError(without_crs) from None
-        raise
-    if shapes.crs is None:
-        raise VectorError(without_crs)
-    shapes = shapes[shapes.geometry.notna() & ~shapes.geometry.is_empty]
-    shapes = shapes.set_geometry(shapes.make_valid())
-    polygons = polygon_parts(shapes, grid)
-    if len(shapes) and polygons.empty:
-        kinds = ", ".join(sorted(set(shapes.geom_type)))
-        raise VectorError(f"{kind} {path} has {kinds} but no polygons; convert lines to polygons")
-    return polygons
+    shapes = read_shapes(path, kind, **options).to_crs(grid_crs(grid).to_wkt())
+    left, bottom, right, top = grid.boundingbox
+    window = left - REACH, bottom - REACH, right + REACH, top + REACH
+    # Far from its zone, a projection gives infinite coordinates.
+    shapes = shapes[shapes.bounds.abs().max(axis=1) < float("inf")]
+    shapes = shapes[shapes.envelope.intersects(shapely.box(*window))]
+    if shapes.count_coordinates().sum() > LIMITS["vertices"][0]:  # such as an ice sheet
+        shapes = shapes.set_geometry(shapes.clip_by_rect(*window))
+    name = _name(path, kind)
+    counts = shapes.count_coordinates()
+    _check_vertices(counts.sum(), name)
+    outlines = shapes.geometry.copy()
+    dense = counts > DENSE
+    outlines[dense] = outlines[dense].simplify(TOLERANCE * abs(grid.resolution.x), False)
+    polygons = _select(shapes.set_geometry(outlines), kind, when, name)
+    return polygons.explode(index_parts=False)
+
+
+def read_inventory(path: Path, when: datetime) -> gpd.GeoDataFrame:
+    """Read all glaciers of a file, as `read_polygons` reads an outline.
+
+    Parameters
+    ----------
+    path : Path
+        Vector file.
+    when : datetime
+        Time of the scenes.
+
+    Returns
+    -------
+    geopandas.GeoDataFrame
+        One row per glacier, in the CRS of the file.
+
+    Raises
+    ------
+    VectorError
+        As `read_shapes`, or if a glacier has too many vertices.
+    """
+    shapes = read_shapes(path, "outline")
+    name = _name(path, "outline")
+    _check_vertices(max(shapes.count_coordinates(), default=0), name)
+    return _select(shapes, "outline", when, name)
 
 
 def polygon_parts(shapes: gpd.GeoDataFrame, grid: GeoBox) -> gpd.GeoDataFrame:
@@ -183,76 +279,148 @@ def polygon_parts(shapes: gpd.GeoDataFrame, grid: GeoBox) -> gpd.GeoDataFrame:
     Returns
     -------
     geopandas.GeoDataFrame
-        One row per polygon. Of outlines from GLIMS, the ice without the rock within it.
+        One row per polygon. Of outlines from GLIMS, the latest ice without the rock within it.
     """
-    parts = _ice_of_glims(shapes).explode(index_parts=False)
-    polygons = parts[parts.geom_type.isin(("Polygon", "MultiPolygon"))]
+    polygons = _select(shapes, "outline", None, "outline").explode(index_parts=False)
     return polygons.to_crs(grid_crs(grid).to_wkt())
 
 
-def _ice_of_glims(shapes: gpd.GeoDataFrame) -> gpd.GeoDataFrame:
-    """Glaciers without nunataks, which GLIMS stores as polygons of their own; others unchanged."""
-    kinds = shapes.get("line_type")
-    if kinds is None or not (kinds == "glac_bound").any():
-        return shapes
-    valid = shapes.set_geometry(shapes.make_valid())
-    rock = valid[kinds == "intrnl_rock"].union_all()
-    ice = valid[kinds == "glac_bound"]
-    return ice.set_geometry(ice.difference(rock))
+def _select(
+    shapes: gpd.GeoDataFrame, kind: str, when: datetime | None, name: str
+) -> gpd.GeoDataFrame:
+    """Valid polygons; of an outline, the ice of one survey."""
+    polygons = _valid_polygons(shapes)
+    return _valid_polygons(select_ice(polygons, when, name)) if kind == "outline" else polygons
 
 
-def read_vector(path: str | Path, **options: Any) -> gpd.GeoDataFrame:
-    """Read a vector file.
+def _valid_polygons(shapes: gpd.GeoDataFrame) -> gpd.GeoDataFrame:
+    """Repaired shapes with an area, without the lines and points that a repair may leave."""
+    valid = shapes.make_valid()
+    mixed = valid.geom_type == "GeometryCollection"
+    valid[mixed] = valid[mixed].buffer(0)
+    return shapes.set_geometry(valid)[valid.geom_type.isin(POLYGONS) & ~valid.is_empty]
+
+
+def _check_vertices(count: int, name: str) -> None:
+    """Raise a VectorError above the limit of vertices."""
+    try:
+        check_limit("vertices", count, name)
+    except LimitError as error:
+        raise VectorError(str(error)) from None
+
+
+def _name(source: object, kind: str) -> str:
+    """Kind and file of shapes, for messages."""
+    return f"{kind} {redacted(str(source))}" if isinstance(source, str | Path) else kind
+
+
+def read_shapes(
+    source: Shapes, kind: str, types: Sequence[str] = POLYGONS, **options: Any
+) -> gpd.GeoDataFrame:
+    """Read shapes, and check that they have a CRS and the expected type.
 
     Parameters
     ----------
-    path : str or Path
-        File or URL. A local GeoJSON may have any encoding that `gdiv.files.read_text` reads.
+    source : str, Path or geopandas.GeoDataFrame
+        Vector file, URL or shapes.
+    kind : str
+        Description of the content, for messages.
+    types : sequence of str, optional
+        Expected types of shapes; polygons by default.
     **options
         Passed to `geopandas.read_file`.
 
     Returns
     -------
     geopandas.GeoDataFrame
-        Content of the file. If it has several layers, or is a zip archive of several files, the one
-        with polygons.
+        As from `read_vector`, without the layers that are named like other content.
 
     Raises
     ------
     VectorError
-        If a GeoJSON cannot be read, or several layers have polygons.
+        If the file cannot be read, has no CRS, or has only shapes of other types.
     """
-    if Path(path).exists() and not (Path(path).is_file() or Path(path).is_dir()):
+    name = _name(source, kind)
+    if isinstance(source, shapely.Geometry):
+        raise VectorError(f"{name} is a shape without a CRS; pass a GeoDataFrame or a file")
+    without_crs = VectorError(
+        f"{name} has no CRS; add its .prj file, or assign the one it was drawn in with geopandas, "
+        f"such as set_crs(4326) for degrees"
+    )
+    if isinstance(source, gpd.GeoSeries):
+        source = gpd.GeoDataFrame(geometry=source)
+    try:
+        is_read = isinstance(source, gpd.GeoDataFrame)
+        shapes = source if is_read else read_vector(source, types=types, **options)
+    except VectorError as error:
+        raise VectorError(f"{kind} {error}") from None
+    except Exception as error:  # each driver raises its own errors
+        if re.search("Must pass either crs|naive geometries", str(error)):
+            raise without_crs from None
+        raise VectorError(f"{name} could not be read: {redacted(str(error))}") from None
+    if shapes.crs is None:
+        raise without_crs
+    found = set(shapes.geom_type[~shapes.is_empty].dropna())
+    if found and not found & set(types):
+        wanted = types[0].lower()
+        raise VectorError(
+            f"{name} has {', '.join(sorted(found))} but no {wanted}s; convert them to {wanted}s"
+        )
+    return select_layers(shapes.reset_index(drop=True), kind, name)
+
+
+def read_vector(
+    path: str | Path, *, types: Sequence[str] = POLYGONS, **options: Any
+) -> gpd.GeoDataFrame:
+    """Read a vector file.
+
+    Parameters
+    ----------
+    path : str or Path
+        File or URL. A local GeoJSON may have any encoding that `gdiv.files.read_text` reads.
+    types : sequence of str, optional
+        Types of shapes by which layers are selected; polygons by default.
+    **options
+        Passed to `geopandas.read_file`.
+
+    Returns
+    -------
+    geopandas.GeoDataFrame
+        Content of the file. If it has several layers, or is a zip archive of several files, those
+        with such shapes are joined, and the column ``gdiv_layer`` names them.
+
+    Raises
+    ------
+    VectorError
+        If it is not a regular file, has no shapes, or is a GeoJSON that cannot be read.
+    """
+    file = Path(path)
+    if file.exists() and not (file.is_file() or file.is_dir()):
         raise VectorError(f"{path} is not a regular file")  # reading a pipe would block forever
-    if Path(path).suffix.lower() == ".zip" and Path(path).is_file():
-        return _read_layer(_within_zip(Path(path)), path, **options)
-    if Path(path).suffix.lower() in (".json", ".geojson") and Path(path).is_file():
+    if file.suffix.lower() in (".json", ".geojson") and file.is_file():
         text = read_text(path)
+        # GDAL needs a kilobyte for each vertex of a feature, so they are counted first.
+        _check_vertices(text.count("[") // max(text.count('"Feature"'), 1), str(path))
         try:
             return gpd.read_file(io.BytesIO(text.encode("utf-8")), **options)
         except Exception:  # its message names a file in memory, and no line
             raise VectorError(f"{path} is not a valid GeoJSON ({_fault_in_json(text)})") from None
-    return _read_layer([str(path)], path, **options)
-
-
-def _read_layer(locations: list[str], path: str | Path, **options: Any) -> gpd.GeoDataFrame:
-    """The only layer, or the one with polygons; `path` is the file name shown in errors."""
+    is_zip = file.suffix.lower() == ".zip" and file.is_file()
     layers = [
         (name, gpd.read_file(location, layer=name, **options))
-        for location in locations
+        for location in (_within_zip(file) if is_zip else [str(path)])
         # Tables, such as the styles of QGIS, have no type.
         for name in gpd.list_layers(location).dropna(subset="geometry_type").name
     ]
     if not layers:
         raise VectorError(f"{path} contains no shapes")
-    outlines = [layer for layer in layers if layer[1].geom_type.isin(POLYGONS).any()]
-    if len(outlines) > 1:
-        names = ", ".join(name for name, _ in outlines)
-        raise VectorError(
-            f"{path} has polygons in several layers ({names}); extract one of them: "
-            f"ogr2ogr out.gpkg {path} LAYER"
-        )
-    return (outlines or layers)[0][1]
+    chosen = [(name, layer) for name, layer in layers if layer.geom_type.isin(types).any()]
+    if len(chosen) < 2:
+        return (chosen or layers)[0][1]
+    crs = chosen[0][1].crs
+    # Without its empty columns, a layer does not affect their type.
+    named = [layer.dropna(axis=1, how="all").assign(**{LAYER: name}) for name, layer in chosen]
+    return pd.concat([layer.to_crs(crs) for layer in named], ignore_index=True)
 
 
 def _fault_in_json(text: str) -> str:

@@ -8,14 +8,16 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.imagery.dates import DateError, day_comes_first, describe_undated, parse_date
 from gdiv.imagery.image_files import find_images, read_date
+from gdiv.imagery.scene_list import look_up
 from gdiv.imagery.single_image import PairError, Picture
 
 __all__ = ["Date", "find_dates"]
 
 #: Hint for error messages about dates.
 HINT = 'give dates=("2020-08-03", "2021-08-08"), or --dates 2020-08-03 2021-08-08'
-#: Any date accepted by `pandas.Timestamp`, except numbers.
+#: One day, as `gdiv.imagery.dates.parse_date` reads it.
 Date: TypeAlias = str | datetime | np.datetime64
 
 
@@ -29,7 +31,8 @@ def find_dates(
     images : tuple of two images
         Reference and secondary, as for `gdiv.open_pair`.
     dates : tuple of two dates or None
-        Their dates; None for those in the coordinate ``time`` of DataArrays or in file names.
+        Their dates; None for those in the coordinate ``time`` of DataArrays, in a
+        ``scenes.csv`` beside the files, or in their names.
 
     Returns
     -------
@@ -47,7 +50,7 @@ def find_dates(
         given = (dates,) if isinstance(dates, str) else tuple(dates)
     if len(given) != 2:
         raise PairError(f"two dates are needed, got {len(given)}; {HINT}")
-    start, end = (_parse_date(date) for date in given)
+    start, end = (_parse(date, day_comes_first(given)) for date in given)
     day = start.normalize()
     if start == end or (day == end.normalize() and day in (start, end)):  # one has no time
         raise PairError(f"both images are dated {start:%Y-%m-%d}; {HINT}")
@@ -59,18 +62,16 @@ def find_dates(
     return start, end
 
 
-def _parse_date(date: Any) -> pd.Timestamp:
-    """Parse a date as UTC without a time zone; numbers and empty values raise an error."""
-    # Without a format, a date such as 03.08.2020 would be read as 8 March.
-    form = "ISO8601" if isinstance(date, str) else None
-    parsed = pd.to_datetime(date, format=form, utc=True, errors="coerce")
-    if isinstance(date, int | float | np.number) or pd.isna(parsed):
-        raise PairError(f"{date!r} is not a date; {HINT}")
-    return parsed.tz_localize(None)
+def _parse(date: object, day_first: bool | None) -> pd.Timestamp:
+    """Date in UTC without a time zone."""
+    try:
+        return pd.Timestamp(parse_date(date, day_first))
+    except DateError as error:
+        raise PairError(f"{date!r} {error}; {HINT} (YYYY-MM-DD)") from None
 
 
 def _date_of(image: Picture) -> Any:
-    """Date in the coordinate ``time`` of a DataArray, or in the name of a file."""
+    """Date in the coordinate ``time`` of a DataArray, in a table, or in the name of a file."""
     if isinstance(image, xr.DataArray) and "time" in image.coords and image.time.size == 1:
         return image.time.values.ravel()[0]
     if not isinstance(image, str | Path):
@@ -80,6 +81,9 @@ def _date_of(image: Picture) -> Any:
     path = Path(name.partition("?")[0] if "://" in name else name)
     files = find_images(path, "") if path.is_dir() else []
     date = next(filter(None, map(read_date, (path, *files))), None)
+    listed = look_up(path).date
+    if listed and not (date and date.date() == listed.date()):  # a name may add the time of day
+        return listed
     if date is None:
-        raise PairError(f"{path.name} has no date in its name; {HINT}")
+        raise PairError(f"{path.name} {describe_undated(path.stem)}; {HINT}")
     return date

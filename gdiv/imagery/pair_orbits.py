@@ -1,13 +1,12 @@
 """Relative orbit of an image of a pair, from a table beside it, its tags or its name."""
 
-import warnings
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from gdiv.imagery.folder import TABLE
 from gdiv.imagery.orbits import orbit_in_path, read_orbit
-from gdiv.imagery.tables import read_table
+from gdiv.imagery.scene_list import SCENE_LIST, look_up, parse_orbit
 
 __all__ = ["ORBIT_ADVICE", "find_orbit", "orbit_in_tags"]
 
@@ -15,7 +14,9 @@ __all__ = ["ORBIT_ADVICE", "find_orbit", "orbit_in_tags"]
 ORBIT_TAGS = ("relative_orbit", "sensing_orbit_number", "wrs_path")
 PRODUCT_TAGS = ("product_uri", "product_id")
 #: Printed where orbits are unknown.
-ORBIT_ADVICE = f"to check them, list them in a {TABLE} beside the images (columns file and orbit)"
+ORBIT_ADVICE = (
+    f"to check them, list them in a {SCENE_LIST} beside the images (columns file and orbit)"
+)
 
 
 def orbit_in_tags(tags: Mapping[Any, Any]) -> int | None:
@@ -38,8 +39,9 @@ def orbit_in_tags(tags: Mapping[Any, Any]) -> int | None:
     """
     for key, value in tags.items():
         name = str(key).lower()
-        if name.endswith(ORBIT_TAGS) and (orbit := _as_orbit(value)):
-            return orbit
+        with suppress(ValueError):
+            if name.endswith(ORBIT_TAGS) and (number := parse_orbit(value)):
+                return number
         if name.endswith(PRODUCT_TAGS) and (orbit := read_orbit(str(value), {})):
             return orbit
     return None
@@ -62,23 +64,4 @@ def find_orbit(image: Any, tagged: int | None) -> int | None:
     """
     if not isinstance(image, str | Path):
         return tagged
-    return _orbit_in_table(Path(image)) or tagged or orbit_in_path(Path(image))
-
-
-def _orbit_in_table(path: Path) -> int | None:
-    """Orbit of a file in the table of its folder."""
-    file = path.parent / TABLE
-    try:
-        table = read_table(file, text_columns=("file",)) if file.is_file() else None
-    except (OSError, ValueError) as error:
-        warnings.warn(f"the orbits in {file} could not be read ({error})", stacklevel=2)
-        return None
-    if table is None or not {"file", "orbit"} <= set(table):
-        return None
-    return next(map(_as_orbit, table.orbit[table.file == path.name]), None)
-
-
-def _as_orbit(value: Any) -> int | None:
-    """Number in a value such as 65, 65.0 or "R065"."""
-    text = str(value).strip().removeprefix("R").removesuffix(".0")
-    return int(text) if text.isdecimal() else None
+    return look_up(Path(image)).orbit or tagged or orbit_in_path(Path(image))

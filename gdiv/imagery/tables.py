@@ -1,46 +1,283 @@
-"""Read tables that were typed by hand or saved by a spreadsheet."""
+"""Read tables that were typed by hand or saved by a spreadsheet, cell by cell."""
 
-import csv
-import io
+import math
+import re
+import unicodedata
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 import pandas as pd
-from pandas.errors import ParserWarning
 
-from gdiv.files import read_text
+from gdiv.imagery.dates import DateError, day_comes_first, parse_date
+from gdiv.imagery.sheets import Rows, TableError, clean_cell, read_rows
+from gdiv.wording import listed
 
-__all__ = ["read_table"]
+__all__ = ["Table", "TableError", "open_table", "read_table", "table_of_frame"]
 
-#: Separators of columns that spreadsheets write.
-SEPARATORS = ",;\t"
+#: Cells that stand for a missing number or date.
+MISSING = re.compile(r"[-–—−?./]*|#?n[./]? ?[ad]\.?|nan|nat|null|none|k\. ?a\.|lost|-9999+(\.0*)?")
+#: A number with marks between its digits, and the text after it.
+NUMBER = re.compile(r"([+-]?[.,]?\d(?:[\d.,]|['’ ]\d{3}(?!\d))*(?:e[+-]?\d+)?) ?(.*)")
+#: A number whose only mark may separate decimals or thousands.
+EITHER_MARK = re.compile(r"[+-]?[1-9]\d{0,2}([.,])\d{3}")
+#: First cell of a row that summarises the others.
+TOTAL = re.compile(
+    r"(grand |sub)?totale?s?|sum(me|s)?|sommes?|gesamt\w*|mean|average|avg|median|mittelwert"
+    r"|durchschnitt|moyenne|std|min|max"
+)
+#: Unit in a heading: in brackets, or at its end.
+UNIT = re.compile(r"[(\[](.*)[)\]]|(?:,|[ _]in)?[ _]([cdkm]?m(?:[ _/].*|a|yr?|d)?|deg\w*|dd|utc)$")
+#: Cell in a row of units below the column names.
+UNIT_CELL = re.compile(r"[(\[].*[)\]]|[cdkm]?m([ /].*)?|°.?|deg\w*|y{4}.*|dd\W.*|-|units?")
+
+
+@dataclass
+class Table:
+    """Cells of a table, and their places for messages.
+
+    Attributes
+    ----------
+    name : str
+        Name of the file.
+    cells : pandas.DataFrame
+        Cells as they were written, by number of the row; empty text for an empty cell.
+    headings : dict
+        Heading of each column as it was written.
+    units : dict
+        Unit in or below each heading; empty without one.
+    letters : dict
+        Letter of each column in a spreadsheet; none for other sources.
+    separator : str
+        Separator of the columns of a text file.
+    subject : callable
+        Words for the thing that a row describes, from the number of the row.
+    """
+
+    name: str
+    cells: pd.DataFrame
+    headings: dict[str, str]
+    units: dict[str, str]
+    letters: dict[str, str] = field(default_factory=dict)
+    separator: str = ""
+    subject: Callable[[int], str] = lambda _: "the row"
+
+    def fault(self, row: int, column: str, problem: str) -> TableError:
+        """Make an error that names a cell.
+
+        Parameters
+        ----------
+        row : int
+            Number of the row.
+        column : str
+            Name of the column.
+        problem : str
+            Words that follow "which", with the fix.
+
+        Returns
+        -------
+        TableError
+            Error to raise.
+        """
+        cell = f"cell {self.letters[column]}{row}" if self.letters else f"row {row}"
+        content = f"{self.subject(row)} has the {self.headings[column]} '{self.cells[column][row]}'"
+        return TableError(f"{self.name}, {cell}: {content}, which {problem}")
+
+    def parse(self, column: str, read: Callable[[Any], Any]) -> pd.Series:
+        """Read the cells of a column.
+
+        Parameters
+        ----------
+        column : str
+            Name of the column.
+        read : callable
+            Converts one cell, or raises a ValueError with the `problem` of `fault`.
+
+        Returns
+        -------
+        pandas.Series
+            Values; None for an empty cell, a dash, "n/a" and the like.
+        """
+        values = []
+        for row, cell in self.cells[column].items():
+            try:
+                values.append(None if MISSING.fullmatch(str(cell).lower()) else read(cell))
+            except ValueError as error:
+                raise self.fault(row, column, str(error)) from None
+        return pd.Series(values, self.cells.index, object)
+
+    def numbers(self, column: str, factor: Callable[[str], float] | None = None) -> pd.Series:
+        """Read a column of numbers with a decimal point or comma, and marks between thousands.
+
+        Parameters
+        ----------
+        column : str
+            Name of the column.
+        factor : callable, optional
+            Factor that converts a unit, or raises a ValueError. By default units are rejected.
+
+        Returns
+        -------
+        pandas.Series
+            Floats; NaN where a number is missing.
+        """
+        # The comma of 1,234 is a decimal mark if it is one in this column, or else in others.
+        others = self.cells.drop(columns="name", errors="ignore").head(1000).to_numpy().ravel()
+        decimals = _decimal_marks(self.cells[column]) or _decimal_marks(others)
+        decimals = decimals or {".", "," if self.separator == ";" else "."}
+
+        def read(cell: object) -> float:
+            number, unit = _read_number(cell, decimals)
+            if factor:
+                return number * factor(unit or self.units[column])
+            if unit:
+                raise ValueError("is not a number")
+            return number
+
+        return self.parse(column, read).astype(float)
+
+    def dates(self, column: str) -> pd.Series:
+        """Read a column of dates, as `gdiv.imagery.dates.parse_date` does.
+
+        Parameters
+        ----------
+        column : str
+            Name of the column.
+
+        Returns
+        -------
+        pandas.Series
+            Dates in UTC; NaT where a date is missing.
+        """
+        day_first = day_comes_first(self.cells.to_numpy().ravel())
+
+        def read(cell: object) -> object:
+            try:
+                return parse_date(str(cell).removesuffix(".0"), day_first)
+            except DateError as error:
+                raise ValueError(f"{error}; write it as YYYY-MM-DD") from None
+
+        return self.parse(column, read).astype("datetime64[ns]")
+
+    def infer(self, column: str) -> pd.Series:
+        """Read a column of unknown meaning.
+
+        Parameters
+        ----------
+        column : str
+            Name of the column.
+
+        Returns
+        -------
+        pandas.Series
+            Numbers if all cells are numbers, otherwise the cells; NaN for empty ones.
+        """
+        with suppress(TableError):
+            numbers = self.numbers(column)
+            return numbers.astype(int) if (numbers % 1 == 0).all() else numbers
+        return self.cells[column].where(self.cells[column] != "").infer_objects()
+
+
+def open_table(path: Path, columns: Mapping[str, str]) -> Table:
+    """Open a table, without the titles above it and the totals and remarks within it.
+
+    Parameters
+    ----------
+    path : Path
+        Text file with any usual separator, or a workbook.
+    columns : mapping
+        By name of a column, patterns of its usual headings, best first and separated by spaces.
+        Headings are compared in lower case, with letters and digits only.
+
+    Returns
+    -------
+    Table
+        Other columns are named by their heading in lower case.
+
+    Raises
+    ------
+    TableError
+        If the file cannot be read, a heading is repeated, or a row has more cells than headings.
+    """
+    from openpyxl.utils import get_column_letter
+
+    def score(row: list[object]) -> int:
+        filled = [str(cell) for cell in row if cell != ""]
+        if columns:
+            return len(_recognise(filled, columns))
+        return min(sum(not re.fullmatch(r"[\d.,]+", text) for text in filled), 2)
+
+    rows, separator = read_rows(path, score)
+    header = rows.pop(min(rows))
+    table, places = _name_columns(path.name, [str(cell) for cell in header], columns)
+    table.separator = separator
+    table.letters = {name: get_column_letter(place + 1) for name, place in places.items()}
+    for number, row in rows.items():
+        if separator and any(row[len(header) :]) and not str(row[0]).startswith("#"):
+            raise TableError(
+                f"{path.name}, row {number} has {len(row)} cells for {len(header)} columns; "
+                f"decimals need a point, or semicolons between columns"
+            )
+        row += [""] * (len(header) - len(row))
+    cells = {
+        n: [row[place] for place in places.values()] for n, row in rows.items() if row != header
+    }
+    if cells and _are_units(cells[min(cells)]):
+        for name, unit in zip(places, cells.pop(min(cells)), strict=True):
+            table.units[name] = table.units[name] or str(unit).lower().strip("()[]-")
+    cells = _without_remarks(cells, path.name)
+    table.cells = pd.DataFrame(list(cells.values()), list(cells), list(places), object)
+    return table
+
+
+def table_of_frame(frame: pd.DataFrame, name: str, columns: Mapping[str, str]) -> Table:
+    """Treat a DataFrame, such as the attributes of a vector file, as a table.
+
+    Parameters
+    ----------
+    frame : pandas.DataFrame
+        Rows, which are numbered from 1.
+    name : str
+        Its name in messages.
+    columns : mapping
+        As for `open_table`.
+
+    Returns
+    -------
+    Table
+        Its cells.
+    """
+    table, places = _name_columns(name, [str(heading) for heading in frame], columns)
+    cells = frame.iloc[:, list(places.values())].astype(object)
+    values = [list(map(clean_cell, row)) for row in cells.where(cells.notna(), "").to_numpy()]
+    table.cells = pd.DataFrame(values, range(1, len(frame) + 1), list(places), object)
+    return table
 
 
 def read_table(path: str | Path, text_columns: Sequence[str] = ()) -> pd.DataFrame:
-    """Read a table with one line of column names.
-
-    Spreadsheets separate columns by commas, semicolons or tabs, depending on the language of the
-    user and the chosen format. With semicolons, numbers may have a decimal comma.
+    """Read a table with one row of column names, as `open_table` does.
 
     Parameters
     ----------
     path : str or Path
-        File in any encoding that `gdiv.files.read_text` reads.
+        Text file or workbook.
     text_columns : sequence of str
         Columns that are kept as text even if they contain only numbers.
 
     Returns
     -------
     pandas.DataFrame
-        One row per line. Column names are in lower case.
+        Column names are in lower case.
 
     Raises
     ------
     OSError
-        If the file cannot be read.
+        If the file does not exist.
     ValueError
-        If its first line does not name the columns, or another line has more columns.
+        If it is not a table.
 
     Examples
     --------
@@ -52,28 +289,110 @@ def read_table(path: str | Path, text_columns: Sequence[str] = ()) -> pd.DataFra
         name  speed
     0  Tacul   61.5
     """
-    content = read_text(path).replace("\r\n", "\n").replace("\r", "\n").lstrip()
-    if content[:4].lower() == "sep=":  # a line for Excel, which states the separator
-        content = content.partition("\n")[2]
-    header = content.partition("\n")[0]
-    separator = max(SEPARATORS, key=header.count)
-    (names,) = csv.reader([header], delimiter=separator, skipinitialspace=True)
-    try:
-        with warnings.catch_warnings():
-            warnings.simplefilter("error", ParserWarning)  # more columns than names
-            table = pd.read_csv(
-                io.StringIO(content),
-                sep=separator,
-                decimal="," if separator == ";" else ".",
-                names=[name.strip().lower() for name in names],
-                header=0,
-                index_col=False,
-                dtype=dict.fromkeys(text_columns, str),
-                skipinitialspace=True,
+    Path(path).stat()
+    table = open_table(Path(path), {})
+    texts = table.cells.astype(str).where(table.cells != "")
+    values = {name: texts[name] if name in text_columns else table.infer(name) for name in texts}
+    return pd.DataFrame(values).reset_index(drop=True)
+
+
+def _recognise(headings: Sequence[str], columns: Mapping[str, str]) -> dict[str, list[int]]:
+    """Places of the headings that fit each column best."""
+    places: dict[str, list[int]] = {}
+    # Brackets may hold a unit, as in "x (m)", or part of the name, as in "x (end)".
+    plain = [unicodedata.normalize("NFKD", heading.lower()) for heading in headings[:256]]
+    for keys in (plain, [UNIT.sub("", heading[:100]) for heading in plain]):
+        taken = {place for found in places.values() for place in found}
+        letters = {n: re.sub(r"[\W_]", "", key) for n, key in enumerate(keys) if n not in taken}
+        for name, patterns in columns.items():
+            for pattern in (name.replace("_", ""), *patterns.split()):
+                found = [n for n, key in letters.items() if re.fullmatch(pattern, key)]
+                if found:
+                    places.setdefault(name, found)
+    return places
+
+
+def _name_columns(
+    file: str, headings: list[str], columns: Mapping[str, str]
+) -> tuple[Table, dict[str, int]]:
+    """A table without cells, and the place of each of its columns."""
+    places = {}
+    for name, (place, *others) in _recognise(headings, columns).items():
+        if others:
+            raise TableError(
+                f"{file} has two columns for {name}, '{headings[place]}' (column {place + 1}) and "
+                f"'{headings[others[0]]}' (column {others[0] + 1}); rename or remove one"
             )
-    except (ValueError, ParserWarning):  # a title above the names, or a decimal comma
-        raise ValueError(
-            f"the first line of {path} must name each column once, and no line may have more "
-            f"columns; decimals need a point, or semicolons between columns"
-        ) from None
-    return table.dropna(how="all").map(lambda cell: cell.strip() if isinstance(cell, str) else cell)
+        places[name] = place
+    for place, heading in enumerate(headings[:256]):
+        if heading and place not in places.values():
+            places.setdefault(heading.lower(), place)
+    places = dict(sorted(places.items(), key=lambda item: item[1]))
+    written = {name: headings[place] for name, place in places.items()}
+    found = {name: UNIT.search(heading[:100].lower()) for name, heading in written.items()}
+    units = {name: unit[1] or unit[2] or "" if unit else "" for name, unit in found.items()}
+    return Table(file, pd.DataFrame(), written, units), places
+
+
+def _are_units(row: list[object]) -> bool:
+    """Check whether a row has units and no values."""
+    texts = [str(cell).lower() for cell in row]
+    has_values = any(re.match(r"[+-]?\d", text) for text in texts)
+    return not has_values and any(UNIT_CELL.fullmatch(text) for text in texts if text != "-")
+
+
+def _without_remarks(rows: Rows, file: str) -> Rows:
+    """Rows other than totals and lines of text, which are named in a warning."""
+    kept: Rows = {}
+    remarks = []
+    for number, row in reversed(rows.items()):
+        filled = [str(cell) for cell in row if cell != ""] or [""]
+        is_short = len(filled) < len(row)
+        words = [text.lower().strip(":") for text in filled if text[:1].isalpha()] or [""]
+        label = words[0].partition(" ")[0] if is_short else words[0]
+        is_total = (TOTAL.fullmatch(label) and not kept) or (label.endswith("total") and is_short)
+        is_file = re.search(r"\.[a-z]\w\w+$", filled[0], re.IGNORECASE)
+        is_text = is_short and len(filled) == 1 and not is_file
+        if is_total or is_text or filled[0].startswith("# "):
+            remarks.append(f"{number} ({filled[0][:40]})")
+        else:
+            kept[number] = row
+    if remarks:
+        message = f"{file}: left out as a total or a remark: row {listed(remarks[::-1])}"
+        warnings.warn(message, stacklevel=3)
+    return dict(reversed(kept.items()))
+
+
+def _split_number(cell: object) -> tuple[str, str]:
+    """Digits with their points and commas, and the text after them."""
+    text = re.sub(r"[−–]", "-", unicodedata.normalize("NFKC", str(cell)).lower())
+    match = NUMBER.fullmatch(text)
+    return (re.sub(r"['’ ]", "", match[1]), match[2]) if match else ("", text)
+
+
+def _decimal_marks(cells: Iterable[object]) -> set[str]:
+    """Decimal marks of the numbers that can be read in one way only."""
+    marks = set()
+    for digits, rest in (_split_number(cell) for cell in cells if isinstance(cell, str)):
+        last = re.findall(r"[.,]", digits)[-1:]
+        if last and digits.count(last[0]) == 1 and not EITHER_MARK.fullmatch(digits) and not rest:
+            marks.add(last[0])
+    return marks
+
+
+def _read_number(cell: object, decimals: set[str]) -> tuple[float, str]:
+    """Number of a cell and its unit, given the decimal marks of the table."""
+    digits, unit = _split_number(cell)
+    either = EITHER_MARK.fullmatch(digits)
+    if either and either[1] not in decimals and isinstance(cell, str):
+        whole, decimal = digits.replace(either[1], ""), digits.replace(",", ".")
+        raise ValueError(f"may be {whole} or {decimal}; write it like the other numbers")
+    for thousands, mark in (",.", ".,"):
+        grouped = rf"[+-]?[1-9]\d{{0,2}}([{thousands}]\d{{3}})+([{mark}]\d*)?"
+        if not either and re.fullmatch(grouped, digits):
+            digits = digits.replace(thousands, "")
+            break
+    with suppress(ValueError):
+        if math.isfinite(number := float(digits.replace(",", "."))):
+            return number, unit
+    raise ValueError("is not a number")

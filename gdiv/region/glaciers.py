@@ -12,7 +12,7 @@ from pydantic import ValidationError
 
 from gdiv.catalog import Glacier
 from gdiv.imagery.masks import SURROUNDINGS
-from gdiv.imagery.outlines import RGI_COLUMNS, read_vector
+from gdiv.imagery.outlines import RGI_COLUMNS, VectorError, middle_of_years, read_inventory
 from gdiv.imagery.pixel_checks import utm_code
 from gdiv.imagery.placement import box_polygon
 from gdiv.study.own_glacier import key_of
@@ -70,13 +70,9 @@ def describe_glaciers(
         If the file cannot be read, or has no glacier of that size.
     """
     try:
-        ice = read_vector(outlines)
-    except Exception as error:  # each driver raises its own errors
-        raise StudyError(f"the outlines {outlines} could not be read: {error}") from None
-    if ice.crs is None:
-        raise StudyError(f"the outlines {outlines} have no CRS; assign one: ogr2ogr -a_srs EPSG:…")
-    ice = ice[ice.geometry.notna() & ice.geom_type.isin(("Polygon", "MultiPolygon"))]
-    ice = ice.set_geometry(ice.make_valid()).to_crs(4326)
+        ice = read_inventory(outlines, middle_of_years(years)).to_crs(4326)
+    except VectorError as error:
+        raise StudyError(f"the {error}") from None
     ice = ice.assign(km2=ice.to_crs(EQUAL_AREA).area / KM2).reset_index(drop=True)
     ice["identifier"] = _identifiers(ice)
     chosen = ice[ice.km2 >= min_area].sort_values("km2", ascending=False)
@@ -87,6 +83,8 @@ def describe_glaciers(
     entries: dict[str, dict[str, Any]] = {}
     for row in chosen.itertuples():
         key = key_of(str(row.identifier))
+        if key in entries or key == folder.name:  # identifiers may differ by case or signs alone
+            key += f"-{row.Index + 1}"
         entry = _entry(row, years, season)
         _check(key, entry)
         around = ice[ice.intersects(box_polygon(entry["bbox"]))]

@@ -3,7 +3,7 @@
 import hashlib
 from collections import Counter
 from collections.abc import Sequence
-from datetime import date, timedelta
+from datetime import date, datetime, timedelta
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -11,6 +11,7 @@ from typing import Any
 import geopandas as gpd
 import shapely
 import yaml
+from odc.geo.geobox import GeoBox
 
 from gdiv.catalog import Season
 from gdiv.escaping import escape_file_name
@@ -19,7 +20,7 @@ from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.imagery.folder import SceneFile
 from gdiv.imagery.grid import grid_crs
 from gdiv.imagery.masks import SURROUNDINGS
-from gdiv.imagery.outlines import VectorError, read_polygons
+from gdiv.imagery.outlines import VectorError, middle_of_years, read_polygons
 from gdiv.imagery.placement import utm_half
 from gdiv.study.workspace import StudyError
 
@@ -69,21 +70,19 @@ def describe_glacier(
         If the outline cannot be read or lies outside the scenes, or the dates allow no pair.
     """
     projection = Counter(grid_crs(scene.grid) for scene in scenes).most_common(1)[0][0]
+    days = sorted({scene.moment.date() for scene in scenes})
+    if len(days) < 2:
+        raise StudyError("a study needs scenes of at least two dates; add scenes of another day")
+    timing = _timing(days, _longest_interval(scenes))
     chosen = [scene for scene in scenes if scene.grid.crs == projection]
-    box = _box(chosen, outline)
+    box = _box(chosen, outline, middle_of_years(timing["years"]["validation"]))
     entry: dict[str, Any] = {"label": label, "country": "", "bbox": box}
     if projection.epsg is None:
         entry["wkt"] = projection.to_wkt()
     else:
         # Landsat uses northern UTM zones in the southern hemisphere as well.
         entry["epsg"] = utm_half(projection.epsg, is_southern=box[1] + box[3] < 0)
-    days = sorted({scene.moment.date() for scene in chosen})
-    if len(days) < 2:
-        raise StudyError(
-            "a study needs scenes of at least two dates in one projection; to reproject others: "
-            "gdalwarp -r cubic -t_srs EPSG:CODE in.tif out.tif"
-        )
-    return entry | _timing(days, _longest_interval(chosen)) | {"speed": [0, max_speed]}
+    return entry | timing | {"speed": [0, max_speed]}
 
 
 def write_catalog(folder: Path, key: str, entry: dict[str, Any]) -> Path:
@@ -152,23 +151,23 @@ def key_of(name: str) -> str:
     return escape_file_name(name) or "glacier"
 
 
-def _box(scenes: Sequence[SceneFile], outline: Path) -> list[float]:
+def _box(scenes: Sequence[SceneFile], outline: Path, when: datetime) -> list[float]:
     """Box of the outline and its surroundings within the scenes, degrees."""
-    grid = scenes[0].grid
-    projection = grid_crs(grid)
-    try:
-        ice = read_polygons(outline, "outline", grid)
-    except VectorError as error:
-        raise StudyError(f"the {error}") from None
-    except Exception as error:  # each driver raises its own errors
-        raise StudyError(f"the outline {outline} could not be read: {error}") from None
-    if ice.empty:
-        raise StudyError(f"the outline {outline} contains no polygons")
+    projection = grid_crs(scenes[0].grid)
     extents = [shapely.box(*scene.grid.boundingbox) for scene in scenes]
     scene_extent = shapely.box(*shapely.union_all(extents).bounds)
+    size = abs(scenes[0].grid.resolution.x)
+    grid = GeoBox.from_bbox(scene_extent.bounds, projection, resolution=size)
+    try:
+        ice = read_polygons(outline, "outline", grid, when=when)
+    except VectorError as error:
+        raise StudyError(f"the {error}") from None
     shown = ice[ice.intersects(scene_extent)]  # the file may contain other glaciers
     if shown.empty:
-        raise StudyError(f"the outline {outline} is outside the scenes; check its CRS and position")
+        raise StudyError(
+            f"the outline {outline} is outside the scenes or contains no polygons; check its CRS "
+            f"and position"
+        )
     around = shapely.box(*shown.total_bounds).buffer(SURROUNDINGS)
     part = gpd.GeoSeries([around.intersection(scene_extent)], crs=projection.to_wkt()).to_crs(4326)
     west, south, east, north = part.total_bounds

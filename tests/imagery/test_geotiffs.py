@@ -154,9 +154,9 @@ def test_dask_arrays_and_series_of_shapes_are_accepted():
 
 
 def test_ambiguous_dates_are_rejected():
-    """Pandas reads 03.08.2020 as 8 March."""
-    with pytest.raises(PairError, match=r"'03\.08\.2020' is not a date"):
-        gdiv.open_pair(VALUES, VALUES, geobox=GRID, dates=("03.08.2020", "31.08.2020"))
+    """Pandas reads 03/08/2020 as 8 March."""
+    with pytest.raises(PairError, match="'03/08/2020' may be 2020-08-03 or 2020-03-08"):
+        gdiv.open_pair(VALUES, VALUES, geobox=GRID, dates=("03/08/2020", "03/08/2021"))
 
 
 @pytest.mark.parametrize(("epsg", "left", "top"), [(3413, 0, 0), (2056, 2640000, 1140000)])

@@ -70,9 +70,9 @@ def test_a_shapefile_without_projection_is_rejected_with_a_remedy(
 ):
     gpd.read_file(twin_folder / "outline.geojson").to_file(tmp_path / "a.shp")
     (tmp_path / "a.prj").unlink()
-    with pytest.raises(outlines.VectorError, match="has no CRS; .*ogr2ogr"):
+    with pytest.raises(outlines.VectorError, match="has no CRS; .*set_crs"):
         outlines.read_outline(tmp_path / "a.shp", glacier, twin["grid"])
-    with pytest.raises(outlines.VectorError, match="has no CRS; .*ogr2ogr"):
+    with pytest.raises(outlines.VectorError, match="has no CRS; .*set_crs"):
         outlines.read_polygons(tmp_path / "a.shp", "outline", twin["grid"])
 
 
@@ -115,7 +115,7 @@ def test_a_broken_geojson_is_named(twin, glacier, tmp_path):
     assert "vsimem" not in str(error.value)
 
 
-def test_the_layer_with_polygons_is_read_and_several_are_rejected(twin, twin_folder, tmp_path):
+def test_layers_of_other_content_are_left_out(twin, twin_folder, tmp_path):
     """Readers take the first layer, which may contain stakes or a moraine."""
     ice = gpd.read_file(twin_folder / "outline.geojson")[["geometry"]]
     path = tmp_path / "project.gpkg"
@@ -123,8 +123,8 @@ def test_the_layer_with_polygons_is_read_and_several_are_rejected(twin, twin_fol
     ice.to_file(path, layer="glacier")
     assert outlines.read_polygons(path, "outline", twin["grid"]).area.sum() > 0
     ice.to_file(path, layer="moraine")
-    with pytest.raises(outlines.VectorError, match=r"several layers \(glacier, moraine\); extract"):
-        outlines.read_polygons(path, "outline", twin["grid"])
+    with pytest.warns(UserWarning, match="as outline: glacier; left out by their names: moraine"):
+        assert set(outlines.read_polygons(path, "outline", twin["grid"]).gdiv_layer) == {"glacier"}
 
 
 def test_rock_within_the_ice_of_a_glims_download_is_not_ice(twin, glacier, tmp_path):
@@ -139,6 +139,8 @@ def test_rock_within_the_ice_of_a_glims_download_is_not_ice(twin, glacier, tmp_p
         {"line_type": ["glac_bound", "intrnl_rock"]}, geometry=[ice, rock], crs=4326
     ).to_file(folder / "glims_polygons.shp")
     archive = shutil.make_archive(str(tmp_path / "glims"), "zip", tmp_path / "files")
-    mask = make_masks(outlines.read_outline(archive, glacier, twin["grid"]), twin["grid"]).glacier
+    with pytest.warns(UserWarning, match=r"rock is subtracted from the ice \(1 polygon\)"):
+        outline = outlines.read_outline(archive, glacier, twin["grid"])
+    mask = make_masks(outline, twin["grid"]).glacier
     height, width = mask.shape
     assert mask.any() and not mask[height // 2, width // 2]
