@@ -484,18 +484,20 @@ profiles:
     source: twin
     usable_scenes: [2, 3, 3]
     max_pairs: 4
-    tile: 128
-    train_steps: 4
+    tile: 64
+    train_steps: 8
     batch: 2
     matchers: [horn-schunck, raft, correlation, dis]
+    chain: {split: space}
   demo:
     label: the twin with all matchers of the study; takes about 7 minutes on two idle cores; the default
     source: twin
     usable_scenes: [4, 6, 8]
     max_pairs: 12
-    tile: 128
-    train_steps: 40
-    matchers: [horn-schunck, raft, correlation, dis, tv-l1, ilk]
+    tile: 64
+    train_steps: 600
+    matchers: [horn-schunck, raft, raft-alone, correlation, dis, tv-l1, ilk]
+    chain: {split: space} # the steps of the profile paper, with the small RAFT, scored on unseen ice
   full:
     label: the real archive; takes hours and needs a GPU for training. Pairs follow the rule of the glacier, within one orbit and with similar sun
     source: earth-search-c1 # reprocessed with one elevation model, except for the seasons that are filled
@@ -504,9 +506,10 @@ profiles:
     tile: 256
     train_steps: 20000
     batch: 8
-    matchers: [horn-schunck, raft, correlation, dis, tv-l1, ilk]
+    matchers: [horn-schunck, raft, raft-alone, correlation, dis, tv-l1, ilk]
+    chain: {split: space}
   paper:
-    label: as `full`, but pairs every scene of one season with every scene of the next, as in the paper
+    label: the paper's method at its size, with every pair of two seasons and a RAFT of the original size; needs a GPU
     source: earth-search-c1 # reprocessed with one elevation model, except for the seasons that are filled
     early_source: planetary-computer
     pairing: paper
@@ -514,4 +517,14 @@ profiles:
     tile: 256
     train_steps: 20000
     batch: 8
-    matchers: [horn-schunck, raft, correlation, dis, tv-l1, ilk]
+    matchers: [horn-schunck, raft, raft-alone, correlation, dis, tv-l1, ilk]
+    chain: # the band is the `image` of the source, near infrared
+      filter: sobel # or sobel-magnitude, none
+      mask: before # or after
+      registration: false
+      labels: paper # or quadratic, robust
+      reliable_only: false
+      split: random # or space, date
+      rotations: true
+      network: paper # or small, gdiv
+      mosaic: mean # or median, robust

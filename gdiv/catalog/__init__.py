@@ -1,5 +1,6 @@
 """The catalog: glaciers, sources of scenes, and profiles of the study."""
 
+from gdiv.catalog.chain import Chain
 from gdiv.catalog.entries import CatalogError, Pairing, Season
 from gdiv.catalog.glacier import (
     Branch,
@@ -30,6 +31,7 @@ __all__ = [
     "Bucket",
     "Catalog",
     "CatalogError",
+    "Chain",
     "Front",
     "Glacier",
     "ItsLive",

@@ -5,6 +5,7 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import Field, PositiveInt, model_validator
 
+from gdiv.catalog.chain import Chain
 from gdiv.catalog.entries import CatalogError, Entry
 from gdiv.catalog.glacier import Glacier
 from gdiv.catalog.services import Bucket, Services
@@ -40,12 +41,16 @@ class Profile(Entry):
     tile: Annotated[int, Field(ge=64, le=1024, multiple_of=8)] = Field(
         256, description="side of a training tile, pixels"
     )
-    train_steps: PositiveInt = Field(description="steps of fine-tuning")
-    batch: PositiveInt = Field(4, description="samples per step of fine-tuning")
+    train_steps: PositiveInt = Field(description="steps of the training on labels")
+    batch: PositiveInt = Field(4, description="samples per step of the training")
     matchers: list[str] = Field(
         description="names of registered matchers, including horn-schunck, raft and dis"
     )
     seed: Annotated[int, Field(ge=0, lt=2**63)] = Field(0, description="seed of all random numbers")
+    chain: Chain = Field(
+        default_factory=Chain.model_construct,
+        description="steps of the paper's method; its band is the image of the source",
+    )
 
     @model_validator(mode="after")
     def _check_matchers(self) -> Self:

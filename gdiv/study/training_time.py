@@ -11,10 +11,8 @@ from gdiv.wording import counted
 
 __all__ = ["MAX_CPU_SECONDS", "describe_training", "estimate_training", "training_device"]
 
-#: Networks that notebook 04 trains, each for the steps of the profile.
-NETWORKS = 3
-#: Seconds of one core per pixel of a sample: 9 to 14 µs for tiles of 64 to 256 px on an AMD EPYC.
-SECONDS_PER_PIXEL = 11e-6
+#: Seconds of one core per pixel of a sample, by preset, on an AMD EPYC.
+SECONDS_PER_PIXEL = {"small": 8e-6, "gdiv": 11e-6, "paper": 130e-6}
 #: Speed grows with this power of the number of cores: two are 1.6 times as fast as one
 #: (results/networks.md). More cores were not measured, and are counted up to `MAX_CORES`.
 CORE_EXPONENT = 0.7
@@ -38,9 +36,9 @@ def estimate_training(profile: Profile, cores: int | None = None) -> float:
     float
         Elapsed time in seconds.
     """
-    pixels = NETWORKS * profile.train_steps * profile.batch * profile.tile**2
+    pixels = profile.train_steps * profile.batch * profile.tile**2
     speed: float = min(cores or count_cores(), MAX_CORES) ** CORE_EXPONENT
-    return pixels * SECONDS_PER_PIXEL / speed
+    return pixels * SECONDS_PER_PIXEL[profile.chain.network] / speed
 
 
 def describe_training(profile: Profile) -> str:
@@ -54,13 +52,12 @@ def describe_training(profile: Profile) -> str:
     Returns
     -------
     str
-        For example "3 networks of 20,000 steps, about 59 h on the CPU (2 cores)".
+        For example "20,000 steps, about 14 h on the CPU (2 cores)".
     """
     minutes = estimate_training(profile) / 60
     time = f"{max(minutes, 1):.0f} min" if minutes < 120 else f"{minutes / 60:.0f} h"
     return (
-        f"{NETWORKS} networks of {profile.train_steps:,} steps, about {time} on the CPU "
-        f"({counted(count_cores(), 'core')})"
+        f"{profile.train_steps:,} steps, about {time} on the CPU ({counted(count_cores(), 'core')})"
     )
 
 

@@ -16,7 +16,7 @@ __all__ = ["summarise_pairs", "training_arrays"]
 
 
 def training_arrays(
-    cube: xr.Dataset, labels: xr.Dataset, where: Mask
+    cube: xr.Dataset, labels: xr.Dataset, where: Mask, reliable_only: bool = True
 ) -> tuple[npt.NDArray[Any], list[tuple[int, int]], npt.NDArray[Any]]:
     """Load the arrays from which training tiles are cut.
 
@@ -31,6 +31,8 @@ def training_arrays(
         Displacement of the pairs, from `gdiv.match_pairs`.
     where : ndarray of bool, shape (H, W)
         Pixels whose labels are used for training.
+    reliable_only : bool, optional
+        If False, keep the labels that are not reliable.
 
     Returns
     -------
@@ -52,7 +54,7 @@ def training_arrays(
     u = (labels.u + labels.shift_x).values
     v = (labels.v + labels.shift_y).values
     flow = np.stack([u, v], axis=1)
-    learned = where & is_reliable(labels)
+    learned = where & (is_reliable(labels) if reliable_only else np.isfinite(u))
     flows = np.where(learned[:, None], flow, np.float32(np.nan)).astype(np.float32)
     return cube.reflectance.values, scenes, flows
 

@@ -31,7 +31,7 @@ def test_scenes_pairs_and_costs_are_reported_without_reading_or_writing(
     assert plan.training_seconds > plan.seconds > 0
     text = format_plan(plan)
     assert "training pairs: " in text and "MB to read and" in text
-    assert "training: 3 networks of 20,000 steps" in text
+    assert "training: 20,000 steps" in text
     assert "unknown until pixels are read" in text
     assert not list(tmp_path.iterdir())
 

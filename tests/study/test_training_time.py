@@ -27,7 +27,7 @@ def test_estimate_follows_steps_batch_tile_and_cores():
 
 def test_description_states_hours_or_minutes(monkeypatch):
     monkeypatch.setattr(training_time, "count_cores", lambda: 2)
-    assert describe_training(FULL) == "3 networks of 20,000 steps, about 59 h on the CPU (2 cores)"
+    assert describe_training(FULL) == "20,000 steps, about 14 h on the CPU (2 cores)"
     assert "about 1 min" in describe_training(load_catalog().profiles["smoke"])
 
 
@@ -78,7 +78,7 @@ def test_a_run_stops_before_any_notebook_and_its_advice_works(command, executed,
     assert main([*command, "--train-on-cpu"]) == 0
     assert [number for number in executed if executed[number].get("train_on_cpu")] == ["04"]
     printed = capsys.readouterr().out
-    assert "training: 3 networks of 1,000,000 steps" in printed and " h left" in printed
+    assert "training: 1,000,000 steps" in printed and " h left" in printed
 
 
 def test_a_finished_training_is_neither_refused_nor_repeated(command, executed):

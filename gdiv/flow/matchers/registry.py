@@ -42,6 +42,11 @@ ENTRY_POINTS = "gdiv.matchers"
 EXTRAS = {"torch": "train", "safetensors": "train"}
 #: Colour for unknown matcher names.
 GREY = "#777777"
+#: Label and colour of the results of `gdiv.velocity.chain`, which a study lists beside matchers.
+CHAIN_RESULTS = {
+    "paper-raft": ("RAFT, paper's method", "#332288"),
+    "paper-horn-schunck": ("Horn-Schunck, paper's method", "#44AA99"),
+}
 
 
 class UnknownMatcherError(FixableError, ValueError):
@@ -253,6 +258,8 @@ def matcher_label(name: str) -> str:
     'RAFT hybrid, mean'
     """
     known, comma, remark = name.partition(",")
+    if known in CHAIN_RESULTS:
+        return CHAIN_RESULTS[known][0] + comma + remark
     matcher = _matchers().get(known)
     return matcher.label + comma + remark if matcher else name
 
@@ -270,5 +277,7 @@ def matcher_colour(name: str) -> str:
     str
         Hexadecimal colour; grey for an unknown matcher.
     """
+    if name in CHAIN_RESULTS:
+        return CHAIN_RESULTS[name][1]
     matcher = _matchers().get(name)
     return matcher.colour if matcher else GREY

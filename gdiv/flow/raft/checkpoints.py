@@ -24,6 +24,7 @@ __all__ = [
     "fingerprint",
     "load_weights",
     "read_losses",
+    "read_seconds",
     "resume",
     "round_moments",
     "save_state",
@@ -157,6 +158,7 @@ def save_state(
     path: Path,
     compact: bool = False,
     losses: Sequence[float] = (),
+    seconds: float = 0.0,
 ) -> None:
     """Write the state of a training run from which `resume` continues it.
 
@@ -176,6 +178,8 @@ def save_state(
         Write the moments in bfloat16, for which `round_moments` must have rounded them.
     losses : sequence of float, optional
         Loss of each step since the last validation.
+    seconds : float, optional
+        CPU time of the run so far.
     """
     tensors = {f"network.{key}": value.contiguous() for key, value in network.state_dict().items()}
     for index, state in optimiser.state_dict()["state"].items():
@@ -184,7 +188,24 @@ def save_state(
             half = compact and key in MOMENTS
             tensors[f"optimiser.{index}.{key}"] = tensor.bfloat16() if half else tensor
     metadata = {"run": run, "history": json.dumps(history), "losses": json.dumps(list(losses))}
-    _write(tensors, path, metadata)
+    _write(tensors, path, metadata | {"seconds": str(seconds)})
+
+
+def read_seconds(path: Path) -> float:
+    """Read the CPU time of a run so far.
+
+    Parameters
+    ----------
+    path : Path
+        File that `save_state` wrote.
+
+    Returns
+    -------
+    float
+        Seconds.
+    """
+    with safe_open(path, "pt") as file:
+        return float(file.metadata().get("seconds", 0))
 
 
 def read_losses(path: Path) -> list[float]:
@@ -215,7 +236,7 @@ def round_moments(optimiser: torch.optim.Optimizer) -> None:
         AdamW with its state.
     """
     for state in optimiser.state.values():
-        for key in MOMENTS:
+        for key in state.keys() & MOMENTS:
             state[key].copy_(state[key].bfloat16())
 
 

@@ -53,6 +53,9 @@ class RaftConfig:
         Number of refinements. Many more than in training degrade the flow.
     errors : bool
         Also predict the scale of the error of each component.
+    half_steps : bool
+        Compute matching features and costs in steps of half a cell, which a network learns from
+        much sooner. `reach` and `radius` then count these steps. Needs a stride of 4.
     """
 
     channels: int = 1
@@ -74,6 +77,7 @@ class RaftConfig:
     first_flow: bool = True
     iterations: int = 4
     errors: bool = False
+    half_steps: bool = False
 
     @property
     def inputs(self) -> int:
@@ -100,6 +104,16 @@ class RaftConfig:
 PRESETS = {
     "gdiv": RaftConfig(),
     "refinement": RaftConfig(contrast=(2.0, 8.0), stride=2, errors=True),
+    "small": RaftConfig(
+        contrast=(5.0,),
+        narrow=16,
+        features=16,
+        fine=0,
+        reach=6,
+        radius=2,
+        iterations=2,
+        half_steps=True,
+    ),
     "paper": RaftConfig(
         contrast=(5.0,),
         stride=8,

@@ -8,12 +8,15 @@ import torch.nn.functional as F
 
 from gdiv.images.tensors import box_mean, pixel_grid, sample
 
-__all__ = ["CostVolume"]
+__all__ = ["CostVolume", "HalfStepCosts"]
 
 #: Side of the chip over which one of the planes of costs is averaged, in cells.
 CHIP = 5
 #: Cells of a row that are compared in one matrix product.
 RUN = 16
+#: The same side for costs in half steps, and their factor, which keeps the GRU from saturating.
+HALF_STEP_CHIP = 3
+HALF_STEP_SCALE = 0.3
 
 
 class CostVolume:
@@ -41,6 +44,9 @@ class CostVolume:
         Logarithm of the factor of the similarities; not used with all pairs.
     """
 
+    #: Steps of displacement, and features, per side of a cell.
+    steps = 1
+
     def __init__(
         self,
         first: torch.Tensor,
@@ -53,10 +59,10 @@ class CostVolume:
         self.radius = radius
         self.reach = reach
         batch, _, rows, columns = first.shape
-        self.shape = (batch, rows, columns)
+        self.shape = (batch, rows // self.steps, columns // self.steps)
         if reach:
             assert sharpness is not None, "costs near zero displacement need a sharpness"
-            self.planes = [_compare_nearby(first, second, reach, sharpness)]
+            self.planes = [_compare_nearby(first, second, reach, sharpness, self.steps)]
         else:
             self.planes = _compare_all_pairs(first, second, levels)
 
@@ -112,14 +118,45 @@ class CostVolume:
         return joined.permute(0, 3, 1, 2)
 
 
+class HalfStepCosts(CostVolume):
+    """Costs near zero displacement, from features with twice the resolution of the cells.
+
+    `reach` and `radius` count steps of half a cell; flows are in cells.
+    """
+
+    steps = 2
+
+    def expected_flow(self) -> torch.Tensor:
+        """Mean displacement under the softmax over each plane, ``(B, 2, h, w)`` in cells."""
+        return super().expected_flow() / self.steps
+
+    def lookup(self, flow: torch.Tensor) -> torch.Tensor:
+        """Read the costs in a window around a flow.
+
+        Parameters
+        ----------
+        flow : torch.Tensor, shape (B, 2, h, w)
+            Displacement in cells.
+
+        Returns
+        -------
+        torch.Tensor, shape (B, 2 (2 radius + 1)^2, h, w)
+            Costs; zero outside a plane.
+        """
+        return HALF_STEP_SCALE * super().lookup(self.steps * flow)
+
+
 def _compare_nearby(
-    first: torch.Tensor, second: torch.Tensor, reach: int, sharpness: torch.Tensor
+    first: torch.Tensor, second: torch.Tensor, reach: int, sharpness: torch.Tensor, steps: int
 ) -> torch.Tensor:
     """Planes of nearby displacements, ``(B h w, 2, 2 reach + 1, 2 reach + 1)``."""
     side = 2 * reach + 1
-    plane = sharpness.exp() * _cosines(_unit_features(first), _unit_features(second), reach)
-    # Displacements are the channels, and last in memory, which makes the mean fast.
-    chips = box_mean(plane.movedim(-1, 1), CHIP).movedim(1, -1)
+    cosines = _cosines(_unit_features(first), _unit_features(second), reach)
+    # Displacements are the channels, and last in memory, which makes the means fast.
+    if steps > 1:
+        cosines = F.avg_pool2d(cosines.movedim(-1, 1), steps).movedim(1, -1)
+    plane = sharpness.exp() * cosines
+    chips = box_mean(plane.movedim(-1, 1), HALF_STEP_CHIP if steps > 1 else CHIP).movedim(1, -1)
     return torch.stack([chips, plane], dim=3).view(-1, 2, side, side)
 
 

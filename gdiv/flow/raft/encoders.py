@@ -24,15 +24,25 @@ class Encoder(nn.Sequential):
         Residual blocks per resolution.
     norm : bool
         Normalise each channel of each image after every convolution.
+    shallow : bool, optional
+        Keep only the blocks of the first resolution; for a stride of 2.
     """
 
     def __init__(
-        self, inputs: int, outputs: int, narrow: int, stride: int, blocks: int, norm: bool
+        self,
+        inputs: int,
+        outputs: int,
+        narrow: int,
+        stride: int,
+        blocks: int,
+        norm: bool,
+        shallow: bool = False,
     ):
-        widths = [narrow, narrow * 3 // 2, narrow * 2][: 3 if stride == 8 else 2]
+        depth = 3 if stride == 8 else 2
+        widths = [narrow, narrow * 3 // 2, narrow * 2][: 1 if shallow else depth]
         layers: list[nn.Module] = [
             nn.Conv2d(inputs, narrow, 7, 2, 3),
-            nn.InstanceNorm2d(narrow) if norm else nn.Identity(),
+            _normalisation(narrow, norm),
             nn.ReLU(inplace=True),
         ]
         previous = narrow
@@ -45,18 +55,22 @@ class Encoder(nn.Sequential):
         super().__init__(*layers, nn.Conv2d(previous, outputs, 1))
 
 
+def _normalisation(channels: int, norm: bool) -> nn.Module:
+    """Instance normalisation; unlike ``InstanceNorm2d``, it keeps channels last in memory."""
+    return nn.GroupNorm(channels, channels, affine=False) if norm else nn.Identity()
+
+
 class _Residual(nn.Module):
     """Two convolutions with a shortcut; `norm` normalises each channel of each image."""
 
     def __init__(self, inputs: int, outputs: int, stride: int, norm: bool):
         super().__init__()
-        normalisation = nn.InstanceNorm2d if norm else nn.Identity
         self.body = nn.Sequential(
             nn.Conv2d(inputs, outputs, 3, stride, 1),
-            normalisation(outputs),
+            _normalisation(outputs, norm),
             nn.ReLU(inplace=True),
             nn.Conv2d(outputs, outputs, 3, 1, 1),
-            normalisation(outputs),
+            _normalisation(outputs, norm),
             nn.ReLU(inplace=True),
         )
         same = inputs == outputs and stride == 1

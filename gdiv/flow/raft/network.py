@@ -3,8 +3,9 @@
 The network has five parts: an encoder of matching features, an encoder of context, a cost volume,
 a recurrent update and a convex upsampling (Teed and Deng 2020,
 doi:10.1007/978-3-030-58536-5_24). `PRESETS` contains gdiv's own network and, as ``paper``, a RAFT
-of the original size: the paper that this study follows states no sizes. Ours differs
-because ice moves a few pixels per year, not hundreds:
+of the original size: the paper that this study follows states no sizes. ``small`` has the five
+parts at a size that learns in a minute or two on a CPU. gdiv's own network differs from the
+original because ice moves a few pixels per year, not hundreds:
 
 - Features have a quarter of the resolution instead of an eighth.
 - Costs are computed only for displacements within `reach` cells of zero, so that memory grows
@@ -30,7 +31,7 @@ from torch import nn
 from gdiv.conventions import MAX_BRIGHTNESS
 from gdiv.flow.raft.blocks import predict_in_blocks
 from gdiv.flow.raft.config import PRESETS, RaftConfig
-from gdiv.flow.raft.costs import CostVolume
+from gdiv.flow.raft.costs import CostVolume, HalfStepCosts
 from gdiv.flow.raft.encoders import Encoder
 from gdiv.flow.raft.gauss_newton import GaussNewton
 from gdiv.flow.raft.update import Update, Upsampling
@@ -49,6 +50,8 @@ BLOCK = 640
 #: Width of the halo of a block, in cells. The flow then agrees with that of the whole image to a
 #: few thousandths of a pixel.
 HALO = 16
+#: The halo of a tile is an eighth of its side, in multiples of this many pixels.
+TILE_HALO = 16
 
 
 class Raft(nn.Module):
@@ -62,8 +65,8 @@ class Raft(nn.Module):
     Raises
     ------
     ValueError
-        If the stride is not 2, 4 or 8, or if costs near zero displacement have more than one
-        pyramid level.
+        If the stride is not 2, 4 or 8, if costs near zero displacement have more than one
+        pyramid level, or if `half_steps` does not fit the other sizes.
     """
 
     def __init__(self, config: RaftConfig = PRESETS["gdiv"]):
@@ -75,10 +78,18 @@ class Raft(nn.Module):
                 "costs near zero displacement need one level; set levels=1 or reach=0, "
                 f"got reach {config.reach} and {config.levels} levels"
             )
+        if config.half_steps and (config.stride != 4 or not config.reach):
+            raise ValueError(
+                "half_steps needs stride=4 and a reach above 0, "
+                f"got stride {config.stride} and reach {config.reach}"
+            )
         self.config = config
         inputs = config.inputs
         sizes = (config.narrow, config.stride, config.blocks, config.norm)
-        self.matching = Encoder(inputs, config.features, *sizes)
+        fine_sizes = (config.narrow, config.stride // 2, config.blocks, config.norm, True)
+        self.matching = Encoder(
+            inputs, config.features, *fine_sizes if config.half_steps else sizes
+        )
         self.context = Encoder(inputs, 2 * config.hidden, *sizes)
         sharpness = torch.tensor(FIRST_SHARPNESS)
         self.sharpness = nn.Parameter(sharpness) if config.reach else None
@@ -161,7 +172,8 @@ class Raft(nn.Module):
         """Costs between the cells of two images."""
         config = self.config
         first, second = self.matching(torch.cat([reference, secondary])).chunk(2)
-        return CostVolume(first, second, config.reach, config.radius, config.levels, self.sharpness)
+        volume = HalfStepCosts if config.half_steps else CostVolume
+        return volume(first, second, config.reach, config.radius, config.levels, self.sharpness)
 
     def _upsample(self, flow: torch.Tensor, state: torch.Tensor, shape: torch.Size) -> torch.Tensor:
         """Flow in pixels, ``(B, 2, H, W)``, without the padding."""
@@ -184,7 +196,10 @@ def _error_layers(hidden: int) -> nn.Sequential:
 
 @torch.inference_mode()
 def predict_flow(
-    network: Raft, reference: npt.NDArray[np.floating], secondary: npt.NDArray[np.floating]
+    network: Raft,
+    reference: npt.NDArray[np.floating],
+    secondary: npt.NDArray[np.floating],
+    tile: int | None = None,
 ) -> npt.NDArray[np.float32]:
     """Predict the displacement between two images.
 
@@ -194,6 +209,9 @@ def predict_flow(
         Network, on any device. It is evaluated and then returned to its previous mode.
     reference, secondary : ndarray, shape (H, W) or (C, H, W)
         Brightness on any scale. NaN and values of 1e15 or more are no data.
+    tile : int, optional
+        Predict overlapping tiles of about this side, in pixels, and keep their centres. Give the
+        side of the training tiles for a network with instance normalisation.
 
     Returns
     -------
@@ -235,10 +253,13 @@ def predict_flow(
     images = np.where(np.abs(images) < MAX_BRIGHTNESS, images, np.float32(np.nan))
     training = network.training
     predict = partial(_predict_block, network.eval())
-    halo = HALO * network.config.stride
+    block, halo = BLOCK, HALO * network.config.stride
+    if tile is not None:
+        halo = TILE_HALO * max(tile // (8 * TILE_HALO), 1)
+        block = max(tile - 2 * halo, TILE_HALO) // 8 * 8
     torch.get_num_threads()  # the first call of PyTorch in a thread would undo the limit
     with without_nested_threads():
-        flow = predict_in_blocks(predict, images[0], images[1], BLOCK, halo)
+        flow = predict_in_blocks(predict, images[0], images[1], block, halo)
     network.train(training)
     return flow
 
@@ -249,6 +270,8 @@ def _predict_block(
     """Flow between two images of at most 1.5 blocks a side, as in `predict_flow`."""
     device = next(network.parameters()).device
     height, width = reference.shape[-2:]
+    if np.isnan(reference).all():  # as in most tiles of a masked scene
+        return np.zeros((4 if network.config.errors else 2, height, width), np.float32)
     pair = (
         torch.from_numpy(image.reshape(1, -1, height, width)).to(device)
         for image in (reference, secondary)

@@ -1,4 +1,4 @@
-"""Training loop: one frozen configuration and one function.
+"""Training loop: a frozen configuration, a function, and its steps for a loop of your own.
 
 Samples are drawn by their numbers with ``draw(numbers)``, which returns images ``(B, 2 C, H, W)``
 (the bands of the reference and then of the secondary, NaN no data) and flows ``(B, 2, H, W)``, NaN
@@ -10,7 +10,7 @@ import json
 import math
 import sys
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TypeAlias
@@ -21,14 +21,22 @@ import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 from tqdm import tqdm
 
-from gdiv.flow.raft.checkpoints import fingerprint, read_losses, resume, round_moments, save_state
-from gdiv.flow.raft.network import Raft
+from gdiv.flow.raft.checkpoints import (
+    fingerprint,
+    read_losses,
+    read_seconds,
+    resume,
+    round_moments,
+    save_state,
+)
+from gdiv.flow.raft.network import Raft, RaftConfig
 from gdiv.flow.training.checks import as_samples, hash_batch, valid_pixels
 from gdiv.flow.training.device import supports_bfloat16
 from gdiv.flow.training.losses import sequence_loss
+from gdiv.flow.training.muon import Muon
 from gdiv.flow.training.scores import Sample, score_network
 
-__all__ = ["Draw", "TrainConfig", "learning_rate", "train_network"]
+__all__ = ["Draw", "TrainConfig", "Training", "learning_rate", "train_network"]
 
 #: Offset between the first samples of consecutive seeds; larger than any run.
 SEED_STRIDE = 10**9
@@ -70,6 +78,8 @@ class TrainConfig:
     compact : bool
         Round the moments of AdamW to bfloat16 at every validation, so that its checkpoint takes
         8 instead of 12 bytes per weight.
+    muon : bool
+        Update the hidden convolutions with `gdiv.flow.training.muon.Muon` instead of AdamW.
     """
 
     steps: int = 200
@@ -82,6 +92,7 @@ class TrainConfig:
     validate_every: int = 50
     bf16: bool = True
     compact: bool = False
+    muon: bool = False
 
 
 def train_network(
@@ -138,48 +149,188 @@ def train_network(
     ValueError
         If the batch cannot be divided equally among the processes, or samples have the wrong form.
     """
-    if config.batch % _process_count():
-        raise ValueError(
-            f"a batch of {config.batch} cannot be split among {_process_count()} processes; "
-            "make it a multiple of their number"
-        )
-    validation = as_samples(validation, 2 * network.config.channels)
-    network.to(device).train()
-    optimiser = torch.optim.AdamW(network.parameters(), lr=config.rate, weight_decay=config.decay)
-    run = _run_identity(network, draw, config)
-    start, history = resume(network, optimiser, run, Path(checkpoint), device)
-    trainer = _Trainer(network, optimiser, config, device)
-    losses = read_losses(Path(checkpoint)) if start else []
-    begun = saved = time.monotonic()
-    for step in _steps(start, config.steps, title if trainer.rank == 0 else ""):
-        losses.append(trainer.train_step(step, draw))
-        done = step + 1
-        is_due = config.validate_every > 0 and done % config.validate_every == 0
-        if is_due or done == config.steps:
-            row = {
-                "step": done,
-                "loss": float(np.mean(losses)),
-                "validation": score_network(network, validation, device),
-            }
-            losses.clear()
-            history.append(row)
-            if config.compact:
-                round_moments(optimiser)
-            if trainer.rank == 0:
-                save_state(network, optimiser, run, history, Path(checkpoint), config.compact)
+    training = Training(network, draw, validation, config, checkpoint, device, title)
+    training.time_limit = seconds
+    if report is not None:
+        training.report = lambda row: report(_untimed(row))
+    for pair, truth in training:
+        valid = valid_pixels(pair, truth)
+        count = _sum_over_processes(valid.sum())
+        loss = sequence_loss(training.predict(pair), truth, valid, config.gamma, count)
+        # Gradients are averaged over the processes. Each process therefore multiplies its part of
+        # the mean over the whole batch by the number of processes.
+        training.update(_process_count() * loss)
+    return [_untimed(row) for row in training.history]
+
+
+def _untimed(row: dict[str, float]) -> dict[str, float]:
+    """A row of the history without the time, which differs between equal runs."""
+    return {name: value for name, value in row.items() if name != "seconds"}
+
+
+class Training:
+    """The batches of a training, for a loop of your own that validates, saves and resumes.
+
+    Iterating yields the images ``(B, 2 C, H, W)`` and flows ``(B, 2, H, W)`` of each remaining
+    step, on the device. Call `update` once per batch. Afterwards the network is in evaluation mode.
+
+    Parameters
+    ----------
+    network, draw, validation, config, checkpoint, device, title : various
+        As in `train_network`.
+
+    Attributes
+    ----------
+    history : list of dict
+        As `train_network` returns it, and ``seconds``, the CPU time since the first step.
+    report : callable or None
+        Called with each new row of the history.
+    time_limit : float
+        Stop at the first validation after this many seconds.
+    bf16 : bool
+        Compute in bfloat16. Set it to True on a CPU that supports bfloat16 natively.
+
+    Examples
+    --------
+    >>> import tempfile
+    >>> from gdiv.flow.training.recipe import new_network, recipe
+    >>> from gdiv.flow.training.renderer import PairRenderer, fractal_textures
+    >>> drawn = PairRenderer(fractal_textures(1, 0), 48, reach=4)
+    >>> path = f"{tempfile.mkdtemp()}/state.safetensors"
+    >>> training = Training(new_network("small"), drawn.draw, drawn.samples(1), recipe(2), path)
+    >>> for pair, flow in training:
+    ...     flows = training.predict(pair)
+    ...     training.update(sequence_loss(flows, flow, valid_pixels(pair, flow)))
+    >>> [row["step"] for row in training.history]
+    [1, 2]
+    """
+
+    def __init__(
+        self,
+        network: Raft,
+        draw: Draw,
+        validation: Sequence[Sample],
+        config: TrainConfig,
+        checkpoint: str | Path,
+        device: str = "cpu",
+        title: str = "",
+    ):
+        if config.batch % _process_count():
+            raise ValueError(
+                f"a batch of {config.batch} cannot be split among {_process_count()} processes; "
+                "make it a multiple of their number"
+            )
+        self._validation = as_samples(validation, 2 * network.config.channels)
+        self._network = network.to(device)
+        self._draw = draw
+        self._config = config
+        self._path = Path(checkpoint)
+        self._device = device
+        self._rank = dist.get_rank() if dist.is_initialized() else 0
+        self._title = title if self._rank == 0 else ""
+        optimiser = Muon if config.muon else torch.optim.AdamW
+        self._optimiser = optimiser(network.parameters(), lr=config.rate, weight_decay=config.decay)
+        self._run = _run_identity(network, draw, config)
+        self._step, self.history = resume(network, self._optimiser, self._run, self._path, device)
+        self._losses = read_losses(self._path) if self._step else []
+        self._seconds = read_seconds(self._path) if self._step else 0.0
+        self._learner = DistributedDataParallel(network) if _process_count() > 1 else network
+        self.report: Callable[[dict[str, float]], None] | None = None
+        self.time_limit = math.inf
+        self.bf16 = config.bf16 and supports_bfloat16(device)
+
+    def __iter__(self) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
+        """Yield the batch of each remaining step; validate and save between them."""
+        config = self._config
+        self._network.train()
+        begun = saved = time.monotonic()
+        origin = time.process_time() - self._seconds
+        for step in _steps(self._step, config.steps, self._title):
+            for group in self._optimiser.param_groups:
+                group["lr"] = learning_rate(step, config)
+            pair, flow = self._draw(self._sample_numbers(step))
+            yield pair.to(self._device), flow.to(self._device)
+            if self._step != step + 1:
+                raise RuntimeError("call training.update(loss) once for each batch")
+            self._seconds = time.process_time() - origin
+            is_due = config.validate_every > 0 and self._step % config.validate_every == 0
+            if is_due or self._step == config.steps:
+                self._validate()
                 saved = time.monotonic()
-                if report is not None:
-                    report(row)
-            # All processes stop if the time of one is up; the others would wait for it forever.
-            is_late = torch.tensor(time.monotonic() - begun > seconds, device=trainer.device)
-            if trainer.sum_over_processes(is_late.int()):
-                break
-        elif trainer.rank == 0 and time.monotonic() - saved > CHECKPOINT_SECONDS:
-            # Not compact: rounding the moments here would make the result depend on the clock.
-            save_state(network, optimiser, run, history, Path(checkpoint), losses=losses)
-            saved = time.monotonic()
-    network.eval()
-    return history
+                # All processes stop if the time of one is up; the others would wait for it forever.
+                is_late = torch.tensor(saved - begun > self.time_limit, device=self._device)
+                if _sum_over_processes(is_late.int()):
+                    break
+            elif time.monotonic() - saved > CHECKPOINT_SECONDS:
+                # Not compact: rounding the moments here would make the result depend on the clock.
+                self._save(compact=False)
+                saved = time.monotonic()
+        self._network.eval()
+
+    def predict(self, pair: torch.Tensor) -> list[torch.Tensor]:
+        """Run the network on a batch.
+
+        Parameters
+        ----------
+        pair : torch.Tensor, shape (B, 2 C, H, W)
+            Bands of the reference and then of the secondary.
+
+        Returns
+        -------
+        list of torch.Tensor, shape (B, 2, H, W)
+            Flow after each refinement, in pixels.
+        """
+        with self._precision():
+            flows: list[torch.Tensor] = self._learner(*pair.chunk(2, dim=1))
+        return flows
+
+    def update(self, loss: torch.Tensor) -> None:
+        """Compute the gradient of a loss, clip it, and update the weights.
+
+        Parameters
+        ----------
+        loss : torch.Tensor
+            Loss of the current batch.
+        """
+        self._optimiser.zero_grad()
+        loss.backward()
+        torch.nn.utils.clip_grad_norm_(self._network.parameters(), self._config.clip)
+        with self._precision():  # for the matrix products of Muon
+            self._optimiser.step()
+        self._losses.append(_sum_over_processes(loss.detach() / _process_count()).item())
+        self._step += 1
+
+    def _precision(self) -> torch.autocast:
+        """Context in which convolutions and matrix products use bfloat16, if it is enabled."""
+        return torch.autocast(torch.device(self._device).type, torch.bfloat16, enabled=self.bf16)
+
+    def _sample_numbers(self, step: int) -> range:
+        """Numbers of this process's samples in a step."""
+        size = self._config.batch // _process_count()
+        first = self._config.seed * SEED_STRIDE + step * self._config.batch + self._rank * size
+        return range(first, first + size)
+
+    def _validate(self) -> None:
+        """Add a row to the history, save the state, and report the row."""
+        row = {
+            "step": self._step,
+            "loss": float(np.mean(self._losses)),
+            "validation": score_network(self._network, self._validation, self._device),
+            "seconds": self._seconds,
+        }
+        self._losses.clear()
+        self.history.append(row)
+        if self._config.compact:
+            round_moments(self._optimiser)
+        self._save(self._config.compact)
+        if self._rank == 0 and self.report is not None:
+            self.report(row)
+
+    def _save(self, compact: bool) -> None:
+        """Write the checkpoint, in the first process."""
+        if self._rank == 0:
+            state = (self._network, self._optimiser, self._run, self.history)
+            save_state(*state, self._path, compact, self._losses, self._seconds)
 
 
 def _steps(start: int, end: int, title: str) -> Iterable[int]:
@@ -216,52 +367,11 @@ def learning_rate(step: int, config: TrainConfig) -> float:
     return config.rate * min(warm_up, cosine)
 
 
-class _Trainer:
-    """One process's part of the training of a network."""
-
-    def __init__(
-        self, network: Raft, optimiser: torch.optim.Optimizer, config: TrainConfig, device: str
-    ):
-        self.network = network
-        self.optimiser = optimiser
-        self.config = config
-        self.device = torch.device(device)
-        self.bf16 = config.bf16 and supports_bfloat16(device)
-        self.processes = _process_count()
-        self.rank = dist.get_rank() if dist.is_initialized() else 0
-        several = self.processes > 1
-        self.learner = DistributedDataParallel(network) if several else network
-
-    def train_step(self, step: int, draw: Draw) -> float:
-        """Update the weights once and return the loss of the whole batch."""
-        config = self.config
-        for group in self.optimiser.param_groups:
-            group["lr"] = learning_rate(step, config)
-        pair, truth = (part.to(self.device) for part in draw(self._sample_numbers(step)))
-        valid = valid_pixels(pair, truth)
-        count = self.sum_over_processes(valid.sum())
-        with torch.autocast(self.device.type, torch.bfloat16, enabled=self.bf16):
-            flows = self.learner(*pair.chunk(2, dim=1))
-        # Gradients are averaged over the processes. Each process therefore multiplies its part of
-        # the mean over the whole batch by the number of processes.
-        loss = self.processes * sequence_loss(flows, truth, valid, config.gamma, count)
-        self.optimiser.zero_grad()
-        loss.backward()
-        torch.nn.utils.clip_grad_norm_(self.network.parameters(), config.clip)
-        self.optimiser.step()
-        return self.sum_over_processes(loss.detach() / self.processes).item()
-
-    def _sample_numbers(self, step: int) -> range:
-        """Numbers of this process's samples in a step."""
-        size = self.config.batch // self.processes
-        first = self.config.seed * SEED_STRIDE + step * self.config.batch + self.rank * size
-        return range(first, first + size)
-
-    def sum_over_processes(self, value: torch.Tensor) -> torch.Tensor:
-        """The sum of a value over all processes."""
-        if self.processes > 1:
-            dist.all_reduce(value)
-        return value
+def _sum_over_processes(value: torch.Tensor) -> torch.Tensor:
+    """The sum of a value over all processes."""
+    if _process_count() > 1:
+        dist.all_reduce(value)
+    return value
 
 
 def _process_count() -> int:
@@ -274,9 +384,14 @@ def _run_identity(network: Raft, draw: Draw, config: TrainConfig) -> str:
     first = config.seed * SEED_STRIDE
     batch = draw(range(first, first + config.batch))
     parts = {
-        "train": asdict(config),
-        "network": asdict(network.config),
+        "train": _settings(config, "muon"),
+        "network": _settings(network.config, "half_steps"),
         "from": fingerprint(network),
         "data": hash_batch(batch, config.batch, 2 * network.config.channels),
     }
     return json.dumps(parts)
+
+
+def _settings(config: TrainConfig | RaftConfig, newer: str) -> dict[str, object]:
+    """Settings without a newer one that is off, so that checkpoints of earlier versions resume."""
+    return {name: value for name, value in asdict(config).items() if name != newer or value}

@@ -5,17 +5,24 @@ Tiles are never stored. When the images are rotated or mirrored, the vectors are
 
 from collections.abc import Sequence
 from copy import copy
+from functools import cache, cached_property
 
 import numpy as np
 import numpy.typing as npt
 import torch
+import torch.nn.functional as F
 from torch.utils.data import default_collate
 
 from gdiv.flow.training.loop import Draw
 from gdiv.flow.training.scores import Sample
 from gdiv.flow.training.tiles import SETS, Tile
 
-__all__ = ["Mixture", "Samples", "rotate", "split_samples"]
+__all__ = ["Mixture", "MovingSamples", "Samples", "rotate", "split_samples"]
+
+#: Labels longer than this count as motion, pixels.
+MOVING = 1.5
+#: Weight of any other label, so that a slow glacier has samples too.
+SLOW_WEIGHT = 0.02
 
 
 class Samples:
@@ -37,6 +44,9 @@ class Samples:
         Seed of the order in which tiles are drawn.
     device : str, optional
         Device on which images and labels are stored and samples are cut.
+    margin : int, optional
+        Pixels of the images that are added around each tile, without labels. Ice that leaves the
+        tile can then still be matched.
     """
 
     def __init__(
@@ -48,6 +58,7 @@ class Samples:
         size: int,
         seed: int = 0,
         device: str = "cpu",
+        margin: int = 0,
     ):
         self.images = torch.from_numpy(images).to(device)
         self.labels = torch.from_numpy(labels).to(device)
@@ -55,6 +66,7 @@ class Samples:
         self.tiles = tiles
         self.size = size
         self.seed = seed
+        self.margin = margin
 
     def __len__(self) -> int:
         """Number of tiles."""
@@ -101,11 +113,18 @@ class Samples:
     def _cut(self, index: int, mirrored: bool = False) -> tuple[torch.Tensor, torch.Tensor]:
         """Images and flow of one tile, rotated."""
         tile = self.tiles[index]
-        rows = slice(tile.row, tile.row + self.size)
-        columns = slice(tile.column, tile.column + self.size)
-        images = [self.images[scene][..., rows, columns] for scene in self.scenes[tile.pair]]
-        flow = self.labels[tile.pair][..., rows, columns]
+        scenes = self.scenes[tile.pair]
+        images = [self._crop(self.images[scene], tile, self.margin) for scene in scenes]
+        flow = F.pad(self._crop(self.labels[tile.pair], tile), [self.margin] * 4, value=torch.nan)
         return rotate(torch.stack(images).flatten(0, -3), flow, tile.turns, mirrored)
+
+    def _crop(self, layers: torch.Tensor, tile: Tile, margin: int = 0) -> torch.Tensor:
+        """The window of a tile with a margin; NaN outside the frame."""
+        height, width = layers.shape[-2:]
+        end = self.size + margin
+        # Negative padding crops.
+        sides = (margin - tile.column, tile.column + end - width)
+        return F.pad(layers, (*sides, margin - tile.row, tile.row + end - height), value=torch.nan)
 
     def draw(self, numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
         """Draw samples of an endless shuffled sequence, of which half are mirrored.
@@ -130,6 +149,43 @@ class Samples:
             mirrored = rng.random(len(self.tiles)) < 0.5
             samples.append(self._cut(int(order[position]), bool(mirrored[position])))
         return tuple(default_collate(samples))
+
+
+class MovingSamples(Samples):
+    """Samples that are drawn in proportion to their moving pixels, from which networks learn most.
+
+    The parameters are those of `Samples`.
+    """
+
+    @cached_property
+    def _cumulative_weights(self) -> npt.NDArray[np.float64]:
+        """Running sum of the weights of the tiles."""
+
+        @cache
+        def weigh(pair: int, row: int, column: int) -> float:
+            flow = self.labels[pair, :, row : row + self.size, column : column + self.size]
+            length = np.hypot(*flow.cpu().numpy())
+            return float((length > MOVING).sum() + SLOW_WEIGHT * np.isfinite(length).sum())
+
+        return np.cumsum([weigh(*tile[:3]) for tile in self.tiles])
+
+    def draw(self, numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
+        """Draw samples at random, none of them mirrored.
+
+        Parameters
+        ----------
+        numbers : sequence of int
+            Numbers of the samples; the result depends only on them and the seed.
+
+        Returns
+        -------
+        pairs, flows : torch.Tensor
+            As in `Samples.draw`.
+        """
+        weights = self._cumulative_weights
+        chances = [np.random.default_rng([self.seed, number]).random() for number in numbers]
+        indices = np.searchsorted(weights, weights[-1] * np.array(chances))
+        return tuple(default_collate([self._cut(index) for index in indices]))
 
 
 def split_samples(

@@ -148,8 +148,10 @@ def list_tiles(
     return tiles
 
 
-def largest_tile_size(scenes: Sequence[tuple[int, int]], glacier: Mask, size: int) -> int:
-    """Find the largest tile size for which a split by space leaves no set empty.
+def largest_tile_size(
+    scenes: Sequence[tuple[int, int]], glacier: Mask, size: int, split: str = "space"
+) -> int:
+    """Find the largest tile size for which a split leaves no set empty.
 
     Images with coarse pixels, such as Landsat's, are small and need smaller tiles.
 
@@ -161,6 +163,8 @@ def largest_tile_size(scenes: Sequence[tuple[int, int]], glacier: Mask, size: in
         True on the glacier.
     size : int
         Largest side to try, in pixels; it is reduced in steps of 8.
+    split : {"space", "random", "date"}, optional
+        As in `list_tiles`.
 
     Returns
     -------
@@ -174,11 +178,11 @@ def largest_tile_size(scenes: Sequence[tuple[int, int]], glacier: Mask, size: in
     """
     for side in range(size, MIN_TILE_SIZE, -TILE_SIZE_STEP):
         try:
-            list_tiles(scenes, glacier, side, "space")
+            list_tiles(scenes, glacier, side, split)
             return side
         except ValueError:
             continue
-    list_tiles(scenes, glacier, MIN_TILE_SIZE, "space")
+    list_tiles(scenes, glacier, MIN_TILE_SIZE, split)
     return MIN_TILE_SIZE
 
 

@@ -112,7 +112,7 @@ def test_a_missing_package_raises_an_error_that_names_it(shifted):
 
 def test_an_unsupported_option_raises_an_error():
     image = np.zeros((64, 64), np.float32)
-    with pytest.raises(ValueError, match="dis takes no option 'network'; only raft does"):
+    with pytest.raises(ValueError, match="dis takes no option 'network'; only raft, raft-alone do"):
         gdiv.match_images(image, image, "dis", network=None)
 
 

@@ -1,0 +1,52 @@
+"""The recipe by which a RAFT learns from labels, starting with random weights."""
+
+import torch
+
+from gdiv.flow.raft.network import PRESETS, Raft
+from gdiv.flow.training.loop import TrainConfig
+
+__all__ = ["new_network", "recipe"]
+
+#: Largest learning rate of each preset, chosen on synthetic twins.
+RATES = {"small": 3e-3, "gdiv": 3e-3, "paper": 5e-4}
+#: Points of a learning curve.
+VALIDATIONS = 25
+
+
+def new_network(preset: str, seed: int = 0) -> Raft:
+    """Make a network with random weights.
+
+    Parameters
+    ----------
+    preset : {"small", "gdiv", "paper"}
+        Sizes of the network, from `gdiv.flow.raft.config.PRESETS`.
+    seed : int, optional
+        Seed of the weights; other random numbers are not affected.
+
+    Returns
+    -------
+    Raft
+        The untrained network.
+    """
+    with torch.random.fork_rng(devices=[]):
+        torch.default_generator.manual_seed(seed)
+        return Raft(PRESETS[preset])
+
+
+def recipe(steps: int, batch: int = 4, seed: int = 0, preset: str = "small") -> TrainConfig:
+    """Choose the settings of a training from random weights.
+
+    Parameters
+    ----------
+    steps, batch, seed : int
+        As in `gdiv.TrainConfig`.
+    preset : {"small", "gdiv", "paper"}, optional
+        Preset of the network, which determines the learning rate.
+
+    Returns
+    -------
+    TrainConfig
+        Settings with the optimiser Muon and about 25 validations.
+    """
+    every = max(steps // VALIDATIONS, 1)
+    return TrainConfig(steps, batch, RATES[preset], seed=seed, validate_every=every, muon=True)

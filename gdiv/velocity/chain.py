@@ -1,0 +1,259 @@
+"""The paper's method step by step: images, labels, tiles, the network alone, and the mean.
+
+`gdiv.catalog.Chain` holds the settings of the steps, and `gdiv.flow.training.loop.Training` trains
+the network between `cut_tiles` and `predict_pairs`. Only the steps with tiles or a network need
+PyTorch.
+"""
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.catalog import Chain, Profile
+from gdiv.flow.horn_schunck.settings import DEFAULT, QUADRATIC
+from gdiv.images.arrays import Flow, Image, Mask
+from gdiv.images.contrast import sobel_gradient
+from gdiv.velocity.annual import combine_displacements
+from gdiv.velocity.displacement import match_pairs
+from gdiv.velocity.matched_pairs import training_arrays
+
+if TYPE_CHECKING:
+    from gdiv.flow.raft.network import Raft
+    from gdiv.flow.training.samples import Samples
+
+__all__ = [
+    "SOLVERS",
+    "average_pairs",
+    "cut_tiles",
+    "label_pairs",
+    "predict_pairs",
+    "prepare_images",
+    "score_held_out",
+    "true_tiles",
+]
+
+#: Settings of Horn-Schunck for each kind of labels. The paper states only the 9 x 9 median. The
+#: levels are the usual ones of the solver that it cites; the weight was chosen on the twin.
+SOLVERS = {
+    "paper": replace(QUADRATIC, feature="brightness", levels=3, weight=8.0, median_each_warp=True),
+    "quadratic": QUADRATIC,
+    "robust": DEFAULT,
+}
+#: Pixels of the images around a held-out tile that the network sees, as it does in a whole scene.
+MARGIN = 16
+#: Approximate number of scored test tiles.
+TEST_TILES = 24
+
+
+def prepare_images(cube: xr.Dataset, ice: Mask, chain: Chain) -> xr.Dataset:
+    """Filter every scene and remove the pixels outside the glacier, lazily.
+
+    Parameters
+    ----------
+    cube : xarray.Dataset
+        ``reflectance`` with dimensions ``(scene, y, x)``, from `gdiv.load_cube`.
+    ice : ndarray of bool, shape (H, W)
+        True on the glacier.
+    chain : gdiv.catalog.Chain
+        Settings; ``filter`` and ``mask`` apply.
+
+    Returns
+    -------
+    xarray.Dataset
+        The cube with the images to match in place of ``reflectance``; NaN is no data.
+    """
+    images = cube.reflectance.chunk(scene=1)
+    if chain.filter != "none":
+        combine = np.add if chain.filter == "sobel" else np.hypot
+
+        def sobel(block: Image) -> Image:
+            return np.stack([combine(*sobel_gradient(image)) for image in block])
+
+        filtered = images.data.map_overlap(sobel, (0, 1, 1), "none", meta=images.data._meta)
+        images = images.copy(data=filtered)
+    if chain.mask == "before":
+        images = images.where(xr.DataArray(ice, dims=("y", "x")))
+    return cube.assign(reflectance=images)
+
+
+def label_pairs(images: xr.Dataset, pairs: pd.DataFrame, stable: Mask, chain: Chain) -> xr.Dataset:
+    """Match every pair with Horn-Schunck, lazily.
+
+    Parameters
+    ----------
+    images : xarray.Dataset
+        From `prepare_images`.
+    pairs, stable : pandas.DataFrame, ndarray
+        As in `gdiv.match_pairs`.
+    chain : gdiv.catalog.Chain
+        Settings; ``labels`` and ``registration`` apply.
+
+    Returns
+    -------
+    xarray.Dataset
+        Displacement, as from `gdiv.match_pairs`.
+    """
+    return _match(images, pairs, stable, chain, "horn-schunck", settings=SOLVERS[chain.labels])
+
+
+def predict_pairs(
+    images: xr.Dataset,
+    pairs: pd.DataFrame,
+    stable: Mask,
+    chain: Chain,
+    network: "Raft",
+    tile: int = 256,
+) -> xr.Dataset:
+    """Match every pair with a network alone, lazily.
+
+    Parameters
+    ----------
+    images, pairs, stable, chain : xarray.Dataset, pandas.DataFrame, ndarray, gdiv.catalog.Chain
+        As in `label_pairs`.
+    network : Raft
+        The trained network.
+    tile : int, optional
+        Side of its training tiles, in pixels. A network that normalises its features over the
+        whole input, as the preset ``paper`` does, is given tiles of this size.
+
+    Returns
+    -------
+    xarray.Dataset
+        Displacement, as from `gdiv.match_pairs`. Its stated errors are calibrated for the shipped
+        network, not for this one.
+    """
+    side = tile if network.config.norm else None
+    return _match(images, pairs, stable, chain, "raft-alone", network=network, tile=side)
+
+
+def _match(
+    images: xr.Dataset, pairs: pd.DataFrame, stable: Mask, chain: Chain, name: str, **options: Any
+) -> xr.Dataset:
+    """Match every pair, with or without its registration."""
+    if not chain.registration:
+        pairs = pairs.assign(shift_x=0.0, shift_y=0.0, registered_on="nothing")
+    return match_pairs(images, pairs, stable, name, **options)
+
+
+def average_pairs(displacement: xr.Dataset, chain: Chain) -> xr.Dataset:
+    """Combine the pairs of a year into one mosaic, lazily.
+
+    Parameters
+    ----------
+    displacement : xarray.Dataset
+        From `label_pairs` or `predict_pairs`.
+    chain : gdiv.catalog.Chain
+        Settings; ``mosaic`` and ``reliable_only`` apply.
+
+    Returns
+    -------
+    xarray.Dataset
+        Mosaic, as from `gdiv.combine_pairs`.
+    """
+    if chain.reliable_only:
+        return combine_displacements(displacement, chain.mosaic)
+    if chain.mosaic == "mean":  # a vector of zero quality would otherwise be left out
+        displacement = displacement.assign(quality=xr.ones_like(displacement.quality))
+    return combine_displacements(displacement, chain.mosaic, min_quality=0, max_error=None)
+
+
+def cut_tiles(
+    images: xr.Dataset, labels: xr.Dataset, ice: Mask, profile: Profile
+) -> dict[str, "Samples"]:
+    """Cut overlapping tiles, and divide them into training, validation and test.
+
+    Parameters
+    ----------
+    images : xarray.Dataset
+        From `prepare_images`.
+    labels : xarray.Dataset
+        From `label_pairs`.
+    ice : ndarray of bool, shape (H, W)
+        True on the glacier.
+    profile : gdiv.catalog.Profile
+        Settings; ``tile``, ``seed``, and ``split``, ``rotations`` and ``reliable_only`` of its
+        chain apply. A small glacier gets smaller tiles.
+
+    Returns
+    -------
+    dict of str to Samples
+        Samples of ``"train"``, ``"validation"`` and ``"test"``. Training draws tiles with much
+        motion more often. The others have labels only on ice, and 16 pixels of the images around
+        them.
+    """
+    from gdiv.flow.training.samples import MovingSamples, Samples
+    from gdiv.flow.training.tiles import SETS, largest_tile_size, list_tiles
+
+    chain = profile.chain
+    pixels, scenes, flows = training_arrays(images, labels, np.ones_like(ice), chain.reliable_only)
+    size = largest_tile_size(scenes, ice, profile.tile, chain.split)
+    tiles = list_tiles(scenes, ice, size, chain.split, profile.seed)
+    tiles = [tile for tile in tiles if chain.rotations or not tile.turns]
+    train, *held_out = ([tile for tile in tiles if tile.set == name] for name in SETS)
+    on_ice = flows if chain.mask == "before" else np.where(ice, flows, np.float32("nan"))
+    sets = [
+        MovingSamples(pixels, scenes, flows, train, size, profile.seed),
+        *(Samples(pixels, scenes, on_ice, part, size, margin=MARGIN) for part in held_out),
+    ]
+    return dict(zip(SETS, sets, strict=True))
+
+
+def true_tiles(samples: "Samples", motion: xr.Dataset | None) -> "Samples | None":
+    """Replace the labels of tiles by the true motion, on the same pixels.
+
+    Parameters
+    ----------
+    samples : Samples
+        From `cut_tiles`.
+    motion : xarray.Dataset or None
+        The labels with the true ``u`` and ``v``, from `gdiv.velocity.scores.with_true_motion`.
+
+    Returns
+    -------
+    Samples or None
+        The same tiles; None without a true motion.
+    """
+    if motion is None:
+        return None
+    flows = np.stack([motion.u + motion.shift_x, motion.v + motion.shift_y], 1, dtype=np.float32)
+    flows[samples.labels.isnan().numpy()] = np.nan
+    return samples.with_labels(flows)
+
+
+def score_held_out(network: "Raft", labelled: "Samples", exact: "Samples | None") -> pd.DataFrame:
+    """Score a network, zero motion and the labels on the same held-out pixels.
+
+    Parameters
+    ----------
+    network : Raft
+        The trained network, on the CPU.
+    labelled : Samples
+        Held-out tiles, from `cut_tiles`.
+    exact : Samples or None
+        The same tiles with the true motion, from `true_tiles`.
+
+    Returns
+    -------
+    pandas.DataFrame
+        Mean end-point distances in pixels, from the ``labels`` and from the ``truth``;
+        ``truth_low`` and ``truth_high`` are those of the best and the worst tile.
+    """
+    from gdiv.flow.training.scores import predict_samples, score_flows
+
+    labels = labelled.spread(TEST_TILES)
+    truths = [] if exact is None else exact.spread(TEST_TILES)
+    flows: dict[str, list[Flow]] = {
+        "zero motion": [np.zeros_like(label) for _, label in labels],
+        "the labels themselves": [label for _, label in labels],
+        "trained on labels": predict_samples(network, labels),
+    }
+    rows = {}
+    for name, predicted in flows.items():
+        tiles = zip(predicted, truths, strict=False)
+        errors = pd.Series([score_flows([flow], [truth]) for flow, truth in tiles], dtype=float)
+        rows[name] = [score_flows(predicted, labels), errors.mean(), errors.min(), errors.max()]
+    columns = ["labels", "truth", "truth_low", "truth_high"]
+    return pd.DataFrame.from_dict(rows, orient="index", columns=columns)

@@ -1,0 +1,111 @@
+"""The paper's method, on a texture that moves by a known amount."""
+
+import numpy as np
+import pytest
+import xarray as xr
+from velocity_fields import make_pair_table
+
+from gdiv.catalog import Chain, load_catalog
+from gdiv.flow.raft.network import predict_flow
+from gdiv.flow.training.recipe import new_network
+from gdiv.images.contrast import sobel_gradient
+from gdiv.images.textures import fractal_texture
+from gdiv.velocity import chain
+
+ICE = np.zeros((96, 256), bool)
+ICE[8:-8] = True
+PAIRS = make_pair_table(0.5, 0.0)
+PAPER = Chain()
+
+
+@pytest.fixture(scope="module")
+def cube():
+    """Two scenes in several chunks; the second has moved 2 px to the right."""
+    texture = fractal_texture(288, 1.3, seed=0).astype(np.float32)
+    images = np.stack([texture[:96, 2:258], texture[:96, :256]])
+    axes = ("scene", "y", "x")
+    variables = {"reflectance": (axes, images), "snow": (axes, np.zeros(images.shape, bool))}
+    return xr.Dataset(variables, {"scene": ["a", "b"]}, {"spacing": 10.0}).chunk(x=100)
+
+
+@pytest.fixture(scope="module")
+def labelled(cube):
+    images = chain.prepare_images(cube, ICE, PAPER)
+    labels = chain.label_pairs(images, PAIRS, ~ICE, PAPER)
+    assert images.reflectance.chunks and labels.u.chunks, "both are lazy"
+    return images, labels.compute()
+
+
+def cut(labelled, **steps):
+    smoke = load_catalog().profiles["smoke"]
+    profile = smoke.model_copy(update={"chain": Chain(**steps)})
+    return chain.cut_tiles(*labelled, ICE, profile)
+
+
+def test_the_profile_paper_has_the_default_steps_and_the_demo_only_another_size():
+    profiles = load_catalog().profiles
+    assert profiles["paper"].chain == Chain(network="paper")
+    assert profiles["demo"].chain == profiles["smoke"].chain == Chain(split="space")
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("sobel", lambda image: np.add(*sobel_gradient(image))),
+        ("sobel-magnitude", lambda image: np.hypot(*sobel_gradient(image))),
+        ("none", lambda image: image),
+    ],
+)
+def test_scenes_are_filtered_without_seams_and_then_masked(cube, name, expected):
+    whole = expected(cube.reflectance.values[1])
+    masked = chain.prepare_images(cube, ICE, Chain(filter=name)).reflectance.values[1]
+    np.testing.assert_array_equal(masked, np.where(ICE, whole, np.nan))
+    kept = chain.prepare_images(cube, ICE, Chain(filter=name, mask="after")).reflectance.values[1]
+    np.testing.assert_array_equal(kept, whole)
+
+
+def test_labels_find_the_motion_and_are_registered_only_on_request(labelled):
+    images, labels = labelled
+    assert float(labels.u.median()) == pytest.approx(2, abs=0.05)
+    assert np.isnan(labels.u.values[0][~ICE]).all()
+    registered = chain.label_pairs(images, PAIRS, ~ICE, Chain(registration=True))
+    np.testing.assert_allclose(registered.u, labels.u - 0.5)
+
+
+def test_the_plain_mean_keeps_vectors_of_any_quality(labelled):
+    labels = labelled[1]
+    wrong = labels.assign(u=labels.u + 4, quality=0 * labels.quality)
+    both = xr.concat([labels, wrong], "pair")
+    per_pixel = 10 / labels.years.item()
+    for steps, expected in ((PAPER, 4), (Chain(reliable_only=True), 2)):
+        mosaic = chain.average_pairs(both, steps)
+        assert float(mosaic.vx.median()) == pytest.approx(expected * per_pixel, rel=0.03)
+
+
+def test_tiles_follow_the_settings(labelled):
+    rotated, upright = cut(labelled), cut(labelled, rotations=False)
+    assert {tile.turns for tile in rotated["train"].tiles} == {0, 1, 2, 3}
+    assert {tile.turns for tile in upright["train"].tiles} == {0}
+    sets = cut(labelled, split="space")
+    held_out = sets["test"].tiles[0]
+    assert all(abs(tile.column - held_out.column) >= 64 for tile in sets["train"].tiles)
+
+
+def test_held_out_rows_are_scored_on_the_same_pixels(labelled):
+    labels = labelled[1]
+    test = cut(labelled, split="space")["test"]
+    motion = labels.assign(u=xr.full_like(labels.u, 3), v=xr.zeros_like(labels.v))
+    table = chain.score_held_out(new_network("small"), test, chain.true_tiles(test, motion))
+    assert table.loc["zero motion", ["labels", "truth"]].tolist() == pytest.approx([2, 3], abs=0.1)
+    own = table.loc["the labels themselves"]
+    assert own.labels == 0 and own.truth == pytest.approx(1, abs=0.1)
+    unknown = chain.score_held_out(new_network("small"), test, chain.true_tiles(test, None))
+    assert unknown.truth.isna().all() and unknown.labels.equals(table.labels)
+
+
+def test_pairs_are_predicted_by_the_given_network_alone(labelled):
+    images, network = labelled[0], new_network("small")
+    matched = chain.predict_pairs(images, PAIRS, ~ICE, PAPER, network).u.values[0]
+    expected = predict_flow(network, *images.reflectance.values)[0]
+    assert np.isfinite(matched[ICE]).mean() > 0.8
+    np.testing.assert_array_equal(matched, np.where(np.isnan(matched), np.nan, expected))
