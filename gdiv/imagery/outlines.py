@@ -7,7 +7,7 @@ import zipfile
 from collections.abc import Sequence
 from datetime import datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeAlias
 
 import geopandas as gpd
 import pandas as pd
@@ -38,7 +38,7 @@ __all__ = [
 ]
 
 #: A file, or shapes with a CRS.
-Shapes = str | Path | gpd.GeoDataFrame | gpd.GeoSeries
+Shapes: TypeAlias = str | Path | gpd.GeoDataFrame | gpd.GeoSeries
 #: Distance from the images beyond which shapes are not needed, m; far above any margin of the ice.
 REACH = 10_000
 #: Shapes with more vertices are simplified by this fraction of a pixel, since the time to find the

@@ -97,7 +97,7 @@ def read_scene_list(folder: Path) -> dict[str, Listed]:
         found = files.get(_key(name)) or files.get(_key(name.rpartition("/")[2]), [])
         if len(found) == 1 and name not in found:
             name = found[0]
-        date = dates.get(row)
+        date = dates.get(row, pd.NaT)
         entry = Listed(None if pd.isna(date) else date.to_pydatetime(), orbits.get(row))
         if entries.setdefault(name, entry) != entry:
             raise table.fault(row, "file", "an earlier row lists with other values; remove one")

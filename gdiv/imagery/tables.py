@@ -24,6 +24,8 @@ MISSING = re.compile(r"[-–—−?./]*|#?n[./]? ?[ad]\.?|nan|nat|null|none|k\. 
 NUMBER = re.compile(r"([+-]?[.,]?\d(?:[\d.,]|['’ ]\d{3}(?!\d))*(?:e[+-]?\d+)?) ?(.*)")
 #: A number whose only mark may separate decimals or thousands.
 EITHER_MARK = re.compile(r"[+-]?[1-9]\d{0,2}([.,])\d{3}")
+#: A number with points or commas between thousands.
+GROUPED = re.compile(r"[+-]?[1-9]\d{0,2}([.,])\d{3}(?:\1\d{3})*(?:(?!\1)[.,]\d*)?")
 #: First cell of a row that summarises the others.
 TOTAL = re.compile(
     r"(grand |sub)?totale?s?|sum(me|s)?|sommes?|gesamt\w*|mean|average|avg|median|mittelwert"
@@ -86,6 +88,20 @@ class Table:
         content = f"{self.subject(row)} has the {self.headings[column]} '{self.cells[column][row]}'"
         return TableError(f"{self.name}, {cell}: {content}, which {problem}")
 
+    def rename(self, names: Mapping[str, str]) -> None:
+        """Rename columns.
+
+        Parameters
+        ----------
+        names : mapping
+            New names by the old ones.
+        """
+        self.cells = self.cells.rename(columns=names)
+        self.headings, self.units, self.letters = (
+            {names.get(name, name): value for name, value in values.items()}
+            for values in (self.headings, self.units, self.letters)
+        )
+
     def parse(self, column: str, read: Callable[[Any], Any]) -> pd.Series:
         """Read the cells of a column.
 
@@ -128,9 +144,11 @@ class Table:
         others = self.cells.drop(columns="name", errors="ignore").head(1000).to_numpy().ravel()
         decimals = _decimal_marks(self.cells[column]) or _decimal_marks(others)
         decimals = decimals or {".", "," if self.separator == ";" else "."}
+        grouped = [GROUPED.fullmatch(_split_number(cell)[0]) for cell in self.cells[column]]
+        groups = {match[1] for match in grouped if match and not EITHER_MARK.fullmatch(match[0])}
 
         def read(cell: object) -> float:
-            number, unit = _read_number(cell, decimals)
+            number, unit = _read_number(cell, decimals - groups, groups)
             if factor:
                 return number * factor(unit or self.units[column])
             if unit:
@@ -380,18 +398,15 @@ def _decimal_marks(cells: Iterable[object]) -> set[str]:
     return marks
 
 
-def _read_number(cell: object, decimals: set[str]) -> tuple[float, str]:
-    """Number of a cell and its unit, given the decimal marks of the table."""
+def _read_number(cell: object, decimals: set[str], groups: set[str]) -> tuple[float, str]:
+    """Number of a cell and its unit, given the marks of decimals and of thousands in the table."""
     digits, unit = _split_number(cell)
-    either = EITHER_MARK.fullmatch(digits)
-    if either and either[1] not in decimals and isinstance(cell, str):
-        whole, decimal = digits.replace(either[1], ""), digits.replace(",", ".")
+    grouped = GROUPED.fullmatch(digits) if isinstance(cell, str) else None
+    if grouped and (grouped[1] in groups or not EITHER_MARK.fullmatch(digits)):
+        digits = digits.replace(grouped[1], "")
+    elif grouped and grouped[1] not in decimals:
+        whole, decimal = digits.replace(grouped[1], ""), digits.replace(",", ".")
         raise ValueError(f"may be {whole} or {decimal}; write it like the other numbers")
-    for thousands, mark in (",.", ".,"):
-        grouped = rf"[+-]?[1-9]\d{{0,2}}([{thousands}]\d{{3}})+([{mark}]\d*)?"
-        if not either and re.fullmatch(grouped, digits):
-            digits = digits.replace(thousands, "")
-            break
     with suppress(ValueError):
         if math.isfinite(number := float(digits.replace(",", "."))):
             return number, unit

@@ -97,6 +97,9 @@ def signatures(study: Facts) -> dict[str, str]:
         Signatures by the name used to log reads.
     """
     signed = {name: hash_content(study.companion(name)) for name in COMPANIONS}
+    for name in COMPANIONS:
+        if (file := study.companion(name)).suffix.lower() == ".shp":  # with its .dbf and .prj
+            signed[name] = recipe_hash([hash_content(part) for part in _with_companions(file)])
     outlines = outline_addresses(study.glacier.outline or [], study.services)
     elevation = study.glacier.dem or study.services.elevation
     for name, locations in (("outline.geojson", outlines), (TERRAIN_FILE, [elevation])):

@@ -16,10 +16,12 @@ from tqdm import tqdm
 from gdiv.catalog import Glacier, Profile, Services, Source, built_in_catalog, services_of
 from gdiv.files import read_text
 from gdiv.imagery import outlines
+from gdiv.imagery.companions import find_companions
 from gdiv.imagery.downloads import fetch_outlines, outline_addresses
 from gdiv.imagery.elevation import TERRAIN_FILE, ElevationError, read_elevation
 from gdiv.imagery.grid import study_grid
 from gdiv.imagery.items import MARKS, is_synthetic
+from gdiv.imagery.placement import box_polygon
 from gdiv.images.arrays import Image
 from gdiv.study.journal import log_access
 from gdiv.study.provenance import code_hash, versions
@@ -27,7 +29,9 @@ from gdiv.study.results import result_path
 from gdiv.study.store import read_result
 from gdiv.study.workspace import StudyError
 from gdiv.velocity.stakes import read_stakes
+from gdiv.velocity.surveys import has_vectors
 from gdiv.version import __version__
+from gdiv.wording import counted, listed
 
 __all__ = ["STABLE_FILES", "UNSTABLE_FILE", "Facts"]
 
@@ -129,7 +133,7 @@ class Facts:
         Parameters
         ----------
         *names : str
-            Names that the file may have.
+            Names that the file may have. Vector files and tables may be of any format.
 
         Returns
         -------
@@ -137,10 +141,14 @@ class Facts:
             The file in `companions`, or otherwise beside the run's own `items.json`. If there is
             none, the path of the first name in `companions`.
         """
+        return next(iter(self._companions(*names)), self.companions / names[0])
+
+    def _companions(self, *names: str) -> list[Path]:
+        """All files that have one of the names, in any format, the preferred one first."""
         folders = (self.companions, self.folder / "data")
-        paths = [folder / name for folder in folders for name in names]
-        paths = [path for path in paths if path != result_path(self.folder, "stakes")]  # a result
-        return next((path for path in paths if path.exists()), paths[0])
+        paths = [path for each in folders for name in names for path in find_companions(each, name)]
+        results = [result_path(self.folder, name) for name in ("stakes", "scenes")]
+        return [path for path in paths if path not in results]
 
     @cached_property
     def note(self) -> str:
@@ -182,7 +190,9 @@ class Facts:
         """Outlines beside the scenes, else those of the catalog."""
         log_access("read", "outline.geojson")
         own = self.companion("outline.geojson")
-        if own.exists():
+        named = self.glacier.outline
+        is_named = isinstance(named, str) and "://" not in named and Path(named).exists()
+        if own.exists() and (own.name == "outline.geojson" or not is_named):
             return own
         label = self.glacier.label
         remedy = f"put an outline.geojson beside the scenes' items.json, or save it as {own}"
@@ -245,8 +255,8 @@ class Facts:
                 ground = outlines.read_polygons(file, "stable ground", grid)
                 if not ground.intersects(shapely.box(*grid.boundingbox)).any():
                     raise StudyError(
-                        f"{name} beside the scenes has no polygon within the study's box; check "
-                        f"its CRS and position"
+                        f"{file.name} beside the scenes has no polygon within the study's box; "
+                        f"check its CRS and position"
                     )
                 return ground
         return None
@@ -291,9 +301,37 @@ class Facts:
             ``name``, ``year`` and ``speed`` (m/yr) of each stake.
         """
         log_access("read", "stakes.geojson")
-        folder = self.companion("stakes.geojson", "stakes.csv").parent
-        stakes = read_stakes(folder, self.glacier)
+        stakes = read_stakes(self.companion("stakes.geojson"), self.glacier)
         return stakes if year is None else stakes[stakes.year == year]
+
+    def check_stakes(self) -> str:
+        """Read the user's file of stakes, so that a fault in it ends a run early.
+
+        Returns
+        -------
+        str
+            Number of stakes that the study compares; empty without such a file.
+        """
+        files = self._companions("stakes.geojson")
+        if not files or self.source.kind == "twin":
+            return ""
+        stakes = self.stakes()
+        periods = self.glacier.years.periods
+        if has_vectors(stakes):
+            start = pd.Timestamp(self.glacier.season.dates(periods[0][0])[0])
+            end = pd.Timestamp(self.glacier.season.dates(periods[-1][-1])[1])
+            in_time = (stakes.end > start) & (stakes.start < end)
+        else:
+            in_time = stakes.year.isin([period[-1] for period in periods])
+        in_box = stakes.to_crs(4326).intersects(box_polygon(self.glacier.bbox))
+        usable = stakes[in_time & in_box & stakes.speed.notna()]
+        text = (
+            f"{files[0].name}: {len(usable)} of {counted(len(stakes), 'survey')} can be compared, "
+            f"at {usable.name.nunique()} of {counted(stakes.name.nunique(), 'stake')}"
+        )
+        if not in_time.all():
+            text += f"; outside the years of the study: {listed(sorted(stakes.year[~in_time]))}"
+        return text + "".join(f"; {file.name} is not used" for file in files[1:])
 
     def provenance(self) -> dict[str, str]:
         """Describe the provenance of results.

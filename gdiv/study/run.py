@@ -132,6 +132,8 @@ def _run(
         checked[MATCHERS] = ",".join(compared)
     if study.caution:
         print(f"note: {study.caution}")
+    if stakes := study.check_stakes():
+        print(stakes)
     folder = study.folder.resolve()
     common = {
         "glacier": glacier,

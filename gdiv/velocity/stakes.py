@@ -8,18 +8,17 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.catalog import Glacier
-from gdiv.imagery.outlines import read_vector
-from gdiv.imagery.placement import box_polygon
-from gdiv.imagery.tables import read_table
+from gdiv.imagery.companions import find_companion
 from gdiv.images.sampling import sample_at
 from gdiv.velocity.grid_mapping import require_crs
+from gdiv.velocity.stake_files import read_stake_file
 from gdiv.velocity.stake_paths import compare_along_paths, to_pixels
-from gdiv.velocity.surveys import MOTIONS, StakeError, has_vectors, read_crs, standardise_surveys
+from gdiv.velocity.surveys import StakeError, has_vectors, standardise_surveys
 
 __all__ = ["compare_with_stakes", "read_stakes", "sample_series"]
 
-#: Columns of a file of stakes.
-COLUMNS = ("name", "year", "speed")
+#: Usual name of the file of stakes.
+STAKES = "stakes.geojson"
 
 
 def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:
@@ -28,7 +27,8 @@ def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:
     Parameters
     ----------
     folder : Path
-        Folder of the source; its `stakes.geojson` or `stakes.csv` is read if present.
+        Folder of the source, whose table or vector file named ``stakes`` is read if present; or
+        the file itself.
     glacier : gdiv.catalog.Glacier
         Entry of the catalog.
 
@@ -45,10 +45,10 @@ def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:
         If the file of the source lacks a column or a position, a value is not a number, or no stake
         is on the study's map.
     """
-    for name, read in {"stakes.geojson": read_vector, "stakes.csv": _read_points}.items():
-        path = Path(folder) / name
-        if path.exists():
-            return _validated(read(path).rename(columns=str.lower), name, glacier)
+    if Path(folder).is_file():
+        return read_stake_file(Path(folder), glacier.bbox, glacier.crs)
+    if path := find_companion(Path(folder), STAKES):
+        return read_stake_file(path, glacier.bbox, glacier.crs)
     rows = [
         (stake.name, year, value, stake.lon, stake.lat)
         for stake in glacier.stakes
@@ -58,71 +58,9 @@ def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:
     return gpd.GeoDataFrame(table, geometry=gpd.points_from_xy(table.lon, table.lat), crs=4326)
 
 
-def _read_points(path: Path) -> gpd.GeoDataFrame:
-    """Points of a table: ``lon`` and ``lat`` in degrees, or ``x`` and ``y`` in its ``crs``."""
-    table = read_table(path, text_columns=("name", "start", "end"))
-    in_degrees = {"lon", "lat"} <= set(table)
-    crs = 4326 if in_degrees else read_crs(table)
-    first, second = ("lon", "lat") if in_degrees else ("x", "y")
-    if crs is None or not {first, second} <= set(table):
-        raise StakeError(
-            f"{path.name} needs the position of each stake in the columns x, y and crs (such as "
-            f"EPSG:2056), or in degrees in the columns lon and lat; its first line names: "
-            f"{', '.join(table)}"
-        )
-    positions = table[[first, second]].apply(pd.to_numeric, errors="coerce")
-    wrong = positions.isna().any(axis=1)
-    if wrong.any():
-        row = table[wrong].iloc[0]
-        raise StakeError(
-            f"{path.name} gives the stake {row.get('name')} the {first} {row[first]} and {second} "
-            f"{row[second]}; write both as numbers{', in degrees' if in_degrees else ''}"
-        )
-    points = gpd.points_from_xy(positions[first], positions[second])
-    return gpd.GeoDataFrame(table, geometry=points, crs=crs)
-
-
-def _validated(stakes: gpd.GeoDataFrame, name: str, glacier: Glacier) -> gpd.GeoDataFrame:
-    """Stakes with numbers for year and speed, or an error that names the fault."""
-    missing = [column for column in COLUMNS if column not in stakes]
-    if missing and not has_vectors(stakes):
-        motions = "; ".join(" and ".join(columns) for columns in MOTIONS)
-        raise StakeError(
-            f"{name} lacks the column {', '.join(missing)}; each stake needs {', '.join(COLUMNS)}, "
-            f"or name, start, end and one of: {motions}"
-        )
-    if stakes.crs is None:
-        raise StakeError(
-            f"{name} has no CRS; assign one: ogr2ogr -a_srs EPSG:4326 out.geojson {name}"
-        )
-    if not (stakes.geometry.notna() & (stakes.geom_type == "Point")).all():
-        raise StakeError(f"{name} has shapes other than points; each stake must be one point")
-    if len(stakes) and not stakes.to_crs(4326).intersects(box_polygon(glacier.bbox)).any():
-        raise StakeError(
-            f"{name} has no stake within the study's box {list(glacier.bbox)}; check its CRS, and "
-            f"that longitude and latitude are not swapped"
-        )
-    if has_vectors(stakes):
-        return standardise_surveys(stakes, glacier.crs)
-    checked = stakes.copy()
-    for column in ("year", "speed"):
-        values = stakes[column]
-        if pd.api.types.is_datetime64_any_dtype(values):
-            values = values.dt.year
-        checked[column] = pd.to_numeric(values, errors="coerce")
-        wrong = ~np.isfinite(checked[column]) & stakes[column].notna()
-        if wrong.any():
-            raise StakeError(
-                f"{name} has the {column} '{stakes[column][wrong].iloc[0]}', which is not a number"
-            )
-    if (checked.speed < 0).any():
-        raise StakeError(f"{name} has a negative speed; speeds must be at least 0")
-    return checked
-
-
 def compare_with_stakes(
     velocity: xr.Dataset,
-    stakes: gpd.GeoDataFrame,
+    stakes: gpd.GeoDataFrame | str | Path,
     year: int | None = None,
     crs: int | str | None = None,
 ) -> pd.DataFrame:
@@ -138,9 +76,9 @@ def compare_with_stakes(
         ``vx``, ``vy`` (m/yr) with dimensions ``(y, x)`` and coordinates in metres; optionally
         their errors. Several years have the dimension ``year`` and the coordinates ``start`` and
         ``end``, as in a study's ``annual.zarr``.
-    stakes : geopandas.GeoDataFrame
-        ``name`` and the position of the first survey, in any CRS. Also the dates ``start`` and
-        ``end``, and one of:
+    stakes : geopandas.GeoDataFrame or path
+        Points, or a CSV, xlsx or vector file, with ``name`` and the position of the first survey in
+        any CRS. Also the dates ``start`` and ``end``, and one of:
 
         - the end position: ``end_lon`` and ``end_lat``, or ``end_x`` and ``end_y`` in that CRS;
         - ``v_east`` and ``v_north``, towards true east and north (m/yr);
@@ -185,6 +123,10 @@ def compare_with_stakes(
       name  measured  estimated  difference
     0    A      14.0       15.0         1.0
     """
+    if isinstance(stakes, str | Path):
+        crs = require_crs(velocity).rio.crs if crs is None else crs
+        box = velocity.rio.write_crs(crs).rio.transform_bounds(4326)
+        stakes = read_stake_file(Path(stakes), box, crs)
     needed = ["name", "speed"] if year is None else ["name", "speed", "year"]
     missing = [column for column in needed if column not in stakes]
     if missing and not has_vectors(stakes):

@@ -16,6 +16,7 @@ import pyproj
 
 from gdiv.conventions import DAYS_PER_YEAR
 from gdiv.errors import FixableError
+from gdiv.imagery.tables import TableError, table_of_frame
 from gdiv.images.arrays import Series
 
 __all__ = [
@@ -39,9 +40,8 @@ MOTIONS = (
 )
 #: Fastest plausible stake, m/yr, as in the catalog.
 MAX_SPEED = 20_000
-#: Dates whose order of day and month is certain.
-YEAR_FIRST = re.compile(r"\d{4}([-/.]\d\d?[-/.]\d\d?([ T].+)?|\d{4})")
-DAY_FIRST = re.compile(r"\d\d?\.\d\d?\.\d{4}")
+#: Names of systems, without spaces and in lower case.
+CRS_NAMES = {"wgs84": "4326", "lv95": "2056", "ch1903+": "2056", "lv03": "21781", "ch1903": "21781"}
 #: A CRS given by its code, as WKT or for PROJ. pyproj would guess the meaning of a mere name.
 CRS_FORM = re.compile(r"(\w+:)?\d+|.*[\[=].*", re.DOTALL)
 #: Distance over which a direction is converted, in units of the map, far above PROJ's rounding.
@@ -88,14 +88,18 @@ def read_crs(stakes: pd.DataFrame) -> pyproj.CRS | None:
         If the column has several values, or one that is not a CRS.
     """
     column = stakes.get("crs", stakes.get("epsg", pd.Series())).dropna()
-    names = sorted({str(value).removesuffix(".0") for value in column})
+    names = sorted({re.sub(r"[.,]0$", "", str(value)) for value in column} - {""})
     if len(names) > 1:
         raise StakeError(f"the stakes have several CRS, {', '.join(names)}; convert them to one")
     if not names:
         return None
-    if CRS_FORM.fullmatch(names[0]):
+    code = re.sub(r"(?i)^epsg\W*", "", names[0])
+    code = CRS_NAMES.get(code.lower().replace(" ", "").rpartition("/")[2], code)
+    if CRS_FORM.fullmatch(code):
         with suppress(pyproj.exceptions.CRSError):
-            return pyproj.CRS.from_user_input(names[0])
+            crs = pyproj.CRS.from_user_input(code)
+            if crs.is_projected or crs.is_geographic:
+                return crs
     raise StakeError(
         f"the crs '{names[0]}' of the stakes is unknown; write a code such as EPSG:2056"
     )
@@ -126,12 +130,16 @@ def standardise_surveys(stakes: gpd.GeoDataFrame, map_crs: Any) -> gpd.GeoDataFr
     """
     if "name" not in stakes:
         raise StakeError("the stakes have no column name; add one")
-    start = _dates(stakes, "start")
-    end = _dates(stakes, "end")
+    columns = next(columns for columns in MOTIONS if set(columns) <= set(stakes))
+    table = table_of_frame(stakes[["name", "start", "end", *columns]], "the stakes", {})
+    table.subject = lambda row: f"the stake {table.cells.name[row]}"
+    try:
+        start, end = (table.dates(name).set_axis(stakes.index) for name in ("start", "end"))
+        first, second = (table.numbers(column).to_numpy() for column in columns)
+    except TableError as error:
+        raise StakeError(str(error)) from None
     _reject(stakes, ~(end > start), "does not end after it starts; check start and end")
     years = ((end - start) / pd.Timedelta(days=DAYS_PER_YEAR)).to_numpy()
-    columns = next(columns for columns in MOTIONS if set(columns) <= set(stakes))
-    first, second = (_numbers(stakes, column) for column in columns)
     own_crs = read_crs(stakes) or stakes.crs
     if columns[0] == "v_east":
         azimuth = np.degrees(np.arctan2(first, second))
@@ -192,32 +200,6 @@ def _course(stakes: gpd.GeoDataFrame, x: Series, y: Series, crs: Any) -> tuple[S
     lon, lat = to_degrees.transform(x.tolist(), y.tolist())
     azimuth, _, distance = EARTH.inv(points.x.tolist(), points.y.tolist(), lon, lat)
     return np.array(azimuth), np.array(distance)
-
-
-def _dates(stakes: pd.DataFrame, column: str) -> pd.Series:
-    """Dates of a column in UTC; 03/04/2017 is rejected, since it may be March or April."""
-    dates = []
-    for name, cell in zip(stakes.name, stakes[column], strict=True):
-        text = str(cell).strip()
-        day_first = bool(DAY_FIRST.fullmatch(text))
-        certain = day_first or YEAR_FIRST.fullmatch(text)
-        date = (
-            pd.to_datetime(text, errors="coerce", dayfirst=day_first, utc=True) if certain else None
-        )
-        if pd.isna(date):
-            raise StakeError(
-                f"the stake {name} has the {column} '{cell}', which is not a date; write it as "
-                f"YYYY-MM-DD"
-            )
-        dates.append(date)
-    return pd.Series(dates, stakes.index, "datetime64[ns, UTC]").dt.tz_localize(None)
-
-
-def _numbers(stakes: pd.DataFrame, column: str) -> Series:
-    """Numbers of a column; NaN for empty cells, as of a stake that was not found again."""
-    numbers = pd.to_numeric(stakes[column], errors="coerce").astype(float)
-    _reject(stakes, ~np.isfinite(numbers) & stakes[column].notna(), f"has no number in {column}")
-    return numbers.to_numpy()
 
 
 def _reject(stakes: pd.DataFrame, wrong: Any, fault: str) -> None:

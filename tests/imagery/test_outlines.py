@@ -3,6 +3,8 @@
 import shutil
 
 import geopandas as gpd
+import numpy as np
+import pandas as pd
 import pytest
 import shapely
 
@@ -144,3 +146,23 @@ def test_rock_within_the_ice_of_a_glims_download_is_not_ice(twin, glacier, tmp_p
     mask = make_masks(outline, twin["grid"]).glacier
     height, width = mask.shape
     assert mask.any() and not mask[height // 2, width // 2]
+
+
+def circle(count, grid):
+    """A wavy ring with so many vertices, in the middle of a grid."""
+    angle = np.linspace(0, 2 * np.pi, count, endpoint=False)
+    ring = np.c_[np.cos(angle), np.sin(angle)] * (500 + np.sin(400 * angle))[:, None]
+    return gpd.GeoSeries([shapely.Polygon(ring + grid.extent.centroid.coords[0])], crs=32632)
+
+
+def test_a_traced_outline_is_simplified_and_too_many_vertices_are_rejected(twin, monkeypatch):
+    grid = twin["grid"]
+    traced = circle(100_000, grid)
+    ice = outlines.read_area(traced, "outline", grid)
+    assert ice.count_coordinates().sum() < 5000
+    assert ice.area.sum() == pytest.approx(traced.area.sum(), rel=1e-3)
+    monkeypatch.setitem(outlines.LIMITS, "vertices", (1000, "simplify"))
+    with pytest.raises(outlines.VectorError, match="100,001 vertices, above the limit of 1,000"):
+        outlines.read_area(traced, "outline", grid)
+    with_distant_ice = pd.concat([circle(100, grid), traced.translate(50_000)])
+    assert len(outlines.read_area(with_distant_ice, "outline", grid)) == 1

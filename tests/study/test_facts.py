@@ -197,3 +197,25 @@ def test_the_saved_comparison_with_stakes_is_not_read_as_stakes(tmp_path):
     (tmp_path / "data" / "stakes.csv").write_text("name,measured,estimated\n")
     assert study.source.signing == "planetary-computer", "the glacier's own default source"
     assert len(study.stakes()) == 18, "those of the catalog"
+
+
+def test_companions_are_read_in_any_format(twin, twin_folder, service_study):
+    before = signatures(service_study)
+    ice = gpd.read_file(twin_folder / "outline.geojson")
+    for name in ("outline.gpkg", "Stable.shp"):
+        ice.to_file(service_study.folder / name)
+    assert not service_study.outline(twin["grid"]).empty
+    assert not service_study.stable_ground_on(twin["grid"]).empty
+    changed = {name for name, value in signatures(service_study).items() if value != before[name]}
+    assert changed == {"outline.geojson", "stable.geojson"}
+
+
+def test_the_stakes_that_can_be_compared_are_counted(service_study):
+    assert service_study.check_stakes() == ""
+    rows = ["name,year,speed,lon,lat", "A,2021,9,6.94,45.9", "A,1999,9,6.94,45.9"]
+    (service_study.folder / "stakes.csv").write_text("\n".join([*rows, "B,2021,-,6.94,45.9"]))
+    (service_study.folder / "stakes.gpkg").touch()
+    assert service_study.check_stakes() == (
+        "stakes.csv: 1 of 3 surveys can be compared, at 1 of 2 stakes; outside the years of the "
+        "study: 1999; stakes.gpkg is not used"
+    )

@@ -82,7 +82,7 @@ def write_stakes(folder, **columns):
         ({"name": None, "year": None}, "lacks the column name, year"),
         ({"speed": ["fast"]}, "the speed 'fast', which is not a number"),
         ({"speed": [-3.0]}, "negative speed"),
-        ({"geometry": [shapely.box(6, 45, 7, 46)]}, "shapes other than points"),
+        ({"geometry": [shapely.box(6, 45, 7, 46)]}, "has Polygon but no points"),
         ({"geometry": [shapely.Point(45.9, 6.94)]}, "no stake within the study's box .* swapped"),
     ],
 )
@@ -103,10 +103,13 @@ def test_stakes_are_read_from_a_table(tmp_path, glacier):
 @pytest.mark.parametrize(
     ("table", "message"),
     [
-        ("name,year,speed\nA,2021,10\n", "columns lon and lat; its first line names: name, year"),
-        ("Survey 2021\nA\n", "its first line names: survey 2021"),
-        ("name,year,speed,lon,lat\nA,2021,10,,\n", "the stake A the lon nan and lat nan"),
-        ("name,year,speed,lon,lat\nA,2021,10,6.9° E,45.9\n", "the stake A the lon 6.9° E and"),
+        ("name,year,speed\nA,2021,10\n", "columns lon and lat; its column names are: name, year"),
+        ("Survey 2021\n", "its column names are: Survey 2021"),
+        ("name,year,speed,lon,lat\nA,2021,10,,\n", "cell D2: the stake A has the lon ''"),
+        (
+            "name,year,speed,lon,lat\nA,2021,10,east,45.9\n",
+            "cell D2: the stake A has the lon 'east'",
+        ),
     ],
 )
 def test_stakes_need_a_position(table, message, tmp_path, glacier):

@@ -76,7 +76,7 @@ def test_a_stake_that_was_not_found_again_keeps_its_row(tmp_path, glacier):
         ({"end": "2021-02-30"}, "stake A has the end '2021-02-30'"),
         ({"end": "2021"}, "stake A has the end '2021'"),
         ({"end": "2018-09-15"}, "stake A, .* does not end after it starts"),
-        ({"vy": "south"}, "stake A, .* has no number in vy"),
+        ({"vy": "south"}, "cell G2: the stake A has the vy 'south', which is not a number"),
         ({"end_x": 340000, "end_y": 5085000}, "check the unit and CRS of end_x and end_y"),
         ({"crs": "Swiss"}, "the crs 'Swiss' .* such as EPSG:2056"),
     ],
