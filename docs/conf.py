@@ -107,7 +107,9 @@ def copy_study(app, config):
             if "injected-parameters" not in cell["metadata"].get("tags", [])
         ]
         (here / "notebooks" / path.name).write_text(json.dumps(notebook), encoding="utf-8")
-    shutil.copytree(here.parent / "results" / "published", here / "published", dirs_exist_ok=True)
+    published = here.parent / "results" / "published"
+    no_pages = shutil.ignore_patterns("notebooks")
+    shutil.copytree(published, here / "published", ignore=no_pages, dirs_exist_ok=True)
     (here / "extra").mkdir(exist_ok=True)
     shutil.copy(study / "products" / "map.html", here / "extra" / "map.html")
     config.html_extra_path = ["extra"]
@@ -148,10 +150,12 @@ def rejoin_colon(app, what, name, value, options, lines):
 def skip_members(app, what, name, value, skip, options):
     """Leave out members that a reader cannot use.
 
-    These are the fields of named tuples, which the docstring lists, local paths, and
+    These are the fields of named tuples, which the docstring lists, local paths, old names, and
     constants that a module does not list as public.
     """
     if what == "class":
+        if "gdiv.old_names" in f"{type(value)} {getattr(value, '__module__', '')}":
+            return True
         return True if "Alias for field number" in (inspect.getdoc(value) or "") else None
     routine = inspect.isclass(value) or inspect.isroutine(value) or hasattr(value, "py_func")
     if what != "module" or routine:
@@ -189,7 +193,7 @@ def _class_paths():
     """Full names of the classes of gdiv, by name."""
     paths = defaultdict(set)
     for module in pkgutil.walk_packages(gdiv.__path__, "gdiv."):
-        if not module.name.endswith("__main__"):
+        if not module.name.endswith("__main__") and "old_names" not in module.name:
             for name, value in vars(import_module(module.name)).items():
                 paths[name] |= {_class_path(value)} - {""}
     return paths

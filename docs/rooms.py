@@ -17,7 +17,7 @@ Arrows = dict[str, set[str]]
 ORDER = (
     "installation", "conventions", "version", "memory", "threads", "tasks", "files", "errors",
     "formats", "wording", "extras", "catalog", "images", "imagery", "twin", "flow", "velocity",
-    "figures", "accessor", "study", "pretraining", "region", "benchmark", "command",
+    "figures", "accessor", "study", "pretraining", "region", "benchmark", "command", "old_names",
 )  # fmt: skip
 
 

@@ -38,13 +38,12 @@ moves three pixels of 10 m to the east within a year.
 >>> figure = velocity.gdiv.plot()
 """
 
-import warnings
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from gdiv import accessor as _accessor  # noqa: F401  (registers .gdiv of xarray datasets)
 from gdiv.installation import use_own_projections as _use_own_projections
 from gdiv.memory import reuse_freed_memory as _reuse_freed_memory
+from gdiv.old_names import hook as _old_names
 from gdiv.threads import let_idle_threads_sleep as _let_idle_threads_sleep
 from gdiv.version import __version__
 
@@ -129,17 +128,8 @@ _PUBLIC = {
     "load_published": "gdiv.study.provenance",
 }
 
-#: Names that version 0.2.0 exported, and their modules.
-_MOVED = {
-    "velocity_product": "gdiv.velocity.products",
-    "write_geotiffs": "gdiv.velocity.export",
-    "write_zarr": "gdiv.velocity.export",
-    "plot_velocity": "gdiv.figures.velocity",
-    "interactive_map": "gdiv.figures.interactive",
-    "render_twin": "gdiv.twin.scenes",
-    "write_items": "gdiv.imagery.folder_items",
-}
-
+_old_names.install()
+import_module("gdiv.accessor")  # registers .gdiv of xarray datasets
 _reuse_freed_memory()
 _let_idle_threads_sleep()
 _use_own_projections()
@@ -149,12 +139,8 @@ __all__ = ["__version__", *_PUBLIC]
 
 def __getattr__(name: str) -> Any:
     """Import a public name when it is first used."""
-    if name in _MOVED:
-        message = f"gdiv.{name} has moved: from {_MOVED[name]} import {name}"
-        warnings.warn(message, DeprecationWarning, stacklevel=2)
-        return getattr(import_module(_MOVED[name]), name)
     if name not in _PUBLIC:
-        raise AttributeError(f"module 'gdiv' has no attribute {name!r}")
+        return _old_names.find_attribute("gdiv", name)
     value = getattr(import_module(_PUBLIC[name]), name)
     globals()[name] = value
     return value

@@ -49,9 +49,10 @@ def test_only_the_twin_reads_the_truth():
 
 
 def test_no_function_shares_its_name_with_a_module():
-    modules = {path.stem for path in (ROOT / "gdiv").rglob("*.py")}
+    today = [path for path in (ROOT / "gdiv").rglob("*.py") if "old_names" not in path.parts]
+    modules = {path.stem for path in today}
     modules |= {path.name for path in (ROOT / "gdiv").rglob("*") if path.is_dir()}
-    for path in (ROOT / "gdiv").rglob("*.py"):
+    for path in today:
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if isinstance(node, ast.FunctionDef) and not node.name.startswith("_"):
                 method = any(arg.arg in ("self", "cls") for arg in node.args.args[:1])

@@ -32,7 +32,7 @@ def test_slow_packages_are_loaded_only_when_used(module):
 
 
 def test_names_of_version_0_2_still_work():
-    with pytest.warns(DeprecationWarning, match="from gdiv.velocity.export import write_zarr"):
+    with pytest.warns(DeprecationWarning, match="use gdiv.velocity.export.write_zarr"):
         assert gdiv.write_zarr.__module__ == "gdiv.velocity.export"
 
 

@@ -9,6 +9,9 @@ import pytest
 import surface
 from places import ROOT
 
+import gdiv
+from gdiv.old_names.hook import BothForms
+
 LISTS = sorted((ROOT / "tests" / "releases").glob("*.json"))
 HINT = "keep it, or add a row to gdiv/old_names/table.py"
 
@@ -21,9 +24,19 @@ def offered(request):
 
 
 def check_calls(recorded, value):
+    """Raise TypeError unless today's form of a function, or its old one, takes recorded calls."""
+    signature = inspect.signature(value)
+    try:
+        check_form(recorded, inspect.Signature(signature.parameters.values()))
+    except TypeError:
+        if not isinstance(signature, BothForms):
+            raise
+        check_form(recorded, signature.old())
+
+
+def check_form(recorded, now):
     """Raise TypeError unless the calls that a signature allowed reach the same parameters."""
     old = inspect.signature(eval(f"lambda {recorded[1:-1]}: None")).parameters.values()
-    now = inspect.signature(value)
     positional = [each for each in old if each.kind <= each.POSITIONAL_OR_KEYWORD]
     keywords = [each for each in old if each.kind == each.KEYWORD_ONLY]
     unnamed = [each for each in old if each.kind == each.POSITIONAL_ONLY]
@@ -95,3 +108,10 @@ def test_flags_parameters_and_keys_remain(offered, section, list_today):
         if word not in today.get(holder, ())
     ]
     assert not missing
+
+
+def test_published_claims_can_be_read(offered):
+    claims = gdiv.load_published()
+    missing = [key for key in offered["claims"] if claims.get(key) is None]
+    assert not missing, "rename them in old_names/keys.py, or add them to old_names/published"
+    assert set(offered["claims"]) <= set(gdiv.published())
