@@ -19,6 +19,7 @@ from gdiv.imagery import archive, assets, outlines
 from gdiv.imagery.cube import load_cube
 from gdiv.imagery.grid import grid_of_items, study_grid
 from gdiv.imagery.masks import make_masks
+from gdiv.old_names.keys import WARNED
 from gdiv.twin.scenes import render_twin
 
 # pytest-socket stops this process from using the network; these stop GDAL and the kernels.
@@ -238,3 +239,9 @@ def close_figures():
 
     yield
     plt.close("all")
+
+
+@pytest.fixture(autouse=True)
+def forget_old_names():
+    """Let every test begin as a program that has used no old name."""
+    WARNED.clear()
