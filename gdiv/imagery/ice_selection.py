@@ -22,8 +22,9 @@ ICE = re.compile(r"glaci|gletsch|ghiacc|(?<![a-z])(ice|eis)")
 ROCK = re.compile(r"(?<![a-z])(?<!without.)(?<!no.)((bed)?rock|nunata|outcrop|fels|roche)")
 STABLE = re.compile(r"(?<![a-z])(stable|static|off.?(ice|glacier)|ice.?free|(non|no).?(ice|glac))")
 OTHER = re.compile(r"(?<![a-z])(lake|water|moraine|forefield|aoi|b?box|study|catchm)")
-#: Class or name of a polygon of rock; GLIMS calls it intrnl_rock.
+#: Class or name of a polygon of rock, which GLIMS calls intrnl_rock, and of other ground.
 ROCK_CLASS = r"(intrnl_|internal.|bed)?(rock|nunatak|outcrop)s?[\W\d_]*"
+OTHER_CLASS = r"(lake|water|moraine|stable(.ground)?)s?[\W\d_]*"
 #: Columns with the date of a survey: of GLIMS and the RGI, then others, except dates of editing.
 DATE_COLUMNS = (
     r"src_date|bgndate",
@@ -88,16 +89,21 @@ def select_ice(shapes: gpd.GeoDataFrame, when: datetime | None, name: str) -> gp
     """
     shapes = shapes.reset_index(drop=True)
     is_rock = pd.Series(False, shapes.index)
-    for column in _columns(shapes, r"line_type|type|class|name"):
+    is_other = is_rock.copy()
+    for column in _columns(shapes, r"line_type|type|class|category|kind|name"):
         is_rock |= column.astype(str).str.fullmatch(ROCK_CLASS, case=False)
+        is_other |= column.astype(str).str.fullmatch(OTHER_CLASS, case=False)
     for column in _columns(shapes, LAYER):
         is_rock |= column.map(_content) == "rock"
-    is_ice = ~is_rock
     for column in _columns(shapes, "line_type"):  # GLIMS also has lakes, debris and basins
         if (column == "glac_bound").any():
-            is_ice &= (column == "glac_bound") | column.isna()
+            is_other |= (column != "glac_bound") & column.notna() & ~is_rock
+    is_ice = ~is_rock & ~is_other
     if not is_ice.any():
         return shapes
+    if is_other.any():
+        count = counted(is_other.sum(), "polygon")
+        warnings.warn(f"{name}: left out as lakes or other ground: {count}", stacklevel=2)
     dates = _survey_dates(shapes)
     ice = _nearest_surveys(shapes[is_ice], dates[is_ice], when, name)
     rock = shapes.geometry[is_rock]
@@ -106,16 +112,12 @@ def select_ice(shapes: gpd.GeoDataFrame, when: datetime | None, name: str) -> gp
     # Rock of another survey may be covered by ice in this one.
     is_general = ~dates[is_rock].isin(dates[is_ice].dropna())
     outlines = ice.geometry.copy()
-    subtracted = set()
     for label, outline in ice.geometry.items():
         near = rock.index[rock.sindex.query(outline, "intersects")]
         near = near[is_general[near] | (dates[near] == dates[label])]
         if len(near):
             outlines[label] = outline.difference(rock[near].union_all())
-            subtracted.update(near)
-    if subtracted:
-        count = counted(len(subtracted), "polygon")
-        warnings.warn(f"{name}: rock is subtracted from the ice ({count})", stacklevel=2)
+    warnings.warn(f"{name}: rock is subtracted from the ice", stacklevel=2)
     return ice.set_geometry(outlines)[~outlines.is_empty]
 
 

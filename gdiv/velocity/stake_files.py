@@ -172,9 +172,8 @@ def _source(table: Table, column: str) -> str:
 
 def _read_cells(table: Table, columns: list[str], points: gpd.GeoSeries) -> gpd.GeoDataFrame:
     """Values of all columns, without the incomplete rows of stakes that were not measured."""
-    values = {name: table.infer(name) for name in table.cells if name not in columns}
-    values |= {name: _read_column(table, name) for name in columns}
-    values.pop("geometry", None)
+    names = [name for name in dict.fromkeys([*table.cells, *columns]) if name != "geometry"]
+    values = {n: _read_column(table, n) if n in columns else table.infer(n) for n in names}
     stakes = gpd.GeoDataFrame(values, geometry=points)
     labels = [name for name in columns if name in ("name", "year", "start", "end", "date")]
     motion = [name for name in columns if name not in labels]

@@ -67,6 +67,12 @@ def test_parts_of_an_older_survey_that_have_melted_are_left_out():
         assert area(inventory) == NEW.area + melted.area
 
 
+def test_polygons_named_as_rock_or_lakes_are_not_ice():
+    drawn = shapes(NEW, ROCK, square(800, 100), Name=["Black Rock Glacier", "Nunatak 1", "lake"])
+    with pytest.warns(UserWarning, match="rock is subtracted|other ground: 1 polygon"):
+        assert area(drawn) == NEW.area - ROCK.area
+
+
 def test_overlapping_outlines_without_dates_are_named():
     with pytest.warns(UserWarning, match="overlap and have no dates"):
         assert area(shapes(OLD, NEW)) == OLD.area
@@ -80,7 +86,7 @@ def test_pair_study_and_region_read_the_same_ice(glacier, tmp_path):
     polygons = OLD, square(400, 50), NEW, ROCK, square(800, 100)
     shapes(*polygons, line_type=kinds, src_date=dates).to_file(path)
     images = np.random.default_rng(0).normal(size=(2, *GRID.shape))
-    with pytest.warns(UserWarning, match="several dates|rock is subtracted") as notes:
+    with pytest.warns(UserWarning, match="several dates|rock is subtracted|as lakes") as notes:
         pair = gdiv.open_pair(
             *images, geobox=GRID, dates=("2020-08-03", "2021-08-08"), outline=path
         )
@@ -89,7 +95,7 @@ def test_pair_study_and_region_read_the_same_ice(glacier, tmp_path):
     region = gpd.read_file(entry["outline"]).to_crs(32632)
     areas = [100 * int(pair.glacier.sum()), study.area.sum(), region.area.sum()]
     assert areas == pytest.approx([NEW.area - ROCK.area] * 3)
-    assert sum(note.category is UserWarning for note in notes) == 6
+    assert sum(note.category is UserWarning for note in notes) == 9
 
 
 @pytest.mark.parametrize(

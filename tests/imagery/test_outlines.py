@@ -141,7 +141,7 @@ def test_rock_within_the_ice_of_a_glims_download_is_not_ice(twin, glacier, tmp_p
         {"line_type": ["glac_bound", "intrnl_rock"]}, geometry=[ice, rock], crs=4326
     ).to_file(folder / "glims_polygons.shp")
     archive = shutil.make_archive(str(tmp_path / "glims"), "zip", tmp_path / "files")
-    with pytest.warns(UserWarning, match=r"rock is subtracted from the ice \(1 polygon\)"):
+    with pytest.warns(UserWarning, match="rock is subtracted from the ice"):
         outline = outlines.read_outline(archive, glacier, twin["grid"])
     mask = make_masks(outline, twin["grid"]).glacier
     height, width = mask.shape

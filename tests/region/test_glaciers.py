@@ -86,3 +86,11 @@ def test_a_glacier_across_180_degrees_has_a_small_box(tmp_path):
 def test_glaciers_that_are_too_small_are_counted(outlines, tmp_path):
     with pytest.raises(StudyError, match="has no glacier of at least 1000 km"):
         describe_glaciers(outlines, [2020, 2021], tmp_path / "outlines", 1000)
+
+
+def test_identifiers_with_one_file_name_keep_their_own_entries(tmp_path):
+    boxes = [shapely.box(7 + n / 10, 46, 7.05 + n / 10, 46.05) for n in range(3)]
+    inventory = gpd.GeoDataFrame({"RGIId": ["a/1", "A 1", "../" * 99 + "b" * 300]}, geometry=boxes)
+    inventory.set_crs(4326).to_file(tmp_path / "inventory.gpkg")
+    entries = describe_glaciers(tmp_path / "inventory.gpkg", [2020, 2021], tmp_path / "outlines")
+    assert len(entries) == len(list((tmp_path / "outlines").iterdir())) == 3
