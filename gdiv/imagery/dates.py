@@ -26,7 +26,7 @@ MONTHS = (
     "november novembre noviembre",
     "december dezember decembre dicembre diciembre",  # codespell:ignore
 )
-YEAR = r"(?P<year>(?:1[7-9]|2[01])\d\d)"
+YEAR = r"(?P<year>(?:18[1-9]|19\d|20\d)\d)"  # pandas cannot subtract dates 293 years apart
 DAY = r"(?P<day>\d\d?)(?:st|nd|rd|th|er)?"  # codespell:ignore
 MONTH_NAME = r"(?P<month>[a-z]{3,10})"
 GAP = r"[-_/., ]{0,2}(?:of |de )?"

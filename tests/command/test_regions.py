@@ -83,3 +83,15 @@ def test_a_region_rejects_a_second_catalog(outlines, tmp_path, capsys):
     region = ["region", str(outlines), "--years", "2020", "2021", "-o", str(tmp_path / "region")]
     assert main(["--catalog", str(own), *region]) == 1
     assert "cannot be combined with mine.yaml" in capsys.readouterr().err
+
+
+def test_a_name_is_not_a_formula_and_a_key_is_not_a_path(outlines, tmp_path, capsys):
+    gpd.read_file(outlines).assign(name="=1+1").to_file(outlines)
+    folder = tmp_path / "region"
+    options = ["-o", str(folder), "--profile", "smoke"]
+    main(["region", str(outlines), "--years", "2020", "2021", *options])
+    assert ",'=1+1," in (folder / "plan.csv").read_text()
+    catalog = folder / "glaciers.yaml"
+    catalog.write_text(catalog.read_text("utf-8").replace("rgi60-11-03643:", "../up:"), "utf-8")
+    assert main(["region", str(catalog), *options]) == 1
+    assert "cannot name a folder; rename it to up" in capsys.readouterr().err

@@ -154,4 +154,4 @@ def test_damaged_dates_and_names_raise_no_other_error():
         damaged = "".join(text)
         assert date_in_name(damaged) or "no date" in describe_undated(damaged)
         with suppress(DateError):
-            assert 1699 <= parse_date(damaged).year <= 2200
+            assert 1809 <= parse_date(damaged).year <= 2100
