@@ -19,11 +19,12 @@ test: $(ENV)/test.ready lint  ## run linters, type checks and every test
 	$(ONE_THREAD) $(RUN)/python -m pytest -n 2
 
 # SWISS holds the real scenes of the Rhone Glacier; without them the twin is served. PROFILE=smoke is shorter.
+# REDUCED=1 keeps the method of the profile, with the few pairs and training steps of smoke.
 SWISS := ../shared/swiss
 PROFILE := demo
 ARCHIVE = $(RUN)/python archive/run.py $(ENV)/archive --scenes $(SWISS)
 archive: $(ENV)/study.ready $(ENV)/archive/ready  ## run the study against a real STAC server on loopback (needs conda)
-	$(ARCHIVE) --profile $(PROFILE)
+	$(ARCHIVE) --profile $(PROFILE) $(if $(REDUCED),--reduced)
 
 gps: export PYTHONPATH := $(CURDIR)/bench:$(CURDIR)/bench/plugin
 gps: $(ENV)/bench.ready $(ENV)/archive/ready $(ENV)/autorift  ## publish every matcher and autoRIFT against GPS on the Rhone Glacier
@@ -60,7 +61,8 @@ bench: study $(ENV)/bench.ready  ## run all benchmarks and publish their results
 	$(RUN)/python bench/ablation.py
 	$(RUN)/python bench/designs.py
 	$(RUN)/python bench/calibration.py
-	$(RUN)/python bench/hypothesis.py
+	$(RUN)/python bench/question.py
+	$(RUN)/python bench/full_size.py
 	$(RUN)/python bench/whole_tile.py
 	$(RUN)/python bench/large_study.py
 	$(RUN)/python results/render.py
@@ -69,9 +71,10 @@ BASE := HEAD
 gate: $(ENV)/study.ready  ## check that no kernel is over 10 % slower than in the revision BASE (three minutes)
 	$(RUN)/python bench/gate.py $(BASE)
 
-publish: study $(ENV)/test.ready  ## copy the demo's claims and figures to results/published, and update the README
+publish: study $(ENV)/test.ready  ## copy the demo's claims, figures and executed notebooks to results/published, and update the README
 	cp runs/mer-de-glace-demo/claims.json results/published/claims.json
 	cd runs/mer-de-glace-demo/figures && cp site.png motion.png mosaic.png speed.png profile.png reliability.png differences.png figure-3.png stakes.png tiles.png fewer-pairs.png ../../../results/published/
+	$(RUN)/python results/executed_notebooks.py
 	$(RUN)/python results/checks.py
 	$(RUN)/python results/render.py
 

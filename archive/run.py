@@ -15,6 +15,7 @@ import tempfile
 from pathlib import Path
 
 import pandas as pd
+import yaml
 from scenes import describe_collection, write_outline, write_real_scenes, write_twin_scenes
 from servers import Archive, Traffic, run_servers
 
@@ -24,6 +25,7 @@ from gdiv.files import read_record, write_json
 from gdiv.study.claims import read_claims
 from gdiv.study.dry_run import plan_run
 from gdiv.study.execution import environment
+from gdiv.study.paper import CHAIN
 from gdiv.study.study import Study
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -35,10 +37,25 @@ TWIN = ("mer-de-glace", "earth-search")
 ESTIMATE_TOLERANCE = 0.3
 #: Largest misfit of RAFT hybrid at the stakes of the twin, m/yr; that of the demo is about 2.
 TWIN_MISFIT = 6
+#: Settings that a reduced run takes from the profile `smoke`. Its method and tiles are unchanged.
+SIZES = ("usable_scenes", "max_pairs", "train_steps", "batch", "matchers")
 NOTE = """Contains modified Copernicus Sentinel data 2015 to 2018. The scenes are masked to the ice,
 so there is no stable ground, and they have no cloud mask. GPS: GLAMOS (2025), Swiss Glacier Flow
 Velocity, release 2025, doi:10.18750/flowvelocity.2025.r2025.
 """
+
+
+def write_catalog(archive: Archive, profile: str, reduced: bool) -> Path:
+    """Write the catalog of the run: the address of the outlines, and the profile if reduced."""
+    entries: dict[str, object] = {"services": {"outlines": [f"{archive.files_url}/rgi/"]}}
+    if reduced:
+        profiles = load_catalog().profiles
+        settings = profiles[profile].model_dump(mode="json", exclude_unset=True)
+        sizes = profiles["smoke"].model_dump(mode="json", include=set(SIZES))
+        entries["profiles"] = {profile: settings | sizes}
+    path = WORKSPACE / "catalog.yaml"
+    path.write_text(yaml.safe_dump(entries), "utf-8")
+    return path
 
 
 def fill_archive(archive: Archive, swiss: Path | None, profile: str) -> int:
@@ -91,6 +108,9 @@ def check_result(
         f"all {surveys} surveys of stakes count for every matcher": all(
             claims[f"stakes.{name}.surveys"] == surveys for name in matchers
         ),
+        "the paper's solver and its network each have a mosaic": all(
+            bool(study.open(f"mosaic-{name}").vx.notnull().any()) for name in CHAIN
+        ),
         "no request failed": not any(each.failed for each in traffic.values()),
         f"gdiv search estimated {estimate / 1e6:.1f} MB of images, within 30 %": (
             abs(estimate - read) <= ESTIMATE_TOLERANCE * read
@@ -102,13 +122,14 @@ def check_result(
     return checks
 
 
-def run_against(archive: Archive, swiss: Path | None, profile: str, matchers: str) -> bool:
+def run_against(
+    archive: Archive, swiss: Path | None, profile: str, matchers: str, reduced: bool
+) -> bool:
     """Fill the archive, run the study by its command, and print the traffic and the checks."""
-    served = fill_archive(archive, swiss, profile)
+    catalog = write_catalog(archive, profile, reduced)
+    served = fill_archive(archive, swiss, "smoke" if reduced else profile)
     key, name = REAL if swiss else TWIN
     source = f"{name}@{archive.stac_url}"
-    catalog = WORKSPACE / "catalog.yaml"
-    catalog.write_text(f"services: {{outlines: ['{archive.files_url}/rgi/']}}\n", "utf-8")
     options = ["--profile", profile, "--source", source, "--workspace", str(WORKSPACE)]
     options += ["--catalog", str(catalog), *(["--matchers", matchers] if matchers else [])]
     print(f"{served} scenes at {archive.stac_url}\ngdiv run {key} {' '.join(options)}", flush=True)
@@ -142,6 +163,7 @@ def main() -> int:
     parser.add_argument("--scenes", type=Path, help="folder with rhone/ and rhone-gps.csv")
     parser.add_argument("--profile", default="demo", help="smoke is the short form")
     parser.add_argument("--matchers", default="", help="as for gdiv run")
+    parser.add_argument("--reduced", action="store_true", help="with the pairs and steps of smoke")
     arguments = parser.parse_args()
     swiss = arguments.scenes
     if not (swiss and (swiss / "rhone" / "scenes.csv").exists()):
@@ -161,7 +183,8 @@ def main() -> int:
             tempfile.TemporaryDirectory() as folder,
             run_servers(arguments.programs.resolve(), Path(folder)) as archive,
         ):
-            passed = run_against(archive, swiss, arguments.profile, arguments.matchers)
+            options = arguments.profile, arguments.matchers, arguments.reduced
+            passed = run_against(archive, swiss, *options)
     except FixableError as error:
         print(f"error: {error}", file=sys.stderr)
         return 1

@@ -9,7 +9,6 @@ import argparse
 import json
 import sys
 from collections.abc import Mapping
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -23,11 +22,10 @@ from gdiv.benchmark.real_scenes import block_edge_ratios
 from gdiv.benchmark.scenes import read_band, read_items
 from gdiv.catalog import Glacier
 from gdiv.files import read_record, write_json
-from gdiv.flow.matchers.matching import match_images
 from gdiv.imagery.pairs import choose_pairs, read_pair
 from gdiv.images.arrays import Mask
 from gdiv.study.study import Study
-from gdiv.twin.truth import match_perfectly, read_truth, true_displacement
+from gdiv.twin.truth import match_perfectly, read_truth
 from gdiv.velocity.annual import combine_displacements
 from gdiv.velocity.intervals import compare_errors, score_intervals
 from gdiv.velocity.validation import compare_with_truth, true_mosaic
@@ -37,9 +35,7 @@ __all__ = [
     "block_edges",
     "difference_from_raft",
     "main",
-    "masked_first",
     "perfect_matching",
-    "shipped_weights",
     "true_speed",
     "tuned_rmse",
 ]
@@ -60,22 +56,12 @@ DESCRIPTIONS = {
         "RMSE on ice (m/yr) of each mosaic minus that of RAFT hybrid where both have a velocity, "
         "with its 95 % interval.",
     ),
-    "shipped_weights": (
-        "m/yr",
-        "RMSE on ice (m/yr) of the mosaic of RAFT hybrid with the network as shipped, not trained "
-        "on this glacier, with its 95 % interval.",
-    ),
     "perfect_matching": (
         "m/yr",
         "RMSE on ice (m/yr) of the mosaic of exact displacements of the images, with its 95 % "
         "interval: the error that no matcher can avoid.",
     ),
     "true_speed": ("m/yr", "Median true speed of the ice (m/yr) for the dates of the mosaic."),
-    "masked_first": (
-        "px",
-        "Error on ice (px) of Horn-Schunck on every fourth training pair: whole images, and masked "
-        "before matching, on the pixels where all have a vector.",
-    ),
     "annual_pairs": (
         "pairs",
         "Minimum, median and maximum number of the paper's 170 pairs kept by the annual rule, over "
@@ -88,8 +74,6 @@ DESCRIPTIONS = {
     ),
 }
 
-#: Step for selecting training pairs for `masked_first`.
-PAIR_STEP = 4
 #: Number of draws of the clear dates.
 DRAWS = 200
 #: Clear scenes of each season in the paper (Tlhomole et al. 2023).
@@ -121,13 +105,6 @@ def tuned_rmse(study: Study) -> dict[str, list[float]]:
         match = PEERS[peer].make(**row["settings"])
         errors[name] = _rmse(_match_again(study, name, match), truth, masks.glacier.values)
     return errors
-
-
-def shipped_weights(study: Study) -> dict[str, list[float]]:
-    """RMSE on ice of the mosaic of RAFT hybrid with the network as shipped, m/yr."""
-    masks = study.open("masks").load()
-    mosaic = _match_again(study, "raft", partial(match_images, matcher="raft"))
-    return {"raft": _rmse(mosaic, _require_truth(study, masks), masks.glacier.values)}
 
 
 def perfect_matching(study: Study) -> dict[str, list[float]]:
@@ -203,30 +180,6 @@ def _require_truth(study: Study, like: xr.Dataset) -> xr.Dataset:
     return truth
 
 
-def masked_first(study: Study) -> dict[str, float]:
-    """Error on ice of Horn-Schunck with and without masking before matching, in pixels."""
-    cube = study.open("cube")
-    pairs = study.open("pairs")
-    ice = study.open("masks").glacier.values
-    truth = _require_truth(study, cube)
-    fills = {"whole": None, "zeros": 0.0, "no data": np.nan}
-    errors: dict[str, list[float]] = {name: [] for name in fills}
-    for pair in pairs[pairs.set == "train"].iloc[::PAIR_STEP].itertuples():
-        images = read_pair(cube, pair)
-        u, v = true_displacement(truth, pair.reference, pair.secondary)
-        distances = {}
-        for name, fill in fills.items():
-            masked = images if fill is None else [np.where(ice, image, fill) for image in images]
-            reference, secondary = (np.asarray(image, np.float32) for image in masked)
-            flow = match_images(reference, secondary, "horn-schunck")
-            distances[name] = np.hypot(flow.u - u, flow.v - v)
-        # Masking removes the vectors that leave the ice; compare the variants on the others.
-        common = ice & np.isfinite(list(distances.values())).all(0)
-        for name, distance in distances.items():
-            errors[name].append(distance[common].mean())
-    return {name: round(float(np.mean(values)), 2) for name, values in errors.items()}
-
-
 def annual_pairs(glacier: Glacier) -> dict[str, int]:
     """Number of the paper's 170 pairs kept by the annual rule, over draws of clear dates."""
     counts = []
@@ -279,9 +232,7 @@ def main() -> None:
         "tuned_rmse": tuned_rmse(study),
         "difference_from_raft": difference_from_raft(study),
         "perfect_matching": perfect_matching(study),
-        "shipped_weights": shipped_weights(study),
         "true_speed": true_speed(study),
-        "masked_first": masked_first(study),
         "annual_pairs": annual_pairs(study.glacier),
     }
     if options.scenes:

@@ -5,7 +5,7 @@ from pathlib import Path
 from matplotlib.figure import Figure
 from PIL import Image
 
-__all__ = ["save_picture"]
+__all__ = ["reduce_colours", "save_picture"]
 
 DOTS_PER_INCH = 110
 
@@ -21,6 +21,9 @@ def save_picture(figure: Figure, path: Path) -> None:
         PNG file to write.
     """
     figure.savefig(path, dpi=DOTS_PER_INCH, bbox_inches="tight")
-    # This method keeps rare colours.
-    small = Image.open(path).convert("RGB").quantize(method=Image.Quantize.MAXCOVERAGE)
-    small.save(path, optimize=True)
+    reduce_colours(Image.open(path)).save(path, optimize=True)
+
+
+def reduce_colours(picture: Image.Image) -> Image.Image:
+    """Give a picture a palette of 256 colours, by a method that keeps rare ones."""
+    return picture.convert("RGB").quantize(method=Image.Quantize.MAXCOVERAGE)

@@ -84,7 +84,7 @@ def _generated_files() -> dict[Path, str]:
         load_published("bench-errors"), load_published("bench-real-errors")
     )
     texts[RESULTS_FOLDER / "leaderboard.md"] = leaderboard_page(load_published("benchmark"))
-    texts[RESULTS_FOLDER / "paper.md"] = paper_page(load_published("claims"), ablation)
+    texts[RESULTS_FOLDER / "paper.md"] = paper_page(load_published("claims"))
     return texts
 
 

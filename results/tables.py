@@ -22,6 +22,7 @@ from gdiv.catalog import load_catalog
 from gdiv.flow.matchers.registry import matcher_label
 from gdiv.pretraining.twins import GLACIERS as TRAINED_ON
 from gdiv.study.findings import NARROW, real_ice_finding
+from gdiv.study.paper import CHAIN
 
 __all__ = [
     "cost_table",
@@ -75,13 +76,13 @@ def summary_table(claims: Claims, benchmark: Mapping[str, Any]) -> str:
         "fraction of errors within 1 sigma (ideally 0.68)",
     )
     rows = []
-    for name in STUDY_MATCHERS:
+    for name, label in _mosaic_rows(claims).items():
         rmse = format_estimate(claims, f"mosaic.{name}.rmse", "{:.2f}")
         bias = format_estimate(claims, f"mosaic.{name}.along", "{:+.1f}")
         coverage = format_estimate(claims, f"mosaic.{name}.covered", "{:.2f}")
         all_ice = format_estimate(claims, f"mosaic.{name}.rmse_all", "{:.2f}")
         cells = (all_ice, _valid_percent(claims, name), rmse, bias, coverage)
-        rows.append((matcher_label(name), *cells))
+        rows.append((label, *cells))
     relative = {label_row(row["matcher"]): row["relative"]["ice"] for row in best_rows(benchmark)}
     conclusion = (
         f"On {benchmark['test']['cases']['ice']} other synthetic pairs, RAFT hybrid has "
@@ -94,6 +95,13 @@ def summary_table(claims: Claims, benchmark: Mapping[str, Any]) -> str:
         "pairs were [looked at repeatedly](docs/benchmark.md#is-it-fair)."
     )
     return "\n".join([introduction, "", *format_table(heads, rows), "", conclusion])
+
+
+def _mosaic_rows(claims: Claims) -> dict[str, str]:
+    """Labels of the published mosaics by name: the matchers, then the paper's method."""
+    labels = {name: matcher_label(name) for name in (*STUDY_MATCHERS, "raft-alone")}
+    labels |= {name: f"{matcher_label(name)} (plain mean, unfiltered)" for name in CHAIN}
+    return {name: label for name, label in labels.items() if f"mosaic.{name}.rmse" in claims}
 
 
 def _perfect_row(length: int) -> tuple[str, ...]:
@@ -145,10 +153,10 @@ def demo_table(claims: Claims) -> str:
     )
     tuned = check_values("tuned_rmse")
     rows = []
-    for name in STUDY_MATCHERS:
+    for name, label in _mosaic_rows(claims).items():
         rows.append(
             (
-                matcher_label(name),
+                label,
                 _valid_percent(claims, name),
                 # Without a line break in the interval.
                 format_estimate(claims, f"mosaic.{name}.rmse", "{:.2f}").replace(" ", "\u00a0"),
@@ -162,13 +170,10 @@ def demo_table(claims: Claims) -> str:
             )
         )
     rows.append(_perfect_row(len(heads)))
-    shipped = check_values("shipped_weights")["raft"][0]
     note = (
         "Default settings are a compromise between cases. Tuned settings were chosen on the dev "
         "split of [the benchmark](benchmark.md), which uses other glaciers. They equal the "
-        "default settings of Horn-Schunck, DIS and ILK; RAFT hybrid has no user settings. With "
-        "the network as shipped, not trained on this glacier, RAFT hybrid has an RMSE of "
-        f"{shipped:.2f} m/yr."
+        "default settings of Horn-Schunck, DIS and ILK; RAFT hybrid has no user settings."
     )
     notes = ("", note, "", _stakes_note())
     return "\n".join([introduction, "", *format_table(heads, rows), *notes])
@@ -324,9 +329,9 @@ def cost_table(costs: Sequence[Mapping[str, Any]]) -> str:
         "volume and time without reading pixels.",
         "",
         f"`full` keeps {pairs['least']} to {pairs['most']} of the paper's 170 pairs ([notebook "
-        "02](../notebooks/02_from_scenes_to_pairs.ipynb) explains why). The profile `paper` is "
-        "`full` with every scene of one season paired with every scene of the next, without limits "
-        "on orbit, day of the year and sun: `gdiv run mer-de-glace --profile paper`. In the "
-        "catalog, `pairing: {rule: paper}` does the same for a glacier.",
+        "02](../notebooks/02_from_scenes_to_pairs.ipynb) explains why). The profile `paper` "
+        "keeps all of them, and follows [the paper in every step](results/paper.md): `gdiv run "
+        "mer-de-glace --profile paper`. In the catalog, `pairing: {rule: paper}` pairs every scene "
+        "of one season with every scene of the next for a glacier.",
     )
     return "\n".join([*format_table(heads, rows), *notes])

@@ -31,9 +31,9 @@ def test_the_study_runs_on_landsat(tmp_path, capsys):
     assert study.grid.resolution.x == 30
     stakes_table = study.open("stakes").query("matcher == 'horn-schunck'")
     assert len(stakes_table) == 3 and (abs(stakes_table.difference) < 30 / 5).all()
-    # These notebooks and figures show published results of the twins, and random pairs.
+    # These notebooks and figures show published results of the twins, and a random pair.
     results = ("notebooks/00", "notebooks/09", "notebooks/10", "figures/glaciers")
-    synthetic = (*results, "figures/narrow", "figures/drawn", "figures/relative-errors")
+    synthetic = (*results, "figures/narrow", "figures/relative-errors")
     marked = [path for path in list_files(study.folder) if is_marked(path)]
     names = [path.relative_to(study.folder).as_posix() for path in marked]
     assert not [name for name in names if not name.startswith(synthetic)]

@@ -10,11 +10,16 @@ import sys
 import time
 from fnmatch import fnmatchcase
 
+import nbformat
 import pytest
 from browsing import needs_chromium, watch_page
 from figure_data import EPSG, make_map
 from places import ROOT
 
+from gdiv import load_catalog
+from gdiv.command import main
+from gdiv.files import read_record
+from gdiv.study.claims import read_claims
 from gdiv.study.results import RESULTS, find_result
 
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
@@ -23,6 +28,7 @@ DRAWING = (
     "import gdiv\noutline = gdiv.draw_outline('scene.tif')\noutline",
     "outline.save('outline.geojson')\noutline.to_frame().area.round(-3).tolist()",
 )
+DESCRIBED = load_catalog().glaciers["mer-de-glace"]
 PARAMETERS = ["glacier", "profile", "source", "workspace"]
 
 
@@ -76,7 +82,8 @@ def test_notebooks_define_no_methods_and_no_paths(notebook):
 
 def test_notebooks_begin_with_their_contract(notebook):
     _, text, kinds = load(notebook)
-    first = "\n".join(text).partition("\nglacier: str")[0]  # all before the parameters
+    # The overview has its parameters and its picture between the question and the table.
+    first = text[0] + text[3] if notebook == NOTEBOOKS[0] else text[0]
     assert kinds[0] == "markdown" and first.startswith(f"# {notebook.name[:2]} · ")
     assert re.search(r"^\*\*.*\?.*\*\*", first, re.M | re.S), "question and answer in bold"
     for row in ("| reads |", "| writes |", "| takes |", "next |", "| differs from the paper |"):
@@ -102,44 +109,80 @@ def test_notebooks_have_one_parameters_cell_of_annotated_literals(notebook):
         )
 
 
-# Claims quoted by each notebook. Other numbers are from the paper, a method or real scenes, and do
-# not change with a run.
-ENDS = ("", "_low", "_high")
-QUOTED = {
-    "00": [f"mosaic.{name}.rmse{end}" for name in ("raft", "horn-schunck") for end in ENDS],
-    "02": ["pairs.before", *(f"pairs.after{end}" for end in ENDS)],
-    "03": [*(f"labels.error{end}" for end in ENDS), "labels.motion"],
-    "04": [
-        f"training.{name}.truth{end}"
-        for name in ("as-shipped", "on-labels", "the-labels-themselves")
-        for end in ENDS
-    ],
-    "05": [
-        f"pairs.{n}.error{end}" for n in ("raft", "ilk", "horn-schunck", "zero") for end in ENDS
-    ],
-    "06": [f"mosaic.raft.rmse{end}" for end in ENDS],
-    "07": [f"product.error{end}" for end in ENDS],
-    "08": [
-        *(f"choices.registration{end}" for end in ENDS),
-        "choices.all_pairs",
-        "choices.one_pair",
-        "choices.unregistered",
-    ],
-}
-FIXED = {"7.69", "1.71", "2.18", "2.45", "2.71", "0.1", "0.5", "2.5", "6.08"}
+# Numbers of the paper, of a method or of real scenes, which do not change with a run.
+FIXED = {"7.69", "1.71", "2.18", "2.45", "2.71", "0.1", "0.5", "2.5"}
 
 
-def test_quoted_results_are_published_ones(notebook):
-    """This test fails if a number in the text is outdated because a result has changed."""
-    published = json.loads((ROOT / "results" / "published" / "claims.json").read_text())
-    values = [published[key]["value"] for key in QUOTED.get(notebook.name[:2], [])]
-    known = {f"{value:.{digits}f}" for value in values for digits in (1, 2)}
+def test_the_text_holds_for_every_glacier(notebook):
+    """papermill copies the text into each run, so results must be computed, not quoted."""
     _, text, kinds = load(notebook)
     cells = zip(text, kinds, strict=True)
     prose = "\n".join(source for source, kind in cells if kind == "markdown")
-    unit = r"(?: and [\d.]+)? (?:m/yr|px|pixels?)\b(?: \(([\d.]+) to ([\d.]+)\))?"
-    quoted = {number for row in re.findall(rf"(\d+\.\d+){unit}", prose) for number in row if number}
-    assert quoted - FIXED <= known
+    assert set(re.findall(r"(\d+\.\d+)(?: and [\d.]+)? (?:m/yr|px|pixels?)\b", prose)) <= FIXED
+    assert not re.search(r"published run|[Ii]n the demo", prose)
+    names = "Mer de Glace|" + "|".join(stake.name for stake in DESCRIBED.stakes)
+    for paragraph in prose.splitlines():
+        assert not re.search(names, paragraph) or "Tlhomole" in paragraph
+
+
+@pytest.mark.run
+def test_the_overview_of_another_glacier_has_no_published_result(tmp_path):
+    """The other notebooks of a run read nothing of the published one."""
+    for path in NOTEBOOKS[1:]:
+        assert not re.search(
+            r"load_published\(\)|published_(findings|errors)", "".join(load(path)[1])
+        )
+    command = ["run", "argentiere", "--profile", "smoke", "--only", "00"]
+    assert main([*command, "--workspace", str(tmp_path)]) == 0
+    assert not [
+        name for name in read_record(tmp_path / "run.json")["00"]["reads"] if "publ" in name
+    ]
+    content, _, _ = load(tmp_path / "notebooks" / NOTEBOOKS[0].name)
+    outputs = json.dumps([cell.get("outputs") for cell in content["cells"]])
+    assert "Argenti" in outputs and not re.search("Mer de Glace|image/png|RAFT hybrid", outputs)
+
+
+def printed(folder, number):
+    """Outputs of an executed notebook as one text."""
+    (path,) = folder.glob(f"{number}_*.ipynb")
+    outputs = [each for cell in load(path)[0]["cells"] for each in cell.get("outputs", [])]
+    texts = [each.get("text") or each.get("data", {}).get("text/html", "") for each in outputs]
+    return "\n".join(map("".join, texts))
+
+
+def test_a_run_shows_its_search_its_chunks_and_words_instead_of_keys(smoke):
+    folder = smoke / "notebooks"
+    assert re.search(r'items found: [1-9].*"href"', printed(folder, "01"), re.S)
+    assert "dask.array" in printed(folder, "02") and "Dask graph" in printed(folder, "03")
+    assert 'glacier = "argentiere"' in printed(folder, "09")
+    keys = "|".join(map(re.escape, read_claims(smoke)))
+    assert not any(re.search(keys, printed(folder, path.name[:2])) for path in NOTEBOOKS)
+
+
+def test_real_scenes_are_matched_where_they_are_present(smoke, swiss):
+    assert (smoke / "figures" / "real-pair.png").exists()
+    assert "S05" in printed(smoke / "notebooks", "10")
+
+
+def test_executed_notebooks_are_published_small_and_without_scripts(smoke, tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(ROOT / "results")
+    from executed_notebooks import MAX_BYTES, publish_notebooks
+
+    target = tmp_path / "published"
+    assert publish_notebooks(smoke, target) < MAX_BYTES
+    for path in NOTEBOOKS:
+        nbformat.validate(nbformat.read(target / path.name, 4))
+        text = (target / path.name).read_text(encoding="utf-8")
+        assert not re.search("<script|<iframe|%\\|", text)
+        assert str(smoke) not in text and str(ROOT) not in text
+    assert "image/png" in (target / NOTEBOOKS[7].name).read_text(encoding="utf-8")
+    with pytest.raises(SystemExit, match="has not run to its end"):
+        publish_notebooks(ROOT, target)  # the stored notebooks have no outputs
+    assert len(list(target.iterdir())) == len(NOTEBOOKS)
+
+
+def test_each_notebook_links_to_its_published_copy(notebook):
+    assert f"](../results/published/notebooks/{notebook.name})" in "".join(load(notebook)[1])
 
 
 def test_links_have_a_target(notebook):
@@ -248,7 +291,7 @@ def open_in_lab(page, lab, name):
 def hover_over_map(page):
     """Scroll to the map of notebook 07, and wait for the values under the pointer."""
     page.evaluate(
-        "(notebook => notebook.scrollToCell(notebook.widgets.at(-4)))"
+        "(notebook => notebook.scrollToCell(notebook.widgets.at(-5)))"
         "(window.jupyterapp.shell.currentWidget.content)"
     )
     frame = page.frame_locator(".jp-OutputArea iframe")

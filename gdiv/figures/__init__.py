@@ -24,6 +24,7 @@ from gdiv.figures.pairs import (
     plot_stripes,
 )
 from gdiv.figures.scenes import plot_images, plot_site, plot_timeline
+from gdiv.figures.schedule import plot_schedule
 from gdiv.figures.stakes import plot_profile, plot_series, plot_stakes
 from gdiv.figures.velocity import plot_speed_map, plot_velocity
 from gdiv.figures.years import plot_years
@@ -46,6 +47,7 @@ __all__ = [
     "plot_pyramid",
     "plot_relative_errors",
     "plot_reliability",
+    "plot_schedule",
     "plot_series",
     "plot_site",
     "plot_speed_map",

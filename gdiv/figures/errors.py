@@ -7,6 +7,7 @@ import numpy as np
 import pandas as pd
 from matplotlib.figure import Figure
 
+from gdiv.escaping import escape_figure
 from gdiv.figures.style import FIGURE_WIDTH, INK, MARKERS, PALETTE, styled
 from gdiv.flow.matchers.registry import matcher_colour, matcher_label
 
@@ -158,7 +159,7 @@ def plot_glaciers(table: pd.DataFrame) -> Figure:
             label=matcher_label(name),
             alpha=0.8,
         )
-    axis.set_yticks(range(len(table)), table.index)
+    axis.set_yticks(range(len(table)), table.index.map(escape_figure))
     axis.invert_yaxis()
     axis.grid(axis="y", lw=0.4, alpha=0.5)
     axis.set(xlabel="RMSE (% of median speed)", xlim=(0, None))

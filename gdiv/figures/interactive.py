@@ -137,7 +137,8 @@ def interactive_map(
         text += escape(description)
     if doubts:
         text += f"<p><b>Vectors in doubt:</b> {escape(', '.join(doubts.values()))}</p>"
-    return column(Div(text=text), place_side_by_side(rendered, beside), sizing_mode="stretch_width")
+    header = Div(text=text, disable_math=True)
+    return column(header, place_side_by_side(rendered, beside), sizing_mode="stretch_width")
 
 
 def _draw_background(image: Image, grid: xr.Dataset) -> "ImageLayer":

@@ -12,6 +12,7 @@ import shapely
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from gdiv.escaping import escape_figure
 from gdiv.extras import require_installed
 from gdiv.figures.panels import (
     METRES_PER_KM,
@@ -101,7 +102,7 @@ def plot_site(
     left, right, bottom, top = extent
     axis.set(xlim=(left, right), ylim=(bottom, top))
     axis.set(xlabel="easting (km)", ylabel="northing (km)")
-    axis.set_title(title, loc="left", color=INK)
+    axis.set_title(escape_figure(title), loc="left", color=INK)
     draw_scale_bar(axis)
     # Across 180 degrees, the mean longitude is that of the other side of the Earth.
     middle = gpd.GeoSeries([shapely.box(*outline.total_bounds).centroid], crs=outline.crs)
@@ -116,7 +117,7 @@ def _draw_named_stakes(axis: Axes, points: gpd.GeoDataFrame) -> None:
     axis.scatter(x, y, s=34, color=VERMILION, edgecolor="white", zorder=3)
     for name, easting, northing in zip(points.name, x, y, strict=True):
         axis.annotate(
-            name,
+            escape_figure(name),
             (easting, northing),
             (6, 4),
             textcoords="offset points",

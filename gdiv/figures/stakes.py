@@ -11,6 +11,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from gdiv.catalog import Season
+from gdiv.escaping import escape_figure
 from gdiv.figures.style import FIGURE_WIDTH, INK, MARKERS, PALETTE, styled
 from gdiv.flow.matchers.registry import matcher_colour, matcher_label
 
@@ -74,7 +75,7 @@ def _draw_residuals(axis: Axes, table: pd.DataFrame, markers: dict[str, str]) ->
         axis.errorbar(places, differences, rows.error, color=colour, fmt="none", elinewidth=1)
         label = matcher_label(matcher)
         axis.scatter(places, differences, color=colour, marker=markers[matcher], s=26, label=label)
-    labels = [f"{name}\n{speed:.1f}" for name, speed in measured.items()]
+    labels = [f"{escape_figure(name)}\n{speed:.1f}" for name, speed in measured.items()]
     axis.set_xticks(range(len(measured)), labels)
     axis.set(xlabel="stake, measured speed (m/yr)", xlim=(-0.5, len(measured) - 0.5))
 
@@ -118,7 +119,7 @@ def plot_profile(tables: dict[str, pd.DataFrame], stakes: pd.DataFrame, highligh
         above.scatter(stakes.distance, stakes.speed, color=INK, zorder=5, s=22, label="stakes")
     for row in stakes.itertuples():
         above.annotate(
-            row.name,
+            escape_figure(row.name),
             (row.distance, row.speed),
             (5, 6),
             textcoords="offset points",
@@ -179,7 +180,7 @@ def plot_series(table: pd.DataFrame, measured: pd.DataFrame, season: Season) -> 
         opacity = (rows.error.min() / rows.error).clip(MIN_OPACITY, 1).fillna(1)
         axis.hlines(rows.speed, start, end, color=colour, lw=2, alpha=opacity.to_numpy())
         beside = (1.01, rows.speed.ffill().iloc[-1])
-        axis.annotate(name, beside, xycoords=axis.get_yaxis_transform(), va="center")
+        axis.annotate(escape_figure(name), beside, xycoords=axis.get_yaxis_transform(), va="center")
         low, high = (rows.speed - rows.error).clip(0), rows.speed + rows.error
         edges = [*start, end[-1]]
         axis.stairs(high, edges, baseline=low, fill=True, color=colour, alpha=0.15, lw=0)

@@ -55,7 +55,7 @@ CLAIMS = (
     DeclaredClaim(
         "labels.stable_ground", "px", "spread of Horn-Schunck pairs on stable ground (NMAD)"
     ),
-    DeclaredClaim("labels.back", "px", "mean forward-backward error, on ice"),
+    DeclaredClaim("labels.back", "px", "mean forward-backward error of one pair, on ice"),
     DeclaredClaim("labels.trusted", "1", "fraction of the glacier with a reliable label"),
     DeclaredClaim("labels.motion", "px", "median displacement on the glacier, over pairs"),
     DeclaredClaim("labels.*.error", "px", "mean error against the truth, every fourth pair: {row}"),

@@ -1,14 +1,60 @@
-"""The three main findings of the study as text, from its published results."""
+"""Findings as text: those of a run from its claims, and the three main published ones."""
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+import pandas as pd
+
+from gdiv.study.declared_claims import find_claim
 from gdiv.study.provenance import load_published
 
-__all__ = ["NARROW", "published_findings", "real_ice_finding"]
+__all__ = ["NARROW", "fill_in_claims", "published_errors", "published_findings", "real_ice_finding"]
 
 #: Class of pixels in the benchmark: ice narrower than 16 pixels.
 NARROW = "half-width < 8 px"
+#: Place of a claim in a text: its key and the format of its value.
+PLACEHOLDER = re.compile(r"\{([\w.-]+):([^}]+)\}")
+
+
+def fill_in_claims(text: str, claims: Mapping[str, Any]) -> str:
+    """Write the values of claims into a text, and omit the sentences whose claims are absent.
+
+    Parameters
+    ----------
+    text : str
+        Sentences with placeholders ``{KEY:FORMAT}``.
+    claims : mapping
+        Claims by key. Real scenes have none that need the true motion.
+
+    Returns
+    -------
+    str
+        One paragraph.
+
+    Raises
+    ------
+    StudyError
+        If a key is not declared.
+
+    Examples
+    --------
+    >>> text = "{labels.trusted:.0%} are reliable. The error is {labels.error:.2f} px."
+    >>> fill_in_claims(text, {"labels.trusted": {"value": 0.73}})
+    '73 % are reliable.'
+    """
+
+    def format_value(place: re.Match[str]) -> str:
+        return format(claims[place[1]]["value"], place[2]).replace("%", " %")
+
+    sentences = []
+    for sentence in re.split(r"(?<=\.) ", " ".join(text.split())):
+        absent = [key for key, _ in PLACEHOLDER.findall(sentence) if key not in claims]
+        for key in absent:
+            find_claim(key)  # a misspelt key must not hide a sentence
+        if not absent:
+            sentences.append(PLACEHOLDER.sub(format_value, sentence))
+    return " ".join(sentences)
 
 
 def published_findings() -> str:
@@ -36,13 +82,16 @@ def published_findings() -> str:
     raft_rmse = _estimate(claims, "mosaic.raft.rmse")
     horn_schunck_rmse = _estimate(claims, "mosaic.horn-schunck.rmse")
     behind = load_published("checks")["difference_from_raft"]["values"]["horn-schunck"]
+    paper = fill_in_claims(
+        "The paper's method, with a small network, has {mosaic.paper-raft.rmse:.2f} m/yr.", claims
+    )
     return (
         f"1. **Accuracy.** The average (*mosaic*) of {pairs:.0f} synthetic pairs has an RMSE of "
         f"{_rmse(raft_rmse)} for RAFT hybrid and {_rmse(horn_schunck_rmse)} for Horn-Schunck, over "
         f"{_percent(claims['mosaic.raft.valid']['value'])} and "
         f"{_percent(claims['mosaic.horn-schunck.valid']['value'])} of the ice. Where "
         f"both have a velocity, the RMSE of Horn-Schunck is larger by {_rmse(behind)}. Assuming "
-        f"no motion at all gives an RMSE of {zero:.0f} m/yr.\n"
+        f"no motion at all gives an RMSE of {zero:.0f} m/yr. {paper}\n"
         "2. **Uncertainty.** Every velocity has a one-sigma uncertainty, its *stated error*. For "
         f"RAFT hybrid, {_fraction(_estimate(claims, 'mosaic.raft.covered'))} of the true errors "
         f"lie within it (ideally 68 %). This does not hold on real ice. {real_ice_finding()}\n"
@@ -50,6 +99,18 @@ def published_findings() -> str:
         f"motion by {_lost_motion(raft)} and Horn-Schunck by {_lost_motion(horn_schunck)} where "
         "ice is narrower than 16 pixels and moves by more than two pixels."
     )
+
+
+def published_errors() -> pd.DataFrame:
+    """Tabulate the main errors of the published mosaics, one row per method, best first."""
+    claims = load_published()
+    names = [key.split(".")[1] for key in claims if key.endswith(".rmse_all")]
+    columns = {
+        score: {name: claims[f"mosaic.{name}.{score}"]["value"] for name in names}
+        for score in ("rmse_all", "valid", "rmse", "along", "stakes")
+    }
+    errors = pd.DataFrame(columns).sort_values("rmse_all")
+    return errors.assign(along=errors.along / 100)  # claims state it in per cent
 
 
 def real_ice_finding() -> str:

@@ -13,6 +13,8 @@ __all__ = ["prepare_for_jupyter"]
 
 #: Link from a stored notebook to a page of the repository.
 PAGE_LINK = re.compile(r"\[(?P<text>[^\]]+)\]\(\.\./(?P<page>[^)]+\.md)\)")
+#: Row of a stored notebook that links to its published copy, whose outputs are of another run.
+PUBLISHED_ROW = re.compile(r"^\| with outputs \|.*\n", re.MULTILINE)
 
 
 def prepare_for_jupyter(path: Path) -> None:
@@ -30,7 +32,8 @@ def prepare_for_jupyter(path: Path) -> None:
     link = _link_template(path.parent.resolve())
     for cell in notebook["cells"]:
         if cell["cell_type"] == "markdown":
-            cell["source"] = PAGE_LINK.sub(link, "".join(cell["source"]))
+            text = PUBLISHED_ROW.sub("", "".join(cell["source"]))
+            cell["source"] = PAGE_LINK.sub(link, text)
     write_json(path, notebook)
     # The home directory may be full, or Python may lack SQLite. The results are still complete.
     with suppress(Exception):

@@ -1,6 +1,7 @@
 """A run of the study: facts, saved results and publishing in one object."""
 
 from functools import cached_property
+from typing import TYPE_CHECKING
 
 import geopandas as gpd
 import numpy as np
@@ -14,6 +15,7 @@ from gdiv.imagery.outlines import read_outline
 from gdiv.imagery.pixel_checks import crs_name
 from gdiv.images.arrays import Image
 from gdiv.study.claims import read_claims
+from gdiv.study.findings import PLACEHOLDER, fill_in_claims
 from gdiv.study.journal import log_access
 from gdiv.study.publishing import Publishing
 from gdiv.study.stake_verdict import describe_stakes
@@ -24,6 +26,9 @@ from gdiv.velocity.export import write_geotiffs, write_zarr
 from gdiv.velocity.filters import against_slope
 from gdiv.velocity.flags import flag_pixels
 from gdiv.version import __version__
+
+if TYPE_CHECKING:
+    from IPython.display import Markdown
 
 __all__ = ["Study"]
 
@@ -67,6 +72,26 @@ class Study(Publishing):
             Outlines within the grid.
         """
         return read_outline(self._outline_file(), self.glacier, grid or self.grid)
+
+    def finding(self, text: str) -> "Markdown":
+        """State a finding of this run in a notebook.
+
+        Parameters
+        ----------
+        text : str
+            Sentences with placeholders for claims, such as ``{labels.error:.2f}``. A sentence is
+            omitted if the run lacks one of its claims.
+
+        Returns
+        -------
+        IPython.display.Markdown
+            The text with the values of the claims.
+        """
+        from IPython.display import Markdown
+
+        for key, _ in PLACEHOLDER.findall(text):
+            log_access("read", f"claims/{key}")
+        return Markdown(fill_in_claims(text, read_claims(self.folder)))
 
     def background(self) -> Image:
         """Reflectance of the clearest scene, as a background for maps."""

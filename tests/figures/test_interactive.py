@@ -127,6 +127,7 @@ def test_the_saved_map_works_without_a_network(smoke, browser):
         names[:3] == ["RAFT hybrid", "RAFT hybrid: error", "RAFT hybrid: pairs"]
         and names[-1] == "Horn-Schunck − RAFT hybrid"
     )
+    assert "RAFT, paper's method" in names
     speed = page.locator(".bk-Canvas").first
     box = speed.bounding_box()
     rock = box["x"] + 0.75 * box["width"], box["y"] + 0.5 * box["height"]

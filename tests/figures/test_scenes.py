@@ -53,3 +53,10 @@ def test_images_are_titled_by_their_names():
     data = make_map()
     figure = plot_images(data, reference=data.values, local_contrast=data.values)
     assert titles_of(figure.axes) == ["reference", "local contrast"]
+
+
+def test_names_of_the_site_are_not_read_as_mathematics():
+    data, name = make_map(), r"$\frac$"
+    figure = plot_site(data.values, data, make_outline(), make_stakes().assign(name=name), name)
+    figure.canvas.draw()
+    assert figure.axes[0].get_title("left") == r"\$\frac\$"

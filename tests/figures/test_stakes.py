@@ -77,3 +77,13 @@ def test_series_show_measured_speeds_where_there_are_any():
     assert [date.date() for date in num2date(survey.get_xdata())] == surveys
     (axis,) = plot_series(table, measured[:0], season).axes
     assert legend_of(axis) == ["from the images"]
+
+
+def test_names_of_stakes_are_not_read_as_mathematics():
+    name = r"$\frac$"
+    table = pd.DataFrame({"distance": [0.0, 1.0], "speed": 10.0, "error": 1.0})
+    stakes = pd.DataFrame({"name": [name], "distance": 0.5, "speed": 14.0})
+    plot_profile({"raft": table, "dis": table}, stakes, "raft").canvas.draw()
+    figure = plot_stakes(make_stake_table().replace("A", name))
+    figure.canvas.draw()
+    assert figure.axes[0].get_xticklabels()[0].get_text().startswith(r"\$\frac\$")

@@ -12,22 +12,18 @@ CLAIMS = {"pairs.raft.error": {"value": 0.7, "unit": "px", "meaning": "mean erro
 
 
 @pytest.mark.parametrize("glacier", ["mer-de-glace", "argentiere"])
-def test_numbers_of_the_demo_are_marked_in_other_runs(glacier, tmp_path):
+def test_the_finding_of_the_run_is_repeated_below_the_introduction(glacier, tmp_path):
     notebook = tmp_path / "05.ipynb"
-    cell = {"cell_type": "markdown", "metadata": {}, "source": INTRODUCTION.splitlines(True)}
-    notebook.write_text(json.dumps({"cells": [cell]}))
-    announce(notebook, open_study(glacier, "smoke", workspace=str(tmp_path / "run")), CLAIMS)
-    introduction, notice = (
-        "".join(cell["source"]) for cell in json.loads(notebook.read_text())["cells"]
-    )
-    assert "synthetic images" in notice
-    if glacier == "mer-de-glace":
-        assert introduction == INTRODUCTION and "raft" not in notice
-    else:
-        assert (
-            "best?**\n\nAnswer for the demo, a rendered Mer de Glace: **RAFT hybrid" in introduction
-        )
-        assert "figures are for Argentière" in notice and "pairs.raft.error       0.7 px" in notice
+    outputs = [{"text": "a warning"}, {"data": {"text/markdown": ["The error ", "is 0.7 px."]}}]
+    finding = {"metadata": {"tags": ["finding"]}, "source": "", "outputs": outputs}
+    notebook.write_text(json.dumps({"cells": [{"source": INTRODUCTION}, finding]}))
+    study = open_study(glacier, "smoke", workspace=str(tmp_path / "run"))
+    announce(notebook, study, CLAIMS)
+    introduction, notice, _ = (cell["source"] for cell in json.loads(notebook.read_text())["cells"])
+    assert introduction == INTRODUCTION
+    assert "synthetic images" in notice and "pairs.raft" not in notice
+    assert notice.endswith(f"for {study.glacier.label}:** The error is 0.7 px.")
+    assert ("Mer de Glace" in notice) == (glacier == "mer-de-glace")
 
 
 def test_the_overview_of_another_run_points_to_its_results(tmp_path):
@@ -35,4 +31,4 @@ def test_the_overview_of_another_run_points_to_its_results(tmp_path):
     notebook.write_text(json.dumps({"cells": [{"source": INTRODUCTION}]}))
     announce(notebook, open_study("argentiere", "smoke", workspace=str(tmp_path / "run")), {})
     notice = json.loads(notebook.read_text())["cells"][1]["source"]
-    assert "shows the demo" in notice and "for Argentière are in [notebook 06]" in notice
+    assert "Mer de Glace" not in notice and "for Argentière are in [notebook 06]" in notice

@@ -9,7 +9,8 @@ from nbformat.sign import NotebookNotary
 
 from gdiv.study import jupyter
 
-TEXT = "See [the leaderboard](../results/leaderboard.md) and [06](06_a_year.ipynb)."
+TEXT = """| with outputs | [the demo](../results/published/notebooks/05_a.ipynb) |
+See [the leaderboard](../results/leaderboard.md) and [06](06_a_year.ipynb)."""
 
 
 @pytest.fixture

@@ -79,7 +79,8 @@ def test_the_study_runs_end_to_end(smoke):
         "scenes.used",
         "pairs.train",
         "labels.stable_ground",
-        "training.on-labels.labels",
+        "training.on-labels-from-random-weights.labels",
+        "mosaic.paper-raft.rmse",
         "mosaic.horn-schunck.rmse",
         "product.pairs",
     ):
@@ -88,13 +89,18 @@ def test_the_study_runs_end_to_end(smoke):
     assert claims["mosaic.zero.along"]["value"] < -85
     assert abs(claims["mosaic.horn-schunck.along"]["value"]) < 10
     assert claims["labels.stable_ground"]["value"] < 0.5
+    paper = {
+        key: claims[f"mosaic.paper-horn-schunck.{key}"]["value"] for key in ("rmse", "rmse_all")
+    }
+    assert paper["rmse_all"] == paper["rmse"] < 0.5 * claims["mosaic.zero.rmse"]["value"]
     for name in (
         "site",
         "timeline",
         "motion",
         "sobel",
         "label",
-        "drawn",
+        "schedule",
+        "hvplot",
         "learning",
         "tiles",
         "matchers",

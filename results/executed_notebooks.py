@@ -1,0 +1,105 @@
+"""Publish the executed notebooks of a run, in a form that GitHub displays.
+
+Run `python results/executed_notebooks.py`, after `make study`. The copies have smaller pictures,
+and neither scripts nor times.
+"""
+
+import base64
+import io
+import json
+import re
+import shutil
+from pathlib import Path
+from typing import Any
+
+from pictures import reduce_colours
+from PIL import Image
+
+from gdiv.study.scrubbing import EMBEDDED_PAGE
+
+__all__ = ["main", "publish_notebooks"]
+
+ROOT = Path(__file__).resolve().parent.parent
+TARGET = ROOT / "results" / "published" / "notebooks"
+#: Limit of all notebooks together, bytes. Every published version stays in the history.
+MAX_BYTES = 8_000_000
+#: Pictures are stored with this many pixels per pixel of their displayed width.
+PIXEL_RATIO = 1.4
+#: Lines in which a running notebook reports its progress.
+PROGRESS = re.compile(r"^(saved |published |.*\d%\|).*\n?", re.MULTILINE)
+#: Temporary file of a cell, which begins a warning.
+CELL_FILE = re.compile(r"^\S*ipykernel_\d+\S*: ", re.MULTILINE)
+#: Text in place of the interactive map, which GitHub would not run.
+NO_MAP = (
+    "*The interactive map is left out of this copy; the picture above shows its first layer. "
+    "`make study` writes it to `runs/mer-de-glace-demo/products/map.html`.*"
+)
+
+
+def publish_notebooks(run: Path, target: Path) -> int:
+    """Replace the notebooks in `target` with those of a run, and return their size in bytes."""
+    texts = {}
+    for stored in sorted((ROOT / "notebooks").glob("*.ipynb")):
+        path = run / "notebooks" / stored.name
+        notebook = json.loads(path.read_text("utf-8")) if path.exists() else {"cells": []}
+        code = [cell for cell in notebook["cells"] if cell["cell_type"] == "code"]
+        if not code or not all(map(_has_succeeded, code)):
+            raise SystemExit(f"{path} has not run to its end; run: make study")
+        notebook["metadata"].pop("papermill", None)
+        notebook["cells"] = [
+            _tidy_cell(cell) | {"id": str(number)}
+            for number, cell in enumerate(notebook["cells"])
+            if "injected-parameters" not in cell["metadata"].get("tags", [])
+        ]
+        texts[path.name] = (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode()
+    size = sum(map(len, texts.values()))
+    if size > MAX_BYTES:
+        raise SystemExit(f"the notebooks take {size / 1e6:.1f} MB; lower PIXEL_RATIO in {__file__}")
+    shutil.rmtree(target, ignore_errors=True)
+    target.mkdir(parents=True)
+    for name, text in texts.items():
+        (target / name).write_bytes(text)
+    return size
+
+
+def _has_succeeded(cell: dict[str, Any]) -> bool:
+    """Check that a code cell has run without an error."""
+    kinds = [output["output_type"] for output in cell["outputs"]]
+    return bool(cell["execution_count"]) and "error" not in kinds
+
+
+def _tidy_cell(cell: dict[str, Any]) -> dict[str, Any]:
+    """Remove the times of a cell, and tidy its outputs."""
+    for key in ("papermill", "execution"):
+        cell["metadata"].pop(key, None)
+    if "outputs" in cell:
+        outputs = map(_tidy_output, cell["outputs"])
+        cell["outputs"] = [output for output in outputs if output.get("text", True)]
+    return cell
+
+
+def _tidy_output(output: dict[str, Any]) -> dict[str, Any]:
+    """Remove progress from text, replace the interactive map, and shrink a picture."""
+    if output["output_type"] == "stream":
+        text = CELL_FILE.sub("", PROGRESS.sub("", "".join(output["text"])))
+        return output | {"text": text.strip()}
+    if EMBEDDED_PAGE in output["metadata"]:
+        return output | {"data": {"text/markdown": NO_MAP}, "metadata": {}}
+    if encoded := output["data"].get("image/png"):
+        picture = Image.open(io.BytesIO(base64.b64decode("".join(encoded)))).convert("RGB")
+        width = output["metadata"].get("image/png", {}).get("width", picture.width)
+        picture.thumbnail((PIXEL_RATIO * width, picture.height), Image.Resampling.LANCZOS)
+        file = io.BytesIO()
+        reduce_colours(picture).save(file, "PNG", optimize=True)
+        output["data"]["image/png"] = base64.b64encode(file.getvalue()).decode()
+    return output
+
+
+def main() -> None:
+    """Run the command line."""
+    size = publish_notebooks(ROOT / "runs" / "mer-de-glace-demo", TARGET)
+    print(f"published the executed notebooks, {size / 1e6:.1f} MB")
+
+
+if __name__ == "__main__":
+    main()
