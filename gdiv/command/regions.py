@@ -16,7 +16,6 @@ from gdiv.region.plan import PLAN, plan_region, summarise_plan
 from gdiv.study.cluster import connect, use_cluster
 from gdiv.study.dependencies import hash_content
 from gdiv.study.execution import environment
-from gdiv.study.own_glacier import key_of
 from gdiv.study.workspace import StudyError
 from gdiv.wording import counted
 
@@ -26,8 +25,6 @@ __all__ = ["plan_or_run"]
 CATALOGS = (".yaml", ".yml")
 #: Month and day.
 DAY = re.compile(r"(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])")
-#: Keys that would leave the folder of the region, or that no file system accepts.
-NOT_A_FOLDER = re.compile(r"[/\\\0]|^\.*$|^\w:|.{200}")
 
 
 def plan_or_run(arguments: argparse.Namespace) -> None:
@@ -136,11 +133,6 @@ def _keys(catalog: Path) -> list[str]:
     glaciers = yaml.safe_load(read_text(catalog)).get("glaciers")
     if not glaciers:
         raise StudyError(f"{catalog} has no glaciers; add entries under glaciers:")
-    for key in glaciers:
-        if NOT_A_FOLDER.search(key):
-            raise StudyError(
-                f"the key {key!r} in {catalog} cannot name a folder; rename it to {key_of(key)}"
-            )
     return list(glaciers)
 
 

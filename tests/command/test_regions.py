@@ -94,4 +94,4 @@ def test_a_name_is_not_a_formula_and_a_key_is_not_a_path(outlines, tmp_path, cap
     catalog = folder / "glaciers.yaml"
     catalog.write_text(catalog.read_text("utf-8").replace("rgi60-11-03643:", "../up:"), "utf-8")
     assert main(["region", str(catalog), *options]) == 1
-    assert "cannot name a folder; rename it to up" in capsys.readouterr().err
+    assert "../up.[key]" in capsys.readouterr().err
