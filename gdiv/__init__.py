@@ -41,10 +41,8 @@ moves three pixels of 10 m to the east within a year.
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from gdiv.installation import use_own_projections as _use_own_projections
-from gdiv.memory import reuse_freed_memory as _reuse_freed_memory
 from gdiv.old_names import hook as _old_names
-from gdiv.threads import let_idle_threads_sleep as _let_idle_threads_sleep
+from gdiv.startup import prepare_process as _prepare_process
 from gdiv.version import __version__
 
 if TYPE_CHECKING:
@@ -130,9 +128,7 @@ _PUBLIC = {
 
 _old_names.install()
 import_module("gdiv.accessor")  # registers .gdiv of xarray datasets
-_reuse_freed_memory()
-_let_idle_threads_sleep()
-_use_own_projections()
+_prepare_process()
 
 __all__ = ["__version__", *_PUBLIC]
 

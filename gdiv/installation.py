@@ -44,12 +44,22 @@ def shipped_path(name: str) -> Path:
 
 
 def use_own_projections() -> None:
-    """Let rasterio use the PROJ database that its wheel includes.
+    """Let rasterio use the PROJ database that its wheel includes, and leave the environment alone.
 
-    It prefers the one that the environment names. QGIS, conda and PostGIS name that of their own
-    version of PROJ there, in which rasterio finds no projection. pyproj and pyogrio ignore it.
+    Rasterio prefers the database that ``PROJ_DATA`` or ``PROJ_LIB`` names. QGIS, conda and PostGIS
+    name that of their own version of PROJ there, in which rasterio finds no projection. pyproj and
+    pyogrio ignore it.
     """
-    rasterio = find_spec("rasterio")
-    if rasterio and rasterio.origin and Path(rasterio.origin).with_name("proj_data").is_dir():
-        for name in ("PROJ_DATA", "PROJ_LIB"):
-            os.environ.pop(name, None)
+    foreign = {os.environ[name] for name in ("PROJ_DATA", "PROJ_LIB") if name in os.environ}
+    rasterio = find_spec("rasterio") if foreign else None
+    if not (rasterio and rasterio.origin):
+        return
+    own = Path(rasterio.origin).with_name("proj_data")
+    if not own.is_dir():
+        return
+    from rasterio import _env
+
+    # Every `rasterio.Env` passes the variable to this function again, so one call is not enough.
+    set_path = _env.set_proj_data_search_path
+    _env.set_proj_data_search_path = lambda path: set_path(str(own) if path in foreign else path)
+    set_path(str(own))

@@ -1,8 +1,12 @@
 """Settings of the threads of OpenMP, BLAS, Numba, OpenCV and Dask."""
 
+import ctypes
 import os
+import sys
 import threading
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
+from importlib.machinery import PathFinder
+from pathlib import Path
 from typing import Any
 
 import dask.config
@@ -25,13 +29,27 @@ SPINS = 1000
 
 
 def let_idle_threads_sleep() -> None:
-    """Keep idle threads of OpenMP from spinning, unless the environment has a setting.
+    """Keep idle threads of PyTorch's OpenMP from spinning, unless the environment has a setting.
 
-    Importing gdiv calls this function. PyTorch reads the setting once, when it is imported.
+    GNU's OpenMP reads its settings once, when it is loaded. This function loads it with two
+    variables that are set only for that moment, so it has no effect after PyTorch is imported.
     """
-    if "OMP_WAIT_POLICY" not in os.environ:
-        os.environ["OMP_WAIT_POLICY"] = "PASSIVE"
-        os.environ.setdefault("GOMP_SPINCOUNT", str(SPINS))
+    torch = None if "OMP_WAIT_POLICY" in os.environ else PathFinder.find_spec("torch")
+    if not (torch and torch.origin):
+        return
+    folders = (Path(torch.origin).with_name("lib"), Path(sys.prefix, "lib"))  # a wheel, or conda
+    library = next((path for folder in folders for path in folder.glob("libgomp*.so*")), None)
+    if library is None:
+        return
+    settings = {"OMP_WAIT_POLICY": "PASSIVE", "GOMP_SPINCOUNT": str(SPINS)}
+    added = {name: value for name, value in settings.items() if name not in os.environ}
+    os.environ.update(added)
+    try:
+        with suppress(OSError):  # PyTorch reports a broken installation itself
+            ctypes.CDLL(str(library)).omp_get_max_threads()
+    finally:
+        for name in added:
+            del os.environ[name]
 
 
 def count_cores() -> int:

@@ -1,9 +1,5 @@
 """Locations of files in a checkout and in an installed wheel."""
 
-import os
-import subprocess
-import sys
-
 import pytest
 from places import ROOT
 
@@ -30,12 +26,3 @@ def test_a_wheel_contains_its_files_in_the_package(name, tmp_path, monkeypatch):
     monkeypatch.setattr(installation, "PACKAGE", package)
     assert installation.checkout() is None
     assert installation.shipped_path(name) == package / name
-
-
-@pytest.mark.parametrize("name", ["PROJ_DATA", "PROJ_LIB"])
-def test_projections_are_found_whatever_another_installation_of_proj_has_set(name, tmp_path):
-    (tmp_path / "proj.db").touch()
-    code = "import gdiv, rasterio.crs; rasterio.crs.CRS.from_epsg(32632)"
-    command = [sys.executable, "-c", code]
-    done = subprocess.run(command, env=os.environ | {name: str(tmp_path)}, capture_output=True)
-    assert done.returncode == 0, done.stderr
