@@ -10,7 +10,7 @@ from matplotlib.figure import Figure
 
 from gdiv import figures
 from gdiv.catalog import Season
-from gdiv.figures.panels import BACKGROUND_OPACITY, GREY, compute_extent
+from gdiv.figures.panels import BACKGROUND_OPACITY, compute_extent
 from gdiv.images.arrays import Image
 
 
@@ -26,7 +26,7 @@ def comparison(
     for axis, name in zip(figure.axes, speeds, strict=False):
         if image is not None:
             extent = compute_extent(data)
-            axis.imshow(image, GREY, extent=extent, alpha=BACKGROUND_OPACITY, zorder=-1)
+            axis.imshow(image, "gray", extent=extent, alpha=BACKGROUND_OPACITY, zorder=-1)
         if notes and name in notes:
             axis.set_title(f"{axis.get_title()}\n{notes[name]}")
     return figure

@@ -10,7 +10,7 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 
 from gdiv.catalog import Glacier, Source
-from gdiv.imagery import assets, classes, cube as cubes, pairs as pairing
+from gdiv.imagery import assets, classes, cube as cubes
 from gdiv.imagery.coregistration import register_pairs
 from gdiv.imagery.items import SceneItem, parse_item, read_moment
 from gdiv.imagery.offsets import OffsetMetadata, choose_offset
@@ -111,14 +111,9 @@ def load_cube(items: list[Item], scenes: pd.DataFrame, source: Source, grid: Geo
     return cubes.load_cube(items, scenes.assign(parts="", resampled=""), source, grid)
 
 
-def read_pair(cube: xr.Dataset, pair: Any) -> tuple[Image, Image]:
-    """Read the two images of a pair."""
-    return pairing.read_pair(to_coordinates(cube), pair)
-
-
 def register(cube: xr.Dataset, pairs: pd.DataFrame, masks: xr.Dataset) -> pd.DataFrame:
     """Measure the shift of every pair; one without stable ground is kept."""
-    return register_pairs(to_coordinates(cube), pairs, masks, aligned=True)
+    return register_pairs(cube, pairs, masks, aligned=True)
 
 
 def stable_ground(u: Image, v: Image, stable: Mask, least: int = 100) -> dict[str, float]:

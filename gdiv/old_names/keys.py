@@ -87,7 +87,7 @@ def _find_fixed(old: dict[str, tuple[str, Any]], key: str) -> tuple[str, Any]:
 def with_ids(result: Any) -> Any:
     """Let the attributes of a dataset answer to the names of its scenes and pairs."""
     coords = getattr(result, "coords", {})
-    variables = {old: coords.variables[new] for old, new in ID_ATTRIBUTES.items() if new in coords}
+    variables = {old: coords[new].variable for old, new in ID_ATTRIBUTES.items() if new in coords}
     if variables:
         # The public setter would copy the attributes into a plain dictionary.
         result._attrs = OldKeys(result.attrs, partial(_find_ids, variables))

@@ -65,9 +65,8 @@ def on_cells(ours: xr.Dataset, theirs: xr.Dataset, epsg: int, ice: Mask) -> xr.D
     count[count < MIN_FILLED * (size / float(ours.x[1] - ours.x[0])) ** 2] = np.nan
     centres = np.array(np.meshgrid(theirs.x, theirs.y))
     half = np.stack([theirs.vx.values, theirs.vy.values]) / 2
-    end, start = (
-        project.transform(*(centres + each), direction="INVERSE") for each in (half, -half)
-    )
+    ends = (centres + half, centres - half)
+    end, start = (project.transform(east, north, direction="INVERSE") for east, north in ends)
     cells = xr.Dataset(coords={"y": theirs.y, "x": theirs.x})
     for name, motion in zip(("vx", "vy"), np.subtract(end, start), strict=True):
         total = np.histogram2d(*points, edges, weights=ours[name].values[valid])[0]

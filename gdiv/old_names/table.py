@@ -61,16 +61,11 @@ def _argument(args: Arguments, kwargs: Keywords, position: int, name: str) -> An
     return args[position] if len(args) > position else kwargs.get(name)
 
 
-def _has_old_cube(args: Arguments, kwargs: Keywords) -> bool:
-    """Check whether the first argument is a cube that names its scenes in an attribute."""
-    return "scene_ids" in getattr(_argument(args, kwargs, 0, "cube"), "attrs", ())
-
-
 def _is_old_matching(args: Arguments, kwargs: Keywords) -> bool:
     """Check for old options, or for a network that every matcher once accepted."""
     is_classic = _argument(args, kwargs, 3, "matcher") in ("zero", *CLASSIC_MATCHERS)
     has_old_option = "back" in kwargs or "apart" in kwargs or (is_classic and "network" in kwargs)
-    return len(args) > 4 or has_old_option or _has_old_cube(args, kwargs)
+    return len(args) > 4 or has_old_option
 
 
 def _lacks_series(args: Arguments, kwargs: Keywords) -> bool:
@@ -304,6 +299,10 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "write_points": Adapted("gdiv.velocity.export.write_points", "products.write_points"),
         "write_zarr": "gdiv.velocity.export.write_zarr",
     },
+    "gdiv.velocity.series_equations": {
+        name: Adapted("gdiv.velocity.series_equations.Equations", f"series.{name}")
+        for name in ("normal_matrix", "solve_series", "steadiness_matrix")
+    },
     "gdiv.velocity.stakes": {
         "PAPER": "gdiv.study.paper.STAKES",
         "at_stakes": Adapted("gdiv.compare_with_stakes", "velocity.at_stakes"),
@@ -339,7 +338,6 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
     },
 }
 
-_COORDINATE = "name the scenes in the coordinate scene, not in the attribute scene_ids"
 _VALID = "the score coverage is now valid"
 _CLAIMS = "claims that were renamed answer to their old keys"
 
@@ -359,9 +357,6 @@ CHANGED = {
     "gdiv.imagery.grid.study_grid": _renamed(epsg="crs"),
     "gdiv.imagery.outlines.read_outline": _renamed(place="path"),
     "gdiv.imagery.pairs.choose_pairs": _renamed(most="max_pairs"),
-    "gdiv.imagery.pairs.read_pair": Changed(
-        _COORDINATE, adapter="imagery.read_pair", when=_has_old_cube
-    ),
     "gdiv.imagery.scenes.judge_scenes": _renamed(on_glacier="glacier_mask", beside="beside_mask"),
     "gdiv.study.claims.read_claims": Changed(_CLAIMS, result=keys.with_old_claims),
     "gdiv.study.provenance.load_published": Changed(

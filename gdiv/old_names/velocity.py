@@ -32,12 +32,12 @@ def match_pairs(
 ) -> xr.Dataset:
     """Match every pair lazily."""
     given = convert_options(matcher, network, **options)
-    return displacement.match_pairs(to_coordinates(cube), pairs, stable, matcher, **given)
+    return displacement.match_pairs(cube, pairs, stable, matcher, **given)
 
 
 def training_arrays(cube: xr.Dataset, labels: xr.Dataset, where: Mask) -> tuple[Any, ...]:
     """Load the images, the scenes of each pair and the labels."""
-    return matched_pairs.training_arrays(to_coordinates(cube), to_coordinates(labels), where)
+    return matched_pairs.training_arrays(cube, to_coordinates(labels), where)
 
 
 def rows_at_once(velocity: xr.Dataset) -> int:

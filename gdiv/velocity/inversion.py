@@ -8,20 +8,12 @@ as in TICOI (Charrier et al. 2025, https://doi.org/10.5194/tc-19-4555-2025).
 from collections.abc import Sequence
 
 import numpy as np
-import numpy.typing as npt
 import xarray as xr
 
 from gdiv.velocity.annual import rows_at_once, speed
+from gdiv.velocity.banded import Array, Band
 from gdiv.velocity.pair_weights import MIN_TOTAL_WEIGHT, ROUNDS, prior_weight, robust_weight
-from gdiv.velocity.series_equations import (
-    Matrix,
-    PixelValues,
-    design_matrix,
-    median_separation,
-    normal_matrix,
-    solve_series,
-    steadiness_matrix,
-)
+from gdiv.velocity.series_equations import DAMPING, Equations, design_matrix, median_separation
 from gdiv.velocity.smoothing import SMOOTHINGS, choose_smoothing
 from gdiv.velocity.stacking import stack_pairs
 
@@ -41,6 +33,8 @@ MAX_VARIANCE = 30.0
 #: Minimum fraction of redundant pairs for robust weights. Where pairs do not overlap, no outlier
 #: can be recognised, and these weights would remove every change of speed.
 MIN_REDUNDANCY = 0.25
+#: Pixels solved at once: enough to hide the loops over intervals, few enough for the cache.
+BATCH = 512
 
 
 def invert_network(
@@ -88,6 +82,11 @@ def invert_network(
     whichever gives the larger error. The errors do not include the bias of the smoothing, which
     flattens peaks that the pairs hardly resolve.
 
+    The time grows with the number of scenes, and with the square of the number of intervals that
+    the longest pair spans. From 18 to 180 synthetic scenes, it grows 8 times if each is paired with
+    the next four, and 22 times with all pairs of consecutive summers, of which there are 19 times
+    as many (CPU time on one core, ``python bench/series.py``).
+
     Examples
     --------
     Accelerating ice, observed by two short pairs and one that spans the whole time:
@@ -116,15 +115,14 @@ def invert_network(
     separation = median_separation(velocity)
     sigmas = [name for name in ("sigma_x", "sigma_y") if name in velocity]
     blocks = velocity[["vx", "vy", *sigmas]].assign(prior=prior_weight(velocity))
-    # The normal matrix of each pixel exceeds its values where there are many scenes.
-    values = max(blocks.sizes["pair"], design.shape[1] ** 2)
+    values = max(design.shape)
     blocks = blocks.chunk(pair=-1, y=rows_at_once(blocks.sizes["x"], values), x=-1)
     inputs = ["vx", "vy", "prior", *sigmas]
     vx, vy, error, closure = xr.apply_ufunc(
         _solve,
         *(blocks[name] for name in inputs),
         kwargs={
-            "design": design,
+            "equations": Equations(design),
             "smooth": chosen * separation,
             "least": least * separation,
         },
@@ -150,133 +148,108 @@ def invert_network(
 
 
 def _solve(
-    vx: PixelValues,
-    vy: PixelValues,
-    prior: PixelValues,
-    *sigmas: PixelValues,
-    design: Matrix,
+    vx: Array,
+    vy: Array,
+    prior: Array,
+    *sigmas: Array,
+    equations: Equations,
     smooth: float,
     least: float,
-) -> tuple[npt.NDArray[np.float32], ...]:
+) -> tuple[Array, ...]:
     """Solve each pixel that has a pair by reweighted least squares.
 
     Vectors and their standard errors, if there are any, are ``(H, W, pair)``. Returns the
     components and their error ``(H, W, interval)`` and the closure ``(H, W)``.
     """
-    has_pairs = (prior > 0).any(-1)
-    inputs = (each[has_pairs][None] for each in (vx, vy, prior, *sigmas))
-    solved = _solve_pixels(*inputs, design=design, smooth=smooth, least=least)
-    fields = [np.full(has_pairs.shape + part.shape[2:], np.nan, np.float32) for part in solved]
-    for field, part in zip(fields, solved, strict=True):
-        field[has_pairs] = part[0]
-    return tuple(fields)
+    fields = np.full((3, *prior.shape[:-1], equations.size), np.nan, np.float32)
+    closure = np.full(prior.shape[:-1], np.nan, np.float32)
+    rows, columns = np.nonzero((prior > 0).any(-1))
+    for start in range(0, len(rows), BATCH):
+        batch = (rows[start : start + BATCH], columns[start : start + BATCH])
+        inputs = (np.ascontiguousarray(each[batch].T) for each in (vx, vy, prior, *sigmas))
+        solved, closure[batch] = _solve_pixels(equations, smooth, least, *inputs)
+        fields[:, *batch] = solved.transpose(1, 2, 0)
+    return *fields, closure
 
 
 def _solve_pixels(
-    vx: PixelValues,
-    vy: PixelValues,
-    prior: PixelValues,
-    *sigmas: PixelValues,
-    design: Matrix,
+    equations: Equations,
     smooth: float,
     least: float,
-) -> tuple[npt.NDArray[np.float32], ...]:
-    """Same as `_solve`, for pixels ``(1, N, pair)`` that all have a pair."""
+    vx: Array,
+    vy: Array,
+    prior: Array,
+    *sigmas: Array,
+) -> tuple[Array, Array]:
+    """Components and error ``(interval, 3, N)``, and the closure, of vectors ``(pair, N)``."""
     valid = prior > 0
-    components = [np.where(valid, component, 0) for component in (vx, vy)]
-    values = np.stack(components, axis=-1).astype(float)
-    steadiness = steadiness_matrix(design.shape[1], smooth)
-    count = valid.sum(-1)
+    values = np.stack([np.where(valid, component, 0) for component in (vx, vy)], 1).astype(float)
+    count = valid.sum(0)
+    stated = None
     if sigmas:
         squares = np.mean([np.where(valid, sigma, 0) ** 2 for sigma in sigmas], axis=0)
-        stated = (prior * squares).sum(-1) / np.maximum(count, 1)
-    else:
-        stated = None
-    weak = steadiness_matrix(design.shape[1], least) if least < smooth else steadiness
-    steadiness, is_robust = _adapt_to_pairs(values, prior, stated, design, steadiness, weak)
+        stated = (prior * squares).sum(0) / count
+    chosen, is_robust = _adapt_to_pairs(values, prior, stated, equations, smooth, least)
     weights = prior
     for _ in range(ROUNDS):
-        series = solve_series(values, weights, design, steadiness)
-        predicted = design @ series
-        residuals = np.linalg.norm(predicted - values, axis=-1)
-        weights = np.where(is_robust[..., None], robust_weight(residuals, prior), prior)
-    total = prior.sum(-1)
-    mean_square = (prior * residuals**2).sum(-1) / np.maximum(total, MIN_TOTAL_WEIGHT)
-    closure = np.where(total > 0, np.sqrt(mean_square), np.nan)
-    spanned = prior @ (design > 0) > 0
-    inverse = np.linalg.inv(normal_matrix(weights, design, steadiness))
-    freedom = count - _count_determined(inverse, steadiness)  # residual degrees of freedom
+        series, differences, _ = equations.fit(values, weights, chosen)
+        residuals = np.linalg.norm(differences, axis=1)
+        weights = np.where(is_robust, robust_weight(residuals.T, prior.T).T, prior)
+    total = np.maximum(prior.sum(0), MIN_TOTAL_WEIGHT)
+    closure = np.sqrt((prior * residuals**2).sum(0) / total)
+    inverse = equations.fit(values, weights, chosen)[2].invert()
+    freedom = count - _count_determined(inverse, chosen)  # residual degrees of freedom
     # Variance of one component of a pair of weight 1: residuals have two components, and half of
     # the pairs count as independent.
     enough = freedom >= MIN_FREEDOM
-    random = (weights * residuals**2).sum(-1) / np.where(enough, freedom, np.nan)
-    common = np.zeros(inverse.shape[:-1])
-    if sigmas:
+    random = (weights * residuals**2).sum(0) / np.where(enough, freedom, np.nan)
+    common = 0.0
+    if stated is not None:
         random = np.where(enough, random, stated)
-        of_all = count / np.maximum(total, MIN_TOTAL_WEIGHT)
-        of_scenes = _scene_variance(inverse, weights, prior, design)
-        excess = np.maximum(stated - random, 0)
-        common = excess[..., None] * np.maximum(of_all[..., None], of_scenes)
-    variance = random[..., None] * np.diagonal(inverse, axis1=-2, axis2=-1) + common
-    parts = [*np.moveaxis(series, -1, 0), np.sqrt(variance)]
-    east, north, error = (np.where(spanned, part, np.nan).astype(np.float32) for part in parts)
-    return east, north, error, closure.astype(np.float32)
+        relative_errors = 1 / np.sqrt(np.where(valid, prior, 1))
+        of_scenes = equations.scene_variances(weights, chosen, relative_errors)
+        common = np.maximum(stated - random, 0) * np.maximum(count / total, of_scenes)
+    error = np.sqrt(random * inverse.diagonal() + common)
+    spanned = equations.design.T @ prior > 0
+    return np.where(spanned[:, None], np.concatenate([series, error[:, None]], 1), np.nan), closure
 
 
 def _adapt_to_pairs(
-    values: PixelValues,
-    prior: PixelValues,
-    stated: PixelValues | None,
-    design: Matrix,
-    steadiness: Matrix,
-    weak: Matrix,
-) -> tuple[Matrix, npt.NDArray[np.bool_]]:
-    """Smoothing of each pixel, weak where its pairs contradict the usual one, and robustness.
+    values: Array,
+    prior: Array,
+    stated: Array | None,
+    equations: Equations,
+    smooth: float,
+    least: float,
+) -> tuple[Array | float, Array]:
+    """Smoothing of each pixel, the least where its pairs contradict the usual one, and robustness.
 
     `stated` is the variance that the pairs state. The second array is True where outliers can be
     recognised, so that robust weights may be used.
     """
-    count = (prior > 0).sum(-1)
-    best, inverse = _fit_residuals(values, prior, design, weak)
-    variances = np.diagonal(inverse, axis1=-2, axis2=-1)
-    is_resolved = np.median(variances, axis=-1) < MAX_VARIANCE
-    redundant = count - _count_determined(inverse, weak)
-    is_robust = ~is_resolved | (redundant >= MIN_REDUNDANCY * count)
-    if stated is None or weak is steadiness:
-        return steadiness, is_robust
-    misfit, _ = _fit_residuals(values, prior, design, steadiness)
+    best, redundant, inverse = _fit_residuals(values, prior, equations, least)
+    is_resolved = np.median(inverse.diagonal(), axis=0) < MAX_VARIANCE
+    is_robust = ~is_resolved | (redundant >= MIN_REDUNDANCY * (prior > 0).sum(0))
+    if stated is None or least == smooth:
+        return smooth, is_robust
+    misfit, _, _ = _fit_residuals(values, prior, equations, smooth)
     is_contradicted = (misfit > MAX_MISFIT * stated) & (misfit > MIN_GAIN * best)
-    use_weak = is_resolved & is_contradicted
-    return np.where(use_weak[..., None, None], weak, steadiness), is_robust
+    return np.where(is_resolved & is_contradicted, least, smooth), is_robust
 
 
 def _fit_residuals(
-    values: PixelValues, prior: PixelValues, design: Matrix, steadiness: Matrix
-) -> tuple[PixelValues, PixelValues]:
-    """Variance of the residuals of each pixel, and the inverse of its normal matrix."""
-    series = solve_series(values, prior, design, steadiness)
-    squares = (prior * ((design @ series - values) ** 2).sum(-1)).sum(-1)
-    inverse = np.linalg.inv(normal_matrix(prior, design, steadiness))
-    freedom = (prior > 0).sum(-1) - _count_determined(inverse, steadiness)
-    return squares / np.maximum(freedom, MIN_FREEDOM), inverse
+    values: Array, prior: Array, equations: Equations, smooth: float
+) -> tuple[Array, Array, Band]:
+    """Variance of the residuals, their degrees of freedom, and the inverse normal matrix."""
+    _, residuals, normal = equations.fit(values, prior, smooth)
+    inverse = normal.invert()
+    freedom = (prior > 0).sum(0) - _count_determined(inverse, smooth)
+    squares = (prior * (residuals**2).sum(1)).sum(0)
+    return squares / np.maximum(freedom, MIN_FREEDOM), freedom, inverse
 
 
-def _count_determined(inverse: PixelValues, steadiness: PixelValues) -> PixelValues:
+def _count_determined(inverse: Band, smooth: Array | float) -> Array:
     """Number of parameters determined by the pairs and not by the smoothing."""
-    parameters: int = inverse.shape[-1]
-    return parameters - (inverse * steadiness).sum((-2, -1))
-
-
-def _scene_variance(
-    inverse: PixelValues, weights: PixelValues, prior: PixelValues, design: Matrix
-) -> PixelValues:
-    """Variance of each interval if the errors of the pairs are those of their scenes.
-
-    The error of a pair is the difference of those of its scenes, so pairs that share a scene agree
-    on its error, and the residuals do not show it. Relative to the variance of a pair of weight 1.
-    """
-    is_spanned = (design > 0).astype(float)
-    scenes = np.diff(is_spanned, prepend=0, append=0)  # 1 at the reference, -1 at the secondary
-    scaled = weights / np.sqrt(np.where(prior > 0, prior, 1))
-    right = np.einsum("yxp,pi,ps->yxis", scaled, design, scenes, optimize=True)
-    return ((inverse @ right) ** 2).sum(-1) / 2  # each of two scenes has half of the variance
+    variances = inverse.diagonal()
+    of_steps = variances[1:] + variances[:-1] - 2 * inverse.diagonal(1)
+    return len(variances) - np.square(smooth) * of_steps.sum(0) - DAMPING * variances.sum(0)

@@ -3,18 +3,10 @@
 import math
 
 import numpy as np
-import numpy.typing as npt
 import xarray as xr
 
 from gdiv.velocity.pair_weights import prior_weight
-from gdiv.velocity.series_equations import (
-    Matrix,
-    PixelValues,
-    design_matrix,
-    median_separation,
-    solve_series,
-    steadiness_matrix,
-)
+from gdiv.velocity.series_equations import Equations, design_matrix, median_separation
 
 __all__ = ["choose_smoothing"]
 
@@ -86,25 +78,20 @@ def choose_smoothing(velocity: xr.Dataset) -> float:
     >>> choose_smoothing(velocity) > 0.3
     True
     """
-    design, dates = design_matrix(velocity.reference_date.values, velocity.secondary_date.values)
+    design, _ = design_matrix(velocity.reference_date.values, velocity.secondary_date.values)
     size = velocity.sizes["y"] * velocity.sizes["x"]
     thinned = slice(None, None, max(math.isqrt(size // (CANDIDATES * SAMPLE)), 1))
     sample = velocity[["vx", "vy", "quality"]].isel(y=thinned, x=thinned).load()
     sample = sample.stack(pixel=("y", "x")).transpose("pixel", "pair")
     sample = _moving_pixels(sample.isel(pixel=sample.vx.notnull().any("pair").values))
-    prior = prior_weight(sample).values[None]
-    values = np.stack([sample.vx.values, sample.vy.values], axis=-1)[None]
-    values = np.where(prior[..., None] > 0, values, 0).astype(float)
-    of_scene = [
-        (velocity.reference_date.values == date) | (velocity.secondary_date.values == date)
-        for date in dates
-    ]
+    prior = np.ascontiguousarray(prior_weight(sample).values.T)
+    values = np.stack([sample.vx.values.T, sample.vy.values.T], axis=1)
+    values = np.where(prior[:, None] > 0, values, 0).astype(float)
+    equations = Equations(design)
     factor = median_separation(velocity)
+    by_scene = (equations.cross_validate(values, prior, smooth * factor) for smooth in SMOOTHINGS)
     errors = np.array(
-        [
-            _prediction_errors(values, prior, design, of_scene, smooth * factor)
-            for smooth in SMOOTHINGS
-        ]
+        [[np.median(each) if each.size else np.nan for each in scenes] for scenes in by_scene]
     )
     errors = np.log(np.maximum(errors[:, np.isfinite(errors).all(0)], MIN_ERROR))
     if errors.shape[1] < 2:
@@ -121,29 +108,3 @@ def _moving_pixels(sample: xr.Dataset) -> xr.Dataset:
     fast = float(speed.quantile(0.99)) if speed.size else 0.0
     moving = sample.isel(pixel=(speed >= MOVING * fast).values)
     return moving.isel(pixel=slice(None, None, max(moving.sizes["pixel"] // SAMPLE, 1)))
-
-
-def _prediction_errors(
-    values: PixelValues,
-    prior: PixelValues,
-    design: Matrix,
-    of_scene: list[npt.NDArray[np.bool_]],
-    smooth: float,
-) -> list[float]:
-    """Median error, for each scene, of predicting its pairs from the pairs without it.
-
-    Vectors are ``(1, N, pair, 2)``, weights ``(1, N, pair)``. NaN if there is nothing to predict.
-    """
-    steadiness = steadiness_matrix(design.shape[1], smooth)
-    medians = []
-    for left_out in of_scene:
-        weights = np.where(left_out, 0, prior)
-        has_pairs = (weights > 0).any(-1)
-        known = values[has_pairs][None]
-        series = solve_series(known, weights[has_pairs][None], design, steadiness)
-        predicted = design[left_out] @ series
-        residuals = np.linalg.norm(predicted - known[:, :, left_out], axis=-1)
-        expected = prior[has_pairs][None][:, :, left_out]
-        errors = (residuals * np.sqrt(expected))[expected > 0]
-        medians.append(float(np.median(errors)) if errors.size else float("nan"))
-    return medians
