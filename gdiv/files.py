@@ -24,6 +24,7 @@ __all__ = [
     "Location",
     "file_sizes",
     "free_name",
+    "list_files",
     "publish",
     "read_record",
     "read_text",
@@ -234,11 +235,30 @@ def file_sizes(path: Location) -> list[int]:
     list of int
         Bytes of each file; empty if the path does not exist.
     """
-    if not isinstance(path, Path):
+    return list(list_files(path).values())
+
+
+def list_files(path: Location) -> dict[str, int]:
+    """List the files of a store.
+
+    Parameters
+    ----------
+    path : Path or upath.UPath
+        File, folder or store.
+
+    Returns
+    -------
+    dict of str to int
+        Bytes of each file by its path below `path`, in order.
+    """
+    if isinstance(path, Path):
+        files = (file for file in (path, *path.rglob("*")) if file.is_file())
+        sizes = {file.relative_to(path).as_posix(): file.stat().st_size for file in files}
+    else:
         path.fs.invalidate_cache()  # other processes write to it
-        return [entry["size"] for entry in path.fs.find(path.path, detail=True).values()]
-    files = [path] if path.is_file() else path.rglob("*")
-    return [file.stat().st_size for file in files if file.is_file()]
+        found = path.fs.find(path.path, detail=True).items()
+        sizes = {name.removeprefix(f"{path.path}/"): entry["size"] for name, entry in found}
+    return dict(sorted(sizes.items()))
 
 
 def read_record(path: Path) -> dict[str, Any]:

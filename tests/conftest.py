@@ -56,6 +56,11 @@ def own_signatures(tmp_path_factory):
     os.environ["JUPYTER_DATA_DIR"] = str(tmp_path_factory.mktemp("jupyter"))
 
 
+def pytest_addoption(parser):
+    """Add the option of tests/study/test_steps.py."""
+    parser.addoption("--record-steps", action="store_true", help="record the numbers of each step")
+
+
 def pytest_collection_modifyitems(items):
     """Mark tests that use the smoke run, and begin with the files that run the whole study."""
     with_smoke = [item for item in items if "smoke" in getattr(item, "fixturenames", ())]

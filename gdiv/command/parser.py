@@ -44,8 +44,8 @@ examples:
   gdiv run mer-de-glace --only 06              one notebook, with the results of the others
   gdiv bench --matchers dis,my_package.flow:match
                                                score matchers on pairs with known displacement
-A run resumes where it was interrupted: a notebook is skipped if its inputs, parameters and code
-have not changed since it succeeded.
+A run resumes where it was interrupted: a notebook is skipped if its results are undamaged, and its
+inputs, parameters and method have not changed since it succeeded.
 """
 
 
@@ -102,11 +102,9 @@ def make_parser() -> argparse.ArgumentParser:
         help="catalog key; `gdiv glaciers` lists them",
     )
     search.add_argument("glacier", metavar="GLACIER", help="catalog key")
-    for command in (check, clean):
+    for command, folders in ((check, "a run, a region or a pair"), (clean, "a run or a region")):
         command.add_argument(
-            "glacier",
-            metavar="GLACIER|FOLDER",
-            help="catalog key, or folder of a run or region",
+            "glacier", metavar="GLACIER|FOLDER", help=f"catalog key, or folder of {folders}"
         )
     for command in (search, region):
         command.add_argument("--profile", default="full", help="extent of the study; default full")
@@ -124,6 +122,12 @@ def make_parser() -> argparse.ArgumentParser:
     items.add_argument("folder", metavar="FOLDER", help="folder of GeoTIFFs or *.SAFE products")
     add_scene_options(items)
     add_pair_options(pair)
+    for command in (run, pair):
+        command.add_argument(
+            "--overwrite",
+            action="store_true",
+            help="discard the results that are replaced; by default they are kept in replaced/",
+        )
     add_region_options(region)
     _add_catalog_option(parser, default=None)
     for command in (run, check, clean, search, glaciers, sources, catalog):

@@ -51,7 +51,10 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
     )
     add_scene_options(command)
     command.add_argument(
-        "--only", default="", metavar="NN", help="run one notebook, even if nothing has changed"
+        "--only",
+        default="",
+        metavar="NN,...",
+        help="run these notebooks, even if nothing has changed",
     )
     command.add_argument(
         "--cluster",

@@ -6,16 +6,26 @@ from pathlib import Path
 from typing import Any
 
 import xarray as xr
+from dask.base import tokenize
 
 from gdiv.files import write_json
+from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.imagery.folder import describe_files
 from gdiv.imagery.folder_items import write_items
 from gdiv.imagery.folder_table import format_files
 from gdiv.imagery.single_image import PairError
 from gdiv.images.arrays import Image
+from gdiv.study.outputs import recording_outputs
 from gdiv.study.space import is_full
+from gdiv.velocity.export import DEFAULT_LAYERS
 
 __all__ = ["compute_pair", "describe_folder", "render_sample"]
+
+#: Files that ``gdiv pair`` may write.
+PAIR_FILES = (
+    *(f"{layer}.tif" for layer in DEFAULT_LAYERS),
+    "velocity.zarr", "summary.json", "map.png", "errors.png",
+)  # fmt: skip
 
 
 def describe_folder(arguments: argparse.Namespace) -> None:
@@ -97,7 +107,9 @@ def compute_pair(arguments: argparse.Namespace) -> None:
         )
         summary = summarise_pair(images, velocity)
         report("writing files and maps")
-        names = _write_pair(velocity, images.reference.values, summary, folder)
+        overwrite = getattr(arguments, "overwrite", False)
+        with recording_outputs(folder, PAIR_FILES, tokenize(velocity), overwrite):
+            names = _write_pair(velocity, images.reference.values, summary, folder)
     print(format_summary(summary))
     print(f"\nwrote to {folder}: {', '.join(names)}\nstart with: {folder / 'map.png'}")
 
@@ -109,7 +121,7 @@ def _write_pair(
     try:
         written = velocity.gdiv.to_geotiff(folder)
         velocity.gdiv.to_zarr(folder / "velocity.zarr")
-        write_json(folder / "summary.json", summary)
+        write_json(folder / "summary.json", summary | {FORMAT_KEY: FORMAT})
         velocity.gdiv.plot_map(image=image).savefig(folder / "map.png", dpi=150)
         velocity.gdiv.plot(image=image).savefig(folder / "errors.png", dpi=150)
     except Exception:

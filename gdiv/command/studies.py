@@ -17,10 +17,12 @@ from gdiv.study.announcement import is_described
 from gdiv.study.claims import read_claims
 from gdiv.study.dry_run import format_plan, plan_run
 from gdiv.study.execution import environment
-from gdiv.study.integrity import RECORD, check_run
+from gdiv.study.integrity import check_run
+from gdiv.study.outputs import CHECKSUMS, check_outputs
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
+from gdiv.study.record import RECORD, SPARE
 from gdiv.study.run import run_study
-from gdiv.study.storage import choose_storage, remove_datasets
+from gdiv.study.storage import remove_datasets
 from gdiv.study.summary import summarise_run
 from gdiv.study.workspace import StudyError, default_workspace, locked, relative
 
@@ -73,6 +75,7 @@ def _run(arguments: argparse.Namespace) -> Path:
         arguments.cluster,
         arguments.store,
         getattr(arguments, "train_on_cpu", False),  # absent from the arguments of older callers
+        getattr(arguments, "overwrite", False),
     )
 
 
@@ -158,17 +161,18 @@ def search_scenes(arguments: argparse.Namespace) -> None:
 
 
 def check(arguments: argparse.Namespace) -> None:
-    """Check the stored results of a run.
+    """Check the stored results of a run, a region or a pair.
 
     Raises
     ------
     StudyError
         If a result is damaged; the message lists all.
     """
-    folder = _folder_of_run(arguments)
-    found: dict[str, str] = {}
+    folder = Path(arguments.glacier).resolve()
+    if arguments.glacier in load_catalog().glaciers or not (folder / CHECKSUMS).exists():
+        folder = _folder_of_run(arguments)
+    found = check_outputs(folder)
     for run in _runs_in(folder):
-        choose_storage(run)
         label = "" if run == folder else f"{run.name}/"
         found |= {f"{label}{name}": fault for name, fault in check_run(run).items()}
     if not found:
@@ -177,8 +181,8 @@ def check(arguments: argparse.Namespace) -> None:
     if faults:
         listed = "\n  ".join(faults)
         raise StudyError(
-            f"{len(faults)} of {len(found)} results in {folder} are damaged; reproduce them with "
-            f"the command that made them:\n  {listed}"
+            f"{len(faults)} of {len(found)} results in {folder} are damaged; repeat the command "
+            f"that made them, which keeps whatever it replaces:\n  {listed}"
         )
     print(f"{len(found)} results in {folder} are undamaged")
 
@@ -206,15 +210,20 @@ def _folder_of_run(arguments: argparse.Namespace) -> Path:
         folder = Path(arguments.workspace)
     else:
         folder = default_workspace(arguments.glacier, arguments.profile, arguments.source)
-    if not (folder / RECORD).exists():
+    if not _is_run(folder):
         raise StudyError(f"{folder} is not a run folder; nothing was changed")
     return folder
 
 
 def _runs_in(folder: Path) -> list[Path]:
     """The folder itself if it is a run folder, or the run folders of a region's glaciers."""
-    if (folder / RECORD).exists():
+    if _is_run(folder):
         return [folder]
     if not (folder / PLAN).exists():
         return []
-    return sorted(path.parent for path in folder.glob(f"*/{RECORD}"))
+    return sorted(filter(_is_run, folder.iterdir()))
+
+
+def _is_run(folder: Path) -> bool:
+    """Check whether a folder has the record of a run."""
+    return (folder / RECORD).exists() or (folder / SPARE).exists()

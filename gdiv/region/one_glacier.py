@@ -10,6 +10,7 @@ from typing import Any
 import xarray as xr
 
 from gdiv.files import read_record, write_json
+from gdiv.flow.matchers.source_code import source_hash
 from gdiv.imagery.archive import find_items
 from gdiv.imagery.coregistration import register_pairs
 from gdiv.imagery.cube import load_cube
@@ -18,9 +19,12 @@ from gdiv.imagery.pairs import choose_pairs
 from gdiv.imagery.scene_table import mark_unreadable, require_enough
 from gdiv.imagery.scenes import judge_scenes
 from gdiv.study.dependencies import recipe_hash, shared_hash, signatures
-from gdiv.study.integrity import RECORD, describe_damage, measure_size
+from gdiv.study.integrity import find_damage, measure_size, recorded_sizes
 from gdiv.study.opening import open_study
+from gdiv.study.record import SHARED, read_run, write_run
+from gdiv.study.replaced import Replaced, repair_record
 from gdiv.study.results import locate
+from gdiv.study.steps import VERSIONS
 from gdiv.study.storage import choose_storage
 from gdiv.study.study import Study
 from gdiv.study.workspace import locked
@@ -39,6 +43,8 @@ SUMMARY = "summary.json"
 OUTLINE = "outline.geojson"
 #: Folder of the products.
 PRODUCTS = "products"
+#: Notebooks whose methods the steps use.
+NOTEBOOKS = ("01", "02", "05", "06", "07")
 #: Square metres of a square kilometre.
 KM2 = 1e6
 
@@ -55,8 +61,8 @@ def compute_glacier(
     matcher : str
         Name of a matcher.
     folder : Path
-        Folder of the glacier. A call with the same inputs and code resumes after the last finished
-        step.
+        Folder of the glacier. A call with the same inputs and methods resumes after the last
+        finished step. Results of other inputs are kept in its subfolder ``replaced``.
     store : str, optional
         Location of the datasets, as for `gdiv.run_study`; by default in the folder.
 
@@ -74,8 +80,10 @@ def compute_glacier(
     study = open_study(glacier, profile, source, str(folder))
     # A twin writes its own outline and scenes, with its own recipe.
     inputs = {} if study.source.kind == "twin" else signatures(study)
-    recipe = recipe_hash(shared_hash(study), matcher, source, inputs)
+    methods = [VERSIONS[number] for number in NOTEBOOKS], source_hash([matcher])
+    recipe = recipe_hash(shared_hash(study), methods, matcher, source, inputs)
     with locked(study.folder):
+        repair_record(Replaced(study.folder))
         choose_storage(study.folder, store)
         steps = _Steps(study, recipe)
         steps.run("items", lambda: _find(study))
@@ -85,7 +93,6 @@ def compute_glacier(
         steps.run("pairs", lambda: _pair(study))
         steps.run(f"displacement-{matcher}", lambda: _match(study, matcher))
         steps.run(f"mosaic-{matcher}", lambda: _combine(study, matcher))
-        steps.changed |= not read_record(study.folder / SUMMARY)
         steps.run(PRODUCTS, lambda: _publish(study, matcher))
         return read_record(study.folder / SUMMARY)
 
@@ -95,35 +102,42 @@ class _Steps:
 
     def __init__(self, study: Study, recipe: str) -> None:
         self.study = study
-        recorded = read_record(study.folder / RECORD)
-        self.past = recorded if recorded.get("recipe") == recipe else {}
-        self.state: dict[str, Any] = {"recipe": recipe}
-        self.changed = False
+        self.replaced = Replaced(study.folder)
+        self.past = read_run(study.folder)
+        self.state: dict[str, Any] = {"recipe": recipe, SHARED: self.past.get(SHARED, {})}
+        self.changed = self.past.get("recipe") != recipe
+        if self.changed and self.replaced.set_aside([*recorded_sizes(study.folder), SUMMARY]):
+            print(f"the inputs or methods have changed; results are kept in {self.replaced.name}")
+        # Before a step is repeated, which makes the record forget those after it.
+        self.damage = (
+            {} if self.changed else find_damage(study.folder, recorded_sizes(study.folder))
+        )
+        self.replaced.set_aside(self.damage)
 
     def run(self, name: str, step: Callable[[], None]) -> None:
         """Run a step unless its results exist undamaged and no earlier step was repeated."""
         folder = self.study.folder
         recorded = self.past.get(name, {}).get("measures", {})
-        faults = [describe_damage(locate(folder, path), size) for path, size in recorded.items()]
-        if recorded and not any(faults) and not self.changed:
+        if recorded and self.damage.keys().isdisjoint(recorded) and not self.changed:
             self.state[name] = self.past[name]
             return
         self.changed = True
         # Forget this step and those after it, so that an interrupted call repeats them.
-        write_json(folder / RECORD, self.state)
+        write_run(folder, self.state)
         (folder / SUMMARY).unlink(missing_ok=True)
         step()
         results = {path: measure_size(locate(folder, path)) for path in self._results(name)}
         self.state[name] = {"measures": results}
-        write_json(folder / RECORD, self.state)
+        write_run(folder, self.state)
 
     def _results(self, name: str) -> list[str]:
         """Results of a step, as paths within the folder of the study."""
         if name != PRODUCTS:
-            return [f"data/{self.study.path(name).name}"]
+            has_twin = name == "items" and (self.study.folder / "twin").exists()
+            return [f"data/{self.study.path(name).name}", *(["twin"] if has_twin else [])]
         written = sorted((self.study.folder / PRODUCTS).iterdir())
         # GDAL adds such files when a product is opened.
-        return [f"{PRODUCTS}/{path.name}" for path in written if path.suffix != ".xml"]
+        return [SUMMARY, *(f"{PRODUCTS}/{path.name}" for path in written if path.suffix != ".xml")]
 
 
 def _find(study: Study) -> None:

@@ -17,8 +17,10 @@ import pandas as pd
 
 from gdiv.catalog import load_catalog
 from gdiv.region.one_glacier import compute_glacier
-from gdiv.region.summary import write_summary
+from gdiv.region.summary import SUMMARY_FILES, write_summary
+from gdiv.study.dependencies import recipe_hash
 from gdiv.study.execution import environment
+from gdiv.study.outputs import recording_outputs
 from gdiv.study.workspace import locked
 from gdiv.tasks import CLUSTER_FAILURES
 from gdiv.threads import share_cores
@@ -88,7 +90,8 @@ def run_region(
                 print(f"{len(rows)}/{len(glaciers)} {_line(rows[key])}", flush=True)
         named = [{"name": load_catalog().glaciers[key].label} | rows[key] for key in glaciers]
         table = pd.DataFrame(named, columns=list(COLUMNS))
-        write_summary(table, folder)
+        with recording_outputs(folder, SUMMARY_FILES, recipe_hash(table.to_csv())):
+            write_summary(table, folder)
     return table
 
 

@@ -20,8 +20,10 @@ from gdiv.files import write_json
 from gdiv.imagery.placement import box_polygon
 from gdiv.region.one_glacier import OUTLINE, PRODUCTS
 
-__all__ = ["write_summary"]
+__all__ = ["SUMMARY_FILES", "write_summary"]
 
+#: Files that `write_summary` may write.
+SUMMARY_FILES = ("summary.csv", "collection.json", "map.gpkg", "map.png")
 #: Minimum speed on the colour scale, m/yr.
 SLOW = 1.0
 #: Number of glaciers up to which their names are drawn.

@@ -1,6 +1,7 @@
 """Claims: the quotable numbers of a run, each with unit and meaning, in its ``claims.json``."""
 
 import json
+import os
 import re
 import textwrap
 from collections.abc import Iterable
@@ -10,9 +11,11 @@ from typing import TypeAlias, TypedDict
 import pandas as pd
 
 from gdiv.files import write_json
+from gdiv.study.journal import JOURNAL
+from gdiv.study.record import CLAIMS, SHARED, read_run, write_shared
 from gdiv.study.workspace import StudyError
 
-__all__ = ["Claim", "forget_claims", "format_claims", "read_claims"]
+__all__ = ["Claim", "adopt_claims", "forget_claims", "format_claims", "read_claims", "write_claims"]
 
 #: Width of the text, characters.
 WIDTH = 96
@@ -55,15 +58,15 @@ def read_claims(folder: Path) -> Claims:
     StudyError
         If the file is damaged.
     """
-    file = folder / "claims.json"
+    file = folder / CLAIMS
     if not file.exists():
         return {}
     try:
         return json.loads(file.read_text(encoding="utf-8"))
     except ValueError as error:
         raise StudyError(
-            f"{file} is damaged ({error}); remove it and run.json in the same folder, and the run "
-            f"recreates both"
+            f"{file} is damaged ({error}); repeat the command that made it. If that fails too, "
+            f"remove it and run.json in the same folder"
         ) from None
 
 
@@ -81,7 +84,43 @@ def forget_claims(folder: Path, keys: Iterable[str]) -> None:
     if claims:
         forgotten = set(keys)
         kept = {key: claim for key, claim in claims.items() if key not in forgotten}
-        write_json(folder / "claims.json", kept)
+        write_claims(folder, kept)
+
+
+def write_claims(folder: Path, claims: Claims) -> None:
+    """Write the claims of a run.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+    claims : dict
+        All claims, by key.
+    """
+    claims = dict(sorted(claims.items()))
+    if JOURNAL in os.environ:  # the run adopts them when the notebook has succeeded
+        write_json(folder / CLAIMS, claims)
+    else:
+        write_shared(folder, CLAIMS, claims)
+
+
+def adopt_claims(folder: Path) -> list[str]:
+    """Add the claims of a notebook that has just succeeded to the record of its run.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+
+    Returns
+    -------
+    list of str
+        Keys of the new claims.
+    """
+    claims = read_claims(folder)
+    before = read_run(folder).get(SHARED, {}).get(CLAIMS, {})
+    write_shared(folder, CLAIMS, claims)
+    return sorted(claims.keys() - before.keys())
 
 
 def format_claims(claims: Claims) -> str:

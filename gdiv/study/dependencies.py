@@ -18,11 +18,12 @@ from gdiv.imagery.placement import dictionary
 from gdiv.installation import shipped_path
 from gdiv.study.claims import read_claims
 from gdiv.study.facts import STABLE_FILES, UNSTABLE_FILE, Facts
-from gdiv.study.provenance import code_hash
+from gdiv.study.integrity import measure_size
+from gdiv.study.record import State
 from gdiv.study.results import find_result, locate
 from gdiv.study.workspace import StudyError
 
-__all__ = ["fingerprint", "hash_content", "recipe_hash", "shared_hash", "signatures"]
+__all__ = ["fingerprint", "hash_content", "recipe_hash", "shared_hash", "sign_reads", "signatures"]
 
 #: Optional companion files beside the scenes of a source.
 COMPANIONS = (
@@ -30,8 +31,6 @@ COMPANIONS = (
 )  # fmt: skip
 #: Results identified by their content; others are identified by the notebook that made them.
 TEXTS = (".csv", ".json")
-
-State = dict[str, dict[str, Any]]
 
 
 def recipe_hash(*parts: Any) -> str:
@@ -52,11 +51,11 @@ def recipe_hash(*parts: Any) -> str:
 
 
 def shared_hash(study: Facts) -> str:
-    """Hash code and catalog entries, on which every notebook of a study depends.
+    """Hash the catalog entries on which every notebook of a study depends.
 
     Other catalog entries are excluded, so that adding a glacier does not cause reruns. Stakes and
     outlines of real scenes are included in `signatures`, where they are read; references to
-    publications are excluded as well.
+    publications are excluded as well, and so are keys at their defaults, which an upgrade may add.
 
     Parameters
     ----------
@@ -71,12 +70,11 @@ def shared_hash(study: Facts) -> str:
     elsewhere = {"stakes", "outline", "outline_sha256", "dem", "references"}
     unused = set() if study.source.kind == "twin" else elsewhere
     return recipe_hash(
-        code_hash(),
         study.key,
         study.profile_key,
-        study.glacier.model_dump(mode="json", exclude=unused),
-        study.profile.model_dump(mode="json"),
-        study.source.model_dump(mode="json", exclude={"path", "label"}),
+        study.glacier.model_dump(mode="json", exclude=unused, exclude_defaults=True),
+        study.profile.model_dump(mode="json", exclude_defaults=True),
+        study.source.model_dump(mode="json", exclude={"path", "label"}, exclude_defaults=True),
     )
 
 
@@ -116,7 +114,9 @@ def signatures(study: Facts) -> dict[str, str]:
     items = study.companions / "items.json" if is_twin else Path(study.source.path or "")
     signed["scenes"] = ""
     if items.is_file():
-        signed["scenes"] = recipe_hash(hash_content(items), _image_states(items))
+        # A twin follows from its recipe, also if it was copied or rendered again.
+        images = hash_content(items.with_name("recipe.json")) if is_twin else _image_states(items)
+        signed["scenes"] = recipe_hash(hash_content(items), images)
     return signed
 
 
@@ -124,10 +124,6 @@ def fingerprint(
     study: Facts, state: State, base: str, reads: list[str], signed: dict[str, str], number: str
 ) -> str:
     """Compute a fingerprint of all dependencies of the results of one notebook.
-
-    Tables, published results and claims of earlier notebooks are identified by their content, so
-    that an unchanged result does not cause reruns. Datasets and weights are identified by the
-    fingerprint of the notebook that made them.
 
     Parameters
     ----------
@@ -149,7 +145,29 @@ def fingerprint(
     str
         Sixteen hexadecimal digits.
     """
-    parts: dict[str, Any] = {}
+    return recipe_hash(base, sign_reads(study, state, reads, signed, number))
+
+
+def sign_reads(
+    study: Facts, state: State, reads: list[str], signed: dict[str, str], number: str
+) -> dict[str, str]:
+    """Compute a signature of each input that a notebook has read.
+
+    Tables, published results and claims of earlier notebooks are identified by their content, so
+    that an unchanged result does not cause reruns. Datasets and weights are identified by the
+    fingerprint of the notebook that made them.
+
+    Parameters
+    ----------
+    study, state, reads, signed, number
+        As for `fingerprint`.
+
+    Returns
+    -------
+    dict of str to str
+        Signatures by the name of the input.
+    """
+    parts = {}
     for name in sorted(reads):
         kind, _, rest = name.partition("/")
         if name in signed:
@@ -161,7 +179,7 @@ def fingerprint(
             parts[name] = _claims_hash(study.folder, rest, state, number)
         else:
             parts[name] = _result_signature(locate(study.folder, name), state)
-    return recipe_hash(base, parts)
+    return parts
 
 
 def _claims_hash(folder: Path, start: str, state: State, number: str) -> str:
@@ -172,15 +190,15 @@ def _claims_hash(folder: Path, start: str, state: State, number: str) -> str:
     return recipe_hash({key: claims.get(key) for key in keys if key.startswith(start)})
 
 
-def _result_signature(path: Location, state: State) -> Any:
+def _result_signature(path: Location, state: State) -> str:
     """Signature of a result by its content, or by the notebook that made it."""
     if isinstance(path, Path) and path.suffix in TEXTS:
         return hash_content(path)
     try:
         maker = find_result(path.stem).maker
-    except StudyError:  # a result of an earlier gdiv version that no longer exists
-        return None
-    return [path.exists(), state.get(maker, {}).get("fingerprint", "")]
+    except StudyError:  # a result under a name of the user's
+        return recipe_hash(measure_size(path))
+    return recipe_hash(path.exists(), state.get(maker, {}).get("fingerprint", ""))
 
 
 def hash_content(path: Path) -> str:

@@ -1,32 +1,48 @@
 """Detect damaged results by recording the size and hash of each file and checking them on use.
 
-Chunks of datasets have checksums, so flipped bits are detected when a chunk is read. A missing
-chunk would read as no data, so files are counted.
+Reading a whole store takes too long when it is opened, or when it is on an object store. Then only
+its metadata and the names and sizes of its files are compared. Each chunk has a checksum of its
+own, so that flipped bits are still detected when it is read.
 """
 
 import hashlib
+import os
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+import rasterio
 import xarray as xr
 
-from gdiv.files import Location, file_sizes, read_record, short_message, write_json
+from gdiv.files import ZARR_ROOT, Location, list_files, short_message
+from gdiv.study.journal import JOURNAL
+from gdiv.study.record import RECORD, State, check_record, read_run, write_run
 from gdiv.study.results import locate
-from gdiv.study.storage import zarr_target
+from gdiv.study.storage import STORAGE, choose_storage, zarr_target
+from gdiv.study.workspace import StudyError, locked
 
 __all__ = [
+    "BRIEF",
+    "OWN",
     "RECORD",
     "check_run",
     "describe_damage",
+    "find_damage",
     "measure_size",
     "recorded_sizes",
     "update_size",
 ]
 
-#: File in which a run records the last success of each notebook, by its number.
-RECORD = "run.json"
-#: Largest file that is hashed as a whole, bytes.
-LARGEST_HASHED = 2**26
+#: Entry of the record with the results that were saved outside a run.
+OWN = "own"
+#: Files with the metadata of a store, in both formats of Zarr.
+METADATA = (ZARR_ROOT, ".zarray", ".zattrs", ".zgroup", ".zmetadata")
+#: Files that GDAL and file managers add to what they open.
+FOREIGN = (".aux.xml", ".DS_Store", "Thumbs.db")
+#: Length of a record that hashes every file of a store, and of one that hashes its metadata.
+WHOLE, BRIEF = 4, 3
+#: Stands for the record of a store in which an unreadable chunk was found.
+UNREADABLE = "unreadable"
 
 
 def measure_size(path: Location) -> list[Any]:
@@ -35,21 +51,34 @@ def measure_size(path: Location) -> list[Any]:
     Parameters
     ----------
     path : Path or upath.UPath
-        File or store.
+        File, folder or store.
 
     Returns
     -------
     list
-        For a store: number of files and bytes. For a file: 1, bytes, and a hash unless it is
-        large.
+        For a file: 1, bytes, and a hash. For a store: number of files, bytes, a hash of its
+        metadata and, if it is local, a hash of all its files.
     """
-    if not isinstance(path, Path) or path.is_dir():
-        sizes = file_sizes(path)
-        return [len(sizes), sum(sizes)]
-    size = path.stat().st_size
-    if size > LARGEST_HASHED:
-        return [1, size]
-    return [1, size, hashlib.sha256(path.read_bytes()).hexdigest()[:16]]
+    return _measure(path, WHOLE)
+
+
+def _measure(path: Location, length: int) -> list[Any]:
+    """The record of a file or store; a whole store is read only if `length` asks for that."""
+    if isinstance(path, Path) and path.is_file():
+        return [1, path.stat().st_size, _hash_file(path)]
+    sizes = {name: size for name, size in list_files(path).items() if not name.endswith(FOREIGN)}
+    hashed = [[name for name in sizes if name.endswith(METADATA)]]
+    if length >= WHOLE and isinstance(path, Path):
+        hashed.append(list(sizes))
+    texts = (repr([sizes, [_hash_file(path / name) for name in names]]) for names in hashed)
+    digests = [hashlib.sha256(text.encode()).hexdigest()[:16] for text in texts]
+    return [len(sizes), sum(sizes.values()), *digests]
+
+
+def _hash_file(path: Location) -> str:
+    """Sixteen hexadecimal digits."""
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()[:16]  # type: ignore[arg-type]
 
 
 def describe_damage(path: Location, recorded: list[Any]) -> str:
@@ -60,7 +89,7 @@ def describe_damage(path: Location, recorded: list[Any]) -> str:
     path : Path or upath.UPath
         File or store.
     recorded : list
-        From `measure_size`.
+        From `measure_size`, or the beginning of such a list, which is checked faster.
 
     Returns
     -------
@@ -69,8 +98,10 @@ def describe_damage(path: Location, recorded: list[Any]) -> str:
     """
     if not path.exists():
         return "it is missing"
-    found = measure_size(path)
-    if found == recorded:
+    if recorded == [UNREADABLE]:
+        return "a chunk cannot be read"
+    found = _measure(path, len(recorded))
+    if found[: len(recorded)] == recorded:
         return ""
     if found[0] != recorded[0]:
         return f"it has {found[0]} files instead of {recorded[0]}"
@@ -79,8 +110,30 @@ def describe_damage(path: Location, recorded: list[Any]) -> str:
     return "its content has changed"
 
 
+def find_damage(folder: Path, measures: dict[str, list[Any]]) -> dict[str, str]:
+    """Compare results with their records.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+    measures : dict of str to list
+        From `measure_size`, by the path of the result below the folder.
+
+    Returns
+    -------
+    dict of str to str
+        Fault of each damaged result.
+    """
+    faults = {name: describe_damage(locate(folder, name), each) for name, each in measures.items()}
+    return {name: fault for name, fault in faults.items() if fault}
+
+
 def check_run(folder: Path) -> dict[str, str]:
-    """Check every result that a run has recorded, and read every chunk of its datasets.
+    """Check every file that a run has recorded.
+
+    Results without a hash of their content, on an object store or of an earlier format, are read.
+    An unreadable one is marked in the record, so that the next run computes it again.
 
     Parameters
     ----------
@@ -92,23 +145,48 @@ def check_run(folder: Path) -> dict[str, str]:
     dict of str to str
         Fault of each result, by its path; empty if there is none.
     """
-    found = {}
-    for name, recorded in recorded_sizes(folder).items():
+    found = check_record(folder)
+    if found.get(STORAGE):  # the datasets cannot be found
+        return found
+    choose_storage(folder)
+    own = read_run(folder).get(OWN, {}).get("measures", {})
+    for name, recorded in (_unmeasured(folder) | recorded_sizes(folder)).items():
         path = locate(folder, name)
+        if name in own and not path.exists():
+            continue  # only its owner can have removed it
         found[name] = describe_damage(path, recorded)
-        if not found[name] and path.suffix == ".zarr":
+        if not found[name] and len(recorded) < (WHOLE if path.suffix == ".zarr" else BRIEF):
             found[name] = _unreadable(path)
+            if found[name]:
+                with suppress(StudyError), locked(folder):  # unless read-only, or in use
+                    _replace_measure(folder, name, [UNREADABLE])
+        if found[name] and name in own:
+            found[name] += "; no notebook made it, so save it again"
     return found
 
 
-def _unreadable(store: Location) -> str:
-    """Reason why a chunk of a store cannot be read; empty if all can be read."""
+def _unmeasured(folder: Path) -> dict[str, list[Any]]:
+    """Empty records for the results, and the remaining products, of formats 0 and 1."""
+    names = [name for entry in _entries(read_run(folder)) for name in entry.get("outputs", [])]
+    return {
+        name: []
+        for name in names
+        if name.startswith("data/") or (name.startswith("products/") and (folder / name).exists())
+    }
+
+
+def _unreadable(path: Location) -> str:
+    """Reason why a store or a GeoTIFF cannot be read; empty if it can, and for other files."""
     try:
-        with xr.open_zarr(**zarr_target(store), consolidated=False, chunks={}) as data:
-            for variable in data.variables.values():
-                if variable.chunks is not None:
-                    for block in variable.data.blocks.ravel():  # one at a time, to bound the memory
-                        block.compute()
+        if path.suffix == ".tif":
+            with rasterio.open(path) as image:
+                image.read()
+        elif path.suffix == ".zarr":
+            with xr.open_zarr(**zarr_target(path), consolidated=False, chunks={}) as data:
+                for variable in data.variables.values():
+                    if variable.chunks is not None:
+                        for block in variable.data.blocks.ravel():  # one at a time, for the memory
+                            block.compute()
     except Exception as error:  # any codec may fail
         return f"a chunk cannot be read ({short_message(error)})"
     return ""
@@ -129,8 +207,8 @@ def recorded_sizes(folder: Path) -> dict[str, list[Any]]:
     """
     return {
         name: recorded
-        for measures in _measures_of(read_record(folder / RECORD))
-        for name, recorded in measures.items()
+        for entry in _entries(read_run(folder))
+        for name, recorded in entry.get("measures", {}).items()
     }
 
 
@@ -144,14 +222,23 @@ def update_size(folder: Path, name: str) -> None:
     name : str
         Path of the result below the folder.
     """
-    state = read_record(folder / RECORD)
-    recorded = [measures for measures in _measures_of(state) if name in measures]
-    for measures in recorded:
-        measures[name] = measure_size(locate(folder, name))
-    if recorded:
-        write_json(folder / RECORD, state)
+    if name in recorded_sizes(folder) or JOURNAL not in os.environ:  # a run records at its end
+        _replace_measure(folder, name, measure_size(locate(folder, name)))
 
 
-def _measures_of(state: dict[str, Any]) -> list[dict[str, list[Any]]]:
-    """Records of the results of each notebook; other content of the file is ignored."""
-    return [entry.get("measures", {}) for entry in state.values() if isinstance(entry, dict)]
+def _replace_measure(folder: Path, name: str, measure: list[Any]) -> None:
+    """Write the measure of a result into the entry of the step that made it, or into `OWN`."""
+    state = read_run(folder)
+    makers = [
+        entry
+        for entry in _entries(state)
+        if name in entry.get("measures", {}) or name in entry.get("outputs", [])
+    ]
+    for entry in makers or [state.setdefault(OWN, {})]:
+        entry.setdefault("measures", {})[name] = measure
+    write_run(folder, state)
+
+
+def _entries(state: State) -> list[dict[str, Any]]:
+    """Entries of the steps; other content of the record has neither outputs nor measures."""
+    return [entry for entry in state.values() if isinstance(entry, dict)]

@@ -1,23 +1,37 @@
-"""Run one notebook of a study, unless its results are up to date."""
+"""Run one notebook of a study, unless its results are up to date and undamaged."""
 
-import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from gdiv.files import read_record, remove, write_json
+from gdiv.files import write_json
 from gdiv.imagery.items import NOTICE
 from gdiv.study import claims, dependencies
 from gdiv.study.announcement import announce
 from gdiv.study.execution import environment, run_notebook
-from gdiv.study.integrity import RECORD, describe_damage, measure_size
+from gdiv.study.integrity import OWN, find_damage, measure_size
 from gdiv.study.jupyter import prepare_for_jupyter
-from gdiv.study.results import locate
+from gdiv.study.record import UNFINISHED, State, read_run, write_run
+from gdiv.study.replaced import Replaced
+from gdiv.study.results import locate, stored_results
 from gdiv.study.resumable import ATTEMPT
+from gdiv.study.saved_results import INTACT
+from gdiv.study.scrubbing import read_notebook
+from gdiv.study.steps import VERSIONS, outline_code
 from gdiv.study.study import Study
 from gdiv.study.time_left import TimeLeft
 
 __all__ = ["Notebook"]
+
+#: Folders that notebooks fill as a whole. Rendering and training resume from their content.
+TWIN, CHECKPOINTS = "twin", "checkpoints"
+FOLDERS = {"01": [TWIN], "04": [CHECKPOINTS]}
+#: Notebook that writes the products.
+PUBLISHING = "07"
+#: Name of the input that `VERSIONS` signs.
+METHOD = "the method in gdiv"
+#: Why results of formats 0 and 1 are out of date; their record does not say what they depend on.
+EARLIER = "an earlier release of gdiv made its results"
 
 
 @dataclass
@@ -38,6 +52,8 @@ class Notebook:
         Hash of the sources of matchers outside gdiv, if the notebook compares matchers.
     time_left : TimeLeft
         Notebooks of the run that are waiting.
+    replaced : Replaced, optional
+        Receives the results that the notebook replaces; by default a new folder.
     """
 
     path: Path
@@ -47,14 +63,23 @@ class Notebook:
     own: dict[str, Any]
     matchers_hash: str
     time_left: TimeLeft
+    replaced: Replaced | None = None
 
     @property
     def number(self) -> str:
         """Number of the notebook, two digits."""
         return self.path.name[:2]
 
+    @property
+    def _executed(self) -> str:
+        """Path of the executed copy below the folder."""
+        return f"notebooks/{self.path.name}"
+
     def bring_up_to_date(self, forced: bool) -> None:
-        """Run the notebook unless it is up to date, and print the time taken.
+        """Run the notebook unless it is up to date, and print the reason and the time taken.
+
+        Results that are out of date or damaged are kept. If results are only damaged, the others
+        are not computed again.
 
         Parameters
         ----------
@@ -66,48 +91,35 @@ class Notebook:
         RunError
             At the first cell that fails.
         """
-        state = read_record(self.folder / RECORD)
-        signatures = dependencies.signatures(self.study)
-        past = state.get(self.number, {})
-        if not forced and self._is_current(past, state, signatures):
+        past = read_run(self.folder).get(self.number, {})
+        change = self.describe_change()
+        is_current = "inputs" in past and not change
+        damage = find_damage(self.folder, past["measures"]) if "inputs" in past else {}
+        if is_current and not damage and not forced:
             print(f"{self.path.stem}: up to date (took {past['seconds']:.0f} s)")
+            self._renew_text(past)
             self.time_left.skip(self.number)
             return
         print(f"{self.path.stem} ...", flush=True)
-        state.pop(self.number, None)  # its results are about to be overwritten
-        write_json(self.folder / RECORD, state)
-        claims.forget_claims(self.folder, past.get("claims", []))
-        others = set(claims.read_claims(self.folder))
-        attempt = "" if forced else self._attempt(state, signatures)
-        with environment(**{ATTEMPT: attempt or None}):
-            seconds, reads, outputs = run_notebook(self.path, self.folder, self.common | self.own)
-        state.pop("about", None)
-        if self.study.synthetic:
-            state["about"] = NOTICE
-        if self.study.source.kind == "twin":  # scenes were rendered by the first notebook
-            signatures = dependencies.signatures(self.study)
-        self._remove(set(past.get("outputs", [])) - set(outputs))
-        reads = [name for name in reads if name not in outputs]
-        recorded = claims.read_claims(self.folder)
-        made = sorted(set(recorded) - others)
-        executed = self.folder / "notebooks" / self.path.name
-        announce(executed, self.study, {key: recorded[key] for key in made})
-        prepare_for_jupyter(executed)
-        state[self.number] = {
-            "fingerprint": self._fingerprint(state, reads, signatures),
-            "seconds": round(seconds, 1),
-            "reads": reads,
-            "outputs": [*outputs, f"notebooks/{self.path.name}"],
-            "measures": {
-                name: measure_size(locate(self.folder, name))
-                for name in outputs
-                if name.startswith("data/")
-            },
-            "claims": made,
-        }
-        write_json(self.folder / RECORD, state)
-        for name in outputs:  # record the finished results
-            (self.folder / name).with_suffix(".journal.json").unlink(missing_ok=True)
+        if change:
+            print(f"  out of date: {change}")
+        for name, fault in damage.items():
+            print(f"  {name} is damaged: {fault}; it will be recomputed")
+        names = list(damage) if is_current else [*damage, *self._earlier_results(past, change)]
+        is_repair = is_current and not forced
+        replaced, names = self._begin(past, names, is_repair)
+        intact = [name for name in past["outputs"] if name not in damage] if is_repair else []
+        attempt = "" if forced else self._attempt()
+        try:
+            with environment(**{ATTEMPT: attempt or None, INTACT: "\n".join(intact) or None}):
+                ran = run_notebook(self.path, self.folder, self.common | self.own)
+        except BaseException:
+            replaced.put_back([] if is_current else names)
+            raise
+        seconds, reads, outputs = ran
+        # These only resembled results of this notebook.
+        replaced.put_back(set(names) - {*past.get("outputs", []), TWIN, CHECKPOINTS})
+        self._finish(past["seconds"] if is_repair else seconds, reads, outputs)
         left = self.time_left.finish(self.number, seconds)
         ending = f"; {left}" if left else ""
         print(f"{self.path.stem}: {seconds:.0f} s{ending}", flush=True)
@@ -120,59 +132,141 @@ class Notebook:
         bool
             False if it has never succeeded.
         """
-        state = read_record(self.folder / RECORD)
-        past = state.get(self.number, {})
-        signatures = dependencies.signatures(self.study)
-        return "reads" in past and not self._has_same_inputs(past, state, signatures)
+        return bool(self.describe_change())
 
-    def _attempt(self, state: dict[str, Any], signatures: dict[str, str]) -> str:
+    def describe_change(self) -> str:
+        """Name the inputs of the notebook that have changed since its last success.
+
+        Returns
+        -------
+        str
+            Empty if there are none, or if it has never succeeded.
+        """
+        state = read_run(self.folder)
+        past = state.get(self.number, {})
+        if "inputs" not in past:
+            return EARLIER if "fingerprint" in past else ""
+        now = self._inputs(state, past["reads"])
+        changed = [name for name, value in now.items() if past["inputs"].get(name) != value]
+        return f"{', '.join(changed)} changed" if changed else ""
+
+    def _earlier_results(self, past: State, change: str) -> list[str]:
+        """Results that the notebook may replace, also those of a run by hand."""
+        state = read_run(self.folder)
+        found = stored_results(self.folder, self.number)
+        if self.number == PUBLISHING:
+            found += [f"products/{path.name}" for path in (self.folder / "products").glob("*")]
+        if self.number in state.get(UNFINISHED, {}):  # it resumes with what it has written
+            return [name for name in found if name in state.get(OWN, {}).get("measures", {})]
+        names = {*found, self._executed}
+        if past:
+            names |= {*past["outputs"], *FOLDERS.get(self.number, [])}
+        if change != EARLIER and METHOD not in change:
+            names.discard(CHECKPOINTS)  # training recognises those that still apply
+        return sorted(names)
+
+    def _begin(self, past: State, names: list[str], is_repair: bool) -> tuple[Replaced, list[str]]:
+        """Set results aside and forget the last success; return their place and names."""
+        replaced = self.replaced or Replaced(self.folder)
+        state = read_run(self.folder)
+        names = [name for name in names if locate(self.folder, name).exists()]
+        unfinished = state.setdefault(UNFINISHED, {}).get(self.number)
+        if unfinished and not is_repair and not replaced.overwrite:
+            replaced = replace(replaced, name=unfinished["place"])
+            names = sorted({*names, *unfinished["names"]})
+        if replaced.set_aside(names):
+            print(f"  its earlier results are kept in {self.folder / replaced.name}", flush=True)
+        state[UNFINISHED][self.number] = {"place": replaced.name, "names": names}
+        if not is_repair:
+            state.pop(self.number, None)
+        write_run(self.folder, state)
+        claims.forget_claims(self.folder, past.get("claims", []))
+        return replaced, names
+
+    def _finish(self, seconds: float, reads: list[str], outputs: list[str]) -> None:
+        """Complete the executed notebook, and record its success."""
+        folders = [name for name in FOLDERS.get(self.number, []) if (self.folder / name).exists()]
+        outputs = [*outputs, *folders, self._executed]
+        reads = [name for name in reads if name not in outputs]
+        made = claims.adopt_claims(self.folder)
+        self._prepare_for_readers(made)
+        state = read_run(self.folder)
+        inputs = self._inputs(state, reads)
+        state.pop("about", None)
+        if self.study.synthetic:
+            state["about"] = NOTICE
+        state[self.number] = {
+            "fingerprint": dependencies.recipe_hash(inputs),
+            "inputs": inputs,
+            "text": self._text_hash(),
+            "seconds": round(seconds, 1),
+            "reads": reads,
+            "outputs": outputs,
+            "measures": {name: measure_size(locate(self.folder, name)) for name in outputs},
+            "claims": made,
+        }
+        del state[UNFINISHED][self.number]
+        for name in outputs:
+            state.get(OWN, {}).get("measures", {}).pop(name, None)
+        write_run(self.folder, state)
+        for name in outputs:
+            (self.folder / name).with_suffix(".journal.json").unlink(missing_ok=True)
+
+    def _prepare_for_readers(self, keys: list[str]) -> None:
+        """Add the notice of the run to the executed notebook, and adapt its links."""
+        recorded = claims.read_claims(self.folder)
+        executed = self.folder / self._executed
+        announce(executed, self.study, {key: recorded[key] for key in keys})
+        prepare_for_jupyter(executed)
+
+    def _renew_text(self, past: State) -> None:
+        """Put changed text and comments around the outputs of the executed notebook."""
+        if past["text"] == self._text_hash():
+            return
+        executed = self.folder / self._executed
+        notebook = read_notebook(executed)
+        ran = iter(cell for cell in notebook["cells"] if cell["cell_type"] == "code")
+        cells = []
+        for cell in self._cells():
+            done = next(ran) if cell["cell_type"] == "code" else cell
+            cells.append(done | {"id": cell["id"], "source": cell["source"]})
+            if "parameters" in cell["metadata"].get("tags", []):
+                cells.append(next(ran))  # papermill's cell with their values
+        write_json(executed, notebook | {"cells": cells})
+        self._prepare_for_readers(past["claims"])
+        past["measures"][self._executed] = measure_size(executed)
+        entry = past | {"text": self._text_hash()}
+        write_run(self.folder, read_run(self.folder) | {self.number: entry})
+
+    def _attempt(self) -> str:
         """Hash of all possible inputs of the notebook, whether or not it reads them."""
         earlier = {
-            number: entry["fingerprint"]
-            for number, entry in state.items()
-            if number < self.number and "fingerprint" in entry
+            number: entry.get("fingerprint")
+            for number, entry in read_run(self.folder).items()
+            if number < self.number
         }
-        return dependencies.recipe_hash(self._base(), signatures, earlier)
+        return dependencies.recipe_hash(self._base(), dependencies.signatures(self.study), earlier)
 
-    def _is_current(
-        self, past: dict[str, Any], state: dict[str, Any], signatures: dict[str, str]
-    ) -> bool:
-        """Check that the results of the last success exist and their inputs have not changed."""
-        if "reads" not in past:  # never run, or by an earlier version
-            return False
-        if not all(locate(self.folder, output).exists() for output in past["outputs"]):
-            return False
-        for name, recorded in past.get("measures", {}).items():
-            fault = describe_damage(locate(self.folder, name), recorded)
-            if fault:
-                print(f"{name} is damaged: {fault}; it will be recomputed")
-                return False
-        return self._has_same_inputs(past, state, signatures)
+    def _inputs(self, state: State, reads: list[str]) -> dict[str, str]:
+        """Signature of every input of the notebook, by its name."""
+        signed = dependencies.signatures(self.study)
+        return self._base() | dependencies.sign_reads(self.study, state, reads, signed, self.number)
 
-    def _has_same_inputs(
-        self, past: dict[str, Any], state: dict[str, Any], signatures: dict[str, str]
-    ) -> bool:
-        """Check that no input has changed since the last success."""
-        return past["fingerprint"] == self._fingerprint(state, past["reads"], signatures)
+    def _base(self) -> dict[str, str]:
+        """Signatures of the inputs that every notebook has."""
+        code = ["".join(cell["source"]) for cell in self._cells() if cell["cell_type"] == "code"]
+        return {
+            METHOD: VERSIONS.get(self.number, ""),
+            "the notebook's code": dependencies.recipe_hash([outline_code(each) for each in code]),
+            "the catalog": dependencies.shared_hash(self.study),
+            "the parameters": dependencies.recipe_hash(self.own),
+            "the code of a matcher": self.matchers_hash,
+        }
 
-    def _fingerprint(
-        self, state: dict[str, Any], reads: list[str], signatures: dict[str, str]
-    ) -> str:
-        """Fingerprint of all inputs of the notebook."""
-        base = self._base()
-        return dependencies.fingerprint(self.study, state, base, reads, signatures, self.number)
+    def _cells(self) -> list[dict[str, Any]]:
+        """Cells of the notebook without outputs."""
+        return list(read_notebook(self.path)["cells"])
 
-    def _base(self) -> str:
-        """Hash of the notebook and of the dependencies common to all notebooks."""
-        cells = json.loads(self.path.read_text(encoding="utf-8"))["cells"]
-        return dependencies.recipe_hash(
-            dependencies.shared_hash(self.study),
-            [cell["source"] for cell in cells],
-            self.own,
-            self.matchers_hash,
-        )
-
-    def _remove(self, outputs: set[str]) -> None:
-        """Remove earlier results that this run did not make, such as those of a dropped matcher."""
-        for name in outputs - {f"notebooks/{self.path.name}"}:
-            remove(locate(self.folder, name))
+    def _text_hash(self) -> str:
+        """Hash of all cells, as they are written."""
+        return dependencies.recipe_hash([cell["source"] for cell in self._cells()])

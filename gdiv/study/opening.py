@@ -16,6 +16,7 @@ from gdiv.files import redacted
 from gdiv.flow.matchers.registry import UnknownMatcherError, list_matchers
 from gdiv.imagery.file_source import adapt_to_items
 from gdiv.study.cluster import connect
+from gdiv.study.migrations import with_stored_crs
 from gdiv.study.study import Study
 from gdiv.study.workspace import default_workspace, prepare, split_source
 
@@ -60,6 +61,8 @@ def open_study(
         If a glacier, profile, source or matcher is unknown; the message lists those that exist.
     StudyError
         If the folder, or the cluster given by ``DASK_SCHEDULER_ADDRESS``, cannot be used.
+    FormatError
+        If a later release of gdiv has written the folder.
 
     Examples
     --------
@@ -72,6 +75,7 @@ def open_study(
     folder = Path(workspace) if workspace else default_workspace(glacier, profile, source)
     if resolved.kind == "twin":
         _check_twin(glacier, entry)
+    entry = with_stored_crs(entry, folder)
     connect()
     prepare(folder)
     return Study(glacier, profile, source, folder, entry, chosen, resolved)

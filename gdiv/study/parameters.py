@@ -24,7 +24,7 @@ def notebooks(only: str = "") -> list[Path]:
     Parameters
     ----------
     only : str, optional
-        Number of the one to list.
+        Numbers of those to list, separated by commas.
 
     Returns
     -------
@@ -37,11 +37,11 @@ def notebooks(only: str = "") -> list[Path]:
         If no notebook has this number.
     """
     numbered = sorted(NOTEBOOKS.glob("[0-9][0-9]_*.ipynb"))
-    chosen = [path for path in numbered if not only or path.name[:2] == only]
-    if not chosen:
-        numbers = ", ".join(path.name[:2] for path in numbered)
-        raise RunError(f"no notebook {only!r}; choose from: {numbers}")
-    return chosen
+    numbers = [path.name[:2] for path in numbered]
+    wanted = [number.strip().zfill(2) for number in only.split(",") if number.strip()]
+    if only and not (wanted and set(wanted) <= set(numbers)):
+        raise RunError(f"no notebook {only!r}; choose from: {', '.join(numbers)}")
+    return [path for path in numbered if not only or path.name[:2] in wanted]
 
 
 @cache

@@ -11,7 +11,6 @@ import xarray as xr
 from gdiv.escaping import escape_figure
 from gdiv.imagery.items import NOTICE
 from gdiv.memory import return_freed_memory
-from gdiv.study.journal import log_access
 from gdiv.study.saved_results import SavedResults
 from gdiv.study.scrubbing import EMBEDDED_PAGE
 from gdiv.velocity.export import write_geotiffs, write_points, write_zarr
@@ -59,7 +58,7 @@ class Publishing(SavedResults):
             for suffix, settings in options.items():
                 path = folder / f"{name}.{suffix}"
                 figure.savefig(path, bbox_inches="tight", **settings)
-                log_access("wrote", f"figures/{path.name}")
+                self._note_written(f"figures/{path.name}")
         return_freed_memory()
         if "inline" in plt.get_backend():  # a notebook, which would draw the figure once more
             from IPython.display import Image, display
@@ -106,7 +105,7 @@ class Publishing(SavedResults):
         ]
         names = [f"products/{path.name}" for path in written if path is not None]
         for name in names:
-            log_access("wrote", name)
+            self._note_written(name)
         print("published " + ", ".join(names))
 
     def publish_map(self, view: Any) -> None:
@@ -124,7 +123,7 @@ class Publishing(SavedResults):
         page = render_page(view, f"gdiv: {self.subject}")
         path = self.folder / "products" / "map.html"
         path.write_text(page, encoding="utf-8")
-        log_access("wrote", "products/map.html")
+        self._note_written("products/map.html")
         print(f"published products/map.html, {path.stat().st_size / 1e6:.1f} MB")
         if _in_notebook():
             from IPython.display import display

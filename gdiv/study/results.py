@@ -6,6 +6,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any, Literal
 
+import geopandas as gpd
 import pandas as pd
 import xarray as xr
 
@@ -13,13 +14,25 @@ from gdiv.files import Location
 from gdiv.study.storage import dataset_folder
 from gdiv.study.workspace import StudyError
 
-__all__ = ["RESULTS", "Kind", "Result", "check_content", "find_result", "locate", "result_path"]
+__all__ = [
+    "RESULTS",
+    "Kind",
+    "Result",
+    "check_content",
+    "find_result",
+    "kind_of",
+    "locate",
+    "result_path",
+    "stored_results",
+]
 
-Kind = Literal["dataset", "items", "table", "weights"]
+Kind = Literal["dataset", "items", "table", "weights", "shapes", "json"]
 #: Suffix of the file or store of each kind of result.
 SUFFIXES: dict[Kind, str] = {
     "dataset": ".zarr",
+    "json": ".json",
     "items": ".json",
+    "shapes": ".geojson",
     "table": ".csv",
     "weights": ".safetensors",
 }
@@ -114,7 +127,7 @@ def find_result(name: str) -> Result:
     raise StudyError(f"a study has no result {name!r}; {hint}")
 
 
-def result_path(folder: Path, name: str) -> Location:
+def result_path(folder: Path, name: str, kind: Kind | None = None) -> Location:
     """Return the path of a result, which need not exist yet.
 
     Parameters
@@ -122,14 +135,81 @@ def result_path(folder: Path, name: str) -> Location:
     folder : Path
         Folder of the run.
     name : str
-        Name of a result.
+        Name of a declared result, or of one of the user's.
+    kind : Kind, optional
+        Kind of the result. By default that of the stored one, or else the declared one.
 
     Returns
     -------
     Path or upath.UPath
         File or store.
     """
-    return locate(folder, f"data/{name}{SUFFIXES[find_result(name).kind]}")
+    declared = [result.kind for result in RESULTS if fnmatchcase(name, result.name)]
+    # Beside a result with a fixed name, a file of another kind is an input, such as stakes.geojson.
+    others = [] if name in (result.name for result in RESULTS) else list(SUFFIXES)
+    kinds = [kind] if kind else [*declared, *others]
+    paths = [locate(folder, f"data/{name}{SUFFIXES[each]}") for each in kinds]
+    return next((path for path in paths if path.exists()), paths[0])
+
+
+def kind_of(name: str, value: Any) -> Kind:
+    """Choose how a value is stored, and check it if the name is declared.
+
+    Parameters
+    ----------
+    name : str
+        Name of a declared result, or of one of the user's.
+    value : Any
+        Value to be written under this name.
+
+    Returns
+    -------
+    Kind
+        The declared kind, or else the one that suits the value.
+
+    Raises
+    ------
+    StudyError
+        If the name is a path, or as in `check_content`.
+    """
+    if not name or Path(name).name != name:
+        raise StudyError(f"the name of a result, {name!r}, must be that of a file without a folder")
+    classes: dict[Kind, type] = {
+        "dataset": xr.Dataset,
+        "shapes": gpd.GeoDataFrame,
+        "table": pd.DataFrame,
+    }
+    other: Kind = "weights" if hasattr(value, "state_dict") else "json"
+    kind = next((kind for kind, each in classes.items() if isinstance(value, each)), other)
+    for result in RESULTS:
+        if name == result.name or (fnmatchcase(name, result.name) and kind == result.kind):
+            check_content(name, value)
+            return result.kind
+    return kind
+
+
+def stored_results(folder: Path, maker: str) -> list[str]:
+    """List the stored results whose names are declared for one notebook.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+    maker : str
+        Number of the notebook.
+
+    Returns
+    -------
+    list of str
+        Names as for `locate`.
+    """
+    patterns = [result.name + SUFFIXES[result.kind] for result in RESULTS if result.maker == maker]
+    names = {
+        path.name for root in {folder / "data", dataset_folder(folder)} for path in root.glob("*")
+    }
+    return sorted(
+        f"data/{name}" for name in names if any(fnmatchcase(name, each) for each in patterns)
+    )
 
 
 def locate(folder: Path, name: str) -> Location:

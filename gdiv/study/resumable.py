@@ -14,6 +14,7 @@ from tqdm import tqdm
 from zarr.codecs import ZstdCodec
 
 from gdiv.files import ZARR_ROOT, Location, publish, read_record, remove, write_json
+from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.memory import return_freed_memory
 from gdiv.study.cluster import connect
 from gdiv.study.integrity import describe_damage, measure_size
@@ -74,10 +75,11 @@ def write_dataset(
     dataset = dataset.assign_coords(dataset.coords.to_dataset().compute().coords)
     coords = {str(name): dataset[name].values for name in dataset.coords}
     # A hash, because coordinates such as the map scale are as large as a scene.
-    recipe = tokenize(dataset.attrs, coords, dict(dataset.chunks), code_hash(), attempt)
+    recipe = tokenize(dataset.attrs, coords, dict(dataset.chunks), attempt or code_hash())
     # Datasets computed from this store copy the time, so that they do not resume with changed
     # input.
-    dataset = with_crs(dataset.assign_attrs(written=datetime.now(UTC).isoformat()), crs)
+    stamps = {"written": datetime.now(UTC).isoformat(), FORMAT_KEY: FORMAT}
+    dataset = with_crs(dataset.assign_attrs(stamps), crs)
     partial = path.with_suffix(".part")
     journal = journal or Path(str(path)).with_suffix(".journal.json")
     dimension = _dimension_of_parts(dataset)
@@ -202,12 +204,9 @@ def _write_template(dataset: xr.Dataset, partial: Location, journal: Path) -> No
 
 
 def _checksum_encoding(dataset: xr.Dataset) -> dict[Any, dict[str, Any]]:
-    """Encoding that adds a checksum to each chunk of numbers, so that flipped bits are found."""
+    """Encoding that adds a checksum to each chunk, so that flipped bits are found."""
     codec = ZstdCodec(level=0, checksum=True)
-    numbers = [
-        name for name, variable in dataset.variables.items() if variable.dtype.kind in "biuf"
-    ]
-    return {name: {"compressors": (codec,)} for name in numbers}
+    return {name: {"compressors": (codec,)} for name in dataset.variables}
 
 
 def _without_scenes(failed: set[int], partial: Location, whole: Location) -> Location:

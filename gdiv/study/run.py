@@ -1,20 +1,21 @@
 """Run a study end to end; repeat a notebook only if its inputs have changed."""
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.extras import require_installed
-from gdiv.files import read_record
 from gdiv.flow.matchers.registry import get_matcher, is_installed
 from gdiv.flow.matchers.source_code import source_hash
 from gdiv.study.cluster import use_cluster
 from gdiv.study.execution import environment, usable_home
-from gdiv.study.integrity import RECORD
 from gdiv.study.notebook import Notebook
-from gdiv.study.opening import open_study, resolve_matchers
+from gdiv.study.opening import open_study, resolve_matchers, resolve_study
 from gdiv.study.parameters import MATCHERS, check_parameters, notebook_parameters, notebooks
+from gdiv.study.record import read_run
+from gdiv.study.replaced import Replaced, repair_record
 from gdiv.study.space import describe_space, estimate_size
 from gdiv.study.storage import choose_storage, dataset_folder
 from gdiv.study.study import Study
@@ -47,8 +48,12 @@ def run_study(
     cluster: str = "",
     store: str = "",
     train_on_cpu: bool = False,
+    overwrite: bool = False,
 ) -> Path:
     """Run the notebooks of a study and return its folder.
+
+    A notebook runs if its results are missing, damaged or out of date. The results that it replaces
+    are kept in the subfolder ``replaced``.
 
     Parameters
     ----------
@@ -61,7 +66,7 @@ def run_study(
     workspace : path, optional
         Folder of the run; ``runs/GLACIER-PROFILE`` if empty.
     only : str, optional
-        Number of a single notebook to run, even if its inputs have not changed.
+        Numbers of notebooks to run, separated by commas, even if their inputs have not changed.
     parameters : dict, optional
         Parameters of single notebooks, such as ``{"packed": True}``.
     matchers : str or sequence of str, optional
@@ -74,6 +79,8 @@ def run_study(
         the folder of the run can use; if empty, its subfolder ``data``.
     train_on_cpu : bool, optional
         Accept a training of more than an hour if there is no GPU.
+    overwrite : bool, optional
+        Discard the results that are replaced.
 
     Returns
     -------
@@ -96,7 +103,7 @@ def run_study(
     catalog = environment(**{OWN_CATALOG: str(own) if own else None})
     given = (parameters or {}) | ({ON_CPU: True} if train_on_cpu else {})
     with usable_home(), use_cluster(cluster), catalog:
-        return _run(glacier, profile, source, workspace, only, given, matchers, store)
+        return _run(glacier, profile, source, workspace, only, given, matchers, store, overwrite)
 
 
 def _run(
@@ -108,6 +115,7 @@ def _run(
     parameters: dict[str, Any],
     matchers: str | Sequence[str],
     store: str,
+    overwrite: bool,
 ) -> Path:
     """Check all arguments, then bring the notebooks up to date."""
     chosen = notebooks(only)
@@ -124,6 +132,8 @@ def _run(
                 f"in its own; provide it through an entry point (docs/howto/add_a_matcher.md)"
             )
     study = open_study(glacier, profile, source, workspace)
+    # Results of an earlier release may belong to another entry; new ones follow the catalog.
+    study = replace(study, glacier=resolve_study(glacier, profile, source, "")[0])
     if checked.get("matcher", compared[0]) not in compared:
         raise StudyError(
             f"parameter matcher={checked['matcher']}: this study compares {', '.join(compared)}"
@@ -143,20 +153,23 @@ def _run(
     }
     (folder / "notebooks").mkdir(exist_ok=True)
     time_left = TimeLeft(path.name[:2] for path in chosen)
+    replaced = Replaced(folder, overwrite)
 
     def prepared(path: Path) -> Notebook:
         names = notebook_parameters(path)
         own = {name: value for name, value in checked.items() if name in names}
         hashed = source_hash(compared) if MATCHERS in names else ""
         unhashed = (common | consent) if ON_CPU in names else common
-        return Notebook(path, study, folder, unhashed, own, hashed, time_left)
+        return Notebook(path, study, folder, unhashed, own, hashed, time_left, replaced)
 
     with locked(folder):
+        repair_record(replaced)
         choose_storage(folder, store)
-        if only in ("", TRAINING):
+        if notebooks(TRAINING)[0] in chosen:
             _plan_training(prepared(notebooks(TRAINING)[0]), forced=bool(only))
         if only:
-            _warn_of_stale(prepared(path) for path in notebooks() if path < chosen[0])
+            skipped = [path for path in notebooks() if path < chosen[-1] and path not in chosen]
+            _warn_of_stale(map(prepared, skipped))
         for path in chosen:
             prepared(path).bring_up_to_date(forced=bool(only))
             if path.name.startswith(PAIRING):
@@ -170,7 +183,7 @@ def _plan_training(notebook: Notebook, forced: bool) -> None:
     seconds = estimate_training(profile)
     if seconds <= MAX_CPU_SECONDS:
         return
-    if not forced and TRAINING in read_record(notebook.folder / RECORD) and not notebook.is_stale():
+    if not forced and TRAINING in read_run(notebook.folder) and not notebook.is_stale():
         return
     device = training_device(profile, bool(notebook.common.get(ON_CPU)))
     on_cpu = device == "cpu"
@@ -187,11 +200,12 @@ def _describe_space(study: Study, matchers: Sequence[str]) -> str:
 
 def _warn_of_stale(earlier: Iterable[Notebook]) -> None:
     """Print the notebooks whose stored results would change if they ran again."""
-    stale = [notebook.number for notebook in earlier if notebook.is_stale()]
-    if stale:
+    changes = {notebook.number: notebook.describe_change() for notebook in earlier}
+    if stale := {number: change for number, change in changes.items() if change}:
+        reasons = "; ".join(dict.fromkeys(stale.values()))
         print(
-            f"note: results of notebooks {', '.join(stale)} are out of date and are used as they "
-            f"are; omit --only to update them"
+            f"note: results of notebooks {', '.join(stale)} are out of date ({reasons}) and are "
+            f"used as they are; omit --only to update them"
         )
 
 

@@ -1,5 +1,6 @@
 """Results and claims in the folder of a study: open, save, record."""
 
+import os
 import re
 import shlex
 import time
@@ -12,15 +13,17 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.catalog import load_catalog, own_catalog
-from gdiv.files import Location, file_sizes, read_record, write_json
+from gdiv.files import Location, file_sizes
 from gdiv.flow.matchers.registry import list_matchers, matcher_label
 from gdiv.imagery.links import make_links_absolute
 from gdiv.study import claims
 from gdiv.study.declared_claims import find_claim, row_claims
 from gdiv.study.facts import Facts
-from gdiv.study.integrity import RECORD, describe_damage, recorded_sizes, update_size
+from gdiv.study.integrity import BRIEF, describe_damage, recorded_sizes, update_size
 from gdiv.study.journal import log_access
-from gdiv.study.results import check_content, find_result, result_path
+from gdiv.study.migrations import migrate
+from gdiv.study.record import read_run
+from gdiv.study.results import SUFFIXES, find_result, kind_of, result_path
 from gdiv.study.store import move_links, read_result, write_result
 from gdiv.study.tables import tabulate
 from gdiv.study.workspace import StudyError, default_workspace, relative, split_source
@@ -30,8 +33,10 @@ from gdiv.velocity.selection import match_error
 if TYPE_CHECKING:  # it loads matplotlib
     from pandas.io.formats.style import Styler
 
-__all__ = ["SavedResults"]
+__all__ = ["INTACT", "SavedResults"]
 
+#: Environment variable with the undamaged results of a notebook that repairs others, one per line.
+INTACT = "GDIV_INTACT"
 #: Displacement of the training seasons by matcher.
 OTHER_SEASONS = {"horn-schunck": "labels", "dis": "displacement-second-season"}
 
@@ -70,39 +75,44 @@ class SavedResults(Facts):
         return self.folder / "checkpoints" / f"{name}.safetensors"
 
     def open(self, name: str) -> Any:
-        """Open a result.
+        """Open a result, also one that an earlier release has stored.
 
         Parameters
         ----------
         name : str
-            Name of a result.
+            Name of a result of the notebooks, or of one of your own.
 
         Returns
         -------
-        xarray.Dataset, pandas.DataFrame, list of dict or Raft
-            A lazy dataset, a table, STAC items, or a network.
+        Any
+            A lazy dataset, a table, STAC items, a network, or what else `save` has stored.
 
         Raises
         ------
         StudyError
             If there is no such result, no notebook has made it yet, or it is damaged.
         """
-        result = find_result(name)
         path = self.path(name)
         if not path.exists():
             raise StudyError(f"the study has no {name!r} yet; {self._how_to_make(name)}")
         recorded = recorded_sizes(self.folder).get(f"data/{path.name}")
-        if recorded is not None and (fault := describe_damage(path, recorded)):
-            raise StudyError(
-                f"{name!r} is damaged: {fault}; recompute it: {self._command(result.maker)}"
-            )
+        if recorded is not None and (fault := describe_damage(path, recorded[:BRIEF])):
+            raise StudyError(f"{name!r} is damaged: {fault}; {self._how_to_repair(name)}")
         log_access("read", f"data/{path.name}")
-        value = read_result(path, result.kind)
-        if result.kind == "items":
+        kinds = (kind for kind, suffix in SUFFIXES.items() if suffix == path.suffix)
+        value = migrate(name, read_result(path, "items" if name == "items" else next(kinds)))
+        if name == "items":
             log_access("read", "scenes")  # the files that the items link to
             for item in value:
                 make_links_absolute(item, (self.folder / "data").resolve())
         return value
+
+    def _how_to_repair(self, name: str) -> str:
+        """Command that recomputes a damaged result."""
+        try:
+            return f"recompute it: {self._command(find_result(name).maker)}"
+        except StudyError:
+            return "save it again"
 
     def _how_to_make(self, name: str) -> str:
         """Command that makes a missing result, with its purpose."""
@@ -111,7 +121,7 @@ class SavedResults(Facts):
         compared = self.profile.matchers
         if matcher in set(list_matchers()) - {*compared, "zero"}:
             return f"add {matcher} to the study: {self._command(matchers=[*compared, matcher])}"
-        state = read_record(self.folder / RECORD)
+        state = read_run(self.folder)
         if all(f"{number:02d}" in state for number in range(1, int(result.maker))):
             return f"run notebook {result.maker} first: {self._command(result.maker)}"
         return f"run the study first: {self._command()}"
@@ -179,25 +189,35 @@ class SavedResults(Facts):
         Parameters
         ----------
         name : str
-            Name of a result.
-        value : xarray.Dataset, pandas.DataFrame, list of dict or Raft
-            Value of the kind declared for the name. Writing a lazy dataset resumes after an
+            Name of a result of the notebooks, or any other name for one of your own.
+        value : Any
+            A dataset, a table, a GeoDataFrame, a network, or a value that can be stored as JSON; of
+            the declared kind if the name is declared. Writing a lazy dataset resumes after an
             interruption.
         """
         start = time.perf_counter()
-        check_content(name, value)
-        path = self.path(name)
-        kind = find_result(name).kind
+        kind = kind_of(name, migrate(name, value))
+        path = result_path(self.folder, name, kind)
+        if f"data/{path.name}" in os.environ.get(INTACT, "").split("\n"):
+            log_access("wrote", f"data/{path.name}")
+            print(f"kept data/{path.name}, which is undamaged")
+            return
+        if (stored := self.path(name)) != path and stored.exists():
+            raise StudyError(f"the study has {stored.name} of another kind; choose another name")
         data = self.folder / "data"
         content = move_links(value, data) if kind == "items" else value
         journal = data / f"{name}.journal.json"
         write_result(content, path, kind, self.glacier.crs, self.provenance(), journal)
-        log_access("wrote", f"data/{path.name}")
-        update_size(self.folder, f"data/{path.name}")
+        self._note_written(f"data/{path.name}")
         seconds = time.perf_counter() - start
         size = sum(file_sizes(path)) / 1e6
         shown = relative(path, self.folder) if isinstance(path, Path) else path
         print(f"saved {shown}, {size:.1f} MB, {seconds:.1f} s")
+
+    def _note_written(self, name: str) -> None:
+        """Record a file of the run, given by its path below the folder."""
+        log_access("wrote", name)
+        update_size(self.folder, name)
 
     def record(self, key: str, value: float, **words: str) -> None:
         """Record a declared claim in ``claims.json``.
@@ -220,7 +240,7 @@ class SavedResults(Facts):
             recorded[key] = {"value": rounded, "unit": claim.unit, "meaning": meaning}
         else:
             recorded.pop(key, None)
-        write_json(self.folder / "claims.json", dict(sorted(recorded.items())))
+        claims.write_claims(self.folder, recorded)
 
     def record_range(self, key: str, value: float, low: float, high: float) -> None:
         """Record a claim with the ends of its range, whose keys end in ``_low`` and ``_high``.

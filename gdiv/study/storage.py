@@ -10,7 +10,8 @@ from urllib.request import url2pathname
 from uuid import uuid4
 
 from gdiv.extras import MissingPackageError, requires
-from gdiv.files import Location, read_record, remove, short_message, write_json
+from gdiv.files import Location, read_record, remove, short_message
+from gdiv.study.record import write_shared
 from gdiv.study.workspace import StudyError
 
 __all__ = ["choose_storage", "dataset_folder", "remove_datasets", "zarr_target"]
@@ -21,6 +22,8 @@ STORAGE = "storage.json"
 OWNER = "gdiv-run.json"
 #: Suffixes of datasets, whole and unfinished.
 DATASETS = (".zarr", ".part")
+#: Folder of the results that runs have replaced, in the folder of a run and beside its datasets.
+REPLACED = "replaced"
 #: A password, or a query, in a URL.
 SECRET = re.compile(r"://[^/@]*:[^/@]*@|\?")
 
@@ -84,7 +87,7 @@ def choose_storage(folder: Path, url: str = "") -> None:
         fault = "has the datasets of another run" if owner else "is not empty"
         raise StudyError(f"the store {url} {fault}; use a separate, empty location for each run")
     if not chosen:
-        write_json(folder / STORAGE, {"url": url, "id": identity})
+        write_shared(folder, STORAGE, {"url": url, "id": identity})
 
 
 def _claim(root: Location, identity: str, first: bool) -> str:
@@ -117,7 +120,7 @@ def remove_datasets(folder: Path) -> None:
     root = dataset_folder(folder)
     contents: Iterable[Location] = root.iterdir()
     for path in list(contents):
-        if path.suffix in DATASETS:
+        if path.suffix in DATASETS or path.name == REPLACED:
             remove(path)
     remove(root / OWNER)
 

@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 from typing import Any
 
+import geopandas as gpd
 import pandas as pd
 import xarray as xr
 
@@ -39,16 +40,19 @@ def read_result(path: Location, kind: Kind) -> Any:
 
     Returns
     -------
-    xarray.Dataset, pandas.DataFrame, list of dict or Raft
-        A lazy dataset, a table, STAC items, or a network.
+    Any
+        A lazy dataset, a table, STAC items, a network, shapes, or the value of a JSON file.
     """
     if kind == "dataset":
         return _read_dataset(path)
     file = Path(str(path))
     if kind == "table":
         return _read_table(file)
-    if kind == "items":
-        return json.loads(file.read_text(encoding="utf-8"))["features"]
+    if kind == "shapes":
+        return gpd.read_file(file)
+    if kind in ("items", "json"):
+        content = json.loads(file.read_text(encoding="utf-8"))
+        return content["features"] if kind == "items" else content
     with requires("train", f"reading {file.name}"):
         from gdiv.flow.raft.checkpoints import load_weights
     return load_weights(file)[0]
@@ -107,6 +111,11 @@ def write_result(
     if kind == "table":
         with replacing(file) as partial:
             write_csv(value.assign(**marks), partial)
+    elif kind == "shapes":
+        with replacing(file) as partial:
+            value.to_file(partial, driver="GeoJSON")
+    elif kind == "json":
+        write_json(file, value)
     elif kind == "items":
         write_json(file, {"type": "FeatureCollection", "features": value})
     else:

@@ -140,7 +140,7 @@ class Study(Publishing):
             mosaic = (
                 self.open(f"annual-{matcher}").sel(year=year).drop_vars(["year", "start", "end"])
             )
-        mosaic = mosaic.drop_vars("spatial_ref").load()
+        mosaic = mosaic.drop_vars(["spatial_ref", "mapping"], errors="ignore").load()
         measured = masks.glacier | masks.stable
         for name in list(mosaic):  # one by one, because a large mosaic takes a gigabyte
             mosaic[name] = mosaic[name].where(measured)
@@ -202,7 +202,7 @@ class Study(Publishing):
         dates = {name: ("year", annual[name].values) for name in ("start", "end")}
         written.append(write_zarr(stack.assign_coords(dates), folder / "annual.zarr", packed))
         for path in written:
-            log_access("wrote", path.relative_to(self.folder).as_posix())
+            self._note_written(path.relative_to(self.folder).as_posix())
         print(f"published products/annual.zarr and products/annual/, {len(layers)} years")
 
     def _pairs_of(self, year: int | None) -> pd.DataFrame:

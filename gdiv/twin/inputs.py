@@ -14,11 +14,14 @@ __all__ = [
     "PLAN_KEY",
     "SCENE_KEY",
     "SHIFT_KEY",
+    "VERSION",
     "WORLD_KEY",
     "require_description",
     "require_epsg",
 ]
 
+#: Raise it when a change in the code changes the scenes, so that stored twins are rendered again.
+VERSION = 1
 #: Key of the generator that draws the dates and the clouds of the acquisitions.
 PLAN_KEY = 1
 #: Key of the generator that draws relief and textures.

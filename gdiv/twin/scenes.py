@@ -8,7 +8,6 @@ weather, surface change, gain, stripes and noise; `gdiv.catalog.TwinConditions` 
 The truth is stored beside the scenes, and only `gdiv.twin.truth` reads it.
 """
 
-import hashlib
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -25,7 +24,7 @@ from gdiv.twin.acquisitions import Acquisition, plan_acquisitions
 from gdiv.twin.clock import clock_of
 from gdiv.twin.distortion import Distortion, draw_distortion
 from gdiv.twin.imaging import image_world
-from gdiv.twin.inputs import SHIFT_KEY, require_description
+from gdiv.twin.inputs import SHIFT_KEY, VERSION, require_description
 from gdiv.twin.items import write_scene
 from gdiv.twin.survey import write_outline, write_stakes
 from gdiv.twin.truth import write_truth
@@ -164,14 +163,11 @@ def _rendered_before(progress_file: Path, recipe: dict[str, Any]) -> dict[str, d
 
 
 def _recipe(glacier: Glacier, geobox: GeoBox, usable: list[int], seed: int) -> dict[str, Any]:
-    """Describe all inputs that determine a twin, including the code."""
-    room = Path(__file__).parent
-    modules = [*sorted(room.glob("*.py")), room.parent / "images" / "textures.py"]
-    code = "".join(path.read_text(encoding="utf-8") for path in modules)
+    """Describe all inputs that determine a twin."""
     return {
         "synthetic": True,
-        "code": hashlib.sha256(code.encode()).hexdigest(),
-        "glacier": glacier.model_dump(mode="json"),
+        "version": VERSION,
+        "glacier": glacier.model_dump(mode="json", exclude_defaults=True),
         "grid": str(geobox),
         "usable": usable,
         "seed": seed,

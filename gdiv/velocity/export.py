@@ -15,6 +15,7 @@ from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.velocity.grid_mapping import require_crs
 
 __all__ = [
+    "DEFAULT_LAYERS",
     "int16_encoding",
     "write_geotiffs",
     "write_points",

@@ -8,11 +8,20 @@ import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
+from damage import DAMAGES, damaged, one_of_each_kind
 
 from gdiv.command import main
 from gdiv.study import claims
-from gdiv.study.integrity import RECORD, describe_damage, measure_size, recorded_sizes
+from gdiv.study.integrity import (
+    RECORD,
+    check_run,
+    describe_damage,
+    find_damage,
+    measure_size,
+    recorded_sizes,
+)
 from gdiv.study.opening import open_study
+from gdiv.study.record import check_record
 from gdiv.study.resumable import write_dataset
 from gdiv.study.workspace import StudyError
 
@@ -88,14 +97,13 @@ def test_a_damaged_result_is_named_with_the_notebook_that_makes_it(tmp_path):
 
 def test_damaged_claims_are_named_with_a_remedy(tmp_path):
     (tmp_path / "claims.json").write_text('{"mosaic.rmse": {"val')
-    with pytest.raises(StudyError, match=r"claims.json is damaged .*; remove it and run.json"):
+    with pytest.raises(StudyError, match=r"claims.json is damaged .*remove it and run.json"):
         claims.read_claims(tmp_path)
 
 
-def test_a_run_is_checked_chunk_by_chunk(store, tmp_path, capsys):
-    (tmp_path / RECORD).write_text(
-        json.dumps({"03": {"measures": {store.name: measure_size(store)}}})
-    )
+def test_a_run_of_format_1_is_checked_chunk_by_chunk(store, tmp_path, capsys):
+    files_and_bytes = measure_size(store)[:2]
+    (tmp_path / RECORD).write_text(json.dumps({"03": {"measures": {store.name: files_and_bytes}}}))
     arguments = ["check", "mer-de-glace", "--workspace", str(tmp_path)]
     assert main(arguments) == main(["check", str(tmp_path)]) == 0
     assert capsys.readouterr().out.count("1 results in") == 2
@@ -105,6 +113,38 @@ def test_a_run_is_checked_chunk_by_chunk(store, tmp_path, capsys):
     chunk.write_bytes(bytes(broken))
     assert main(arguments) == 1
     assert "labels.zarr: a chunk cannot be read" in capsys.readouterr().err
+    assert find_damage(tmp_path, recorded_sizes(tmp_path)), "the next run sees it without reading"
+
+
+def test_changed_metadata_is_found_when_a_dataset_is_opened(tmp_path):
+    study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
+    coords = {"y": [1.0, 0.0], "x": [0.0, 1.0]}
+    study.save("mine", xr.Dataset({"u": (("y", "x"), np.eye(2))}, coords, {"spacing": 10}))
+    root = study.path("mine") / "zarr.json"
+    (root.parent / "u" / "pam.aux.xml").write_text("GDAL leaves this when it reads the store")
+    assert study.open("mine").spacing == 10
+    root.write_text(root.read_text().replace('"spacing": 10', '"spacing": 30'))
+    with pytest.raises(StudyError, match="'mine' is damaged: its content has changed; save it"):
+        study.open("mine")
+    assert "no notebook made it" in check_run(tmp_path)["data/mine.zarr"]
+    shutil.rmtree(root.parent)
+    assert not any(check_run(tmp_path).values()), "the user may remove a result of their own"
+
+
+@pytest.mark.timeout(3600)
+def test_damage_to_every_kind_of_file_of_a_run_is_found(smoke):
+    recorded = recorded_sizes(smoke)
+    files = [path for path in smoke.rglob("*") if path.is_file() and path.name != "run.lock"]
+    kinds = one_of_each_kind([path for path in files if "replaced" not in path.parts], smoke)
+    assert len(kinds) >= 20 and not any(check_run(smoke).values())
+    for path in files:
+        name = path.relative_to(smoke)
+        owners = [each for each in recorded if name.is_relative_to(each)]
+        assert owners or name.parts[0] in (*check_record(smoke), "replaced"), f"{name} is uncovered"
+        for damage in DAMAGES if path in kinds else ():
+            with damaged(path, damage):
+                found = find_damage(smoke, {each: recorded[each] for each in owners})
+                assert found or check_record(smoke)[path.name], (name, damage.__name__)
 
 
 def test_clean_removes_runs_and_nothing_beside_them(tmp_path, capsys):

@@ -1,12 +1,16 @@
 """Runs of the study, end to end."""
 
+import itertools
 import json
 import shutil
+import subprocess
+import sys
 
 import numpy as np
 import pytest
+from damage import DAMAGES, one_of_each_kind
 from flavours import write_flavour
-from places import MATCHERS
+from places import MATCHERS, ROOT
 from stac_server import StacServer
 
 import gdiv
@@ -173,6 +177,45 @@ def test_a_second_run_only_recreates_lost_results(smoke, capsys):
     assert main(command) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 1
     assert (smoke / "products" / "velocity.zarr").exists()
+
+
+@pytest.mark.timeout(3600)
+def test_what_the_check_finds_the_next_run_repairs(smoke, tmp_path, capsys):
+    """In a copy, whose files have other times; with the two notebooks that take the least time."""
+    run = shutil.copytree(smoke, tmp_path / "run", copy_function=shutil.copy)
+    masks = [path for path in (run / "data" / "masks.zarr").rglob("*") if path.is_file()]
+    products = [path for path in (run / "products").rglob("*") if path.is_file()]
+    others = ["claims.json", "run.json", "data/pairs.csv", "figures/pairs.png"]
+    files = one_of_each_kind(masks + products, run) + [run / name for name in others]
+    for path, damage in zip(files, itertools.cycle(DAMAGES)):
+        damage(path)
+    assert main(["check", str(run)]) == 1
+    cube = (run / "data" / "cube.zarr" / "zarr.json").read_bytes()
+    command = ["run", "mer-de-glace", "--profile", "smoke", "--matchers", MATCHERS]
+    assert main([*command, "--workspace", str(run)]) == 0
+    assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 2
+    assert main(["check", str(run)]) == 0
+    for name in ("claims.json", "data/pairs.csv", "products/v.tif"):
+        assert (run / name).read_bytes() == (smoke / name).read_bytes()
+    assert (run / "data" / "cube.zarr" / "zarr.json").read_bytes() == cube, "it was undamaged"
+
+
+@pytest.mark.timeout(3600)
+def test_a_study_stays_up_to_date_if_comments_change_and_modules_move(smoke, tmp_path):
+    run = shutil.copytree(smoke, tmp_path / "run")
+    for name in ("gdiv", "notebooks", "results/published"):
+        shutil.copytree(ROOT / name, tmp_path / name)
+    shutil.copy(ROOT / "data_catalog.yaml", tmp_path)
+    package = tmp_path / "gdiv"
+    (package / "velocity" / "annual.py").rename(package / "velocity" / "yearly.py")
+    for path in [*package.rglob("*.py"), *tmp_path.glob("notebooks/*.ipynb")]:
+        text = path.read_text(encoding="utf-8").replace("velocity.annual ", "velocity.yearly ")
+        path.write_text(text + ("# A comment.\n" if path.suffix == ".py" else ""), encoding="utf-8")
+    command = [sys.executable, "-m", "gdiv", "run", "mer-de-glace", "--profile", "smoke"]
+    command += ["--matchers", MATCHERS, "--workspace", str(run)]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert done.stdout.count("up to date (took") == len(notebooks())
+    assert f"(in {ROOT})" not in done.stdout, "the changed copy has run"
 
 
 @pytest.mark.timeout(3600)

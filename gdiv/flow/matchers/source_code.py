@@ -19,7 +19,8 @@ def source_hash(names: Iterable[str]) -> str:
     Parameters
     ----------
     names : iterable of str
-        Names of matchers. Those of gdiv are skipped, since they are part of gdiv's own hash.
+        Names of matchers. Those of gdiv are skipped, since each notebook declares the version of
+        its method.
 
     Returns
     -------
@@ -31,7 +32,7 @@ def source_hash(names: Iterable[str]) -> str:
         module = type(get_matcher(name)).__module__
         package = module.partition(".")[0]
         if package == "gdiv":
-            continue  # part of the hash of gdiv's own code
+            continue
         digest.update(name.encode())
         for path in source_files(package):
             digest.update(path.read_bytes())
