@@ -7,6 +7,7 @@ import shutil
 from pathlib import Path
 
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
+from gdiv.formats import FORMAT_KEY
 from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.folder import describe_files
 from gdiv.imagery.folder_items import write_items
@@ -20,7 +21,7 @@ from gdiv.study.execution import environment
 from gdiv.study.integrity import check_run
 from gdiv.study.outputs import CHECKSUMS, check_outputs
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
-from gdiv.study.record import RECORD, SPARE
+from gdiv.study.record import RECORD, SPARE, is_earlier, read_run
 from gdiv.study.run import run_study
 from gdiv.study.storage import remove_datasets
 from gdiv.study.summary import summarise_run
@@ -185,6 +186,14 @@ def check(arguments: argparse.Namespace) -> None:
             f"that made them, which keeps whatever it replaces:\n  {listed}"
         )
     print(f"{len(found)} results in {folder} are undamaged")
+    if any(_is_of_earlier_format(run) for run in _runs_in(folder)):
+        print("note: an earlier release recorded no hashes of some of them, so they were only read")
+
+
+def _is_of_earlier_format(run: Path) -> bool:
+    """Check whether format 0 or 1 has written a part of a run."""
+    state = read_run(run)
+    return FORMAT_KEY not in state or any(map(is_earlier, state.values()))
 
 
 def clean(arguments: argparse.Namespace) -> None:

@@ -15,7 +15,7 @@ import xarray as xr
 from gdiv.catalog import Glacier
 from gdiv.files import ZARR_ROOT, read_record
 from gdiv.formats import FORMAT_KEY, check_format
-from gdiv.study.record import read_run
+from gdiv.study.record import is_earlier, read_run
 from gdiv.velocity.annual import speed
 from gdiv.velocity.grid_mapping import GRID_MAPPING, ITSLIVE_MAPPING
 
@@ -90,8 +90,7 @@ def with_stored_crs(glacier: Glacier, folder: Path) -> Glacier:
     Glacier
         The entry that the stored results belong to, until the first notebook runs again.
     """
-    first = read_run(folder).get("01", {})
-    if "fingerprint" not in first or "inputs" in first:
+    if not is_earlier(read_run(folder).get("01")):
         return glacier
     for mapping in (GRID_MAPPING, ITSLIVE_MAPPING):
         metadata = read_record(folder / "data" / "masks.zarr" / mapping / ZARR_ROOT)

@@ -11,7 +11,7 @@ from gdiv.study.announcement import announce
 from gdiv.study.execution import environment, run_notebook
 from gdiv.study.integrity import OWN, find_damage, measure_size
 from gdiv.study.jupyter import prepare_for_jupyter
-from gdiv.study.record import UNFINISHED, State, read_run, write_run
+from gdiv.study.record import UNFINISHED, State, is_earlier, read_run, write_run
 from gdiv.study.replaced import Replaced
 from gdiv.study.results import locate, stored_results
 from gdiv.study.resumable import ATTEMPT
@@ -145,7 +145,7 @@ class Notebook:
         state = read_run(self.folder)
         past = state.get(self.number, {})
         if "inputs" not in past:
-            return EARLIER if "fingerprint" in past else ""
+            return EARLIER if is_earlier(past) else ""
         now = self._inputs(state, past["reads"])
         changed = [name for name, value in now.items() if past["inputs"].get(name) != value]
         return f"{', '.join(changed)} changed" if changed else ""

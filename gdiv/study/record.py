@@ -20,6 +20,7 @@ __all__ = [
     "UNFINISHED",
     "State",
     "check_record",
+    "is_earlier",
     "read_run",
     "read_sealed",
     "write_run",
@@ -60,6 +61,22 @@ def read_run(folder: Path) -> State:
         If the run has a newer format.
     """
     return read_sealed(folder / RECORD) or read_sealed(folder / SPARE)
+
+
+def is_earlier(entry: object) -> bool:
+    """Check whether an entry of the record is that of a notebook in format 0 or 1.
+
+    Parameters
+    ----------
+    entry : Any
+        Any value of the record.
+
+    Returns
+    -------
+    bool
+        True if it has a fingerprint, but does not list the inputs from which that was computed.
+    """
+    return isinstance(entry, dict) and "fingerprint" in entry and "inputs" not in entry
 
 
 def read_sealed(path: Path) -> State:
