@@ -520,7 +520,7 @@ profiles:
     matchers: [horn-schunck, raft, raft-alone, correlation, dis, tv-l1, ilk]
     chain: # the band is the `image` of the source, near infrared
       filter: sobel # or sobel-magnitude, none
-      mask: before # or after
+      mask: before # or zeros, after
       registration: false
       labels: paper # or quadratic, robust
       reliable_only: false

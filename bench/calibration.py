@@ -5,7 +5,7 @@ dev split and further cases of its kinds with other seeds, and writes them besid
 stated errors are then evaluated on the test split and written to
 `results/published/bench-errors.json`, from which `python results/render.py` makes a page. This
 takes half an hour on two cores. Matches are stored in `runs/benchmark/errors`, so an interrupted
-run resumes.
+run resumes. `--matchers` calibrates only some matchers, and keeps the other calibrations.
 """
 
 import argparse
@@ -29,7 +29,7 @@ from tqdm import tqdm
 from gdiv.benchmark.cases import Case, Split
 from gdiv.benchmark.scores import CLASSES, pixel_classes, sparsification_area
 from gdiv.benchmark.suite import list_cases, load_case
-from gdiv.files import write_json
+from gdiv.files import read_record, write_json
 from gdiv.flow.matchers.calibration import (
     ANY,
     CALIBRATIONS,
@@ -50,7 +50,7 @@ __all__ = ["Sample", "collect", "fit", "list_all", "main", "score"]
 ROOT = Path(__file__).parent.parent
 TARGET = ROOT / "results" / "published" / "bench-errors.json"
 STORE = ROOT / "runs" / "benchmark"
-MATCHERS = ("horn-schunck", "raft", "dis", "correlation", "farneback", "ilk", "tv-l1")
+MATCHERS = ("horn-schunck", "raft", "dis", "correlation", "farneback", "ilk", "tv-l1", "raft-alone")
 #: Added to the seeds of the dev split for further cases.
 FURTHER_SEEDS = (500, 900)
 #: Pixels drawn from each case, and fraction of them on ice.
@@ -110,7 +110,7 @@ def list_all(split: Split) -> Iterator[Case]:
                 yield replace(case, name=f"{case.name}-{seed}", seed=case.seed + seed)
 
 
-def collect(case: Case, scenes: Path) -> list[Sample]:
+def collect(case: Case, scenes: Path, matchers: Sequence[str] = MATCHERS) -> list[Sample]:
     """Match a case with every matcher in both directions.
 
     Parameters
@@ -119,6 +119,8 @@ def collect(case: Case, scenes: Path) -> list[Sample]:
         Case.
     scenes : Path
         Folder with one subfolder per site of real scenes.
+    matchers : sequence of str, optional
+        Names of the matchers.
 
     Returns
     -------
@@ -132,7 +134,7 @@ def collect(case: Case, scenes: Path) -> list[Sample]:
     """
     set_threads(1)
     store = STORE / "errors" / code_hash("benchmark")
-    return [_measure(case, name, scenes, store) for name in MATCHERS]
+    return [_measure(case, name, scenes, store) for name in matchers]
 
 
 def _measure(case: Case, matcher: str, scenes: Path, store: Path) -> Sample:
@@ -260,18 +262,17 @@ def _crps(error: npt.NDArray[np.float64], sigma: npt.NDArray[np.float64]) -> flo
     return float((sigma * (z * (2 * normal.cdf(z) - 1) + 2 * normal.pdf(z) - np.pi**-0.5)).mean())
 
 
-def _collect_split(split: Split, scenes: Path) -> dict[str, list[Sample]]:
+def _collect_split(split: Split, scenes: Path, matchers: Sequence[str]) -> dict[str, list[Sample]]:
     """Samples of all cases of a split, by matcher."""
     cases = list(list_all(split))
     for case in cases:
         if case.kind == "twin":  # rendered here, so that no two processes render the same twin
             load_case(case, scenes, STORE / "twins")
     context = multiprocessing.get_context("spawn")
-    with ProcessPoolExecutor(PROCESSES, mp_context=context) as pool:
-        found = list(
-            tqdm(pool.map(partial(collect, scenes=scenes), cases), split, total=len(cases))
-        )
-    return {name: [samples[number] for samples in found] for number, name in enumerate(MATCHERS)}
+    with ProcessPoolExecutor(min(PROCESSES, len(matchers)), mp_context=context) as pool:
+        measured = pool.map(partial(collect, scenes=scenes, matchers=matchers), cases)
+        found = list(tqdm(measured, split, total=len(cases)))
+    return {name: [samples[number] for samples in found] for number, name in enumerate(matchers)}
 
 
 def main() -> None:
@@ -280,27 +281,30 @@ def main() -> None:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--scenes", type=Path, default=ROOT.parent / "shared" / "real")
-    scenes = parser.parse_args().scenes
-    dev = _collect_split("dev", scenes)
+    parser.add_argument("--matchers", nargs="+", choices=MATCHERS, default=MATCHERS)
+    arguments = parser.parse_args()
+    scenes, matchers = arguments.scenes, arguments.matchers
+    dev = _collect_split("dev", scenes, matchers)
     together = [
         sample
         for number, samples in enumerate(dev.values())
         for sample in samples[number :: len(MATCHERS)]
     ]
+    pooled = {ANY: together} if set(matchers) == set(MATCHERS) else {}
     calibrations = {
         name: {kind: fit(samples, kind) for kind in FIRST}
-        for name, samples in tqdm({**dev, ANY: together}.items(), desc="fit")
+        for name, samples in tqdm((dev | pooled).items(), desc="fit")
     }
     stored = {
         name: {kind: values._asdict() for kind, values in kinds.items()}
         for name, kinds in calibrations.items()
     }
-    write_json(
-        Path(str(files("gdiv.flow.matchers").joinpath(CALIBRATIONS))),
-        {"fitted_to": f"{len(dev['dis'])} cases of the dev split's kinds", "matchers": stored},
-    )
-    test = _collect_split("test", scenes)
-    results = {}
+    shipped = Path(str(files("gdiv.flow.matchers").joinpath(CALIBRATIONS)))
+    fitted_to = f"{len(dev[matchers[0]])} cases of the dev split's kinds"
+    stored = read_record(shipped).get("matchers", {}) | stored
+    write_json(shipped, {"fitted_to": fitted_to, "matchers": stored})
+    test = _collect_split("test", scenes, matchers)
+    results = read_record(TARGET).get("matchers", {})
     for name, samples in test.items():
         sigmas = {
             kind: [calibrate(s.image_error, s.second, calibration) for s in samples]
@@ -309,7 +313,7 @@ def main() -> None:
         sigmas["second predictor alone"] = [s.second for s in samples]
         sigmas["forward-backward alone"] = [np.stack([s.residual] * 2) / 2 for s in samples]
         results[name] = {method: score(samples, stated) for method, stated in sigmas.items()}
-    write_json(TARGET, {"cases": len(test["dis"]), "matchers": results})
+    write_json(TARGET, {"cases": len(test[matchers[0]]), "matchers": results})
     print(f"wrote {TARGET.relative_to(ROOT)}; run python results/render.py to update the page")
 
 

@@ -11,9 +11,10 @@ sys.path.insert(0, str(ROOT / "bench"))
 import ablation
 import calibration
 import designs
+import full_size
 import gate
-import hypothesis
 import peers
+import question
 import real_errors
 
 from gdiv.benchmark import smooth
@@ -112,29 +113,43 @@ def test_a_calibration_recovers_the_drawn_errors():
     assert worse["crps"] > scores["crps"] and worse["ause"] > scores["ause"]
 
 
-def test_gradients_of_a_ramp_are_those_of_sobel():
-    x, y = hypothesis.sobel_bands(np.add.outer(3 * np.arange(9.0), np.arange(9.0)))
-    assert (x[1:-1, 1:-1] == 8).all() and (y[1:-1, 1:-1] == 24).all()
-
-
-def test_zero_motion_has_a_bias_of_minus_one():
-    flow = np.full((2, 64, 64), 3, np.float32)
-    images = np.zeros((2, 64, 64), np.float32)
-    score = hypothesis.score([np.zeros_like(flow)], [(images, flow)], [np.ones((64, 64), bool)])
-    assert score["error"] == pytest.approx(3 * 2**0.5) and score["along"] == pytest.approx(-1)
-
-
-def test_labels_with_gaps_are_scored_on_the_pixels_of_the_networks():
-    """Labels that exist only on easy pixels are no better than a network that equals them there."""
-    truth = np.zeros((2, 4, 4), np.float32)
-    truth[0] = 4
-    easy = np.arange(16).reshape(4, 4) < 4
-    labels, network = (
-        hypothesis.score([np.where(easy, truth, rest)], [(np.ones_like(truth), truth)], [easy])
+def test_a_gap_in_a_map_scores_like_zero_motion_and_is_counted():
+    truth = np.zeros((2, 4, 4))
+    truth[0] = 40
+    easy = np.arange(16).reshape(4, 4) < 12
+    gaps, zeros = (
+        question.compare_maps(np.where(easy, truth, rest), truth, np.ones_like(easy))
         for rest in (np.nan, 0)
     )
-    assert labels == {"error": 3, "error_labelled": 0, "gaps": 0.75, "along": -0.75}
-    assert network == labels | {"gaps": 0}
+    assert gaps == {"rmse": 20, "bias": -0.25, "gaps": 0.25} and zeros == gaps | {"gaps": 0}
+
+
+def test_a_moved_secondary_still_matches_its_label():
+    image = torch.randn(1, 1, 24, 24)
+    still = torch.cat([image, image], dim=1), torch.zeros(1, 2, 24, 24)
+    pair, flow = full_size.draw_moved(lambda _: still, [1])
+    right, down = flow[0, :, 0, 0].int().tolist()
+    assert right and down and right != down
+    assert torch.equal(pair[0, 0, 8:16, 8:16], pair[0, 1, 8 + down :, 8 + right :][:8, :8])
+
+
+def test_quarters_hold_each_label_of_a_tile_once():
+    labels = np.arange(2.0 * 64 * 64).reshape(2, 64, 64)
+    padded = np.pad(labels, [(0, 0), (16, 16), (16, 16)], constant_values=np.nan)
+    parts = np.array([flow for _, flow in full_size.quarters([(padded, padded)], 64, 16)])
+    assert np.array_equal(np.sort(parts[np.isfinite(parts)]), labels.ravel())
+
+
+def test_the_cost_loss_is_least_for_the_true_displacement():
+    first = torch.randn(1, 64, 4, 4, generator=torch.Generator().manual_seed(0))
+    features = torch.cat([first, first.roll(1, dims=3)])
+    valid = torch.ones(1, 32, 32, dtype=torch.bool)
+    valid[..., 24:] = False
+    right, down = (
+        torch.tensor(each).view(1, 2, 1, 1).expand(1, 2, 32, 32) for each in ([8.0, 0], [0, 8.0])
+    )
+    assert full_size.cost_loss(features, right, valid) < 0.1
+    assert full_size.cost_loss(features, down, valid) > 5
 
 
 def test_real_errors_compare_the_vectors_that_all_matchers_keep():

@@ -17,8 +17,10 @@ class Chain(Entry):
         description="sobel: sum of the Sobel derivatives along x and y; sobel-magnitude: length of "
         "their vector; none: brightness. The paper does not state how it combines the two",
     )
-    mask: Literal["before", "after"] = Field(
-        "before", description="remove the pixels outside the glacier before or after matching"
+    mask: Literal["before", "zeros", "after"] = Field(
+        "before",
+        description="pixels outside the glacier; before: no data before matching; zeros: zero "
+        "before matching; after: matched too",
     )
     registration: bool = Field(
         False, description="subtract the shift of each pair that was measured on stable ground"

@@ -14,6 +14,7 @@ import xarray as xr
 
 from gdiv.catalog import Chain, Profile
 from gdiv.flow.horn_schunck.settings import DEFAULT, QUADRATIC
+from gdiv.formats import with_scene_ids
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.contrast import sobel_gradient
 from gdiv.velocity.annual import combine_displacements
@@ -65,6 +66,7 @@ def prepare_images(cube: xr.Dataset, ice: Mask, chain: Chain) -> xr.Dataset:
     xarray.Dataset
         The cube with the images to match in place of ``reflectance``; NaN is no data.
     """
+    cube = with_scene_ids(cube)
     images = cube.reflectance.chunk(scene=1)
     if chain.filter != "none":
         combine = np.add if chain.filter == "sobel" else np.hypot
@@ -74,8 +76,9 @@ def prepare_images(cube: xr.Dataset, ice: Mask, chain: Chain) -> xr.Dataset:
 
         filtered = images.data.map_overlap(sobel, (0, 1, 1), "none", meta=images.data._meta)
         images = images.copy(data=filtered)
-    if chain.mask == "before":
-        images = images.where(xr.DataArray(ice, dims=("y", "x")))
+    if chain.mask != "after":
+        outside = np.float32(0 if chain.mask == "zeros" else np.nan)
+        images = images.where(xr.DataArray(ice, dims=("y", "x")), outside)
     return cube.assign(reflectance=images)
 
 

@@ -60,6 +60,8 @@ def test_scenes_are_filtered_without_seams_and_then_masked(cube, name, expected)
     whole = expected(cube.reflectance.values[1])
     masked = chain.prepare_images(cube, ICE, Chain(filter=name)).reflectance.values[1]
     np.testing.assert_array_equal(masked, np.where(ICE, whole, np.nan))
+    zeros = chain.prepare_images(cube, ICE, Chain(filter=name, mask="zeros")).reflectance.values[1]
+    np.testing.assert_array_equal(zeros, np.where(ICE, whole, 0))
     kept = chain.prepare_images(cube, ICE, Chain(filter=name, mask="after")).reflectance.values[1]
     np.testing.assert_array_equal(kept, whole)
 

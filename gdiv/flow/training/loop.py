@@ -187,17 +187,18 @@ class Training:
         Called with each new row of the history.
     time_limit : float
         Stop at the first validation after this many seconds.
-    bf16 : bool
-        Compute in bfloat16. Set it to True on a CPU that supports bfloat16 natively.
+    step : int
+        Number of steps done.
 
     Examples
     --------
     >>> import tempfile
-    >>> from gdiv.flow.training.recipe import new_network, recipe
+    >>> from gdiv.flow.training.recipe import new_network, training_config
     >>> from gdiv.flow.training.renderer import PairRenderer, fractal_textures
     >>> drawn = PairRenderer(fractal_textures(1, 0), 48, reach=4)
     >>> path = f"{tempfile.mkdtemp()}/state.safetensors"
-    >>> training = Training(new_network("small"), drawn.draw, drawn.samples(1), recipe(2), path)
+    >>> network, config = new_network("small"), training_config(2)
+    >>> training = Training(network, drawn.draw, drawn.samples(1), config, path)
     >>> for pair, flow in training:
     ...     flows = training.predict(pair)
     ...     training.update(sequence_loss(flows, flow, valid_pixels(pair, flow)))
@@ -231,13 +232,13 @@ class Training:
         optimiser = Muon if config.muon else torch.optim.AdamW
         self._optimiser = optimiser(network.parameters(), lr=config.rate, weight_decay=config.decay)
         self._run = _run_identity(network, draw, config)
-        self._step, self.history = resume(network, self._optimiser, self._run, self._path, device)
-        self._losses = read_losses(self._path) if self._step else []
-        self._seconds = read_seconds(self._path) if self._step else 0.0
+        self.step, self.history = resume(network, self._optimiser, self._run, self._path, device)
+        self._losses = read_losses(self._path) if self.step else []
+        self._seconds = read_seconds(self._path) if self.step else 0.0
         self._learner = DistributedDataParallel(network) if _process_count() > 1 else network
         self.report: Callable[[dict[str, float]], None] | None = None
         self.time_limit = math.inf
-        self.bf16 = config.bf16 and supports_bfloat16(device)
+        self._bf16 = config.bf16 and supports_bfloat16(device)
 
     def __iter__(self) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
         """Yield the batch of each remaining step; validate and save between them."""
@@ -245,16 +246,16 @@ class Training:
         self._network.train()
         begun = saved = time.monotonic()
         origin = time.process_time() - self._seconds
-        for step in _steps(self._step, config.steps, self._title):
+        for step in _steps(self.step, config.steps, self._title):
             for group in self._optimiser.param_groups:
                 group["lr"] = learning_rate(step, config)
             pair, flow = self._draw(self._sample_numbers(step))
             yield pair.to(self._device), flow.to(self._device)
-            if self._step != step + 1:
+            if self.step != step + 1:
                 raise RuntimeError("call training.update(loss) once for each batch")
             self._seconds = time.process_time() - origin
-            is_due = config.validate_every > 0 and self._step % config.validate_every == 0
-            if is_due or self._step == config.steps:
+            is_due = config.validate_every > 0 and self.step % config.validate_every == 0
+            if is_due or self.step == config.steps:
                 self._validate()
                 saved = time.monotonic()
                 # All processes stop if the time of one is up; the others would wait for it forever.
@@ -280,7 +281,7 @@ class Training:
         list of torch.Tensor, shape (B, 2, H, W)
             Flow after each refinement, in pixels.
         """
-        with self._precision():
+        with torch.autocast(torch.device(self._device).type, torch.bfloat16, enabled=self._bf16):
             flows: list[torch.Tensor] = self._learner(*pair.chunk(2, dim=1))
         return flows
 
@@ -295,14 +296,9 @@ class Training:
         self._optimiser.zero_grad()
         loss.backward()
         torch.nn.utils.clip_grad_norm_(self._network.parameters(), self._config.clip)
-        with self._precision():  # for the matrix products of Muon
-            self._optimiser.step()
+        self._optimiser.step()
         self._losses.append(_sum_over_processes(loss.detach() / _process_count()).item())
-        self._step += 1
-
-    def _precision(self) -> torch.autocast:
-        """Context in which convolutions and matrix products use bfloat16, if it is enabled."""
-        return torch.autocast(torch.device(self._device).type, torch.bfloat16, enabled=self.bf16)
+        self.step += 1
 
     def _sample_numbers(self, step: int) -> range:
         """Numbers of this process's samples in a step."""
@@ -313,7 +309,7 @@ class Training:
     def _validate(self) -> None:
         """Add a row to the history, save the state, and report the row."""
         row = {
-            "step": self._step,
+            "step": self.step,
             "loss": float(np.mean(self._losses)),
             "validation": score_network(self._network, self._validation, self._device),
             "seconds": self._seconds,

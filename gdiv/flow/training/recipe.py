@@ -5,10 +5,10 @@ import torch
 from gdiv.flow.raft.network import PRESETS, Raft
 from gdiv.flow.training.loop import TrainConfig
 
-__all__ = ["new_network", "recipe"]
+__all__ = ["new_network", "training_config"]
 
 #: Largest learning rate of each preset, chosen on synthetic twins.
-RATES = {"small": 3e-3, "gdiv": 3e-3, "paper": 5e-4}
+RATES = {"small": 3e-3, "gdiv": 3e-3, "paper": 1e-3}
 #: Points of a learning curve.
 VALIDATIONS = 25
 
@@ -33,7 +33,9 @@ def new_network(preset: str, seed: int = 0) -> Raft:
         return Raft(PRESETS[preset])
 
 
-def recipe(steps: int, batch: int = 4, seed: int = 0, preset: str = "small") -> TrainConfig:
+def training_config(
+    steps: int, batch: int = 4, seed: int = 0, preset: str = "small"
+) -> TrainConfig:
     """Choose the settings of a training from random weights.
 
     Parameters

@@ -9,7 +9,7 @@ from gdiv.flow.raft.checkpoints import fingerprint
 from gdiv.flow.training.checks import valid_pixels
 from gdiv.flow.training.loop import Training, train_network
 from gdiv.flow.training.losses import sequence_loss
-from gdiv.flow.training.recipe import new_network, recipe
+from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.flow.training.scores import score_network, score_zero_motion
 
 
@@ -27,12 +27,14 @@ def test_the_small_network_fits_a_batch(tmp_path):
     batch = torch.from_numpy(pair[None]), torch.from_numpy(flow[None])
     network = new_network("small")
     before = min(score_network(network, samples), score_zero_motion(samples))
-    history = train_network(network, lambda _: batch, samples, recipe(24, 1), tmp_path / "state")
+    history = train_network(
+        network, lambda _: batch, samples, training_config(24, 1), tmp_path / "state"
+    )
     assert history[-1]["validation"] < 0.6 * before
 
 
 def test_an_interrupted_loop_of_ones_own_resumes_and_equals_train_network(tmp_path):
-    draw, config = make_renderer().draw, recipe(4, 2)
+    draw, config = make_renderer().draw, training_config(4, 2)
     whole = new_network("small")
     train_network(whole, draw, [], config, tmp_path / "whole")
     for batches in (3, 4):
@@ -46,6 +48,8 @@ def test_an_interrupted_loop_of_ones_own_resumes_and_equals_train_network(tmp_pa
 
 
 def test_a_loop_without_an_update_is_refused(tmp_path):
-    training = Training(new_network("small"), make_renderer().draw, [], recipe(2), tmp_path / "s")
+    training = Training(
+        new_network("small"), make_renderer().draw, [], training_config(2), tmp_path / "s"
+    )
     with pytest.raises(RuntimeError, match="call training.update"):
         list(training)
