@@ -22,14 +22,14 @@ def add_pair_options(command: argparse.ArgumentParser) -> None:
         "--dates",
         nargs=2,
         metavar=("DATE", "DATE"),
-        help="dates of both images; default from the file names",
+        help="dates of both images; default from the file names; they choose from a time axis",
     )
     command.add_argument(
         "--band",
         default=None,
         metavar="N|NAME",
-        help="band of the files, by number or description; default near infrared if so labelled, "
-        "else the first",
+        help="band of the files, by number or by a name such as red or B04; default near infrared "
+        "if so labelled, else the first",
     )
     command.add_argument(
         "--margin",

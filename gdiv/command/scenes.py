@@ -10,9 +10,9 @@ from dask.base import tokenize
 
 from gdiv.files import write_json
 from gdiv.formats import FORMAT, FORMAT_KEY
-from gdiv.imagery.folder import describe_files
+from gdiv.imagery.folder import read_folder
 from gdiv.imagery.folder_items import write_items
-from gdiv.imagery.folder_table import format_files
+from gdiv.imagery.folder_table import format_fates, format_files
 from gdiv.imagery.single_image import PairError
 from gdiv.images.arrays import Image
 from gdiv.study.outputs import recording_outputs
@@ -31,8 +31,8 @@ PAIR_FILES = (
 def describe_folder(arguments: argparse.Namespace) -> None:
     """Describe a folder of GeoTIFFs."""
     folder = Path(arguments.folder)
-    scenes = describe_files(folder, arguments.band)
-    print(format_files(scenes))
+    scenes, fates = read_folder(folder, arguments.band)
+    print(format_files(scenes), format_fates(folder, fates), sep="\n")
     file = write_items(folder, scenes, arguments.aligned)
     print(
         f"wrote {file}\n"
@@ -54,6 +54,16 @@ def render_sample(arguments: argparse.Namespace) -> None:
 
 def compute_pair(arguments: argparse.Namespace) -> None:
     """Compute the velocity between two images, with a map and a summary."""
+    try:
+        _compute_pair(arguments)
+    except MemoryError:
+        raise PairError(
+            "the images do not fit into memory; read less of them with an outline: --outline FILE"
+        ) from None
+
+
+def _compute_pair(arguments: argparse.Namespace) -> None:
+    """Open, match and write a pair."""
     # Imported here, so that other commands start fast.
     import gdiv
     from gdiv.command.step_reports import show_progress

@@ -8,10 +8,9 @@ from pathlib import Path
 
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.formats import FORMAT_KEY
-from gdiv.imagery.elevation import TERRAIN_FILE
-from gdiv.imagery.folder import describe_files
+from gdiv.imagery.folder import read_folder
 from gdiv.imagery.folder_items import write_items
-from gdiv.imagery.folder_table import format_files
+from gdiv.imagery.folder_table import format_fates, format_files
 from gdiv.installation import checkout
 from gdiv.region.plan import PLAN
 from gdiv.study.announcement import is_described
@@ -95,10 +94,8 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
             f"{beside} is next to the scenes and would be used instead of {arguments.outline}; "
             f"remove one of them"
         )
-    scenes = describe_files(folder, arguments.band)
-    print(format_files(scenes))
-    if (folder / TERRAIN_FILE).exists():
-        print(f"{TERRAIN_FILE} is used for the hillshade, and to flag velocities that point uphill")
+    scenes, fates = read_folder(folder, arguments.band)
+    print(format_files(scenes), format_fates(folder, fates), sep="\n")
     key = key_of(folder.name)
     if key in load_catalog().glaciers:
         key += "-own"

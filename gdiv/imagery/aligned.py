@@ -7,14 +7,13 @@ import numpy as np
 import numpy.typing as npt
 import rasterio
 import xarray as xr
-from affine import Affine
-from odc.geo.crs import CRS
 from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
-from rasterio.vrt import WarpedVRT
 
-from gdiv.imagery.grid import false_northing, grid_crs, pixel_centres
-from gdiv.imagery.rasters import exact_warp, open_raster
+from gdiv.imagery.grid import pixel_centres
+from gdiv.imagery.layers import file_layer
+from gdiv.imagery.pixel_checks import is_metric
+from gdiv.imagery.rasters import FILL_VALUES, open_raster
 
 __all__ = ["CHUNK", "load_aligned"]
 
@@ -30,6 +29,7 @@ def load_aligned(
     nodata: float = np.nan,
     resampling: Resampling = Resampling.nearest,
     options: dict[str, str] | None = None,
+    fills: list[float] | None = None,
 ) -> xr.DataArray:
     """Load one band of each file lazily on a grid.
 
@@ -49,6 +49,8 @@ def load_aligned(
         Kernel used to resample pixels. The default keeps the values of pixels that lie on the grid.
     options : dict, optional
         Settings of GDAL, such as the access to a bucket.
+    fills : list of float, optional
+        Further value for no data in each image, such as that of its frame.
 
     Returns
     -------
@@ -60,6 +62,7 @@ def load_aligned(
             _read_block,
             file=file,
             band=band,
+            fill=fill,
             grid=grid,
             nodata=nodata,
             resampling=resampling,
@@ -67,7 +70,7 @@ def load_aligned(
             dtype=np.float32,
             chunks=da.core.normalize_chunks(CHUNK, tuple(grid.shape)),
         )
-        for file, band in zip(files, bands, strict=True)
+        for file, band, fill in zip(files, bands, fills or [0] * len(files), strict=True)
     ]
     stack = da.stack(layers).astype(dtype)
     return xr.DataArray(stack, coords=pixel_centres(grid), dims=("time", "y", "x"))
@@ -76,6 +79,7 @@ def load_aligned(
 def _read_block(
     file: str,
     band: int,
+    fill: float,
     grid: GeoBox,
     nodata: float,
     resampling: Resampling,
@@ -84,22 +88,10 @@ def _read_block(
 ) -> npt.NDArray[np.float32]:
     """Pixels of one band of a file on one block of the grid."""
     block = grid[tuple(slice(*ends) for ends in block_info[None]["array-location"])]
-    target = grid_crs(grid).to_wkt()
     with rasterio.Env(**settings), open_raster(file) as opened:
         # Files do not always state the value of pixels without data; in masks, zero may be a class.
-        options = exact_warp(opened, band, void=0 if np.isnan(nodata) else nodata)
-        northing = false_northing(CRS(opened.crs).epsg, grid_crs(grid).epsg)
-        if northing:  # northings of the two halves of a UTM zone differ by ten thousand km
-            options["src_crs"] = target
-            options["src_transform"] = Affine.translation(0, northing) @ opened.transform
-        with WarpedVRT(
-            opened,
-            crs=target,
-            transform=block.affine,
-            height=block.height,
-            width=block.width,
-            resampling=resampling,
-            **options,
-        ) as warped:
-            pixels = warped.read(band)
+        voids = (0, fill, np.inf, -np.inf, *FILL_VALUES) if np.isnan(nodata) else (nodata,)
+        layer = file_layer(opened, band, file, voids)
+        # Scenes in metres get the same kernel as those that stackstac reads.
+        pixels = layer.on_grid(block, resampling, fixed_kernel=not is_metric(layer.grid))
     return np.where(np.isnan(pixels), np.float32(nodata), pixels)

@@ -1,6 +1,5 @@
 """Find scenes in an ItemCollection file or a STAC service that may be slow, busy or faulty."""
 
-import json
 import warnings
 from collections import Counter
 from datetime import date
@@ -15,12 +14,15 @@ from urllib3 import Retry
 from gdiv.catalog import Glacier, Source, load_catalog
 from gdiv.errors import FixableError
 from gdiv.extras import requires
-from gdiv.files import read_text, redacted, short_message
-from gdiv.imagery.file_source import AZURE
+from gdiv.files import redacted, short_message
+from gdiv.imagery.file_source import AZURE, read_collection
+from gdiv.imagery.grid import grid_crs
 from gdiv.imagery.items import FILLED, PARTS, RESAMPLED, read_id, read_moment
+from gdiv.imagery.limits import LimitError, check_limit
 from gdiv.imagery.links import make_links_absolute, remove_signatures
+from gdiv.imagery.pixel_checks import GridError, metric_grid
 from gdiv.imagery.placement import box_polygon, dictionary, read_box
-from gdiv.imagery.resampling import PixelError, locate_pixels
+from gdiv.imagery.resampling import PixelError, read_grid
 from gdiv.imagery.screening import link_reason
 
 if TYPE_CHECKING:
@@ -83,10 +85,10 @@ def find_items(source: Source, glacier: Glacier, years: list[int]) -> list[dict[
     location = redacted(str(source.path or source.url))
     try:
         if source.kind == "file":
-            items = _items_of_file(source, glacier)
+            items = _items_of_file(source, glacier, years)
         else:
             items = _items_of_service(source, glacier, years)
-    except SceneError:
+    except (SceneError, LimitError):
         raise
     except Exception as error:
         raise SceneError(f"{location} could not be read: {redacted(str(error))}") from None
@@ -150,7 +152,7 @@ def _with_unique_ids(items: list[dict[str, Any]]) -> list[dict[str, Any]]:
     the same identifier.
     """
     repeated = {name for name, count in Counter(map(read_id, items)).items() if count > 1}
-    taken: set[str] = set()
+    taken: Counter[str] = Counter()
     renamed = []
     for item in items:
         name = read_id(item)
@@ -161,17 +163,18 @@ def _with_unique_ids(items: list[dict[str, Any]]) -> list[dict[str, Any]]:
                 moment = ""
             parts = (name, item.get("collection"), moment)
             name = "-".join(str(part) for part in parts if part)
-            copies = sum(other == name or other.startswith(f"{name}--") for other in taken)
-            name += f"--{copies + 1}" if copies else ""
-        taken.add(name)
+            taken[name] += 1
+            name += f"--{taken[name]}" if taken[name] > 1 else ""
+        else:
+            taken[name] += 1
         renamed.append(item | {"id": name} if name else item)  # one without is dropped later
     return renamed
 
 
-def _items_of_file(source: Source, glacier: Glacier) -> list[dict[str, Any]]:
+def _items_of_file(source: Source, glacier: Glacier, years: list[int]) -> list[dict[str, Any]]:
     """Items of an ItemCollection file over the glacier, with absolute links."""
     path = Path(str(source.path))
-    collection = json.loads(read_text(path))
+    collection = read_collection(path)
     if not isinstance(collection, dict) or not isinstance(collection.get("features"), list):
         raise ValueError(
             "it is not an ItemCollection; save the items of a catalog as one: "
@@ -185,11 +188,17 @@ def _items_of_file(source: Source, glacier: Glacier) -> list[dict[str, Any]]:
         box = read_box(feature)
         # An item without a box is kept, so that it is listed with a reason.
         if box is None or box_polygon(box).intersection(study_box).area > 0:
+            items.append(feature)
+    # Items of other seasons are only counted, because migrating one takes a millisecond.
+    seasons = [day and glacier.season.year_of(day) in years for day in map(_day_of, items)]
+    check_limit("scenes", seasons.count(True), f"{path} over {glacier.label}")
+    for index, item in enumerate(items):
+        if seasons[index] is not False:
             if source.signing != "none":
-                remove_signatures(feature)
-            _relink(feature, source)
-            make_links_absolute(feature, path.parent)
-            items.append(_migrated(feature))
+                remove_signatures(item)
+            _relink(item, source)
+            make_links_absolute(item, path.parent)
+            items[index] = _migrated(item)
     if source.signing != "none":
         _require_signatures(items, source)
     return items
@@ -238,15 +247,17 @@ def _with_position_of_file(item: dict[str, Any], source: Source) -> dict[str, An
     if not isinstance(link, str) or "://" in link or link_reason(link, source):
         return item
     try:
-        crs, transform = locate_pixels(item, source.image)
-    except PixelError:  # the scene is dropped later with this reason
+        stored = read_grid(link)
+        grid = metric_grid(stored)
+    except (PixelError, GridError):  # the scene is dropped later with this reason
         return item
-    if crs is None or transform is None:
-        return item
+    crs = grid_crs(grid)
     names = ("proj:epsg", "proj:code", "proj:transform", "proj:shape", "proj:bbox")
     unknown = dict.fromkeys(names)
     assets = {name: dictionary(asset) | unknown for name, asset in assets.items()}
-    assets[source.image]["proj:transform"] = list(transform)[:6]
+    assets[source.image]["proj:transform"] = list(grid.affine)[:6]
+    if grid != stored:  # such files are read by gdiv's own reader
+        assets[source.image].setdefault("gdiv:band", 1)
     projection = {"proj:epsg": crs.epsg, "proj:wkt2": crs.to_wkt()}
     properties = dictionary(item.get("properties")) | unknown | projection
     return item | {"assets": assets, "properties": properties}
@@ -259,6 +270,7 @@ def _items_of_service(source: Source, glacier: Glacier, years: list[int]) -> lis
     for year in years:
         season = _search_season(client, source, source.collection, glacier, year)
         items |= season | _fill_season(client, source, glacier, year, season)
+        check_limit("scenes", len(items), f"the search over {glacier.label}")
     for item in items.values():
         _relink(item, source)
     return list(items.values())
@@ -290,6 +302,7 @@ def _search_season(
             )
         stalled = not new
         items |= new
+        check_limit("scenes", len(items), f"the search over {glacier.label}")
     return items
 
 

@@ -4,6 +4,7 @@ Pixels on the grid are cropped and never resampled; others are resampled once.
 """
 
 from collections import defaultdict
+from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
@@ -16,11 +17,18 @@ from rasterio.enums import Resampling
 from gdiv.catalog import Source
 from gdiv.imagery.aligned import CHUNK, load_aligned
 from gdiv.imagery.buckets import bucket_options
-from gdiv.imagery.classes import MASK_VOID
+from gdiv.imagery.classes import MASK_VOID, UDM2_CLEAR, UDM2_SNOW
 from gdiv.imagery.grid import grid_crs, pixel_centres
-from gdiv.imagery.items import RESAMPLED, parts_of
+from gdiv.imagery.items import OWN_SCALE, RESAMPLED, parts_of, read_scaling
+from gdiv.imagery.packed import stored_file
 from gdiv.imagery.placement import read_epsg
-from gdiv.imagery.rasters import REMOTE_OPTIONS, GuardedReader, SigningReader, is_void
+from gdiv.imagery.rasters import (
+    OTHER_DRIVERS,
+    REMOTE_OPTIONS,
+    GuardedReader,
+    SigningReader,
+    is_void,
+)
 
 __all__ = ["GDAL_ENVIRONMENT", "load_asset"]
 
@@ -96,6 +104,7 @@ def _load_tiles(
         alike = _load_alike([tiles[index] for index in group], source, role, asset, grid)
         if role != "mask":
             alike = _without_nodata(alike, source.nodata)
+            alike = _on_scale(alike, [tiles[index]["assets"][asset] for index in group], source)
         # Some readers add times, or round coordinates differently.
         loaded.append(alike.drop_vars("time", errors="ignore").assign_coords(pixel_centres(grid)))
         order += group
@@ -116,12 +125,20 @@ def _load_alike(
     role_nodata = _nodata_of_role(source, role)
     # Classes cannot be interpolated.
     resampling = Resampling.cubic if resampled and role != "mask" else Resampling.nearest
-    if epsg is None or any(_is_unusual(tile, asset) for tile in tiles):
+    is_udm2 = role == "mask" and source.mask_kind == "udm2"
+    if epsg is None or is_udm2 or any(_is_unusual(tile, asset, source) for tile in tiles):
         files = [tile["assets"][asset]["href"] for tile in tiles]
         if source.signing == "planetary-computer":  # by GDAL, whenever it opens a file
             files = [f"/vsicurl?pc_url_signing=yes&url={quote(file, safe='')}" for file in files]
         bands = [int(tile["assets"][asset].get("gdiv:band", 1)) for tile in tiles]
-        return load_aligned(files, bands, grid, dtype, role_nodata, resampling, options)
+        fills = [float(tile["assets"][asset].get("gdiv:nodata", 0)) for tile in tiles]
+        settings = (grid, dtype, role_nodata, resampling, options, fills)
+        if not is_udm2:
+            return load_aligned(files, bands, *settings)
+        clear, snow = (
+            load_aligned(files, [band] * len(files), *settings) for band in (UDM2_CLEAR, UDM2_SNOW)
+        )
+        return (clear == 1).astype(dtype).where(snow != 1, dtype.type(UDM2_SNOW))
     stack = stackstac.stack(
         [_with_grid(tile, asset, grid, epsg) for tile in tiles],
         assets=[asset],
@@ -142,17 +159,34 @@ def _load_alike(
     return stack[:, 0].reset_coords(drop=True).drop_attrs()
 
 
-def _is_unusual(item: dict[str, Any], asset: str) -> bool:
+def _is_unusual(item: dict[str, Any], asset: str, source: Source) -> bool:
     """Check whether stackstac cannot read an asset.
 
-    stackstac only supports projections with an EPSG code and files of one band, and it applies
-    string formatting to links.
+    stackstac only supports projections with an EPSG code, plain files of one band and one fill
+    value for all scenes, and it applies string formatting to links.
     """
+    fields = item["assets"][asset]
+    path = Path(fields["href"])
     return (
         read_epsg(item) is None
-        or "gdiv:band" in item["assets"][asset]
-        or "{" in item["assets"][asset]["href"]
+        or "gdiv:band" in fields
+        or fields.get("gdiv:nodata", 0) not in (0, source.nodata)
+        or "{" in fields["href"]
+        or path.suffix.lower() in OTHER_DRIVERS
+        or stored_file(path) != path
     )
+
+
+def _on_scale(numbers: xr.DataArray, assets: list[dict[str, Any]], source: Source) -> xr.DataArray:
+    """Convert the numbers of scenes with a scale of their own to the scale of the source."""
+    if not any(asset.get(OWN_SCALE) for asset in assets):
+        return numbers
+    common = 0 if isinstance(source.offset, str) else source.offset
+    scalings = [read_scaling(asset) for asset in assets]
+    gains = [scale or source.scale for scale, _ in scalings]
+    shifts = [0 if offset is None else offset - common for _, offset in scalings]
+    gain, shift = (np.array([gains, shifts]) / source.scale).astype(np.float32)[..., None, None]
+    return numbers.copy(data=numbers.data * gain + shift)
 
 
 def _without_nodata(numbers: xr.DataArray, nodata: float) -> xr.DataArray:

@@ -5,7 +5,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-__all__ = ["MASK_VOID", "SCL_SHADE", "classify"]
+__all__ = ["MASK_VOID", "SCL_SHADE", "UDM2_CLEAR", "UDM2_SNOW", "classify"]
 
 #: Classes of Sentinel-2's scene classification (SCL) that show the ground: shadowed terrain (2),
 #: vegetation, bare ground, water and unclassified (4 to 7), snow and ice (11). No data, saturated,
@@ -19,7 +19,11 @@ SCL_WATER = 6
 #: shadow. The user guide of HLS 2.0 lists the bits.
 BITS = {"qa_pixel": (0b11111, 1 << 5, 1 << 7), "fmask": (0b1110, 1 << 4, 1 << 5)}
 #: Values for no data in masks, by kind.
-MASK_VOID = {"scl": 0, "qa_pixel": 1, "fmask": 255}
+MASK_VOID = {"scl": 0, "qa_pixel": 1, "fmask": 255, "udm2": 0}
+#: Bands of Planet's udm2 that show the ground: clear, and snow, which does not count as clear
+#: there. The number of the band is the class of a pixel.
+UDM2_CLEAR = 1
+UDM2_SNOW = 2
 
 
 def classify(mask: npt.NDArray[Any], kind: str) -> tuple[npt.NDArray[np.bool_], ...]:
@@ -29,8 +33,8 @@ def classify(mask: npt.NDArray[Any], kind: str) -> tuple[npt.NDArray[np.bool_], 
     ----------
     mask : ndarray
         Values of the mask band.
-    kind : {"scl", "qa_pixel", "fmask"}
-        Sentinel-2's scene classification, or the quality bits of Landsat or of HLS.
+    kind : {"scl", "qa_pixel", "fmask", "udm2"}
+        Sentinel-2's scene classification, the quality bits of Landsat or of HLS, or Planet's mask.
 
     Returns
     -------
@@ -40,5 +44,7 @@ def classify(mask: npt.NDArray[Any], kind: str) -> tuple[npt.NDArray[np.bool_], 
     """
     if kind == "scl":
         return np.isin(mask, SCL_CLEAR), mask == SCL_SNOW, mask == SCL_WATER
+    if kind == "udm2":
+        return mask > 0, mask == UDM2_SNOW, np.zeros(mask.shape, bool)
     hidden, snow, water = BITS[kind]
     return (mask & hidden) == 0, (mask & snow) != 0, (mask & water) != 0

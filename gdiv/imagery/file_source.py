@@ -11,9 +11,10 @@ from gdiv.files import read_text
 from gdiv.imagery.classes import MASK_VOID
 from gdiv.imagery.item_fields import ItemError
 from gdiv.imagery.items import ALIGNED, read_scaling
+from gdiv.imagery.limits import check_limit
 from gdiv.imagery.placement import dictionary
 
-__all__ = ["AZURE", "adapt_to_items"]
+__all__ = ["AZURE", "adapt_to_items", "read_collection"]
 
 #: Assets that can be matched, in order of preference: the asset written by `gdiv items`; near
 #: infrared, with most texture on ice; and Landsat's panchromatic band, with the smallest pixels.
@@ -37,6 +38,40 @@ RESOLUTION = re.compile(r"_\d+m$")
 AZURE = ".blob.core.windows.net/"
 #: Minimum fraction of the items that have the matched asset; the others are dropped with a reason.
 MIN_SHARE = 0.75
+#: Bytes of an ItemCollection that are searched at once.
+PIECE = 2**24
+#: Type of an item, which occurs once in each.
+ITEM_TYPE = b'"Feature"'
+
+
+def read_collection(path: Path) -> Any:
+    """Read an ItemCollection, after counting its items without parsing them.
+
+    Parameters
+    ----------
+    path : Path
+        JSON file.
+
+    Returns
+    -------
+    Any
+        Its content.
+
+    Raises
+    ------
+    gdiv.imagery.limits.LimitError
+        If it has too many items or bytes.
+    """
+    if path.is_file():
+        count, rest = 0, b""
+        with path.open("rb") as file:
+            while piece := file.read(PIECE):
+                text = rest + piece.replace(b"\0", b"")  # UTF-16 has zeros
+                count += text.count(ITEM_TYPE)
+                rest = text[1 - len(ITEM_TYPE) :]
+        check_limit("items", count, str(path))
+        check_limit("bytes", path.stat().st_size, str(path))
+    return json.loads(read_text(path))
 
 
 def adapt_to_items(source: Source, path: Path) -> Source:
@@ -59,7 +94,7 @@ def adapt_to_items(source: Source, path: Path) -> Source:
         Planetary Computer are signed.
     """
     try:
-        features = json.loads(read_text(path))["features"]
+        features = read_collection(path)["features"]
         items = [item for item in features if isinstance(item, dict)]
     except (ValueError, KeyError, TypeError, RecursionError):
         return source  # the fault is reported when the scenes are read
@@ -68,7 +103,12 @@ def adapt_to_items(source: Source, path: Path) -> Source:
     assets = [each for item in items if (each := dictionary(item.get("assets")))]
     if not assets:
         return source
-    named = [each[source.image] for each in assets if source.image in each]
+    # A second name of the asset that `gdiv items` writes does not count.
+    named = [
+        each[source.image]
+        for each in assets
+        if source.image in each and (source.image == "image" or not _repeats_image(each, source))
+    ]
     if named:
         return source.model_copy(update={"scale": _scaling(named[0])[0] or source.scale})
     counts = Counter(name for each in assets for name in each)
@@ -96,6 +136,12 @@ def adapt_to_items(source: Source, path: Path) -> Source:
             "signing": "planetary-computer" if on_azure else "none",
         }
     )
+
+
+def _repeats_image(assets: dict[str, Any], source: Source) -> bool:
+    """Check whether the image asset of a source is the same file as the asset "image"."""
+    one, other = (dictionary(assets.get(name)).get("href") for name in (source.image, "image"))
+    return bool(one == other)
 
 
 def _scaling(asset: Any) -> tuple[float | None, float | None]:

@@ -4,45 +4,45 @@ Such folders may contain Planet scenes, the user's own crops, or any other scene
 available from a service.
 """
 
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-import pandas as pd
-import rasterio
 from odc.geo.geobox import GeoBox
-from rasterio.enums import ColorInterp
-from rasterio.io import DatasetReader
 
 from gdiv.errors import FixableError
-from gdiv.files import short_message
-from gdiv.imagery.bands import find_band, list_bands
+from gdiv.imagery.bands import landsat_scaling
+from gdiv.imagery.dates import describe_undated
+from gdiv.imagery.file_bands import FileBand, open_band
 from gdiv.imagery.image_files import (
-    ARCHIVES,
+    MASK,
+    OTHER_FILE,
     SUFFIXES,
-    find_classifications,
-    find_images,
-    names_band,
+    mask_kind,
+    rank,
     read_date,
     scene_name,
+    sort_files,
 )
+from gdiv.imagery.layers import file_grid
+from gdiv.imagery.limits import check_limit
 from gdiv.imagery.orbits import read_orbit
-from gdiv.imagery.pixel_checks import GridError, check_control, check_pixels, check_values
-from gdiv.imagery.rasters import find_fill, open_raster
-from gdiv.imagery.tables import read_table
+from gdiv.imagery.pixel_checks import GridError, is_metric, metric_grid
+from gdiv.imagery.rasters import find_fill
+from gdiv.imagery.resampling import describe_difference
+from gdiv.imagery.scene_list import SCENE_LIST, Listed, read_scene_list
+from gdiv.imagery.tables import TableError
 from gdiv.wording import counted
 
 __all__ = [
     "FolderError",
     "SceneFile",
     "describe_files",
+    "read_folder",
 ]
 
-#: Optional table beside the scenes with metadata missing from the file names.
-TABLE = "scenes.csv"
 #: Reflectance per digital number if a file does not state it, by type: the convention of
 #: Sentinel-2 and Planet for 16-bit integers, and the full range for 8 bits.
 SCALES = {"uint8": 1 / 255, "uint16": 1e-4, "int16": 1e-4, "uint32": 1e-4, "int32": 1e-4}
@@ -61,13 +61,13 @@ class SceneFile:
     Attributes
     ----------
     name : str
-        Path below the folder.
+        Path below the folder; it may lead into an archive, or to a variable of a netCDF file.
     moment : datetime
         Time of acquisition in UTC.
     orbit : int or None
         Relative orbit, from the table beside the scenes.
     grid : odc.geo.geobox.GeoBox
-        Grid of the pixels.
+        Grid of the pixels, or the grid in metres to which they are resampled.
     band : int
         Number of the band that is matched, from 1.
     band_name : str
@@ -85,6 +85,10 @@ class SceneFile:
         Number of bands in the file, including one of transparency.
     scale_assumed : bool
         True if the file states no scale, so that it was chosen by the data type.
+    resampled : str
+        Pixels of the file, if they are not square in metres; otherwise empty.
+    is_near_infrared : bool or None
+        False if the first of several bands stands in for near infrared; None without a choice.
     """
 
     name: str
@@ -100,6 +104,8 @@ class SceneFile:
     classification: str = ""
     band_count: int = 1
     scale_assumed: bool = False
+    resampled: str = ""
+    is_near_infrared: bool | None = None
 
 
 def describe_files(folder: Path, band: str = "") -> list[SceneFile]:
@@ -108,14 +114,14 @@ def describe_files(folder: Path, band: str = "") -> list[SceneFile]:
     Parameters
     ----------
     folder : Path
-        Folder of GeoTIFFs or of Sentinel-2 products (``.SAFE``), searched with its subfolders;
-        files named like masks are skipped. Pixels must be square and north up in a projected CRS in
-        metres, with values of any real type. The date is in the file name, or in the column
+        Folder of images or of products as downloaded, searched with its subfolders and its zip and
+        tar archives; files named like masks are skipped. Images may have any grid and values of any
+        real type. The date is in the file name, in the time axis of a netCDF file, or in the column
         ``date`` of a ``scenes.csv`` in the folder, whose column ``file`` names the file; an
         optional column is ``orbit``.
     band : str, optional
-        Band to match: number or name in multi-band files; part of the file name or the name of the
-        folder for single-band files. By default near infrared, found by name.
+        Band to match: its number, or a name such as "red" or "B04"; for single-band files also a
+        part of the name of the file or its folder. By default near infrared, found by name.
 
     Returns
     -------
@@ -127,155 +133,196 @@ def describe_files(folder: Path, band: str = "") -> list[SceneFile]:
     FolderError
         If the folder or its files are missing, or if files cannot be used; the message lists all.
     """
+    return read_folder(folder, band)[0]
+
+
+def read_folder(folder: Path, band: str = "") -> tuple[list[SceneFile], dict[str, str]]:
+    """Describe the scenes of a folder, and state why each other file is not a scene.
+
+    Parameters
+    ----------
+    folder : Path
+        As for `describe_files`.
+    band : str, optional
+        As for `describe_files`.
+
+    Returns
+    -------
+    scenes : list of SceneFile
+        As from `describe_files`.
+    fates : dict of str to str
+        Use of each other file, or the reason to leave it out, by its path below the folder.
+    """
     folder = Path(folder)
     if not folder.is_dir():
         raise FolderError(f"the folder {folder} does not exist")
-    paths = find_images(folder, band)
-    if not paths:
-        endings = ", ".join(f"*{suffix}" for suffix in SUFFIXES)
-        packed = [path.name for path in folder.rglob("*") if path.suffix.lower() in ARCHIVES]
-        fix = f"; unpack its archives, such as {min(packed)}" if packed else ""
-        raise FolderError(f"{folder} contains no GeoTIFF or JPEG 2000 ({endings}){fix}")
-    table = _read_table(folder)
-    classifications = find_classifications(folder)
+    files = sort_files(folder, band)
+    fates = {path.relative_to(folder).as_posix(): fate for path, fate in files.items()}
+    images = [name for name, fate in fates.items() if not fate]
+    check_limit("scenes", len(images), str(folder))
+    try:
+        table = read_scene_list(folder)
+    except TableError as error:
+        raise FolderError(str(error)) from None
     scenes: list[SceneFile] = []
     faults: list[str] = []
-    for path in paths:
-        name = path.relative_to(folder).as_posix()
+    for name in images:
         try:
-            scene = _describe(path, name, table.get(name, {}), band)
-            classification = classifications.get(scene_name(path), "")
-            scenes.append(replace(scene, classification=classification))
+            scenes += _describe(folder, name, table, band)
+            del fates[name]
         except (FolderError, GridError) as fault:
-            faults.append(str(fault))
+            fates[name] = f"left out: {fault}"
+            # Archives and other formats often hold something else than scenes.
+            faults += [] if rank(folder / name) else [str(fault)]
+        check_limit("scenes", len(scenes), str(folder))
+    scenes = _with_classifications(_without_copies(scenes, folder, fates), fates)
+    known = {key for name in images for key in _table_keys(name)} | set(fates)
     faults += [
-        f"{TABLE} names the file {name}, which does not exist"
+        f"{SCENE_LIST} names the file {name}, which does not exist"
         for name in table
-        if not (folder / name).is_file()
+        if name not in known and not (folder / name).is_file()
     ]
-    faults += _repeated_scenes(scenes) + _deviating_scales(scenes)
+    faults += _repeated_scenes(scenes) + _mixed_bands(scenes)
     if faults:
-        listed = "\n  ".join(faults[:MAX_FAULTS])
-        more = f"\n  and {len(faults) - MAX_FAULTS} more" if len(faults) > MAX_FAULTS else ""
-        problems, files = counted(len(faults), "problem"), counted(len(paths), "file")
-        raise FolderError(f"{problems} with the {files} in {folder}:\n  {listed}{more}")
-    return sorted(scenes, key=lambda scene: (scene.moment, scene.name))
+        problems, count = counted(len(faults), "problem"), counted(len(images), "file")
+        raise FolderError(f"{problems} with the {count} in {folder}:{_listed(faults)}")
+    if not scenes:
+        endings = ", ".join(f"*{suffix}" for suffix in SUFFIXES)
+        others = [f"{name}: {fate}" for name, fate in fates.items() if fate != OTHER_FILE]
+        raise FolderError(
+            f"{folder} contains no GeoTIFF or JPEG 2000 ({endings}) or other image that can be "
+            f"matched{_listed(others)}"
+        )
+    return sorted(_on_one_scale(scenes), key=lambda scene: (scene.moment, scene.name)), fates
 
 
-def _read_table(folder: Path) -> dict[str, dict[str, Any]]:
-    """Rows of the table beside the scenes, by file."""
-    path = folder / TABLE
-    if not path.exists():
-        return {}
-    try:
-        table = read_table(path, text_columns=("file", "date"))
-    except (OSError, ValueError) as error:
-        raise FolderError(f"{path} could not be read ({error})") from None
-    if "file" not in table:
-        raise FolderError(f"{path} has no column 'file'; it has {', '.join(table.columns)}")
-    return {str(row["file"]): row.dropna().to_dict() for _, row in table.iterrows()}
+def _listed(faults: list[str]) -> str:
+    """The first faults, one per line."""
+    more = [f"and {len(faults) - MAX_FAULTS} more"] if len(faults) > MAX_FAULTS else []
+    return "".join(f"\n  {line}" for line in faults[:MAX_FAULTS] + more)
 
 
-def _describe(path: Path, name: str, row: dict[str, Any], band: str) -> SceneFile:
-    """Description of one file."""
-    moment = _moment(path, name, row)
-    orbit = _orbit(name, row)
-    try:
-        with open_raster(path) as file:
-            return _read_metadata(file, name, moment, orbit, band)
-    except rasterio.errors.RasterioIOError as error:
-        reason = short_message(error.__cause__ or error)
-        raise FolderError(f"{name} cannot be read: {reason}") from None
+def _describe(folder: Path, name: str, table: dict[str, Listed], band: str) -> list[SceneFile]:
+    """Description of one file, once for each of its times."""
+    path = folder / name
+    listed = next((table[key] for key in _table_keys(name) if key in table), Listed())
+    orbit = read_orbit(name, {}) if listed.orbit is None else listed.orbit
+    scenes = []
+    with open_band(str(path), name, band) as chosen:
+        for time, number in chosen.numbers.items():
+            moment = time if len(chosen.numbers) > 1 else listed.date or time or read_date(path)
+            if moment is None:
+                raise FolderError(
+                    f"{name} {describe_undated(path.stem)}; rename it, for example to "
+                    f"scene_20200731.tif, or write a {SCENE_LIST} with the columns file and date; "
+                    f"if it is not a scene, move it away"
+                )
+            scenes.append(_read_metadata(chosen, number, name, moment, orbit))
+    return scenes
+
+
+def _table_keys(name: str) -> list[str]:
+    """Cells by which a table may list a file: its path, its name, or its archive or product."""
+    return [name, Path(name).name, *(parent.as_posix() for parent in Path(name).parents)]
 
 
 def _read_metadata(
-    file: DatasetReader, name: str, moment: datetime, orbit: int | None, band: str
+    chosen: FileBand, number: int, name: str, moment: datetime, orbit: int | None
 ) -> SceneFile:
-    """Description of an open file."""
-    number = _choose_band(file, name, band)
+    """Description of one band of an open file."""
+    file = chosen.file
     dtype = file.dtypes[number - 1]
-    check_values(file, number, name)
-    check_control(file, name)
-    if file.crs is None:
-        raise FolderError(f"{name} has no CRS; assign one: gdal_edit.py -a_srs EPSG:326NN {name}")
-    grid = GeoBox(file.shape, file.transform, file.crs)
-    check_pixels(grid, name)
+    stored = file_grid(file, name)
+    grid = metric_grid(stored, name)
+    difference = describe_difference(stored.crs, stored.affine, grid, any_size=True)
     nodata = file.nodatavals[number - 1]
-    if file.driver == "GTiff":  # JPEG 2000 is slow to read, and its products use zero
+    if file.driver != "JP2OpenJPEG":  # JPEG 2000 is slow to read, and its products use zero
         fill = find_fill(lambda window: file.read(number, window=window), file.shape)
         nodata = fill or nodata
     scale, offset = file.scales[number - 1], file.offsets[number - 1]
     scale_assumed = (scale, offset) == (1, 0)
-    if scale_assumed:
-        scale = SCALES.get(dtype, 1.0)
+    masks = [each for each in chosen.variables if mask_kind(each)]
     return SceneFile(
-        name=name,
+        name=f"{name}/{chosen.description}" if chosen.variables else name,
         moment=moment,
         orbit=orbit,
         grid=grid,
         band=number,
-        band_name=file.descriptions[number - 1] or "",
+        band_name=chosen.description,
         dtype=dtype,
         nodata=nodata,
-        scale=scale,
+        scale=SCALES.get(dtype, 1.0) if scale_assumed else scale,
         offset=offset,
+        classification=f"{name}/{masks[0]}" if masks else "",
         band_count=file.count,
         scale_assumed=scale_assumed,
+        resampled="" if is_metric(stored, name) else difference,
+        is_near_infrared=chosen.is_near_infrared,
     )
 
 
-def _moment(path: Path, name: str, row: dict[str, Any]) -> datetime:
-    """Time of a scene, from the table or from its name."""
-    if "date" in row:
-        try:
-            stamp = pd.to_datetime(row["date"], format="ISO8601", utc=True)
-        except ValueError:
-            raise FolderError(
-                f"{name}: {TABLE} has the date {row['date']!r}; write it as YYYY-MM-DD"
-            ) from None
-        return stamp.tz_localize(None).to_pydatetime()
-    moment = read_date(path)
-    if moment is None:
-        raise FolderError(
-            f"{name} has no date in its name; rename it, for example to scene_20200731.tif, or "
-            f"write a {TABLE} with the columns file and date; if it is not a scene, move it away"
+def _by_extent(scenes: Sequence[SceneFile]) -> list[list[SceneFile]]:
+    """Groups of scenes with the same time and position."""
+    groups: dict[Any, list[SceneFile]] = {}
+    for scene in scenes:
+        extent = (scene.moment, scene.grid.crs, tuple(round(v, 3) for v in scene.grid.boundingbox))
+        groups.setdefault(extent, []).append(scene)
+    return list(groups.values())
+
+
+def _without_copies(
+    scenes: list[SceneFile], folder: Path, fates: dict[str, str]
+) -> list[SceneFile]:
+    """Scenes without other forms of them, such as the archive beside an unpacked product."""
+    kept = []
+    for group in _by_extent(scenes):
+        best = min(group, key=lambda scene: rank(folder / scene.name))
+        for scene in group:
+            if rank(folder / scene.name) == rank(folder / best.name):
+                kept.append(scene)
+            else:
+                fates[scene.name] = f"left out: it has the time and position of {best.name}"
+    return kept
+
+
+def _with_classifications(scenes: list[SceneFile], fates: dict[str, str]) -> list[SceneFile]:
+    """Scenes with the nearest classification of the same name."""
+    masks: dict[str, list[str]] = {}
+    for name, fate in fates.items():
+        path = Path(name)
+        if fate == MASK and path.suffix.lower() in SUFFIXES and mask_kind(name):
+            masks.setdefault(_scene_key(path), []).append(name)
+            fates[name] = "left out: a cloud mask of no scene, or a further one"
+    classified = []
+    for scene in scenes:
+        path = Path(scene.name)
+        # Planet's masks share only the beginning of the name with their scene.
+        beginnings = (f"_{path.stem[:end]}" for end in range(len(path.stem), 0, -1))
+        planet = (
+            name for key in beginnings for name in masks.get(key, []) if "udm2" in name.lower()
         )
-    return moment
+        found = masks.get(_scene_key(path)) or list(planet)
+        # Of equally near ones, 20 m is sorted before 60 m.
+        nearest = max(found, key=lambda name: _depth_in_common(name, scene.name), default="")
+        if nearest:
+            fates[nearest] = "used as the cloud mask of its scene"
+        classified.append(replace(scene, classification=scene.classification or nearest))
+    return classified
 
 
-def _orbit(name: str, row: dict[str, Any]) -> int | None:
-    """Relative orbit in the table, or in the name of a product; None without one."""
-    if "orbit" not in row:
-        return read_orbit(name, {})
-    try:
-        return int(row["orbit"])
-    except (ValueError, OverflowError):
-        raise FolderError(f"{name}: orbit {row['orbit']!r} in {TABLE} is not an integer") from None
+def _depth_in_common(one: str, other: str) -> int:
+    """Number of folders that contain both paths."""
+    return len(set(Path(one).parents) & set(Path(other).parents))
 
 
-def _choose_band(file: DatasetReader, name: str, band: str) -> int:
-    """Number of the band that is matched."""
-    if file.count == 1 and names_band(Path(name), band):
-        return 1
-    number = find_band(file.descriptions, band)
-    images = [n for n, kind in enumerate(file.colorinterp, 1) if kind != ColorInterp.alpha]
-    if number is None and len(images) == 1 and not band:
-        return images[0]
-    if number is None:
-        raise FolderError(
-            f"{name} has no band {band or 'described as near infrared'} among "
-            f"{list_bands(file.descriptions)}; choose one: --band NUMBER or NAME"
-        )
-    return number
+def _scene_key(path: Path) -> str:
+    """Name of the scene of a file; that of its folder if the name is a band alone."""
+    return scene_name(path.with_name(f"_{path.name}")) or str(path.parent)
 
 
 def _repeated_scenes(scenes: Sequence[SceneFile]) -> list[str]:
     """One fault for all files with the same time and position, which are usually bands."""
-    groups: dict[Any, list[str]] = {}
-    for scene in scenes:
-        extent = (scene.moment, scene.grid.crs, tuple(round(v, 3) for v in scene.grid.boundingbox))
-        groups.setdefault(extent, []).append(scene.name)
-    repeated = [names for names in groups.values() if len(names) > 1]
+    repeated = [[scene.name for scene in group] for group in _by_extent(scenes) if len(group) > 1]
     if not repeated:
         return []
     more = len(repeated) - 1
@@ -286,16 +333,25 @@ def _repeated_scenes(scenes: Sequence[SceneFile]) -> list[str]:
     ]
 
 
-def _deviating_scales(scenes: Sequence[SceneFile]) -> list[str]:
-    """Faults of scenes whose scale or offset differs from that of the source."""
-    if not scenes:
+def _mixed_bands(scenes: Sequence[SceneFile]) -> list[str]:
+    """Faults of files without a near-infrared band among files that have one."""
+    if not any(scene.is_near_infrared for scene in scenes):
         return []
-    counts = Counter((scene.scale, scene.offset) for scene in scenes)
-    common_scaling = counts.most_common(1)[0][0]
     return [
-        f"{scene.name} ({scene.dtype}) has the scale {scene.scale:g} and the offset "
-        f"{scene.offset:g}, most others {common_scaling[0]:g} and {common_scaling[1]:g}; "
-        f"move it to its own folder, or convert it"
+        f"{scene.name} has no band described as near infrared, unlike others; choose the band of "
+        f"all: --band NUMBER"
         for scene in scenes
-        if (scene.scale, scene.offset) != common_scaling
+        if scene.is_near_infrared is False
     ]
+
+
+def _on_one_scale(scenes: list[SceneFile]) -> list[SceneFile]:
+    """Scenes with comparable reflectance; the data type alone suffices only if all share it."""
+    if len({(scene.scale, scene.offset) for scene in scenes}) == 1:
+        return scenes
+    scaled = []
+    for scene in scenes:
+        is_open = scene.scale_assumed and scene.dtype == "uint16"
+        known = landsat_scaling(f"{scene.name} {scene.band_name}") if is_open else None
+        scaled.append(replace(scene, scale=known[0], offset=known[1]) if known else scene)
+    return scaled

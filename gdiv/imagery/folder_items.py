@@ -1,6 +1,7 @@
 """Write the STAC items of a folder of GeoTIFFs, from which a study reads them."""
 
 import math
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -13,8 +14,8 @@ from gdiv.files import read_record, write_json
 from gdiv.imagery.folder import FolderError, SceneFile, describe_files
 from gdiv.imagery.folder_table import short_names
 from gdiv.imagery.grid import grid_crs
-from gdiv.imagery.image_files import CLASSIFICATION
-from gdiv.imagery.items import ALIGNED, BASELINE_IN_NAME
+from gdiv.imagery.image_files import mask_kind
+from gdiv.imagery.items import ALIGNED, BASELINE_IN_NAME, OWN_SCALE
 from gdiv.imagery.placement import box_polygon
 from gdiv.imagery.rasters import open_raster
 
@@ -29,6 +30,9 @@ EXTENSIONS = [
     "https://stac-extensions.github.io/projection/v1.1.0/schema.json",
     "https://stac-extensions.github.io/raster/v1.1.0/schema.json",
 ]
+#: Media type of a file by its ending.
+MEDIA_TYPES = dict.fromkeys((".tif", ".tiff"), "image/tiff; application=geotiff")
+MEDIA_TYPES[".jp2"] = "image/jp2"
 
 
 def write_items(
@@ -58,13 +62,17 @@ def write_items(
     """
     folder = Path(folder)
     scenes = describe_files(folder) if scenes is None else scenes
-    items = [
-        _make_item(scene, name, folder)
-        for scene, name in zip(scenes, short_names(scenes), strict=True)
-    ]
-    if aligned:
-        for item in items:
+    names = short_names(scenes)
+    items = [_make_item(scene, name, folder) for scene, name in zip(scenes, names, strict=True)]
+    counts = Counter(item["id"] for item in items)
+    scales_differ = len({(scene.scale, scene.offset) for scene in scenes}) > 1
+    for item, scene in zip(items, scenes, strict=True):
+        if counts[item["id"]] > 1:  # the times of one netCDF file
+            item["id"] += f"-{scene.moment:%Y%m%dT%H%M%S}"
+        if aligned:
             item["properties"][ALIGNED] = True
+        if scales_differ:
+            item["assets"]["image"][OWN_SCALE] = True
     target = folder / "items.json"
     if target.exists() and read_record(target).get(GENERATOR_KEY) != GENERATOR:
         raise FolderError(
@@ -114,8 +122,11 @@ def _make_item(scene: SceneFile, name: str, folder: Path) -> dict[str, Any]:
     if scene.classification:
         with open_raster(folder / scene.classification) as file:
             grid = GeoBox(file.shape, file.transform, file.crs)
-        kind = CLASSIFICATION.findall(Path(scene.classification).stem)[0].lower()
+            count = file.count if file.driver == "netCDF" else 0
+        kind = mask_kind(scene.classification)
         assets[kind] = _asset(scene.classification, grid) | {"roles": ["data", "cloud"]}
+        if count > 1:  # a time axis, as that of the image
+            assets[kind]["gdiv:band"] = scene.band
     return {
         "type": "Feature",
         "stac_version": STAC_VERSION,
@@ -132,10 +143,9 @@ def _make_item(scene: SceneFile, name: str, folder: Path) -> dict[str, Any]:
 
 def _asset(name: str, grid: GeoBox) -> dict[str, Any]:
     """Link, format and grid of a file inside the folder."""
-    is_jpeg = name.lower().endswith(".jp2")
     return {
         "href": f"./{name}",
-        "type": "image/jp2" if is_jpeg else "image/tiff; application=geotiff",
+        "type": MEDIA_TYPES.get(Path(name).suffix.lower(), "application/octet-stream"),
         "proj:shape": list(grid.shape),
         "proj:transform": list(grid.affine)[:6],
     }

@@ -12,6 +12,7 @@ from odc.geo.geobox import GeoBox
 from pyproj import Transformer
 
 from gdiv.catalog import Glacier
+from gdiv.imagery.limits import check_limit
 from gdiv.imagery.placement import (
     UTM_SOUTH,
     Box,
@@ -23,6 +24,7 @@ from gdiv.imagery.placement import (
 )
 
 __all__ = [
+    "COARSEST",
     "GRID_TOLERANCE",
     "SQUARE_TOLERANCE",
     "false_northing",
@@ -41,6 +43,8 @@ MULTIPLE = 4
 SQUARE_TOLERANCE = 1e-6
 #: Maximum offset between two grids that counts as rounding, in pixels.
 GRID_TOLERANCE = 0.01
+#: Maximum pixel size relative to the grid; coarser pixels do not resolve the grid.
+COARSEST = 1.5
 
 
 def study_grid(
@@ -129,11 +133,22 @@ def grid_of_items(items: list[dict[str, Any]], asset: str, glacier: Glacier) -> 
     ]
     chosen = projected or steps
     step = Counter(step for step, _ in chosen).most_common(1)[0][0]
+    # Coarser scenes are dropped, unless this would lose a year or leave one scene.
+    years = [_year(item) for side, item in chosen if side <= COARSEST * step]
+    if len(years) < 2 or set(years) != {_year(item) for _, item in chosen}:
+        step = max(side for side, _ in chosen)
     first = next(item for side, item in chosen if side == step)
     _, _, left, _, _, top = read_transform(first, asset) or []
     top += false_northing(read_epsg(first), glacier.epsg)
     bbox = _common_box(items, glacier.bbox)
-    return study_grid(bbox, glacier.crs, step, (left, top))
+    grid = study_grid(bbox, glacier.crs, step, (left, top))
+    check_limit("pixels", grid.width * grid.height, f"the box of {glacier.label}")
+    return grid
+
+
+def _year(item: dict[str, Any]) -> str:
+    """Year of an item, as written."""
+    return str(dictionary(item.get("properties")).get("datetime"))[:4]
 
 
 def same_zone(epsg: int | None, other: int | None) -> bool:

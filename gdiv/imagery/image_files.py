@@ -1,44 +1,116 @@
 """Find the images in a folder and the scene classification that belongs to each."""
 
+import os
 import re
+from collections.abc import Iterator
+from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
-from gdiv.imagery.bands import NEAR_INFRARED
+from gdiv.errors import FixableError
+from gdiv.imagery.bands import band_names, has_name
 from gdiv.imagery.dates import date_in_name
 from gdiv.imagery.elevation import TERRAIN_FILE
+from gdiv.imagery.packed import list_members, stored_file
+from gdiv.imagery.rasters import OTHER_DRIVERS
 
 __all__ = [
     "ARCHIVES",
     "CLASSIFICATION",
+    "MASK",
+    "OTHER_BAND",
+    "OTHER_FILE",
     "SUFFIXES",
     "find_classifications",
     "find_images",
+    "mask_kind",
     "names_band",
+    "rank",
     "read_date",
     "scene_name",
+    "sort_files",
 ]
 
 #: Endings of images: GeoTIFF, and the JPEG 2000 of Sentinel-2 products.
 SUFFIXES = (".tif", ".tiff", ".jp2")
 #: Endings of archives, in which products are downloaded.
 ARCHIVES = (".zip", ".tar", ".gz", ".tgz")
+#: Endings of archives and of rasters that are not read in a folder.
+OTHER_ARCHIVES = (".7z", ".rar", ".bz2", ".xz", ".zst")
+OTHER_RASTERS = (".vrt", ".hdf", ".h5", ".he5", ".ntf", ".ecw", ".sid", ".zarr", ".dat", ".bsq")
+#: Endings of files that GDAL reads together with an image or a shapefile.
+SIDECARS = (".msk", ".ovr", ".tfw", ".j2w", ".pgw", ".jgw", ".wld", ".hdr", ".prj", ".dbf", ".shx")
 #: Store that `gdiv pair` and `gdiv run` write beside the GeoTIFFs of its variables.
 RESULT = "velocity.zarr"
 #: Files that are not images: masks of Planet, Sentinel-2, Landsat and HLS.
 MASK_NAME = re.compile(
-    r"(?:^|[_.-])(udm2?|mask|msk|qa|scl|qa_pixel|fmask|clouds?(?!.?free)|cldprb)(?:[_.-]|$)", re.I
+    r"(?:^|[_.-])(udm2?|mask|msk|qa|scl|gm(?=_b\d)|fmask|clouds?(?!.?free)|cldprb)(?:[_.-]|$)", re.I
 )
-#: Name of the classification of Sentinel-2, Landsat and HLS in file names.
-CLASSIFICATION = re.compile(r"[_.-](scl|qa_pixel|fmask)(?:[_.-]|$)", re.I)
-#: Near infrared in the names of Landsat 8 and 9, 4 to 7, and 1 to 3, and of Landsat in HLS.
-LANDSAT_NEAR_INFRARED = re.compile(
-    r"^L[CO]0[89]_.*_B5$|^L[ETM]0[4-7]_.*_B4$|^LM0[1-3]_.*_B7$|^HLS\.L30\..*\.B05$", re.I
+#: Names of scenes from which clouds were removed.
+CLEANED = re.compile(
+    r"clouds?.?(masked|removed)|(?<![a-z])(no|without).?clouds?|mask.applied", re.I
 )
+#: Name of the classification of Sentinel-2, Landsat, HLS and Planet in file names.
+CLASSIFICATION = re.compile(r"[_.-](scl|qa_pixel|fmask|udm2)(?:[_.-]|$)", re.I)
 #: Band in a file name, and all that follows.
 BAND_AND_REST = re.compile(
-    r"(?:_sr)?[_.-](scl|qa_pixel|fmask|nir|red|green|blue|b\d{1,2}a?)(?:[_.-].*)?$", re.I
+    r"(?:_sr)?[_.-](scl|qa_pixel|fmask|udm2|nir|red|green|blue|b\d{1,2}a?)(?:[_.-].*)?$", re.I
 )
+#: Size of the pixels in the names of Sentinel-2 files and folders.
+RESOLUTION = re.compile(r"(?<=[_R])[126]0m\b")
+#: Reasons why a file is not matched.
+MASK = "left out, because the name is that of a mask; rename it if it is a scene"
+OTHER_BAND = "left out: not the band that is matched on its date (see --band)"
+OTHER_FILE = (
+    "not read, unless an option names it; beside the scenes, a study reads dem.tif, NOTE.md and "
+    "files named scenes, stakes, stable or unstable"
+)
+
+
+def sort_files(folder: Path, band: str) -> dict[Path, str]:
+    """Sort all files of a folder into images to match and others.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder or archive, searched with its subfolders and archives.
+    band : str
+        As for `find_images`.
+
+    Returns
+    -------
+    dict of Path to str
+        Reason why each file is not matched, by name; empty for images. The path of a file in an
+        archive is below that of the archive.
+    """
+    fates = dict(sorted(_walk(folder, set()) if folder.is_dir() else _unpack(folder)))
+    moments: dict[tuple[object, ...], list[Path]] = {}
+    for path in [path for path, fate in fates.items() if not fate]:
+        fates[path] = _name_fate(path, folder)
+        if not fates[path]:
+            moments.setdefault((_acquisition(path), rank(path)), []).append(path)
+    for paths in moments.values():
+        fates |= dict.fromkeys(set(paths) - set(_of_band(paths, folder, band)), OTHER_BAND)
+    return fates
+
+
+def rank(path: Path) -> int:
+    """Rank an image among the forms in which a folder may hold the same scene.
+
+    Parameters
+    ----------
+    path : Path
+        Image.
+
+    Returns
+    -------
+    int
+        0 for a plain GeoTIFF or JPEG 2000; more for a cleaned copy, a member of an archive and
+        other formats, in this order.
+    """
+    is_packed = stored_file(path) != path
+    is_cleaned = bool(CLEANED.search(path.stem) and MASK_NAME.search(path.stem))
+    return is_cleaned + 2 * is_packed + 4 * (path.suffix.lower() not in SUFFIXES)
 
 
 def find_images(folder: Path, band: str) -> list[Path]:
@@ -47,24 +119,18 @@ def find_images(folder: Path, band: str) -> list[Path]:
     Parameters
     ----------
     folder : Path
-        Folder.
+        Folder or archive.
     band : str
-        Part of the name of a file or of its folder; near infrared if empty. If any image of a
-        moment has such a name, the others are bands that are not needed. Without a date, this
-        applies to files in one folder whose names differ by the band alone.
+        Name of a band, or part of the name of a file or of its folder; near infrared if empty. If
+        any image of a moment has such a name, the others are bands that are not needed. Without a
+        date, this applies to files in one folder whose names differ by the band alone.
 
     Returns
     -------
     list of Path
         Images without masks and terrain, by name.
     """
-    moments: dict[datetime | tuple[Path, str], list[Path]] = {}
-    for path in _rasters(folder):
-        if not MASK_NAME.search(path.stem) and path != folder / TERRAIN_FILE:
-            # A name may consist of the band alone, such as B08.jp2.
-            undated = (path.parent, BAND_AND_REST.sub("", f"_{path.stem}"))
-            moments.setdefault(read_date(path) or undated, []).append(path)
-    return sorted(path for paths in moments.values() for path in _of_band(paths, folder, band))
+    return [path for path, fate in sort_files(folder, band).items() if not fate]
 
 
 def read_date(path: Path) -> datetime | None:
@@ -86,16 +152,26 @@ def read_date(path: Path) -> datetime | None:
     return next(filter(None, (date_in_name(each.stem) for each in (*products, path))), None)
 
 
+def _acquisition(path: Path) -> object:
+    """Key that the bands of one acquisition share."""
+    with suppress(FixableError):  # a doubtful date is reported when the file is described
+        if date := read_date(path):
+            return date
+    # A name may consist of the band alone, such as B08.jp2.
+    return path.parent, BAND_AND_REST.sub("", f"_{path.stem}")
+
+
 def _of_band(paths: list[Path], folder: Path, band: str) -> list[Path]:
-    """Images of a band among those of one acquisition; all if none has its name."""
-    of_landsat = [path for path in paths if LANDSAT_NEAR_INFRARED.search(path.stem)]
-    if of_landsat and not band:
-        return of_landsat  # its B8 is panchromatic, not near infrared as that of Sentinel-2
-    for name in (band,) if band else NEAR_INFRARED:
-        named = [path for path in paths if names_band(path.relative_to(folder), name)]
-        if named:
-            return named
-    return paths
+    """Images of a band among those of one acquisition, at its finest; all if none has its name."""
+    texts = {path: path.relative_to(folder).with_suffix("").as_posix() for path in paths}
+    places = {
+        path: [has_name(text, name) for name in band_names(band, f"{folder.name}/{text}")]
+        for path, text in texts.items()
+    }
+    named = {path: found.index(True) for path, found in places.items() if any(found)}
+    chosen = [path for path, place in named.items() if place == min(named.values())]
+    finest = {RESOLUTION.sub("", texts[path]): path for path in reversed(chosen)}
+    return list(finest.values()) or paths
 
 
 def find_classifications(folder: Path) -> dict[str, str]:
@@ -111,10 +187,28 @@ def find_classifications(folder: Path) -> dict[str, str]:
     dict of str to str
         Path below the folder of the file with the smallest pixels, by `scene_name`.
     """
-    paths = [path for path in _rasters(folder) if CLASSIFICATION.search(path.stem)]
+    paths = [path for path, fate in sort_files(folder, "").items() if fate == MASK]
+    paths = [path for path in paths if CLASSIFICATION.search(path.stem)]
     return {  # 20 m is sorted before 60 m
         scene_name(path): path.relative_to(folder).as_posix() for path in reversed(paths)
     }
+
+
+def mask_kind(name: str) -> str:
+    """Read the kind of a classification from its name.
+
+    Parameters
+    ----------
+    name : str
+        Path of a file, or name of a variable.
+
+    Returns
+    -------
+    str
+        "scl", "qa_pixel", "fmask" or "udm2"; empty for other names.
+    """
+    found = CLASSIFICATION.search(f"_{Path(name).stem}")
+    return found[1].lower() if found else ""
 
 
 def scene_name(path: Path) -> str:
@@ -158,20 +252,55 @@ def names_band(path: Path, band: str) -> bool:
     >>> names_band(Path("scene_20200803_NIR.tif"), "nir")
     True
     """
-    parts = [part.lower() for part in re.split(r"[/_.-]", path.with_suffix("").as_posix())]
-    return bool(band) and not band.isdigit() and band.lower() in parts
+    text = path.with_suffix("").as_posix()
+    return bool(band) and not band.isdigit() and has_name(text, band_names(band)[0])
 
 
-def _rasters(folder: Path) -> list[Path]:
-    """Files with an image extension in a folder and its subfolders, by name.
+def _walk(folder: Path, visited: set[Path]) -> Iterator[tuple[Path, str]]:
+    """Files below a folder, with the reason if one cannot be read; links are followed once."""
+    visited.add(folder.resolve())
+    for path in sorted(folder.iterdir(), key=lambda each: (each.is_symlink(), each)):
+        if not path.exists():
+            yield path, "left out: a link to a file that does not exist"
+        elif not os.access(path, os.R_OK):
+            yield path, "left out: no permission to read it"
+        elif path.is_dir() and path.suffix != ".zarr":
+            if path.resolve() in visited or path.resolve() in folder.resolve().parents:
+                yield path, "left out: a link to a folder that is searched already, or lies above"
+            else:
+                yield from _walk(path, visited)
+        elif not path.is_file() and not path.is_dir():
+            yield path, OTHER_FILE
+        elif path.suffix.lower() in ARCHIVES and not path.name.startswith("."):
+            yield from _unpack(path)
+        else:
+            yield path, ""
 
-    Results of gdiv, and the hidden files that macOS writes to other disks, are left out.
-    """
-    return sorted(
-        path
-        for path in folder.rglob("*")
-        if path.suffix.lower() in SUFFIXES
-        and path.is_file()
-        and not path.name.startswith(".")
-        and not (path.parent / RESULT / path.stem).exists()
-    )
+
+def _unpack(archive: Path) -> list[tuple[Path, str]]:
+    """Files in an archive that has images; otherwise the archive, with the reason."""
+    try:
+        members = list_members(archive)
+    except OSError as error:
+        return [(archive, f"left out: {error}; download it again")]
+    endings = (*SUFFIXES, *OTHER_DRIVERS, *ARCHIVES, *OTHER_ARCHIVES, *OTHER_RASTERS)
+    has_images = any(path.suffix.lower() in endings for path in members)
+    return [(path, "") for path in members] if has_images else [(archive, OTHER_FILE)]
+
+
+def _name_fate(path: Path, folder: Path) -> str:
+    """Reason not to match a file that follows from its name; empty if there is none."""
+    suffix = path.suffix.lower()
+    if path.name.startswith("."):  # macOS writes such files to other disks
+        return "left out: hidden file"
+    if path.name == RESULT or (path.parent / RESULT / path.stem).exists():
+        return "left out: result of gdiv"
+    if suffix in ARCHIVES + OTHER_ARCHIVES:
+        return "left out until you unpack it; gdiv reads zip and tar archives, but not nested ones"
+    if suffix in OTHER_RASTERS:
+        return "left out: this format is not read in a folder; convert it: rio convert FILE out.tif"
+    if suffix in SIDECARS or path.name.lower().endswith(".aux.xml"):
+        return "part of the file with the same name"
+    if suffix not in (*SUFFIXES, *OTHER_DRIVERS) or path == folder / TERRAIN_FILE:
+        return OTHER_FILE
+    return MASK if MASK_NAME.search(CLEANED.sub("", path.stem)) else ""

@@ -21,6 +21,7 @@ __all__ = [
     "FILLED",
     "MARKS",
     "NOTICE",
+    "OWN_SCALE",
     "PARTS",
     "RESAMPLED",
     "SYNTHETIC",
@@ -39,6 +40,8 @@ SYNTHETIC = "gdiv:synthetic"
 ALIGNED = "gdiv:aligned"
 #: Property that marks an item of another collection, which fills a season; it names the collection.
 FILLED = "gdiv:filled_from"
+#: Field of an asset whose scale and offset may differ from those of the other scenes.
+OWN_SCALE = "gdiv:own_scale"
 #: Fields added to items in memory: further tiles, and a mark for resampled pixels.
 PARTS = "gdiv:parts"
 RESAMPLED = "gdiv:resampled"

@@ -10,6 +10,8 @@ LIMITS = {
     "pixels": (1_000_000_000, "use an outline of a smaller area, or larger pixels"),
     "vertices": (2_000_000, "simplify the shapes, for example with GeoDataFrame.simplify(1)"),
     "items": (50_000, "keep only the items of your area and years"),
+    # Of a file of items; parsing takes about seven times its size in memory.
+    "bytes": (500_000_000, "keep only the items of your area and years"),
     # Sentinel-2 has passed an Alpine glacier about 1,400 times in ten years.
     "scenes": (5_000, "use fewer years or a shorter season"),
     "pairs": (500_000, "use fewer scenes or a narrower interval of days"),
@@ -25,7 +27,7 @@ def check_limit(kind: str, count: int, name: str) -> None:
 
     Parameters
     ----------
-    kind : {"pixels", "vertices", "items", "scenes", "pairs"}
+    kind : {"pixels", "vertices", "items", "bytes", "scenes", "pairs"}
         Things that were counted.
     count : int
         Their number.

@@ -21,6 +21,8 @@ SURROUNDINGS = 2000.0
 #: A pixel counts as water if it is water in at least this fraction of the scenes with data there.
 #: Masks occasionally misclassify shadow as water.
 MIN_WATER_FRACTION = 0.5
+#: Number of vertices up to which an outline never counts as traced.
+MAX_PLAIN = 5000
 
 
 def make_masks(
@@ -64,11 +66,11 @@ def make_masks(
     (84, 20, 54)
     """
     ice = _merge(outlines, grid)
-    stable = ~_rasterize(ice.buffer(margin), grid)
+    stable = ~_rasterize(_widen(ice, margin), grid)
     if ground is not None:
         stable &= _rasterize(_merge(ground, grid), grid)
     if moving is not None:
-        stable &= ~_rasterize(_merge(moving, grid).buffer(margin), grid)
+        stable &= ~_rasterize(_widen(_merge(moving, grid), margin), grid)
     inside = {"long_name": "ice inside the outline", "units": "1"}
     beyond = {"long_name": f"ground at least {margin:.0f} m from the ice", "units": "1"}
     return xr.Dataset(
@@ -140,6 +142,19 @@ def _merge(polygons: gpd.GeoDataFrame, grid: GeoBox) -> shapely.Geometry:
     if polygons.crs is not None:
         polygons = polygons.to_crs(grid_crs(grid).to_wkt())
     return polygons.make_valid().union_all()
+
+
+def _widen(area: shapely.Geometry, margin: float) -> shapely.Geometry:
+    """An area with a margin around it; a traced one as many overlapping polygons."""
+    count = shapely.get_num_coordinates(area)
+    if count < MAX_PLAIN or area.length / count > margin / 20:
+        return area.buffer(margin)
+    # One buffer takes time and memory by the square of the vertices within the margin.
+    rings = map(shapely.get_coordinates, shapely.get_rings(shapely.get_parts(area)))
+    pieces = [ring[n : n + 33] for ring in rings for n in range(0, len(ring) - 1, 32)]
+    return shapely.GeometryCollection(
+        [area, *(shapely.LineString(p).buffer(margin) for p in pieces)]
+    )
 
 
 def _rasterize(geometry: shapely.Geometry, grid: GeoBox) -> Mask:

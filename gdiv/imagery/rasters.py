@@ -1,11 +1,13 @@
 """Open rasters, restricted to the formats in which scenes are delivered."""
 
+import warnings
 from collections import Counter
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from itertools import product
 from pathlib import Path
+from threading import Lock
 from typing import Any
 
 import numpy as np
@@ -13,6 +15,7 @@ import numpy.typing as npt
 import rasterio
 from rasterio.enums import MaskFlags, Resampling
 from rasterio.env import getenv, hasenv
+from rasterio.errors import NotGeoreferencedWarning
 from rasterio.io import DatasetReader
 from stackstac.raster_spec import RasterSpec
 from stackstac.rio_env import LayeredEnv
@@ -20,6 +23,7 @@ from stackstac.rio_reader import AutoParallelRioReader
 
 from gdiv.extras import requires
 from gdiv.files import redacted
+from gdiv.imagery.packed import gdal_name, stored_file
 from gdiv.images.arrays import Mask
 
 __all__ = [
@@ -34,6 +38,21 @@ __all__ = [
 
 #: Supported formats. Others, such as VRT, are text files that make GDAL read any file they name.
 DRIVERS = ["GTiff", "JP2OpenJPEG"]
+#: Further formats of local files, by their endings.
+OTHER_DRIVERS = {
+    ".nc": ["netCDF"],
+    ".nc4": ["netCDF"],
+    ".png": ["PNG"],
+    ".jpg": ["JPEG"],
+    ".jpeg": ["JPEG"],
+    ".img": ["HFA", "ENVI"],
+}
+#: GDAL settings: use all netCDF coordinates as they are stored, and write no file beside archives.
+FORMAT_OPTIONS = {
+    "GDAL_NETCDF_IGNORE_XY_AXIS_NAME_CHECKS": "YES",
+    "GDAL_NETCDF_CONVERT_LAT_180": "NO",
+    "CPL_VSIL_GZIP_WRITE_PROPERTIES": "NO",
+}
 #: Values with which programs fill pixels without data, beside zero.
 FILL_VALUES = (-9999, -99999, -32768, -(2**31), float(np.finfo(np.float32).min))
 #: Side of a corner that has one value if the image has a frame without data, pixels.
@@ -53,6 +72,8 @@ REMOTE_OPTIONS = ALONE | {
 AWS_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 #: GDAL settings for local files. A mask, no-data value or position may be in a file beside them.
 LOCAL_OPTIONS = {"GDAL_DISABLE_READDIR_ON_OPEN": "FALSE"}
+#: Guards the filters of warnings, which threads share.
+_FILTERS = Lock()
 
 
 def is_void(values: npt.NDArray[Any], nodata: float) -> Mask:
@@ -144,13 +165,16 @@ def exact_warp(file: DatasetReader, band: int = 1, void: float = 0) -> dict[str,
 
 
 @contextmanager
-def open_raster(path: str | Path) -> Iterator[DatasetReader]:
-    """Open a GeoTIFF or JPEG 2000.
+def open_raster(path: str | Path, any_format: bool = False) -> Iterator[DatasetReader]:
+    """Open a GeoTIFF or JPEG 2000, or a local file with an ending of `OTHER_DRIVERS`.
 
     Parameters
     ----------
     path : str or Path
-        File, URL, or GDAL's name of a URL with options.
+        File, member of an archive (``a.zip/b.tif``), variable of a netCDF file (``a.nc/B08``), URL,
+        or GDAL's name of a URL with options.
+    any_format : bool, optional
+        True for a file that the user has named, which may have any format that GDAL reads.
 
     Yields
     ------
@@ -163,19 +187,31 @@ def open_raster(path: str | Path) -> Iterator[DatasetReader]:
         If the file cannot be opened, or has another format.
     """
     text = str(path)
-    if text.startswith(("https://", "http://")):
-        text = f"/vsicurl/{text}"
-    remote = text.startswith(("/vsicurl", "s3://"))
+    remote = text.startswith(("https://", "http://", "/vsicurl", "s3://"))
     # Settings of the caller, or those that another package or a local file left in the thread.
     settings = getenv() if hasenv() else {}
     # rasterio adds the user's keys to the settings, but refuses them as arguments.
     settings = {key: value for key, value in settings.items() if key not in AWS_KEYS}
-    options = REMOTE_OPTIONS | settings | ALONE if remote else {}
-    with (
-        rasterio.Env(**options),
-        DatasetReader(text, driver=DRIVERS, sharing=False) as opened,
-    ):
-        yield opened
+    options = REMOTE_OPTIONS | settings | ALONE if remote else LOCAL_OPTIONS | FORMAT_OPTIONS
+    drivers = DRIVERS
+    if not remote:
+        endings = (Path(text).suffix, stored_file(Path(text)).suffix)
+        drivers = DRIVERS + [name for end in endings for name in OTHER_DRIVERS.get(end.lower(), [])]
+        text = gdal_name(text)
+    elif text.startswith("http") and not any_format:
+        text = f"/vsicurl/{text}"
+    with rasterio.Env(**({} if remote and any_format else options)):
+        with _without_position_warning() if "netCDF" in drivers else nullcontext():
+            file = rasterio.open(text) if any_format else DatasetReader(text, drivers, False)
+        with file:
+            yield file
+
+
+@contextmanager
+def _without_position_warning() -> Iterator[None]:
+    """Ignore that a netCDF file has no position; only its images have one."""
+    with _FILTERS, warnings.catch_warnings(action="ignore", category=NotGeoreferencedWarning):
+        yield
 
 
 class GuardedReader(AutoParallelRioReader):

@@ -11,16 +11,15 @@ from affine import Affine
 from odc.geo.crs import CRS
 from odc.geo.geobox import GeoBox
 
-from gdiv.imagery.grid import GRID_TOLERANCE, false_northing, grid_crs, same_zone
-from gdiv.imagery.pixel_checks import crs_name
+from gdiv.imagery.grid import COARSEST, GRID_TOLERANCE, false_northing, grid_crs
+from gdiv.imagery.layers import file_grid, same_projection
+from gdiv.imagery.pixel_checks import GridError, crs_name, metric_grid
 from gdiv.imagery.placement import read_epsg, read_transform
 from gdiv.imagery.rasters import open_raster
 
-__all__ = ["PixelError", "describe_difference", "locate_pixels"]
+__all__ = ["PixelError", "describe_difference", "locate_pixels", "read_grid"]
 
-#: Maximum pixel size relative to the grid; coarser pixels do not resolve the grid.
-COARSEST = 1.5
-#: Minimum relative size; cubic resampling would alias finer pixels.
+#: Minimum pixel size relative to the grid; cubic resampling would alias finer pixels.
 FINEST = 1 / 8
 
 
@@ -50,30 +49,50 @@ def locate_pixels(item: dict[str, Any], asset: str) -> tuple[CRS | None, Affine 
     """
     link = str(item["assets"][asset]["href"])
     if "://" not in link:
-        return _locate_in_file(link)
+        grid = read_grid(link)
+        return grid.crs, grid.affine
     numbers = read_transform(item, asset)
     epsg = read_epsg(item)
     definition = epsg or item["properties"].get("proj:wkt2")
     return CRS(definition) if definition else None, Affine(*numbers) if numbers else None
 
 
-def _locate_in_file(path: str) -> tuple[CRS, Affine]:
-    """CRS and transform of a file that can be matched."""
+def read_grid(path: str) -> GeoBox:
+    """Read the grid of a local file that can be matched.
+
+    Parameters
+    ----------
+    path : str
+        File, as for `gdiv.imagery.rasters.open_raster`.
+
+    Returns
+    -------
+    odc.geo.geobox.GeoBox
+        Its grid.
+
+    Raises
+    ------
+    PixelError
+        If the file cannot be read, has no position or contains complex numbers.
+    """
     try:
         with open_raster(path) as file:
-            crs, transform, dtype = file.crs, file.transform, file.dtypes[0]
+            if file.crs is None and file.driver != "netCDF":
+                raise PixelError("its file has no CRS")
+            if file.count and file.dtypes[0].startswith("complex"):
+                raise PixelError("its file contains complex numbers")
+            return file_grid(file, "its file")
+    except GridError as error:
+        raise PixelError(str(error)) from None
     except rasterio.errors.RasterioIOError:
         raise PixelError(
             "could not be read: the file is missing, or is neither GeoTIFF nor JPEG 2000"
         ) from None
-    if crs is None:
-        raise PixelError("its file has no CRS")
-    if dtype.startswith("complex"):
-        raise PixelError("its file contains complex numbers")
-    return CRS(crs), transform
 
 
-def describe_difference(crs: CRS | None, transform: Affine | None, grid: GeoBox) -> str:
+def describe_difference(
+    crs: CRS | None, transform: Affine | None, grid: GeoBox, any_size: bool = False
+) -> str:
     """Describe how pixels differ from those of a grid.
 
     Parameters
@@ -84,6 +103,8 @@ def describe_difference(crs: CRS | None, transform: Affine | None, grid: GeoBox)
         Their transform.
     grid : odc.geo.geobox.GeoBox
         Grid with a CRS.
+    any_size : bool, optional
+        True to accept pixels of any size.
 
     Returns
     -------
@@ -108,31 +129,29 @@ def describe_difference(crs: CRS | None, transform: Affine | None, grid: GeoBox)
     """
     here = grid_crs(grid)
     step = grid.affine.a
-    size = None if transform is None else float(np.sqrt(abs(transform.determinant)))
-    if crs is not None and not _same_projection(crs, here):
-        if crs.projected and size is not None:
-            _check_size(size, step)
-        return f"pixels of {crs_name(GeoBox((1, 1), Affine.identity(), crs))}"
-    if crs is None or transform is None or size is None:
+    if crs is None:
         return ""
-    _check_size(size, step)
+    if transform is not None and crs.projected and not any_size:
+        _check_size(metric_grid(GeoBox((1, 1), transform, crs)).affine.a, step)
+    if not same_projection(crs, here):
+        return f"pixels of {crs_name(GeoBox((1, 1), Affine.identity(), crs))}"
+    if transform is None:
+        return ""
     shape = (transform.a, transform.b, transform.d, transform.e)
     if not np.allclose(
         shape, (step, 0.0, 0.0, -step), rtol=0, atol=GRID_TOLERANCE * step / max(grid.shape)
     ):
-        other_size = abs(size / step - 1) > GRID_TOLERANCE
-        return f"pixels of {size:g} m" if other_size else "rotated pixels"
+        sides = np.hypot(shape[:2], shape[2:])
+        drift = GRID_TOLERANCE / (1 if transform.b or transform.d else max(grid.shape))
+        if np.allclose(sides, step, rtol=drift):
+            return "rotated pixels"
+        return f"pixels of {' x '.join(dict.fromkeys(f'{side:g}' for side in sides))} m"
     top = transform.f + false_northing(crs.epsg, here.epsg)
     right, below = ((transform.c - grid.affine.c) / step, (grid.affine.f - top) / step)
     east, south = (shift - round(shift) for shift in (right, below))
     if max(abs(east), abs(south)) > GRID_TOLERANCE:
         return f"pixels {east:.2f} px east and {south:.2f} px south of the grid"
     return ""
-
-
-def _same_projection(one: CRS, other: CRS) -> bool:
-    """Check whether two projections are equal, by their codes or definitions."""
-    return one == other or same_zone(one.epsg, other.epsg) or one.proj.equals(other.proj)
 
 
 def _check_size(size: float, step: float) -> None:

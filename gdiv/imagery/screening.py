@@ -5,6 +5,8 @@ Each step sets a reason on the scenes that it drops, and skips scenes that alrea
 
 import os
 import re
+from bisect import bisect_left
+from collections import Counter
 from dataclasses import dataclass, field
 from datetime import date
 from pathlib import Path
@@ -241,7 +243,9 @@ def group_acquisitions(candidates: list[Candidate]) -> list[list[Candidate]]:
     """
     groups: list[list[Candidate]] = []
     for candidate in sorted(candidates, key=lambda each: each.scene.moment):
-        for group in groups:
+        earliest = candidate.scene.moment.timestamp() - SAME_PASS
+        start = bisect_left(groups, earliest, key=lambda group: group[0].scene.moment.timestamp())
+        for group in groups[start:]:
             if _same_acquisition(group[0].scene, candidate.scene):
                 group.append(candidate)
                 break
@@ -287,16 +291,12 @@ def drop_without_partner(candidates: list[Candidate], glacier: Glacier) -> None:
     if rule == "paper":
         return
     usable = [candidate for candidate in candidates if not candidate.reason]
+    in_orbit = Counter(each.scene.orbit for each in usable)
+    in_year = Counter((each.scene.orbit, each.season_year) for each in usable)
     for candidate in usable:
         orbit = candidate.scene.orbit
-        partners = [
-            other
-            for other in usable
-            if other is not candidate
-            and other.scene.orbit == orbit
-            and (rule != "annual" or other.season_year != candidate.season_year)
-        ]
-        if not partners:
+        unsuited = in_year[orbit, candidate.season_year] if rule == "annual" else 1
+        if in_orbit[orbit] == unsuited:
             of_orbit = "" if orbit is None else f" of orbit {orbit}"
             in_season = " from another season" if rule == "annual" else ""
             candidate.reason = f"no partner: no other usable scene{of_orbit}{in_season}"

@@ -1,28 +1,42 @@
-"""One image from a file, a DataArray or an array, on a grid of square pixels in metres."""
+"""One image of a pair, from a file, a product, a DataArray or an array."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, TypeAlias, cast
+from typing import Any, NamedTuple, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
-import odc.geo.xr
-import rasterio
-import rioxarray
+import odc.geo.xr  # noqa: F401  (registers .odc)
+import pandas as pd
+import rioxarray  # noqa: F401  (registers .rio)
 import xarray as xr
 from affine import Affine
 from odc.geo.geobox import GeoBox
-from rasterio.enums import ColorInterp
 
-from gdiv.imagery.bands import find_band, list_bands
+from gdiv.imagery.axes import check_axis, with_named_axes
+from gdiv.imagery.file_bands import open_band
 from gdiv.imagery.grid import pixel_centres
-from gdiv.imagery.image_files import ARCHIVES, SUFFIXES, find_images
-from gdiv.imagery.pair_orbits import orbit_in_tags
-from gdiv.imagery.pixel_checks import PairError, check_control, check_pixels, check_values
+from gdiv.imagery.image_files import ARCHIVES, SUFFIXES, find_images, rank, read_date
+from gdiv.imagery.layers import Layer, Window, file_layer, place_image
+from gdiv.imagery.limits import check_limit
+from gdiv.imagery.packed import list_members
+from gdiv.imagery.pair_orbits import find_orbit, orbit_in_tags
+from gdiv.imagery.pixel_checks import PairError, metric_grid
 from gdiv.imagery.projection import without_cf_notes
-from gdiv.imagery.rasters import find_fill, is_void
+from gdiv.imagery.rasters import FILL_VALUES, find_fill
 from gdiv.images.arrays import as_image
 
-__all__ = ["NEAR_INFRARED", "ORBIT", "SYNTHETIC_MARK", "PairError", "Picture", "open_image"]
+__all__ = [
+    "NEAR_INFRARED",
+    "ORBIT",
+    "SYNTHETIC_MARK",
+    "PairError",
+    "PairImage",
+    "Picture",
+    "open_image",
+    "open_lazily",
+]
 
 #: Attribute of an image from a file of several bands: whether a description chose the band.
 NEAR_INFRARED = "near_infrared"
@@ -30,15 +44,51 @@ NEAR_INFRARED = "near_infrared"
 ORBIT = "orbit"
 #: Attribute, and tag of a file in capitals, that marks images that were rendered, not acquired.
 SYNTHETIC_MARK = "synthetic"
-#: Maximum difference from the identity of a transform that gives positions in pixels.
-PIXEL_POSITIONS = 0.51
-#: Maximum distance of a coordinate of a DataArray from an even grid, pixels.
-MAX_UNEVENNESS = 0.1
+#: Maximum number of pixels of a lazy array that is computed whole, which avoids repeated work.
+MAX_EAGER = 4096**2
 #: Types of images that a user may pass.
 Picture: TypeAlias = str | Path | xr.DataArray | npt.NDArray[Any]
 
 
-@without_cf_notes()
+class PairImage(NamedTuple):
+    """Image whose pixels have not been read.
+
+    Attributes
+    ----------
+    name : str
+        Name for messages.
+    layer : gdiv.imagery.layers.Layer
+        Its pixels.
+    attrs : dict
+        Attributes, as from `open_image`.
+    dated : path or array
+        The form of the image that states its date, if any does.
+    """
+
+    name: str
+    layer: Layer
+    attrs: dict[str, Any]
+    dated: Picture
+
+    def to_xarray(self, grid: GeoBox) -> xr.DataArray:
+        """Read the pixels on a grid.
+
+        Parameters
+        ----------
+        grid : odc.geo.geobox.GeoBox
+            Grid.
+
+        Returns
+        -------
+        xarray.DataArray
+            float32 ``(y, x)`` with the CRS.
+        """
+        check_limit("pixels", grid.width * grid.height, f"the area to match in {self.name}")
+        image = xr.DataArray(self.layer.on_grid(grid), pixel_centres(grid), ("y", "x"))
+        with without_cf_notes():
+            return image.rio.write_crs(str(grid.crs))
+
+
 def open_image(
     image: Picture | Any, band: int | str | None, nodata: float | None, geobox: GeoBox | None
 ) -> xr.DataArray:
@@ -47,7 +97,7 @@ def open_image(
     Parameters
     ----------
     image : path, xarray.DataArray or array-like
-        Image, north up or south up, or the folder of a product.
+        Image on any grid, or the folder or archive of a product.
     band : int, str or None
         Number of the band of a file, from 1, or its description; None for near infrared if a
         description says so, otherwise the first.
@@ -60,149 +110,180 @@ def open_image(
     Returns
     -------
     xarray.DataArray
-        Image with y descending. The attribute ``near_infrared`` is False if a file has several
-        bands and no description chose one, None if there was no choice. The attribute
-        ``synthetic`` is "true" if the image has one, and ``orbit`` is that of its tags.
+        Image on square, north-up pixels in metres. The attribute ``near_infrared`` is False if a
+        file has several bands and no description chose one, None if there was no choice. The
+        attribute ``synthetic`` is "true" if the image has one; ``orbit`` is its orbit or None.
 
     Raises
     ------
     PairError
         If the image cannot be read, or its grid cannot be used.
     """
-    if isinstance(image, str | Path) and Path(image).is_dir():
-        image = _file_of_product(Path(image), band)
-        band = None
-    if isinstance(image, np.ndarray):
-        name = "the array"
-        opened = _from_array(image, geobox)
-    elif isinstance(image, xr.DataArray):
-        name = "the DataArray"
-        opened = image.squeeze(drop=True)
-    elif isinstance(image, xr.Dataset):
-        raise PairError("a Dataset has several variables; choose one, such as dataset['nir']")
-    elif not isinstance(image, str | Path):
-        # A Dask array would lose its mask if converted directly.
-        array = image.compute() if hasattr(image, "compute") else np.asarray(image)
-        return open_image(array, band, nodata, geobox)
-    else:
-        name = Path(image).name
-        opened = _from_file(str(image), band, masked=nodata is None)
-    if opened.ndim != 2:
-        raise PairError(f"{name} has the dimensions {opened.dims}; select one band, (y, x)")
-    if min(opened.shape) < 2:
-        raise PairError(f"{name} has only one row or column of pixels")
-    opened = _north_up(opened, name)
-    stored = opened.values  # read once, as a lazy image is computed by each access
-    try:
-        values = as_image(stored).astype(np.float32)
-    except ValueError as error:
-        raise PairError(f"{name} cannot be matched: {error}") from None
-    if nodata is None:
-        fill = find_fill(stored.__getitem__, stored.shape)
-        void = is_void(stored, opened.rio.nodata or 0) | (stored == fill)
-    else:
-        void = stored == nodata
-    values[void] = np.nan
-    data = xr.DataArray(values, dims=("y", "x"), coords={"y": opened.y, "x": opened.x})
-    scalars = {key: c.values for key, c in getattr(image, "coords", {}).items() if not c.ndim}
-    orbit = orbit_in_tags(opened.attrs | scalars)  # stackstac keeps properties as coordinates
-    data.attrs = {NEAR_INFRARED: opened.attrs.get(NEAR_INFRARED), ORBIT: orbit}
-    if SYNTHETIC_MARK in opened.attrs or SYNTHETIC_MARK.upper() in opened.attrs:
-        data.attrs[SYNTHETIC_MARK] = "true"
-    return data.rio.write_crs(opened.rio.crs)
+    with open_lazily(image, band, nodata, geobox) as opened:
+        grid = metric_grid(opened.layer.grid, opened.name)
+        return opened.to_xarray(grid).assign_attrs(opened.attrs)
 
 
-def _file_of_product(folder: Path, band: int | str | None) -> Path:
-    """Image of a band in the folder of a product, such as ``.SAFE``."""
-    found = find_images(folder, "" if band is None else str(band))
+@contextmanager
+def open_lazily(
+    image: Picture | Any,
+    band: int | str | None,
+    nodata: float | None,
+    geobox: GeoBox | None,
+    date: pd.Timestamp | None = None,
+) -> Iterator[PairImage]:
+    """Open an image without reading its pixels.
+
+    Parameters
+    ----------
+    image, band, nodata, geobox : Any
+        As for `open_image`.
+    date : pandas.Timestamp, optional
+        Date that is chosen from a time axis.
+
+    Yields
+    ------
+    PairImage
+        The image.
+    """
+    if not isinstance(image, str | Path):
+        yield _from_array(image, nodata, geobox, date)
+        return
+    wanted = "" if band is None else str(band)
+    link, name = str(image), Path(image).name
+    is_packed = Path(image).is_file() and Path(image).suffix.lower() in ARCHIVES
+    if is_packed or Path(image).is_dir():
+        path = _file_of_product(Path(image), wanted)
+        link, name = str(path), path.relative_to(Path(image).parent).as_posix()
+    with open_band(link, name, wanted, any_format=True) as chosen:
+        time, number = list(chosen.numbers.items())[_choose_time(list(chosen.numbers), date, name)]
+        layer = file_layer(chosen.file, number, name, [], masked=nodata is None)
+        tags = chosen.file.tags(number) | chosen.file.tags()
+        attrs = _attributes(image, tags) | {NEAR_INFRARED: chosen.is_near_infrared}
+        attrs[ORBIT] = attrs[ORBIT] or find_orbit(link, None)
+        dated = link if is_packed and not read_date(Path(image)) else image
+        timed = dated if time is None else xr.DataArray(0, {"time": time})
+        yield PairImage(Path(name).name, _without_voids(layer, nodata), attrs, timed)
+
+
+def _file_of_product(product: Path, band: str) -> Path:
+    """Image of a band in the folder or archive of a product, such as ``.SAFE``."""
+    if product.is_file():
+        try:
+            list_members(product)
+        except OSError as error:
+            raise PairError(f"{product} cannot be read: {error}; download it again") from None
+    found = find_images(product, band)
+    found = [path for path in found if rank(path) == min(map(rank, found))]
     if not found:
-        raise PairError(f"{folder} contains no GeoTIFF or JPEG 2000 ({', '.join(SUFFIXES)})")
+        raise PairError(f"{product} contains no GeoTIFF or JPEG 2000 ({', '.join(SUFFIXES)})")
     if len(found) > 1:
         raise PairError(
-            f"{folder} contains {len(found)} images that may be matched, such as "
-            f"{found[0].name} and {found[1].name}; pass one of them"
+            f"{product} contains {len(found)} images that may be matched, such as "
+            f"{found[0]} and {found[1]}; pass one of them, or choose a band: --band NAME"
         )
     return found[0]
 
 
-def _from_array(image: npt.NDArray[Any], geobox: GeoBox | None) -> xr.DataArray:
-    """NumPy array on a GeoBox."""
-    if geobox is None:
+def _choose_time(times: Any, date: pd.Timestamp | None, name: str) -> int:
+    """Index of the only time, or of the nearest one on the day of a date."""
+    if len(times) == 1:
+        return 0
+    index = pd.DatetimeIndex(times)
+    if date is None or date.normalize() not in index.normalize():
+        days = ", ".join(index.strftime("%Y-%m-%d")[:10]) + (", ..." if len(index) > 10 else "")
+        raise PairError(
+            f"{name} has {len(index)} times ({days}); choose two of them with dates=(..., ...), or "
+            f"--dates DATE DATE"
+        )
+    on_day = np.flatnonzero(index.normalize() == date.normalize())
+    return int(on_day[np.argmin(abs(index[on_day] - date))])
+
+
+def _attributes(image: Any, tags: dict[Any, Any]) -> dict[str, Any]:
+    """Orbit of an image, and its mark if it is synthetic."""
+    is_synthetic = SYNTHETIC_MARK in tags or SYNTHETIC_MARK.upper() in tags
+    attrs = {NEAR_INFRARED: None, ORBIT: find_orbit(image, orbit_in_tags(tags))}
+    return attrs | ({SYNTHETIC_MARK: "true"} if is_synthetic else {})
+
+
+def _without_voids(layer: Layer, nodata: float | None) -> Layer:
+    """Layer with NaN for the given value, or else for zero, fill values and that of a frame."""
+    voids = [nodata]
+    if nodata is None:
+        voids = [0, *FILL_VALUES, find_fill(layer.read, layer.grid.shape.yx)]
+
+    def read(window: Window) -> npt.NDArray[np.float32]:
+        values = layer.read(window)
+        values[np.isin(values, np.array(voids, np.float32)) | np.isinf(values)] = np.nan
+        return values
+
+    return Layer(layer.grid, read)
+
+
+def _from_array(
+    image: Any, nodata: float | None, geobox: GeoBox | None, date: pd.Timestamp | None
+) -> PairImage:
+    """Image of a DataArray, or of any other array on a GeoBox."""
+    if isinstance(image, xr.Dataset):
+        raise PairError("a Dataset has several variables; choose one, such as dataset['nir']")
+    tags = {}
+    pixels: Any
+    if isinstance(image, xr.DataArray):
+        name = "the DataArray"
+        for axis in [dim for dim in image.dims if image[dim].dtype.kind == "M"]:
+            image = image.isel({axis: _choose_time(image[axis].values, date, name)})
+            image = image.assign_coords(time=image[axis].values)
+        # stackstac keeps properties as coordinates.
+        tags = image.attrs | {key: c.values for key, c in image.coords.items() if c.size == 1}
+        pixels, grid = _placed(image.squeeze(drop=True), name)
+    elif geobox is None:
         raise PairError("arrays need a grid: open_pair(..., geobox=odc.geo.geobox.GeoBox(...))")
-    if image.shape != tuple(geobox.shape):
-        raise PairError(f"shape {image.shape} of the array must be {tuple(geobox.shape)} (GeoBox)")
-    return odc.geo.xr.wrap_xr(image, geobox)
+    else:
+        name = "the array"
+        pixels = image if hasattr(image, "shape") else np.asarray(image)
+        if tuple(pixels.shape) != geobox.shape.yx:
+            raise PairError(f"shape {pixels.shape} of the array must be {geobox.shape.yx} (GeoBox)")
+        grid = place_image(geobox.shape.yx, geobox.crs, geobox.affine, name)
+    if hasattr(pixels, "compute") and pixels.size <= MAX_EAGER:
+        pixels = pixels.compute()
+
+    def read(window: Window) -> npt.NDArray[np.float32]:
+        try:
+            return as_image(pixels[window]).astype(np.float32)
+        except ValueError as error:
+            raise PairError(f"{name} cannot be matched: {error}") from None
+
+    layer = _without_voids(Layer(grid, read), nodata)
+    return PairImage(name, layer, _attributes(None, tags), image)
 
 
-def _from_file(path: str, band: int | str | None, masked: bool) -> xr.DataArray:
-    """One band of a raster file, in memory; `masked` applies its no-data value and its mask."""
-    name = Path(path).name
-    try:
-        with rasterio.open(path) as file:
-            if not file.count:
-                raise PairError(f"{path} contains several rasters; name one of its subdatasets")
-            number = find_band(file.descriptions, "" if band is None else str(band))
-            if number is None and band is not None:
-                raise PairError(
-                    f"{name} has no band {band} among {list_bands(file.descriptions)}; choose one "
-                    f"by its number or name"
-                )
-            check_values(file, number or 1, name)
-            check_control(file, name)
-            # Coordinates follow from the transform, which may be rotated.
-            opened = rioxarray.open_rasterio(file, masked=masked, parse_coordinates=False)
-            chosen = cast(xr.DataArray, opened).sel(band=number or 1, drop=True).load()
-            images = [kind for kind in file.colorinterp if kind != ColorInterp.alpha]
-            if band is None and len(images) > 1:
-                chosen.attrs[NEAR_INFRARED] = number is not None
-            return chosen
-    except rasterio.errors.RasterioIOError as error:
-        packed = Path(path).suffix.lower() in ARCHIVES
-        reason = "it is an archive; unpack it first" if packed else error.__cause__ or error
-        raise PairError(f"{path} cannot be read: {reason}") from None
-
-
-def _north_up(opened: xr.DataArray, name: str) -> xr.DataArray:
-    """Image with the dimensions ``(y, x)``, y descending."""
-    geobox = opened.odc.geobox
-    if opened.rio.crs is None:
-        raise PairError(
-            f"{name} has no CRS; assign one: gdal_edit.py -a_srs EPSG:326NN file.tif, "
-            f"or image.rio.write_crs(32632) for a DataArray"
-        )
+@without_cf_notes()
+def _placed(image: xr.DataArray, name: str) -> tuple[xr.DataArray, GeoBox]:
+    """Image with the dimensions ``(y, x)``, and its grid."""
+    if image.ndim != 2:
+        raise PairError(f"{name} has the dimensions {image.dims}; select one band, (y, x)")
+    image = with_named_axes(image, name)
+    crs = image.rio.crs
+    if crs is not None:
+        image = image.rio.write_crs(crs)
+    geobox = image.odc.geobox
     if geobox is not None and not isinstance(geobox, GeoBox):
-        raise PairError(f"{name} has only ground control points; warp it: gdalwarp in.tif out.tif")
-    if geobox is None or geobox.affine.almost_equals(Affine.identity(), PIXEL_POSITIONS):
-        raise PairError(
-            f"{name} has a CRS but no positions in metres; assign them: gdal_edit.py -a_ullr "
-            f"LEFT TOP RIGHT BOTTOM file.tif, or the coordinates x and y to a DataArray"
-        )
-    check_pixels(geobox.flipy() if geobox.affine.e > 0 else geobox, name)
-    _check_units(opened, name)
-    opened = opened.transpose(*opened.odc.spatial_dims)
-    opened = opened.rename(dict(zip(opened.dims, ("y", "x"), strict=True)))
-    even = pixel_centres(geobox)
-    if not {"y", "x"} <= set(opened.coords):
-        # rioxarray.open_rasterio(..., parse_coordinates=False) gives the transform alone.
-        opened = opened.assign_coords(even)
-    tolerance = MAX_UNEVENNESS * abs(geobox.affine.a)
-    if not all(np.allclose(opened[axis], even[axis], rtol=0, atol=tolerance) for axis in even):
-        raise PairError(
-            f"the coordinates of {name} are not evenly spaced; fill its gaps, for example with "
-            f"reindex"
-        )
-    return opened.isel(y=slice(None, None, -1)) if geobox.affine.e > 0 else opened
+        raise PairError(f"{name} has only ground control points; warp it: image.rio.reproject(CRS)")
+    transform = None if geobox is None else geobox.affine
+    if "xc" in image.coords and "yc" in image.coords and "x" not in image.coords:
+        transform = _rotated_transform(image)
+    grid = place_image(image.shape, crs, transform, name)
+    if not grid.affine.b and not grid.affine.d:
+        for axis, even in zip(("y", "x"), grid.coordinates.values(), strict=True):
+            if axis in image.coords:
+                check_axis(image[axis], even.values, image[axis].attrs.get("units", ""), crs, name)
+    return image, grid
 
 
-def _check_units(opened: xr.DataArray, name: str) -> None:
-    """Raise an error if the coordinates are not in metres, the unit of the CRS."""
-    for axis in opened.odc.spatial_dims:
-        attributes = opened[axis].attrs
-        # GDAL states the unit of a NetCDF file in an attribute of the image.
-        unit = str(attributes.get("units") or opened.attrs.get(f"{axis}#units") or "m")
-        if unit != "m" and not unit.lower().startswith("met"):
-            raise PairError(
-                f"the coordinates of {name} are in {unit}, but its CRS is in metres; correct "
-                f"them, from km with image.assign_coords(x=1000 * image.x.values, "
-                f"y=1000 * image.y.values)"
-            )
+def _rotated_transform(image: xr.DataArray) -> Affine:
+    """Transform from rioxarray's coordinates of rotated pixels; the stored one ignores cropping."""
+    centres = np.stack([image.xc[:2, :2], image.yc[:2, :2]])
+    first = centres[:, 0, 0]
+    matrix = np.column_stack([centres[:, 0, 1] - first, centres[:, 1, 0] - first, first])
+    return Affine(*matrix.ravel()) @ Affine.translation(-0.5, -0.5)

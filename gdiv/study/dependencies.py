@@ -10,10 +10,12 @@ import json
 from pathlib import Path
 from typing import Any
 
-from gdiv.files import Location, read_text
+from gdiv.files import Location
 from gdiv.imagery.downloads import outline_addresses
 from gdiv.imagery.elevation import TERRAIN_FILE
+from gdiv.imagery.file_source import read_collection
 from gdiv.imagery.links import local_path
+from gdiv.imagery.packed import stored_file
 from gdiv.imagery.placement import dictionary
 from gdiv.installation import shipped_path
 from gdiv.study.claims import read_claims
@@ -220,7 +222,7 @@ def hash_content(path: Path) -> str:
 def _image_states(items: Path) -> list[list[Any]]:
     """Link, name, size and modification time of the local files of an ItemCollection."""
     try:
-        features = json.loads(read_text(items))["features"]
+        features = read_collection(items)["features"]
         listed = [dictionary(dictionary(item).get("assets")) for item in features]
     except (OSError, ValueError, TypeError, KeyError, RecursionError):
         return []  # not a collection; the notebook that reads it raises the error
@@ -230,7 +232,7 @@ def _image_states(items: Path) -> list[list[Any]]:
     for link in sorted(links):
         if "://" in link and not link.startswith("file://"):
             continue
-        path = local_path(link, items.parent)
+        path = stored_file(local_path(link, items.parent))
         for file in _with_companions(path):
             state = file.stat()
             states.append([link, file.name, state.st_size, state.st_mtime_ns])

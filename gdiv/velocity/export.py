@@ -25,6 +25,7 @@ __all__ = [
 #: Attributes repeated in every file.
 REPEATED_ATTRIBUTES = (
     "title", "description", "synthetic", "source", "licence", "date_start", "date_end", "matcher",
+    "resampled",
 )  # fmt: skip
 #: TIFF tags of attributes; other attributes become tags of the same name.
 TIFF_TAGS = {

@@ -148,8 +148,9 @@ def velocity_from_pair(
     spacing = abs(float(pair.x[1] - pair.x[0]))  # the attribute is outdated in a coarsened pair
     factor = spacing / _years_between(pair) / pair.map_scale.values
     components = {
-        "vx": match.u * factor,
-        "vy": -match.v * factor,  # rows increase southwards
+        # Rows increase southwards, unless the pair was sorted by y.
+        "vx": match.u * factor * np.sign(float(pair.x[1] - pair.x[0])),
+        "vy": match.v * factor * np.sign(float(pair.y[1] - pair.y[0])),
         "vx_error": match.sigma_u * factor,
         "vy_error": match.sigma_v * factor,
     }
@@ -173,6 +174,7 @@ def velocity_from_pair(
         "shift_spread": float(shift["shift_spread"]),
         "registration_blocks": int(shift["blocks"]),
         "relative_orbits": orbits,
+        **({"resampled": pair.attrs["resampled"]} if "resampled" in pair.attrs else {}),
         **(MARKS if SYNTHETIC_MARK in pair.attrs else {}),
     }
     return with_crs(_with_attributes(velocity), pair.attrs["crs"])

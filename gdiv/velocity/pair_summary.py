@@ -97,6 +97,7 @@ def summarise_pair(pair: xr.Dataset, velocity: xr.Dataset) -> dict[str, Any]:
         "registration_shift": [velocity.attrs["shift_x"], velocity.attrs["shift_y"]],
         "registration_blocks": velocity.attrs["registration_blocks"],
         "relative_orbits": velocity.attrs.get("relative_orbits", "unknown unknown").split(),
+        **({"resampled": velocity.attrs["resampled"]} if "resampled" in velocity.attrs else {}),
         "flagged": share_flagged(velocity),
         **{name: float(v) if np.isfinite(v) else None for name, v in values.items()},
         "units": dict(UNITS),

@@ -233,11 +233,15 @@ def scene_provenance(
     -------
     dict
         ``scenes`` in order of date, their ``processing_baselines`` and ``relative_orbits`` in the
-        same order, ``matcher``, ``matcher_options`` and ``network``.
+        same order, ``matcher``, ``matcher_options`` and ``network``; ``resampled`` lists the
+        scenes that were resampled to the grid, if any were.
     """
     used = scenes[scenes.id.isin({*pairs.reference, *pairs.secondary})].sort_values("date")
     orbits = used.orbit.map("{:.0f}".format).where(used.orbit.notna(), "unknown")
+    reasons = zip(used.id, used.get("resampled", []), strict=False)
+    resampled = "; ".join(f"{name} ({why})" for name, why in reasons if why and pd.notna(why))
     return {
+        **({"resampled": resampled} if resampled else {}),
         "scenes": " ".join(used.id),
         "processing_baselines": " ".join(used.baseline.fillna("unknown")),
         "relative_orbits": " ".join(orbits),

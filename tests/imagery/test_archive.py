@@ -160,8 +160,8 @@ def test_local_images_are_located_by_their_files(glacier, twin, twin_folder, tmp
 
 def test_images_of_other_seasons_are_not_opened(twin, glacier, monkeypatch):
     """Each would take time on a network drive."""
-    locate = Mock(return_value=(None, None))
-    monkeypatch.setattr(archive, "locate_pixels", locate)
+    locate = Mock(return_value=twin["grid"])
+    monkeypatch.setattr(archive, "read_grid", locate)
     items = archive.find_items(twin["source"], glacier, [2020])
     assert locate.call_count == len(items)
 

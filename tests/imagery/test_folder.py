@@ -149,16 +149,10 @@ def read_image(tmp_path):
     [
         ("scene.tif", {}, "no date in its name.*scenes.csv"),
         ("scene_20201345.tif", {}, "no date in its name"),
-        ("scene_20200731.tif", {"count": 4}, "no band described as near .*--band"),
         ("scene_20200731.tif", {"dtype": "complex64"}, "complex numbers"),
         ("scene_20200731.tif", {"crs": None}, "no CRS; assign one"),
-        (
-            "scene_20200731.tif",
-            {"crs": "EPSG:4326", "transform": rasterio.Affine(1e-4, 0, 7, 0, -1e-4, 46)},
-            r"EPSG:4326, which is not projected; .*gdalwarp -r cubic -t_srs EPSG:32632",
-        ),
         ("scene.txt", {}, "contains no GeoTIFF"),
-        ("S2A_MSIL2A_20200731.zip", {}, "contains no GeoTIFF.*; unpack its archives, such as S2A"),
+        ("S2A_MSIL2A_20200731.zip", {}, r"contains no GeoTIFF.*\n.*S2A.*zip: .* damaged"),
         ("scene_20200731_udm2.tif", {}, "contains no GeoTIFF"),
         ("LC08_L2SP_197012.tif", {}, "no date in its name"),
     ],
@@ -197,7 +191,7 @@ def test_all_faults_are_listed_at_once(tmp_path):
     write(tmp_path / "a.tif")
     write(tmp_path / "b_20200731.tif", count=3)
     (tmp_path / "c_20200801.tif").write_bytes(b"II*\0broken")
-    write(tmp_path / "d_20200802.tif")
+    write(tmp_path / "d_20200802.tif", ("red", "nir"), count=2)
     with pytest.raises(folder.FolderError, match="3 problems with the 4 files") as error:
         folder_items.write_items(tmp_path)
     for name in (
@@ -292,7 +286,9 @@ def test_images_with_ground_control_points_alone_are_rejected_with_a_remedy(tmp_
         for column in (0, 8)
     ]
     write(tmp_path / "s1_20200731.tif", gcps=points, crs="EPSG:4326", transform=None)
-    with pytest.raises(folder.FolderError, match="control points; .*gdalwarp.*-t_srs EPSG:32632"):
+    with pytest.raises(
+        folder.FolderError, match="control points; .*rio warp.*--dst-crs EPSG:32632"
+    ):
         describe(tmp_path)
 
 
@@ -344,8 +340,8 @@ def test_a_table_beside_the_scenes_gives_dates_and_orbits(tmp_path):
     assert (scene.moment.isoformat(), scene.orbit) == ("2020-07-31T10:26:00", 108)
     item = json.loads(folder_items.write_items(tmp_path).read_text())["features"][0]
     assert item["properties"]["sat:relative_orbit"] == 108
-    (tmp_path / "scenes.csv").write_text("name,date\nfirst.tif,2020-07-31\n")
-    with pytest.raises(folder.FolderError, match="has no column 'file'; it has name, date"):
+    (tmp_path / "scenes.csv").write_text("sensor,date\nfirst.tif,2020-07-31\n")
+    with pytest.raises(folder.FolderError, match="has no column file; it has sensor, date"):
         describe(tmp_path)
 
 
@@ -373,15 +369,10 @@ def test_ambiguous_dates_of_a_table_are_rejected(date, tmp_path):
         describe(tmp_path)
 
 
-def test_scenes_with_different_scales_are_rejected(tmp_path):
-    for name, dtype in (
-        ("a_20200801", "uint16"),
-        ("b_20200802", "uint16"),
-        ("c_20200803", "uint8"),
-    ):
-        write(tmp_path / f"{name}.tif", dtype=dtype)
-    with pytest.raises(folder.FolderError, match=r"c_20200803.tif \(uint8\) has the scale 0.0039"):
-        folder.describe_files(tmp_path)
+def test_the_first_of_several_unnamed_bands_is_matched_with_a_note(tmp_path):
+    write(tmp_path / "scene_20200731.tif", count=3)
+    assert describe(tmp_path).band == 1
+    assert "the first one is matched" in folder_table.format_files([describe(tmp_path)])
 
 
 def test_aligned_scenes_are_marked(tmp_path):

@@ -7,6 +7,7 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.imagery import masks
+from gdiv.imagery.grid import study_grid
 
 
 def test_stable_ground_keeps_a_margin_from_the_ice(twin):
@@ -63,3 +64,15 @@ def test_the_window_with_the_most_ice_has_ground_on_all_sides_of_a_small_glacier
 
 def test_the_window_with_the_most_ice_is_the_scene_if_that_is_smaller():
     assert masks.ice_window(np.zeros((30, 200), bool), 100)["y"] == slice(0, 30)
+
+
+def test_a_traced_outline_has_the_same_margin_as_a_plain_one():
+    grid = study_grid((6.93, 45.88, 6.96, 45.9), 32632)
+    middle = shapely.box(*grid.boundingbox).centroid
+    ice = middle.buffer(900).difference(middle.buffer(400)).union(middle.buffer(50))
+    plain, traced = (
+        masks.make_masks(gpd.GeoDataFrame(geometry=[shape], crs=32632), grid)
+        for shape in (ice, ice.segmentize(1))
+    )
+    assert (plain.glacier == traced.glacier).all()
+    assert (plain.stable != traced.stable).sum() <= 5

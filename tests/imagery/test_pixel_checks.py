@@ -4,7 +4,7 @@ import pytest
 from affine import Affine
 from odc.geo.geobox import GeoBox
 
-from gdiv.imagery.pixel_checks import GridError, check_pixels, crs_name, utm_code
+from gdiv.imagery.pixel_checks import GridError, check_pixels, crs_name, metric_grid, utm_code
 
 
 def grid(crs, transform):
@@ -32,16 +32,16 @@ def test_square_pixels_in_metres_are_accepted(crs, transform):
         (
             "EPSG:4326",
             (1e-4, 0, 7, 0, -1e-4, 46),
-            "not projected.*EPSG:32632 -tr 9.43 9.43 -tap a.tif",
+            "not projected; gdiv.open_pair resamples",
         ),
         ("EPSG:2277", (10, 0, 2.4e6, 0, -10, 1e7), "unit is .*foot"),
         ("EPSG:3857", (10, 0, 7e5, 0, -10, 5.7e6), r"a metre on the ground is 1.4\d m"),
         (
             "EPSG:32632",
             (10, 2, 3e5, 2, -10, 5e6),
-            "square and north up.*-tr 10.2 10.2 -tap",
+            "square and north up",
         ),
-        ("EPSG:32632", (0, 10, 3e5, 10, 0, 5e6), "-tr 10 10 -tap a.tif out.tif"),
+        ("EPSG:32632", (0, 10, 3e5, 10, 0, 5e6), "north up"),
         ("EPSG:32632", (10, 0, 3e5, 0, 10, 5e6), "north up"),
         ("EPSG:32632", (10, 0, 3e5, 0, -10.0001, 5e6), "square"),
     ],
@@ -51,9 +51,13 @@ def test_other_pixels_are_rejected_with_a_remedy(crs, transform, message):
         check_pixels(grid(crs, transform), "a.tif")
 
 
-def test_the_remedy_for_an_array_names_no_file():
-    with pytest.raises(GridError, match=r"^the DataArray is in .* in.tif out.tif$"):
-        check_pixels(grid("EPSG:4326", (1e-4, 0, 7, 0, -1e-4, 46)), "the DataArray")
+@pytest.mark.parametrize(
+    ("longitude", "latitude", "epsg"), [(7, 46, 32632), (15, 79, 32633), (100, -85, 3031)]
+)
+def test_degrees_become_pixels_of_their_north_south_size(longitude, latitude, epsg):
+    metric = metric_grid(grid("EPSG:4326", (9e-5, 0, longitude, 0, -9e-5, latitude)))
+    assert metric.crs.epsg == epsg and metric.affine.a == pytest.approx(10, abs=0.3)
+    check_pixels(metric, "a.tif")
 
 
 def test_a_projection_without_a_position_is_rejected():

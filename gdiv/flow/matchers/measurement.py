@@ -101,6 +101,9 @@ def measure_displacement(
         As in `gdiv.match_images`.
     """
     before = None if prewarp is None else as_matcher(prewarp)
+    axes = getattr(reference, "dims", ())
+    if axes and getattr(secondary, "dims", ()) == axes[::-1]:  # DataArrays in opposite orders
+        secondary = secondary.T
     reference, secondary = as_image(reference), as_image(secondary)
     if reference.shape != secondary.shape:
         raise ValueError(
@@ -220,7 +223,8 @@ def check_options(matcher: Matcher, options: Mapping[str, Any]) -> None:
         if accepted is not None and option not in accepted:
             takers = matchers_with_option(option)
             own = f"its options are {', '.join(sorted(accepted))}" if accepted else "it has none"
-            hint = f"only {', '.join(takers)} does" if takers else own
+            verb = "does" if len(takers) == 1 else "do"
+            hint = f"only {', '.join(takers)} {verb}" if takers else own
             raise ValueError(f"{matcher.name} takes no option {option!r}; {hint}")
 
 
