@@ -1,6 +1,5 @@
 """Choose pairs of scenes by the glacier's rule, and read their images."""
 
-import itertools
 from typing import Any
 
 import numpy as np
@@ -10,6 +9,7 @@ import xarray as xr
 from gdiv.catalog import Glacier, Pairing
 from gdiv.conventions import DAYS_PER_YEAR
 from gdiv.formats import with_scene_ids
+from gdiv.imagery.limits import check_limit
 from gdiv.images.arrays import Image
 
 __all__ = ["can_pair", "choose_pairs", "choose_sets", "label_sets", "read_pair", "terrain_note"]
@@ -52,6 +52,8 @@ def choose_pairs(
     ------
     ValueError
         If no pair fits the rule; the message lists the number of usable scenes by season year.
+    LimitError
+        If more than 500,000 pairs fit it.
 
     Examples
     --------
@@ -74,11 +76,16 @@ def choose_pairs(
     """
     # Scenes of sources without orbits count as one orbit.
     usable = scenes[scenes.verdict == "use"].fillna({"orbit": 0})
-    in_order = usable.sort_values("date").to_dict("records")
+    ordered = usable.sort_values("date")
+    in_order = ordered.to_dict("records")
+    columns: dict[Any, Any] = {name: column.to_numpy() for name, column in ordered.items()}
+    columns["date"] = pd.DatetimeIndex(ordered.date).array
+    fits = [_fit_rule(reference, columns, glacier.pairing, years) for reference in in_order]
+    chosen = np.triu(np.reshape(fits, (len(fits), len(fits))), 1)
+    check_limit("pairs", int(chosen.sum()), "the study")
     rows = [
-        _describe_pair(reference, secondary, glacier.pairing)
-        for reference, secondary in itertools.combinations(in_order, 2)
-        if can_pair(reference, secondary, glacier.pairing, years)
+        _describe_pair(in_order[reference], in_order[secondary], glacier.pairing)
+        for reference, secondary in np.argwhere(chosen)
     ]
     if not rows:
         sizes = usable.groupby("season_year").size()
@@ -154,20 +161,27 @@ def can_pair(
     bool
         True if the scenes form a pair.
     """
-    seasons = [reference["season_year"], secondary["season_year"]]
+    return bool(_fit_rule(reference, secondary, pairing, years))
+
+
+def _fit_rule(
+    reference: dict[Any, Any], secondary: dict[Any, Any], pairing: Pairing, years: list[int]
+) -> Any:
+    """As `can_pair`, also for arrays of secondaries."""
+    season, later_season = reference["season_year"], secondary["season_year"]
+    consecutive = (later_season == years[-1]) & ([season, years[-1]] == list(years))
     if pairing.rule == "paper":  # regardless of orbit and sun
-        return seasons == list(years)
+        return consecutive
+    # Acquisitions from one orbit deviate by seconds from whole days.
+    days = np.round(_days_between(reference, secondary))
     if pairing.rule == "annual":
-        difference = _season_difference(_days_between(reference, secondary))
-        fits = seasons == list(years) and difference <= pairing.day_of_year_difference
+        fits = consecutive & (_season_difference(days) <= pairing.day_of_year_difference)
     else:
-        # Acquisitions from one orbit deviate by seconds from whole days.
-        days = round(_days_between(reference, secondary))
         shortest, longest = pairing.days or (0, 0)  # the catalog requires days for this rule
-        fits = seasons[0] == seasons[1] and seasons[0] in years and shortest <= days <= longest
+        fits = (later_season == season) & (season in years) & (shortest <= days) & (days <= longest)
     # A missing sun azimuth is NaN and does not exclude the pair.
-    sun_moved = _sun_difference(reference, secondary) > pairing.sun_difference
-    return fits and reference["orbit"] == secondary["orbit"] and not sun_moved
+    sun_moved = np.greater(_sun_difference(reference, secondary), pairing.sun_difference)
+    return fits & (reference["orbit"] == secondary["orbit"]) & ~sun_moved
 
 
 def _describe_pair(
@@ -203,10 +217,10 @@ def _days_between(reference: dict[Any, Any], secondary: dict[Any, Any]) -> float
     return (secondary["date"] - reference["date"]) / pd.Timedelta(days=1)
 
 
-def _season_difference(days: float) -> float:
+def _season_difference(days: Any) -> Any:
     """Difference from the nearest whole number of years, in days."""
     # Acquisitions from one orbit deviate by seconds from whole days.
-    return abs(round(days) - DAYS_PER_YEAR * round(days / DAYS_PER_YEAR))
+    return abs(np.round(days) - DAYS_PER_YEAR * np.round(days / DAYS_PER_YEAR))
 
 
 def _sun_difference(reference: dict[Any, Any], secondary: dict[Any, Any]) -> float:

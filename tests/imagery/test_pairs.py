@@ -126,3 +126,12 @@ def test_pairs_of_two_terrain_models_are_marked(baselines, mixed, glacier):
     assert table.mixed_terrain.tolist() == [mixed]
     note = pairs.terrain_note(table)
     assert ("1 of 1 pairs" in note and "earth-search-c1" in note) if mixed else note == ""
+
+
+def test_too_many_pairs_are_refused_before_they_are_listed(glacier):
+    years = np.repeat([2020, 2021], 750)
+    dates = pd.to_datetime([f"{year}-08-01" for year in years])
+    columns = {"date": dates, "season_year": years, "orbit": 108, "sun_azimuth": 150.0}
+    scenes = pd.DataFrame(columns | {"verdict": "use"})
+    with pytest.raises(ValueError, match="562,500 pairs, above the limit"):
+        pairs.choose_pairs(scenes, glacier, [2020, 2021])
