@@ -231,6 +231,7 @@ def call_products(folder):
             maps.series(
                 stakes.series_at_stakes(series, make_stakes(), EPSG), make_stakes(), season
             ),
+            maps.stakes(table.assign(matcher="dis")),
             maps.speed_and_error(product=large, most=80, image=image),
             maps.displacement(
                 pairs.isel(pair=0).assign_coords(wide), image, most=maps.reach(pairs)
@@ -252,7 +253,6 @@ def call_imagery(folder):
         with rasterio.open(path, "w", "GTiff", 160, 160, 1, dtype="uint16", **place) as file:
             file.write((3000 + 2000 * image).astype("uint16"), 1)
     file = {"kind": "file", "path": str(write_items(folder))}
-    (file["image"],) = json.loads(Path(file["path"]).read_text())["features"][0]["assets"]
     source = catalog.sources["twin"].model_copy(update=file)
     found = archive.find_items(source, glacier, [2020, 2021])
     box = grid.grid_of_items(found, source.image, glacier)

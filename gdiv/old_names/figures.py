@@ -43,6 +43,11 @@ def reliability(table: pd.DataFrame) -> Figure:
     return figure
 
 
+def stakes(table: pd.DataFrame) -> Figure:
+    """Plot the estimated against the measured speeds, without errors."""
+    return figures.plot_stakes(table.assign(error=0.0))
+
+
 def series(table: pd.DataFrame, measured: pd.DataFrame, season: Season) -> Figure:
     """Plot the speed between scenes at each stake, without errors."""
     return figures.plot_series(table.assign(error=0.0), measured, season)

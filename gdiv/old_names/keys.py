@@ -118,6 +118,20 @@ def with_old_content(result: Any) -> Any:
     return with_ids(result)
 
 
+def with_old_asset(path: Path) -> Path:
+    """Repeat the asset ``image`` as ``nir`` in the items of files that version 0.1.0 accepted."""
+    from gdiv.files import write_json
+
+    collection = json.loads(path.read_text(encoding="utf-8"))
+    for item in collection["features"]:
+        image = item["assets"]["image"]
+        is_whole = image["raster:bands"][0]["data_type"] in ("uint8", "uint16")
+        if is_whole and "geotiff" in image["type"] and "gdiv:band" not in image:
+            item["assets"]["nir"] = image | {"title": "Deprecated name of the asset image"}
+    write_json(path, collection)
+    return path
+
+
 @cache
 def retired_claims() -> dict[str, Any]:
     """Read the published claims that the study no longer makes."""

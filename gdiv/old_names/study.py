@@ -14,7 +14,7 @@ from gdiv.catalog import CATALOG_FILE, Catalog, loading
 from gdiv.files import replacing, write_json
 from gdiv.old_names import keys
 from gdiv.study import resumable, store
-from gdiv.study.claims import read_claims
+from gdiv.study.claims import read_claims, write_claims
 from gdiv.study.declared_claims import row_claims
 from gdiv.study.provenance import load_published
 from gdiv.study.results import Kind
@@ -65,7 +65,7 @@ def record(folder: Path, key: str, value: float, unit: str, meaning: str) -> Non
     claims = {name: claim for name, claim in read_claims(folder).items() if name != key}
     if np.isfinite(value):
         claims[key] = {"value": float(f"{value:.4g}"), "unit": unit, "meaning": meaning}
-    write_json(folder / "claims.json", dict(sorted(claims.items())))
+    write_claims(folder, claims)
 
 
 def table(claims: dict[str, Any]) -> str:

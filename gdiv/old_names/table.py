@@ -236,7 +236,7 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "speed_and_error": _with_keywords(
             "gdiv.figures.plot_velocity", product="velocity", most="max_speed"
         ),
-        "stakes": "gdiv.figures.plot_stakes",
+        "stakes": Adapted("gdiv.figures.plot_stakes", "figures.stakes"),
         "tile_comparison": Adapted("gdiv.figures.plot_tiles", "figures.tile_comparison"),
         "timeline": "gdiv.figures.plot_timeline",
     },
@@ -353,6 +353,10 @@ CHANGED = {
         "leave out roles, or use gdiv.imagery.assets.load_asset",
         adapter="imagery.load_picture",
         when=lambda args, kwargs: len(args) > 3 or "roles" in kwargs,
+    ),
+    "gdiv.imagery.folder_items.write_items": Changed(
+        "the asset nir is now image; a GeoTIFF of one band of whole numbers has both names",
+        result=keys.with_old_asset,
     ),
     "gdiv.imagery.grid.study_grid": _renamed(epsg="crs"),
     "gdiv.imagery.outlines.read_outline": _renamed(place="path"),
