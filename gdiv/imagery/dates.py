@@ -54,6 +54,8 @@ CLOCK = (
 RECENT = r"(?P<year>(?:19|20)\d\d)"
 COMPACT = rf"{RECENT}(?P<month>\d\d)(?P<day>\d\d)"
 TIME = r"(?P<hour>[01]\d|2[0-3])(?P<rest>[0-5]\d[0-5]\d)"
+#: Dates that were typed into a name: 03.08.2020, 3 Aug 2020. In site_3_Aug_2020, 3 may be the site.
+TYPED = [rf"(?<![a-z0-9])(?!\d_){spelling}(?![a-z0-9])" for spelling in SPELLINGS[3:]]
 #: Dates in the names of files, in the order in which they are tried.
 NAMES = (
     # Sentinel-2 until 2016: S2A_OPER_PRD_MSIL1C_PDMC_20160929T..._R108_V20150803T102559_...; the
@@ -66,7 +68,7 @@ NAMES = (
     rf"ast_?\w{{3,5}}_\d{{3}}(?P<month>\d\d)(?P<day>\d\d){RECENT}{TIME}",
     # Sentinel-2, Planet, SkySat and most others: 20200803, 2020-08-03, 20200803_102559.
     rf"(?<!\d){RECENT}(?P<break>[-_.]?)(?P<month>0[1-9]|1[0-2])(?P=break)"
-    rf"(?P<day>0[1-9]|[12]\d|3[01])(?!\d)(?:[t_]{TIME}(?!\d))?",
+    rf"(?P<day>0[1-9]|[12]\d|3[01])(?!\d|c?m(?![a-z]))(?:[t_]{TIME}(?!\d))?",
     # Landsat before Collection 1: LC81970282020213LGN00.
     rf"(?<![a-z0-9])l[coetm]\d{{7}}{RECENT}(?P<number>\d{{3}})[a-z]{{3}}",
     # HLS and MODIS: HLS.S30.T32TLR.2020216T102559.v2.0, MOD09GA.A2020216.
@@ -75,14 +77,16 @@ NAMES = (
     rf"(?<![a-z0-9])(?P<year>\d\d){MONTH_NAME}(?P<day>\d\d){TIME}(?!\d)",
     # SPOT 6 and Pléiades: IMG_PHR1A_P_202008031025593_...; 16 digits are two dates.
     rf"(?<!\d)(?!\d{{16}}){COMPACT}{TIME}\d{{0,3}}(?!\d)",
-    # Typed by hand: 03.08.2020, 13-08-2020, 3 Aug 2020. In site_3_Aug_2020, 3 may be the site.
-    *(rf"(?<![a-z0-9])(?!\d_){spelling}(?![a-z0-9])" for spelling in SPELLINGS[3:]),
+    *TYPED,
 )
 #: Text between the first and the last day of a span, and before the date of processing.
 UNTIL = re.compile(r"z?[\W_]*(to|until|bis|end)?[\W_]*")
 PROCESSED = re.compile(r"(scan|proc|creat|export|download|[\W_]v(?![a-z]))[a-z]*[\W_]?$")
 #: First day of a span whose year, or month and year, is written only with the last day.
 FIRST_DAY = re.compile(r"(?<![a-z0-9])\d\d?([-_. ]\d\d?|[-_. ]?[a-z]{3})?\.? ?(-|to|_to_|bis) ?$")
+#: Last day of a span without its year, and words for an image that is made from many days.
+LAST_DAY = re.compile(r"[\W_]*(to|until|bis)[\W_]*\d")
+COMPOSITE = re.compile(r"median|monthly|quarterly")
 
 
 class DateError(ValueError):
@@ -200,21 +204,30 @@ def _find_date(name: str) -> datetime | None:
                 dates[match] = _read_match(match)
         if not dates:
             continue
-        (first, moment), *others = dates.items()
-        for match, other in others:
-            between = name[first.end() : match.start()]
-            is_product = moment.time() != time() and not UNTIL.fullmatch(between)
-            is_processing = other > moment and (is_product or PROCESSED.search(between))
-            is_same = other.date() == moment.date() or abs(other - moment) < timedelta(hours=1)
-            if not (is_same or is_processing):
-                raise DateError(f"may be {moment:%Y-%m-%d}, {other:%Y-%m-%d} or a day between")
-        # 03_08_2020_10_25 is 3 August at 10:25, or 25 October.
-        rivals = re.finditer(r"(?<![a-z0-9])" + EITHER_ORDER, name.replace(".", "-"))
-        overlaps = any(m.start() < first.start() < m.end() and _readings(m) for m in rivals)
-        if overlaps or (pattern in NAMES[-5:] and FIRST_DAY.search(name[: first.start()])):
-            raise DateError(f"may be {moment:%Y-%m-%d}, or begin earlier in the name")
-        return moment
+        _reject_rivals(name, dates)
+        return next(iter(dates.values()))
     return None
+
+
+def _reject_rivals(name: str, dates: dict[re.Match[str], datetime]) -> None:
+    """Raise a DateError unless the first date in a name is certainly that of the acquisition."""
+    (first, moment), *others = dates.items()
+    has_time = moment.time() != time()
+    for match, other in others:
+        between = name[first.end() : match.start()]
+        is_product = has_time and not UNTIL.fullmatch(between)
+        is_processing = other > moment and (is_product or PROCESSED.search(between))
+        is_same = other.date() == moment.date() or abs(other - moment) < timedelta(hours=1)
+        if not (is_same or is_processing):
+            raise DateError(f"may be {moment:%Y-%m-%d}, {other:%Y-%m-%d} or a day between")
+    # 03_08_2020_10_25 is 3 August at 10:25, or 25 October.
+    rivals = re.finditer(r"(?<![a-z0-9])" + EITHER_ORDER, name.replace(".", "-"))
+    if any(m.start() < first.start() < m.end() and _readings(m) for m in rivals):
+        raise DateError(f"may be {moment:%Y-%m-%d}, or begin with the day")
+    ends_span = first.re.pattern in TYPED and FIRST_DAY.search(name[: first.start()])
+    begins_span = not others and LAST_DAY.match(name, first.end())
+    if ends_span or begins_span or (moment.day == 1 and not has_time and COMPOSITE.search(name)):
+        raise DateError(f"may be of a span of days that includes {moment:%Y-%m-%d}")
 
 
 def _read_match(match: re.Match[str], day_first: bool | None = None) -> datetime:

@@ -126,6 +126,8 @@ def _locate(table: Table, box: Box, map_crs: Any) -> gpd.GeoSeries:
     if in_degrees or table.cells.empty:
         return gpd.GeoSeries.from_xy(x, y, crs=stated or 4326)
     options = [(crs, False) for crs in ([stated] if stated else RECOGNISED)]
+    if not stated and "utm" in table.headings["x"].lower():
+        options = [(map_crs, False)]
     if "x" in table.headings["x"].lower():
         options += [(crs, True) for crs, _ in options if crs != 4326]
     candidates = [

@@ -95,6 +95,9 @@ def test_other_numbers_are_not_dates(name):
         "scene_03_08_2020_10_25",
         "scene_03Aug20",
         "B08_Aug_2020",
+        "scene_2020_08_10m",
+        "2020-07-01_to_09-30",
+        "S2_monthly_20200801",
         "global_monthly_2020_08_mosaic",
     ],
 )

@@ -84,15 +84,17 @@ def test_rows_that_do_not_count_are_named(row, message, count, read):
         assert len(read(f"{HEADER}A,2021,31.5,6.94,45.9\n{row}")) == count
 
 
-@pytest.mark.parametrize(("crs", "axes"), [(2056, "E,N"), (21781, "x,y"), (21781, "y,x")])
-def test_dated_swiss_positions_give_surveys(crs, axes, read):
+@pytest.mark.parametrize(
+    ("crs", "axes"), [(2056, "E,N"), (21781, "x,y"), (21781, "y,x"), (32632, "UTM E,UTM N")]
+)
+def test_dated_positions_without_a_crs_give_surveys(crs, axes, read):
     """The stake moves 30 m to the east per year, and is reset in 2020."""
-    to_swiss = pyproj.Transformer.from_crs(4326, crs, always_xy=True)
+    to_map = pyproj.Transformer.from_crs(4326, crs, always_xy=True)
     rows = [f"Stake,Date,{axes}"]
     for day, east in [("15.9.2021", 30), ("15.9.2019", 0), ("15.9.2020", 30), ("15.9.2020", 0)]:
-        x, y = to_swiss.transform(*EARTH.fwd(6.94, 45.9, 90, east)[:2])
+        x, y = to_map.transform(*EARTH.fwd(6.94, 45.9, 90, east)[:2])
         rows.append(f"A,{day},{x},{y}")
-    with pytest.warns(UserWarning, match="positions are read in CH1903|was reset"):
+    with pytest.warns(UserWarning, match="positions are read in|was reset"):
         stakes = read("\n".join(rows)).sort_values("year")
     assert stakes.year.tolist() == [2020, 2021]
     assert [*stakes.v_east, *stakes.v_north] == pytest.approx([30, 30, 0, 0], abs=0.1)
