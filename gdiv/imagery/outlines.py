@@ -351,7 +351,9 @@ def read_shapes(
         source = gpd.GeoDataFrame(geometry=source)
     try:
         is_read = isinstance(source, gpd.GeoDataFrame)
-        shapes = source if is_read else read_vector(source, types=types, **options)
+        shapes: gpd.GeoDataFrame = (
+            source if is_read else read_vector(source, types=types, **options)
+        )
     except VectorError as error:
         raise VectorError(f"{kind} {error}") from None
     except Exception as error:  # each driver raises its own errors
