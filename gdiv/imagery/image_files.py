@@ -3,11 +3,9 @@
 import os
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
-from gdiv.errors import FixableError
 from gdiv.imagery.bands import band_names, has_name
 from gdiv.imagery.dates import date_in_name
 from gdiv.imagery.elevation import TERRAIN_FILE
@@ -154,11 +152,8 @@ def read_date(path: Path) -> datetime | None:
 
 def _acquisition(path: Path) -> object:
     """Key that the bands of one acquisition share."""
-    with suppress(FixableError):  # a doubtful date is reported when the file is described
-        if date := read_date(path):
-            return date
     # A name may consist of the band alone, such as B08.jp2.
-    return path.parent, BAND_AND_REST.sub("", f"_{path.stem}")
+    return read_date(path) or (path.parent, BAND_AND_REST.sub("", f"_{path.stem}"))
 
 
 def _of_band(paths: list[Path], folder: Path, band: str) -> list[Path]:

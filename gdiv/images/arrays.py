@@ -54,6 +54,9 @@ def as_image(values: Any) -> Image:
     """
     if hasattr(values, "compute"):  # a Dask array would lose its mask
         values = values.compute()
+    if hasattr(values, "detach"):  # a tensor may have a gradient, or a type that NumPy lacks
+        values = values.detach().cpu()
+        values = values.float() if values.is_floating_point() and values.itemsize < 4 else values
     void = np.ma.getmaskarray(values) if isinstance(values, np.ma.MaskedArray) else None
     array = np.asarray(np.ma.getdata(values) if void is not None else values)
     if array.dtype.kind not in "buif":

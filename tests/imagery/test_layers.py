@@ -51,7 +51,6 @@ KINDS = {
     "shifted": (GRID, other("EPSG:32632", 10, shift=(0.25, 0.4))),
     "similar sizes": (GRID, other("EPSG:32632", 9.746)),
     "two sizes": (other("EPSG:32632", 3, shape=(320, 320)), GRID),
-    "two sizes, coarse first": (GRID, other("EPSG:32632", 5, shape=(192, 192))),
 }
 UNCHANGED = {
     "heights": GeoBox(GRID.shape, GRID.affine, pyproj.CRS("EPSG:32632+5773").to_wkt()),
@@ -177,3 +176,9 @@ def test_advised_commands_are_installed_and_can_be_pasted(has_points, tmp_path):
     subprocess.run([Path(sys.executable).with_name("rio"), *arguments], cwd=tmp_path, check=True)
     image = open_image(tmp_path / "out.tif" if has_points else file, None, None, None)
     assert np.nanmedian(abs(image - render(image.odc.geobox))) < 12
+
+
+def test_a_study_keeps_a_year_that_has_only_coarse_scenes(tmp_path):
+    write_pair(tmp_path, (other("EPSG:32632", 5, shape=(192, 192)), GRID))
+    images = study_images(tmp_path)[2]
+    assert images.x[1] - images.x[0] == 10

@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Iterable, Mapping
+from contextlib import nullcontext
 from typing import Any, NamedTuple
 
 import cv2
@@ -10,10 +11,11 @@ import numpy as np
 from gdiv.errors import FixableError
 from gdiv.flow.horn_schunck.warping import remove_motion, warp_back
 from gdiv.flow.matchers.errors import estimate_errors
+from gdiv.flow.matchers.precision import matchable_image, torch_in_float32
 from gdiv.flow.matchers.protocol import Matcher, matcher_options
 from gdiv.flow.matchers.registry import matchers_with_option
 from gdiv.flow.matchers.unregistered import MatcherLike, as_matcher
-from gdiv.images.arrays import Component, Flow, Image, Layers, Mask, as_image
+from gdiv.images.arrays import Component, Flow, Image, Layers, Mask
 from gdiv.images.contrast import local_contrast
 from gdiv.images.sampling import compose_flows, forward_backward_error
 
@@ -104,7 +106,7 @@ def measure_displacement(
     axes = getattr(reference, "dims", ())
     if axes and getattr(secondary, "dims", ()) == axes[::-1]:  # DataArrays in opposite orders
         secondary = secondary.T
-    reference, secondary = as_image(reference), as_image(secondary)
+    reference, secondary = matchable_image(reference), matchable_image(secondary)
     if reference.shape != secondary.shape:
         raise ValueError(
             f"both images must have the same (H, W) shape, got {reference.shape} and "
@@ -152,8 +154,10 @@ def _run_matcher(
     matcher: Matcher, reference: Image, secondary: Image, options: dict[str, Any]
 ) -> tuple[Flow, Flow | None]:
     """Displacement, and its standard error if the matcher states it, float32 ``(2, H, W)`` each."""
-    # A matcher may normalise its images in place.
-    components = matcher.match(reference.copy(), secondary.copy(), **options)
+    is_shipped_network = type(matcher).__module__.startswith("gdiv.flow.matchers.raft")
+    with torch_in_float32() if is_shipped_network else nullcontext():
+        # A matcher may normalise its images in place.
+        components = matcher.match(reference.copy(), secondary.copy(), **options)
     return check_components(matcher.name, components, reference.shape)
 
 

@@ -1,0 +1,44 @@
+"""The displacement does not depend on the type or scale of the numbers, or on PyTorch's default."""
+
+import numpy as np
+import pytest
+import torch
+
+import gdiv
+from gdiv.flow.matchers.precision import matchable_image
+from gdiv.flow.matchers.raft import shipped_network
+from gdiv.images.textures import fractal_texture
+
+TEXTURE = fractal_texture(128, 1.3, seed=0).astype(float)
+IMAGES = TEXTURE[10:74, 10:74], TEXTURE[9:73, 8:72]
+FORMS = {
+    "huge": lambda image: image * 1e200,
+    "tiny": lambda image: (image * 1e-30).astype(np.float32),
+    "bright": lambda image: image + 1e9,
+    "big-endian": lambda image: image.astype(">f4"),
+    "tensor with a gradient": lambda image: torch.tensor(image, requires_grad=True),
+    "bfloat16": lambda image: torch.tensor(image).bfloat16(),
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_any_type_and_scale_gives_the_displacement(form):
+    match = gdiv.match_images(*map(FORMS[form], IMAGES), "dis")
+    assert np.nanmedian([match.u, match.v], axis=(1, 2)) == pytest.approx([2, 1], abs=0.05)
+
+
+def test_usual_scales_are_not_changed():
+    for image in (TEXTURE * 1e-6, TEXTURE + 60000, np.ones((20, 20))):
+        assert np.array_equal(matchable_image(image), image)
+
+
+@pytest.mark.parametrize("default", [torch.float64, torch.float16])
+def test_raft_works_with_any_default_type_and_leaves_it(default):
+    shipped_network.cache_clear()
+    torch.set_default_dtype(default)
+    try:
+        match = gdiv.match_images(*IMAGES, "raft")
+        assert torch.get_default_dtype() == default
+    finally:
+        torch.set_default_dtype(torch.float32)
+    assert np.nanmedian(match.u) == pytest.approx(2, abs=0.05)
