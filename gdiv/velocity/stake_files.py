@@ -210,7 +210,8 @@ def _check_positions(stakes: gpd.GeoDataFrame, table: Table, box: Box) -> None:
         raise _position_fault(table, row, "is on the map only if swapped with the other coordinate")
     for row in stakes.index[~(points.to_crs(4326).y.abs() <= 90)]:
         raise _position_fault(table, row, "is not a position on Earth; check both coordinates")
-    _warn(stakes[~inside], table.name, "outside the study's box and not compared")
+    if "synthetic" not in stakes:  # a twin has the stakes of the catalog, whatever its box
+        _warn(stakes[~inside], table.name, "outside the study's box and not compared")
 
 
 def _position_fault(table: Table, row: int, problem: str) -> TableError:
