@@ -20,11 +20,11 @@ def test_usual_encodings_are_read(encoding, tmp_path):
 
 def test_scenes_outline_and_stakes_may_have_another_encoding(twin, glacier, twin_folder, tmp_path):
     for name in ("items.json", "outline.geojson", "stakes.geojson"):
-        text = (twin_folder / name).read_text(encoding="utf-8").replace("Tacul", "Trélaporte")
+        text = (twin_folder / name).read_text(encoding="utf-8").replace("Tacul", "Géant")
         (tmp_path / name).write_text(text, encoding="utf-16")
     source = twin["source"].model_copy(update={"path": str(tmp_path / "items.json")})
     assert len(find_items(source, glacier, [2020, 2021, 2022])) == len(twin["items"])
-    assert "Trélaporte" in set(read_stakes(tmp_path, glacier).name)
+    assert "Géant" in set(read_stakes(tmp_path, glacier).name)
     ours = read_outline(tmp_path / "outline.geojson", glacier, twin["grid"])
     theirs = read_outline(twin_folder / "outline.geojson", glacier, twin["grid"])
     assert ours.geom_equals(theirs).all()
