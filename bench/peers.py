@@ -248,7 +248,8 @@ PEERS = {
 if not AUTORIFT.is_file():
     del PEERS["autoRIFT"]
 #: Registered matchers that have a peer above, with settings to tune.
-TUNED = {"correlation", "dis", "farneback", "horn-schunck", "ilk", "raft", "tv-l1", "zero"}
+TUNED = {"correlation", "dis", "farneback", "horn-schunck", "ilk", "tv-l1", "zero"}
+TUNED |= {"raft", "raft-alone"}
 PEERS |= {
     matcher_label(name): Peer(partial(_registered, name), [{}])
     for name in list_matchers()

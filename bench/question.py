@@ -126,7 +126,7 @@ class Site:
 
         def compute() -> xr.Dataset:
             labels = chain.label_pairs(self.images(steps), self.pairs, ~self.ice, steps)
-            return labels[["u", "v", "quality"]].compute()
+            return labels[["u", "v", "quality", "match_error"]].compute()
 
         name = f"labels-{self.study.key}-{steps.filter}-{steps.mask}-{steps.labels}"
         labels: xr.Dataset = _stored(self.folder / name, compute)
@@ -287,7 +287,7 @@ def _run_row(row: Row, seed: int, sites: list[Site], mapped: Site, path: Path) -
 
 
 def _time_methods(twin: Site) -> dict[str, float]:
-    """CPU seconds for one pair of the twin, the best of three, in one run."""
+    """CPU seconds for one pair of the twin, the better of two, in one run."""
     images = read_pair(twin.images(Chain()), twin.pairs.iloc[0])
     customary = replace(PAPER, feature="brightness")
     small, full = new_network("small"), new_network("paper")
@@ -298,7 +298,7 @@ def _time_methods(twin: Site) -> dict[str, float]:
         "paper": lambda: predict_flow(full, *images, 256),
     }
     seconds = dict.fromkeys(methods, np.inf)
-    for _, name in product(range(3), methods):
+    for _, name in product(range(2), methods):
         begun = time.process_time()
         methods[name]()
         seconds[name] = min(seconds[name], time.process_time() - begun)

@@ -75,10 +75,9 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
 def _generated_files() -> dict[Path, str]:
     """Current text of every file that is generated completely or in part."""
     texts = {file: _replace_blocks(file, blocks) for file, blocks in _generated_blocks().items()}
-    ablation = load_published("bench-ablation")
+    benches = ("designs", "question", "full-size", "networks", "ablation")
     texts[RESULTS_FOLDER / "networks.md"] = networks_page(
-        *(load_published(f"bench-{name}") for name in ("designs", "hypothesis", "networks")),
-        ablation,
+        *(load_published(f"bench-{name}") for name in benches)
     )
     texts[RESULTS_FOLDER / "errors.md"] = errors_page(
         load_published("bench-errors"), load_published("bench-real-errors")

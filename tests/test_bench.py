@@ -127,7 +127,7 @@ def test_a_gap_in_a_map_scores_like_zero_motion_and_is_counted():
 def test_a_moved_secondary_still_matches_its_label():
     image = torch.randn(1, 1, 24, 24)
     still = torch.cat([image, image], dim=1), torch.zeros(1, 2, 24, 24)
-    pair, flow = full_size.draw_moved(lambda _: still, [1])
+    pair, flow = full_size.draw_moved(lambda _: still, [0])
     right, down = flow[0, :, 0, 0].int().tolist()
     assert right and down and right != down
     assert torch.equal(pair[0, 0, 8:16, 8:16], pair[0, 1, 8 + down :, 8 + right :][:8, :8])

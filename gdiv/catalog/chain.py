@@ -38,7 +38,7 @@ class Chain(Entry):
         description="division of the tiles into training, validation and test; random gives the "
         "paper's counts, space shares no pixel and date no scene between the sets",
     )
-    rotations: bool = Field(True, description="use each tile in four rotations")
+    rotations: bool = Field(True, description="rotate tiles by quarter turns, and mirror them")
     network: Literal["small", "gdiv", "paper"] = Field(
         "small",
         description="preset of the RAFT that is trained from random weights; small learns on a "

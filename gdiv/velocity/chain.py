@@ -20,6 +20,7 @@ from gdiv.images.contrast import sobel_gradient
 from gdiv.velocity.annual import combine_displacements
 from gdiv.velocity.displacement import match_pairs
 from gdiv.velocity.matched_pairs import training_arrays
+from gdiv.velocity.selection import is_reliable
 
 if TYPE_CHECKING:
     from gdiv.flow.raft.network import Raft
@@ -183,9 +184,9 @@ def cut_tiles(
     Returns
     -------
     dict of str to Samples
-        Samples of ``"train"``, ``"validation"`` and ``"test"``. Training draws tiles with much
-        motion more often. The others have labels only on ice, and 16 pixels of the images around
-        them.
+        Samples of ``"train"``, ``"validation"`` and ``"test"``. Training draws tiles in proportion
+        to their reliable motion. The others have labels only on ice, and 16 pixels of the images
+        around them.
     """
     from gdiv.flow.training.samples import MovingSamples, Samples
     from gdiv.flow.training.tiles import SETS, largest_tile_size, list_tiles
@@ -197,8 +198,9 @@ def cut_tiles(
     tiles = [tile for tile in tiles if chain.rotations or not tile.turns]
     train, *held_out = ([tile for tile in tiles if tile.set == name] for name in SETS)
     on_ice = flows if chain.mask == "before" else np.where(ice, flows, np.float32("nan"))
+    training = (pixels, scenes, flows, train, size, profile.seed)
     sets = [
-        MovingSamples(pixels, scenes, flows, train, size, profile.seed),
+        MovingSamples(*training, reliable=is_reliable(labels), mirror=chain.rotations),
         *(Samples(pixels, scenes, on_ice, part, size, margin=MARGIN) for part in held_out),
     ]
     return dict(zip(SETS, sets, strict=True))

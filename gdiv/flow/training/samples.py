@@ -5,7 +5,8 @@ Tiles are never stored. When the images are rotated or mirrored, the vectors are
 
 from collections.abc import Sequence
 from copy import copy
-from functools import cache, cached_property
+from functools import cache
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
@@ -19,10 +20,8 @@ from gdiv.flow.training.tiles import SETS, Tile
 
 __all__ = ["Mixture", "MovingSamples", "Samples", "rotate", "split_samples"]
 
-#: Labels longer than this count as motion, pixels.
-MOVING = 1.5
-#: Weight of any other label, so that a slow glacier has samples too.
-SLOW_WEIGHT = 0.02
+#: Weight of a label beside its length in pixels, so that a slow glacier has samples too.
+MIN_WEIGHT = 0.02
 
 
 class Samples:
@@ -152,25 +151,32 @@ class Samples:
 
 
 class MovingSamples(Samples):
-    """Samples that are drawn in proportion to their moving pixels, from which networks learn most.
+    """Samples that are drawn in proportion to their motion, from which a network learns most.
 
-    The parameters are those of `Samples`.
+    Parameters
+    ----------
+    *arguments
+        As for `Samples`.
+    reliable : ndarray of bool, shape (pair, H, W)
+        Labels whose length counts; failed matches are long, too. All labels are learned.
+    mirror : bool, optional
+        Mirror half of the samples.
     """
 
-    @cached_property
-    def _cumulative_weights(self) -> npt.NDArray[np.float64]:
-        """Running sum of the weights of the tiles."""
+    def __init__(self, *arguments: Any, reliable: npt.NDArray[np.bool_], mirror: bool = True):
+        super().__init__(*arguments)
+        self.mirror = mirror
 
         @cache
         def weigh(pair: int, row: int, column: int) -> float:
-            flow = self.labels[pair, :, row : row + self.size, column : column + self.size]
-            length = np.hypot(*flow.cpu().numpy())
-            return float((length > MOVING).sum() + SLOW_WEIGHT * np.isfinite(length).sum())
+            rows, columns = slice(row, row + self.size), slice(column, column + self.size)
+            length = np.hypot(*self.labels[pair, :, rows, columns].cpu().numpy())
+            return float(np.nansum(length * reliable[pair, rows, columns] + MIN_WEIGHT))
 
-        return np.cumsum([weigh(*tile[:3]) for tile in self.tiles])
+        self._cumulative_weights = np.cumsum([weigh(*tile[:3]) for tile in self.tiles])
 
     def draw(self, numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
-        """Draw samples at random, none of them mirrored.
+        """Draw samples at random.
 
         Parameters
         ----------
@@ -183,9 +189,12 @@ class MovingSamples(Samples):
             As in `Samples.draw`.
         """
         weights = self._cumulative_weights
-        chances = [np.random.default_rng([self.seed, number]).random() for number in numbers]
-        indices = np.searchsorted(weights, weights[-1] * np.array(chances))
-        return tuple(default_collate([self._cut(index) for index in indices]))
+        samples = []
+        for number in numbers:
+            position, coin = np.random.default_rng([self.seed, number]).random(2)
+            index = int(np.searchsorted(weights, position * weights[-1]))
+            samples.append(self._cut(index, self.mirror and coin < 0.5))
+        return tuple(default_collate(samples))
 
 
 def split_samples(

@@ -50,7 +50,7 @@ def test_a_pixel_without_a_forward_backward_error_gets_that_of_its_neighbours():
     ("matcher", "check"),
     [
         ("horn-schunck", False),
-        *((name, True) for name in ("horn-schunck", "raft", "dis", "correlation")),
+        *((name, True) for name in ("horn-schunck", "raft", "raft-alone", "dis", "correlation")),
     ],
 )
 def test_two_thirds_of_errors_are_within_the_stated_error(matcher, check):

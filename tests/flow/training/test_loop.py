@@ -12,6 +12,7 @@ import pytest
 import torch
 from places import ROOT
 from safetensors import safe_open
+from safetensors.torch import load_file, save_file
 from small_networks import TINY, make_network, make_renderer
 
 from gdiv.flow.raft import network as raft
@@ -249,3 +250,17 @@ def test_training_resumes_between_validations(tmp_path, monkeypatch, capsys, kil
     assert all(map(torch.equal, whole.parameters(), resumed.parameters()))
     bar = capsys.readouterr().out.split("\r")
     assert f" {killed_at}/6 " in bar[1] and " 6/6 " in bar[-1]
+
+
+def test_a_checkpoint_without_the_newer_settings_resumes(tmp_path):
+    """Version 0.2 stored neither ``muon`` nor ``half_steps`` nor the time."""
+    config = train.TrainConfig(steps=2, batch=1, validate_every=1)
+    draw, path = make_renderer().draw, tmp_path / "state"
+    train.train_network(make_network(), draw, [], config, path, seconds=0)
+    with safe_open(path, "pt") as file:
+        run = file.metadata()["run"]
+    assert "muon" not in run and "half_steps" not in run
+    history = json.dumps([{"step": 1, "loss": 77.0, "validation": 1.0}])
+    save_file(load_file(path), path, {"run": run, "history": history})
+    resumed = train.train_network(make_network(), draw, [], config, path)
+    assert [row["step"] for row in resumed] == [1, 2] and resumed[0]["loss"] == 77

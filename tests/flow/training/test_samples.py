@@ -7,7 +7,7 @@ from texture_pairs import shift_texture
 
 from gdiv.flow.matchers.matching import match_images
 from gdiv.flow.training import tiles
-from gdiv.flow.training.samples import Mixture, Samples, rotate
+from gdiv.flow.training.samples import Mixture, MovingSamples, Samples, rotate
 
 
 def test_samples_are_repeatable_and_cover_all_tiles():
@@ -89,3 +89,16 @@ def test_a_mixture_draws_the_stated_number_from_each_source():
     nested = Mixture([(source(1.0), 5), (Mixture([(source(2.0), 1), (source(3.0), 1)]), 3)])
     drawn = nested(range(80))[0][:, 0]
     assert [(drawn == value).sum() for value in (1, 2, 3)] == [50, 15, 15]
+
+
+def test_tiles_are_drawn_in_proportion_to_their_reliable_motion():
+    labels = np.zeros((1, 2, 8, 24), np.float32)
+    labels[0, 0] = np.repeat([1, 3, 9], 8)
+    reliable = labels[:, 0] < 9
+    windows = [tiles.Tile(0, 0, column, 0, "train") for column in (0, 8, 16)]
+    arguments = (np.zeros((2, 8, 24), np.float32), [(0, 1)], labels, windows, 8)
+    _, flows = MovingSamples(*arguments, reliable=reliable, mirror=False).draw(range(400))
+    shares = [(flows[:, 0, 0, 0] == length).float().mean().item() for length in (1, 3, 9)]
+    assert shares == pytest.approx([0.25, 0.75, 0], abs=0.06)
+    _, flows = MovingSamples(*arguments, reliable=reliable).draw(range(20))
+    assert flows.min() == -3 and flows.max() >= 3

@@ -1,0 +1,202 @@
+"""Sections on training from labels: the paper's question, and the RAFT of the original size.
+
+Both experiments take hours and publish as they go, so every statement here is computed from the
+rows that exist.
+"""
+
+from collections.abc import Mapping
+from typing import Any
+
+import pandas as pd
+from published_values import MISSING, format_table
+
+__all__ = ["full_size_lines", "question_lines"]
+
+#: Smallest underestimate of the paper's network at its stakes.
+PAPER_BIAS = -0.20
+#: Approximate number of rows of a learning curve.
+POINTS = 12
+#: Columns of the tables: key of a result and its format, by heading.
+TWIN = {
+    "test tiles from labels, px": ("tiles", ".2f"),
+    "mosaic from labels, m/yr": ("from_labels.rmse", ".1f"),
+    "network from truth, m/yr": ("network.rmse", ".1f"),
+    "labels from truth, m/yr": ("labels.rmse", ".1f"),
+    "bias of network": ("network.bias", "+.0%"),
+    "bias of labels": ("labels.bias", "+.0%"),
+    "bias of network at stakes": ("network_stakes.speed_bias", "+.0%"),
+    "gaps": ("network.gaps", ".1%"),
+}
+RHONE = {
+    "mosaic from labels, m/yr": ("from_labels.rmse", ".1f"),
+    "network from GPS, m/yr": ("network_stakes.misfit", ".1f"),
+    "labels from GPS, m/yr": ("labels_stakes.misfit", ".1f"),
+    "bias of network": ("network_stakes.speed_bias", "+.0%"),
+    "its interval, from": ("network_stakes.speed_bias_low", "+.0%"),
+    "to": ("network_stakes.speed_bias_high", "+.0%"),
+    "bias of labels": ("labels_stakes.speed_bias", "+.0%"),
+    "surveys with a vector": ("network_stakes.compared", ".0f"),
+}
+
+
+def question_lines(results: Mapping[str, Any]) -> list[str]:
+    """Format the section on the paper's question.
+
+    Parameters
+    ----------
+    results : dict
+        Published results of `bench/question.py`.
+
+    Returns
+    -------
+    list of str
+        Lines of Markdown.
+    """
+    rows = pd.json_normalize(results["rows"])
+    done, planned = len(rows), results["planned"]
+    lines = [
+        "## The paper's question",
+        "",
+        "How close does a RAFT that is trained only on Horn-Schunck labels come to them, and to "
+        "the truth? The paper's network was 20 to 26 % too slow at its stakes. Each row runs the "
+        f"paper's method with the small RAFT ({results['steps']} steps of four tiles of 64 px, "
+        "from random weights) and exchanges one step. Cells are means over the seeds, with their "
+        f"range in brackets. **{done} of {planned} trainings are done**"
+        + (f", in {rows.seconds.sum() / 3600:.1f} core-hours." if done else ".")
+        + (" `python bench/question.py` continues them." if done < planned else ""),
+        "",
+    ]
+    twin, rhone = (rows[rows.get("place", rows.index) == place] for place in ("twin", "rhone"))
+    if len(twin):
+        lines += [
+            "### On the synthetic twin",
+            "",
+            "The network is trained on the demo's pairs of 2021 to 2022, and maps 2020 to 2021 "
+            "(not satellite data). Mosaics are plain means of all vectors, and their distances "
+            "are RMS values on the same ice for every row; a gap counts as zero motion. The bias "
+            "is that of the mean speed of ice faster than 20 m/yr. Test tiles differ with the "
+            "split: those of the random split overlap training tiles.",
+            "",
+            *_table(twin, TWIN),
+            "",
+            _underestimates(twin),
+            "",
+        ]
+    if len(rhone):
+        first = rhone.iloc[0]
+        lines += [
+            "### At the GPS sites of the Rhone Glacier",
+            "",
+            f"The network is trained on {first.pairs} real pairs of {first.glaciers} other Swiss "
+            "glaciers, and maps three years of the Rhone Glacier from pairs of one orbit. The "
+            f"distance from GPS is the mean absolute difference of the speeds in "
+            f"{first['network_stakes.surveys']:.0f} surveys at {first['network_stakes.sites']:.0f} "
+            "sites (GLAMOS 2025); the 95 % interval is from a bootstrap over the sites. The scenes "
+            "come masked, so the mask cannot be exchanged. No setting was chosen at these sites, "
+            f"and the number of networks scored there is {len(rhone)}.",
+            "",
+            *_table(rhone, RHONE),
+            "",
+            _underestimates(rhone),
+            "",
+        ]
+    if seconds := results.get("seconds"):
+        ratio = {name: f"{value / seconds['labels']:.1f}" for name, value in seconds.items()}
+        lines += [
+            "### Time",
+            "",
+            f"On one core, the labels of one pair of the twin take {seconds['labels']:.2f} s. In "
+            f"the same run, the small RAFT takes {ratio['small']} times as long, the RAFT of the "
+            f"original size {ratio['paper']} times, and Horn-Schunck with the customary 400 "
+            f"iterations {ratio['customary']} times. Neither a GPU nor the paper's Matlab solver "
+            "was timed.",
+            "",
+        ]
+    return lines
+
+
+def _table(rows: pd.DataFrame, columns: Mapping[str, tuple[str, str]]) -> list[str]:
+    """One line per exchange, with the mean and the range over its seeds."""
+    rows = rows.reindex(columns=["name", *(key for key, _ in columns.values())])
+    cells = [
+        (str(name), str(len(seeds)), *(_range(seeds[key], form) for key, form in columns.values()))
+        for name, seeds in rows.groupby("name", sort=False)
+    ]
+    return format_table(("exchange", "seeds", *columns), cells)
+
+
+def _range(values: pd.Series, form: str) -> str:
+    """Mean of some values, and their range if they differ."""
+    if values.isna().all():
+        return MISSING
+    mean, low, high = (format(each, form) for each in values.agg(["mean", "min", "max"]))
+    return (mean if low == high else f"{mean} ({low} to {high})").replace("%", " %")
+
+
+def _underestimates(rows: pd.DataFrame) -> str:
+    """State the rows whose network is as slow at the stakes as the paper's, with their labels."""
+    keys = ["network_stakes.speed_bias", "labels_stakes.speed_bias"]
+    biases = rows.groupby("name", sort=False)[keys].mean()
+    slow = [
+        f"*{name}* ({100 * network:+.0f} %; its labels {100 * labels:+.0f} %)"
+        for name, network, labels in biases.itertuples()
+        if network <= PAPER_BIAS
+    ]
+    if not slow:
+        return "In none of these rows is the network 20 % too slow at the stakes."
+    return f"The network is at least 20 % too slow at the stakes with: {', '.join(slow)}."
+
+
+def full_size_lines(results: Mapping[str, Any], question: Mapping[str, Any]) -> list[str]:
+    """Format the section on the training of the preset ``paper``.
+
+    Parameters
+    ----------
+    results, question : dict
+        Published results of `bench/full_size.py` and of `bench/question.py`.
+
+    Returns
+    -------
+    list of str
+        Lines of Markdown.
+    """
+    curve, stages = results["curve"], results["stages"]
+    lines = [
+        "## A RAFT of the original size",
+        "",
+        "`python bench/full_size.py` trains the preset `paper` from random weights on the labels "
+        "of the synthetic twin, with one seed, one core and four tiles of 64 px per step. Ice "
+        "moves by less than one of its cells of 8 px, which its features learn slowly. The script "
+        "therefore adds a loss on the cost volume, trains the features alone at first, moves the "
+        "secondary by a few pixels, and trains three of the 16 refinements in most steps. The "
+        "learning rate falls to zero at the end of each stage.",
+        "",
+    ]
+    if not curve:
+        return [*lines, "**The training has not yet reached its first validation.**", ""]
+    last = curve[-1]
+    summary = (
+        f"**After {last['seconds'] / 3600:.1f} core-hours, it is {last['validation']:.2f} px from "
+        f"its labels on held-out ice**; zero motion is {results['zero']:.2f} px from them."
+    )
+    small = [row["validation"] for row in question["rows"] if row["name"] == "split by space"]
+    if small:
+        mean = sum(small) / len(small)
+        summary += (
+            f" That is {last['validation'] / mean:.1f} times the distance of the small RAFT on the "
+            f"same pixels ({mean:.2f} px); the aim is at most twice."
+        )
+    ends = {stage["step"] for stage in stages} | {last["step"]}
+    every = max(len(curve) // POINTS, 1)
+    cells = [
+        (f"{row['step']:,}", f"{row['seconds'] / 3600:.2f}", f"{row['validation']:.2f}")
+        for index, row in enumerate(curve)
+        if index % every == 0 or row["step"] in ends
+    ]
+    lines += [summary, "", *format_table(("step", "core-hours", "from labels, px"), cells), ""]
+    if stages:
+        table = pd.json_normalize(stages)
+        table["name"] = [f"original size, {step:,} steps" for step in table.step]
+        lines += ["At the end of each stage, as in the table of the twin:", ""]
+        lines += [*_table(table, TWIN), ""]
+    return lines
