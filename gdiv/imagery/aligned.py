@@ -11,7 +11,7 @@ from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
 
 from gdiv.imagery.grid import pixel_centres
-from gdiv.imagery.layers import file_layer
+from gdiv.imagery.layers import file_layer, warp_band
 from gdiv.imagery.pixel_checks import is_metric
 from gdiv.imagery.rasters import FILL_VALUES, open_raster
 
@@ -92,6 +92,11 @@ def _read_block(
         # Files do not always state the value of pixels without data; in masks, zero may be a class.
         voids = (0, fill, np.inf, -np.inf, *FILL_VALUES) if np.isnan(nodata) else (nodata,)
         layer = file_layer(opened, band, file, voids)
-        # Scenes in metres get the same kernel as those that stackstac reads.
-        pixels = layer.on_grid(block, resampling, fixed_kernel=not is_metric(layer.grid))
+        has_frame = fill not in (0, opened.nodata)
+        is_plain = opened.driver != "netCDF" and not has_frame and is_metric(layer.grid)
+        if is_plain and resampling != Resampling.nearest and not layer.lies_on(block):
+            # Directly from the file, as the scenes that stackstac reads.
+            pixels = warp_band(opened, band, layer.grid, block, resampling=resampling)
+        else:
+            pixels = layer.on_grid(block, resampling)
     return np.where(np.isnan(pixels), np.float32(nodata), pixels)

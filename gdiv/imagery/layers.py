@@ -23,7 +23,16 @@ from gdiv.imagery.grid import GRID_TOLERANCE, false_northing, grid_crs, same_zon
 from gdiv.imagery.pixel_checks import GridError, check_control
 from gdiv.imagery.rasters import exact_warp
 
-__all__ = ["Layer", "Window", "cover", "file_grid", "file_layer", "place_image", "same_projection"]
+__all__ = [
+    "Layer",
+    "Window",
+    "cover",
+    "file_grid",
+    "file_layer",
+    "place_image",
+    "same_projection",
+    "warp_band",
+]
 
 #: Rows and columns of a part of an image.
 Window: TypeAlias = tuple[slice, slice]
@@ -68,7 +77,7 @@ class Layer:
         return self._steps(grid) is not None
 
     def on_grid(
-        self, grid: GeoBox, resampling: Resampling = Resampling.cubic, fixed_kernel: bool = True
+        self, grid: GeoBox, resampling: Resampling = Resampling.cubic
     ) -> npt.NDArray[np.float32]:
         """Read the pixels on a grid.
 
@@ -78,9 +87,6 @@ class Layer:
             Grid.
         resampling : Resampling, optional
             Kernel for pixels that do not lie on the grid.
-        fixed_kernel : bool, optional
-            Derive the width of the kernel from the sizes of the pixels. Otherwise GDAL estimates it
-            for each block, which blurs narrow blocks of a rotated image.
 
         Returns
         -------
@@ -98,15 +104,21 @@ class Layer:
             axis = int(grid.width > grid.height)
             half = grid.shape.yx[axis] // 2
             halves = (grid[:, :half], grid[:, half:]) if axis else (grid[:half, :], grid[half:, :])
-            parts = [self.on_grid(each, resampling, fixed_kernel) for each in halves]
-            return np.concatenate(parts, axis)
-        stored = _in_projection(self.grid, grid)[window]
-        kernel: dict[str, Any] = {"resampling": Resampling.nearest if steps else resampling}
-        if fixed_kernel:
-            columns, rows = _locate(stored, grid, [0, 1, 0], [0, 0, 1])
-            for name, places in (("XSCALE", columns), ("YSCALE", rows)):
-                kernel[name] = min(1 / np.hypot(*(places[1:] - places[0])), 1)
-        return _warp(self.read(window), stored, grid, kernel)
+            return np.concatenate([self.on_grid(each, resampling) for each in halves], axis)
+        stored = self.grid[window]
+        # GDAL would estimate the width of the kernel for each block, and blur narrow ones.
+        columns, rows = _locate(stored, grid, [0, 1, 0], [0, 0, 1])
+        scales = {
+            name: min(1 / np.hypot(*(places[1:] - places[0])), 1)
+            for name, places in (("XSCALE", columns), ("YSCALE", rows))
+        }
+        profile = {"count": 1, "dtype": "float32", "nodata": np.nan, "transform": stored.affine}
+        with MemoryFile() as memory:
+            with memory.open("GTiff", stored.width, stored.height, **profile) as file:
+                file.write(self.read(window), 1)
+            with memory.open() as file:
+                kernel = Resampling.nearest if steps else resampling
+                return warp_band(file, 1, stored, grid, resampling=kernel, **scales)
 
     def _steps(self, grid: GeoBox) -> Affine | None:
         """Transform from the pixels of a grid to the stored ones; None unless they coincide."""
@@ -145,7 +157,8 @@ def file_layer(
 
     def read(window: Window) -> npt.NDArray[np.float32]:
         stored = file.read(band, window=window, masked=masked)
-        values: npt.NDArray[np.float32] = np.ma.getdata(stored).astype(np.float32)
+        with np.errstate(over="ignore"):  # the fill value of a float64 file
+            values: npt.NDArray[np.float32] = np.ma.getdata(stored).astype(np.float32)
         values[np.ma.getmask(stored) | np.isin(values, np.array(voids, np.float32))] = np.nan
         return values
 
@@ -256,6 +269,39 @@ def cover(grid: GeoBox, other: GeoBox, margin: int = 0) -> Window:
     return slice(*ends[0]), slice(*ends[1])
 
 
+def warp_band(
+    file: DatasetReader, band: int, stored: GeoBox, grid: GeoBox, **options: Any
+) -> npt.NDArray[np.float32]:
+    """Resample a band with exact positions, which `rasterio.warp.reproject` does not offer.
+
+    Parameters
+    ----------
+    file : rasterio.io.DatasetReader
+        Open file.
+    band : int
+        Number of the band, from 1.
+    stored, grid : odc.geo.geobox.GeoBox
+        Grids of the file and of the result.
+    **options
+        Passed to `rasterio.vrt.WarpedVRT`.
+
+    Returns
+    -------
+    ndarray, shape (H, W)
+        Values; NaN without data.
+    """
+    stored = _in_projection(stored, grid)
+    crs = grid_crs(stored).to_wkt()
+    west, _, east, _ = stored.extent.boundingbox
+    if grid_crs(stored).geographic and max(-west, east) > 180:
+        crs = f"{rasterio.CRS.from_wkt(crs).to_proj4()} +lon_wrap={(west + east) / 2:f}"
+    options |= {"src_crs": crs, "src_transform": stored.affine, "crs": grid_crs(grid).to_wkt()}
+    options |= {"transform": grid.affine, "height": grid.height, "width": grid.width}
+    with WarpedVRT(file, **options, **exact_warp(file, band)) as warped:
+        values: npt.NDArray[np.float32] = warped.read(band)
+    return values
+
+
 def _locate(grid: GeoBox, other: GeoBox, columns: Any, rows: Any) -> tuple[Any, Any]:
     """Columns and rows in a grid of points of another, without those outside its projection."""
     other = _in_projection(other, grid)
@@ -279,26 +325,3 @@ def _in_projection(grid: GeoBox, target: GeoBox) -> GeoBox:
         return grid
     northing = false_northing(crs.epsg, wanted.epsg)
     return GeoBox(grid.shape, Affine.translation(0, northing) @ grid.affine, wanted)
-
-
-def _warp(
-    values: npt.NDArray[np.float32], stored: GeoBox, grid: GeoBox, kernel: dict[str, Any]
-) -> npt.NDArray[np.float32]:
-    """Resample pixels with exact positions, which `rasterio.warp.reproject` does not offer."""
-
-    def place(box: GeoBox) -> dict[str, Any]:
-        return {"transform": box.affine, "height": box.height, "width": box.width}
-
-    with MemoryFile() as memory:
-        with memory.open("GTiff", count=1, dtype="float32", nodata=np.nan, **place(stored)) as file:
-            file.write(values, 1)
-        systems = {"src_crs": grid_crs(stored).to_wkt(), "crs": grid_crs(grid).to_wkt()}
-        west, _, east, _ = stored.extent.boundingbox
-        if grid_crs(stored).geographic and max(-west, east) > 180:
-            plain = rasterio.CRS.from_wkt(systems["src_crs"]).to_proj4()
-            systems["src_crs"] = f"{plain} +lon_wrap={((west + east) / 2):f}"
-        with memory.open() as file:
-            options = systems | place(grid) | exact_warp(file)
-            with WarpedVRT(file, **kernel, **options) as warped:
-                resampled: npt.NDArray[np.float32] = warped.read(1)
-    return resampled
