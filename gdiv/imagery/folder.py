@@ -13,7 +13,7 @@ from typing import Any
 from odc.geo.geobox import GeoBox
 
 from gdiv.errors import FixableError
-from gdiv.imagery.bands import landsat_scaling
+from gdiv.imagery.bands import find_band, landsat_scaling
 from gdiv.imagery.dates import describe_undated
 from gdiv.imagery.file_bands import FileBand, open_band
 from gdiv.imagery.image_files import (
@@ -164,11 +164,12 @@ def read_folder(folder: Path, band: str = "") -> tuple[list[SceneFile], dict[str
         table = read_scene_list(folder)
     except TableError as error:
         raise FolderError(str(error)) from None
+    has_geotiffs = any(name.lower().endswith(SUFFIXES) for name in images)
     scenes: list[SceneFile] = []
     faults: list[str] = []
     for name in images:
         try:
-            scenes += _describe(folder, name, table, band)
+            scenes += _describe(folder, name, table, band, has_geotiffs)
             del fates[name]
         except (FolderError, GridError) as fault:
             fates[name] = f"left out: {fault}"
@@ -202,13 +203,19 @@ def _listed(faults: list[str]) -> str:
     return "".join(f"\n  {line}" for line in faults[:MAX_FAULTS] + more)
 
 
-def _describe(folder: Path, name: str, table: dict[str, Listed], band: str) -> list[SceneFile]:
+def _describe(
+    folder: Path, name: str, table: dict[str, Listed], band: str, has_geotiffs: bool
+) -> list[SceneFile]:
     """Description of one file, once for each of its times."""
     path = folder / name
     listed = next((table[key] for key in _table_keys(name) if key in table), Listed())
     orbit = read_orbit(name, {}) if listed.orbit is None else listed.orbit
     scenes = []
     with open_band(str(path), name, band) as chosen:
+        is_band = find_band([f"{chosen.description} {path.stem}"], band, name)
+        if has_geotiffs and chosen.file.driver == "netCDF" and not is_band:  # such as weather
+            raise FolderError(f"its variable {chosen.description} is not named like the band")
+        check_limit("scenes", len(chosen.numbers), name)
         for time, number in chosen.numbers.items():
             moment = time if len(chosen.numbers) > 1 else listed.date or time or read_date(path)
             if moment is None:
@@ -274,11 +281,15 @@ def _without_copies(
     scenes: list[SceneFile], folder: Path, fates: dict[str, str]
 ) -> list[SceneFile]:
     """Scenes without other forms of them, such as the archive beside an unpacked product."""
+
+    def preference(scene: SceneFile) -> tuple[int, bool]:
+        return rank(folder / scene.name), scene.is_near_infrared is False
+
     kept = []
     for group in _by_extent(scenes):
-        best = min(group, key=lambda scene: rank(folder / scene.name))
+        best = min(group, key=preference)
         for scene in group:
-            if rank(folder / scene.name) == rank(folder / best.name):
+            if preference(scene) == preference(best):
                 kept.append(scene)
             else:
                 fates[scene.name] = f"left out: it has the time and position of {best.name}"

@@ -6,7 +6,7 @@ import shutil
 import numpy as np
 import pytest
 import rasterio.shutil
-from moving_scenes import DATES, GRID, render, study_images, write
+from moving_scenes import DATES, GRID, cube, render, study_images, write
 
 import gdiv
 from gdiv.imagery.classes import classify
@@ -127,6 +127,8 @@ def test_every_file_is_a_scene_or_has_a_printed_fate(tmp_path):
     (folder / "gone.tif").symlink_to(tmp_path / "nothing")
     for name in ("g.7z", "h.zip", "i.vrt", "j.nc", "stakes.gpkg", "stakes.csv", "poles.csv"):
         (folder / name).write_text("x")
+    cube().to_dataset(name="temperature").to_netcdf(folder / "weather.nc")
+    write(folder / "a_20200801_visual.tif", [render()] * 3)
     scenes, fates = read_folder(folder)
     names = [scene.name for scene in scenes]
     assert names == [*used, "e_20200805.png", "linked/f_20200806.tif"]
@@ -138,6 +140,8 @@ def test_every_file_is_a_scene_or_has_a_printed_fate(tmp_path):
     expected = {
         "a_20200801_cloud_masked.tif": "time and position of a_20200801.tif",
         "d_20200804_mask.tif": "rename it if it is a scene",
+        "a_20200801_visual.tif": "time and position of a_20200801.tif",
+        "weather.nc": "temperature is not named like the band",
         "dem.tif": "hillshade",
         "g.7z": "until you unpack it",
         "h.zip": "damaged or incomplete",

@@ -9,6 +9,7 @@ from velocity_fields import make_annual_pairs, make_pair_cube
 
 from gdiv.study.store import read_result, write_result
 from gdiv.velocity import export, products
+from gdiv.velocity.products import scene_provenance
 
 
 def test_the_pair_cube_has_the_layout_of_its_live_and_ticoi(tmp_path):
@@ -63,3 +64,12 @@ def test_scene_provenance_lists_scenes_baselines_and_orbits(tmp_path):
         and provenance["matcher"] == "dis"
         and provenance["matcher_options"] == "{}"
     )
+
+
+def test_the_provenance_names_resampled_scenes():
+    scenes = pd.DataFrame({"id": ["a", "b"], "date": [1, 2], "orbit": 8.0, "baseline": "05.00"})
+    pairs = pd.DataFrame({"reference": ["a"], "secondary": ["b"]})
+    method = xr.Dataset(attrs={"matcher": "dis", "options": "", "network": ""})
+    assert "resampled" not in scene_provenance(scenes.assign(resampled=None), pairs, method)
+    stated = scene_provenance(scenes.assign(resampled=["", "pixels of 3 m"]), pairs, method)
+    assert stated["resampled"] == "b (pixels of 3 m)"
