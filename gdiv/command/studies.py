@@ -20,8 +20,8 @@ from gdiv.study.execution import environment
 from gdiv.study.integrity import check_run
 from gdiv.study.outputs import CHECKSUMS, check_outputs
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
-from gdiv.study.record import RECORD, SPARE, is_earlier, read_run
 from gdiv.study.run import run_study
+from gdiv.study.run_record import RECORD, SPARE, is_earlier, read_run
 from gdiv.study.storage import remove_datasets
 from gdiv.study.summary import summarise_run
 from gdiv.study.workspace import StudyError, default_workspace, locked, relative

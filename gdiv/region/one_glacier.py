@@ -21,9 +21,9 @@ from gdiv.imagery.scenes import judge_scenes
 from gdiv.study.dependencies import recipe_hash, shared_hash, signatures
 from gdiv.study.integrity import find_damage, measure_size, recorded_sizes
 from gdiv.study.opening import open_study
-from gdiv.study.record import SHARED, read_run, write_run
 from gdiv.study.replaced import Replaced, repair_record
 from gdiv.study.results import locate
+from gdiv.study.run_record import SHARED, read_run, write_run
 from gdiv.study.steps import VERSIONS
 from gdiv.study.storage import choose_storage
 from gdiv.study.study import Study

@@ -12,7 +12,7 @@ import pandas as pd
 
 from gdiv.files import write_json
 from gdiv.study.journal import JOURNAL
-from gdiv.study.record import CLAIMS, SHARED, read_run, write_shared
+from gdiv.study.run_record import CLAIMS, SHARED, read_run, write_shared
 from gdiv.study.workspace import StudyError
 
 __all__ = ["Claim", "adopt_claims", "forget_claims", "format_claims", "read_claims", "write_claims"]

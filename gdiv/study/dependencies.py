@@ -21,8 +21,8 @@ from gdiv.installation import shipped_path
 from gdiv.study.claims import read_claims
 from gdiv.study.facts import STABLE_FILES, UNSTABLE_FILE, Facts
 from gdiv.study.integrity import measure_size
-from gdiv.study.record import State
 from gdiv.study.results import find_result, locate
+from gdiv.study.run_record import State
 from gdiv.study.workspace import StudyError
 
 __all__ = ["fingerprint", "hash_content", "recipe_hash", "shared_hash", "sign_reads", "signatures"]

@@ -16,8 +16,8 @@ import xarray as xr
 
 from gdiv.files import ZARR_ROOT, Location, list_files, short_message
 from gdiv.study.journal import JOURNAL
-from gdiv.study.record import RECORD, State, check_record, read_run, write_run
 from gdiv.study.results import locate
+from gdiv.study.run_record import RECORD, State, check_record, read_run, write_run
 from gdiv.study.storage import STORAGE, choose_storage, zarr_target
 from gdiv.study.workspace import StudyError, locked
 

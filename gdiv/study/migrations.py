@@ -15,7 +15,7 @@ import xarray as xr
 from gdiv.catalog import Glacier
 from gdiv.files import ZARR_ROOT, read_record
 from gdiv.formats import FORMAT_KEY, check_format
-from gdiv.study.record import is_earlier, read_run
+from gdiv.study.run_record import is_earlier, read_run
 from gdiv.velocity.annual import speed
 from gdiv.velocity.grid_mapping import GRID_MAPPING, ITSLIVE_MAPPING
 

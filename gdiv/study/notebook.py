@@ -11,10 +11,10 @@ from gdiv.study.announcement import announce
 from gdiv.study.execution import environment, run_notebook
 from gdiv.study.integrity import OWN, find_damage, measure_size
 from gdiv.study.jupyter import prepare_for_jupyter
-from gdiv.study.record import UNFINISHED, State, is_earlier, read_run, write_run
 from gdiv.study.replaced import Replaced
 from gdiv.study.results import locate, stored_results
 from gdiv.study.resumable import ATTEMPT
+from gdiv.study.run_record import UNFINISHED, State, is_earlier, read_run, write_run
 from gdiv.study.saved_results import INTACT
 from gdiv.study.scrubbing import read_notebook
 from gdiv.study.steps import VERSIONS, outline_code

@@ -5,8 +5,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from gdiv.study.integrity import find_damage, measure_size
-from gdiv.study.record import read_sealed, write_sealed
 from gdiv.study.replaced import Replaced
+from gdiv.study.run_record import read_sealed, write_sealed
 
 __all__ = ["CHECKSUMS", "check_outputs", "recording_outputs"]
 

@@ -7,8 +7,16 @@ from datetime import datetime
 from pathlib import Path
 
 from gdiv.files import Location, free_name, publish, read_record, remove, write_json
-from gdiv.study.record import CLAIMS, RECORD, SHARED, UNFINISHED, check_record, read_run, write_run
 from gdiv.study.results import locate
+from gdiv.study.run_record import (
+    CLAIMS,
+    RECORD,
+    SHARED,
+    UNFINISHED,
+    check_record,
+    read_run,
+    write_run,
+)
 from gdiv.study.storage import REPLACED, STORAGE
 
 __all__ = ["Replaced", "repair_record"]

@@ -14,8 +14,8 @@ from gdiv.study.execution import environment, usable_home
 from gdiv.study.notebook import Notebook
 from gdiv.study.opening import open_study, resolve_matchers, resolve_study
 from gdiv.study.parameters import MATCHERS, check_parameters, notebook_parameters, notebooks
-from gdiv.study.record import read_run
 from gdiv.study.replaced import Replaced, repair_record
+from gdiv.study.run_record import read_run
 from gdiv.study.space import describe_space, estimate_size
 from gdiv.study.storage import choose_storage, dataset_folder
 from gdiv.study.study import Study

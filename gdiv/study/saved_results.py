@@ -22,8 +22,8 @@ from gdiv.study.facts import Facts
 from gdiv.study.integrity import BRIEF, describe_damage, recorded_sizes, update_size
 from gdiv.study.journal import log_access
 from gdiv.study.migrations import migrate
-from gdiv.study.record import read_run
 from gdiv.study.results import SUFFIXES, find_result, kind_of, result_path
+from gdiv.study.run_record import read_run
 from gdiv.study.store import move_links, read_result, write_result
 from gdiv.study.tables import tabulate
 from gdiv.study.workspace import StudyError, default_workspace, relative, split_source

@@ -11,7 +11,7 @@ from uuid import uuid4
 
 from gdiv.extras import MissingPackageError, requires
 from gdiv.files import Location, read_record, remove, short_message
-from gdiv.study.record import write_shared
+from gdiv.study.run_record import write_shared
 from gdiv.study.workspace import StudyError
 
 __all__ = ["choose_storage", "dataset_folder", "remove_datasets", "zarr_target"]

@@ -21,8 +21,8 @@ from gdiv.study.integrity import (
     recorded_sizes,
 )
 from gdiv.study.opening import open_study
-from gdiv.study.record import check_record
 from gdiv.study.resumable import write_dataset
+from gdiv.study.run_record import check_record
 from gdiv.study.workspace import StudyError
 
 

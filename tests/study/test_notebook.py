@@ -15,9 +15,9 @@ from gdiv.study.journal import JOURNAL, read_journal
 from gdiv.study.notebook import Notebook
 from gdiv.study.opening import open_study
 from gdiv.study.parameters import notebooks
-from gdiv.study.record import RECORD, read_run
 from gdiv.study.replaced import Replaced, repair_record
 from gdiv.study.run import _warn_of_stale
+from gdiv.study.run_record import RECORD, read_run
 from gdiv.study.time_left import TimeLeft
 
 TABLE = pd.DataFrame({"pair": [0], "row": [0], "column": [0], "turns": [0], "set": ["train"]})

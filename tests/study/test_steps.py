@@ -18,7 +18,7 @@ from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
 from gdiv.study.parameters import notebooks
 from gdiv.study.provenance import versions
-from gdiv.study.record import read_run
+from gdiv.study.run_record import read_run
 from gdiv.study.steps import VERSIONS
 
 RECORDED = Path(__file__).with_name("step_numbers.json")
