@@ -7,7 +7,7 @@ once, so that later code need not check it again.
 
 import re
 from dataclasses import dataclass
-from datetime import UTC, date, datetime
+from datetime import UTC, date, datetime, timedelta
 from typing import Any
 
 from gdiv.imagery.item_fields import ItemError, read_mapping, read_number, read_text
@@ -206,7 +206,7 @@ def read_id(item: dict[str, Any]) -> str:
 
 
 def read_moment(item: dict[str, Any]) -> datetime:
-    """Read the time of acquisition, or the start of an interval, in UTC.
+    """Read the time of acquisition, or the start of an interval of at most a day, in UTC.
 
     A time without an offset counts as UTC.
 
@@ -223,12 +223,22 @@ def read_moment(item: dict[str, Any]) -> datetime:
     Raises
     ------
     ItemError
-        If the item has no date, or one that cannot be read.
+        If the item has no date, one that cannot be read, or only a longer interval.
     """
     properties = read_mapping(item, "properties")
-    text = properties.get("datetime") or properties.get("start_datetime")
-    if not text:
+    if properties.get("datetime"):
+        return _parse_moment(properties["datetime"])
+    if not properties.get("start_datetime"):
         raise ItemError("it has no date")
+    start = _parse_moment(properties["start_datetime"])
+    end = _parse_moment(properties.get("end_datetime") or properties["start_datetime"])
+    if end - start > timedelta(days=1):
+        raise ItemError(f"it spans {start.date()} to {end.date()}; give it one datetime")
+    return start
+
+
+def _parse_moment(text: Any) -> datetime:
+    """Time in UTC of a property of an item."""
     try:
         # Some archives append a Z to times that already have an offset.
         moment = datetime.fromisoformat(text.upper().removesuffix("Z"))
