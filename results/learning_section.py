@@ -75,7 +75,8 @@ def question_lines(results: Mapping[str, Any]) -> list[str]:
             "(not satellite data). Mosaics are plain means of all vectors, and their distances "
             "are RMS values on the same ice for every row; a gap counts as zero motion. The bias "
             "is that of the mean speed of ice faster than 20 m/yr. Test tiles differ with the "
-            "split: those of the random split overlap training tiles.",
+            "split: those of the random split overlap training tiles, and include branches on "
+            "which the labels fail. The recipe was chosen on the windows of the split by space.",
             "",
             *_table(twin, TWIN),
             "",
@@ -89,7 +90,7 @@ def question_lines(results: Mapping[str, Any]) -> list[str]:
             "",
             f"The network is trained on {first.pairs} real pairs of {first.glaciers} other Swiss "
             "glaciers, and maps three years of the Rhone Glacier from pairs of one orbit. The "
-            f"distance from GPS is the mean absolute difference of the speeds in "
+            "distance from GPS is the mean absolute difference of the speeds in "
             f"{first['network_stakes.surveys']:.0f} surveys at {first['network_stakes.sites']:.0f} "
             "sites (GLAMOS 2025); the 95 % interval is from a bootstrap over the sites. The scenes "
             "come masked, so the mask cannot be exchanged. No setting was chosen at these sites, "

@@ -11,8 +11,8 @@ from gdiv.wording import counted
 
 __all__ = ["MAX_CPU_SECONDS", "describe_training", "estimate_training", "training_device"]
 
-#: Seconds of one core per pixel of a sample, by preset, on an AMD EPYC.
-SECONDS_PER_PIXEL = {"small": 8e-6, "gdiv": 11e-6, "paper": 130e-6}
+#: Seconds of one core per pixel of a sample, by preset; for tiles of 64 px on an AMD EPYC.
+SECONDS_PER_PIXEL = {"small": 8e-6, "gdiv": 11e-6, "paper": 160e-6}
 #: Speed grows with this power of the number of cores: two are 1.6 times as fast as one
 #: (results/networks.md). More cores were not measured, and are counted up to `MAX_CORES`.
 CORE_EXPONENT = 0.7

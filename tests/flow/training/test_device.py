@@ -12,6 +12,8 @@ from torch.utils._python_dispatch import TorchDispatchMode
 
 from gdiv.flow.training import device, loop
 from gdiv.flow.training.device import DeviceError, choose_device, supports_bfloat16
+from gdiv.flow.training.muon import Muon
+from gdiv.flow.training.recipe import new_network, training_config
 
 
 def imitate(monkeypatch, *gpus, broken=()):
@@ -65,14 +67,17 @@ def test_the_trial_step_does_not_change_random_numbers():
 
 
 @pytest.mark.parametrize(("capability", "native"), [(7, False), (8, True)])
-def test_training_uses_bfloat16_only_where_it_is_native(monkeypatch, capability, native):
+def test_training_uses_bfloat16_only_where_it_is_native(monkeypatch, tmp_path, capability, native):
     """A T4 or V100 has compute capability 7, and PyTorch can emulate bfloat16 on it."""
     imitate(monkeypatch, "cuda")
     card = SimpleNamespace(major=capability)
     monkeypatch.setattr(torch.cuda, "device", nullcontext)
     monkeypatch.setattr(torch.cuda, "current_device", lambda: 0)
     monkeypatch.setattr(torch.cuda, "get_device_properties", lambda _: card)
-    assert loop._Trainer(make_network(), None, loop.TrainConfig(), "cuda:0").bf16 == native
+    network = make_network()
+    monkeypatch.setattr(network, "to", lambda _: network)
+    arguments = (network, make_renderer().draw, [], loop.TrainConfig(), tmp_path / "state")
+    assert loop.Training(*arguments, "cuda:0")._bf16 == native
     assert not supports_bfloat16("mps") and not supports_bfloat16("cpu")
 
 
@@ -89,7 +94,22 @@ def test_drawing_and_training_need_no_float64_which_mps_lacks(tmp_path):
     with Watch():
         config = loop.TrainConfig(steps=1, batch=2)
         loop.train_network(make_network(), make_renderer().draw, [], config, tmp_path / "state")
+        config = training_config(1, 2)
+        loop.train_network(new_network("small"), make_renderer().draw, [], config, tmp_path / "s")
     assert not doubles
+
+
+def test_the_small_network_runs_in_mixed_precision_and_muon_on_another_device():
+    """The device "meta" has no data, but refuses tensors of the CPU as a GPU does."""
+    images = torch.rand(2, 1, 1, 32, 32)
+    with torch.autocast("cpu", torch.bfloat16):
+        flow = new_network("small")(*images)[-1]
+    assert flow.dtype == torch.float32 and flow.isfinite().all()
+    weight = torch.nn.Parameter(torch.empty(16, 16, 3, 3, device="meta"))
+    weight.grad = torch.empty_like(weight)
+    optimiser = Muon([weight], 1e-3, 0)
+    optimiser.step()
+    assert optimiser.state[weight]["exp_avg"].is_meta
 
 
 def test_no_other_file_looks_for_a_gpu():
