@@ -19,7 +19,7 @@ test: $(ENV)/test.ready lint  ## run linters, type checks and every test
 	$(ONE_THREAD) $(RUN)/python -m pytest -n 2
 
 # SWISS holds the real scenes of the Rhone Glacier; without them the twin is served. PROFILE=smoke is shorter.
-# REDUCED=1 keeps the method of the profile, with the few pairs and training steps of smoke.
+# REDUCED=1 keeps the method of the profile, with four pairs per set and two training steps.
 SWISS := ../shared/swiss
 PROFILE := demo
 ARCHIVE = $(RUN)/python archive/run.py $(ENV)/archive --scenes $(SWISS)
@@ -74,9 +74,11 @@ gate: $(ENV)/study.ready  ## check that no kernel is over 10 % slower than in th
 publish: study $(ENV)/test.ready  ## copy the demo's claims, figures and executed notebooks to results/published, and update the README
 	cp runs/mer-de-glace-demo/claims.json results/published/claims.json
 	cd runs/mer-de-glace-demo/figures && cp site.png motion.png mosaic.png speed.png profile.png reliability.png differences.png figure-3.png stakes.png tiles.png fewer-pairs.png ../../../results/published/
-	$(RUN)/python results/executed_notebooks.py
 	$(RUN)/python results/checks.py
 	$(RUN)/python results/render.py
+	@# Notebook 00 shows the published results, which have just changed.
+	$(RUN)/gdiv run mer-de-glace --profile demo --only 00 --overwrite
+	$(RUN)/python results/executed_notebooks.py
 
 glaciers: $(ENV)/study.ready  ## run the smoke profile on every twin, for notebook 09 (30 minutes, resumable)
 	$(RUN)/python results/glaciers.py

@@ -38,7 +38,9 @@ ESTIMATE_TOLERANCE = 0.3
 #: Largest misfit of RAFT hybrid at the stakes of the twin, m/yr; that of the demo is about 2.
 TWIN_MISFIT = 6
 #: Settings that a reduced run takes from the profile `smoke`. Its method and tiles are unchanged.
-SIZES = ("usable_scenes", "max_pairs", "train_steps", "batch", "matchers")
+SIZES = ("usable_scenes", "max_pairs", "matchers")
+#: Training of a reduced run. A step of the full RAFT and its validation take a CPU half a minute.
+TRAINING = {"train_steps": 2, "batch": 1}
 NOTE = """Contains modified Copernicus Sentinel data 2015 to 2018. The scenes are masked to the ice,
 so there is no stable ground, and they have no cloud mask. GPS: GLAMOS (2025), Swiss Glacier Flow
 Velocity, release 2025, doi:10.18750/flowvelocity.2025.r2025.
@@ -52,7 +54,7 @@ def write_catalog(archive: Archive, profile: str, reduced: bool) -> Path:
         profiles = load_catalog().profiles
         settings = profiles[profile].model_dump(mode="json", exclude_unset=True)
         sizes = profiles["smoke"].model_dump(mode="json", include=set(SIZES))
-        entries["profiles"] = {profile: settings | sizes}
+        entries["profiles"] = {profile: settings | sizes | TRAINING}
     path = WORKSPACE / "catalog.yaml"
     path.write_text(yaml.safe_dump(entries), "utf-8")
     return path
@@ -163,7 +165,7 @@ def main() -> int:
     parser.add_argument("--scenes", type=Path, help="folder with rhone/ and rhone-gps.csv")
     parser.add_argument("--profile", default="demo", help="smoke is the short form")
     parser.add_argument("--matchers", default="", help="as for gdiv run")
-    parser.add_argument("--reduced", action="store_true", help="with the pairs and steps of smoke")
+    parser.add_argument("--reduced", action="store_true", help="with few pairs and training steps")
     arguments = parser.parse_args()
     swiss = arguments.scenes
     if not (swiss and (swiss / "rhone" / "scenes.csv").exists()):

@@ -25,6 +25,8 @@ TARGET = ROOT / "results" / "published" / "notebooks"
 MAX_BYTES = 8_000_000
 #: Pictures are stored with this many pixels per pixel of their displayed width.
 PIXEL_RATIO = 1.4
+#: A picture that is larger with a palette is taken for a map, bytes.
+MAX_GRAPH_BYTES = 50_000
 #: Lines in which a running notebook reports its progress.
 PROGRESS = re.compile(r"^(saved |published |.*\d%\|).*\n?", re.MULTILINE)
 #: Temporary file of a cell, which begins a warning.
@@ -85,14 +87,26 @@ def _tidy_output(output: dict[str, Any]) -> dict[str, Any]:
         return output | {"text": text.strip()}
     if EMBEDDED_PAGE in output["metadata"]:
         return output | {"data": {"text/markdown": NO_MAP}, "metadata": {}}
-    if encoded := output["data"].get("image/png"):
-        picture = Image.open(io.BytesIO(base64.b64decode("".join(encoded)))).convert("RGB")
-        width = output["metadata"].get("image/png", {}).get("width", picture.width)
-        picture.thumbnail((PIXEL_RATIO * width, picture.height), Image.Resampling.LANCZOS)
-        file = io.BytesIO()
-        reduce_colours(picture).save(file, "PNG", optimize=True)
-        output["data"]["image/png"] = base64.b64encode(file.getvalue()).decode()
+    if encoded := output["data"].pop("image/png", None):
+        shown = output["metadata"].pop("image/png", {})
+        kind, content = _shrink(base64.b64decode("".join(encoded)), shown.get("width"))
+        output["data"][kind] = base64.b64encode(content).decode()
+        output["metadata"][kind] = shown
     return output
+
+
+def _shrink(png: bytes, width: int | None) -> tuple[str, bytes]:
+    """Media type and content of a smaller picture: a PNG for a graph, a JPEG for a map."""
+    picture = Image.open(io.BytesIO(png)).convert("RGB")
+    size = PIXEL_RATIO * (width or picture.width), picture.height
+    picture.thumbnail(size, Image.Resampling.LANCZOS)
+    graph, photo = io.BytesIO(), io.BytesIO()
+    reduce_colours(picture).save(graph, "PNG", optimize=True)
+    if graph.tell() <= MAX_GRAPH_BYTES:
+        return "image/png", graph.getvalue()
+    # A palette would turn the smooth colours of a map into bands.
+    picture.save(photo, "JPEG", quality=80, subsampling=0, optimize=True)
+    return "image/jpeg", photo.getvalue()
 
 
 def main() -> None:

@@ -32,7 +32,7 @@ STEPS: tuple[tuple[str, str, str, Any, str], ...] = (
     ),
     ("selection of vectors", "none is described", "reliable_only", False, ""),
     ("tiles", "256 x 256 pixels, overlapping", "tile", 256, "the overlap"),
-    ("augmentation", "rotations", "rotations", True, "quarter turns"),
+    ("augmentation", "rotations", "rotations", True, "quarter turns, and mirroring"),
     (
         "split",
         "14,871 tiles for training, 1,653 for validation, 1,836 for testing",
@@ -65,7 +65,8 @@ Glace.
 
 `gdiv run mer-de-glace --profile paper` runs its method at its size, and needs a GPU. This profile
 has run to its end only at a reduced size, on synthetic scenes from a local archive:
-`make archive PROFILE=paper REDUCED=1 SWISS=none`. The demo runs the same steps at the size of a CPU.
+`make archive PROFILE=paper REDUCED=1 SWISS=none`. The demo runs the same steps at the size
+of a CPU.
 
 ## Method
 

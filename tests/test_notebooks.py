@@ -175,7 +175,7 @@ def test_executed_notebooks_are_published_small_and_without_scripts(smoke, tmp_p
         text = (target / path.name).read_text(encoding="utf-8")
         assert not re.search("<script|<iframe|%\\|", text)
         assert str(smoke) not in text and str(ROOT) not in text
-    assert "image/png" in (target / NOTEBOOKS[7].name).read_text(encoding="utf-8")
+    assert "image/jpeg" in (target / NOTEBOOKS[7].name).read_text(encoding="utf-8")
     with pytest.raises(SystemExit, match="has not run to its end"):
         publish_notebooks(ROOT, target)  # the stored notebooks have no outputs
     assert len(list(target.iterdir())) == len(NOTEBOOKS)

@@ -116,7 +116,7 @@ def _title_of(name: str, notes: dict[str, str] | None) -> str:
     """Label of a matcher, with its note on a second line if there is one."""
     note = (notes or {}).get(name, "")
     label = matcher_label(name)
-    return f"{label}\n{note}" if note else label
+    return "\n".join([label.replace(", ", ",\n"), note]) if note else label
 
 
 def _draw_outline_and_stakes(

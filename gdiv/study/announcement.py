@@ -66,8 +66,9 @@ def announce(output: Path, study: Study, claims: Claims) -> None:
     if output.name.startswith(OVERVIEW) and not is_described(study.key, study.synthetic):
         parts.append(f"The results for {label} are in [notebook 06](06_a_year_of_motion.ipynb).")
     if claims:
+        subject = escape_markdown(study.subject)
         parts += [
-            f"**Result for {label}:** {''.join(each['data']['text/markdown'])}"
+            f"**Result for {subject}:** {''.join(each['data']['text/markdown'])}"
             for cell in notebook["cells"]
             if FINDING in cell.get("metadata", {}).get("tags", [])
             for each in cell["outputs"]

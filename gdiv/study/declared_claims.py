@@ -64,6 +64,7 @@ CLAIMS = (
     DeclaredClaim("training.*.truth", "px", "{row}: mean error against the truth, on test tiles"),
     DeclaredClaim("training.*.truth_low", "px", "{row}: lowest mean error of a test tile"),
     DeclaredClaim("training.*.truth_high", "px", "{row}: highest mean error of a test tile"),
+    DeclaredClaim("training.validation", "px", "final distance to the labels, on validation tiles"),
     DeclaredClaim(
         "training.figure_2",
         "m/yr",

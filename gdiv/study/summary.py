@@ -6,6 +6,7 @@ import pandas as pd
 
 from gdiv.flow.matchers.registry import matcher_label
 from gdiv.study.claims import Claims
+from gdiv.study.paper import CHAIN
 from gdiv.study.stake_verdict import describe_stakes
 from gdiv.velocity.flags import DOUBTS, describe_doubts
 from gdiv.wording import counted
@@ -29,7 +30,9 @@ STAKE_SCORES = {
     "within": ("within", "1 sigma", "{:.0f}"),
 }
 #: Mosaics that are made only for comparison with the robust ones.
-OTHER_MOSAICS = ("-mean", "-median", "-unfiltered")
+OTHER_MOSAICS = ("-mean", "-median", "-unfiltered", "zero", *CHAIN)
+#: Sentences share a line up to this number of characters.
+WIDTH = 88
 
 
 def summarise_run(claims: Claims) -> str:
@@ -51,12 +54,16 @@ def summarise_run(claims: Claims) -> str:
     'Scenes: 18 of 27 are usable.'
     """
     values = {key: claim["value"] for key, claim in claims.items()}
-    sentences = [*_describe_data(values), *_describe_velocity(values)]
+    sentences = [*_describe_data(values), *_describe_velocity(values), *_describe_chain(values)]
     tables = [_format_scores(values, "mosaic", SCORES)]
     if "mosaic.raft.rmse" not in values:  # the truth is a far better check than a few stakes
         sentences += describe_stakes(claims, "raft")
         tables.append(_format_scores(values, "stakes", STAKE_SCORES))
-    return "\n\n".join(filter(None, ["\n".join(sentences), *tables]))
+    lines: list[str] = []
+    for sentence in sentences:
+        fits = lines and len(lines[-1]) + len(sentence) < WIDTH
+        lines.append(f"{lines.pop()} {sentence}" if fits else sentence)
+    return "\n\n".join(filter(None, ["\n".join(lines), *tables]))
 
 
 def _describe_data(values: dict[str, float]) -> Iterator[str]:
@@ -85,7 +92,7 @@ def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
     """Sentences on the speed and its error."""
     if "mosaic.speed" not in values:
         return
-    yield f"Median speed of the ice from RAFT hybrid: {values['mosaic.speed']:.1f} m/yr."
+    yield f"Median ice speed from RAFT hybrid: {values['mosaic.speed']:.1f} m/yr."
     if "product.error" in values and "product.valid" in values:
         yield (
             f"The product covers {100 * values['product.valid']:.0f} % of the ice, with a median "
@@ -107,6 +114,15 @@ def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
                 "On snow and firn, moving ice can appear to stand still, with a small stated error "
                 "(docs/real_ice.md)."
             )
+
+
+def _describe_chain(values: dict[str, float]) -> Iterator[str]:
+    """Sentence on the network of the paper's method."""
+    subject = "The network of the paper's method"
+    if rmse := values.get("mosaic.paper-raft.rmse"):
+        yield f"{subject} has an RMSE of {rmse:.1f} m/yr."
+    elif misfit := values.get("mosaic.paper-raft.stakes"):
+        yield f"{subject} differs from the stakes by {misfit:.1f} m/yr."
 
 
 def _format_scores(

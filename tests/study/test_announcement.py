@@ -22,7 +22,7 @@ def test_the_finding_of_the_run_is_repeated_below_the_introduction(glacier, tmp_
     introduction, notice, _ = (cell["source"] for cell in json.loads(notebook.read_text())["cells"])
     assert introduction == INTRODUCTION
     assert "synthetic images" in notice and "pairs.raft" not in notice
-    assert notice.endswith(f"for {study.glacier.label}:** The error is 0.7 px.")
+    assert notice.endswith(f"for synthetic {study.glacier.label}:** The error is 0.7 px.")
     assert ("Mer de Glace" in notice) == (glacier == "mer-de-glace")
 
 

@@ -95,7 +95,8 @@ def test_each_year_has_its_own_velocity_and_product(study):
 
 
 def test_every_survey_counts_for_every_matcher(study):
-    scores = score_matchers(compare_years_with_stakes(study))
+    with pytest.warns(UserWarning, match="outside the study's box .* beside it"):
+        scores = score_matchers(compare_years_with_stakes(study))
     assert (scores.surveys == 6).all() and (scores.compared == 3).all()
     assert scores.vector_misfit["zero, unfiltered"] == pytest.approx(20, abs=0.5)
     assert (scores.vector_misfit.drop("zero, unfiltered") < 1).all() and len(scores) == 5
