@@ -32,8 +32,8 @@ RHONE = {
     "network from GPS, m/yr": ("network_stakes.misfit", ".1f"),
     "labels from GPS, m/yr": ("labels_stakes.misfit", ".1f"),
     "bias of network": ("network_stakes.speed_bias", "+.0%"),
-    "its interval, from": ("network_stakes.speed_bias_low", "+.0%"),
-    "to": ("network_stakes.speed_bias_high", "+.0%"),
+    "lower end of its interval": ("network_stakes.speed_bias_low", "+.0%"),
+    "upper end": ("network_stakes.speed_bias_high", "+.0%"),
     "bias of labels": ("labels_stakes.speed_bias", "+.0%"),
     "surveys with a vector": ("network_stakes.compared", ".0f"),
 }
@@ -80,7 +80,9 @@ def question_lines(results: Mapping[str, Any]) -> list[str]:
             "",
             *_table(twin, TWIN),
             "",
-            _underestimates(twin),
+            f"{_underestimates(twin)} {_underestimates(twin, '{}.bias', 'on fast ice')} A network "
+            "that is several pixels from the labels of its test tiles has not learned in this "
+            "time, whatever its bias.",
             "",
         ]
     if len(rhone):
@@ -134,9 +136,11 @@ def _range(values: pd.Series, form: str) -> str:
     return (mean if low == high else f"{mean} ({low} to {high})").replace("%", " %")
 
 
-def _underestimates(rows: pd.DataFrame) -> str:
-    """State the rows whose network is as slow at the stakes as the paper's, with their labels."""
-    keys = ["network_stakes.speed_bias", "labels_stakes.speed_bias"]
+def _underestimates(
+    rows: pd.DataFrame, key: str = "{}_stakes.speed_bias", where: str = "at the stakes"
+) -> str:
+    """State the rows whose network is as slow as the paper's, with the bias of their labels."""
+    keys = [key.format("network"), key.format("labels")]
     biases = rows.groupby("name", sort=False)[keys].mean()
     slow = [
         f"*{name}* ({100 * network:+.0f} %; its labels {100 * labels:+.0f} %)"
@@ -144,8 +148,8 @@ def _underestimates(rows: pd.DataFrame) -> str:
         if network <= PAPER_BIAS
     ]
     if not slow:
-        return "In none of these rows is the network 20 % too slow at the stakes."
-    return f"The network is at least 20 % too slow at the stakes with: {', '.join(slow)}."
+        return f"In none of these rows is the network 20 % too slow {where}."
+    return f"The network is at least 20 % too slow {where} with: {', '.join(slow)}."
 
 
 def full_size_lines(results: Mapping[str, Any], question: Mapping[str, Any]) -> list[str]:

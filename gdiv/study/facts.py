@@ -104,7 +104,7 @@ class Facts:
         named = ", ".join(map(str, sorted(set(years.train))))
         return (
             f"{self.glacier.label} is trained and validated on the same season years ({named}): "
-            "fine-tuning and validation share their pairs, so agreement with the labels is not "
+            "training and validation share their pairs, so agreement with the labels is not "
             "evidence, and the errors cannot be checked with another season pair"
         )
 

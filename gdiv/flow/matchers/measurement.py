@@ -11,10 +11,10 @@ import numpy as np
 from gdiv.errors import FixableError
 from gdiv.flow.horn_schunck.warping import remove_motion, warp_back
 from gdiv.flow.matchers.errors import estimate_errors
-from gdiv.flow.matchers.precision import matchable_image, torch_in_float32
 from gdiv.flow.matchers.protocol import Matcher, matcher_options
 from gdiv.flow.matchers.registry import matchers_with_option
 from gdiv.flow.matchers.unregistered import MatcherLike, as_matcher
+from gdiv.flow.precision import matchable_image, torch_in_float32
 from gdiv.images.arrays import Component, Flow, Image, Layers, Mask
 from gdiv.images.contrast import local_contrast
 from gdiv.images.sampling import compose_flows, forward_backward_error

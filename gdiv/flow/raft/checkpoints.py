@@ -16,6 +16,7 @@ from safetensors import safe_open
 from safetensors.torch import save
 
 from gdiv.files import free_name, replacing
+from gdiv.flow.precision import torch_in_float32
 from gdiv.flow.raft.network import Raft, RaftConfig
 from gdiv.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 
@@ -66,6 +67,7 @@ def save_weights(network: Raft, path: str | Path, **card: Any) -> None:
     _write(tensors, Path(path), metadata)
 
 
+@torch_in_float32()
 def load_weights(path: str | Path | None = None) -> tuple[Raft, dict[str, Any]]:
     """Load a network that `save_weights` wrote.
 

@@ -29,6 +29,7 @@ import torch.nn.functional as F
 from torch import nn
 
 from gdiv.conventions import MAX_BRIGHTNESS
+from gdiv.flow.precision import torch_in_float32
 from gdiv.flow.raft.blocks import predict_in_blocks
 from gdiv.flow.raft.config import PRESETS, RaftConfig
 from gdiv.flow.raft.costs import CostVolume, HalfStepCosts
@@ -195,6 +196,7 @@ def _error_layers(hidden: int) -> nn.Sequential:
 
 
 @torch.inference_mode()
+@torch_in_float32()
 def predict_flow(
     network: Raft,
     reference: npt.NDArray[np.floating],

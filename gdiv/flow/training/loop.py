@@ -195,7 +195,7 @@ class Training:
     >>> import tempfile
     >>> from gdiv.flow.training.recipe import new_network, training_config
     >>> from gdiv.flow.training.renderer import PairRenderer, fractal_textures
-    >>> drawn = PairRenderer(fractal_textures(1, 0), 48, reach=4)
+    >>> drawn = PairRenderer(fractal_textures(4, 0), 48, reach=4)
     >>> path = f"{tempfile.mkdtemp()}/state.safetensors"
     >>> network, config = new_network("small"), training_config(2)
     >>> training = Training(network, drawn.draw, drawn.samples(1), config, path)

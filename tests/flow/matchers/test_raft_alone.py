@@ -1,6 +1,7 @@
 """The matcher of a network alone."""
 
 import numpy as np
+import torch
 from small_networks import make_network
 from texture_pairs import shift_texture
 
@@ -23,3 +24,13 @@ def test_tiles_join_without_seams_and_those_without_data_have_no_motion():
     u, v = MATCHER.match(reference, secondary, tile=64)
     assert np.hypot(u - 3, v + 2)[16:-16, 16:64].max() < 0.5
     assert not u[:, 96:].any()
+
+
+def test_a_network_is_loaded_and_run_whatever_the_default_type_of_torch():
+    images = shift_texture(3, -2)
+    expected = predict_flow(load_weights()[0], *images)
+    torch.set_default_dtype(torch.float64)
+    try:
+        assert np.array_equal(predict_flow(load_weights()[0], *images), expected)
+    finally:
+        torch.set_default_dtype(torch.float32)

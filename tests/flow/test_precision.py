@@ -5,8 +5,8 @@ import pytest
 import torch
 
 import gdiv
-from gdiv.flow.matchers.precision import matchable_image
 from gdiv.flow.matchers.raft import shipped_network
+from gdiv.flow.precision import matchable_image
 from gdiv.images.textures import fractal_texture
 
 TEXTURE = fractal_texture(128, 1.3, seed=0).astype(float)
