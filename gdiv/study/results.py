@@ -74,7 +74,7 @@ RESULTS = (
         "pairs", "table", "02", ("reference", "secondary", "years", "set", "shift_x", "shift_y")
     ),
     Result("paper-labels", "dataset", "03", _DISPLACEMENT),
-    Result("labels", "dataset", "03", _DISPLACEMENT),
+    Result("labels", "dataset", "03", (*_DISPLACEMENT, "residual")),
     Result("tiles", "table", "04", ("pair", "row", "column", "turns", "set")),
     Result("history", "table", "04", _HISTORY),
     Result("training", "table", "04", ("network", "labels", "truth")),

@@ -39,7 +39,7 @@ def describe_stakes(claims: Claims, matcher: str) -> Iterator[str]:
     }
     if not scores.get("surveys"):
         return
-    compared, within = int(scores["compared"]), int(scores["within"])
+    compared, within = int(scores["compared"]), int(scores.get("within", 0))
     yield (
         f"At {counted(scores['sites'], 'stake')}, {matcher_label(matcher)} has a velocity for "
         f"{compared} of {counted(scores['surveys'], 'survey')}."

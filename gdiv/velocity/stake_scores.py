@@ -25,9 +25,9 @@ def score_stakes(table: pd.DataFrame) -> dict[str, float]:
         of surveys with an estimate, ``compared``. For the latter: the mean absolute difference of
         the speeds, ``misfit``, and of the vectors, ``vector_misfit`` (m/yr); ``speed_bias``, the
         sum of the differences relative to that of the measured speeds; and ``within``, the number
-        of differences within one stated sigma. With five or more sites, the misfits and the bias
-        have 95 % intervals (``_low``, ``_high``) from a bootstrap over sites, since the surveys of
-        one site share their errors.
+        of differences within one stated sigma, NaN if none is stated. With five or more sites, the
+        misfits and the bias have 95 % intervals (``_low``, ``_high``) from a bootstrap over sites,
+        since the surveys of one site share their errors.
 
     Examples
     --------
@@ -47,6 +47,8 @@ def score_stakes(table: pd.DataFrame) -> dict[str, float]:
         "compared": len(compared),
         "within": int((compared.absolute <= compared.error).sum()),
     }
+    if len(compared) and compared.error.isna().all():  # the map states no errors
+        scores["within"] = np.nan
     ratios = {
         "misfit": ["absolute", "one"],
         "vector_misfit": ["vector_difference", "one"],

@@ -32,3 +32,8 @@ def test_repeated_surveys_of_a_site_do_not_narrow_the_interval():
     low, value, high = scores.loc["once", ["misfit_low", "misfit", "misfit_high"]]
     assert low < value == 2.5 < high
     assert scores.misfit_low.tolist() == pytest.approx([low, low])
+
+
+def test_a_map_without_errors_has_no_count_within_them():
+    table = pd.DataFrame({"name": ["A"], "measured": 40.0, "difference": -10.0, "error": np.nan})
+    assert np.isnan(score_stakes(table)["within"])
