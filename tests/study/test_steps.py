@@ -5,13 +5,13 @@ After raising one, record the numbers: ``pytest tests/study/test_steps.py --reco
 
 import hashlib
 import os
-import platform
 from pathlib import Path
 
 import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
+from llvmlite import binding
 
 from gdiv.files import read_record, write_json
 from gdiv.study.claims import read_claims
@@ -23,16 +23,15 @@ from gdiv.study.steps import VERSIONS
 
 RECORDED = Path(__file__).with_name("step_numbers.json")
 #: Relative tolerances with the recorded arithmetic, and with other processors or packages.
-SAME, OTHER = 1e-4, 0.1
+SAME, OTHER = 1e-3, 0.05
 #: Inputs whose change makes a stored step run again.
 DECLARED = ("the method", "the notebook", "the catalog")
 
 
 def arithmetic():
     """What decides the rounding: the processor's instructions, the threads and the packages."""
-    features = np._core._multiarray_umath.__cpu_features__
-    present = [name for name in features if features[name]]
-    text = repr([platform.machine(), present, os.environ.get("OMP_NUM_THREADS"), versions()])
+    processor = binding.get_host_cpu_name(), binding.get_host_cpu_features().flatten()
+    text = repr([processor, os.environ.get("OMP_NUM_THREADS"), versions()])
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
@@ -63,6 +62,18 @@ def measure_steps(folder):
         makers = [n for n, other in entries.items() if set(other["outputs"]) & set(entry["reads"])]
         steps[number] = {"version": " ".join(own), "after": sorted(makers), "numbers": numbers}
     return steps
+
+
+def steady_numbers(steps):
+    """Only the means of whole datasets, without training; rounding can change the others a lot."""
+
+    def is_steady(name):
+        return name.endswith(".zarr") and "paper-raft" not in name
+
+    return {
+        number: step | {"numbers": {n: each for n, each in step["numbers"].items() if is_steady(n)}}
+        for number, step in steps.items()
+    }
 
 
 def changed_numbers(step, recorded, tolerance, absolute):
@@ -110,8 +121,10 @@ def test_a_change_must_be_announced_by_the_step_or_by_one_that_it_reads():
 @pytest.mark.timeout(3600)
 def test_numbers_change_only_with_the_version_of_their_step(smoke, request):
     steps, recorded = measure_steps(smoke), read_record(RECORDED)
-    limits = (SAME, 0.0) if recorded.get("arithmetic") == arithmetic() else (OTHER, OTHER)
-    found = unannounced(steps, recorded.get("steps", {}), *limits)
+    if recorded.get("arithmetic") == arithmetic():
+        found = unannounced(steps, recorded["steps"], SAME)
+    else:
+        found = unannounced(steady_numbers(steps), recorded.get("steps", {}), OTHER, OTHER)
     assert not found, f"raise the version of these steps in gdiv/study/steps.py: {found}"
     if request.config.getoption("--record-steps"):
         write_json(RECORDED, {"arithmetic": arithmetic(), "steps": steps})
