@@ -161,8 +161,16 @@ def sign_reads(
 
     Parameters
     ----------
-    study, state, reads, signed, number
-        As for `fingerprint`.
+    study : Facts
+        The study.
+    state : dict
+        Record of the run, as in ``run.json``.
+    reads : list of str
+        Names of the inputs.
+    signed : dict
+        From `signatures`.
+    number : str
+        Number of the notebook.
 
     Returns
     -------
