@@ -139,7 +139,7 @@ def _result_rows(claims: Claims) -> list[tuple[str, str, str]]:
         (
             "bias of RAFT (%)",
             f"{lost.min():.0f} to {lost.max():.0f} at the stakes",
-            f"{format_claim(claims, 'mosaic.paper-raft.along', '{:+.0f}')} along the flow, all ice",
+            f"{format_claim(claims, 'mosaic.paper-raft.along', '{:+.1f}')} along the flow, all ice",
         ),
         (
             "RMSE of Horn-Schunck and of RAFT on all ice (m/yr)",

@@ -30,6 +30,11 @@ def recording_outputs(
         Hash of what they show. Undamaged files with the same content are not kept.
     overwrite : bool, optional
         Keep nothing.
+
+    Yields
+    ------
+    None
+        The block writes the files.
     """
     past = read_sealed(folder / CHECKSUMS)
     measures = past.get("measures", {})
