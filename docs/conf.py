@@ -25,6 +25,8 @@ import gdiv
 PROGRESS = re.compile(r"^(saved |published |.*%\|).*\n?", re.MULTILINE)
 #: Start of a link from an executed notebook to a page of results in the checkout.
 RESULTS_LINK = re.compile(r"\]\((\.\./)+results/")
+#: The same for a page of the manual.
+DOCS_LINK = re.compile(r"\]\((\.\./)+docs/")
 
 project = "gdiv"
 author = "The gdiv developers"
@@ -118,6 +120,7 @@ def copy_study(app, config):
 def tidy_cell(cell):
     """Adapt a cell to the site: fix its links, drop progress lines, add alt text to images."""
     cell["source"] = RESULTS_LINK.sub("](../results/", "".join(cell["source"]))
+    cell["source"] = DOCS_LINK.sub("](../", cell["source"])
     outputs = cell.get("outputs", [])
     for output in outputs:
         if output["output_type"] == "stream":
