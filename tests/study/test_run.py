@@ -240,3 +240,7 @@ def test_a_failing_notebook_is_reported_with_its_cell(smoke, tmp_path, capsys):
         "03_horn_schunck_labels.ipynb, cell" in message
         and "no 'cube' yet; run notebook 02 first" in message
     )
+
+
+def test_several_notebooks_are_chosen_in_their_order():
+    assert [path.name[:2] for path in notebooks("06, 5")] == ["05", "06"]
