@@ -71,7 +71,8 @@ def test_every_module_is_listed(site):
     for path in (ROOT / "gdiv").rglob("*.py"):
         parts = path.relative_to(ROOT).with_suffix("").parts
         module = ".".join(part for part in parts if part != "__init__")
-        if module not in without_page and parts[-1] != "__main__":
+        # The old names have one page, and their adapters are not offered.
+        if module not in without_page and parts[-1] != "__main__" and "old_names" not in parts:
             page = (site / "modules" / f"{module}.html").read_text(encoding="utf-8")
             assert f'id="module-{module}"' in page
 
