@@ -109,7 +109,8 @@ class Notebook:
         is_repair = is_current and not forced
         replaced, names = self._begin(past, names, is_repair)
         intact = [name for name in past["outputs"] if name not in damage] if is_repair else []
-        attempt = "" if forced else self._attempt()
+        signed = dependencies.signatures(self.study)  # before the notebook reads its inputs
+        attempt = "" if forced else self._attempt(signed)
         try:
             with environment(**{ATTEMPT: attempt or None, INTACT: "\n".join(intact) or None}):
                 ran = run_notebook(self.path, self.folder, self.common | self.own)
@@ -119,7 +120,9 @@ class Notebook:
         seconds, reads, outputs = ran
         # These only resembled results of this notebook.
         replaced.put_back(set(names) - {*past.get("outputs", []), TWIN, CHECKPOINTS})
-        self._finish(past["seconds"] if is_repair else seconds, reads, outputs)
+        if self.study.source.kind == "twin":  # the first notebook renders the scenes
+            signed = dependencies.signatures(self.study)
+        self._finish(past["seconds"] if is_repair else seconds, reads, outputs, signed)
         left = self.time_left.finish(self.number, seconds)
         ending = f"; {left}" if left else ""
         print(f"{self.path.stem}: {seconds:.0f} s{ending}", flush=True)
@@ -146,7 +149,7 @@ class Notebook:
         past = state.get(self.number, {})
         if "inputs" not in past:
             return EARLIER if is_earlier(past) else ""
-        now = self._inputs(state, past["reads"])
+        now = self._inputs(state, past["reads"], dependencies.signatures(self.study))
         changed = [name for name, value in now.items() if past["inputs"].get(name) != value]
         return f"{', '.join(changed)} changed" if changed else ""
 
@@ -156,7 +159,7 @@ class Notebook:
         found = stored_results(self.folder, self.number)
         if self.number == PUBLISHING:
             found += [f"products/{path.name}" for path in (self.folder / "products").glob("*")]
-        if self.number in state.get(UNFINISHED, {}):  # it resumes with what it has written
+        if not past and self.number in state.get(UNFINISHED, {}):  # it resumes with its results
             return [name for name in found if name in state.get(OWN, {}).get("measures", {})]
         names = {*found, self._executed}
         if past:
@@ -171,7 +174,7 @@ class Notebook:
         state = read_run(self.folder)
         names = [name for name in names if locate(self.folder, name).exists()]
         unfinished = state.setdefault(UNFINISHED, {}).get(self.number)
-        if unfinished and not is_repair and not replaced.overwrite:
+        if unfinished and not past and not replaced.overwrite:
             replaced = replace(replaced, name=unfinished["place"])
             names = sorted({*names, *unfinished["names"]})
         if replaced.set_aside(names):
@@ -183,7 +186,9 @@ class Notebook:
         claims.forget_claims(self.folder, past.get("claims", []))
         return replaced, names
 
-    def _finish(self, seconds: float, reads: list[str], outputs: list[str]) -> None:
+    def _finish(
+        self, seconds: float, reads: list[str], outputs: list[str], signed: dict[str, str]
+    ) -> None:
         """Complete the executed notebook, and record its success."""
         folders = [name for name in FOLDERS.get(self.number, []) if (self.folder / name).exists()]
         outputs = [*outputs, *folders, self._executed]
@@ -191,7 +196,7 @@ class Notebook:
         made = claims.adopt_claims(self.folder)
         self._prepare_for_readers(made)
         state = read_run(self.folder)
-        inputs = self._inputs(state, reads)
+        inputs = self._inputs(state, reads, signed)
         state.pop("about", None)
         if self.study.synthetic:
             state["about"] = NOTICE
@@ -238,18 +243,17 @@ class Notebook:
         entry = past | {"text": self._text_hash()}
         write_run(self.folder, read_run(self.folder) | {self.number: entry})
 
-    def _attempt(self) -> str:
+    def _attempt(self, signed: dict[str, str]) -> str:
         """Hash of all possible inputs of the notebook, whether or not it reads them."""
         earlier = {
             number: entry.get("fingerprint")
             for number, entry in read_run(self.folder).items()
             if number < self.number
         }
-        return dependencies.recipe_hash(self._base(), dependencies.signatures(self.study), earlier)
+        return dependencies.recipe_hash(self._base(), signed, earlier)
 
-    def _inputs(self, state: State, reads: list[str]) -> dict[str, str]:
+    def _inputs(self, state: State, reads: list[str], signed: dict[str, str]) -> dict[str, str]:
         """Signature of every input of the notebook, by its name."""
-        signed = dependencies.signatures(self.study)
         return self._base() | dependencies.sign_reads(self.study, state, reads, signed, self.number)
 
     def _base(self) -> dict[str, str]:

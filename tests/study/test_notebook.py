@@ -190,3 +190,28 @@ def test_a_damaged_record_is_restored_without_a_run(name, training):
     assert check_run(training.folder)[name]
     training.run()
     assert training.runs == 1 and (training.folder / name).read_bytes() == content
+
+
+def test_stale_results_are_kept_after_an_interrupted_repair(training):
+    training.run()
+    training.study.path("extra").unlink()
+    training.fails_after = 1
+    with pytest.raises(RunError):
+        training.run()
+    training.parameters, training.fails_after = {"seed": 2}, None
+    training.run()
+    kept = (training.folder / "replaced").glob("*/data/tiles.csv")
+    assert [pd.read_csv(path).row[0] for path in kept] == [1]
+
+
+def test_an_input_that_changes_while_a_notebook_runs_makes_it_stale(training, monkeypatch):
+    training.study = open_study("mer-de-glace", "smoke", "earth-search", training.folder)
+
+    def execute(*arguments):
+        seconds, _, outputs = training.execute(*arguments)
+        (training.folder / "NOTE.md").write_text("written after the notebook has looked for it")
+        return seconds, ["NOTE.md"], outputs
+
+    monkeypatch.setattr(module, "run_notebook", execute)
+    training.run()
+    assert training.notebook().describe_change() == "NOTE.md changed"
