@@ -77,6 +77,10 @@ def test_every_module_is_listed(site):
             assert f'id="module-{module}"' in page
 
 
+def test_the_old_names_have_their_page(site):
+    assert "horn_schunck_blocks" in (site / "old_names.html").read_text(encoding="utf-8")
+
+
 def test_links_have_targets_and_pages_work_offline(site):
     for path in pages(site):
         text = path.read_text(encoding="utf-8")

@@ -131,7 +131,7 @@ def _write_pair(
     try:
         written = velocity.gdiv.to_geotiff(folder)
         velocity.gdiv.to_zarr(folder / "velocity.zarr")
-        write_json(folder / "summary.json", summary | {FORMAT_KEY: FORMAT})
+        write_json(folder / "summary.json", summary | {FORMAT_KEY: str(FORMAT)})
         velocity.gdiv.plot_map(image=image).savefig(folder / "map.png", dpi=150)
         velocity.gdiv.plot(image=image).savefig(folder / "errors.png", dpi=150)
     except Exception:

@@ -28,7 +28,7 @@ def test_a_user_function_finds_the_true_speed_of_the_sample(tmp_path, monkeypatc
         assert "synthetic" in map(str.lower, layer.attrs)
     summary = json.loads((tmp_path / "velocity" / "summary.json").read_text())
     numbers = {name for name, value in summary.items() if not isinstance(value, str | dict)}
-    assert numbers - {"relative_orbits", "gdiv_format"} | {"flagged"} == set(summary["units"])
+    assert numbers - {"relative_orbits"} | {"flagged"} == set(summary["units"])
 
 
 def test_user_files_are_not_replaced(tmp_path, capsys):
