@@ -5,6 +5,7 @@ never leave a partial file. Stores may also be on an object store, such as S3.
 """
 
 import codecs
+import hashlib
 import itertools
 import json
 import os
@@ -24,6 +25,7 @@ __all__ = [
     "Location",
     "file_sizes",
     "free_name",
+    "hash_file",
     "list_files",
     "publish",
     "read_record",
@@ -259,6 +261,23 @@ def list_files(path: Location) -> dict[str, int]:
         found = path.fs.find(path.path, detail=True).items()
         sizes = {name.removeprefix(f"{path.path}/"): entry["size"] for name, entry in found}
     return dict(sorted(sizes.items()))
+
+
+def hash_file(path: Location) -> str:
+    """Compute the SHA-256 of a file, without holding it in memory.
+
+    Parameters
+    ----------
+    path : Path or upath.UPath
+        The file.
+
+    Returns
+    -------
+    str
+        Hexadecimal digits.
+    """
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
 
 
 def read_record(path: Path) -> dict[str, Any]:

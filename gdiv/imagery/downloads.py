@@ -13,7 +13,7 @@ import requests
 from tqdm import tqdm
 
 from gdiv.catalog import Services, built_in_catalog
-from gdiv.files import redacted, retry, short_message
+from gdiv.files import hash_file, redacted, retry, short_message
 
 __all__ = ["fetch_outlines", "outline_addresses"]
 
@@ -90,15 +90,9 @@ def _is_url(address: str) -> bool:
     return address.startswith(("http://", "https://")) and not address.endswith(".shp")
 
 
-def _checksum(path: Path) -> str:
-    """SHA-256 of a file."""
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
-
-
 def _verify(path: Path, sha256: str | None) -> None:
     """Raise a ValueError unless a file has the stated checksum."""
-    if sha256 and (actual := _checksum(path)) != sha256:
+    if sha256 and (actual := hash_file(path)) != sha256:
         raise ValueError(f"its SHA-256 is {actual}, not the outline_sha256 of the catalog")
 
 
@@ -116,7 +110,7 @@ def _cache_of(address: str) -> Path:
 def _cached(address: str, sha256: str | None) -> Path | None:
     """Earlier download that still has the checksum with which its name begins."""
     files = _cache_of(address).glob(f"{sha256 or '*'}-*")
-    return next((file for file in files if file.name.startswith(_checksum(file))), None)
+    return next((file for file in files if file.name.startswith(hash_file(file))), None)
 
 
 def _download(address: str, sha256: str | None) -> Path:
@@ -131,7 +125,7 @@ def _download(address: str, sha256: str | None) -> Path:
         if is_page or (name.endswith(".zip") and not is_zipfile(partial)):
             raise ValueError("the response is a web page or a damaged archive")
         _verify(partial, sha256)
-        return partial.replace(folder / f"{_checksum(partial)}-{name}")
+        return partial.replace(folder / f"{hash_file(partial)}-{name}")
 
 
 def _transfer(address: str, target: Path) -> None:

@@ -4,24 +4,20 @@ import json
 from pathlib import Path
 from typing import Any
 
-import geopandas as gpd
 import numpy as np
 import pandas as pd
 import rioxarray
 import xarray as xr
 
 from gdiv.catalog import CATALOG_FILE, Catalog, loading
-from gdiv.files import replacing, write_json
 from gdiv.old_names import keys
 from gdiv.study import resumable, store
 from gdiv.study.claims import read_claims, write_claims
 from gdiv.study.declared_claims import row_claims
 from gdiv.study.provenance import load_published
-from gdiv.study.results import Kind
+from gdiv.study.results import KINDS, SUFFIXES, kind_of_value
 from gdiv.study.study import Study
 
-#: Kinds of results by their suffix; the other suffixes are read here.
-KINDS: dict[str, Kind] = {".zarr": "dataset", ".csv": "table", ".safetensors": "weights"}
 #: Key, unit and meaning of the claims about each mosaic.
 CLAIMS = tuple(
     (key, claim.unit, claim.meaning.removeprefix("{row}: "))
@@ -101,17 +97,14 @@ def read_published(self: Study) -> tuple[xr.Dataset, xr.DataArray]:
 
 def find_result(stem: Path) -> Path:
     """Find the result with a stem; the path of a dataset if there is none."""
-    paths = [stem.with_name(stem.name + suffix) for suffix in (*KINDS, ".json", ".geojson")]
+    preferred = (".zarr", ".csv", ".safetensors", ".json", ".geojson")
+    paths = [stem.with_name(stem.name + suffix) for suffix in preferred]
     return next((path for path in paths if path.exists()), paths[0])
 
 
 def read_result(path: Path) -> Any:
     """Read a result of the kind that its suffix states."""
-    if path.suffix in KINDS:
-        return keys.with_ids(store.read_result(path, KINDS[path.suffix]))
-    if path.suffix == ".geojson":
-        return gpd.read_file(path)
-    return json.loads(path.read_text(encoding="utf-8"))
+    return keys.with_ids(store.read_result(path, KINDS.get(path.suffix, "json")))
 
 
 def write_dataset(dataset: xr.Dataset, final: Path, epsg: int) -> list[str]:
@@ -123,15 +116,7 @@ def write_dataset(dataset: xr.Dataset, final: Path, epsg: int) -> list[str]:
 
 def write_result(value: Any, stem: Path, epsg: int, card: dict[str, str]) -> Path:
     """Write a value with the suffix of its kind."""
-    types = {xr.Dataset: ".zarr", gpd.GeoDataFrame: ".geojson", pd.DataFrame: ".csv"}
-    other = ".safetensors" if hasattr(value, "state_dict") else ".json"
-    suffix = next((suffix for kind, suffix in types.items() if isinstance(value, kind)), other)
-    path = stem.with_name(stem.name + suffix)
-    if suffix in KINDS:
-        store.write_result(value, path, KINDS[suffix], epsg, card)
-    elif suffix == ".json":
-        write_json(path, value)
-    else:
-        with replacing(path) as partial:
-            value.to_file(partial, driver="GeoJSON")
+    kind = kind_of_value(value)
+    path = stem.with_name(stem.name + SUFFIXES[kind])
+    store.write_result(value, path, kind, epsg, card)
     return path

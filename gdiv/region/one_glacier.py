@@ -126,7 +126,11 @@ class _Steps:
         write_run(folder, self.state)
         (folder / SUMMARY).unlink(missing_ok=True)
         step()
-        results = {path: measure_size(locate(folder, path)) for path in self._results(name)}
+        saved = recorded_sizes(folder)  # `Study.save` has hashed them already
+        results = {
+            path: saved.get(path) or measure_size(locate(folder, path))
+            for path in self._results(name)
+        }
         self.state[name] = {"measures": results}
         write_run(folder, self.state)
 

@@ -10,7 +10,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from gdiv.files import Location
+from gdiv.files import Location, hash_file
 from gdiv.imagery.downloads import outline_addresses
 from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.file_source import read_collection
@@ -224,7 +224,7 @@ def hash_content(path: Path) -> str:
     str
         Sixteen hexadecimal digits; empty if there is no file.
     """
-    return hashlib.sha256(path.read_bytes()).hexdigest()[:16] if path.is_file() else ""
+    return hash_file(path)[:16] if path.is_file() else ""
 
 
 def _image_states(items: Path) -> list[list[Any]]:

@@ -14,7 +14,7 @@ from typing import Any
 import rasterio
 import xarray as xr
 
-from gdiv.files import ZARR_ROOT, Location, list_files, short_message
+from gdiv.files import ZARR_ROOT, Location, hash_file, list_files, short_message
 from gdiv.study.journal import JOURNAL
 from gdiv.study.results import locate
 from gdiv.study.run_record import RECORD, State, check_record, read_run, write_run
@@ -65,20 +65,14 @@ def measure_size(path: Location) -> list[Any]:
 def _measure(path: Location, length: int) -> list[Any]:
     """The record of a file or store; a whole store is read only if `length` asks for that."""
     if isinstance(path, Path) and path.is_file():
-        return [1, path.stat().st_size, _hash_file(path)]
+        return [1, path.stat().st_size, hash_file(path)[:16]]
     sizes = {name: size for name, size in list_files(path).items() if not name.endswith(FOREIGN)}
     hashed = [[name for name in sizes if name.endswith(METADATA)]]
     if length >= WHOLE and isinstance(path, Path):
         hashed.append(list(sizes))
-    texts = (repr([sizes, [_hash_file(path / name) for name in names]]) for names in hashed)
+    texts = (repr([sizes, [hash_file(path / name)[:16] for name in names]]) for names in hashed)
     digests = [hashlib.sha256(text.encode()).hexdigest()[:16] for text in texts]
     return [len(sizes), sum(sizes.values()), *digests]
-
-
-def _hash_file(path: Location) -> str:
-    """Sixteen hexadecimal digits."""
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()[:16]  # type: ignore[arg-type]
 
 
 def describe_damage(path: Location, recorded: list[Any]) -> str:

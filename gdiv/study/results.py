@@ -21,6 +21,7 @@ __all__ = [
     "check_content",
     "find_result",
     "kind_of",
+    "kind_of_value",
     "locate",
     "result_path",
     "stored_results",
@@ -36,6 +37,8 @@ SUFFIXES: dict[Kind, str] = {
     "table": ".csv",
     "weights": ".safetensors",
 }
+#: Kind of a stored result by its suffix. Items are JSON too, and are known by their name.
+KINDS: dict[str, Kind] = {suffix: kind for kind, suffix in SUFFIXES.items() if kind != "items"}
 
 
 @dataclass(frozen=True)
@@ -174,18 +177,34 @@ def kind_of(name: str, value: Any) -> Kind:
     """
     if not name or Path(name).name != name:
         raise StudyError(f"the name of a result, {name!r}, must be that of a file without a folder")
+    kind = kind_of_value(value)
+    for result in RESULTS:
+        if name == result.name or (fnmatchcase(name, result.name) and kind == result.kind):
+            check_content(name, value)
+            return result.kind
+    return kind
+
+
+def kind_of_value(value: Any) -> Kind:
+    """Choose how a value is stored if no declaration says so.
+
+    Parameters
+    ----------
+    value : Any
+        Value to be written.
+
+    Returns
+    -------
+    Kind
+        The kind that suits its type.
+    """
     classes: dict[Kind, type] = {
         "dataset": xr.Dataset,
         "shapes": gpd.GeoDataFrame,
         "table": pd.DataFrame,
     }
     other: Kind = "weights" if hasattr(value, "state_dict") else "json"
-    kind = next((kind for kind, each in classes.items() if isinstance(value, each)), other)
-    for result in RESULTS:
-        if name == result.name or (fnmatchcase(name, result.name) and kind == result.kind):
-            check_content(name, value)
-            return result.kind
-    return kind
+    return next((kind for kind, each in classes.items() if isinstance(value, each)), other)
 
 
 def stored_results(folder: Path, maker: str) -> list[str]:

@@ -22,7 +22,7 @@ from gdiv.study.facts import Facts
 from gdiv.study.integrity import BRIEF, describe_damage, recorded_sizes, update_size
 from gdiv.study.journal import log_access
 from gdiv.study.migrations import migrate
-from gdiv.study.results import SUFFIXES, find_result, kind_of, result_path
+from gdiv.study.results import KINDS, find_result, kind_of, result_path
 from gdiv.study.run_record import read_run
 from gdiv.study.store import move_links, read_result, write_result
 from gdiv.study.tables import tabulate
@@ -99,8 +99,7 @@ class SavedResults(Facts):
         if recorded is not None and (fault := describe_damage(path, recorded[:BRIEF])):
             raise StudyError(f"{name!r} is damaged: {fault}; {self._how_to_repair(name)}")
         log_access("read", f"data/{path.name}")
-        kinds = (kind for kind, suffix in SUFFIXES.items() if suffix == path.suffix)
-        value = migrate(name, read_result(path, "items" if name == "items" else next(kinds)))
+        value = migrate(name, read_result(path, "items" if name == "items" else KINDS[path.suffix]))
         if name == "items":
             log_access("read", "scenes")  # the files that the items link to
             for item in value:
