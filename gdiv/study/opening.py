@@ -75,9 +75,9 @@ def open_study(
     folder = Path(workspace) if workspace else default_workspace(glacier, profile, source)
     if resolved.kind == "twin":
         _check_twin(glacier, entry)
-    entry = with_stored_crs(entry, folder)
     connect()
     prepare(folder)
+    entry = with_stored_crs(entry, folder)
     return Study(glacier, profile, source, folder, entry, chosen, resolved)
 
 
