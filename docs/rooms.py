@@ -17,8 +17,8 @@ Arrows = dict[str, set[str]]
 ORDER = (
     "installation", "conventions", "version", "memory", "threads", "startup", "tasks", "files",
     "errors", "formats", "escaping", "wording", "extras", "catalog", "images", "imagery", "twin",
-    "flow", "velocity", "figures", "accessor", "study", "pretraining", "region", "benchmark",
-    "command", "old_names",
+    "flow", "velocity", "stack", "figures", "accessor", "study", "pretraining", "region",
+    "benchmark", "command", "old_names",
 )  # fmt: skip
 
 

@@ -71,6 +71,11 @@ if TYPE_CHECKING:
     from gdiv.imagery.pairs import choose_pairs as choose_pairs
     from gdiv.imagery.scenes import judge_scenes as judge_scenes
     from gdiv.imagery.shift import measure_shift as measure_shift
+    from gdiv.imagery.stack_files import open_stack as open_stack
+    from gdiv.stack.velocity import (
+        annual_velocity as annual_velocity,
+        velocity_from_stack as velocity_from_stack,
+    )
     from gdiv.study.opening import open_study as open_study
     from gdiv.study.provenance import load_published as load_published
     from gdiv.study.run import run_study as run_study
@@ -89,6 +94,10 @@ _PUBLIC = {
     "velocity_from_pair": "gdiv.velocity.pair",
     "match_images": "gdiv.flow.matchers.matching",
     "measure_shift": "gdiv.imagery.shift",
+    # Many scenes at once
+    "open_stack": "gdiv.imagery.stack_files",
+    "velocity_from_stack": "gdiv.stack.velocity",
+    "annual_velocity": "gdiv.stack.velocity",
     # Matchers
     "Matcher": "gdiv.flow.matchers.protocol",
     "list_matchers": "gdiv.flow.matchers.registry",

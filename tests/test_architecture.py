@@ -27,7 +27,7 @@ def test_packages_import_only_packages_below_them():
 
 
 @pytest.mark.parametrize(
-    "folder", ["", "benchmark", "flow", "imagery", "study", "twin", "velocity"]
+    "folder", ["", "benchmark", "flow", "imagery", "stack", "study", "twin", "velocity"]
 )
 def test_imports_have_no_cycle(folder):
     path = ROOT / "gdiv" / folder

@@ -20,7 +20,7 @@ from gdiv.twin.acquisitions import plan_acquisitions
 from gdiv.twin.scenes import render_twin
 from gdiv.twin.truth import read_truth, true_displacement
 
-__all__ = ["GLACIERS", "make_twin", "twin_cases"]
+__all__ = ["GLACIERS", "make_twin", "middle_grid", "twin_cases"]
 
 #: Glaciers of each split. The network shipped with gdiv was trained on Argentière and Tasman;
 #: scenes of Aletsch provide textures of the dev split.
@@ -80,7 +80,7 @@ def make_twin(case: Case, cache: Path) -> Pair:
     seed = SEEDS[case.split]
     folder.mkdir(parents=True, exist_ok=True)
     with locked(folder, wait=True):  # another benchmark may be rendering the same twin
-        render_twin(glacier, _middle(glacier), USABLE, folder, seed)
+        render_twin(glacier, middle_grid(glacier), USABLE, folder, seed)
     truth = read_truth(folder)
     assert truth is not None, "the twin was rendered above together with its truth"
     pair_number = case.seed
@@ -91,12 +91,12 @@ def make_twin(case: Case, cache: Path) -> Pair:
     return Pair(images[0], images[1], flow, ice, scored_pixels(flow))
 
 
-def _middle(glacier: Glacier) -> GeoBox:
-    """Grid of `SIDE` pixels around the middle of the glacier's box."""
+def middle_grid(glacier: Glacier, side: int = SIDE) -> GeoBox:
+    """Return a grid of `side` pixels around the middle of the glacier's box."""
     grid = study_grid(glacier.bbox, glacier.crs)
-    top = max((grid.height - SIDE) // 2, 0)
-    left = max((grid.width - SIDE) // 2, 0)
-    return grid[top : top + SIDE, left : left + SIDE]
+    top = max((grid.height - side) // 2, 0)
+    left = max((grid.width - side) // 2, 0)
+    return grid[top : top + side, left : left + side]
 
 
 def _choose_pairs(glacier: Glacier, seed: int) -> list[tuple[str, str]]:

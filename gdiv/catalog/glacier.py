@@ -43,6 +43,11 @@ class Years(Entry):
         return sorted({*self.train, *self.validation, *self.annual})
 
     @property
+    def spanned(self) -> list[int]:
+        """Season years from the first to the last."""
+        return list(range(self.seasons[0], self.seasons[-1] + 1))
+
+    @property
     def required(self) -> list[int]:
         """Season years without which a study cannot run: those of training and validation."""
         return sorted({*self.train, *self.validation})
@@ -148,6 +153,16 @@ class TwinConditions(Entry):
         "profile of each stream, and near the outline",
     )
     front: Front | None = Field(None, description="calving front, if the glacier has one")
+    standing_bumps: Annotated[float, Field(ge=0)] = Field(
+        0, description="height of bumps that the bed holds in place and the sun shades, sigma, m"
+    )
+    standing_crevasses: Annotated[float, Field(ge=0)] = Field(
+        0, description="contrast of crevasse fields that open again in place, of log-brightness"
+    )
+    firn_texture: Annotated[float, Field(ge=0, le=1)] = Field(
+        0, description="fraction of the moving texture that shows through snow"
+    )
+    masked: bool = Field(False, description="whether scenes have no data beside the ice")
 
 
 class TwinDescription(Entry):

@@ -25,6 +25,7 @@ COMMANDS = {
     "search": studies.search_scenes,
     "items": scenes.describe_folder,
     "pair": scenes.compute_pair,
+    "stack": scenes.compute_stack,
     "sample": scenes.render_sample,
     "region": regions.plan_or_run,
     "bench": lists.show_benchmark,

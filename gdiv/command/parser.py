@@ -4,7 +4,7 @@ import argparse
 
 from gdiv.benchmark.kinds import KINDS
 from gdiv.catalog import OWN_CATALOG
-from gdiv.command.pair_options import add_pair_options
+from gdiv.command.pair_options import add_pair_options, add_stack_options
 from gdiv.command.run_options import (
     add_region_options,
     add_run_options,
@@ -27,6 +27,9 @@ examples:
                                                outline.geojson in the same folder
   gdiv pair a_2020-08-03.tif b_2021-08-08.tif --outline glacier.gpkg -o velocity
                                                velocity between two images of your own
+  gdiv stack my-scenes --outline glacier.gpkg -o velocity
+                                               velocity from scenes of several summers; the most
+                                               accurate on real ice
   gdiv run --scenes my-scenes --outline glacier.gpkg
                                                the study on a folder of your own scenes
   gdiv search mer-de-glace --source earth-search
@@ -76,6 +79,9 @@ def make_parser() -> argparse.ArgumentParser:
     pair = commands.add_parser(
         "pair", help="compute the velocity between two images of any target, from any sensor"
     )
+    stack = commands.add_parser(
+        "stack", help="compute the velocity of a glacier from all scenes of a folder at once"
+    )
     sample = commands.add_parser(
         "sample", help="write two synthetic images and an outline, to try gdiv pair"
     )
@@ -102,7 +108,10 @@ def make_parser() -> argparse.ArgumentParser:
         help="catalog key; `gdiv glaciers` lists them",
     )
     search.add_argument("glacier", metavar="GLACIER", help="catalog key")
-    for command, folders in ((check, "a run, a region or a pair"), (clean, "a run or a region")):
+    for command, folders in (
+        (check, "a run, a region, a stack or a pair"),
+        (clean, "a run or a region"),
+    ):
         command.add_argument(
             "glacier", metavar="GLACIER|FOLDER", help=f"catalog key, or folder of {folders}"
         )
@@ -122,7 +131,8 @@ def make_parser() -> argparse.ArgumentParser:
     items.add_argument("folder", metavar="FOLDER", help="folder of GeoTIFFs or *.SAFE products")
     add_scene_options(items)
     add_pair_options(pair)
-    for command in (run, pair):
+    add_stack_options(stack)
+    for command in (run, pair, stack):
         command.add_argument(
             "--overwrite",
             action="store_true",

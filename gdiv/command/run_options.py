@@ -129,7 +129,12 @@ def add_region_options(command: argparse.ArgumentParser) -> None:
         metavar="MM-DD",
         help="first and last day of the snow-free season; default: local summer",
     )
-    command.add_argument("--matcher", default="raft", metavar="NAME", help="matcher; default raft")
+    command.add_argument(
+        "--matcher",
+        default="raft",
+        metavar="NAME",
+        help="matcher, or stack to solve all scenes from the first year to the last; default raft",
+    )
     command.add_argument("--run", action="store_true", help="run the plan; repeat to resume")
     command.add_argument(
         "--workers", type=int, default=1, metavar="N", help="glaciers run in parallel; default 1"

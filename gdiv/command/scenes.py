@@ -1,10 +1,11 @@
-"""Commands for user images: describe a folder of scenes, or compute one pair."""
+"""Commands for user images: describe a folder of scenes, or compute a pair or a stack."""
 
 import argparse
 import shlex
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import xarray as xr
 from dask.base import tokenize
 
@@ -18,10 +19,11 @@ from gdiv.images.arrays import Image
 from gdiv.study.outputs import recording_outputs
 from gdiv.study.space import is_full
 from gdiv.velocity.export import DEFAULT_LAYERS
+from gdiv.wording import counted
 
-__all__ = ["compute_pair", "describe_folder", "render_sample"]
+__all__ = ["compute_pair", "compute_stack", "describe_folder", "render_sample"]
 
-#: Files that ``gdiv pair`` may write.
+#: Files that ``gdiv pair`` and ``gdiv stack`` may write.
 PAIR_FILES = (
     *(f"{layer}.tif" for layer in DEFAULT_LAYERS),
     "velocity.zarr", "summary.json", "map.png", "errors.png",
@@ -104,11 +106,7 @@ def _compute_pair(arguments: argparse.Namespace) -> None:
             f"the images overlap by {images.sizes['x']} x {images.sizes['y']} pixels; each side "
             f"needs at least {MIN_SIDE}"
         )
-    folder = Path(arguments.output)
-    try:
-        folder.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        raise PairError(f"cannot write to {folder} ({error.strerror or error})") from None
+    folder = _make_folder(arguments.output)
     size = f"{images.sizes['x']} x {images.sizes['y']} pixels"
     print(f"matching {size} with {matcher.label}", flush=True)
     with show_progress(has_bar=is_large(*images.reference.shape)) as report:
@@ -124,10 +122,56 @@ def _compute_pair(arguments: argparse.Namespace) -> None:
     print(f"\nwrote to {folder}: {', '.join(names)}\nstart with: {folder / 'map.png'}")
 
 
+def compute_stack(arguments: argparse.Namespace) -> None:
+    """Compute the velocity from all scenes of a folder, with a map and a summary."""
+    import gdiv
+    from gdiv.command.step_reports import show_progress
+    from gdiv.stack.summary import format_stack, summarise_stack
+    from gdiv.stack.velocity import MAX_SPEED
+    from gdiv.study.cluster import connect, use_cluster
+
+    cube = gdiv.open_stack(
+        arguments.folder,
+        outline=arguments.outline or None,
+        stable=arguments.stable or None,
+        bands=arguments.bands,
+        elevation=arguments.dem or None,
+        margin=arguments.margin,
+    )
+    folder = _make_folder(arguments.output)
+    size = f"{cube.sizes['x']} x {cube.sizes['y']} pixels"
+    print(f"solving {counted(cube.sizes['scene'], 'scene')} of {size}", flush=True)
+    speed = MAX_SPEED if arguments.max_speed is None else arguments.max_speed
+    with use_cluster(arguments.cluster), show_progress(has_bar=False) as report:
+        connect()
+        velocity = gdiv.velocity_from_stack(cube, max_speed=speed, fill=not arguments.no_fill)
+        summary = summarise_stack(velocity, cube.stable)
+        report("writing files and maps")
+        # Of the scenes with nearly the most data, the darkest has the least snow and cloud.
+        ice = cube.reflectance.isel(band=0).where(cube.glacier)
+        seen = ice.count(("y", "x"))
+        level = ice.mean(("y", "x")).where(seen >= 0.9 * seen.max()).values
+        image = cube.reflectance[int(np.nanargmin(level)), 0].values
+        with recording_outputs(folder, PAIR_FILES, tokenize(velocity), arguments.overwrite):
+            names = _write_pair(velocity, image, summary, folder)
+    print(format_stack(summary))
+    print(f"\nwrote to {folder}: {', '.join(names)}\nstart with: {folder / 'map.png'}")
+
+
+def _make_folder(name: str) -> Path:
+    """Folder of the results."""
+    folder = Path(name)
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise PairError(f"cannot write to {folder} ({error.strerror or error})") from None
+    return folder
+
+
 def _write_pair(
     velocity: xr.Dataset, image: Image, summary: dict[str, Any], folder: Path
 ) -> list[str]:
-    """Write the results of a pair, and return the names of the files other than the map."""
+    """Write the results, and return the names of the files other than the map."""
     try:
         written = velocity.gdiv.to_geotiff(folder)
         velocity.gdiv.to_zarr(folder / "velocity.zarr")

@@ -32,6 +32,7 @@ __all__ = ["check", "clean", "run_named", "search_scenes"]
 CONTENTS = {
     "notebooks/": "the executed study",
     "products/map.html": "the interactive map; open it in a browser",
+    "products/stack/": "the velocity from all scenes at once",
     "products/annual/": "the velocity of every year",
     "products/": "the velocity as GeoTIFF and Zarr",
     "figures/": "every figure as PNG and SVG",

@@ -49,7 +49,13 @@ LEGEND_HEIGHT = 0.5  # inch
 MAP_PERCENTILE = 99.9  # of the speeds after a median filter; lower ones saturate a fast branch
 MEDIAN_SIDE = 5  # pixels
 #: Hatching of each doubt. That of a whole pair is sparse, because it covers the map.
-HATCHES = {"unregistered": "/", "other_orbit": "\\", "uncertain": "....."}
+HATCHES = {
+    "unregistered": "/",
+    "other_orbit": "\\",
+    "uncertain": ".....",
+    "stationary": "..",
+    "filled": "xx",
+}
 
 
 @styled()
@@ -185,12 +191,14 @@ def _draw_flags(figure: Figure, axis: Axes, velocity: xr.Dataset) -> None:
         hatch = HATCHES[name].ljust(4, HATCHES[name][0])  # dense enough for a small patch
         handles.append(Patch(facecolor=INK, edgecolor="white", hatch=hatch, label=label))
     if handles:
-        figure.set_figheight(figure.get_figheight() + LEGEND_HEIGHT)
+        figure.set_figheight(
+            figure.get_figheight() + LEGEND_HEIGHT * (1 + (len(handles) - 1) // 2 / 2)
+        )
         figure.legend(
             handles=handles,
             title="vectors in doubt",
             loc="outside lower center",
-            ncols=len(handles),
+            ncols=min(len(handles), 2),
             fontsize="medium",
             title_fontsize="medium",
         )

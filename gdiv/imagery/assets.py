@@ -30,7 +30,7 @@ from gdiv.imagery.rasters import (
     is_void,
 )
 
-__all__ = ["GDAL_ENVIRONMENT", "load_asset"]
+__all__ = ["GDAL_ENVIRONMENT", "load_asset", "load_udm2"]
 
 #: Settings of GDAL while a file is read.
 GDAL_ENVIRONMENT = stackstac.DEFAULT_GDAL_ENV.updated(
@@ -133,12 +133,7 @@ def _load_alike(
         bands = [int(tile["assets"][asset].get("gdiv:band", 1)) for tile in tiles]
         fills = [float(tile["assets"][asset].get("gdiv:nodata", 0)) for tile in tiles]
         settings = (grid, dtype, role_nodata, resampling, options, fills)
-        if not is_udm2:
-            return load_aligned(files, bands, *settings)
-        clear, snow = (
-            load_aligned(files, [band] * len(files), *settings) for band in (UDM2_CLEAR, UDM2_SNOW)
-        )
-        return (clear == 1).astype(dtype).where(snow != 1, dtype.type(UDM2_SNOW))
+        return load_udm2(files, *settings) if is_udm2 else load_aligned(files, bands, *settings)
     stack = stackstac.stack(
         [_with_grid(tile, asset, grid, epsg) for tile in tiles],
         assets=[asset],
@@ -157,6 +152,14 @@ def _load_alike(
         reader=SigningReader if source.signing == "planetary-computer" else GuardedReader,
     )
     return stack[:, 0].reset_coords(drop=True).drop_attrs()
+
+
+def load_udm2(files: list[str], *settings: Any) -> xr.DataArray:
+    """Load Planet's masks as one band of classes, with the settings of `load_aligned`."""
+    clear, snow = (
+        load_aligned(files, [band] * len(files), *settings) for band in (UDM2_CLEAR, UDM2_SNOW)
+    )
+    return (clear == 1).astype(clear.dtype).where(snow != 1, clear.dtype.type(UDM2_SNOW))
 
 
 def _is_unusual(item: dict[str, Any], asset: str, source: Source) -> bool:

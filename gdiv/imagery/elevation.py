@@ -9,6 +9,7 @@ from rasterio.enums import Resampling
 from rasterio.vrt import WarpedVRT
 
 from gdiv.catalog import Glacier, Source
+from gdiv.errors import FixableError
 from gdiv.files import redacted
 from gdiv.imagery.archive import open_service
 from gdiv.imagery.assets import load_asset
@@ -18,7 +19,13 @@ from gdiv.imagery.items import PARTS, RESAMPLED
 from gdiv.imagery.rasters import exact_warp, open_raster
 from gdiv.images.arrays import Image
 
-__all__ = ["TERRAIN_FILE", "ElevationError", "read_elevation", "shade_terrain"]
+__all__ = [
+    "TERRAIN_FILE",
+    "ElevationError",
+    "read_elevation",
+    "read_elevation_file",
+    "shade_terrain",
+]
 
 #: Optional file beside the scenes with the elevation of the ground, m.
 TERRAIN_FILE = "dem.tif"
@@ -31,7 +38,7 @@ NO_ELEVATION = -32768
 MAX_TILES = 200
 
 
-class ElevationError(ValueError):
+class ElevationError(FixableError, ValueError):
     """An elevation model cannot be read; the message names it."""
 
 
@@ -72,6 +79,14 @@ def read_elevation(location: str | Path, glacier: Glacier, grid: GeoBox) -> Imag
     if np.isnan(elevation).all():
         raise ElevationError(f"elevation model {name} has no data over {glacier.label}")
     return elevation
+
+
+def read_elevation_file(path: str | Path, grid: GeoBox) -> Image:
+    """Read an elevation model from one file, on a grid."""
+    try:
+        return _read_file(str(path), grid)
+    except (OSError, ValueError) as error:
+        raise ElevationError(f"elevation model {path} could not be read ({error})") from None
 
 
 def shade_terrain(elevation: Image, spacing: float) -> Image:

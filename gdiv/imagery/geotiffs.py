@@ -1,8 +1,9 @@
 """Two images on one grid, from files or arrays, without a catalog."""
 
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 
 import geopandas as gpd
@@ -28,8 +29,9 @@ from gdiv.imagery.single_image import (
     Picture,
     open_lazily,
 )
+from gdiv.images.merging import describe_weights, merge_bands
 
-__all__ = ["PairError", "open_pair"]
+__all__ = ["PairError", "masks_of", "open_pair", "read_shapes"]
 
 
 def open_pair(
@@ -70,6 +72,7 @@ def open_pair(
     band : int or str, optional
         Number of the band of the files, from 1, or a name such as "red" or "B04". By default near
         infrared, which is best on ice, if a band has such a name, otherwise the first band.
+        Several, separated by commas, are merged into one image, each weighted by what it shows.
     nodata : float, optional
         Value of pixels without data; by default that of the file, 0, common fill values, such as
         -9999, and the value that fills a corner of the image.
@@ -110,6 +113,10 @@ def open_pair(
     """
     if not margin >= 0:
         raise PairError(f"the margin must be at least 0 m, got {margin:g}")
+    if isinstance(band, str) and "," in band:
+        options = {"outline": outline, "stable": stable, "dates": dates, "margin": margin}
+        opening = partial(open_pair, reference, secondary, nodata=nodata, geobox=geobox, **options)  # type: ignore[arg-type]
+        return _merged(opening, [name.strip() for name in band.split(",")])
     given = (reference, secondary)
     chosen = (None, None) if dates is None else find_dates(given, dates)
     with (
@@ -122,7 +129,7 @@ def open_pair(
         names = [image.name for image in images]
         start, end = find_dates((one.dated, other.dated), dates)
         middle = start + (end - start) / 2
-        ice = None if outline is None else _read_polygons(outline, grids[0], "outline", middle)
+        ice = None if outline is None else read_shapes(outline, grids[0], "outline", middle)
         grid = common_grid(grids, names, ice)
         first, second = (image.to_xarray(grid) for image in images)
     orbits = [image.attrs[ORBIT] for image in images]
@@ -139,8 +146,8 @@ def open_pair(
     pair = xr.Dataset({"reference": first, "secondary": second.drop_vars("spatial_ref")})
     if ice is not None or stable is not None:
         ice = None if ice is None else ice.to_crs(grid_crs(grid).to_wkt())
-        ground = None if stable is None else _read_polygons(stable, grid, "stable ground", middle)
-        masks = _make_masks(ice, ground, grid, margin)
+        ground = None if stable is None else read_shapes(stable, grid, "stable ground", middle)
+        masks = masks_of(ice, ground, grid, margin)
         for name, mask in masks.items():
             pair[name] = (("y", "x"), mask.values, mask.attrs)
     return pair.assign_coords(map_scale=map_scale(grid).variable).assign_attrs(
@@ -152,6 +159,19 @@ def open_pair(
         **({SYNTHETIC_MARK: "true"} if is_synthetic else {}),
         **({"resampled": resampled} if resampled else {}),
     )
+
+
+def _merged(opening: Callable[..., xr.Dataset], bands: list[str]) -> xr.Dataset:
+    """Pair whose images are weighted means of several bands."""
+    pairs = [opening(band=bands[0])]
+    with warnings.catch_warnings(action="ignore"):  # they would repeat those of the first band
+        pairs += [opening(band=name).reindex_like(pairs[0]) for name in bands[1:]]
+    roles = ("reference", "secondary")
+    images, weights = merge_bands(np.array([[pair[role] for pair in pairs] for role in roles]))
+    merged = {
+        role: pairs[0][role].copy(data=image) for role, image in zip(roles, images, strict=True)
+    }
+    return pairs[0].assign(merged).assign_attrs(bands=describe_weights(bands, weights))
 
 
 def _check_bands(images: Sequence[PairImage]) -> None:
@@ -187,16 +207,20 @@ def _warn_of_two_orbits(orbits: set[int]) -> None:
         )
 
 
-def _make_masks(
-    ice: gpd.GeoDataFrame | None, ground: gpd.GeoDataFrame | None, grid: GeoBox, margin: float
+def masks_of(
+    ice: gpd.GeoDataFrame | None,
+    ground: gpd.GeoDataFrame | None,
+    grid: GeoBox,
+    margin: float,
+    warn: bool = True,
 ) -> xr.Dataset:
-    """Masks of the ice, where there is an outline, and of stable ground."""
+    """Make masks of the ice, where there is an outline, and of stable ground."""
     masks = make_masks(gpd.GeoDataFrame(geometry=[]) if ice is None else ice, grid, margin, ground)
     if ice is None:
         masks = masks[["stable"]]
     elif not masks.glacier.any():
         raise PairError("the outline contains no pixel centre; check its size and CRS")
-    if not masks.stable.any():
+    if warn and not masks.stable.any():
         warnings.warn(
             f"no stable pixel is farther than {margin:g} m from the ice, so the images are "
             f"not registered; pass a smaller margin",
@@ -205,8 +229,8 @@ def _make_masks(
     return masks
 
 
-def _read_polygons(source: Shapes, grid: GeoBox, kind: str, when: datetime) -> gpd.GeoDataFrame:
-    """Polygons in the CRS of a grid, which may be rotated; at least one lies within its box."""
+def read_shapes(source: Shapes, grid: GeoBox, kind: str, when: datetime) -> gpd.GeoDataFrame:
+    """Read polygons in the CRS of a grid, which may be rotated; one must lie within its box."""
     box = GeoBox.from_bbox(grid.extent.boundingbox, shape=grid.shape, tight=True)
     try:
         return read_area(source, kind, box, when)

@@ -18,21 +18,22 @@ from gdiv.imagery.masks import leave_out_water, make_masks
 from gdiv.imagery.pairs import choose_pairs
 from gdiv.imagery.scene_table import mark_unreadable, require_enough
 from gdiv.imagery.scenes import judge_scenes
+from gdiv.stack.velocity import STACK
 from gdiv.study.dependencies import recipe_hash, shared_hash, signatures
 from gdiv.study.integrity import find_damage, measure_size, recorded_sizes
 from gdiv.study.opening import open_study
 from gdiv.study.replaced import Replaced, repair_record
 from gdiv.study.results import locate
 from gdiv.study.run_record import SHARED, read_run, write_run
+from gdiv.study.stack import solve_stack, stack_product
 from gdiv.study.steps import VERSIONS
 from gdiv.study.storage import choose_storage
 from gdiv.study.study import Study
 from gdiv.study.workspace import locked
 from gdiv.velocity.annual import combine_displacements
 from gdiv.velocity.displacement import match_pairs
-from gdiv.velocity.export import write_geotiffs, write_zarr
 from gdiv.velocity.flags import GCOS_GOAL, GCOS_THRESHOLD, share_within
-from gdiv.velocity.stac_item import write_stac_item
+from gdiv.velocity.stac_item import write_product
 from gdiv.velocity.uncertainty import add_errors
 
 __all__ = ["OUTLINE", "PRODUCTS", "SUMMARY", "compute_glacier"]
@@ -80,19 +81,24 @@ def compute_glacier(
     study = open_study(glacier, profile, source, str(folder))
     # A twin writes its own outline and scenes, with its own recipe.
     inputs = {} if study.source.kind == "twin" else signatures(study)
-    methods = [VERSIONS[number] for number in NOTEBOOKS], source_hash([matcher])
+    is_stack = matcher == STACK
+    versions = [VERSIONS[number] for number in NOTEBOOKS]
+    methods = versions, VERSIONS["11"] if is_stack else source_hash([matcher])
     recipe = recipe_hash(shared_hash(study), methods, matcher, source, inputs)
     with locked(study.folder):
         repair_record(Replaced(study.folder))
         choose_storage(study.folder, store)
         steps = _Steps(study, recipe)
-        steps.run("items", lambda: _find(study))
+        steps.run("items", lambda: _find(study, is_stack))
         steps.run("scenes", lambda: _judge(study))
         steps.run("cube", lambda: _load(study))
         steps.run("masks", lambda: _mask(study))
-        steps.run("pairs", lambda: _pair(study))
-        steps.run(f"displacement-{matcher}", lambda: _match(study, matcher))
-        steps.run(f"mosaic-{matcher}", lambda: _combine(study, matcher))
+        if is_stack:
+            steps.run(STACK, lambda: study.save(STACK, solve_stack(study)))
+        else:
+            steps.run("pairs", lambda: _pair(study))
+            steps.run(f"displacement-{matcher}", lambda: _match(study, matcher))
+            steps.run(f"mosaic-{matcher}", lambda: _combine(study, matcher))
         steps.run(PRODUCTS, lambda: _publish(study, matcher))
         return read_record(study.folder / SUMMARY)
 
@@ -144,9 +150,9 @@ class _Steps:
         return [SUMMARY, *(f"{PRODUCTS}/{path.name}" for path in written if path.suffix != ".xml")]
 
 
-def _find(study: Study) -> None:
-    """Find the scenes of the seasons that are compared."""
-    years = study.glacier.years.validation
+def _find(study: Study, is_stack: bool) -> None:
+    """Find the scenes of the seasons that are compared; a stack uses all seasons in between."""
+    years = study.glacier.years.spanned if is_stack else study.glacier.years.validation
     study.save("items", find_items(study.scene_source(), study.glacier, years))
 
 
@@ -212,19 +218,16 @@ def _combine(study: Study, matcher: str) -> None:
 
 def _publish(study: Study, matcher: str) -> None:
     """Write the products and a summary."""
-    product = study.product(matcher)
+    product = stack_product(study) if matcher == STACK else study.product(matcher)
     folder = study.folder / PRODUCTS
-    folder.mkdir(exist_ok=True)
-    layers = write_geotiffs(product, folder)
-    write_zarr(product, folder / "velocity.zarr")
-    write_stac_item(product, layers, f"{study.key}-{matcher}", folder)
+    write_product(product, folder, f"{study.key}-{matcher}")
     study.outline().to_crs(4326).dissolve()[["geometry"]].to_file(folder / OUTLINE)
     ice = study.open("masks").glacier.load()
     on_ice = product.where(ice)
     area = study.grid.resolution.x**2 / KM2
     summary = {
         "scenes": int((study.open("scenes").verdict == "use").sum()),
-        "pairs": len(study.open("pairs")),
+        "pairs": product.attrs.get("pairs") or len(study.open("pairs")),
         "area": round(float(ice.sum()) * area, 3),
         "covered": round(float(on_ice.v.notnull().sum() / ice.sum()), 3),
         "speed": round(float(on_ice.v.median()), 2),

@@ -12,6 +12,7 @@ from gdiv.flow.matchers.registry import get_matcher
 from gdiv.imagery.archive import SceneError, UnreachableError
 from gdiv.imagery.block_sizes import typical_bytes
 from gdiv.imagery.grid import study_grid
+from gdiv.stack.velocity import STACK
 from gdiv.study.dry_run import DIS_SECONDS, SCENE_BYTES, Plan, plan_run
 from gdiv.study.opening import PairingError, resolve_source
 from gdiv.wording import counted
@@ -38,6 +39,8 @@ PRODUCT_BYTES = 70.0
 #: Each scene is read to judge it, and again to store it.
 PASSES = 2
 MEGA, GIGA = 1e6, 1e9
+#: Time of a stack per scene and pixel of the box, relative to a pair of DIS.
+STACK_COST = 6.0
 
 
 def plan_region(glaciers: Sequence[str], profile: str, source: str, matcher: str) -> pd.DataFrame:
@@ -71,7 +74,8 @@ def plan_region(glaciers: Sequence[str], profile: str, source: str, matcher: str
             if is_rendered:
                 counts = _count_rendered(entry, chosen, counts.pixels)
             elif not unreachable:
-                counts = _count_found(entry, plan_run(key, profile, source, matcher, measure=False))
+                named = "" if matcher == STACK else matcher
+                counts = _count_found(entry, plan_run(key, profile, source, named, measure=False))
         except (PairingError, SceneError) as error:
             counts = counts._replace(reason=str(error))
             if isinstance(error, UnreachableError):
@@ -118,7 +122,8 @@ def _estimate(counts: _Counts, grid: GeoBox, matcher: str) -> dict[str, object]:
     seconds = 0.0
     stored = 0.0
     if pairs:
-        matching = pairs * DIS_SECONDS * get_matcher(matcher).cost
+        cost = scenes * STACK_COST if matcher == STACK else pairs * get_matcher(matcher).cost
+        matching = DIS_SECONDS * cost
         seconds = GLACIER_SECONDS + pixels / MEGA * (scenes * SCENE_SECONDS + matching)
         stored = pixels * (scenes * SCENE_BYTES + pairs * PAIR_BYTES + PRODUCT_BYTES)
     return {

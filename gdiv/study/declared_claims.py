@@ -161,6 +161,8 @@ CLAIMS = (
     ),
     DeclaredClaim("product.other_orbit", "1", "fraction of vectors on ice from two orbits"),
     DeclaredClaim("product.uncertain", "1", "fraction of vectors on ice flagged as uncertain"),
+    DeclaredClaim("product.stationary", "1", "fraction of vectors on ice that seem still"),
+    DeclaredClaim("product.filled", "1", "fraction of vectors on ice that come from a prior"),
     DeclaredClaim("product.unknown_orbits", "scenes", "of the product whose orbit is unknown"),
     DeclaredClaim("product.error", "m/yr", "median stated error of the exported speed on ice"),
     DeclaredClaim("product.error_low", "m/yr", "5th percentile of the stated error on ice"),
@@ -193,6 +195,15 @@ CLAIMS = (
     DeclaredClaim("choices.registration", "m/yr", "reduction of the RMSE by registration"),
     DeclaredClaim("choices.registration_low", "m/yr", "lower end of its 95 % interval"),
     DeclaredClaim("choices.registration_high", "m/yr", "upper end of its 95 % interval"),
+    # 11, the whole stack
+    DeclaredClaim("stack.rmse", "m/yr", "stack: root mean square error against truth, on all ice"),
+    DeclaredClaim("stack.rmse_low", "m/yr", "stack: lower end of its 95 % interval"),
+    DeclaredClaim("stack.rmse_high", "m/yr", "stack: upper end of its 95 % interval"),
+    DeclaredClaim("stack.covered", "1", "stack: true errors within the stated sigma"),
+    DeclaredClaim("stack.nmad", "m/yr", "stack: spread on stable ground"),
+    DeclaredClaim("stack.stakes", "m/yr", "stack: mean absolute difference from the stakes"),
+    DeclaredClaim("stack.speed", "m/yr", "stack: median speed on the glacier"),
+    DeclaredClaim("stack.better", "1", "1 if the product of the stack is the one to use, else 0"),
 )
 
 

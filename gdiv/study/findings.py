@@ -9,7 +9,14 @@ import pandas as pd
 from gdiv.study.declared_claims import find_claim
 from gdiv.study.provenance import load_published
 
-__all__ = ["NARROW", "fill_in_claims", "published_errors", "published_findings", "real_ice_finding"]
+__all__ = [
+    "NARROW",
+    "fill_in_claims",
+    "published_errors",
+    "published_findings",
+    "real_ice_finding",
+    "stack_finding",
+]
 
 #: Class of pixels in the benchmark: ice narrower than 16 pixels.
 NARROW = "half-width < 8 px"
@@ -94,7 +101,8 @@ def published_findings() -> str:
         f"no motion at all gives an RMSE of {zero:.0f} m/yr. {paper}\n"
         "2. **Uncertainty.** Every velocity has a one-sigma uncertainty, its *stated error*. For "
         f"RAFT hybrid, {_fraction(_estimate(claims, 'mosaic.raft.covered'))} of the true errors "
-        f"lie within it (ideally 68 %). This does not hold on real ice. {real_ice_finding()}\n"
+        f"lie within it (ideally 68 %). Pairs fail on real ice. {real_ice_finding()} "
+        f"{stack_finding()}\n"
         "3. **Limitation.** In separate tests on warped images, RAFT hybrid underestimates the "
         f"motion by {_lost_motion(raft)} and Horn-Schunck by {_lost_motion(horn_schunck)} where "
         "ice is narrower than 16 pixels and moves by more than two pixels."
@@ -125,6 +133,18 @@ def real_ice_finding() -> str:
         f"{compared:.0f} of {surveys:.0f} GPS surveys at {sites:.0f} sites. These speeds are "
         f"{abs(bias):.0f} % too {'low' if bias < 0 else 'high'}, and {within:.0f} of "
         f"{compared:.0f} lie within the stated error."
+    )
+
+
+def stack_finding() -> str:
+    """State how the stack compares with GPS on the Rhone Glacier."""
+    gps = load_published("bench-stack")["gps"]["the stack"]
+    return (
+        f"On real Sentinel-2 scenes of one glacier, the Rhone Glacier, the stack has a velocity "
+        f"for {gps['compared']:.0f} of {gps['surveys']:.0f} GPS surveys at {gps['sites']:.0f} "
+        f"sites. Its vectors differ from them by {gps['vector_misfit']:.1f} m/yr (95 % interval "
+        f"{gps['vector_misfit_low']:.1f} to {gps['vector_misfit_high']:.1f}), and the bias of its "
+        f"speeds is {100 * gps['speed_bias']:+z.0f} %."
     )
 
 

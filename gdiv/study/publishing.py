@@ -13,8 +13,8 @@ from gdiv.imagery.items import NOTICE
 from gdiv.memory import return_freed_memory
 from gdiv.study.saved_results import SavedResults
 from gdiv.study.scrubbing import EMBEDDED_PAGE
-from gdiv.velocity.export import write_geotiffs, write_points, write_zarr
-from gdiv.velocity.stac_item import write_stac_item
+from gdiv.velocity.export import write_points, write_zarr
+from gdiv.velocity.stac_item import write_product
 
 __all__ = ["Publishing"]
 
@@ -91,22 +91,25 @@ class Publishing(SavedResults):
             Store velocities as 16-bit integers with a scale, which takes half the space.
         """
         folder = self.folder / "products"
-        folder.mkdir(exist_ok=True)
-        layers = write_geotiffs(product, folder)
         identifier = f"{self.key}-{product.attrs['matcher']}"
         surveyed = self.stakes(self.glacier.years.validation[-1])
         points = folder / "stakes-and-profile.gpkg"
         written: list[Path | None] = [
-            write_zarr(product, folder / "velocity.zarr", packed),
+            *write_product(product, folder, identifier, packed),
             write_zarr(pairs, folder / "pairs.zarr", packed),
-            *layers,
-            write_stac_item(product, layers, identifier, folder),
             write_points(stakes, surveyed, profile, points, self.marks),
         ]
         names = [f"products/{path.name}" for path in written if path is not None]
         for name in names:
             self._note_written(name)
         print("published " + ", ".join(names))
+
+    def publish_stack(self, product: xr.Dataset) -> None:
+        """Write the velocity of the stack to ``products/stack``, in the forms of `publish`."""
+        folder = self.folder / "products" / "stack"
+        for path in write_product(product, folder, f"{self.key}-stack"):
+            self._note_written(f"products/stack/{path.name}")
+        print("published products/stack/: velocity.zarr, GeoTIFFs and item.json")
 
     def publish_map(self, view: Any) -> None:
         """Save an interactive map as one offline HTML file, ``products/map.html``.

@@ -95,6 +95,7 @@ RESULTS = (
     Result("series-*", "dataset", "06", ("vx", "vy", "error", "closure")),
     Result("fewer-pairs", "table", "08", ("pairs", "mosaic", "rmse")),
     Result("choices", "table", "08", ("variant", "rmse", "median", "p95", "along", "valid")),
+    Result("stack", "dataset", "11", (*_MOSAIC, "flags", "annual_vx", "annual_vy")),
 )
 
 

@@ -24,7 +24,7 @@ from gdiv.velocity import products
 from gdiv.velocity.annual import combine_displacements
 from gdiv.velocity.export import write_geotiffs, write_zarr
 from gdiv.velocity.filters import against_slope
-from gdiv.velocity.flags import flag_pixels
+from gdiv.velocity.flags import flag_pixels, has_flag
 from gdiv.version import __version__
 
 if TYPE_CHECKING:
@@ -148,7 +148,8 @@ class Study(Publishing):
         uphill = None
         if elevation is not None:
             uphill = against_slope(mosaic, elevation, self.grid.resolution.x)
-        mosaic["flags"] = flag_pixels(mosaic, masks.glacier, uphill)
+        still = has_flag(mosaic.get("flags", masks.glacier * 0), "stationary")
+        mosaic["flags"] = flag_pixels(mosaic, masks.glacier, uphill, stationary=still)
         dates = pairs.reference_date.min(), pairs.secondary_date.max()
         title = f"Surface velocity: {self.subject}"
         provenance = self.product_provenance(matcher, year)

@@ -55,6 +55,7 @@ def summarise_run(claims: Claims) -> str:
     """
     values = {key: claim["value"] for key, claim in claims.items()}
     sentences = [*_describe_data(values), *_describe_velocity(values), *_describe_chain(values)]
+    sentences += _describe_stack(values)
     tables = [_format_scores(values, "mosaic", SCORES)]
     if "mosaic.raft.rmse" not in values:  # the truth is a far better check than a few stakes
         sentences += describe_stakes(claims, "raft")
@@ -123,6 +124,18 @@ def _describe_chain(values: dict[str, float]) -> Iterator[str]:
         yield f"{subject} has an RMSE of {rmse:.1f} m/yr."
     elif misfit := values.get("mosaic.paper-raft.stakes"):
         yield f"{subject} differs from the stakes by {misfit:.1f} m/yr."
+
+
+def _describe_stack(values: dict[str, float]) -> Iterator[str]:
+    """Sentences on the stack, and on the product to use."""
+    if "stack.better" not in values:
+        return
+    if rmse := values.get("stack.rmse"):
+        yield f"The stack of all scenes has an RMSE of {rmse:.1f} m/yr."
+    elif misfit := values.get("stack.stakes"):
+        yield f"The stack of all scenes differs from the stakes by {misfit:.1f} m/yr."
+    if values["stack.better"]:
+        yield "Use its product, products/stack, rather than that of the pairs."
 
 
 def _format_scores(

@@ -7,7 +7,7 @@ __all__ = ["TimeLeft"]
 #: Seconds per notebook, from the demo on two cores; only their ratios are used.
 USUAL_SECONDS = {
     "00": 5, "01": 60, "02": 22, "03": 109, "04": 150, "05": 325, "06": 155, "07": 30, "08": 20,
-    "09": 9, "10": 13,
+    "09": 9, "10": 13, "11": 45,
 }  # fmt: skip
 #: Seconds assumed for any other notebook.
 OTHER_SECONDS = 10

@@ -55,6 +55,7 @@ FRESH_COVER = 0.92  # of a scene with fresh snow
 FRESH_GAPS = 0.3  # cover that patches remove
 SNOW_PATCHES = 0.05  # of log-brightness
 SNOW_GRAIN = 0.03  # of log-brightness
+SNOW_HIDES = 0.75  # fraction of the contrast of standing crevasses
 
 # Atmosphere and sensor.
 CLOUD_SHADOW = 0.65  # fraction of the light that a cloud blocks
@@ -85,6 +86,7 @@ class _IceSurface(NamedTuple):
 
     fraction: Image  # of ice in each pixel
     debris: Image  # fraction of the surface
+    texture: Image  # log-brightness that moves with the ice
     reflectance: Image  # (4, H, W)
 
 
@@ -152,11 +154,17 @@ def image_world(
     ice = _ice_surface(world, view, years, rng)
     reflectance = _blend_ground_and_ice(world, view, ice, day, rng)
     snow = _snow_cover(world, view, acquisition)
-    reflectance = _cover_with_snow(reflectance, snow, view.sample(world.patchiness), rng)
+    buried = conditions.firn_texture * ice.texture * ice.fraction
+    reflectance = _cover_with_snow(reflectance, snow, view.sample(world.patchiness), buried, rng)
+    if conditions.standing_crevasses:
+        contrast = view.sample(world.standing_crevasses, order=3) * (1 - SNOW_HIDES * snow)
+        reflectance = reflectance * np.exp(contrast)
     reflectance = reflectance * np.stack([view.sample(band) for band in lit.light])
     clouds = draw_clouds(snow.shape, acquisition.cover, world.spacing, sun.azimuth, rng)
     reflectance = _cover_with_clouds(reflectance, clouds)
     reflectance = _measure(reflectance, conditions, rng)
+    if conditions.masked:
+        reflectance = np.where(world.cut(world.ice.distance) > 0, 0, reflectance)
 
     shadow = view.sample(lit.shadow.astype(np.float32))
     surface = Surface(view.sample(world.plants), ice.fraction, ice.debris, snow, shadow)
@@ -210,9 +218,9 @@ def _ice_surface(world: World, view: _View, years: float, rng: np.random.Generat
     if world.conditions.opening_crevasses:
         aged -= _fade(world.crevasses, view, years)
     debris = np.clip(view.sample_material(world.ice_debris), 0, 1)
-    brightness = np.exp(view.sample_material(world.ice_brightness) + aged)
-    reflectance = mix({"ice": 1 - debris, "debris": debris}) * brightness
-    return _IceSurface(view.sample(world.ice.fraction), debris, reflectance)
+    texture = view.sample_material(world.ice_brightness) + aged
+    reflectance = mix({"ice": 1 - debris, "debris": debris}) * np.exp(texture)
+    return _IceSurface(view.sample(world.ice.fraction), debris, texture, reflectance)
 
 
 def _fade(textures: list[Image], view: _View, years: float) -> Image:
@@ -262,11 +270,11 @@ def _snow_cover(world: World, view: _View, acquisition: Acquisition) -> Image:
 
 
 def _cover_with_snow(
-    reflectance: Image, snow: Image, patchiness: Image, rng: np.random.Generator
+    reflectance: Image, snow: Image, patchiness: Image, buried: Image, rng: np.random.Generator
 ) -> Image:
-    """Blend a surface with snow of uneven brightness."""
+    """Blend a surface with snow of uneven brightness, through which a buried texture shows."""
     grain = rng.normal(size=snow.shape)
-    white = spectrum("snow") * np.exp(SNOW_PATCHES * patchiness + SNOW_GRAIN * grain)
+    white = spectrum("snow") * np.exp(SNOW_PATCHES * patchiness + SNOW_GRAIN * grain + buried)
     return reflectance * (1 - snow) + white * snow
 
 

@@ -14,6 +14,7 @@ __all__ = [
     "PLAN_KEY",
     "SCENE_KEY",
     "SHIFT_KEY",
+    "STANDING_KEY",
     "VERSION",
     "WORLD_KEY",
     "require_description",
@@ -34,6 +35,8 @@ SHIFT_KEY = 4
 ICE_KEY = 5
 #: Key of the generator that draws the ice mélange beyond a calving front.
 FRONT_KEY = 6
+#: Key of the generator that draws bumps and crevasse fields that stay in place.
+STANDING_KEY = 7
 
 
 def require_description(glacier: Glacier) -> TwinDescription:

@@ -91,7 +91,7 @@ def _to_numbers(
     """Convert reflectance to digital numbers; 0 is reserved for no data."""
     added = ADDED_NUMBER if offset == "left-in" else 0
     numbers = np.round(reflectance * NUMBERS_PER_REFLECTANCE + added)
-    return numbers.clip(1, MAX_NUMBER).astype(np.uint16)
+    return np.where(reflectance > 0, numbers.clip(1, MAX_NUMBER), 0).astype(np.uint16)
 
 
 def _item(

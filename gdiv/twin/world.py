@@ -13,7 +13,7 @@ from gdiv.twin.clock import clock_of
 from gdiv.twin.distortion import Patterns
 from gdiv.twin.front import CalvingFront
 from gdiv.twin.ice import Ice, vary_branches
-from gdiv.twin.inputs import WORLD_KEY, require_description
+from gdiv.twin.inputs import STANDING_KEY, WORLD_KEY, require_description
 from gdiv.twin.rendering import draw_texture, mix
 from gdiv.twin.terrain import draw_relief
 
@@ -66,6 +66,10 @@ CREVASSE_STRETCH = 2.2
 CREVASSE_ANGLE = 0.3  # radian
 CREVASSE_CONTRAST = 0.3  # of log-brightness
 CREVASSE_SPEED = 0.7  # of the fastest ice; crevasses begin to open at half of this
+
+# Patterns that stay in place while the ice moves through them; chosen by eye on Swiss glaciers.
+BUMP_SLOPE = 2.1  # of the spectrum of the height
+FIELD_LENGTH = 400  # m, correlation length of the fields in which crevasses open
 
 
 class World:
@@ -160,6 +164,7 @@ class World:
             _spline(draw_texture(self.shape, AGEING_SLOPE, rng)) for _ in range(AGEING_YEARS)
         ]
         self.crevasses = [_spline(self._draw_crevasses(rng)) for _ in range(AGEING_YEARS)]
+        self._draw_standing(np.random.default_rng([seed, STANDING_KEY]))
 
     def cut(self, lattice: Image) -> Image:
         """Cut a lattice to the grid of the scenes.
@@ -218,6 +223,15 @@ class World:
         debris = np.clip(cover + DEBRIS_PATCHES * patches * cover + DEBRIS_GRAIN * grain, 0, 1)
         self.ice_brightness = _spline(brightness)
         self.ice_debris = _spline(debris)
+
+    def _draw_standing(self, rng: np.random.Generator) -> None:
+        """Add bumps to the surface of the ice, and draw the crevasse fields that stay in place."""
+        bumps = draw_texture(self.shape, BUMP_SLOPE, rng) * self.ice.fraction
+        self.elevation = self.elevation + self.conditions.standing_bumps * bumps
+        texture = draw_texture(self.shape, CREVASSE_SLOPE, rng, CREVASSE_STRETCH, CREVASSE_ANGLE)
+        fields = np.clip(0.5 + smooth_field(self.shape, FIELD_LENGTH / self.spacing, rng), 0, 1)
+        contrast = self.conditions.standing_crevasses * fields * self.ice.fraction
+        self.standing_crevasses = contrast * texture
 
     def _draw_ogives(self, rng: np.random.Generator) -> Image:
         """Draw a light and a dark band for each period of motion below the icefall.

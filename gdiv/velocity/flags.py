@@ -31,12 +31,16 @@ FLAGS = {
     "large_error": 64,
     "unregistered": 128,
     "other_orbit": 256,
+    "stationary": 512,
+    "filled": 1024,
 }
 #: Flags of vectors that are kept but in doubt, with their labels on maps and in summaries.
 DOUBTS = {
     "unregistered": "unregistered",
     "other_orbit": "other orbit",
     "uncertain": "uncertain (2 sigma above 100 m/yr)",
+    "stationary": "still, or a stationary pattern",
+    "filled": "filled by the prior",
 }
 #: Doubts about a whole pair. Datasets of several pairs have them as boolean coordinates.
 PAIR_DOUBTS = ("unregistered", "other_orbit")

@@ -26,7 +26,7 @@ from gdiv.velocity.large_pairs import crop_options, is_large, match_in_blocks
 from gdiv.velocity.pair_summary import format_dates
 from gdiv.velocity.products import CF_ATTRIBUTES, layer_attributes
 from gdiv.velocity.selection import MaxError, error_limit
-from gdiv.velocity.uncertainty import speed_error
+from gdiv.velocity.uncertainty import doubt_still_ice, speed_error
 from gdiv.version import __version__
 
 __all__ = ["velocity_from_pair"]
@@ -174,7 +174,7 @@ def velocity_from_pair(
         "shift_spread": float(shift["shift_spread"]),
         "registration_blocks": int(shift["blocks"]),
         "relative_orbits": orbits,
-        **({"resampled": pair.attrs["resampled"]} if "resampled" in pair.attrs else {}),
+        **{name: pair.attrs[name] for name in ("resampled", "bands") if name in pair.attrs},
         **(MARKS if SYNTHETIC_MARK in pair.attrs else {}),
     }
     return with_crs(_with_attributes(velocity), pair.attrs["crs"])
@@ -240,9 +240,12 @@ def _as_dataset(
     velocity["quality"] = (("y", "x"), match.quality)
     velocity["residual"] = (("y", "x"), match.residual)
     velocity["v"] = speed(velocity).astype(np.float32)
-    velocity["v_error"] = speed_error(velocity)
     ice = velocity.v.copy(data=pair.glacier.values >= HALF) if "glacier" in pair else None
     known = {name: velocity.vx.notnull() & applies for name, applies in doubts.items()}
+    if ice is not None:
+        pixel_speed = abs(float(pair.x[1] - pair.x[0])) / _years_between(pair)
+        velocity, known["stationary"] = doubt_still_ice(velocity, ice.values, pixel_speed)
+    velocity["v_error"] = speed_error(velocity)
     known["large_error"] = velocity.vx.copy(data=large_error)
     return velocity.assign(flags=flag_pixels(velocity, ice, **known))
 

@@ -9,6 +9,7 @@ from gdiv.conventions import DAYS_PER_YEAR
 from gdiv.flow.matchers.calibration import FAILED
 from gdiv.imagery.pair_orbits import ORBIT_ADVICE
 from gdiv.imagery.shift import MIN_BLOCKS
+from gdiv.images.arrays import Mask
 from gdiv.velocity.flags import (
     GCOS_GOAL,
     GCOS_THRESHOLD,
@@ -20,7 +21,14 @@ from gdiv.velocity.flags import (
 from gdiv.velocity.validation import stable_ground_velocity
 from gdiv.wording import counted
 
-__all__ = ["format_dates", "format_summary", "summarise_pair"]
+__all__ = [
+    "UNITS",
+    "format_dates",
+    "format_speed",
+    "format_summary",
+    "summarise_pair",
+    "summarise_speeds",
+]
 
 #: Fraction of the target with a velocity below which the summary suggests other dates.
 FEW = 0.1
@@ -65,26 +73,11 @@ def summarise_pair(pair: xr.Dataset, velocity: xr.Dataset) -> dict[str, Any]:
     # Masks of a coarsened pair are fractions.
     target = pair.glacier.values >= HALF if "glacier" in pair else np.ones(velocity.v.shape, bool)
     stable = pair.stable.values == 1 if "stable" in pair else np.zeros(velocity.v.shape, bool)
-    speed = velocity.v.values[target]
-    errors = velocity.v_error.where(target)
-    valid_speeds = speed[np.isfinite(speed)]
-    median, high = np.percentile(valid_speeds, [50, 95]) if valid_speeds.size else (np.nan, np.nan)
-    ground = stable_ground_velocity(velocity, stable) if stable.any() else {}
     dates = (pair.attrs["reference_date"], pair.attrs["secondary_date"])
     days = (np.datetime64(dates[1]) - np.datetime64(dates[0])) / np.timedelta64(1, "D")
     pixel = abs(pair.x[1] - pair.x[0]) / pair.map_scale.mean()  # metres on the ground
     # Velocities stored without this attribute were made with the default.
     limit = velocity.attrs.get("max_error", FAILED if velocity.attrs["min_quality"] else "none")
-    values = {
-        "with_velocity": valid_speeds.size / max(speed.size, 1),
-        "median_speed": median,
-        "speed_p95": high,
-        "median_error": float(errors.median()),
-        "gcos_goal": share_within(errors, GCOS_GOAL),
-        "gcos_threshold": share_within(errors, GCOS_THRESHOLD),
-        "stable_bias": ground.get("bias", np.nan),
-        "stable_nmad": ground.get("nmad", np.nan),
-    }
     return {
         "reference_date": dates[0],
         "secondary_date": dates[1],
@@ -99,9 +92,29 @@ def summarise_pair(pair: xr.Dataset, velocity: xr.Dataset) -> dict[str, Any]:
         "relative_orbits": velocity.attrs.get("relative_orbits", "unknown unknown").split(),
         **({"resampled": velocity.attrs["resampled"]} if "resampled" in velocity.attrs else {}),
         "flagged": share_flagged(velocity),
-        **{name: float(v) if np.isfinite(v) else None for name, v in values.items()},
+        **summarise_speeds(velocity, target, stable),
         "units": dict(UNITS),
     }
+
+
+def summarise_speeds(velocity: xr.Dataset, target: Mask, stable: Mask) -> dict[str, float | None]:
+    """Summarise the speed and error of the target, and the apparent motion of stable ground."""
+    speed = velocity.v.values[target]
+    errors = velocity.v_error.where(target)
+    valid_speeds = speed[np.isfinite(speed)]
+    median, high = np.percentile(valid_speeds, [50, 95]) if valid_speeds.size else (np.nan, np.nan)
+    ground = stable_ground_velocity(velocity, stable) if stable.any() else {}
+    values = {
+        "with_velocity": valid_speeds.size / max(speed.size, 1),
+        "median_speed": median,
+        "speed_p95": high,
+        "median_error": float(errors.median()),
+        "gcos_goal": share_within(errors, GCOS_GOAL),
+        "gcos_threshold": share_within(errors, GCOS_THRESHOLD),
+        "stable_bias": ground.get("bias", np.nan),
+        "stable_nmad": ground.get("nmad", np.nan),
+    }
+    return {name: float(v) if np.isfinite(v) else None for name, v in values.items()}
 
 
 def format_dates(reference_date: str, secondary_date: str) -> str:
@@ -145,7 +158,7 @@ def format_summary(summary: dict[str, Any]) -> str:
     if blocks >= MIN_BLOCKS:
         registration = f"({shift}) px from {blocks} blocks of stable ground"
     else:
-        effect = _metres(summary["pixel_speed"] / 10)
+        effect = format_speed(summary["pixel_speed"] / 10)
         registration = (
             f"none ({blocks} of at least {MIN_BLOCKS} blocks of stable ground); "
             f"each 0.1 px of shift between the images adds {effect} to every vector"
@@ -160,12 +173,12 @@ def format_summary(summary: dict[str, Any]) -> str:
         f"{summary['target']} with a velocity: {_percent(summary['with_velocity'])}",
         f"removed: vectors with a correlation below {summary['min_quality']:g} (--min-quality)"
         + (f" or an error above {limit:g} px (--max-error)" if limit else ""),
-        f"speed: median {_metres(summary['median_speed'])}, "
-        f"95 % below {_metres(summary['speed_p95'])}",
-        f"error (1 sigma): median {_metres(summary['median_error'])}",
+        f"speed: median {format_speed(summary['median_speed'])}, "
+        f"95 % below {format_speed(summary['speed_p95'])}",
+        f"error (1 sigma): median {format_speed(summary['median_error'])}",
         f"registration: {registration}",
-        f"stable ground: bias {_metres(summary['stable_bias'])}, "
-        f"NMAD {_metres(summary['stable_nmad'])}",
+        f"stable ground: bias {format_speed(summary['stable_bias'])}, "
+        f"NMAD {format_speed(summary['stable_nmad'])}",
         f"orbits: {_format_orbits(summary.get('relative_orbits', ['unknown']))}",
         f"vectors in doubt: {', '.join(doubts.values()) or 'none flagged'}",
     ]
@@ -195,7 +208,7 @@ def _format_orbits(orbits: list[str]) -> str:
     return f"{names} for both images"
 
 
-def _metres(value: float | None) -> str:
+def format_speed(value: float | None) -> str:
     """Format a velocity with its unit, or "unknown"."""
     if value is None:
         return "unknown"

@@ -19,13 +19,23 @@ from gdiv.files import write_json
 from gdiv.formats import FORMAT, FORMAT_KEY
 from gdiv.imagery.items import SYNTHETIC
 from gdiv.imagery.placement import box_polygon
+from gdiv.velocity.export import write_geotiffs, write_zarr
 from gdiv.version import __version__
 
-__all__ = ["write_stac_item"]
+__all__ = ["write_product", "write_stac_item"]
 
 PROCESSING = "https://stac-extensions.github.io/processing/v1.2.0/schema.json"
 #: Multihash prefix of a SHA-256 checksum: function 0x12, length 0x20.
 SHA256_PREFIX = "1220"
+
+
+def write_product(
+    product: xr.Dataset, folder: Path, identifier: str, packed: bool = False
+) -> list[Path]:
+    """Write a product as GeoTIFFs, a Zarr store and a STAC item, and return their paths."""
+    layers = write_geotiffs(product, folder)
+    store = write_zarr(product, folder / "velocity.zarr", packed)
+    return [store, *layers, write_stac_item(product, layers, identifier, folder)]
 
 
 def write_stac_item(

@@ -13,6 +13,7 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.conventions import DAYS_PER_YEAR
 from gdiv.images.arrays import Series
 from gdiv.images.sampling import sample_at
 from gdiv.velocity.surveys import surveyed_ends
@@ -59,7 +60,10 @@ def compare_along_paths(velocity: xr.Dataset, surveys: gpd.GeoDataFrame, crs: An
     # The following arrays have the shape (survey, sample).
     times = start[:, None] + days[:, None] * fractions
     layer_of = np.nan_to_num(abs(times[..., None] - (first + last) / 2)).argmin(-1)
-    lead = np.nan_to_num(last - first)[layer_of] / 2 / days[:, None]
+    separation = np.nan_to_num(last - first)
+    if "travel_years" in velocity.attrs:  # a stack follows the ice for less than its whole time
+        separation[:] = velocity.attrs["travel_years"] * DAYS_PER_YEAR
+    lead = separation[layer_of] / 2 / days[:, None]
     pixels, inside = to_pixels(
         velocity, *(origin[..., None] + travel[..., None] * (fractions - lead))
     )

@@ -15,6 +15,7 @@ first are increased. A bias common to both season pairs remains undetected.
 from contextlib import suppress
 from typing import Any
 
+import cv2
 import numpy as np
 import numpy.typing as npt
 import xarray as xr
@@ -27,12 +28,15 @@ from gdiv.velocity.error_checks import season_check
 from gdiv.velocity.flags import HALF, flag_pixels
 from gdiv.velocity.mean_error import correlation_length
 
-__all__ = ["add_errors", "speed_error"]
+__all__ = ["add_errors", "doubt_still_ice", "speed_error"]
 
 #: Minimum number of pairs at a pixel for a meaningful spread.
 MIN_SPREAD_PAIRS = 3
 #: Correction factors of the NMAD of 0, 1, ... 9 values; undefined for fewer than two.
 NMAD_CORRECTIONS = (1, 1, 1.196, 1.495, 1.363, 1.206, 1.2, 1.14, 1.129, 1.107)
+#: Displacement below which ice seems still, and the width of its margin, where it is; pixels.
+STILL = 0.7
+SLOW_MARGIN = 10
 #: Minimum speed, m/yr, to avoid division by zero.
 MIN_SPEED = 1e-6
 
@@ -124,9 +128,34 @@ def add_errors(
                 "error_factor": factor,
                 "correlation_length": correlation_length(difference, inside),
             }
+    outline, known = None, {}
+    if ice is not None:
+        outline = xr.DataArray(inside, dims=("y", "x"))
+        if years := mosaic.attrs.get("longest_years"):
+            pixel_speed = abs(float(mosaic.x[1] - mosaic.x[0])) / years
+            result, known["stationary"] = doubt_still_ice(result, inside, pixel_speed)
     result["v_error"] = speed_error(result)
-    outline = None if ice is None else xr.DataArray(inside, dims=("y", "x"))
-    return result.assign(flags=flag_pixels(result, outline))
+    return result.assign(flags=flag_pixels(result, outline, **known))
+
+
+def doubt_still_ice(
+    velocity: xr.Dataset, ice: Mask, pixel_speed: float
+) -> tuple[xr.Dataset, xr.DataArray]:
+    """Find the ice that seems still, and raise its errors to the speed of the ice that moves.
+
+    Pairs cannot tell it from shading or crevasse fields that stay in place over moving ice.
+    `pixel_speed` is the speed of a displacement of one pixel.
+    """
+    speed = np.hypot(velocity.vx, velocity.vy)
+    inner = cv2.distanceTransform(ice.astype(np.uint8), cv2.DIST_L2, 3) > SLOW_MARGIN
+    still = (speed < STILL * pixel_speed) & inner
+    moving = speed.values[ice & (speed.values >= STILL * pixel_speed)]
+    hidden = np.sqrt(np.mean(np.append(moving, pixel_speed) ** 2) / 2).astype(np.float32)
+    errors = {
+        name: velocity[name].where(~still | (velocity[name] > hidden), hidden)
+        for name in ("vx_error", "vy_error")
+    }
+    return velocity.assign(errors), still
 
 
 def _crop_mask(mask: Mask | xr.DataArray, mosaic: xr.Dataset) -> npt.NDArray[Any]:

@@ -92,6 +92,9 @@ def true_mosaic(mosaic: xr.Dataset, truth: xr.Dataset) -> xr.Dataset:
         ``vx``, ``vy`` (m/yr), over a year, or over the longest pair of the mosaic if that is
         shorter.
     """
+    if "travel_years" in mosaic.attrs:  # a stack
+        span = (mosaic.attrs["date_start"], mosaic.attrs["date_end"])
+        return true_velocity(truth, mosaic.attrs["travel_years"], span)
     years = min(MAX_YEARS, mosaic.attrs["longest_years"])
     period = None
     if "first_date" in mosaic.attrs:

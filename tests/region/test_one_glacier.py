@@ -36,6 +36,14 @@ def test_a_glacier_gets_products_and_a_summary(finished, twin):
     assert {"vx", "vy", "v_error", "flags"} <= set(product.data_vars)
 
 
+def test_a_glacier_can_be_solved_as_a_stack(finished, tmp_path):
+    _, source, pairs = finished
+    summary = compute_glacier("mer-de-glace", "smoke", source, "stack", tmp_path)
+    assert summary["scenes"] > pairs["scenes"] and summary["covered"] == 1
+    assert summary["speed"] == pytest.approx(pairs["speed"], rel=0.2)
+    assert main(["check", str(tmp_path)]) == 0
+
+
 def test_lost_products_are_written_again(finished):
     folder, source, summary = finished
     (folder / "products" / "v.tif.aux.xml").touch()  # GDAL writes one when a product is opened

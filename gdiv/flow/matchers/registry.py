@@ -42,10 +42,11 @@ ENTRY_POINTS = "gdiv.matchers"
 EXTRAS = {"torch": "train", "safetensors": "train"}
 #: Colour for unknown matcher names.
 GREY = "#777777"
-#: Label and colour of the results of `gdiv.velocity.chain`, which a study lists beside matchers.
+#: Label and colour of the paper's method and of the stack, which a study lists beside matchers.
 CHAIN_RESULTS = {
     "paper-raft": ("RAFT, paper's method", "#332288"),
     "paper-horn-schunck": ("Horn-Schunck, paper's method", "#44AA99"),
+    "stack": ("Stack", "#CC3311"),
 }
 
 

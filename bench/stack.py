@@ -1,0 +1,267 @@
+"""Score the stack against GPS, on halves of real stacks, on synthetic stacks, and for time.
+
+`python bench/stack.py` needs the scenes of nine Swiss glaciers, notebooks 01 and 02 of the demo run
+and, for its maps, autoRIFT (`make stack` provides the last two). It takes 15 minutes on two cores,
+and resumes. `--part` repeats single parts; run `time` on an idle machine. It writes
+`results/published/bench-stack.json`, and the maps that `results/stack_page.py` draws.
+"""
+
+import argparse
+import os
+import subprocess
+import sys
+import time
+import warnings
+from collections.abc import Callable
+from itertools import combinations
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+from autorift_matcher import TUNED
+from question import ROOT, TRAINING
+from scipy import ndimage
+
+import gdiv
+from gdiv.benchmark.stacks import make_stack, pair_speed, stack_cases
+from gdiv.conventions import DAYS_PER_YEAR
+from gdiv.files import read_record, replacing, write_json
+from gdiv.flow.matchers.unregistered import MatcherLike
+from gdiv.study.stack import solve_stack
+from gdiv.twin.truth import read_truth
+from gdiv.velocity.flags import has_flag
+from gdiv.velocity.stake_scores import score_stakes
+from gdiv.velocity.validation import true_mosaic
+
+__all__ = ["VARIANTS", "main"]
+
+TARGET = ROOT / "results" / "published" / "bench-stack.json"
+FOLDER = ROOT / "runs" / "stack"
+GLACIERS = ("rhone", "zmutt", *TRAINING)
+#: Sites on the tongue of the Rhone Glacier; the others are in the firn basin.
+TONGUE = ("S05", "S07", "S09", "S23")
+#: Pairs of a mosaic in the maps.
+PAIRS = 4
+#: Half-width below which ice is narrow, pixels, and the speed from which it counts, m/yr.
+NARROW, MOVING = 16, 10.0
+solve = gdiv.velocity_from_stack
+
+
+def _main_orbit(cube: xr.Dataset) -> xr.Dataset:
+    return cube.isel(scene=cube.orbit.values == pd.Series(cube.orbit.values).mode()[0])
+
+
+#: The stack, and the stack without one of its parts.
+VARIANTS: dict[str, Callable[[xr.Dataset], xr.Dataset]] = {
+    "the stack": solve,
+    "no stationary layer": lambda cube: solve(cube, stationary=False),
+    "near infrared alone": lambda cube: solve(cube.sel(band=cube.band.isin(["nir", "B08"]))),
+    "one orbit alone": lambda cube: solve(_main_orbit(cube)),
+    "no map of the orbits": lambda cube: solve(cube.drop_vars("orbit")),
+    "smoothness without physics": lambda cube: solve(cube, physics=False),
+}
+
+
+def _stored(name: str, compute: Callable[[], xr.Dataset]) -> xr.Dataset:
+    """Compute a velocity once."""
+    path = FOLDER / f"{name}.zarr"
+    if not path.exists():
+        with replacing(path) as partial:
+            compute().drop_encoding().to_zarr(partial, zarr_format=2)
+    return xr.open_zarr(path, decode_coords="all").load()
+
+
+def _within(errors: Any, sigmas: Any) -> dict[str, float]:
+    """Fractions of components within one and two sigma, and the median sigma."""
+    ratios = np.abs(np.asarray(errors)) / np.asarray(sigmas)
+    ratios = ratios[np.isfinite(ratios)]
+    one, two = (float(np.mean(ratios <= limit)) for limit in (1, 2))
+    return {"one_sigma": one, "two_sigma": two, "sigma": float(np.nanmedian(sigmas))}
+
+
+def score_gps(swiss: Path) -> dict[str, Any]:
+    """Compare each year of the Rhone Glacier with its surveys, for every variant."""
+    cube = gdiv.open_stack(swiss / "rhone").load()
+    rows = {}
+    for name, variant in VARIANTS.items():
+        velocity = _stored(f"rhone, {name}", lambda: variant(cube))  # noqa: B023
+        table = gdiv.compare_with_stakes(gdiv.annual_velocity(velocity), swiss / "rhone-gps.csv")
+        errors = [table.vx - table.measured_vx, table.vy - table.measured_vy]
+        sites = table.groupby("name")[["measured", "estimated", "error", "vector_difference"]]
+        rows[name] = score_stakes(table) | _within(errors, [table.vx_error, table.vy_error])
+        rows[name]["tongue"] = table.vector_difference[table.name.isin(TONGUE)].mean()
+        rows[name]["by_site"] = sites.mean().round(1).to_dict("index")
+    return rows
+
+
+def score_halves(swiss: Path) -> dict[str, Any]:
+    """Solve the odd and the even scenes of each glacier apart, and compare them."""
+    rows = {}
+    for name in GLACIERS[1:]:
+        cube = gdiv.open_stack(swiss / name).load()
+        whole = _stored(f"{name}, the stack", lambda: solve(cube))  # noqa: B023
+        halves = (cube.isel(scene=slice(start, None, 2)) for start in (0, 1))
+        a, b = (solve(half).where(cube.glacier) for half in halves)
+        ice = cube.glacier.values
+        apart = np.array([(a.vx - b.vx).values[ice], (a.vy - b.vy).values[ice]])
+        sigmas = [np.hypot(a[key], b[key]).values[ice] for key in ("vx_error", "vy_error")]
+        speed = np.hypot(a.vx + b.vx, a.vy + b.vy).values[ice] / 2
+        rows[name] = _within(apart, sigmas) | {
+            "scenes": cube.sizes["scene"],
+            "pixels": int(ice.sum()),
+            "agree": float(np.mean(np.hypot(*apart) <= np.maximum(5, 0.2 * speed))),
+            "speed": float(np.nanmean(whole.v.values[ice])),
+            "halves_speed": float(np.nanmean(speed)),
+            "stationary": float(has_flag(whole["flags"], "stationary").values[ice].mean()),
+        }
+    return rows
+
+
+def _against_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Any) -> dict[str, float]:
+    """Scores on all ice; a gap counts as zero motion."""
+    found, true = (
+        np.array([each.vx.values[ice], each.vy.values[ice]]) for each in (velocity, truth)
+    )
+    errors = np.nan_to_num(found) - true
+    sigmas = [velocity[key].values[ice] for key in ("vx_error", "vy_error")]
+    return _within(errors, sigmas) | {
+        "rmse": float(np.sqrt(np.mean((errors**2).sum(0)))),
+        "bias": float(np.hypot(*np.nan_to_num(found)).mean() / np.hypot(*true).mean() - 1),
+    }
+
+
+def score_synthetic(_: Path) -> dict[str, Any]:
+    """Score the test stacks, the variants on those with firn, and one pair on each."""
+    rows: dict[str, Any] = {}
+    for case in stack_cases("test"):
+        cube, truth = make_stack(case)
+        ice = cube.glacier.values
+        row = rows[case.name] = {"family": case.condition}
+        for name in VARIANTS if case.condition == "firn" else ["the stack"]:
+            row[name] = _against_truth(VARIANTS[name](cube), truth, ice)
+        speed = np.nan_to_num(pair_speed(cube, "raft").values[ice])
+        row["pair_bias"] = float(speed.mean() / np.hypot(truth.vx, truth.vy).values[ice].mean() - 1)
+    return rows
+
+
+def score_demo(_: Path) -> dict[str, Any]:
+    """Score the twin of the demo: all ice, its narrow branches, rock, and rock taken for ice."""
+    study = gdiv.open_study("mer-de-glace", "demo")
+    masks = study.open("masks").load()
+    velocity, ice = solve_stack(study), masks.glacier.values
+    known = read_truth(study.companions, masks)
+    assert known is not None
+    truth = true_mosaic(velocity, known)
+    speed = np.hypot(truth.vx, truth.vy).values
+    half_width = ndimage.maximum_filter(ndimage.distance_transform_edt(speed > 0), 2 * NARROW + 1)
+    narrow = ice & (half_width < NARROW) & (speed > MOVING)
+    # The widest piece of rock, with an outline that calls it ice.
+    clearance = ndimage.distance_transform_edt(np.pad(~ice, 1))[1:-1, 1:-1]
+    centre = np.unravel_index(clearance.argmax(), ice.shape)
+    disc = np.hypot(*(np.indices(ice.shape) - np.reshape(centre, (2, 1, 1)))) < clearance.max() - 45
+    still = solve(study.open("cube"), masks.assign(glacier=(("y", "x"), disc)))
+    rock = masks.stable.values
+    return _against_truth(velocity, truth, ice) | {
+        "narrow_bias": _against_truth(velocity, truth, narrow)["bias"],
+        "rock": float(np.nanmean(velocity.v.values[rock])),
+        "still_ice": float(still.v.values[disc].mean()),
+    }
+
+
+def _mosaic(cube: xr.Dataset, matcher: MatcherLike) -> xr.Dataset:
+    """Median of the pairs of one orbit that are closest to a year apart; the default filters."""
+    dates, orbits = pd.DatetimeIndex(cube.time.values), cube.orbit.values
+    misses = {
+        (i, j): abs((dates[j] - dates[i]).days / DAYS_PER_YEAR - 1)
+        for i, j in combinations(range(len(dates)), 2)
+        if orbits[i] == orbits[j] and dates[i].year < dates[j].year
+    }
+    # Pairs with a scene of June or October, which have snow or long shadows, come last.
+    order = sorted(misses, key=lambda p: (any(dates[n].month in (6, 10) for n in p), misses[p]))
+    images = cube.reflectance.sel(band="B08", drop=True).drop_vars(["time", "orbit"])
+    found = []
+    for i, j in order[:PAIRS]:
+        pair = xr.Dataset({"reference": images[i], "secondary": images[j], "glacier": cube.glacier})
+        pair.attrs = cube.attrs | {"reference_date": str(dates[i]), "secondary_date": str(dates[j])}
+        found.append(gdiv.velocity_from_pair(pair, matcher)[["vx", "vy"]])
+    median = xr.concat(found, "pair").median("pair")
+    return median.assign(v=np.hypot(median.vx, median.vy))
+
+
+def make_maps(swiss: Path) -> dict[str, Any]:
+    """Store the stack and two mosaics of pairs of each glacier; return their valid fractions."""
+    rows: dict[str, Any] = {}
+    for name in GLACIERS:
+        cube = gdiv.open_stack(swiss / name).load()
+        makers: dict[str, Callable[..., xr.Dataset]] = {
+            "the stack": solve,
+            "RAFT hybrid": lambda cube: _mosaic(cube, "raft"),
+            "tuned autoRIFT": lambda cube: _mosaic(cube, TUNED),
+        }
+        maps = {key: _stored(f"{name}, {key}", lambda: make(cube)) for key, make in makers.items()}  # noqa: B023
+        ice = cube.glacier.values
+        rows[name] = {key: float(each.v.notnull().values[ice].mean()) for key, each in maps.items()}
+    return rows
+
+
+def measure_time(swiss: Path) -> dict[str, Any]:
+    """Seconds of the Rhone Glacier's stack, of twice its scenes and of one pair, in one run."""
+    folder = swiss / "rhone"
+    cube = gdiv.open_stack(folder).load()
+    later = cube.assign_coords(time=cube.time + np.timedelta64(2, "D"))
+    twice = xr.concat(
+        [cube, later], "scene", data_vars="minimal", coords="minimal", compat="override"
+    )
+    files = (folder / f"{day}.tif" for day in ("2016-09-02", "2017-08-23"))
+    pair = gdiv.open_pair(*files, outline=folder / "outline.geojson")
+    jobs = {
+        "pair": lambda: gdiv.velocity_from_pair(pair, "raft"),
+        "stack": lambda: solve(cube),
+        "twice": lambda: solve(twice),
+    }
+    seconds: dict[str, Any] = dict.fromkeys(jobs, np.inf)
+    for name in ("pair", "pair", "stack", "pair", "stack", "twice"):  # the best of each
+        begun = time.perf_counter()
+        jobs[name]()
+        seconds[name] = min(seconds[name], time.perf_counter() - begun)
+    # A child inherits the peak of its parent, so a fresh process starts the command.
+    command = [sys.executable, "-m", "gdiv", "stack", folder, "--overwrite", "-o", FOLDER / "out"]
+    printed = subprocess.check_output([sys.executable, "-c", PEAK, *map(str, command)], text=True)
+    return seconds | {"gigabytes": int(printed.split()[-1]) * 1024 / 1e9, "cores": os.cpu_count()}
+
+
+PEAK = (
+    "import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True); "
+    "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)"
+)
+PARTS = {
+    "gps": score_gps,
+    "halves": score_halves,
+    "demo": score_demo,
+    "synthetic": score_synthetic,
+    "maps": make_maps,
+    "time": measure_time,
+}
+
+
+def main() -> None:
+    """Run the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--swiss", type=Path, default=ROOT.parent / "shared" / "swiss")
+    parser.add_argument("--part", nargs="+", choices=list(PARTS), help="parts to run again")
+    arguments = parser.parse_args()
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    warnings.simplefilter("ignore")  # the scenes have no stable ground
+    for name in arguments.part or [n for n in PARTS if not (FOLDER / f"{n}.json").exists()]:
+        print(name, flush=True)
+        write_json(FOLDER / f"{name}.json", PARTS[name](arguments.swiss))
+    write_json(
+        TARGET,
+        read_record(TARGET) | {p.stem: read_record(p) for p in sorted(FOLDER.glob("*.json"))},
+    )
+
+
+if __name__ == "__main__":
+    main()

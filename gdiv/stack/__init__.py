@@ -1,0 +1,1 @@
+"""Velocity from all scenes of a stack at once; `gdiv.stack.model` states the method."""

@@ -1,0 +1,248 @@
+"""One model of all scenes of a stack, and its solver.
+
+The local contrast of scene ``i`` at time ``t[i]`` is::
+
+    I[i](x + s[i] + o(x)) = m[i](x) M(x - v(x) t[i]) + a[i](x) S(x) + noise[i](x)
+
+``M`` is a layer that moves with the ice at the velocity ``v``: crevasses, debris, dirt on firn.
+``S`` is a layer that stays: shading of bumps, crevasse fields that open again in place, the snow
+line. ``s`` is the shift of the scene, and ``o`` the fixed false motion of its orbit. The strengths
+``m`` and ``a`` and the noise vary with scene and place, so cloud and fresh snow need no mask.
+
+The layers are never formed. For a pair, the model implies that one scene is a local weighted sum of
+the other scene and of the mean of the other seasons, each taken both moved and in place
+(`gdiv.stack.layers`). The solver minimises what these sums leave unexplained in all pairs, plus a
+prior (`gdiv.stack.priors`), by Gauss-Newton steps. A search gives the start (`gdiv.stack.search`),
+and is repeated once the first steps have registered the scenes.
+
+A shift that grows with time looks like a uniform velocity. Stable ground separates the two; without
+any, the stationary layer and the slow margins do.
+"""
+
+import logging
+from dataclasses import dataclass, replace
+from functools import lru_cache
+from typing import Any
+
+import numpy as np
+from scipy import ndimage, sparse
+
+from gdiv.images.arrays import Image, Series
+from gdiv.stack import priors, search
+from gdiv.stack.layers import CELL, GROUND, ICE, Cells, Fit, divide_into_cells, fit_pair
+from gdiv.stack.registration import (
+    MAP_CELL,
+    SHIFT_SPREAD,
+    Placement,
+    find_placement,
+    has_stable_ground,
+)
+from gdiv.stack.scenes import SEASON, Pairs, Scenes, blur, choose_pairs, in_parallel, pool, spread
+
+__all__ = ["Solution", "fit_pairs", "for_velocity", "solve"]
+
+#: Gauss-Newton steps after the first and after the second search.
+STEPS = (3, 5)
+#: Factor of a step, which falls short because noise adds to the gradients, up to a length in px.
+STRIDE = 1.3
+LONGEST_STEP = 0.7
+#: Smallest range of the second search, pixels per period, and the largest motion of its pairs, px.
+NARROWEST = 4.0
+REACH = 40.0
+#: Error of a pair's shift that no number of pixels removes, pixels.
+SHIFT_FLOOR = 0.05
+#: Motion from which the two layers are separated with certainty, pixels.
+APART = 2.0
+#: Width of the margin over which the start falls to zero, pixels; the search cannot resolve it.
+SHEAR_ZONE = 10.0
+
+#: Speed below which a margin counts as still, and the error of its median, pixels per period.
+SLOW, MARGIN_SPREAD = 1.0, 0.1
+#: Pairs between seasons from which the prior has its full weight.
+MANY_PAIRS = 40
+#: Sigma of the window in which the false motion of stable ground is averaged, cells.
+WARP_WINDOW = 22.0
+#: Weight of the smoothness of an orbit's map.
+MAP_SMOOTHNESS = 300.0
+
+
+@dataclass(frozen=True)
+class Solution:
+    """State of the solver."""
+
+    scenes: Scenes  # as they were given
+    pairs: Pairs
+    cells: Cells
+    prior: Any  # rows of `gdiv.stack.priors`
+    placement: Placement
+    velocity: Image  # (rows, columns, 2); pixels per period, to the right and down
+
+
+def solve(
+    scenes: Scenes,
+    fastest: float,
+    stationary: bool = True,
+    physics: bool = True,
+) -> Solution:
+    """Fit the model, for ice of up to `fastest` pixels per period along each axis."""
+    report = logging.getLogger(__name__).info
+    pairs = choose_pairs(scenes.times)
+    cells = divide_into_cells(scenes, stationary)
+    rows = [priors.smoothness(cells.zones)]
+    if physics:
+        rows.append(priors.physics(cells.zones))
+    report(f"registering {len(scenes.times)} scenes in {len(pairs)} pairs")
+    still = np.zeros((*cells.zones.shape, 2), np.float32)
+    placement = find_placement(scenes, pairs)
+    # Pairs that share scenes overstate their precision; few pairs do so less.
+    long = sum(abs(scenes.interval(pair)) > SEASON for pair in pairs)
+    prior = sparse.vstack(rows, "csr") * np.clip(long / MANY_PAIRS, 1 / 16, 1) ** 0.25
+    state = Solution(scenes, pairs, cells, prior, placement, still)
+
+    ice, longest = cells.zones == ICE, 1 + SEASON
+    inside = ndimage.distance_transform_edt(scenes.ice) if not scenes.ice.all() else SHEAR_ZONE
+    taper = pool(np.minimum(inside / SHEAR_ZONE, 1) * scenes.ice, CELL)
+    for name, steps in zip(("searching", "searching again"), STEPS, strict=True):
+        report(f"{name}, then solving in {steps} steps")
+        chosen = [pair for pair in pairs if SEASON < abs(scenes.interval(pair)) <= longest]
+        placed = state.placement.apply(scenes)
+        start, known = search.search_velocity(placed, chosen or pairs, fastest, stationary)
+        start = spread(start, known, search.CELL // CELL, ice.shape) * taper[..., None]
+        state = replace(state, velocity=np.where(ice[..., None], start, state.velocity))
+        for _ in range(steps):
+            state = _step(state)
+        found = float(np.percentile(np.abs(state.velocity[ice]).max(-1), 99.5))
+        fastest = min(fastest, max(1.2 * found, NARROWEST))
+        longest = max(longest, REACH / fastest)
+    return _without_warps(state) if has_stable_ground(scenes) else state
+
+
+def _without_warps(state: Solution) -> Solution:
+    """Subtract the smooth part of the motion of stable ground, which comes from warped scenes."""
+    stable = (pool(state.scenes.stable, CELL) == 1).astype(np.float32)[..., None]
+    warp = blur(state.velocity * stable, WARP_WINDOW) / (blur(stable, WARP_WINDOW) + 0.03)
+    return replace(state, velocity=state.velocity - warp)
+
+
+def fit_pairs(state: Solution, pairs: Pairs, velocity: Image) -> Any:
+    """Fit the layers of some pairs for a velocity; iterate over each pair, its interval and fit."""
+    scenes = state.placement.apply(state.scenes)
+    total = scenes.images.sum(0)
+
+    @lru_cache(maxsize=8)
+    def mean_without(near: tuple[int, ...]) -> Image:
+        others = len(scenes.images) - len(near)
+        return (total - scenes.images[list(near)].sum(0)) / others if others else 0 * total
+
+    def fit(pair: tuple[int, int]) -> tuple[tuple[int, int], float, Fit]:
+        interval = scenes.interval(pair)
+        near = (np.abs(scenes.times[:, None] - scenes.times[list(pair)]) <= SEASON).any(1)
+        # Within a season, the other scene shows the stationary layer best.
+        mean = mean_without(tuple(np.flatnonzero(near | (abs(interval) <= SEASON)).tolist()))
+        first, second = (scenes.images[scene] for scene in pair)
+        return pair, interval, fit_pair(first, second, mean, velocity * interval, state.cells)
+
+    return in_parallel(fit, pairs)
+
+
+def for_velocity(equations: Image, interval: float) -> Image:
+    """Convert normal equations of a displacement to those of a velocity."""
+    return equations * np.array([interval**2] * 3 + [interval] * 2, np.float32)
+
+
+def _step(state: Solution) -> Solution:
+    """Improve the velocity, the shifts and the maps of the orbits once."""
+    scenes, zones, velocity = state.scenes, state.cells.zones, state.velocity.copy()
+    speed = np.hypot(velocity[..., 0], velocity[..., 1])
+    is_grounded = has_stable_ground(scenes)
+    motion = np.zeros((*zones.shape, 5), np.float32)
+    maps = np.zeros((len(state.placement.maps), *motion.shape), np.float32)
+    drift, offsets = np.zeros(5), []
+    for (i, j), interval, fit in fit_pairs(state, state.pairs, velocity):
+        motion += for_velocity(fit.moving, interval)
+        # Ice that was faster in one year would otherwise shift that year's scenes.
+        uses = zones == GROUND if is_grounded else zones > 0
+        offsets.append(np.tensordot(uses.astype(np.float32), fit.both, 2))
+        apart = (speed * abs(interval) > APART).astype(np.float32)
+        drift += for_velocity(np.tensordot(apart, fit.staying, 2), interval)
+        if scenes.orbits[i] != scenes.orbits[j]:
+            maps[scenes.orbits[j]] += fit.both
+            maps[scenes.orbits[i]] += for_velocity(fit.both, -1)
+
+    rows = priors.relax_where_fast(state.prior, zones, velocity)
+    step = _solve_field(motion[zones > 0], rows, velocity[zones > 0])
+    length = np.maximum(np.hypot(*step.T), 1e-6)[:, None]
+    velocity[zones > 0] += step * np.clip(LONGEST_STEP / length, 1, STRIDE)
+
+    shifts = state.placement.shifts + _solve_shifts(scenes, state.pairs, offsets)
+    times = scenes.times - scenes.times.mean()
+    if is_grounded:
+        uniform = np.median(velocity[pool(scenes.stable, CELL) == 1], 0)
+    else:
+        uniform = _find_drift(scenes, drift, shifts, velocity[priors.margin_of(zones == ICE)])
+    velocity[zones > 0] -= uniform
+    placement = Placement(shifts + times[:, None] * uniform, _solve_maps(state, maps))
+    return replace(state, placement=placement, velocity=velocity)
+
+
+def _find_drift(scenes: Scenes, staying: Series, shifts: Series, margin: Image) -> Series:
+    """Uniform velocity that belongs to the shifts of the scenes, without stable ground.
+
+    It should keep the stationary layer still, the trend of the shifts small, and slow margins slow.
+    """
+    matrix, right = _limited(staying)
+    gauge = _gauge(scenes)
+    precision = (gauge[:, -1] ** 2).sum() / SHIFT_SPREAD**2
+    right = right - precision * np.linalg.lstsq(gauge, shifts, rcond=None)[0][-1]
+    if (slow := np.hypot(*margin.T) < SLOW).any():
+        precision += slow.mean() / MARGIN_SPREAD**2
+        right += slow.mean() / MARGIN_SPREAD**2 * np.median(margin[slow], 0)
+    return np.linalg.solve(matrix + precision * np.eye(2), right)
+
+
+def _solve_field(equations: Image, rows: Any, field: Image) -> Any:
+    """Gauss-Newton step of a field (cells, 2) whose rows are penalised."""
+    penalty = rows.T @ rows
+    right = equations[:, 3:].ravel() - penalty @ field.ravel()
+    return priors.factorise(equations, penalty).solve(right).reshape(-1, 2)
+
+
+def _limited(equations: Series) -> tuple[Series, Series]:
+    """Matrix and right side of one shift, whose error is at least `SHIFT_FLOOR`."""
+    weighted = equations / (1 + SHIFT_FLOOR**2 * (equations[0] + equations[2]) / 2)
+    return weighted[[0, 1, 1, 2]].reshape(2, 2), weighted[3:]
+
+
+def _gauge(scenes: Scenes) -> Series:
+    """Patterns of shifts that belong to the maps of the orbits and, last, to the velocity."""
+    orbits = np.eye(scenes.orbits.max() + 1)[scenes.orbits]
+    return np.column_stack([orbits, scenes.times - scenes.times.mean()])
+
+
+def _solve_shifts(scenes: Scenes, pairs: Pairs, offsets: list[Series]) -> Series:
+    """Changes of the shifts of the scenes that best explain those of the pairs."""
+    count = len(scenes.times)
+    matrix, right = np.eye(2 * count) / SHIFT_SPREAD**2, np.zeros(2 * count)
+    for (i, j), equations in zip(pairs, offsets, strict=True):
+        block, side = _limited(equations)
+        places = [2 * i, 2 * i + 1, 2 * j, 2 * j + 1]
+        matrix[np.ix_(places, places)] += np.kron([[1, -1], [-1, 1]], block)
+        right[places] += np.kron([-1, 1], side)
+    changes, gauge = np.linalg.solve(matrix, right).reshape(-1, 2), _gauge(scenes)
+    return changes - gauge @ np.linalg.lstsq(gauge, changes, rcond=None)[0]
+
+
+def _solve_maps(state: Solution, equations: Image) -> Image:
+    """Improved maps of the orbits; cells without data take the value of the nearest with data."""
+    maps = state.placement.maps.copy()
+    factor = MAP_CELL // CELL
+    seen = pool(state.cells.zones > 0, factor) > 0
+    nearest = ndimage.distance_transform_edt(~seen, return_distances=False, return_indices=True)
+    for field, fine in zip(maps[1:], equations[1:], strict=True):
+        rows = priors.smoothness(seen.astype(np.uint8), MAP_SMOOTHNESS, MAP_SMOOTHNESS)
+        coarse = np.stack([factor**2 * pool(part, factor) for part in np.moveaxis(fine, -1, 0)], -1)
+        field[seen] += _solve_field(coarse[seen], rows, field[seen]).clip(
+            -LONGEST_STEP, LONGEST_STEP
+        )
+        field[:] = field[tuple(nearest)]
+    return maps

@@ -1,0 +1,44 @@
+"""A small synthetic stack with a layer that moves, a stronger one that stays, and known motion."""
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+from scipy import ndimage
+
+from gdiv.images.textures import fractal_texture
+
+DATES = pd.to_datetime(
+    [f"{y}-{d}" for y in (2020, 2021, 2022) for d in ("07-20", "08-15", "09-10")]
+)
+#: Rows and columns of the middle of the stream, which moves east as a block.
+MIDDLE = {"y": slice(36, 60), "x": slice(30, -30)}
+
+
+def make_cube(speed=40.0, standing=1.5, dates=DATES, width=112, masked=True, later=1.0, pixel=10):
+    """Ice between rows 12 and 84; `later` multiplies its speed after the second summer."""
+    rng = np.random.default_rng(0)
+    moving, still, rock = (fractal_texture(512, 0.8, seed) for seed in (1, 2, 3))
+    rows, columns = np.indices((96, width), float)
+    ice = np.abs(rows - 47.5) < 36
+    profile = np.clip((36 - np.abs(rows - 47.5)) / 16, 0, 1) * speed / pixel
+    years = np.asarray((dates - dates[0]).days) / 365.25
+    orbits = np.where(np.arange(len(dates)) % 4 == 1, 65, 108)
+    images = []
+    for year, orbit in zip(years, orbits, strict=True):
+        dy, dx = rng.uniform(-0.4, 0.4, 2)
+        y, x = rows + dy, columns + dx + (orbit == 65) * (1 + columns / width)
+        travel = profile * (year + (later - 1) * max(year - 1.07, 0))
+        a, b, c = (
+            ndimage.map_coordinates(texture, [y, at], mode="grid-wrap")
+            for texture, at in ((moving, x - travel), (still, x), (rock, x))
+        )
+        level = np.where(ice, a + standing * b, np.nan if masked else c)
+        images.append(0.4 * np.exp(0.1 * (level + 0.3 * rng.normal(size=ice.shape))))
+    axes = {"y": 5_090_000 - pixel * (rows[:, 0] + 0.5), "x": 500_000 + pixel * (columns[0] + 0.5)}
+    layers = {"glacier": ice, "stable": (np.abs(rows - 47.5) > 38) & (not masked)}
+    return xr.Dataset(
+        {"reflectance": (("scene", "y", "x"), np.array(images, np.float32))}
+        | {name: (("y", "x"), layer) for name, layer in layers.items()},
+        axes | {"time": ("scene", dates), "orbit": ("scene", orbits)},
+        {"crs": "EPSG:32632"},
+    )
