@@ -6,7 +6,7 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study test archive gps quick lint constraints weights bench gate publish glaciers real site links lab clean help
+.PHONY: study test archive gps stack quick lint constraints weights bench gate publish glaciers real site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
@@ -30,6 +30,11 @@ gps: export PYTHONPATH := $(CURDIR)/bench:$(CURDIR)/bench/plugin
 gps: $(ENV)/bench.ready $(ENV)/archive/ready $(ENV)/autorift  ## publish every matcher and autoRIFT against GPS on the Rhone Glacier
 	$(ARCHIVE) --matchers raft,horn-schunck,correlation,dis,tv-l1,ilk,farneback,autorift,autorift-tuned
 	$(RUN)/python results/gps.py
+	$(RUN)/python results/render.py
+
+stack: study $(ENV)/bench.ready $(ENV)/autorift  ## publish the stack against GPS, on nine real glaciers and on synthetic ones
+	$(RUN)/python bench/stack.py --swiss $(SWISS)
+	$(RUN)/python results/stack_maps.py --swiss $(SWISS)
 	$(RUN)/python results/render.py
 
 quick: $(ENV)/test.ready  ## run the tests that need no finished study

@@ -1,9 +1,9 @@
 """Score the stack against GPS, on halves of real stacks, on synthetic stacks, and for time.
 
 `python bench/stack.py` needs the scenes of nine Swiss glaciers, notebooks 01 and 02 of the demo run
-and, for its maps, autoRIFT (`make stack` provides the last two). It takes 15 minutes on two cores,
+and, for its maps, autoRIFT (`make stack` provides the last two). It takes 20 minutes on two cores,
 and resumes. `--part` repeats single parts; run `time` on an idle machine. It writes
-`results/published/bench-stack.json`, and the maps that `results/stack_page.py` draws.
+`results/published/bench-stack.json`, and the maps that `results/stack_maps.py` draws.
 """
 
 import argparse

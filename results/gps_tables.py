@@ -12,39 +12,11 @@ from published_values import (
     paper_stake_errors,
 )
 
-from gdiv.study.findings import real_ice_finding
 from gdiv.study.paper import STAKES
 
-__all__ = ["gps_headline", "gps_run", "gps_scores", "gps_sites", "gps_unfiltered"]
+__all__ = ["gps_run", "gps_scores", "gps_sites", "gps_unfiltered"]
 
 Published = Mapping[str, Any]
-
-
-def gps_headline(rhone: Published) -> str:
-    """The finding and the main scores, for the README."""
-    heads = (
-        "matcher",
-        "surveys with a velocity",
-        "speed error, m/yr",
-        "bias, %",
-        "within 1 sigma",
-        "vector error at all surveys, unfiltered, m/yr",
-    )
-    claims = rhone["claims"]
-    rows = [
-        (
-            label,
-            _count(claims, name, "compared", "surveys"),
-            format_claim(claims, f"stakes.{name}.misfit", "{:.1f}"),
-            format_claim(claims, f"stakes.{name}.speed_bias", "{:+z.0f}"),
-            _count(claims, name, "within", "compared"),
-            format_estimate(claims, f"stakes.{name}-unfiltered.vector_misfit", "{:.1f}"),
-        )
-        for name, label in rhone["labels"].items()
-    ]
-    zero = format_estimate(claims, "stakes.zero-unfiltered.vector_misfit", "{:.1f}")
-    rows.append(("zero motion", *[MISSING] * 4, zero))
-    return "\n".join([f"**{real_ice_finding()}**", "", *format_table(heads, rows)])
 
 
 def gps_scores(rhone: Published) -> str:

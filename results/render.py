@@ -12,12 +12,13 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from errors_page import errors_page
-from gps_tables import gps_headline, gps_run, gps_scores, gps_sites, gps_unfiltered
+from gps_tables import gps_run, gps_scores, gps_sites, gps_unfiltered
 from launch_links import format_launch_links, read_origin
 from leaderboard_page import leaderboard_page, leaderboard_table
 from networks_page import networks_page
 from paper_page import paper_page
 from realism_table import realism_table
+from stack_tables import stack_blocks, stack_headline
 from tables import (
     cost_table,
     demo_table,
@@ -41,10 +42,10 @@ DOCS = RESULTS_FOLDER.parent / "docs"
 def _generated_blocks() -> dict[Path, dict[str, str]]:
     """Generated blocks by file and by the name in their markers."""
     claims = load_published("claims")
-    rhone = load_published("rhone")
+    rhone, stack = load_published("rhone"), load_published("bench-stack")
     return {
         README: {
-            "gps": gps_headline(rhone),
+            "gps": stack_headline(stack, rhone),
             "summary": summary_table(claims, load_published("benchmark")),
         },
         DOCS / "real_ice.md": {
@@ -53,6 +54,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
             "sites": gps_sites(rhone),
             "run": gps_run(rhone),
         },
+        DOCS / "stack.md": stack_blocks(stack),
         DOCS / "index.md": {"answer": front_answer(claims, load_published("benchmark"))},
         DOCS / "rerun.md": {
             "costs": cost_table(load_published("costs")),

@@ -21,7 +21,7 @@ from gdiv.benchmark.ranking import best_rows, label_row
 from gdiv.catalog import load_catalog
 from gdiv.flow.matchers.registry import matcher_label
 from gdiv.pretraining.twins import GLACIERS as TRAINED_ON
-from gdiv.study.findings import NARROW, real_ice_finding
+from gdiv.study.findings import NARROW, stack_finding
 from gdiv.study.paper import CHAIN
 
 __all__ = [
@@ -51,9 +51,10 @@ def front_answer(claims: Claims, benchmark: Mapping[str, Any]) -> str:
     )
     return (
         f"**The synthetic Mer de Glace flows at a median speed of {speed:.0f} m/yr. The most "
-        f"accurate method has an RMSE of {one_pair} m/yr with one image pair, and of {error} m/yr "
-        f"with {count} pairs. In the benchmark, the same method underestimates the fast motion of "
-        f"ice narrower than 16 pixels by {-100 * narrow:.0f} %. {real_ice_finding()}**"
+        f"accurate matcher has an RMSE of {one_pair} m/yr with one image pair, and of {error} m/yr "
+        f"with {count} pairs. In the benchmark, the same matcher underestimates the fast motion of "
+        f"ice narrower than 16 pixels by {-100 * narrow:.0f} %. Pairs fail on real ice, but the "
+        f"stack of all scenes does not. {stack_finding()}**"
     )
 
 

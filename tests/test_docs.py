@@ -21,6 +21,7 @@ from gdiv.images.textures import fractal_texture
 PAGES = [
     "README.md",
     "docs/benchmark.md",
+    "docs/stack.md",
     "docs/howto/add_a_matcher.md",
     "docs/howto/errors.md",
     "docs/howto/export_products.md",

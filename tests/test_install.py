@@ -126,7 +126,7 @@ def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     assert wheel.stat().st_size < 3.7e6
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
     shown = ("motion", "speed", "hard-case-narrow", "perito-moreno", "yahtse", "zmutt", "rhone")
-    assert pictures == {f"gdiv/published/{name}.png" for name in shown}
+    assert pictures == {f"gdiv/published/{name}.png" for name in (*shown, "stack-rhone")}
     weights = "gdiv/flow/raft/weights/gdiv.safetensors"
     assert {"gdiv/data_catalog.yaml", "gdiv/py.typed", weights} <= set(names)
     for path in (ROOT / "notebooks").glob("*.ipynb"):

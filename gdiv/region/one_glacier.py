@@ -18,7 +18,7 @@ from gdiv.imagery.masks import leave_out_water, make_masks
 from gdiv.imagery.pairs import choose_pairs
 from gdiv.imagery.scene_table import mark_unreadable, require_enough
 from gdiv.imagery.scenes import judge_scenes
-from gdiv.stack.velocity import STACK
+from gdiv.stack import STACK
 from gdiv.study.dependencies import recipe_hash, shared_hash, signatures
 from gdiv.study.integrity import find_damage, measure_size, recorded_sizes
 from gdiv.study.opening import open_study

@@ -12,7 +12,7 @@ from gdiv.flow.matchers.registry import get_matcher
 from gdiv.imagery.archive import SceneError, UnreachableError
 from gdiv.imagery.block_sizes import typical_bytes
 from gdiv.imagery.grid import study_grid
-from gdiv.stack.velocity import STACK
+from gdiv.stack import STACK
 from gdiv.study.dry_run import DIS_SECONDS, SCENE_BYTES, Plan, plan_run
 from gdiv.study.opening import PairingError, resolve_source
 from gdiv.wording import counted

@@ -24,6 +24,8 @@ DRAWS = 24
 #: Gain of a velocity over its reverse, per pair, below which the images do not show it, and above
 #: which they show it well.
 SUPPORTED, WELL_SUPPORTED = 0.001, 0.005
+#: Variance of a filled vector, relative to the mean square velocity of the ice that moves.
+UNSEEN = 0.25
 #: Speed below which ice counts as still, pixels per period.
 STILL = 0.5
 #: Sigmas of the windows of the support and of a year's change, cells.
@@ -69,8 +71,10 @@ def assess(state: Solution, years: list[Pairs]) -> Assessment:
     speed = np.hypot(velocity[..., 0], velocity[..., 1])
     weak = UNSUPPORTED * np.exp(-support / WELL_SUPPORTED) * ice
     moving = speed[ice & (speed >= STILL)]
-    # Snow that seems still may move like the rest of the glacier.
-    hidden = np.mean(np.append(moving, 1) ** 2) / 2 * state.cells.snow * np.exp(-(speed**2) / STILL)
+    # Snow that seems still, and ice that the images do not show, may move like the rest.
+    unknown = state.cells.snow * np.exp(-(speed**2) / STILL)
+    unknown = np.maximum(unknown, UNSEEN * np.exp(-support / SUPPORTED) * (ice & (speed >= STILL)))
+    hidden = np.mean(np.append(moving, 1) ** 2) / 2 * unknown
     shared = (SEASONS**2 + weak**2) * speed**2 + hidden + _drift_variance(state)
     variance = _fit_variance(state, equations, pulls) + shared[..., None]
     for axis in (0, 1):

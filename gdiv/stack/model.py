@@ -58,8 +58,6 @@ SHEAR_ZONE = 10.0
 
 #: Speed below which a margin counts as still, and the error of its median, pixels per period.
 SLOW, MARGIN_SPREAD = 1.0, 0.1
-#: Pairs between seasons from which the prior has its full weight.
-MANY_PAIRS = 40
 #: Sigma of the window in which the false motion of stable ground is averaged, cells.
 WARP_WINDOW = 22.0
 #: Weight of the smoothness of an orbit's map.
@@ -94,10 +92,7 @@ def solve(
     report(f"registering {len(scenes.times)} scenes in {len(pairs)} pairs")
     still = np.zeros((*cells.zones.shape, 2), np.float32)
     placement = find_placement(scenes, pairs)
-    # Pairs that share scenes overstate their precision; few pairs do so less.
-    long = sum(abs(scenes.interval(pair)) > SEASON for pair in pairs)
-    prior = sparse.vstack(rows, "csr") * np.clip(long / MANY_PAIRS, 1 / 16, 1) ** 0.25
-    state = Solution(scenes, pairs, cells, prior, placement, still)
+    state = Solution(scenes, pairs, cells, sparse.vstack(rows, "csr"), placement, still)
 
     ice, longest = cells.zones == ICE, 1 + SEASON
     inside = ndimage.distance_transform_edt(scenes.ice) if not scenes.ice.all() else SHEAR_ZONE

@@ -17,7 +17,7 @@ __all__ = ["factorise", "margin_of", "physics", "relax_where_fast", "smoothness"
 
 #: Weights of the squared first and second differences of a velocity in pixels per period.
 STRETCH = 1.0
-BEND = 300.0
+BEND = 600.0
 #: Weights of the divergence, and of flow through the margin and along it.
 DIVERGENCE = 30.0
 THROUGH_MARGIN = 30.0

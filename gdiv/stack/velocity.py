@@ -15,6 +15,7 @@ from gdiv.imagery.items import MARKS
 from gdiv.imagery.single_image import SYNTHETIC_MARK
 from gdiv.images.arrays import Image, Series
 from gdiv.images.merging import describe_weights
+from gdiv.stack import STACK
 from gdiv.stack.blocks import LAYERS, MIN_SIDE, Problem, solve_in_blocks
 from gdiv.stack.scenes import SEASON, choose_pairs, choose_period
 from gdiv.velocity.filters import against_slope
@@ -24,10 +25,8 @@ from gdiv.velocity.products import CF_ATTRIBUTES, layer_attributes
 from gdiv.velocity.uncertainty import speed_error
 from gdiv.version import __version__
 
-__all__ = ["MAX_SPEED", "STACK", "StackError", "annual_velocity", "velocity_from_stack"]
+__all__ = ["MAX_SPEED", "StackError", "annual_velocity", "velocity_from_stack"]
 
-#: Name of the method where a matcher is named.
-STACK = "stack"
 #: Default of the largest speed, m/yr; that of the fastest Alpine glaciers.
 MAX_SPEED = 200.0
 #: Fraction of the ice near the largest speed from which the limit may be too low.
@@ -51,8 +50,8 @@ def velocity_from_stack(
 ) -> xr.Dataset:
     """Compute the velocity of a glacier from all of its scenes at once.
 
-    Shading and crevasse fields that stay in place are separated from the texture that moves, which a
-    single pair cannot do (`gdiv.stack.model`). Scenes need no screening, registration or stable
+    Shading and crevasse fields that stay in place are separated from the texture that moves, which
+    a single pair cannot do (`gdiv.stack.model`). Scenes need no screening, registration or stable
     ground, and may be from several orbits. Three or more summers work best.
 
     Parameters

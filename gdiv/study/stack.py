@@ -4,8 +4,9 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.stack import STACK
 from gdiv.stack.summary import ENOUGH_SEASONS
-from gdiv.stack.velocity import STACK, annual_velocity, velocity_from_stack
+from gdiv.stack.velocity import annual_velocity, velocity_from_stack
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
 from gdiv.velocity.stake_scores import score_stakes

@@ -46,7 +46,7 @@ GREY = "#777777"
 CHAIN_RESULTS = {
     "paper-raft": ("RAFT, paper's method", "#332288"),
     "paper-horn-schunck": ("Horn-Schunck, paper's method", "#44AA99"),
-    "stack": ("Stack", "#CC3311"),
+    "stack": ("Stack", "#117733"),
 }
 
 

@@ -1,0 +1,138 @@
+"""Text and tables of the stack, from the results of `bench/stack.py`."""
+
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+from published_values import format_claim, format_estimate, format_interval, format_table
+
+from gdiv.study.findings import stack_finding
+
+__all__ = ["GLACIERS", "stack_blocks", "stack_headline"]
+
+Published = Mapping[str, Any]
+GLACIERS = {
+    "rhone": "Rhone", "zmutt": "Zmutt", "oberer-grindelwald": "Oberer Grindelwald",
+    "ferpecle": "Ferpècle", "ried": "Ried", "lang": "Lang", "brenay": "Brenay",
+    "mittelaletsch": "Mittelaletsch", "forno": "Forno",
+}  # fmt: skip
+
+
+def stack_headline(stack: Published, rhone: Published) -> str:
+    """The finding, and the stack beside the best methods for pairs, for the README."""
+    gps, claims = stack["gps"]["the stack"], rhone["claims"]
+    rows = [("**the stack**", _interval(gps, "vector_misfit", ".1f"), _percent(gps["speed_bias"]))]
+    for name in ("raft", "horn-schunck", "autorift-tuned"):
+        key = f"stakes.{name}-unfiltered"
+        error = format_estimate(claims, f"{key}.vector_misfit", "{:.1f}")
+        bias = format_claim(claims, f"{key}.speed_bias", "{:+z.0f}")
+        rows.append((f"pairs, {rhone['labels'][name]}", error, bias))
+    heads = (f"method, at the same {gps['surveys']} surveys", "vector error, m/yr", "speed bias, %")
+    return "\n".join([f"**{stack_finding()}**", "", *format_table(heads, rows)])
+
+
+def stack_blocks(stack: Published) -> dict[str, str]:
+    """Generated blocks of docs/stack.md, by the name in their markers."""
+    parts = {"gps": _gps, "halves": _halves, "synthetic": _synthetic, "ablation": _ablation}
+    return {name: "\n".join(part(stack)) for name, part in (parts | {"time": _time}).items()}
+
+
+def _interval(scores: Published, name: str, form: str) -> str:
+    return format_interval([scores[name + end] for end in ("", "_low", "_high")], form)
+
+
+def _percent(fraction: float) -> str:
+    return f"{100 * fraction:+z.0f}"
+
+
+def _gps(stack: Published) -> list[str]:
+    gps = stack["gps"]["the stack"]
+    heads = ("site", "GPS, m/yr", "stack, m/yr", "stated error, m/yr", "vector error, m/yr")
+    keys = ("measured", "estimated", "error", "vector_difference")
+    rows = [(site, *(f"{row[key]:.1f}" for key in keys)) for site, row in gps["by_site"].items()]
+    text = (
+        f"{stack_finding()} The speeds alone differ by {_interval(gps, 'misfit', '.1f')} m/yr; the "
+        f"paper has 1.7 m/yr at three stakes of another glacier. On the tongue, the vectors differ "
+        f"by {gps['tongue']:.1f} m/yr. Of all components, {gps['one_sigma']:.2f} lie within one "
+        f"stated sigma and {gps['two_sigma']:.2f} within two; the median sigma is "
+        f"{gps['sigma']:.1f} m/yr."
+    )
+    return [text, "", *format_table(heads, rows)]
+
+
+def _halves(stack: Published) -> list[str]:
+    halves = stack["halves"]
+    heads = (
+        "glacier", "scenes", "ice on which the halves agree, %", "mean speed, m/yr",
+        "the same from halves", "ice that seems still, %", "within 1 and 2 sigma",
+    )  # fmt: skip
+    rows = [
+        (
+            label,
+            str(row["scenes"]),
+            f"{100 * row['agree']:.0f}",
+            f"{row['speed']:.1f}",
+            f"{row['halves_speed']:.1f}",
+            f"{100 * row['stationary']:.0f}",
+            f"{row['one_sigma']:.2f}, {row['two_sigma']:.2f}",
+        )
+        for name, label in GLACIERS.items()
+        if (row := halves.get(name))
+    ]
+    agree, pixels = ([row[key] for row in halves.values()] for key in ("agree", "pixels"))
+    text = f"The halves agree on {100 * np.average(agree, weights=pixels):.0f} % of all this ice."
+    return [*format_table(heads, rows), "", text]
+
+
+def _synthetic(stack: Published) -> list[str]:
+    heads = ("family", "RMSE, m/yr", "bias, %", "within 1 sigma", "bias of one pair, %")
+    rows = []
+    for family in ("firn", "ground", "bare"):
+        cases = [case for case in stack["synthetic"].values() if case["family"] == family]
+        own = [case["the stack"] for case in cases]
+        rows.append(
+            (
+                f"`{family}`",
+                _range([each["rmse"] for each in own], ".1f"),
+                _range([100 * each["bias"] for each in own], "+z.0f"),
+                _range([each["one_sigma"] for each in own], ".2f"),
+                _range([100 * case["pair_bias"] for case in cases], "+z.0f"),
+            )
+        )
+    demo = stack["demo"]
+    text = (
+        f"On all ice of the demo's twin, the RMSE is {demo['rmse']:.1f} m/yr. The bias is "
+        f"{_percent(demo['narrow_bias'])} % on its branches with a half-width below 16 px, where "
+        f"they move by more than 10 m/yr. Its rock has a mean speed of {demo['rock']:.1f} m/yr, "
+        f"and {demo['still_ice']:.1f} m/yr if an outline calls it ice."
+    )
+    return [*format_table(heads, rows), "", text]
+
+
+def _range(values: list[float], form: str) -> str:
+    return format_interval([float(np.mean(values)), min(values), max(values)], form)
+
+
+def _ablation(stack: Published) -> list[str]:
+    heads = ("variant", "vector error at GPS, m/yr", "bias at GPS, %", "RMSE on `firn`, m/yr")
+    firn = [case for case in stack["synthetic"].values() if case["family"] == "firn"]
+    rows = [
+        (
+            name,
+            _interval(gps, "vector_misfit", ".1f"),
+            _percent(gps["speed_bias"]),
+            _range([case[name]["rmse"] for case in firn], ".1f"),
+        )
+        for name, gps in stack["gps"].items()
+    ]
+    return format_table(heads, rows)
+
+
+def _time(stack: Published) -> list[str]:
+    time = stack["time"]
+    return [
+        f"On {time['cores']} cores, the 19 scenes of the Rhone Glacier take {time['stack']:.0f} s, "
+        f"{time['stack'] / time['pair']:.1f} times as long as one pair with RAFT hybrid in the "
+        f"same run. Twice the scenes take {time['twice'] / time['stack']:.1f} times as long. The "
+        f"command needs {time['gigabytes']:.1f} GB."
+    ]
