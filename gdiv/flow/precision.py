@@ -49,10 +49,11 @@ def matchable_image(values: Any) -> Image:
 @contextmanager
 def torch_in_float32() -> Iterator[None]:
     """Make float32 the default type of PyTorch, if it is loaded, until the last thread leaves."""
-    torch = sys.modules.get("torch")
-    if torch is None or not hasattr(torch, "get_default_dtype"):  # absent, or still being imported
+    if sys.modules.get("torch") is None:
         yield
         return
+    import torch  # waits if another thread is still importing it
+
     with _lock:
         _defaults.append(torch.get_default_dtype())
         torch.set_default_dtype(torch.float32)

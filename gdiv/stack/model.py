@@ -56,6 +56,8 @@ APART = 2.0
 #: Width of the margin over which the start falls to zero, pixels; the search cannot resolve it.
 SHEAR_ZONE = 10.0
 
+#: Strength of a stationary layer, relative to the moving one, below which it may be mere noise.
+FAINT = 0.05
 #: Speed below which a margin counts as still, and the error of its median, pixels per period.
 SLOW, MARGIN_SPREAD = 1.0, 0.1
 #: Sigma of the window in which the false motion of stable ground is averaged, cells.
@@ -152,14 +154,14 @@ def _step(state: Solution) -> Solution:
     is_grounded = has_stable_ground(scenes)
     motion = np.zeros((*zones.shape, 5), np.float32)
     maps = np.zeros((len(state.placement.maps), *motion.shape), np.float32)
-    drift, offsets = np.zeros(5), []
+    drift, offsets = np.zeros((2, 5)), []
     for (i, j), interval, fit in fit_pairs(state, state.pairs, velocity):
         motion += for_velocity(fit.moving, interval)
         # Ice that was faster in one year would otherwise shift that year's scenes.
         uses = zones == GROUND if is_grounded else zones > 0
         offsets.append(np.tensordot(uses.astype(np.float32), fit.both, 2))
         apart = (speed * abs(interval) > APART).astype(np.float32)
-        drift += for_velocity(np.tensordot(apart, fit.staying, 2), interval)
+        drift += [for_velocity(np.tensordot(apart, each, 2), interval) for each in fit[:2]]
         if scenes.orbits[i] != scenes.orbits[j]:
             maps[scenes.orbits[j]] += fit.both
             maps[scenes.orbits[i]] += for_velocity(fit.both, -1)
@@ -174,18 +176,22 @@ def _step(state: Solution) -> Solution:
     if is_grounded:
         uniform = np.median(velocity[pool(scenes.stable, CELL) == 1], 0)
     else:
-        uniform = _find_drift(scenes, drift, shifts, velocity[priors.margin_of(zones == ICE)])
+        margin = velocity[priors.margin_of(zones == ICE)]
+        uniform = _find_drift(scenes, drift, shifts, margin)
     velocity[zones > 0] -= uniform
     placement = Placement(shifts + times[:, None] * uniform, _solve_maps(state, maps))
     return replace(state, placement=placement, velocity=velocity)
 
 
-def _find_drift(scenes: Scenes, staying: Series, shifts: Series, margin: Image) -> Series:
+def _find_drift(scenes: Scenes, layers: Series, shifts: Series, margin: Image) -> Series:
     """Uniform velocity that belongs to the shifts of the scenes, without stable ground.
 
     It should keep the stationary layer still, the trend of the shifts small, and slow margins slow.
+    `layers` has the normal equations of the moving and of the stationary layer.
     """
-    matrix, right = _limited(staying)
+    moving, staying = layers[:, 0] + layers[:, 2]
+    trust = min(staying / (FAINT * moving + 1e-9), 1) ** 2
+    matrix, right = (trust * part for part in _limited(layers[1]))
     gauge = _gauge(scenes)
     precision = (gauge[:, -1] ** 2).sum() / SHIFT_SPREAD**2
     right = right - precision * np.linalg.lstsq(gauge, shifts, rcond=None)[0][-1]

@@ -9,6 +9,7 @@ from gdiv.stack.summary import ENOUGH_SEASONS
 from gdiv.stack.velocity import annual_velocity, velocity_from_stack
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
+from gdiv.velocity.grid_mapping import GRID_MAPPING, with_crs
 from gdiv.velocity.stake_scores import score_stakes
 from gdiv.velocity.stakes import compare_with_stakes
 from gdiv.velocity.validation import check_mosaic
@@ -33,7 +34,8 @@ def stack_product(study: Study) -> xr.Dataset:
     stack = study.open(STACK).load()
     scenes = " ".join(study.open("cube").scene.values.tolist())
     title = f"Surface velocity from the stack: {study.subject}"
-    return stack.assign_attrs(study.provenance(), title=title, scenes=scenes)
+    stack = stack.assign_attrs(study.provenance(), title=title, scenes=scenes)
+    return with_crs(stack.drop_vars(GRID_MAPPING, errors="ignore"), study.glacier.crs)
 
 
 def compare_with_mosaic(study: Study) -> pd.DataFrame:

@@ -5,7 +5,7 @@ import xarray as xr
 
 from gdiv.imagery.projection import without_cf_notes
 
-__all__ = ["ITSLIVE_MAPPING", "require_crs", "with_crs"]
+__all__ = ["GRID_MAPPING", "ITSLIVE_MAPPING", "require_crs", "with_crs"]
 
 #: Name of the CF grid mapping, which rioxarray and odc-geo also find where the link to it was lost.
 GRID_MAPPING = "spatial_ref"

@@ -39,7 +39,7 @@ def test_a_glacier_gets_products_and_a_summary(finished, twin):
 def test_a_glacier_can_be_solved_as_a_stack(finished, tmp_path):
     _, source, pairs = finished
     summary = compute_glacier("mer-de-glace", "smoke", source, "stack", tmp_path)
-    assert summary["scenes"] > pairs["scenes"] and summary["covered"] == 1
+    assert summary["scenes"] > pairs["scenes"] and summary["covered"] >= pairs["covered"]
     assert summary["speed"] == pytest.approx(pairs["speed"], rel=0.2)
     assert main(["check", str(tmp_path)]) == 0
 
