@@ -64,8 +64,9 @@ Tlhomole, Piggott and Hughes (2023), *Deep Glacier Image Velocimetry*, which map
 Glace.
 
 `gdiv run mer-de-glace --profile paper` runs its method at its size, and needs a GPU. This profile
-has run only at a reduced size, on the twin, from the scenes to the products. The demo runs the same
-steps at the size of a CPU.
+has run only at a reduced size, on the twin, from a STAC server to the products
+(`make archive PROFILE=paper REDUCED=1 SWISS=none`). The demo runs the same steps
+at the size of a CPU.
 
 ## Method
 
