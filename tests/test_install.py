@@ -123,7 +123,7 @@ def wheel(tmp_path_factory):
 
 def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     names = zipfile.ZipFile(wheel).namelist()
-    assert wheel.stat().st_size < 3.7e6
+    assert wheel.stat().st_size < 3.9e6
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
     shown = ("motion", "speed", "hard-case-narrow", "perito-moreno", "yahtse", "zmutt", "rhone")
     assert pictures == {f"gdiv/published/{name}.png" for name in (*shown, "stack-rhone")}

@@ -34,6 +34,7 @@ def test_the_study_runs_on_landsat(tmp_path, capsys):
     # These notebooks and figures show published results of the twins, and a random pair.
     results = ("notebooks/00", "notebooks/09", "notebooks/10", "figures/glaciers")
     synthetic = (*results, "figures/narrow", "figures/relative-errors")
+    synthetic += ("figures/standing",)  # the example of notebook 11
     marked = [path for path in list_files(study.folder) if is_marked(path)]
     names = [path.relative_to(study.folder).as_posix() for path in marked]
     assert not [name for name in names if not name.startswith(synthetic)]

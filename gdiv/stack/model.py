@@ -57,7 +57,7 @@ APART = 2.0
 SHEAR_ZONE = 10.0
 
 #: Strength of a stationary layer, relative to the moving one, below which it may be mere noise.
-FAINT = 0.05
+FAINT = 0.02
 #: Speed below which a margin counts as still, and the error of its median, pixels per period.
 SLOW, MARGIN_SPREAD = 1.0, 0.1
 #: Sigma of the window in which the false motion of stable ground is averaged, cells.

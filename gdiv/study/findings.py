@@ -89,6 +89,9 @@ def published_findings() -> str:
     raft_rmse = _estimate(claims, "mosaic.raft.rmse")
     horn_schunck_rmse = _estimate(claims, "mosaic.horn-schunck.rmse")
     behind = load_published("checks")["difference_from_raft"]["values"]["horn-schunck"]
+    bias = load_published("rhone")["claims"]["stakes.raft.speed_bias"]["value"]
+    gps = load_published("bench-stack")["gps"]["the stack"]
+    stack = [gps[f"vector_misfit{end}"] for end in ("", "_low", "_high")]
     paper = fill_in_claims(
         "The paper's method, with a small network, has {mosaic.paper-raft.rmse:.2f} m/yr.", claims
     )
@@ -101,8 +104,9 @@ def published_findings() -> str:
         f"no motion at all gives an RMSE of {zero:.0f} m/yr. {paper}\n"
         "2. **Uncertainty.** Every velocity has a one-sigma uncertainty, its *stated error*. For "
         f"RAFT hybrid, {_fraction(_estimate(claims, 'mosaic.raft.covered'))} of the true errors "
-        f"lie within it (ideally 68 %). Pairs fail on real ice. {real_ice_finding()} "
-        f"{stack_finding()}\n"
+        f"lie within it (ideally 68 %). On the real Rhone Glacier, however, its speeds are "
+        f"{-bias:.0f} % below those from GPS. Only the stack of all scenes comes close there, to "
+        f"{_rmse(stack)}.\n"
         "3. **Limitation.** In separate tests on warped images, RAFT hybrid underestimates the "
         f"motion by {_lost_motion(raft)} and Horn-Schunck by {_lost_motion(horn_schunck)} where "
         "ice is narrower than 16 pixels and moves by more than two pixels."

@@ -127,15 +127,16 @@ def _describe_chain(values: dict[str, float]) -> Iterator[str]:
 
 
 def _describe_stack(values: dict[str, float]) -> Iterator[str]:
-    """Sentences on the stack, and on the product to use."""
+    """Sentence on the stack, and on the product to use."""
     if "stack.better" not in values:
         return
+    score = "is solved too"
     if rmse := values.get("stack.rmse"):
-        yield f"The stack of all scenes has an RMSE of {rmse:.1f} m/yr."
+        score = f"has an RMSE of {rmse:.1f} m/yr"
     elif misfit := values.get("stack.stakes"):
-        yield f"The stack of all scenes differs from the stakes by {misfit:.1f} m/yr."
-    if values["stack.better"]:
-        yield "Use its product, products/stack, rather than that of the pairs."
+        score = f"differs from the stakes by {misfit:.1f} m/yr"
+    advice = "; prefer products/stack" if values["stack.better"] else ""
+    yield f"The stack of all scenes {score}{advice}."
 
 
 def _format_scores(

@@ -125,7 +125,8 @@ def test_the_saved_map_works_without_a_network(smoke, browser):
     names = tabs.all_inner_texts()
     assert (
         names[:3] == ["RAFT hybrid", "RAFT hybrid: error", "RAFT hybrid: pairs"]
-        and names[-1] == "Horn-Schunck − RAFT hybrid"
+        and names[-2] == "Horn-Schunck − RAFT hybrid"
+        and "stationary" in names[-1]  # the slowest ice of the twin seems still
     )
     assert "RAFT, paper's method" in names
     speed = page.locator(".bk-Canvas").first
@@ -148,7 +149,7 @@ def test_the_saved_map_works_without_a_network(smoke, browser):
     page.wait_for_function(
         f"{SERIES_TITLE}.includes('RAFT hybrid: ') && {SERIES_TITLE}.includes(' E, ')"
     )
-    tabs.last.press("Enter")
+    tabs.nth(len(names) - 2).press("Enter")
     page.wait_for_function(f"{SERIES_TITLE}.includes('Horn-Schunck: ')")
     page.locator(".noUi-handle").focus()
     page.keyboard.press("Home")

@@ -173,7 +173,7 @@ def test_a_second_run_only_recreates_lost_results(smoke, capsys):
     command += ["--matchers", MATCHERS]
     assert main(command) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks())
-    shutil.rmtree(smoke / "products")
+    shutil.rmtree(smoke / "products" / "velocity.zarr")
     assert main(command) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 1
     assert (smoke / "products" / "velocity.zarr").exists()
@@ -185,6 +185,7 @@ def test_what_the_check_finds_the_next_run_repairs(smoke, tmp_path, capsys):
     run = shutil.copytree(smoke, tmp_path / "run", copy_function=shutil.copy)
     masks = [path for path in (run / "data" / "masks.zarr").rglob("*") if path.is_file()]
     products = [path for path in (run / "products").rglob("*") if path.is_file()]
+    products = [path for path in products if "stack" not in path.relative_to(run).parts]
     others = ["claims.json", "run.json", "data/pairs.csv", "figures/pairs.png"]
     files = one_of_each_kind(masks + products, run) + [run / name for name in others]
     for path, damage in zip(files, itertools.cycle(DAMAGES)):

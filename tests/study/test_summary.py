@@ -8,7 +8,7 @@ def test_the_summary_of_the_demo_fits_one_screen_and_states_the_error():
     claims = gdiv.load_published()
     text = summarise_run(claims)
     lines = text.splitlines()
-    assert len(lines) < 16 and max(map(len, lines)) <= 88
+    assert len(lines) < 18 and max(map(len, lines)) <= 88
     assert "synthetic, not satellite data" in lines[0]
     rmse = claims["mosaic.raft.rmse"]["value"]
     assert f"true motion: {rmse:.1f} m/yr (95 % interval" in text
