@@ -6,7 +6,7 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study test archive gps stack quick lint constraints weights bench gate publish glaciers real site links lab clean help
+.PHONY: study test archive gps stack quick lint constraints weights solver bench gate publish glaciers real site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
@@ -59,9 +59,13 @@ weights: $(ENV)/study.ready  ## train both shipped networks (2.5 hours on two co
 	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining \
 		--preset refinement --stages rest --begin gdiv/flow/raft/weights/gdiv.safetensors --ship
 
+solver: $(ENV)/weights.ready  ## train the learned solver on the Swiss scenes, and ship it (one core-hour, resumable)
+	OMP_NUM_THREADS=1 $(RUN)/python -m gdiv.pretraining.solver $(SWISS) --ship exact
+
 bench: study $(ENV)/bench.ready  ## run all benchmarks and publish their results (six hours)
 	$(RUN)/python -m pip install -q --no-deps torchvision==0.28.0
 	$(RUN)/python bench/leaderboard.py
+	$(RUN)/python bench/learned.py --swiss $(SWISS)
 	$(RUN)/python bench/networks.py
 	$(RUN)/python bench/ablation.py
 	$(RUN)/python bench/designs.py

@@ -496,7 +496,7 @@ profiles:
     max_pairs: 12
     tile: 64
     train_steps: 600
-    matchers: [horn-schunck, raft, raft-alone, correlation, dis, tv-l1, ilk]
+    matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
     chain: {split: space} # the steps of the profile paper, with the small RAFT, scored on unseen ice
   full:
     label: the real archive; takes hours and needs a GPU for training. Pairs follow the rule of the glacier, within one orbit and with similar sun
@@ -506,7 +506,7 @@ profiles:
     tile: 256
     train_steps: 20000
     batch: 8
-    matchers: [horn-schunck, raft, raft-alone, correlation, dis, tv-l1, ilk]
+    matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
     chain: {split: space}
   paper:
     label: the paper's method at its size, with every pair of two seasons and a RAFT of the original size; needs a GPU
@@ -517,7 +517,7 @@ profiles:
     tile: 256
     train_steps: 20000
     batch: 8
-    matchers: [horn-schunck, raft, raft-alone, correlation, dis, tv-l1, ilk]
+    matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
     chain: # the band is the `image` of the source, near infrared
       filter: sobel # or sobel-magnitude, none
       mask: before # or zeros, after

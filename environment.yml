@@ -22,6 +22,7 @@ dependencies:
   - numba>=0.61.2
   - numpy>=2.1.3
   - odc-geo>=0.4.8
+  - onnxruntime>=1.22
   - openpyxl>=3.1.5
   - pandas>=2.2.3,<3
   - papermill>=2.6

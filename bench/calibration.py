@@ -50,7 +50,17 @@ __all__ = ["Sample", "collect", "fit", "list_all", "main", "score"]
 ROOT = Path(__file__).parent.parent
 TARGET = ROOT / "results" / "published" / "bench-errors.json"
 STORE = ROOT / "runs" / "benchmark"
-MATCHERS = ("horn-schunck", "raft", "dis", "correlation", "farneback", "ilk", "tv-l1", "raft-alone")
+MATCHERS = (
+    "horn-schunck",
+    "raft",
+    "dis",
+    "correlation",
+    "farneback",
+    "ilk",
+    "tv-l1",
+    "raft-alone",
+    "learned-solver",
+)
 #: Added to the seeds of the dev split for further cases.
 FURTHER_SEEDS = (500, 900)
 #: Pixels drawn from each case, and fraction of them on ice.
@@ -159,7 +169,7 @@ def _measure(case: Case, matcher: str, scenes: Path, store: Path) -> Sample:
         classes = pixel_classes(pair)
         np.savez_compressed(
             file,
-            image_error=measured.image_error[sampled_pixels],
+            image_error=np.broadcast_to(measured.image_error, second.shape)[sampled_pixels],
             second=second[sampled_pixels],
             error=(measured.flow - pair.flow)[sampled_pixels],
             residual=local_rms(measured.residual)[sampled_pixels],

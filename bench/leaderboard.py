@@ -4,7 +4,8 @@
 `results/published/benchmark.json`, from which `python results/render.py` makes the leaderboard.
 Scores are stored in `runs/benchmark`, so an interrupted run resumes. Settings are chosen on the
 cases of the dev split with glacier-like motion, by the geometric mean of the error on ice; the test
-split is scored once. `--site FOLDER` scores only the real pairs of one site again.
+split is scored once. `--site FOLDER` scores only the real pairs of one site again, and `--peers`
+only some peers without settings, whose times are scaled by that of DIS in both runs.
 """
 
 import argparse
@@ -32,9 +33,12 @@ from gdiv.benchmark.running import TRAINED_ON, contestant
 from gdiv.benchmark.scenes import MissingSceneError
 from gdiv.benchmark.suite import list_cases, load_case
 from gdiv.files import read_record, write_json
+from gdiv.flow.learned.network import LearnedSolver
 from gdiv.flow.matchers.raft import shipped_network
 
-__all__ = ["code_hash", "main", "peer_contestant", "tune_on_dev"]
+__all__ = ["code_hash", "main", "merge_rows", "peer_contestant", "tune_on_dev"]
+
+Row = dict[str, Any]
 
 ROOT = Path(__file__).parent.parent
 TARGET = ROOT / "results" / "published" / "benchmark.json"
@@ -48,11 +52,15 @@ NOT_FOR_LARGE_IMAGES = ("OpenPIV", "TV-L1")
 PROCESSES = 2
 #: Presets of the networks used by peers.
 NETWORKS = {"RAFT hybrid": ("gdiv", "refinement"), "RAFT alone": ("gdiv",)}
+LEARNED = "Learned solver"
+#: Peer whose time relates those of two runs.
+YARDSTICK = "DIS, finest scale 0"
 
 
 def peer_contestant(name: str, settings: PeerSettings, label: str) -> Contestant:
     """Make a contestant from a peer with given settings."""
     trained_on = TRAINED_ON["raft"] if name in NETWORKS else ()
+    trained_on = TRAINED_ON["learned-solver"] if name == LEARNED else trained_on
     identity = json.dumps([name, settings, code_hash("benchmark")], sort_keys=True)
     return Contestant(label, PEERS[name].make(**settings), identity, trained_on)
 
@@ -71,7 +79,7 @@ def code_hash(*names: str) -> str:
         Sixteen hexadecimal digits.
     """
     folders = [ROOT / "gdiv" / name for name in ("flow", "images", *names)]
-    names_of_files = ("*.py", "*.json", "*.safetensors")
+    names_of_files = ("*.py", "*.json", "*.safetensors", "*.onnx")
     files = [
         path
         for folder in folders
@@ -128,9 +136,12 @@ def tune_on_dev(name: str, scenes: Path) -> tuple[PeerSettings, int]:
     return best
 
 
-def _count_parameters(presets: Sequence[str]) -> int:
-    """Total number of parameters of shipped networks."""
-    return sum(each.numel() for name in presets for each in shipped_network(name).parameters())
+def _count_parameters(name: str) -> int | None:
+    """Total number of parameters of the networks of a peer."""
+    networks = (
+        [LearnedSolver()] if name == LEARNED else map(shipped_network, NETWORKS.get(name, ()))
+    )
+    return sum(each.numel() for network in networks for each in network.parameters()) or None
 
 
 def _tune_all(names: Sequence[str], scenes: Path) -> dict[str, tuple[PeerSettings, int]]:
@@ -170,6 +181,50 @@ def _score_site_again(folder: str, scenes: Path) -> None:
     print(f"wrote {TARGET.relative_to(ROOT)}; run python results/render.py to update the page")
 
 
+def merge_rows(old: list[Row], new: list[Row]) -> list[Row]:
+    """Replace rows by those of a later run that has fewer matchers, and keep the others.
+
+    A matcher is behind one of the other run if their intervals do not overlap.
+    """
+    merged = []
+    for group in dict.fromkeys(row["group"] for row in old):
+        before, now = (
+            {r["matcher"]: r for r in rows if r["group"] == group} for rows in (old, new)
+        )
+        factor = (
+            before[YARDSTICK]["seconds_per_megapixel"] / now[YARDSTICK]["seconds_per_megapixel"]
+        )
+        for name, row in (before | now).items():
+            together = now if name in now else before.keys() - now.keys()
+            behind = [other for other in row["behind"] if other in together]
+            behind += [
+                other
+                for other, rival in (before | now).items()
+                if other not in together and row["relative"]["ice"][1] > rival["relative"]["ice"][2]
+            ]
+            seconds = row["seconds_per_megapixel"] * (factor if name in now else 1)
+            merged.append(row | {"behind": behind, "seconds_per_megapixel": round(seconds, 3)})
+    return merged
+
+
+def _score_peers_again(names: Sequence[str], scenes: Path) -> None:
+    """Replace or add the published rows of some peers."""
+    set_threads(1)
+    results = read_record(TARGET)
+    unit = peer_contestant(YARDSTICK, results["rows"][YARDSTICK]["settings"], YARDSTICK)
+    contestants = [contestant(UNIT), unit, *(peer_contestant(name, {}, name) for name in names)]
+    for split in ("dev", "test"):
+        cases = list_cases(split, TUNING_KINDS if split == "dev" else ())
+        new = summarise_benchmark(contestants, cases, *evaluate(contestants, cases, STORE, scenes))
+        results[split]["rows"] = merge_rows(results[split]["rows"], new["rows"])
+    for place, real in evaluate_real(contestants[2:], STORE, scenes)[0].items():
+        results["real"][place]["scores"] |= real["scores"]
+    for name in names:
+        results["rows"][name] = {"settings": {}, "tried": 0, "parameters": _count_parameters(name)}
+    write_json(TARGET, results, indent=None)
+    print(f"wrote {TARGET.relative_to(ROOT)}; run python results/render.py to update the page")
+
+
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(
@@ -177,8 +232,13 @@ def main() -> None:
     )
     parser.add_argument("--scenes", type=Path, default=ROOT.parent / "shared" / "real")
     parser.add_argument("--site", choices=[site.folder for site in SITES])
+    fixed = [name for name, peer in PEERS.items() if peer.choices == [{}]]
+    parser.add_argument("--peers", nargs="+", choices=fixed)
     arguments = parser.parse_args()
     scenes = arguments.scenes
+    if arguments.peers:
+        _score_peers_again(arguments.peers, scenes)
+        return
     if arguments.site:
         _score_site_again(arguments.site, scenes)
         return
@@ -203,7 +263,7 @@ def main() -> None:
         label: {
             "settings": settings,
             "tried": tried,
-            "parameters": _count_parameters(NETWORKS.get(name, ())) or None,
+            "parameters": _count_parameters(name),
         }
         for label, name, settings, tried in rows
     }

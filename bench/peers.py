@@ -81,9 +81,9 @@ def _horn_schunck(base: Settings = DEFAULT, **settings: Any) -> Match:
     return lambda reference, secondary: solve_horn_schunck(reference, secondary, chosen)
 
 
-def _raft_hybrid() -> Match:
-    """Registered RAFT of gdiv, refined from a start, with calibrated errors."""
-    return partial(match_images, matcher="raft")
+def _with_errors(name: str) -> Match:
+    """A matcher of the registry with its calibrated errors."""
+    return partial(match_images, matcher=name)
 
 
 def _raft_alone() -> Match:
@@ -226,7 +226,8 @@ PEERS = {
     "horn-schunck, likely settings of the paper": Peer(
         partial(_horn_schunck, PAPER), [{"weight": [0.2, 0.5, 1.5, 5.0, 15.0]}]
     ),
-    "RAFT hybrid": Peer(_raft_hybrid, [{}]),
+    "RAFT hybrid": Peer(partial(_with_errors, "raft"), [{}]),
+    "Learned solver": Peer(partial(_with_errors, "learned-solver"), [{}]),
     "RAFT alone": Peer(_raft_alone, [{}]),
     "correlation": Peer(_correlation, [{"light": LIGHT, "window": [32, 24, 48, 16, 12]}]),
     "autoRIFT": Peer(_autorift, [{"light": [0, 5, 3], "chip": [16, 12, 8], "width": [5, 3, 9]}]),
@@ -249,7 +250,7 @@ if not AUTORIFT.is_file():
     del PEERS["autoRIFT"]
 #: Registered matchers that have a peer above, with settings to tune.
 TUNED = {"correlation", "dis", "farneback", "horn-schunck", "ilk", "tv-l1", "zero"}
-TUNED |= {"raft", "raft-alone"}
+TUNED |= {"raft", "raft-alone", "learned-solver"}
 PEERS |= {
     matcher_label(name): Peer(partial(_registered, name), [{}])
     for name in list_matchers()

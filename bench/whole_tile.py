@@ -35,6 +35,7 @@ SMALL_PAIRS = 8
 #: Name of the matcher and its options, by title.
 MATCHERS: dict[str, tuple[str, dict[str, Any]]] = {
     "dis": ("dis", {}),
+    "learned solver": ("learned-solver", {}),
     "correlation": ("correlation", {}),
     "horn-schunck": ("horn-schunck", {}),
     "horn-schunck, quadratic": ("horn-schunck", {"settings": QUADRATIC}),

@@ -1,4 +1,4 @@
-"""Draw two hard cases of the benchmark with the truth and every matcher, and all relative errors.
+"""Draw two hard cases of the benchmark with the truth and every matcher, and error against time.
 
 Run `python results/hard_cases.py --scenes FOLDER`, with the folder of real scenes.
 """
@@ -12,14 +12,14 @@ from pictures import save_picture
 import gdiv
 from gdiv.benchmark.cases import Case
 from gdiv.benchmark.ranking import best_rows, label_row
-from gdiv.figures import plot_case, plot_relative_errors
+from gdiv.figures.benchmark import plot_case, plot_error_and_time
 from gdiv.flow.matchers.matching import match_images
 from gdiv.flow.matchers.registry import matcher_label
 
 __all__ = ["main"]
 
 PUBLISHED = Path(__file__).parent / "published"
-MATCHERS = ("horn-schunck", "raft", "correlation", "dis", "ilk")
+MATCHERS = ("learned-solver", "raft", "horn-schunck", "correlation", "dis")
 
 
 def _draw_case(case: Case, scenes: Path, title: str, target: Path) -> None:
@@ -49,8 +49,13 @@ def main() -> None:
     title = "Random texture warped by a random motion field of fast ice (synthetic pair)"
     _draw_case(fastest, scenes, title, PUBLISHED / "hard-case-fast.png")
     rows = best_rows(gdiv.load_published("benchmark"))
-    errors = {label_row(row["matcher"]): tuple(row["relative"]["ice"]) for row in rows}
-    figure = plot_relative_errors(errors, "DIS")
+    by_label = {label_row(row["matcher"]): row for row in rows if row["matcher"] != "zero"}
+    unit = by_label["DIS"]["seconds_per_megapixel"]
+    points = {
+        label: (row["seconds_per_megapixel"] / unit, *row["relative"]["ice"])
+        for label, row in by_label.items()
+    }
+    figure = plot_error_and_time(points, "DIS")
     save_picture(figure, PUBLISHED / "leaderboard.png")
 
 

@@ -170,11 +170,13 @@ def full_size_lines(results: Mapping[str, Any], question: Mapping[str, Any]) -> 
         "## A RAFT of the original size",
         "",
         "`python bench/full_size.py` trains the preset `paper` from random weights on the labels "
-        "of the synthetic twin, with one seed, one core and four tiles of 64 px per step. Ice "
+        "of the synthetic twin, with one seed, one core and eight tiles of 64 px per step. Ice "
         "moves by less than one of its cells of 8 px, which its features learn slowly. The script "
-        "therefore adds a loss on the cost volume, trains the features alone at first, moves the "
-        "secondary by a few pixels, and trains three of the 16 refinements in most steps. The "
-        "learning rate falls to zero at the end of each stage.",
+        "therefore adds a loss on the cost volume and trains the features alone at first. It "
+        "rotates, enlarges and moves the tiles, and trains three of the 16 refinements in each "
+        "step. The learning rate falls to zero at the end of each stage. Without the enlarging, "
+        "and with mostly the first three refinements trained, the network was 2.8 px from its "
+        "labels after 0.5 core-hours.",
         "",
     ]
     if not curve:
@@ -200,8 +202,10 @@ def full_size_lines(results: Mapping[str, Any], question: Mapping[str, Any]) -> 
     ]
     lines += [summary, "", *format_table(("step", "core-hours", "from labels, px"), cells), ""]
     if stages:
-        table = pd.json_normalize(stages)
-        table["name"] = [f"original size, {step:,} steps" for step in table.step]
-        lines += ["At the end of each stage, as in the table of the twin:", ""]
-        lines += [*_table(table, TWIN), ""]
+        lines += [
+            f"After {stages[-1]['step']:,} steps, these weights are {stages[-1]['enlarged']:.2f} "
+            "px from the same labels if they see the images enlarged twice, so that a cell covers "
+            "4 px of the scene.",
+            "",
+        ]
     return lines

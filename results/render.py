@@ -18,6 +18,7 @@ from leaderboard_page import leaderboard_page, leaderboard_table
 from networks_page import networks_page
 from paper_page import paper_page
 from realism_table import realism_table
+from solver_tables import solver_blocks
 from stack_tables import stack_blocks, stack_headline
 from tables import (
     cost_table,
@@ -55,6 +56,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
             "run": gps_run(rhone),
         },
         DOCS / "stack.md": stack_blocks(stack),
+        DOCS / "learned_solver.md": solver_blocks(load_published("bench-learned")),
         DOCS / "index.md": {"answer": front_answer(claims, load_published("benchmark"))},
         DOCS / "rerun.md": {
             "costs": cost_table(load_published("costs")),

@@ -2,7 +2,7 @@
 
 OPTIONAL = (
     "bokeh cartopy distributed glaft holoviews hvplot ipykernel IPython jsonschema jupyterlab "
-    "jupyter_client mypy nbclient nbformat odc.stac panel papermill planetary_computer "
+    "jupyter_client mypy nbclient nbformat odc.stac onnx panel papermill planetary_computer "
     "playwright pyoptflow pytest safetensors sphinx torch"
 )
 BLOCK = f"""

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 import torch
 from places import ROOT
+from texture_pairs import move_texture
 
 sys.path.insert(0, str(ROOT / "bench"))
 import ablation
@@ -13,10 +14,12 @@ import calibration
 import designs
 import full_size
 import gate
+import leaderboard
 import peers
 import question
 import real_errors
 
+import gdiv
 from gdiv.benchmark import smooth
 from gdiv.benchmark.scores import CLASSES
 from gdiv.flow.matchers.calibration import IMAGES_ALONE, WITH_SECOND, calibrate
@@ -124,13 +127,27 @@ def test_a_gap_in_a_map_scores_like_zero_motion_and_is_counted():
     assert gaps == {"rmse": 20, "bias": -0.25, "gaps": 0.25} and zeros == gaps | {"gaps": 0}
 
 
-def test_a_moved_secondary_still_matches_its_label():
-    image = torch.randn(1, 1, 24, 24)
-    still = torch.cat([image, image], dim=1), torch.zeros(1, 2, 24, 24)
-    pair, flow = full_size.draw_moved(lambda _: still, [0])
-    right, down = flow[0, :, 0, 0].int().tolist()
-    assert right and down and right != down
-    assert torch.equal(pair[0, 0, 8:16, 8:16], pair[0, 1, 8 + down :, 8 + right :][:8, :8])
+@pytest.mark.parametrize("number", range(3))
+def test_a_rotated_and_moved_pair_still_matches_its_label(number):
+    flow = np.broadcast_to(np.float32([[[1.5]], [[-0.5]]]), (2, 64, 64))
+    batch = torch.tensor(np.array([move_texture(flow, size=64)])), torch.tensor(flow[None])
+    (pair,), (label,) = (each.numpy() for each in full_size.draw_moved(lambda _: batch, [number]))
+    found = np.nanmedian(gdiv.match_images(*pair)[:2], (1, 2))
+    np.testing.assert_allclose(found, np.nanmedian(label, (1, 2)), atol=0.05)
+    assert np.hypot(*(found - flow[:, 0, 0])) > 0.5
+
+
+def test_rows_of_a_later_run_join_the_leaderboard_on_its_scale_of_time():
+    def row(name, low, high, seconds, *behind):
+        facts = {"relative": {"ice": [low, low, high]}, "seconds_per_megapixel": seconds}
+        return {"matcher": name, "group": "ice", "behind": list(behind), **facts}
+
+    dis = leaderboard.YARDSTICK
+    old = [row(dis, 1, 1, 0.5), row("close", 0.45, 0.7, 3), row("far", 1.2, 2, 1, "close")]
+    merged = leaderboard.merge_rows(old, [row(dis, 1, 1, 1, "new"), row("new", 0.3, 0.5, 4)])
+    rows = {each["matcher"]: each for each in merged}
+    assert rows["new"]["seconds_per_megapixel"] == 2 and rows["new"]["behind"] == []
+    assert rows["close"]["behind"] == [] and set(rows["far"]["behind"]) == {"close", dis, "new"}
 
 
 def test_quarters_hold_each_label_of_a_tile_once():

@@ -123,7 +123,7 @@ def wheel(tmp_path_factory):
 
 def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     names = zipfile.ZipFile(wheel).namelist()
-    assert wheel.stat().st_size < 3.9e6
+    assert wheel.stat().st_size < 4.9e6
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
     shown = ("motion", "speed", "hard-case-narrow", "perito-moreno", "yahtse", "zmutt", "rhone")
     assert pictures == {f"gdiv/published/{name}.png" for name in (*shown, "stack-rhone")}
@@ -146,14 +146,13 @@ from gdiv.command import main
 assert main(["sample"]) == main({command}) == 0
 assert main({[*command, "--matcher", "raft"]}) == 1
 {lines}
-assert "unpacked" in gdiv.__file__ and velocity.attrs["matcher"] == "horn-schunck"
+assert "unpacked" in gdiv.__file__ and velocity.attrs["matcher"] == "learned-solver"
 """
     variables = os.environ | {"PYTHONPATH": str(tmp_path / "unpacked")}
     done = subprocess.run(
         [sys.executable, "-c", code], cwd=tmp_path, env=variables, capture_output=True, text=True
     )
     assert done.returncode == 0, done.stderr
-    assert done.stderr.count("matching with Horn-Schunck, because RAFT hybrid needs torch") == 2
     assert "gdiv: RAFT hybrid needs torch" in done.stderr
     assert "speed: median" in done.stdout and (tmp_path / "velocity" / "map.png").is_file()
 

@@ -33,6 +33,7 @@ __all__ = ["TRAINED_ON", "contestant", "run_benchmark"]
 #: Cases whose texture or glacier was used to train the network shipped with gdiv.
 TRAINED_ON = {
     "raft": ("dev-moved", "dev-twin-argentiere", "dev-twin-tasman"),
+    "learned-solver": ("dev-twin-argentiere", "dev-twin-tasman"),
 }
 #: Displacement (u, v) in pixels of a second trial, for settings that only affect large motion.
 LARGE_SHIFT = (16, -12)

@@ -33,8 +33,7 @@ def add_pair_options(command: argparse.ArgumentParser) -> None:
     command.add_argument(
         "--matcher",
         metavar="NAME",
-        help="a matcher from `gdiv matchers`, or your own as module:object; default raft, or "
-        "horn-schunck without PyTorch; dis is the fastest",
+        help="a matcher from `gdiv matchers`, or your own as module:object; default learned-solver",
     )
     command.add_argument(
         "--network",

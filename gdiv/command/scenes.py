@@ -138,6 +138,9 @@ def compute_stack(arguments: argparse.Namespace) -> None:
         elevation=arguments.dem or None,
         margin=arguments.margin,
     )
+    band = arguments.bands.split(",")[0].strip()
+    if fates := format_fates(Path(arguments.folder), read_folder(Path(arguments.folder), band)[1]):
+        print(fates)
     folder = _make_folder(arguments.output)
     size = f"{cube.sizes['x']} x {cube.sizes['y']} pixels"
     print(f"solving {counted(cube.sizes['scene'], 'scene')} of {size}", flush=True)

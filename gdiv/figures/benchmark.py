@@ -13,11 +13,12 @@ from gdiv.figures.scale_bar import draw_pixel_scale
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, SPEED, VERMILION, styled
 from gdiv.images.arrays import Flow, Image, Mask
 
-__all__ = ["plot_case", "plot_relative_errors"]
+__all__ = ["plot_case", "plot_error_and_time", "plot_relative_errors"]
 
 ROW_HEIGHT = 0.27  # inch, of a matcher
 RATIO_TICKS = (0.3, 0.4, 0.5, 0.7, 1, 1.5, 2, 3, 4)
-OWN = ("RAFT", "Horn-Schunck")  # first words of the matchers that are drawn as squares
+TIME_TICKS = (0.1, 0.3, 1, 3, 10, 30)
+OWN = ("RAFT", "Horn-Schunck", "Learned")  # first words of the matchers that are drawn as squares
 
 
 @styled()
@@ -101,5 +102,37 @@ def plot_relative_errors(errors: Mapping[str, tuple[float, float, float]], unit:
     )
     axis.set_xticks(RATIO_TICKS, [f"{tick:g}" for tick in RATIO_TICKS])
     axis.minorticks_off()
-    figure.suptitle("Pairs with known displacement (synthetic); squares: Horn-Schunck and RAFT")
+    figure.suptitle("Pairs with known displacement (synthetic); squares: gdiv's own")
+    return figure
+
+
+@styled()
+def plot_error_and_time(rows: Mapping[str, tuple[float, float, float, float]], unit: str) -> Figure:
+    """Plot the relative error of every matcher, with its interval, against its relative time.
+
+    Parameters
+    ----------
+    rows : mapping
+        Time, error, and both ends of the error's interval, by the label of the matcher.
+    unit : str
+        Label of the matcher whose time and error are 1.
+
+    Returns
+    -------
+    matplotlib.figure.Figure
+        Numbered points, and a legend in the order of `rows`.
+    """
+    figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 4.6))
+    for number, (name, (time, value, low, high)) in enumerate(rows.items(), 1):
+        colour, marker = (VERMILION, "s") if name.startswith(OWN) else (INK, "o")
+        axis.plot([time, time], [low, high], color=colour, linewidth=0.8, alpha=0.5)
+        axis.plot(time, value, marker, color=colour, label=f"{number}  {name}")
+        axis.annotate(str(number), (time, value), (5, 2), textcoords="offset points", size=8)
+    axis.set(xscale="log", xlabel=f"time relative to {unit}, one thread")
+    axis.set(yscale="log", ylabel=f"error on ice relative to {unit}, with 95 % interval")
+    axis.set_xticks(TIME_TICKS, [f"{tick:g}" for tick in TIME_TICKS])
+    axis.set_yticks(RATIO_TICKS, [f"{tick:g}" for tick in RATIO_TICKS])
+    axis.minorticks_off()
+    axis.legend(loc="upper left", bbox_to_anchor=(1, 1), frameon=False, fontsize=8)
+    figure.suptitle("Pairs with known displacement (synthetic); squares: gdiv's own")
     return figure

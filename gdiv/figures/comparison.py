@@ -13,8 +13,8 @@ from gdiv.figures.panels import (
     Gridded,
     compute_extent,
     draw_image,
+    draw_outline_patch,
     make_panels,
-    outline_in_km,
     scene_norm,
 )
 from gdiv.figures.scale_bar import draw_scale_bar
@@ -27,7 +27,7 @@ __all__ = ["plot_differences", "plot_mosaics", "plot_speeds"]
 
 DIFFERENCE_PERCENTILE = 95  # percentile of the absolute differences used as colour limit
 #: Style of ice without a match. In grey print, its colour alone would look like the fastest ice.
-NO_MATCH = {"color": NO_DATA, "edgecolor": INK, "linewidth": 0, "hatch": 7 * "/"}
+NO_MATCH = {"facecolor": NO_DATA, "edgecolor": INK, "linewidth": 0, "hatch": 7 * "/"}
 
 
 @styled()
@@ -102,7 +102,7 @@ def plot_mosaics(
         title = _title_of(name, notes)
         picture = draw_image(axis, values.values, grid, title, SPEED, norm, image)
         # Between the scene and the speed, so that it shows where the ice has no match.
-        outline_in_km(outline).plot(ax=axis, zorder=0.5, **NO_MATCH)
+        draw_outline_patch(axis, outline, zorder=0.5, **NO_MATCH)
         picture.set_zorder(0.6)
     points = stakes.drop_duplicates("name").to_crs(outline.crs) if len(stakes) else stakes
     for axis in axes:
@@ -123,7 +123,7 @@ def _draw_outline_and_stakes(
     axis: Axes, outline: gpd.GeoDataFrame, points: gpd.GeoDataFrame, grid: xr.DataArray, colour: str
 ) -> None:
     """Draw an outline and stakes, both in metres, without changing the limits of the panel."""
-    outline_in_km(outline).boundary.plot(ax=axis, color=colour, lw=0.7)
+    draw_outline_patch(axis, outline, fill=False, edgecolor=colour, lw=0.7, zorder=2)
     if len(points):
         x = points.geometry.x / METRES_PER_KM
         y = points.geometry.y / METRES_PER_KM

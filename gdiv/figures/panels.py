@@ -6,11 +6,15 @@ import geopandas as gpd
 import matplotlib.pyplot as plt
 import numpy as np
 import numpy.typing as npt
+import shapely
 import xarray as xr
 from matplotlib.axes import Axes
 from matplotlib.colors import Normalize, PowerNorm
 from matplotlib.figure import Figure
 from matplotlib.image import AxesImage
+from matplotlib.patches import PathPatch
+from matplotlib.path import Path
+from shapely.geometry.polygon import orient
 
 from gdiv.figures.style import FIGURE_WIDTH, GREY, INK
 from gdiv.images.arrays import Image
@@ -25,6 +29,7 @@ __all__ = [
     "choose_columns",
     "compute_extent",
     "draw_image",
+    "draw_outline_patch",
     "make_panels",
     "outline_in_km",
     "scene_norm",
@@ -80,6 +85,14 @@ def outline_in_km(outline: gpd.GeoDataFrame) -> gpd.GeoSeries:
         The shapes in kilometres.
     """
     return outline.geometry.affine_transform([1 / METRES_PER_KM, 0, 0, 1 / METRES_PER_KM, 0, 0])
+
+
+def draw_outline_patch(axis: Axes, outline: gpd.GeoDataFrame, **style: Any) -> None:
+    """Draw the polygons of an outline; GeoPandas would draw the whole figure after each call."""
+    polygons = [orient(each) for each in shapely.get_parts(outline_in_km(outline).values)]
+    rings = [ring for each in polygons for ring in (each.exterior, *each.interiors)]
+    paths = [Path(shapely.get_coordinates(ring), closed=True) for ring in rings]
+    axis.add_artist(PathPatch(Path.make_compound_path(*paths), **style))
 
 
 def make_panels(count: int, data: Gridded, bars: int = 1) -> tuple[Figure, npt.NDArray[Any]]:

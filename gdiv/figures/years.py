@@ -8,7 +8,7 @@ from matplotlib.figure import Figure
 from matplotlib.image import AxesImage
 
 from gdiv.figures.colour_bars import draw_colour_bar
-from gdiv.figures.panels import METRES_PER_KM, NO_VALUE, draw_image, make_panels, outline_in_km
+from gdiv.figures.panels import METRES_PER_KM, NO_VALUE, draw_image, draw_outline_patch, make_panels
 from gdiv.figures.scale_bar import draw_scale_bar
 from gdiv.figures.style import INK, SPEED, styled
 
@@ -79,9 +79,9 @@ def draw_speed_and_stakes(
         The map, for a colour bar.
     """
     norm = Normalize(0, max_speed)
-    outline_in_km(outline).plot(ax=axis, color=NO_VALUE, zorder=-1)
+    draw_outline_patch(axis, outline, color=NO_VALUE, zorder=-1)
     picture = draw_image(axis, speed.values, speed, title, SPEED, norm)
-    outline_in_km(outline).boundary.plot(ax=axis, color=INK, lw=0.4)
+    draw_outline_patch(axis, outline, fill=False, edgecolor=INK, lw=0.4, zorder=2)
     points = stakes.to_crs(outline.crs).geometry
     x, y = points.x / METRES_PER_KM, points.y / METRES_PER_KM
     axis.scatter(x, y, 60, stakes.speed, cmap=SPEED, norm=norm, edgecolor="white", zorder=3)

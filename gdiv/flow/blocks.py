@@ -32,15 +32,18 @@ class BlockWindow(NamedTuple):
     kept: tuple[slice, ...]
 
 
-def block_windows(shape: tuple[int, ...], block: int, halo: int) -> Iterator[BlockWindow]:
+def block_windows(
+    shape: tuple[int, ...], block: int | tuple[int, int], halo: int
+) -> Iterator[BlockWindow]:
     """Cut an image into blocks, each with a halo.
 
     Parameters
     ----------
     shape : tuple of int
         ``(H, W)`` of the image.
-    block : int
-        Side of a block (pixel). The last block along a side is 0.5 to 1.5 times as long.
+    block : int or tuple of int
+        Side of a block, or its rows and columns (pixel). The last block along a side is 0.5 to 1.5
+        times as long.
     halo : int
         Pixels around each block. A larger halo brings the result closer to that of the whole image
         and costs memory and time.
@@ -50,7 +53,7 @@ def block_windows(shape: tuple[int, ...], block: int, halo: int) -> Iterator[Blo
     BlockWindow
         Slices of one block, row by row. The inner windows cover each pixel exactly once.
     """
-    spans_by_side = (block_spans(side, block) for side in shape)
+    spans_by_side = map(block_spans, shape, block if isinstance(block, tuple) else (block, block))
     for spans in product(*spans_by_side):
         inner = tuple(slice(start, stop) for start, stop in spans)
         outer = tuple(

@@ -65,4 +65,4 @@ def search_patches(
     # OpenCV's stubs forbid None, with which the binding allocates the flow itself.
     initial_flow = None if start is None else np.stack(start, axis=-1).astype(np.float32)
     flow = np.asarray(search.calc(*images, initial_flow), np.float32)  # type: ignore[arg-type]
-    return flow[..., 0], flow[..., 1]
+    return np.ascontiguousarray(flow[..., 0]), np.ascontiguousarray(flow[..., 1])

@@ -23,7 +23,6 @@ __all__ = [
     "TERRAIN_FILE",
     "ElevationError",
     "read_elevation",
-    "read_elevation_file",
     "shade_terrain",
 ]
 
@@ -42,15 +41,15 @@ class ElevationError(FixableError, ValueError):
     """An elevation model cannot be read; the message names it."""
 
 
-def read_elevation(location: str | Path, glacier: Glacier, grid: GeoBox) -> Image:
+def read_elevation(location: str | Path, glacier: Glacier | None, grid: GeoBox) -> Image:
     """Read an elevation model on a grid.
 
     Parameters
     ----------
     location : str or Path
         GeoTIFF, or the URL of a STAC collection, such as ``services.elevation`` of the catalog.
-    glacier : gdiv.catalog.Glacier
-        Glacier whose box is searched.
+    glacier : gdiv.catalog.Glacier or None
+        Glacier whose box is searched in a collection; None for a file.
     grid : odc.geo.geobox.GeoBox
         Grid of the study.
 
@@ -66,7 +65,7 @@ def read_elevation(location: str | Path, glacier: Glacier, grid: GeoBox) -> Imag
     """
     name = redacted(str(location))
     try:
-        if COLLECTIONS in str(location) and str(location).startswith("http"):
+        if glacier and COLLECTIONS in str(location) and str(location).startswith("http"):
             elevation = _read_collection(str(location), glacier, grid)
         else:
             elevation = _read_file(str(location), grid)
@@ -77,16 +76,9 @@ def read_elevation(location: str | Path, glacier: Glacier, grid: GeoBox) -> Imag
             f"elevation model {name} could not be read ({redacted(str(error))})"
         ) from None
     if np.isnan(elevation).all():
-        raise ElevationError(f"elevation model {name} has no data over {glacier.label}")
+        place = glacier.label if glacier else "the outline"
+        raise ElevationError(f"elevation model {name} has no data over {place}")
     return elevation
-
-
-def read_elevation_file(path: str | Path, grid: GeoBox) -> Image:
-    """Read an elevation model from one file, on a grid."""
-    try:
-        return _read_file(str(path), grid)
-    except (OSError, ValueError) as error:
-        raise ElevationError(f"elevation model {path} could not be read ({error})") from None
 
 
 def shade_terrain(elevation: Image, spacing: float) -> Image:

@@ -15,7 +15,7 @@ from gdiv.imagery.aligned import load_aligned
 from gdiv.imagery.assets import load_udm2
 from gdiv.imagery.classes import MASK_VOID, classify
 from gdiv.imagery.companions import find_companion
-from gdiv.imagery.elevation import TERRAIN_FILE, read_elevation_file
+from gdiv.imagery.elevation import TERRAIN_FILE, read_elevation
 from gdiv.imagery.folder import FolderError, SceneFile, read_folder
 from gdiv.imagery.geotiffs import masks_of, read_shapes
 from gdiv.imagery.grid import grid_crs
@@ -103,7 +103,7 @@ def open_stack(
     )
     model = elevation or next(folder.glob(TERRAIN_FILE), None)
     if model:
-        cube["elevation"] = (("y", "x"), read_elevation_file(model, grid))
+        cube["elevation"] = (("y", "x"), read_elevation(model, None, grid))
     moments = {_pass_of(scene): scene.moment for scene in scenes}
     reasons = Counter(filter(None, (_difference(scene, grid) for scene in scenes)))
     resampled = "; ".join(f"{counted(n, 'scene')} ({why})" for why, n in reasons.items())

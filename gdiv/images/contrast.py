@@ -5,14 +5,16 @@ optical flow fails on real scenes. Local contrast removes the local mean and div
 spread. It keeps the texture that moves with the ice and removes most of the effect of illumination.
 """
 
+from typing import Any
+
 import cv2
 import numpy as np
 from scipy import ndimage
 
 from gdiv.conventions import MAX_BRIGHTNESS
-from gdiv.images.arrays import Image
+from gdiv.images.arrays import Image, Mask
 
-__all__ = ["LIMIT", "local_contrast", "sobel_gradient"]
+__all__ = ["LIMIT", "Neighbourhoods", "local_contrast", "quick_contrast", "sobel_gradient"]
 
 #: Floor of the local spread, as a fraction of its median over the image. It prevents sensor noise
 #: in featureless snow from being amplified to full contrast. Chosen by eye on Alpine scenes.
@@ -22,6 +24,8 @@ SPREAD_FLOOR = 0.2
 LIMIT = 3.0
 #: Minimum fraction of valid neighbours, to avoid division by zero.
 MIN_VALID = 1e-6
+#: Approximate number of pixels from which `quick_contrast` takes a median.
+SAMPLE = 50_000
 #: Sum of the positive weights of a Sobel kernel times the step of two pixels.
 SOBEL_SCALE = 8
 
@@ -76,6 +80,53 @@ def local_contrast(image: Image, sigma: float = 5.0) -> Image:
     floor = SPREAD_FLOOR * np.median(spread[valid]) + 1e-6
     contrast = np.clip((centred - mean) / (spread + floor), -LIMIT, LIMIT)
     return np.where(valid, contrast, np.nan).astype(np.float32)
+
+
+class Neighbourhoods:
+    """Means of valid pixels under a wide Gaussian, computed on cells of 2 x 2 pixels for speed."""
+
+    def __init__(self, valid: Mask, sigma: float) -> None:
+        self._valid = valid.astype(np.float32)
+        # The mean of a cell and the interpolation between cells add a variance of one pixel.
+        self._sigma = (sigma**2 - 1) ** 0.5 / 2
+        self.coverage = np.maximum(self.sum(self._valid), np.float32(MIN_VALID))
+
+    def sum(self, values: Image) -> Image:
+        """Weighted sum around each cell, of finite values, with zero for invalid pixels."""
+        height, width = values.shape
+        masked: Any = values * self._valid
+        if height % 2 or width % 2:
+            masked = cv2.copyMakeBorder(masked, 0, height % 2, 0, width % 2, cv2.BORDER_REPLICATE)
+        cells = cv2.resize(masked, None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA)
+        blurred = cv2.GaussianBlur(cells, (0, 0), self._sigma, borderType=cv2.BORDER_REFLECT)
+        return np.asarray(blurred, np.float32)
+
+    def mean(self, values: Image) -> Image:
+        """Mean around each cell."""
+        return self.sum(values) / self.coverage
+
+    def to_pixels(self, cells: Image) -> Image:
+        """Interpolate values of cells."""
+        height, width = self._valid.shape
+        return np.asarray(cv2.resize(cells, None, fx=2, fy=2), np.float32)[:height, :width]
+
+
+def quick_contrast(image: Image, sigma: float = 5.0) -> Image:
+    """`local_contrast` to about 1 %, in a fifth of its time."""
+    image = np.asarray(image, np.float32)
+    valid = np.abs(image) < MAX_BRIGHTNESS
+    if not valid.any():
+        return np.full_like(image, np.nan)
+    every = np.s_[:: image.size // SAMPLE + 1]
+    centred = np.where(valid, image - np.median(image[valid][every]), np.float32(0))
+    around = Neighbourhoods(valid, sigma)
+    mean = around.mean(centred)
+    spread = np.sqrt(np.maximum(around.mean(centred * centred) - mean * mean, 0))
+    floor = SPREAD_FLOOR * np.median(spread[around.coverage >= around.coverage.max() / 2][every])
+    centred -= around.to_pixels(mean)
+    centred /= around.to_pixels(spread + np.float32(floor + 1e-6))
+    centred[~valid] = np.nan
+    return np.clip(centred, -LIMIT, LIMIT, out=centred)
 
 
 def sobel_gradient(image: Image) -> tuple[Image, Image]:

@@ -1,20 +1,21 @@
-"""Adapters of the matchers and the solver of version 0.1.0."""
+"""Adapters of the matchers and the solver of earlier releases."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import asdict
 from typing import Any, NamedTuple
 
 import cv2
 import numpy as np
 
-from gdiv.flow.horn_schunck import settings as today, solver
+from gdiv.flow.horn_schunck import paths, settings as today, solver
 from gdiv.flow.horn_schunck.blocks import solve_in_blocks
 from gdiv.flow.horn_schunck.warping import warp_back
 from gdiv.flow.matchers.matching import match_images
-from gdiv.flow.matchers.measurement import MIN_VALID
 from gdiv.images.arrays import Image, Mask
 from gdiv.images.sampling import forward_backward_error
 
+MIN_VALID = 1e-3
+OUTSIDE_COST = np.float32(1e9)
 MATCHERS = ("horn-schunck", "raft", "correlation", "dis", "tv-l1", "ilk")
 
 
@@ -160,3 +161,17 @@ def agreement(
 def there_and_back(u: Image, v: Image, back_u: Image, back_v: Image) -> Image:
     """Compute the forward-backward error in pixels."""
     return forward_backward_error(np.stack([u, v]), np.stack([back_u, back_v]))
+
+
+def choose_displacements(
+    strip_costs: Callable[[int, int], Image],
+    shape: tuple[int, int],
+    radius: int,
+    penalties: tuple[float, float],
+) -> tuple[Image, Image]:
+    """Choose displacements from costs that are real numbers."""
+    costs = strip_costs(0, shape[0])
+    steps = paths.UNIT * (costs - costs.min(-1, keepdims=True)) + 0.5
+    rounded = np.where(costs < OUTSIDE_COST, np.minimum(steps, paths.MAX_COST), paths.OUTSIDE)
+    u, v, _ = paths.cheapest_paths(rounded.astype(np.uint8), radius, penalties)
+    return u, v

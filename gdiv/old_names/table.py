@@ -137,6 +137,12 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
             "gdiv.flow.horn_schunck.solver.solve_horn_schunck", "matching.horn_schunck"
         ),
     },
+    "gdiv.flow.horn_schunck.paths": {
+        "OUTSIDE_COST": Adapted("gdiv.flow.horn_schunck.paths.OUTSIDE", "matching.OUTSIDE_COST"),
+        "choose_displacements": Adapted(
+            "gdiv.flow.horn_schunck.paths.cheapest_paths", "matching.choose_displacements"
+        ),
+    },
     "gdiv.flow.matchers": {
         "MATCHERS": Adapted("gdiv.list_matchers", "matching.MATCHERS"),
         "Match": Adapted("gdiv.flow.matchers.matching.Match", "matching.Match"),

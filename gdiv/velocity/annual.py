@@ -17,6 +17,7 @@ from gdiv.velocity.pair_weights import (
     PairValues,
     prior_weight,
     robust_weight,
+    sum_pairs,
     valid_median,
 )
 from gdiv.velocity.selection import MaxError, error_limit
@@ -293,29 +294,31 @@ def _combine(
     Returns the components, their spreads, the root mean squares of the standard errors, and the
     number of pairs.
     """
+    count = sum_pairs(prior > 0).astype(np.int16)
+    any_pair = count > 0
+    # Only pixels with a vector, and with their pairs side by side in memory.
+    vx, vy, prior, *errors = (each[any_pair] for each in (vx, vy, prior, *sigmas))
     valid = prior > 0
     values = np.where(valid, np.stack([vx, vy]), 0)
     median = np.stack([valid_median(component, valid) for component in values])
     estimate = median
     if method == "mean":
-        estimate = values.sum(-1) / np.maximum(valid.sum(-1), 1)
+        estimate = sum_pairs(values) / count[any_pair]
     elif method == "robust":
         for _ in range(ROUNDS):
-            residuals = np.hypot(*(values - estimate[..., None]))
-            weights = robust_weight(residuals, prior)
-            total = np.maximum(weights.sum(-1), MIN_TOTAL_WEIGHT)
-            estimate = (weights * values).sum(-1) / total
+            east, north = values - estimate[..., None]
+            weights = robust_weight(np.sqrt(east * east + north * north), prior)
+            estimate = sum_pairs(weights * values) / np.maximum(
+                sum_pairs(weights), MIN_TOTAL_WEIGHT
+            )
     deviations = np.abs(values - median[..., None])
     spread = NORMAL_CONSISTENCY * np.stack([valid_median(part, valid) for part in deviations])
     shares = valid if method == "mean" else prior
-    total = np.maximum(shares.sum(-1), MIN_TOTAL_WEIGHT)
-    stated = [np.sqrt((shares * np.where(valid, s, 0) ** 2).sum(-1) / total) for s in sigmas]
-    any_pair = valid.any(-1)
-    maps = [
-        np.where(any_pair, part, np.nan).astype(np.float32)
-        for part in (*estimate, *spread, *stated)
-    ]
-    return *maps, valid.sum(-1).astype(np.int16)
+    total = np.maximum(sum_pairs(shares), MIN_TOTAL_WEIGHT)
+    stated = [np.sqrt(sum_pairs(shares * np.where(valid, s, 0) ** 2) / total) for s in errors]
+    maps = np.full((4 + len(stated), *count.shape), np.nan, np.float32)
+    maps[:, any_pair] = [*estimate, *spread, *stated]
+    return *maps, count
 
 
 def speed(velocity: xr.Dataset) -> xr.DataArray:

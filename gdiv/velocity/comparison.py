@@ -174,7 +174,9 @@ def score_all_ice(displacements: Mosaics, truth: xr.Dataset | None, ice: Mask) -
         return pd.DataFrame(index=list(displacements))
     rows = {}
     for name, displacement in displacements.items():
-        mosaic = combine_displacements(displacement, **UNFILTERED)[["vx", "vy"]].compute()
+        vectors = displacement.drop_vars(["sigma_u", "sigma_v"], errors="ignore")
+        on_ice = vectors.assign(u=vectors.u.where(xr.DataArray(ice, dims=("y", "x"))))
+        mosaic = combine_displacements(on_ice, **UNFILTERED)[["vx", "vy"]].compute()
         reference = true_mosaic(mosaic, truth)
         scores = compare_with_truth(mosaic, reference, ice)
         scores |= score_intervals(mosaic, reference, ice)

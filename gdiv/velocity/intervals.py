@@ -10,7 +10,7 @@ import numpy as np
 import numpy.typing as npt
 import xarray as xr
 
-from gdiv.images.arrays import Mask
+from gdiv.images.arrays import Mask, Series
 from gdiv.images.statistics import along_flow_ratio, resample_blocks
 from gdiv.velocity.scores import MIN_SPEED
 
@@ -60,8 +60,7 @@ def score_intervals(mosaic: xr.Dataset, truth: xr.Dataset, ice: Mask) -> dict[st
     if "vx_error" in mosaic:
         sigma = np.stack([mosaic.vx_error.values, mosaic.vy_error.values])
         covered = np.where(np.isfinite(sigma).all(0), (np.abs(difference) <= sigma).mean(0), np.nan)
-    values = np.stack([square, ratio[valid], covered[valid]])
-    samples = resample_blocks(values, blocks, _scores, REPLICATES, SEED)
+    samples = _resampled_scores(square, ratio[valid], covered[valid], blocks)
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", RuntimeWarning)  # raised for scores without values
         ends = np.nanpercentile(samples, [TAIL, 100 - TAIL], axis=0).T
@@ -114,13 +113,31 @@ def _block_numbers(mosaic: xr.Dataset) -> npt.NDArray[np.intp]:
     return rows[:, None] * (columns.max() + 1) + columns
 
 
-def _scores(values: npt.NDArray[np.floating]) -> tuple[float, float, float]:
-    """RMSE, median bias and mean coverage of squares, ratios and coverages ``(3, N)``."""
-    square, ratio, covered = values
-    ratio = ratio[np.isfinite(ratio)]
-    covered = covered[np.isfinite(covered)]
-    return (
-        float(np.sqrt(square.mean())),
-        float(np.median(ratio)) if ratio.size else np.nan,
-        float(covered.mean()) if covered.size else np.nan,
+def _resampled_scores(
+    square: Series, ratio: Series, covered: Series, blocks: npt.NDArray[np.intp]
+) -> npt.NDArray[np.float64]:
+    """RMSE, median bias and mean coverage of each replicate, from how often it draws each block."""
+    numbers, block = np.unique(blocks, return_inverse=True)
+    size = len(numbers)
+    draws = np.random.default_rng(SEED).integers(0, size, (REPLICATES, size))
+    counts = np.array([np.bincount(each, minlength=size) for each in draws], np.int32)
+
+    def mean(values: Series) -> Series:
+        known = np.isfinite(values)
+        sums, pixels = (np.bincount(block[known], each, size) for each in (values[known], None))
+        with np.errstate(invalid="ignore"):
+            return np.asarray(counts @ sums / (counts @ pixels))
+
+    order = np.argsort(ratio)[: np.isfinite(ratio).sum()]
+    ranked, own_block = ratio[order], block[order]
+
+    def median(count: npt.NDArray[np.int32]) -> float:
+        below = np.cumsum(count[own_block])
+        if not below.size or not below[-1]:
+            return np.nan
+        middle = np.searchsorted(below, [(below[-1] - 1) // 2, below[-1] // 2], "right")
+        return float(ranked[middle].mean())
+
+    return np.column_stack(
+        [np.sqrt(mean(square)), [median(each) for each in counts], mean(covered)]
     )

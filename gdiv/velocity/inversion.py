@@ -33,8 +33,10 @@ MAX_VARIANCE = 30.0
 #: Minimum fraction of redundant pairs for robust weights. Where pairs do not overlap, no outlier
 #: can be recognised, and these weights would remove every change of speed.
 MIN_REDUNDANCY = 0.25
-#: Pixels solved at once: enough to hide the loops over intervals, few enough for the cache.
+#: Pixels solved at once: enough to hide the loops over intervals, few enough for the cache. With
+#: few intervals, a batch has about `ENTRIES` entries of normal matrices instead.
 BATCH = 512
+ENTRIES = 2**18
 
 
 def invert_network(
@@ -164,8 +166,9 @@ def _solve(
     fields = np.full((3, *prior.shape[:-1], equations.size), np.nan, np.float32)
     closure = np.full(prior.shape[:-1], np.nan, np.float32)
     rows, columns = np.nonzero((prior > 0).any(-1))
-    for start in range(0, len(rows), BATCH):
-        batch = (rows[start : start + BATCH], columns[start : start + BATCH])
+    size = max(BATCH, ENTRIES // equations.size**2)
+    for start in range(0, len(rows), size):
+        batch = (rows[start : start + size], columns[start : start + size])
         inputs = (np.ascontiguousarray(each[batch].T) for each in (vx, vy, prior, *sigmas))
         solved, closure[batch] = _solve_pixels(equations, smooth, least, *inputs)
         fields[:, *batch] = solved.transpose(1, 2, 0)

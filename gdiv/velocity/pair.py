@@ -50,9 +50,8 @@ def velocity_from_pair(
         Pair from `gdiv.open_pair`.
     matcher : str, Matcher or callable, optional
         Matcher, as in `gdiv.match_images`; `gdiv.list_matchers` lists the names. The default is
-        ``"raft"``, or ``"horn-schunck"`` with a warning if PyTorch is not installed. ``"dis"`` is
-        the fastest. A matcher of your own is first tried on a small pair, and a warning is given if
-        its sign or scale is wrong.
+        ``"learned-solver"``. A matcher of your own is first tried on a small pair, and a warning is
+        given if its sign or scale is wrong.
     min_quality : float, optional
         Minimum local correlation of a vector, 0 to 1; 0.3 by default. A larger value trades
         coverage for fewer outliers.

@@ -1,6 +1,6 @@
 """Weights of the vectors of many pairs at one pixel, and their median."""
 
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
@@ -8,7 +8,7 @@ import xarray as xr
 
 from gdiv.images.statistics import NORMAL_CONSISTENCY
 
-__all__ = ["PairValues", "prior_weight", "robust_weight", "valid_median"]
+__all__ = ["PairValues", "prior_weight", "robust_weight", "sum_pairs", "valid_median"]
 
 #: Values along the pairs, ``(H, W, pair)``.
 PairValues: TypeAlias = npt.NDArray[np.floating]
@@ -75,6 +75,12 @@ def robust_weight(residuals: PairValues, prior: PairValues) -> PairValues:
     return prior / (1 + (scaled / cutoff) ** 2) ** 2
 
 
+def sum_pairs(values: npt.NDArray[Any]) -> npt.NDArray[Any]:
+    """Sum along the last axis; for a few pairs, several times faster than ``values.sum(-1)``."""
+    total: npt.NDArray[Any] = np.einsum("...i->...", values, dtype=np.result_type(values, "i2"))
+    return total
+
+
 def valid_median(values: PairValues, valid: npt.NDArray[np.bool_]) -> PairValues:
     """Compute the median of the valid values along the last axis.
 
@@ -97,7 +103,7 @@ def valid_median(values: PairValues, valid: npt.NDArray[np.bool_]) -> PairValues
     [2.0]
     """
     ranked = np.sort(np.where(valid, values, np.inf), axis=-1)
-    count = valid.sum(-1, keepdims=True)
+    count = sum_pairs(valid)[..., None]
     lower = np.take_along_axis(ranked, np.maximum(count - 1, 0) // 2, axis=-1)
     upper = np.take_along_axis(ranked, count // 2, axis=-1)
     return np.where(count > 0, (lower + upper) / 2, 0)[..., 0]

@@ -81,7 +81,7 @@ def score_pairs(
     """
     rows = []
     for index in range(displacements.sizes["pair"]):
-        pair = displacements.isel(pair=index).load()
+        pair = displacements[["u", "v", "quality"]].isel(pair=index).load()
         motion = None if motions is None else motions[index]
         rows.append(_score_pair(pair, motion, ice, displacements.attrs["spacing"]))
     spread = xr.DataArray(pool_components(displacements.nmad_x.values, displacements.nmad_y.values))
@@ -105,8 +105,8 @@ def _score_pair(
     pair: xr.Dataset, motion: Motion | None, ice: Mask, spacing: float
 ) -> dict[str, float]:
     """Score the displacement of one pair on ice; NaN where a score cannot be computed."""
-    flow = np.stack([pair.u.values, pair.v.values])
-    valid = ice & np.isfinite(flow[0])
+    flow = np.stack([pair.u.values[ice], pair.v.values[ice]])
+    valid = np.isfinite(flow[0])
     scores = {
         "error": np.nan,
         "along": np.nan,
@@ -114,7 +114,7 @@ def _score_pair(
         "valid": valid.sum() / ice.sum(),
     }
     if motion is not None:
-        truth = np.stack(motion)
+        truth = np.stack([component[ice] for component in motion])
         valid &= np.isfinite(truth[0])
         if valid.any():
             scores["error"] = float(_distance(flow, truth)[valid].mean())

@@ -34,9 +34,11 @@ def folder(tmp_path):
 
 
 def test_the_command_writes_the_files_of_a_pair_and_every_year(folder, tmp_path, capsys):
+    (folder / "notes.txt").write_text("not a scene")
     before, out = sorted(folder.iterdir()), tmp_path / "out"
     assert main(["stack", str(folder), "--max-speed", "80", "-o", str(out)]) == 0
-    assert "9 scenes" in capsys.readouterr().out and sorted(folder.iterdir()) == before
+    printed = capsys.readouterr().out
+    assert "9 scenes" in printed and "notes.txt" in printed and sorted(folder.iterdir()) == before
     with rioxarray.open_rasterio(out / "vx.tif") as vx:
         assert float(vx.isel(MIDDLE).mean()) == pytest.approx(40, abs=2) and vx.rio.crs == 32632
     assert {"flags.tif", "vy_error.tif", "map.png"} <= {path.name for path in out.iterdir()}

@@ -16,22 +16,27 @@ import numpy as np
 from gdiv.flow.horn_schunck.levels import Level
 from gdiv.flow.horn_schunck.paths import (
     MARGIN,
-    OUTSIDE_COST,
-    choose_displacements,
+    MAX_COST,
+    OUTSIDE,
+    UNIT,
+    Bytes,
+    cheapest_paths,
     count_costs,
 )
 from gdiv.images.compilation import FloatArray, compile_kernel, f32, inline_kernel
 
-__all__ = ["NEUTRAL", "STEP", "chip_correlation", "search_lattice"]
+__all__ = ["NEUTRAL", "PENALTIES", "STEP", "chip_correlation", "search_lattice", "search_nodes"]
 
 #: Pixels between the nodes of a search, and half the side of its chips. Larger chips are more
-#: reliable but lose more of the motion of narrow ice. `_add_products` is written for four pixels,
+#: reliable but lose more of the motion of narrow ice. `_dot` is written for four pixels,
 #: and `MARGIN` must be at least three.
 STEP = 4
 
 #: Cost of a displacement that leaves the frame or reaches pixels without data: zero correlation.
 NEUTRAL = f32(1)
 
+#: Costs of a change of the displacement between nodes by one pixel and by more.
+PENALTIES = (0.1, 0.6)
 # Added to the square of a norm, per pixel of a chip, so that weak texture does not count.
 _MIN_ENERGY = f32(0.1)
 
@@ -62,29 +67,37 @@ def search_lattice(
         float32 ``(ceil(H / STEP), ceil(W / STEP))``, the displacement of each node (pixel). Node
         ``i`` of a column lies between the pixels ``STEP i - 1`` and ``STEP i``.
     """
+    u, v, _ = search_nodes(first, second, radius, penalties)
+    return u, v
+
+
+def search_nodes(
+    first: Level, second: Level, radius: int, penalties: tuple[float, float]
+) -> FloatArray:
+    """Displacement of each node as in `search_lattice`, and its cost: ``(3, rows, columns)``."""
     side = 2 * STEP
     height, width = first.shape
-    down = -height % STEP
-    right = -width % STEP
+    down, right = -height % STEP, -width % STEP
     reference = first.image * first.valid
     secondary = second.image * second.valid
-    # The chips of the first row of nodes extend above the frame.
-    within_frame = (STEP, down, 0, right)
-    beyond_frame = (STEP + radius, radius + down, radius, radius + right)
-    images = [
+    # The chips of the first row and column of nodes extend beyond the frame.
+    within_frame = (STEP, down, STEP, right)
+    beyond_frame = (STEP + radius, radius + down + 1, STEP + radius, radius + right)
+    rows, columns = (height + down) // STEP, (width + right) // STEP
+    row_length = 2 * radius + 1 + MARGIN
+    costs = np.empty((rows, columns, count_costs(radius)), np.uint8)
+    padded = _pad(secondary, beyond_frame)
+    _fill_costs(
+        costs,
         _pad(reference, within_frame),
-        _pad(secondary, beyond_frame),
-        _pad(_inverse_norm(reference, side) * first.valid, within_frame),
+        padded,
+        _pad(UNIT * _inverse_norm(reference, side) * first.valid, within_frame),
         _pad(_inverse_norm(secondary, side) * second.valid, beyond_frame),
-    ]
-    columns = (width + right) // STEP
-
-    def strip_costs(top: int, bottom: int) -> FloatArray:
-        costs = np.empty((bottom - top, columns, count_costs(radius)), np.float32)
-        _fill_costs(costs, radius, *[image[STEP * top :] for image in images])
-        return costs
-
-    return choose_displacements(strip_costs, ((height + down) // STEP, columns), radius, penalties)
+        np.where(np.arange(costs.shape[2]) % row_length > 2 * radius, OUTSIDE, 0).astype(np.uint8),
+        np.zeros((2, len(padded) * row_length), np.float32),
+        np.zeros((rows + 2, costs.shape[2]), np.float32),
+    )
+    return cheapest_paths(costs, radius, penalties)
 
 
 def chip_correlation(first: FloatArray, moved: FloatArray, side: int) -> FloatArray:
@@ -132,82 +145,61 @@ def _pad(image: FloatArray, margins: tuple[int, int, int, int]) -> FloatArray:
 
 @compile_kernel
 def _fill_costs(
-    costs: FloatArray,
-    radius: int,
+    costs: Bytes,
     reference: FloatArray,
     secondary: FloatArray,
     reference_scale: FloatArray,
     secondary_scale: FloatArray,
+    least: Bytes,
+    strips: FloatArray,
+    sums: FloatArray,
 ) -> None:
-    """Compute the cost of each displacement at the nodes of some rows.
+    """Compute the cost of each displacement at each node, one column of nodes after the other.
 
-    All images begin `STEP` rows above the first node. The secondary is also padded by `radius` on
-    all sides. The scales are reciprocal norms of chips, zero without data. Products are summed over
-    squares of `STEP` pixels; four squares form a chip.
+    The scales are reciprocal norms of chips, zero without data. `least` is `OUTSIDE` beyond the
+    square of displacements. `strips` takes the columns of the secondary and of its scale that a
+    column of nodes can reach, so that one loop covers all displacements. Products are summed over
+    squares of `STEP` pixels, four of which form a chip: `sums` takes the two squares on the left
+    of each node, and in its last row the square above.
     """
     rows, columns, size = costs.shape
-    side = 2 * radius + 1
-    row_length = side + MARGIN
-    inner = side * row_length
-    # Sums of two neighbouring squares, in the row of squares above.
-    above = np.zeros((columns, inner), np.float32)
-    squares = np.empty((2, inner), np.float32)
-    # Copies of the pixels that a node is compared with, so that one loop covers all displacements.
-    window = np.zeros((side + STEP) * row_length, np.float32)
-    scales = np.empty(inner, np.float32)
-    for i in range(-1, rows):
-        y = STEP * (i + 1)
-        squares[1] = f32(0)
-        for j in range(columns):
-            x = STEP * j
-            _copy_rows(secondary[y:, x:], side + STEP - 1, row_length, window)
-            square = squares[j & 1]
-            for t in range(inner):
-                square[t] = f32(0)
-            for p in range(STEP):
-                pixels = reference[y + p, x:]
-                _add_products(pixels, window[p * row_length :], square)
-            _copy_rows(secondary_scale[y:, x:], side, row_length, scales)
-            weight = reference_scale[y, x]
-            left = squares[1 - (j & 1)]
-            last = above[j]
-            if i < 0:
-                for t in range(inner):
-                    last[t] = square[t] + left[t]
-                continue
-            node = costs[i, j]
-            node[:row_length] = OUTSIDE_COST
-            node[size - row_length :] = OUTSIDE_COST
-            cost = node[row_length : size - row_length]
-            for t in range(inner):
-                pair = square[t] + left[t]
-                cost[t] = NEUTRAL - (pair + last[t]) * (weight * scales[t])
-                last[t] = pair
-            for k in range(side, inner, row_length):
-                for m in range(MARGIN):
-                    cost[k + m] = OUTSIDE_COST
+    length = strips.shape[1] // secondary.shape[0]
+    down, inner = np.uint64(length), np.uint64(size - 2 * length)
+    above = sums[rows + 1]
+    for j in range(columns + 1):
+        x = STEP * j
+        for y in range(secondary.shape[0]):
+            source, source_scale = secondary[y, x:], secondary_scale[y, x:]
+            target, target_scale = strips[0, y * length :], strips[1, y * length :]
+            for m in range(length):
+                target[m], target_scale[m] = source[m], source_scale[m]
+        for i in range(rows + 1):
+            y = STEP * i
+            window, scales = strips[0, y * length :], strips[1, y * length :]
+            a, b = _four(reference[y], x), _four(reference[y + 1], x)
+            c, d = _four(reference[y + 2], x), _four(reference[y + 3], x)
+            weight, left = reference_scale[y, x], sums[i]
+            # The first row and column only begin the sums; their costs are overwritten.
+            cost = costs[max(i - 1, 0), max(j - 1, 0)]
+            for n in range(inner):
+                t = np.uint64(n)
+                square = (_dot(a, window, t) + _dot(b, window, t + down)) + (
+                    _dot(c, window, t + down + down) + _dot(d, window, t + down + down + down)
+                )
+                pair = square + above[t]
+                value = np.int32(f32(UNIT + 0.5) - (pair + left[t]) * (weight * scales[t]))
+                above[t], left[t] = square, pair
+                cost[t + down] = max(np.uint8(min(max(int(value), 0), MAX_COST)), least[t])
 
 
 @inline_kernel
-def _copy_rows(image: FloatArray, count: int, length: int, copied: FloatArray) -> None:
-    """Copy the beginnings of rows, one after the other."""
-    for k in range(count):
-        source = image[k]
-        target = copied[k * length :]
-        for m in range(length):
-            target[m] = source[m]
+def _four(row: FloatArray, x: int) -> tuple[np.float32, ...]:
+    """Four consecutive pixels, which the compiler keeps in registers."""
+    return row[x], row[x + 1], row[x + 2], row[x + 3]
 
 
 @inline_kernel
-def _add_products(pixels: FloatArray, window: FloatArray, sums: FloatArray) -> None:
-    """Add the products of a row of `STEP` pixels with a window, at every displacement."""
-    a = pixels[0]
-    b = pixels[1]
-    c = pixels[2]
-    d = pixels[3]
-    first = window[: sums.size]
-    second = window[1 : sums.size + 1]
-    third = window[2 : sums.size + 2]
-    fourth = window[3 : sums.size + 3]
-    for t in range(sums.size):
-        sums[t] += (a * first[t] + b * second[t]) + (c * third[t] + d * fourth[t])
+def _dot(pixels: tuple[np.float32, ...], window: FloatArray, t: np.uint64) -> np.float32:
+    """Sum of the products of four pixels with four consecutive values."""
+    first = pixels[0] * window[t] + pixels[1] * window[t + np.uint64(1)]
+    return first + (pixels[2] * window[t + np.uint64(2)] + pixels[3] * window[t + np.uint64(3)])

@@ -5,13 +5,11 @@ proposals are
 
 - the flow of a pyramid, reliable on wide, slow or weakly textured ice,
 - a search at full resolution, for narrow ice,
-- dense inverse search, whose patches follow deforming ice,
 - searches at half and quarter resolution, for fast ice,
 - zero motion, correct outside the ice.
 
-`gdiv.flow.horn_schunck.fusion` chooses between them. Two more inverse searches, with small and with
-large patches, begin at the choice to follow fast, deforming ice. A second fusion chooses between
-the three.
+`gdiv.flow.horn_schunck.fusion` chooses between them. Dense inverse search begins at the choice, and
+its patches follow fast, deforming ice. A second fusion chooses between the two.
 """
 
 import math
@@ -25,7 +23,7 @@ from gdiv.flow.horn_schunck.levels import Level, double
 from gdiv.flow.horn_schunck.median import median_filter
 from gdiv.flow.horn_schunck.pyramid import compare_level
 from gdiv.flow.horn_schunck.robust import RobustWorkspace
-from gdiv.flow.horn_schunck.search import STEP, search_lattice
+from gdiv.flow.horn_schunck.search import PENALTIES, STEP, search_lattice
 from gdiv.flow.horn_schunck.settings import Settings
 from gdiv.flow.inverse_search import search_patches
 from gdiv.images.compilation import FloatArray
@@ -36,11 +34,10 @@ __all__ = ["PENALTIES", "find_start", "repeat_nodes", "search_start"]
 SEARCHED_LEVELS = 3
 #: Longest displacement of a search, in pixels of its level.
 RADIUS = 16
-#: Costs of a change of the displacement between nodes by one pixel and by more.
-PENALTIES = (0.1, 0.6)
-#: Sides of the patches of the searches that begin at the choice, in pixels: small ones for narrow
-#: ice, large ones for weak texture.
-PATCH_SIDES = (5, 12)
+#: Side of the patches of dense inverse search in pixels.
+PATCH_SIDE = 8
+#: Smallest side of an image in pixels that is searched: two patches.
+MIN_PATCHED = 2 * PATCH_SIDE
 #: Neighbourhood of the local contrast for dense inverse search, in pixels.
 PATCH_SIGMA = 5.0
 #: Side of the median filter that removes single wrong vectors, in pixels.
@@ -85,7 +82,7 @@ def find_start(
         np.where(level.valid > 0, level_contrast(level, PATCH_SIGMA, floor).image, np.nan)
         for level, floor in zip(brightness, floors, strict=True)
     ]
-    proposals = [flow, (zero, zero), _inverse_search(contrasts)]
+    proposals = [flow, (zero, zero)]
     for number, level in enumerate(levels):
         pixel = 2**number
         if number > 0 and reach <= RADIUS * pixel / 2:
@@ -95,23 +92,11 @@ def find_start(
         u, v = (repeat_nodes(pixel * part, STEP * pixel, zero.shape) for part in nodes)
         proposals.append((u, v))
     chosen = fuse(*full, proposals)
-    # Patches that begin at the choice follow fast, deforming ice.
-    searched = [_inverse_search(contrasts, chosen, side) for side in PATCH_SIDES]
-    u, v = fuse(*full, [chosen, *searched])
+    u, v = chosen
+    if min(zero.shape) >= MIN_PATCHED:
+        patch = (PATCH_SIDE, PATCH_SIDE // 2)
+        u, v = fuse(*full, [chosen, search_patches(contrasts[0], contrasts[1], chosen, patch)])
     return median_filter(u, MEDIAN), median_filter(v, MEDIAN)
-
-
-def _inverse_search(
-    contrasts: Sequence[FloatArray],
-    initial_flow: tuple[FloatArray, FloatArray] | None = None,
-    side: int = 8,
-) -> tuple[FloatArray, FloatArray]:
-    """Dense inverse search; zero motion in images narrower than two patches."""
-    shape = contrasts[0].shape
-    if min(shape) < 2 * side:
-        return np.zeros(shape, np.float32), np.zeros(shape, np.float32)
-    u, v = search_patches(contrasts[0], contrasts[1], initial_flow, (side, side // 2))
-    return np.ascontiguousarray(u), np.ascontiguousarray(v)
 
 
 def repeat_nodes(field: FloatArray, step: int, shape: tuple[int, int]) -> FloatArray:

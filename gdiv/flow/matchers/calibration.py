@@ -183,7 +183,7 @@ def calibrate(image_error: Layers, second: Layers | None, calibration: Calibrati
     sigma = calibration.scale * image_error**calibration.image_error
     if second is not None:
         sigma = sigma * (second + MIN_SECOND) ** calibration.second
-    return np.hypot(sigma, calibration.least).astype(np.float32)
+    return np.asarray(np.sqrt(sigma * sigma + calibration.least**2), np.float32)
 
 
 def local_rms(residual: Image) -> Image:

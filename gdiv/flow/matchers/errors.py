@@ -18,6 +18,7 @@ import cv2
 import numpy as np
 
 from gdiv.images.arrays import Component, Image, Mask
+from gdiv.images.contrast import Neighbourhoods
 
 __all__ = ["estimate_errors"]
 
@@ -29,7 +30,6 @@ _OFFSETS = (0.001, 0.02, 0.01)
 # Widths of the neighbourhoods of gradients and of the displacement, pixels.
 _SIGMA = 3.0
 _FLOW_SIGMA = 1.0
-_MIN_WEIGHT = 1e-3
 _MIN_DETERMINANT = 1e-8
 
 
@@ -69,17 +69,9 @@ def estimate_errors(
     gradient_y: Image = np.gradient(middle, axis=0)
     gradient_x: Image = np.gradient(middle, axis=1)
 
-    def mean(values: Image) -> Image:
-        blurred = cv2.GaussianBlur(np.where(counts, values, 0).astype(np.float32), (0, 0), _SIGMA)
-        return np.asarray(blurred, np.float32)
-
-    xx, xy, yy = (
-        mean(gradient_x**2),
-        mean(gradient_x * gradient_y),
-        mean(gradient_y**2),
-    )
-    weight = np.maximum(mean(np.ones_like(reference)), _MIN_WEIGHT)
-    noise = mean(residual**2) / weight
+    around = Neighbourhoods(counts, _SIGMA)
+    xx, xy, yy = map(around.sum, (gradient_x**2, gradient_x * gradient_y, gradient_y**2))
+    noise = around.mean(residual**2)
     determinant = np.maximum(xx * yy - xy**2, _MIN_DETERMINANT)
     common = (
         _SCALE
@@ -87,7 +79,8 @@ def estimate_errors(
         * (_slope(u, v) + _OFFSETS[2]) ** _POWERS[2]
     )
     sigma_u, sigma_v = (
-        (common * (np.sqrt(noise * across / determinant) + _OFFSETS[0]) ** _POWERS[0])
+        common
+        * around.to_pixels((np.sqrt(noise * across / determinant) + _OFFSETS[0]) ** _POWERS[0])
         for across in (yy, xx)
     )
     return sigma_u.astype(np.float32), sigma_v.astype(np.float32)

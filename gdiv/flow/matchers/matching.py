@@ -77,8 +77,8 @@ def match_images(
         Images of the same shape on any brightness scale; NaN is no data.
     matcher : str, Matcher or callable, optional
         Name of a registered matcher (see `gdiv.list_matchers`), a matcher object, or a function
-        that takes both images and returns ``u`` and ``v``. The default is ``"raft"``, or
-        ``"horn-schunck"`` with a warning if PyTorch is not installed.
+        that takes both images and returns ``u`` and ``v``. The default is
+        ``"learned-solver"``, or ``"raft"`` if a ``network`` is given.
     check_consistency : bool, optional
         Also match the secondary to the reference and compute the forward-backward error. It also
         improves the calibrated errors of matchers that state none. Takes twice as long.
@@ -88,7 +88,8 @@ def match_images(
         narrower ice; RAFT always starts from it.
     **options
         Options of the matcher: ``settings`` (`gdiv.flow.horn_schunck.settings.Settings`) and
-        ``regions`` for ``"horn-schunck"``, ``network`` for ``"raft"``.
+        ``regions`` for ``"horn-schunck"``, ``network`` for ``"raft"``, ``weights`` for
+        ``"learned-solver"``.
 
     Returns
     -------
@@ -175,7 +176,7 @@ def rate_match(
     if residual is None:
         residual = np.full(quality.shape, np.nan, np.float32)
     u, v, residual, sigma_u, sigma_v, match_error = (
-        np.where(measured.valid, field, np.nan).astype(np.float32)
+        np.where(measured.valid, np.asarray(field, np.float32), np.float32("nan"))
         for field in (*measured.flow, residual, *sigma, np.maximum(*judged))
     )
     quality = np.where(measured.valid, quality, np.float32(0))

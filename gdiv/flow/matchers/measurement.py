@@ -5,7 +5,6 @@ from collections.abc import Iterable, Mapping
 from contextlib import nullcontext
 from typing import Any, NamedTuple
 
-import cv2
 import numpy as np
 
 from gdiv.errors import FixableError
@@ -16,7 +15,7 @@ from gdiv.flow.matchers.registry import matchers_with_option
 from gdiv.flow.matchers.unregistered import MatcherLike, as_matcher
 from gdiv.flow.precision import matchable_image, torch_in_float32
 from gdiv.images.arrays import Component, Flow, Image, Layers, Mask
-from gdiv.images.contrast import local_contrast
+from gdiv.images.contrast import Neighbourhoods, quick_contrast
 from gdiv.images.sampling import compose_flows, forward_backward_error
 
 __all__ = [
@@ -33,8 +32,6 @@ __all__ = [
 CORRELATION_SIGMA = 4.0
 #: Minimum side of an image in pixels, required by OpenCV's DIS.
 MIN_SIDE = 12
-#: Minimum fraction of valid neighbours, to avoid division by zero.
-MIN_VALID = 1e-3
 
 
 class MatcherResultError(FixableError, ValueError):
@@ -53,7 +50,8 @@ class Measurement(NamedTuple):
     residual : ndarray, shape (H, W), or None
         Forward-backward error in pixels.
     image_error : ndarray, shape (2, H, W)
-        Image-based error of each component, in pixels.
+        Image-based error of each component, in pixels; ones ``(2, 1, 1)`` if the matcher has the
+        attribute ``knows_its_errors``.
     stated : ndarray, shape (2, H, W), or None
         Error of each component stated by the matcher, in pixels.
     valid : ndarray of bool, shape (H, W)
@@ -125,10 +123,12 @@ def measure_displacement(
         logging.getLogger(__name__).info("matching backward (2 of 2)")
         backward, _ = _find_flow(matcher, secondary, reference, options, before)
         residual = forward_backward_error(flow, backward)
-    first = local_contrast(reference)
-    moved, inside = warp_back(local_contrast(secondary), flow[0], flow[1])
+    first = quick_contrast(reference)
+    moved, inside = warp_back(quick_contrast(secondary), flow[0], flow[1])
     correlation, valid = local_correlation(first, moved, inside)
-    image_error = np.stack(estimate_errors(first, moved, valid, flow[0], flow[1], correlation))
+    image_error = np.ones((2, 1, 1), np.float32)
+    if not getattr(matcher, "knows_its_errors", False):
+        image_error = np.stack(estimate_errors(first, moved, valid, flow[0], flow[1], correlation))
     valid = valid & np.isfinite(flow).all(axis=0)
     return Measurement(flow, correlation, residual, image_error, stated, valid)
 
@@ -250,23 +250,12 @@ def local_correlation(first: Image, moved: Image, inside: Mask) -> tuple[Image, 
     valid : ndarray of bool, shape (H, W)
         Mask of pixels with data in both images.
     """
-    valid = inside & np.isfinite(first)
-
-    def blur(values: Image) -> Image:
-        # OpenCV keeps the type of the pixels; its stubs leave it open.
-        return cv2.GaussianBlur(values, (0, 0), CORRELATION_SIGMA)  # type: ignore[return-value]
-
-    coverage = np.maximum(blur(valid.astype(np.float32)), MIN_VALID)
-
-    def mean(values: Image) -> Image:
-        return blur(np.where(valid, values, 0).astype(np.float32)) / coverage
-
-    a = np.nan_to_num(first)
-    b = moved
-    mean_a = mean(a)
-    mean_b = mean(b)
-    covariance = mean(a * b) - mean_a * mean_b
-    variances = (mean(a * a) - mean_a**2) * (mean(b * b) - mean_b**2)
-    spread = np.sqrt(np.maximum(variances, 1e-8))
-    correlation = np.where(valid, np.clip(covariance / spread, 0, 1), 0).astype(np.float32)
-    return correlation, valid
+    known = np.isfinite(first)
+    valid = inside & known
+    around = Neighbourhoods(valid, CORRELATION_SIGMA)
+    a, b = np.where(known, first, np.float32(0)), moved
+    mean_a, mean_b = around.mean(a), around.mean(b)
+    covariance = around.mean(a * b) - mean_a * mean_b
+    variances = (around.mean(a * a) - mean_a**2) * (around.mean(b * b) - mean_b**2)
+    correlation = np.clip(covariance / np.sqrt(np.maximum(variances, 1e-8)), 0, 1)
+    return around.to_pixels(correlation) * valid, valid

@@ -3,14 +3,12 @@
 import importlib
 import reprlib
 import sys
-import warnings
 from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any, TypeAlias
 
 from gdiv.errors import FixableError
-from gdiv.extras import MissingPackageError
 from gdiv.flow.matchers.protocol import Matcher, check_matcher
 from gdiv.flow.matchers.registry import GREY, get_matcher
 from gdiv.images.arrays import Component
@@ -24,6 +22,8 @@ __all__ = [
     "choose_matcher",
 ]
 
+#: Matcher of `gdiv.match_images` and ``gdiv pair``.
+DEFAULT = "learned-solver"
 #: Function with the arguments and results of `gdiv.Matcher.match`.
 MatchFunction: TypeAlias = Callable[..., tuple[Component, ...]]
 #: A matcher, or a name or function that `as_matcher` converts to one.
@@ -59,29 +59,15 @@ class FunctionMatcher:
 
 
 def choose_matcher(matcher: MatcherLike | None, options: Mapping[str, Any]) -> Matcher:
-    """Return the given matcher, or the most accurate one that is installed.
+    """Return the given matcher, or the default: the learned solver, unless options name another.
 
-    Parameters
-    ----------
-    matcher : str, Matcher, callable or None
-        As in `as_matcher`; None for the default.
-    options : mapping
-        Options of the matcher. A ``network`` always selects RAFT hybrid as the default.
-
-    Returns
-    -------
-    Matcher
-        By default RAFT hybrid or, with a warning, Horn-Schunck if PyTorch is missing.
+    A ``network`` selects RAFT hybrid, and ``settings`` or ``regions`` select Horn-Schunck.
     """
     if matcher is not None:
         return as_matcher(matcher)
-    try:
+    if "network" in options:
         return get_matcher("raft")
-    except MissingPackageError as error:
-        if "network" in options:
-            raise
-        warnings.warn(f"matching with Horn-Schunck, because {error}", stacklevel=3)
-        return get_matcher("horn-schunck")
+    return get_matcher("horn-schunck" if {"settings", "regions"} & set(options) else DEFAULT)
 
 
 def as_matcher(matcher: object) -> Matcher:

@@ -133,7 +133,7 @@ def _read_config(text: str) -> RaftConfig:
     return RaftConfig(**values)
 
 
-def fingerprint(network: Raft) -> str:
+def fingerprint(network: torch.nn.Module) -> str:
     """Compute a fingerprint that changes with any weight.
 
     Parameters
@@ -153,7 +153,7 @@ def fingerprint(network: Raft) -> str:
 
 
 def save_state(
-    network: Raft,
+    network: torch.nn.Module,
     optimiser: torch.optim.Optimizer,
     run: str,
     history: list[dict[str, float]],
@@ -243,7 +243,7 @@ def round_moments(optimiser: torch.optim.Optimizer) -> None:
 
 
 def resume(
-    network: Raft, optimiser: torch.optim.Optimizer, run: str, path: Path, device: str
+    network: torch.nn.Module, optimiser: torch.optim.Optimizer, run: str, path: Path, device: str
 ) -> tuple[int, list[dict[str, float]]]:
     """Load the state of an interrupted run into a network and its optimiser.
 
@@ -307,7 +307,7 @@ def resume(
 
 
 def _restore(
-    network: Raft, optimiser: torch.optim.Optimizer, tensors: dict[str, torch.Tensor]
+    network: torch.nn.Module, optimiser: torch.optim.Optimizer, tensors: dict[str, torch.Tensor]
 ) -> None:
     """Set the weights and the state of the optimiser from the tensors that `save_state` wrote."""
     state = optimiser.state_dict()

@@ -21,6 +21,7 @@ import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 from tqdm import tqdm
 
+from gdiv.flow.learned.network import SolverConfig
 from gdiv.flow.raft.checkpoints import (
     fingerprint,
     read_losses,
@@ -34,7 +35,7 @@ from gdiv.flow.training.checks import as_samples, hash_batch, valid_pixels
 from gdiv.flow.training.device import supports_bfloat16
 from gdiv.flow.training.losses import sequence_loss
 from gdiv.flow.training.muon import Muon
-from gdiv.flow.training.scores import Sample, score_network
+from gdiv.flow.training.scores import Network, Sample, score_network
 
 __all__ = ["Draw", "TrainConfig", "Training", "learning_rate", "train_network"]
 
@@ -208,7 +209,7 @@ class Training:
 
     def __init__(
         self,
-        network: Raft,
+        network: Network,
         draw: Draw,
         validation: Sequence[Sample],
         config: TrainConfig,
@@ -375,7 +376,7 @@ def _process_count() -> int:
     return dist.get_world_size() if dist.is_initialized() else 1
 
 
-def _run_identity(network: Raft, draw: Draw, config: TrainConfig) -> str:
+def _run_identity(network: Network, draw: Draw, config: TrainConfig) -> str:
     """Identity of a run: its settings, initial weights and samples, as JSON."""
     first = config.seed * SEED_STRIDE
     batch = draw(range(first, first + config.batch))
@@ -388,6 +389,6 @@ def _run_identity(network: Raft, draw: Draw, config: TrainConfig) -> str:
     return json.dumps(parts)
 
 
-def _settings(config: TrainConfig | RaftConfig, newer: str) -> dict[str, object]:
+def _settings(config: TrainConfig | RaftConfig | SolverConfig, newer: str) -> dict[str, object]:
     """Settings without a newer one that is off, so that checkpoints of earlier versions resume."""
     return {name: value for name, value in asdict(config).items() if name != newer or value}

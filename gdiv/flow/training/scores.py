@@ -6,10 +6,12 @@ from typing import TypeAlias
 import numpy as np
 import torch
 
+from gdiv.flow.learned.network import LearnedSolver
 from gdiv.flow.raft.network import Raft
 from gdiv.images.arrays import Flow, Image
 
 __all__ = [
+    "Network",
     "Sample",
     "predict_samples",
     "rms_differences",
@@ -20,13 +22,15 @@ __all__ = [
 
 #: Number of samples predicted at once, which takes two thirds of the time of one by one.
 BATCH = 6
+#: What can be trained and scored.
+Network: TypeAlias = Raft | LearnedSolver
 #: A pair ``(2 C, H, W)``, the bands of the reference and then of the secondary, NaN no data; and
 #: its flow ``(2, H, W)`` in pixels, NaN where unknown.
 Sample: TypeAlias = tuple[Image, Flow]
 
 
 @torch.no_grad()
-def predict_samples(network: Raft, samples: Sequence[Sample], device: str = "cpu") -> list[Flow]:
+def predict_samples(network: Network, samples: Sequence[Sample], device: str = "cpu") -> list[Flow]:
     """Predict the flow of each sample.
 
     Parameters
@@ -86,7 +90,7 @@ def score_flows(flows: Sequence[Flow], samples: Sequence[Sample]) -> float:
     return float(np.mean(errors)) if errors else float("nan")
 
 
-def score_network(network: Raft, samples: Sequence[Sample], device: str = "cpu") -> float:
+def score_network(network: Network, samples: Sequence[Sample], device: str = "cpu") -> float:
     """Mean end-point error of a network over samples.
 
     Parameters

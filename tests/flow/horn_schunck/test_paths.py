@@ -5,17 +5,17 @@ import subprocess
 import sys
 
 import numpy as np
+import pytest
 
 from gdiv.flow.horn_schunck import paths
 
 CODE = """
 import hashlib
 import numpy as np
-from gdiv.flow.horn_schunck.paths import choose_displacements, count_costs
+from gdiv.flow.horn_schunck.paths import cheapest_paths, count_costs
 
-costs = np.random.default_rng(0).random((30, 40, count_costs(16)), np.float32)
-found = choose_displacements(lambda *rows: costs[slice(*rows)], (30, 40), 16, (0.1, 0.6))
-displacement = np.stack(found)
+costs = np.random.default_rng(0).integers(0, 160, (30, 40, count_costs(16)), np.uint8)
+displacement = cheapest_paths(costs, 16, (0.1, 0.6))
 print(hashlib.sha256(displacement.tobytes()).hexdigest())
 """
 
@@ -30,16 +30,34 @@ def test_the_process_that_compiles_gets_the_same_bits_as_the_next(tmp_path):
     assert compiled == cached
 
 
-def test_the_result_does_not_depend_on_the_strips(monkeypatch):
-    size = paths.count_costs(2)
-    costs = np.random.default_rng(0).random((9, 7, size), np.float32)
+def plain_totals(costs, small, large):
+    """Costs (rows, columns, side, side) along four paths, in integers that cannot overflow."""
+    totals = np.zeros_like(costs)
+    for turns in range(4):
+        own, total, path = np.rot90(costs, turns), np.rot90(totals, turns), 0 * costs[0, 0]
+        for index, line in enumerate(own):
+            last = np.broadcast_to(path - path.min((-2, -1), keepdims=True), line.shape)
+            near = np.pad(last, ((0, 0), (1, 1), (1, 1)), constant_values=999)
+            sides = near[:, :-2, 1:-1], near[:, 2:, 1:-1], near[:, 1:-1, :-2], near[:, 1:-1, 2:]
+            path = line + np.minimum(np.minimum(last, np.min(sides, 0) + small), large)
+            total[index] += path
+    return totals
 
-    def choose(rows):
-        monkeypatch.setattr(paths, "STRIP_COSTS", rows * 7 * size)
-        return paths.choose_displacements(
-            lambda *strip: costs[slice(*strip)], (9, 7), 2, (0.1, 0.6)
-        )
 
-    whole = choose(9)
-    for rows in (1, 4):
-        np.testing.assert_array_equal(choose(rows), whole)
+def test_paths_of_bytes_equal_those_of_large_integers():
+    square = np.random.default_rng(0).integers(0, paths.MAX_COST + 1, (9, 7, 5, 5))
+    margins = ((0, 0), (0, 0), (1, 1), (0, paths.MARGIN))
+    costs = np.pad(square, margins, constant_values=paths.OUTSIDE).reshape(9, 7, -1)
+    u, v, cost = paths.cheapest_paths(costs.astype(np.uint8), 2, (0.1, 0.6))
+    totals = plain_totals(square, 12, 72).reshape(9, 7, -1)
+    np.testing.assert_allclose(4 * paths.UNIT * cost, totals.min(-1), rtol=1e-6)
+    row, column = np.divmod(totals.argmin(-1), 5)
+    assert np.mean((np.abs(u + 2 - column) <= 0.5) & (np.abs(v + 2 - row) <= 0.5)) > 0.95
+
+
+def test_costs_that_are_real_numbers_can_still_be_chosen_from():
+    costs = np.ones((4, 6, paths.count_costs(2)), np.float32)
+    costs[..., 2 * 8 + 3] = 0.2  # the second row of the square, and its fourth column
+    with pytest.warns(DeprecationWarning):
+        u, v = paths.choose_displacements(lambda *rows: costs[slice(*rows)], (4, 6), 2, (0.1, 0.6))
+    assert (u == 1).all() and (v == -1).all()

@@ -7,7 +7,7 @@ import gdiv
 from gdiv.flow.horn_schunck.warping import warp_back
 from gdiv.flow.matchers.calibration import FAILED
 from gdiv.flow.matchers.measurement import local_correlation
-from gdiv.images.contrast import local_contrast
+from gdiv.images.contrast import quick_contrast
 from gdiv.images.textures import fractal_texture
 from gdiv.velocity.selection import is_reliable
 
@@ -24,8 +24,8 @@ def test_motion_along_stripes_is_uncertain():
 def test_quality_is_the_local_correlation_even_where_the_match_has_failed():
     first, second = (fractal_texture(128, 1.3, seed) for seed in (1, 2))
     match = gdiv.match_images(first, second, "dis")
-    moved, inside = warp_back(local_contrast(second), match.u, match.v)
-    correlation, _ = local_correlation(local_contrast(first), moved, inside)
+    moved, inside = warp_back(quick_contrast(second), match.u, match.v)
+    correlation, _ = local_correlation(quick_contrast(first), moved, inside)
     inner = np.s_[40:-40, 40:-40]  # vectors that leave the image are NaN
     np.testing.assert_allclose(match.quality[inner], correlation[inner], atol=1e-3)
     assert (match.quality[match.match_error > FAILED] > 0.3).any()

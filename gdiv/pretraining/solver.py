@@ -1,0 +1,201 @@
+"""Train the learned solver on real ice: ``python -m gdiv.pretraining.solver SCENES``.
+
+SCENES has a folder of Sentinel-2 scenes for each Swiss glacier of `gdiv.pretraining.real_ice`. The
+first stage learns from exact motion: moved real textures, and the synthetic twins of two glaciers.
+Three further stages each continue it on the same budget, with one source in a third of each batch:
+
+- exact: more exact motion,
+- stack: real pairs, labelled by the solution of their stack,
+- photometric: the same pairs without labels, with the losses of UnFlow (Meister et al. 2018,
+  doi:10.1609/aaai.v32i1.12276): the warped images agree, and the backward flow undoes the forward.
+
+Each stage writes its networks to a folder of its name, and an interrupted one resumes.
+"""
+
+import argparse
+import shutil
+from collections.abc import Sequence
+from functools import cached_property
+from pathlib import Path
+
+import numpy as np
+import torch
+import torch.nn.functional as F
+from tqdm import tqdm
+
+from gdiv.flow.learned.network import LearnedSolver, enlarge
+from gdiv.flow.learned.solver import FILES, SHIPPED, Solution
+from gdiv.flow.training.checks import valid_pixels
+from gdiv.flow.training.loop import Draw, TrainConfig, Training
+from gdiv.flow.training.samples import Samples
+from gdiv.images.tensors import local_contrast, pixel_grid, sample
+from gdiv.pretraining import real_ice, twins
+from gdiv.pretraining.moved_ice import MovedIce
+
+__all__ = [
+    "SOURCES",
+    "Batches",
+    "choice_loss",
+    "label_loss",
+    "main",
+    "photometric_loss",
+    "train_stage",
+]
+
+BATCH = 6
+SOURCES = ("exact", "stack", "photometric")
+FIRST = TrainConfig(6000, BATCH, 2.5e-3, validate_every=500, bf16=False, muon=True)
+FURTHER = TrainConfig(500, BATCH, 3e-4, seed=1, validate_every=250, bf16=False, muon=True)
+#: Side and reach of most pairs, and of those of one step in `FAST_EVERY`; pixels.
+USUAL, FAST = (112, 20.0), (176, 64.0)
+FAST_EVERY = 10
+#: From this step on, one in `FAR_EVERY` has wide ice that only the coarse searches can follow.
+FAR_FROM, FAR_EVERY, FAR_SIDE = 3800, 5, 160
+#: Weight of the flow after the blend, the first solve, and each refinement.
+STEP_WEIGHTS = (0.1, 0.3, 0.2, 0.3, 1.0)
+#: Added to the mean error of a pair before its logarithm, pixels: the error that is good enough.
+GOOD_ENOUGH = 0.05
+#: Weights of stable ground, of stated errors, of the choice, and of the two losses without labels.
+GROUND, ERRORS, CHOICE, PHOTOMETRIC, CONSISTENCY = 0.25, 0.1, 0.5, 2.0, 0.4
+
+
+class Batches:
+    """Batches of each source; the last of a batch is a twin, and the first two may be real."""
+
+    def __init__(self, scenes: Path, folder: Path) -> None:
+        names = tqdm(real_ice.GLACIERS, "real glaciers", unit="glacier")
+        self._glaciers = [
+            real_ice.open_real_ice(scenes / name, folder / "stacks") for name in names
+        ]
+        self.moved = MovedIce(self._glaciers)
+        self._twins = [self._windows(*twins.twin_pairs(folder / "twin", n)) for n in twins.GLACIERS]
+
+    @staticmethod
+    def _windows(images: np.ndarray, pairs: list[tuple[int, int]], *rest: np.ndarray) -> Samples:
+        flows, ice = rest
+        return Samples(
+            images, pairs, flows, twins.list_windows(ice, len(pairs), USUAL[0]), USUAL[0]
+        )
+
+    @cached_property
+    def real(self) -> list[Samples]:
+        """Cut windows from the labelled pairs of each glacier that has any."""
+        parts = [self._windows(*real_ice.label_pairs(g), g.reliable) for g in self._glaciers]
+        return [part for part in parts if len(part)]
+
+    def draw(self, source: str) -> Draw:
+        """The batches of a source."""
+
+        def draw(numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
+            step = numbers[0] // BATCH
+            if step % FAST_EVERY == FAST_EVERY - 1:
+                pairs, flows = self.moved.draw(numbers, *FAST)
+                return pairs, flows
+            if step >= FAR_FROM and step % FAR_EVERY == 2:
+                pairs, flows = self.moved.draw(numbers, FAR_SIDE, FAST[1], far=True)
+                return pairs, flows
+            parts = []
+            if source != "exact":
+                sizes = np.array([len(each) for each in self.real]) ** 0.5
+                glacier = np.random.default_rng(step).choice(len(sizes), p=sizes / sizes.sum())
+                pairs, flows = self.real[glacier].draw(numbers[:2])
+                if source == "photometric":
+                    pairs, flows = torch.stack([pairs[0], pairs[0].flip(0)]), flows * torch.nan
+                parts.append((pairs, flows))
+            moved = self.moved.draw(numbers[2 * len(parts) : -1], *USUAL)
+            parts += [(moved[0], moved[1]), self._twins[step % len(self._twins)].draw([step // 2])]
+            pairs, flows = (torch.cat(each) for each in zip(*parts, strict=True))
+            return pairs, flows
+
+        return draw
+
+
+def label_loss(solution: Solution, truth: torch.Tensor, valid: torch.Tensor) -> torch.Tensor:
+    """Logarithm of each pair's mean error, so that easy pairs count as much as hopeless ones.
+
+    The stated errors learn from their likelihood under a Laplace distribution.
+    """
+    truth = truth.nan_to_num()
+    is_ice = torch.cat(torch.gradient(truth, dim=(2, 3)), 1).abs().sum(1) > 2e-4
+    weight = valid * torch.where(is_ice, 1, GROUND)
+    weight = weight / weight.sum((1, 2), keepdim=True).clamp(min=1)
+    on_cells = F.avg_pool2d(truth, 2), 4 * F.avg_pool2d(weight, 2)
+    last, stated = enlarge(solution.flows[-1]), enlarge(solution.errors)
+    misfit = (last.detach() - truth).abs() / stated + stated.log()
+    loss = ERRORS * (weight * misfit.sum(1)).sum()
+    for flow, factor in zip([*solution.flows[:-1], last], STEP_WEIGHTS, strict=True):
+        target, weights = (truth, weight) if flow is last else on_cells
+        error = (weights * ((flow - target).square().sum(1) + 1e-5).sqrt()).sum((1, 2))
+        loss = loss + factor * (error + GOOD_ENOUGH).log().sum()
+    return loss / len(truth)
+
+
+def choice_loss(solution: Solution, truth: torch.Tensor) -> torch.Tensor:
+    """Cross-entropy of choosing a proposal near the truth, in the cells that have one.
+
+    The error of the blend gives no gradient to a proposal whose share is nearly zero.
+    """
+    target = F.avg_pool2d(truth, 2)[:, None]
+    is_near = (solution.proposals - target).norm(dim=2) < 1 + 0.1 * target.norm(dim=2)
+    return -(solution.shares * is_near).sum(1)[is_near.any(1)].log().mean()
+
+
+def photometric_loss(pairs: torch.Tensor, flows: torch.Tensor) -> torch.Tensor:
+    """Difference of local contrast after the warp, and forward-backward error, of a pair.
+
+    The second of the two pairs is the first in reverse order.
+    """
+    first, second = (local_contrast(each, (3.0,)) for each in pairs.chunk(2, dim=1))
+    points = pixel_grid(*flows.shape[-2:]) + flows
+    seen = pairs[:, :1].isfinite() & (
+        sample(pairs[:, 1:].isfinite().float(), points, "zeros") > 0.9
+    )
+    difference = ((sample(second, points, "border") - first).square() + 0.01).sqrt()
+    back = sample(flows.flip(0), points, "border")
+    residual = ((flows + back).square().sum(1, keepdim=True) + 0.01).sqrt()
+    losses = PHOTOMETRIC * difference + CONSISTENCY * residual
+    return (seen * losses).sum() / seen.sum().clamp(min=1)
+
+
+def train_stage(
+    network: LearnedSolver, batches: Batches, source: str, config: TrainConfig, folder: Path
+) -> None:
+    """Train a network in place, or resume, and export it to a folder."""
+    pairs, flows = batches.moved.draw(range(10**12, 10**12 + 48), *USUAL)
+    validation = list(zip(pairs.numpy(), flows.numpy(), strict=True))
+    checkpoint = folder / "checkpoint.safetensors"
+    draw = batches.draw(source)
+    training = Training(network, draw, validation, config, checkpoint, title=folder.name)
+    for pair, truth in training:
+        solution = network.solve(*pair.chunk(2, dim=1))
+        loss = label_loss(solution, truth, valid_pixels(pair, truth))
+        if pair.shape[-1] == FAR_SIDE:
+            loss = loss + CHOICE * choice_loss(solution, truth)
+        if source == "photometric" and truth[:2].isnan().all():
+            loss = loss + 2 / BATCH * photometric_loss(pair[:2], enlarge(solution.flows[-1][:2]))
+        training.update(loss)
+    network.export(folder)
+
+
+def main() -> None:
+    """Run the command line."""
+    formatter = argparse.RawDescriptionHelpFormatter
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=formatter)
+    parser.add_argument("scenes", type=Path, help="folder with a folder for each glacier")
+    parser.add_argument("--folder", type=Path, default=Path("runs/solver"), help="of the results")
+    parser.add_argument("--sources", nargs="*", choices=SOURCES, default=SOURCES)
+    parser.add_argument("--ship", choices=SOURCES, help="replace gdiv's networks with this stage's")
+    arguments = parser.parse_args()
+    batches = Batches(arguments.scenes, arguments.folder)
+    for source in arguments.sources or [None]:
+        torch.manual_seed(0)
+        network = LearnedSolver()
+        train_stage(network, batches, "exact", FIRST, arguments.folder / "first")
+        if source:
+            train_stage(network, batches, source, FURTHER, arguments.folder / source)
+    for name in FILES if arguments.ship else ():
+        shutil.copyfile(arguments.folder / arguments.ship / name, SHIPPED / name)
+
+
+if __name__ == "__main__":
+    main()
