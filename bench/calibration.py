@@ -214,7 +214,8 @@ def fit(samples: Sequence[Sample], kind: str) -> Calibration:
     first = (np.log(scale), a, b, np.log(least))
     found = optimize.minimize(loss, first, method="Nelder-Mead", options={"maxiter": 600}).x
     b = found[2] if kind == WITH_SECOND else 0.0
-    values = (np.exp(found[0]), found[1], b, np.exp(found[3]))
+    a = found[1] if log_image.any() else 0.0  # a matcher that knows its errors has no other
+    values = (np.exp(found[0]), a, b, np.exp(found[3]))
     return Calibration(*(round(float(value), 4) for value in values))
 
 

@@ -57,7 +57,7 @@ KERNELS = {
     "_compare_cells": ("comparison of proposals", 0, 4 * 16),
     "_warp": ("warps", 0, 24 * solver.REFINEMENTS),
     "_add_products": ("normal equations", 0, 75 * solver.REFINEMENTS),
-    "_relax": ("solves", 28 * JACOBI, 52 * JACOBI),
+    "_relax": ("solves", 28 * JACOBI, 0),  # they run in the cache
     "GaussianBlur": ("blurs", 0, 0),
 }
 
@@ -193,7 +193,7 @@ def score_sources(arguments: argparse.Namespace) -> dict[str, Any]:
     }
 
 
-def measure_first_pair(arguments: argparse.Namespace) -> dict[str, float]:
+def measure_first_pair(_: argparse.Namespace) -> dict[str, float]:
     """Processor seconds of ``gdiv pair`` on the sample, with no compiled kernel and then again."""
     seconds = {}
     with tempfile.TemporaryDirectory() as folder:
@@ -203,7 +203,7 @@ def measure_first_pair(arguments: argparse.Namespace) -> dict[str, float]:
         images = sorted(Path(folder, "sample").glob("*.tif"))
         for name in ("first", "second"):
             before = sum(os.times()[2:4])
-            options = ["--outline", "sample/outline.geojson", "-o", name]
+            options = ["--outline", "sample/glacier.gpkg", "-o", name]
             run([sys.executable, "-m", "gdiv", "pair", *images[:2], *options], env=environment)
             seconds[name] = sum(os.times()[2:4]) - before
     return seconds

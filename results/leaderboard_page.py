@@ -23,11 +23,16 @@ RANKS = (
     "matcher of the rank above (95 % interval of the ratio above 1)."
 )
 #: Number of settings tried during the design of gdiv's matchers on the dev split and similar pairs.
-DESIGNED = {"horn-schunck, default settings": "about 500", "RAFT hybrid": "hundreds"}
+DESIGNED = {
+    "horn-schunck, default settings": "about 500",
+    "RAFT hybrid": "hundreds",
+    "Learned solver": "3",
+}
 DESIGN = (
     "The default settings of gdiv's own matchers were designed there too, with about 500 settings "
-    "of Horn-Schunck and hundreds of RAFT hybrid, against nine of autoRIFT. The test split was "
-    "scored twelve times during that design, and its real pairs once more."
+    "of Horn-Schunck, hundreds of RAFT hybrid and three trainings of the learned solver, against "
+    "nine settings of autoRIFT. The test split was scored fifteen times, once with the learned "
+    "solver; for autoRIFT, it changed no setting."
 )
 #: Names of the real sites by their folder.
 SITES = {
@@ -146,7 +151,7 @@ def leaderboard_page(results: Mapping[str, Any]) -> str:
         "",
         leaderboard_table(results),
         "",
-        "![Relative error of every matcher with its interval](published/leaderboard.png)",
+        "![Relative error of every matcher against its time](published/leaderboard.png)",
         "",
         "`gdiv bench --matchers package.module:function --split test --cases drawn,twin` scores "
         "your own matcher. Compare the result with the tables *drawn* and *twin*; the other "
@@ -161,7 +166,10 @@ def leaderboard_page(results: Mapping[str, Any]) -> str:
         "95 % intervals are from resampled cases and blocks of 64 px. The settings of *tuned* rows "
         "were chosen on the dev split; the other rows were not tuned, or tuning kept their default "
         "settings. An asterisk marks matchers that were trained on "
-        "some of these cases. Times are for one thread, with the matchers interleaved; times on "
+        "some of these cases. Times are for one thread, with the matchers interleaved. Those of "
+        "the learned solver, RAFT hybrid and the default Horn-Schunck are from another run, "
+        "scaled by DIS in both; they rank against other rows only where intervals do not overlap. "
+        "Times on "
         "other pages were measured on other days. `python bench/leaderboard.py` measures all of "
         "this, and `python results/render.py` writes the page. The recipes of the test split have "
         f"the SHA-256 `{test['hash'][:16]}`.",

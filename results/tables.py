@@ -50,8 +50,8 @@ def front_answer(claims: Claims, benchmark: Mapping[str, Any]) -> str:
         if row["matcher"] == "RAFT hybrid" and row["group"] == "ice"
     )
     return (
-        f"**The synthetic Mer de Glace flows at a median speed of {speed:.0f} m/yr. The most "
-        f"accurate matcher has an RMSE of {one_pair} m/yr with one image pair, and of {error} m/yr "
+        f"**The synthetic Mer de Glace flows at a median speed of {speed:.0f} m/yr. RAFT "
+        f"hybrid has an RMSE of {one_pair} m/yr with one image pair, and of {error} m/yr "
         f"with {count} pairs. In the benchmark, the same matcher underestimates the fast motion of "
         f"ice narrower than 16 pixels by {-100 * narrow:.0f} %. Pairs fail on real ice, but the "
         f"stack of all scenes does not. {stack_finding()}**"
@@ -86,8 +86,8 @@ def summary_table(claims: Claims, benchmark: Mapping[str, Any]) -> str:
         rows.append((label, *cells))
     relative = {label_row(row["matcher"]): row["relative"]["ice"] for row in best_rows(benchmark)}
     conclusion = (
-        f"On {benchmark['test']['cases']['ice']} other synthetic pairs, RAFT hybrid has "
-        f"{format_interval(relative['RAFT hybrid'])} times the error of DIS. The matcher behind "
+        f"On {benchmark['test']['cases']['ice']} other synthetic pairs, the learned solver has "
+        f"{format_interval(relative['Learned solver'])} times the error of DIS. The matcher behind "
         "the global ITS_LIVE velocity maps, autoRIFT, has "
         f"{format_interval(relative['autoRIFT'])} times the error of DIS "
         "([leaderboard](results/leaderboard.md)). The comparison favours gdiv: hundreds of "

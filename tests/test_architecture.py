@@ -154,15 +154,16 @@ def test_the_limitations_quote_the_published_benchmark():
     rows = [row for row in published["test"]["rows"] if row["group"] == "ice"]
     classes = {row["matcher"]: row["classes"] for row in rows}
     for name in WIDTH_CLASSES:
-        value, low, high = (-100 * end for end in classes["RAFT hybrid"][name]["bias"])
+        value, low, high = (-100 * end for end in classes["Learned solver"][name]["bias"])
         assert re.search(rf"{value:.0f} % \((95 % interval )?{high:z.0f} to {low:.0f}\)", text)
     slow = DISPLACEMENT_CLASSES[0]
-    for matcher in ("RAFT hybrid", "horn-schunck, default settings"):
+    for matcher in ("Learned solver", "horn-schunck, default settings"):
         value, low, high = classes[matcher][slow]["error"]
         assert f"{value:.2f} px ({low:.2f} to {high:.2f})" in text
-    value, low, high = classes["RAFT hybrid"]["ice"]["coverage"]
-    coverage = f"{value:.2f} ({low:.2f} to {high:.2f})"
-    assert coverage in text
+    for matcher in ("Learned solver", "RAFT hybrid"):
+        value, low, high = classes[matcher]["ice"]["coverage"]
+        coverage = f"{value:.2f} ({low:.2f} to {high:.2f})"
+        assert coverage in text
     weights = ROOT / "gdiv" / "flow" / "raft" / "weights"
     assert coverage in (weights / "README.md").read_text(encoding="utf-8")
     assert f"{classes['zero'][slow]['error'][0]:.2f} px for zero motion" in text

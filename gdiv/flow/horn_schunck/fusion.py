@@ -13,6 +13,7 @@ proposals, Lempitsky et al. 2008, doi:10.1109/CVPR.2008.4587751).
 
 from collections.abc import Sequence
 
+import cv2
 import numpy as np
 
 from gdiv.flow.horn_schunck.levels import Level
@@ -65,15 +66,22 @@ def fuse(
         for right in (-1, 0, 1):
             _add_paths(costs, u, v, totals, upwards, right)
     # Paths along rows are paths along columns of the transposed images.
-    costs, u_across, v_across = (
-        np.ascontiguousarray(field.transpose(0, 2, 1)) for field in (costs, u, v)
-    )
+    costs, u_across, v_across = map(_transpose, (costs, u, v))
     across = np.zeros_like(costs)
     for upwards in (False, True):
         _add_paths(costs, u_across, v_across, across, upwards, 0)
-    totals += across.transpose(0, 2, 1)
+    totals += _transpose(across)
     chosen = totals.argmin(0)[None]
     return np.take_along_axis(u, chosen, 0)[0], np.take_along_axis(v, chosen, 0)[0]
+
+
+def _transpose(layers: FloatArray) -> FloatArray:
+    """Exchange the rows and columns of each layer; OpenCV is several times faster than NumPy."""
+    count, height, width = layers.shape
+    transposed = np.empty((count, width, height), np.float32)
+    for layer, target in zip(layers, transposed, strict=True):
+        cv2.transpose(layer, target)
+    return transposed
 
 
 def _cost(

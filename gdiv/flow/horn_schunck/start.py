@@ -9,11 +9,13 @@ proposals are
 - zero motion, correct outside the ice.
 
 `gdiv.flow.horn_schunck.fusion` chooses between them. Dense inverse search begins at the choice, and
-its patches follow fast, deforming ice. A second fusion chooses between the two.
+its patches follow fast, deforming ice. A second fusion chooses between the two. A thorough
+start has a further inverse search among the proposals, and two that begin at the choice.
 """
 
 import math
 from collections.abc import Iterator, Sequence
+from typing import Any
 
 import numpy as np
 
@@ -36,8 +38,8 @@ SEARCHED_LEVELS = 3
 RADIUS = 16
 #: Side of the patches of dense inverse search in pixels.
 PATCH_SIDE = 8
-#: Smallest side of an image in pixels that is searched: two patches.
-MIN_PATCHED = 2 * PATCH_SIDE
+#: Sides in a thorough search: small ones for narrow ice, large ones for weak texture.
+THOROUGH_SIDES = (5, 12)
 #: Neighbourhood of the local contrast for dense inverse search, in pixels.
 PATCH_SIGMA = 5.0
 #: Side of the median filter that removes single wrong vectors, in pixels.
@@ -54,6 +56,7 @@ def find_start(
     levels: Sequence[tuple[Level, Level]],
     flow: tuple[FloatArray, FloatArray],
     reach: float,
+    thorough: bool = False,
 ) -> tuple[FloatArray, FloatArray]:
     """Find the displacement from which the finest level is solved.
 
@@ -70,6 +73,8 @@ def find_start(
         Flow of the pyramid at full resolution, each float32 ``(H, W)``, in pixels.
     reach : float
         Longest displacement of the search, in pixels.
+    thorough : bool
+        See `gdiv.flow.horn_schunck.settings.Settings`.
 
     Returns
     -------
@@ -82,7 +87,14 @@ def find_start(
         np.where(level.valid > 0, level_contrast(level, PATCH_SIGMA, floor).image, np.nan)
         for level, floor in zip(brightness, floors, strict=True)
     ]
-    proposals = [flow, (zero, zero)]
+
+    def follow_patches(side: int, start: tuple[FloatArray, FloatArray] | None) -> list[Any]:
+        """Dense inverse search; nothing in images narrower than two patches."""
+        if min(zero.shape) < 2 * side:
+            return []
+        return [search_patches(contrasts[0], contrasts[1], start, (side, side // 2))]
+
+    proposals = [flow, (zero, zero), *(follow_patches(PATCH_SIDE, None) if thorough else [])]
     for number, level in enumerate(levels):
         pixel = 2**number
         if number > 0 and reach <= RADIUS * pixel / 2:
@@ -92,10 +104,8 @@ def find_start(
         u, v = (repeat_nodes(pixel * part, STEP * pixel, zero.shape) for part in nodes)
         proposals.append((u, v))
     chosen = fuse(*full, proposals)
-    u, v = chosen
-    if min(zero.shape) >= MIN_PATCHED:
-        patch = (PATCH_SIDE, PATCH_SIDE // 2)
-        u, v = fuse(*full, [chosen, search_patches(contrasts[0], contrasts[1], chosen, patch)])
+    sides = THOROUGH_SIDES if thorough else (PATCH_SIDE,)
+    u, v = fuse(*full, [chosen, *(each for side in sides for each in follow_patches(side, chosen))])
     return median_filter(u, MEDIAN), median_filter(v, MEDIAN)
 
 
@@ -157,7 +167,12 @@ def search_start(
         compared.insert(0, (masked_first, second))
         if number == 0:
             u, v = find_start(
-                pyramid[0][:2], floors, compared[:SEARCHED_LEVELS], (u, v), settings.reach
+                pyramid[0][:2],
+                floors,
+                compared[:SEARCHED_LEVELS],
+                (u, v),
+                settings.reach,
+                settings.thorough,
             )
         else:
             workspace = RobustWorkspace(first, second, level_mask, settings.stencil)

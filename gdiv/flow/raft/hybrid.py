@@ -18,7 +18,7 @@ import math
 import numpy as np
 
 from gdiv.flow.horn_schunck.finest import FinestLevel
-from gdiv.flow.horn_schunck.solver import solve_horn_schunck
+from gdiv.flow.horn_schunck.solver import Settings, solve_horn_schunck
 from gdiv.flow.horn_schunck.warping import remove_motion
 from gdiv.flow.raft.growth import extend_fast_ice, smooth_flow
 from gdiv.flow.raft.network import Raft, predict_flow
@@ -115,7 +115,7 @@ def find_start(network: Raft, reference: Image, secondary: Image) -> Flow:
 
 def _choose_start(level: FinestLevel, network: Raft, reference: Image, secondary: Image) -> Flow:
     """The better of the two proposals, smoothed."""
-    solved = np.stack(solve_horn_schunck(reference, secondary))
+    solved = np.stack(solve_horn_schunck(reference, secondary, Settings(thorough=True)))
     predicted = predict_flow(network, reference, secondary)[:2]
     chosen = level.choose([solved, predicted], (HORN_SCHUNCK_HANDICAP, 0))
     return smooth_flow(chosen, START_SIGMA)
