@@ -6,6 +6,7 @@ from typing import Any
 from published_values import MISSING, format_interval, format_table
 
 from gdiv.flow.matchers.registry import matcher_label
+from gdiv.wording import counted
 
 __all__ = ["solver_blocks"]
 
@@ -19,7 +20,7 @@ SOURCES = {
 def _times(times: Mapping[str, Any]) -> list[str]:
     """Time of each matcher relative to that of DIS, now and in the earlier checkout."""
     heads = ["matcher"]
-    heads += [f"{row['side']} px, {row['threads']} of 2 threads" for row in times["now"]]
+    heads += [f"{row['side']} px, {counted(row['threads'], 'thread')}" for row in times["now"]]
     cells = []
     for when, name in (
         ("now", "learned-solver"),
