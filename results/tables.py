@@ -277,7 +277,7 @@ def glacier_table(glaciers: Mapping[str, Claims]) -> str:
         "`smoke`: a small scene and few pairs. Each matcher is scored only where it has a "
         "velocity, so one that leaves gaps, such as Correlation, is scored on easier ice. Coverage "
         "is the fraction of the true errors of RAFT hybrid within one stated sigma (0.68 if well "
-        "calibrated)."
+        "calibrated). Except on the Mer de Glace, Horn-Schunck had its thorough start."
     )
     names = [matcher_label(name) for name in GLACIER_MATCHERS]
     speed_head = "median speed by RAFT hybrid"

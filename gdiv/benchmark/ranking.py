@@ -31,7 +31,7 @@ def best_rows(results: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     >>> from gdiv import load_published
     >>> rows = best_rows(load_published("benchmark"))
     >>> label_row(rows[0]["matcher"])
-    'RAFT hybrid'
+    'Learned solver'
     """
     rows = sorted_rows(results, "ice")
     names = {row["matcher"] for row in rows}

@@ -119,11 +119,10 @@ def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
 
 def _describe_chain(values: dict[str, float]) -> Iterator[str]:
     """Sentence on the network of the paper's method."""
-    subject = "The network of the paper's method"
     if rmse := values.get("mosaic.paper-raft.rmse"):
-        yield f"{subject} has an RMSE of {rmse:.1f} m/yr."
+        yield f"RMSE of the paper's RAFT: {rmse:.1f} m/yr."
     elif misfit := values.get("mosaic.paper-raft.stakes"):
-        yield f"{subject} differs from the stakes by {misfit:.1f} m/yr."
+        yield f"The paper's RAFT differs from the stakes by {misfit:.1f} m/yr."
 
 
 def _describe_stack(values: dict[str, float]) -> Iterator[str]:
@@ -132,11 +131,11 @@ def _describe_stack(values: dict[str, float]) -> Iterator[str]:
         return
     score = "is solved too"
     if rmse := values.get("stack.rmse"):
-        score = f"has an RMSE of {rmse:.1f} m/yr"
+        score = f"has RMSE {rmse:.1f} m/yr"
     elif misfit := values.get("stack.stakes"):
         score = f"differs from the stakes by {misfit:.1f} m/yr"
     advice = "; prefer products/stack" if values["stack.better"] else ""
-    yield f"The stack of all scenes {score}{advice}."
+    yield f"The stack {score}{advice}."
 
 
 def _format_scores(

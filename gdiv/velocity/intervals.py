@@ -131,7 +131,7 @@ def _resampled_scores(
     order = np.argsort(ratio)[: np.isfinite(ratio).sum()]
     ranked, own_block = ratio[order], block[order]
 
-    def median(count: npt.NDArray[np.int32]) -> float:
+    def median_ratio(count: npt.NDArray[np.int32]) -> float:
         below = np.cumsum(count[own_block])
         if not below.size or not below[-1]:
             return np.nan
@@ -139,5 +139,5 @@ def _resampled_scores(
         return float(ranked[middle].mean())
 
     return np.column_stack(
-        [np.sqrt(mean(square)), [median(each) for each in counts], mean(covered)]
+        [np.sqrt(mean(square)), [median_ratio(each) for each in counts], mean(covered)]
     )

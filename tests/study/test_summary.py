@@ -37,5 +37,5 @@ def test_a_run_without_claims_has_no_summary():
 def test_the_method_of_the_paper_has_a_sentence_instead_of_rows():
     claims = gdiv.load_published() | {"mosaic.paper-raft.rmse": {"value": 6.64}}
     text = summarise_run(claims)
-    assert "paper's method has an RMSE of 6.6 m/yr." in text and text.count("paper") == 1
+    assert "RMSE of the paper's RAFT: 6.6 m/yr." in text and text.count("paper") == 1
     assert "from the stakes by 7.7" in summarise_run({"mosaic.paper-raft.stakes": {"value": 7.69}})
