@@ -20,12 +20,12 @@ from scenes import describe_collection, write_outline, write_real_scenes, write_
 from servers import Archive, Traffic, run_servers
 
 from gdiv import load_catalog, open_study
-from gdiv.errors import FixableError
-from gdiv.files import read_record, write_json
+from gdiv.base.errors import FixableError
+from gdiv.base.files import read_record, write_json
 from gdiv.study.claims import read_claims
-from gdiv.study.dry_run import plan_run
-from gdiv.study.execution import environment
-from gdiv.study.paper import CHAIN
+from gdiv.study.published import CHAIN
+from gdiv.study.runner.plan import plan_run
+from gdiv.study.stored.cluster import environment
 from gdiv.study.study import Study
 
 ROOT = Path(__file__).resolve().parent.parent

@@ -13,7 +13,7 @@ from pathlib import Path
 from signal import SIGINT
 from typing import Any, NamedTuple
 
-from gdiv.errors import FixableError
+from gdiv.base.errors import FixableError
 
 __all__ = ["Archive", "ServerError", "Traffic", "run_servers"]
 

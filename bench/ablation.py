@@ -19,8 +19,8 @@ from networks import ROOT, TorchvisionRaft, time_call
 from tqdm import tqdm
 from twin_pairs import read_twin_pairs
 
-from gdiv.benchmark.cases import Pair
-from gdiv.files import read_record, write_json
+from gdiv.base.files import read_record, write_json
+from gdiv.base.installation import code_hash
 from gdiv.flow.raft.checkpoints import load_weights
 from gdiv.flow.raft.network import PRESETS, Raft, predict_flow
 from gdiv.flow.training.loop import TrainConfig, train_network
@@ -30,7 +30,7 @@ from gdiv.images.statistics import along_flow_ratio
 from gdiv.images.tensors import local_contrast
 from gdiv.pretraining.sources import held_out
 from gdiv.pretraining.stages import CLEAN_SEED, HARD_SEED, STAGES
-from gdiv.study.provenance import code_hash
+from gdiv.validation.benchmark.cases import Pair
 
 __all__ = ["GDIV", "VARIANTS", "main", "score_stages", "score_variant"]
 

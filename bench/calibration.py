@@ -1,6 +1,6 @@
 """Calibrate the stated errors of every matcher on the dev split, and score them on the test split.
 
-`python bench/calibration.py` fits the scale and powers of `gdiv.flow.matchers.calibration` to the
+`python bench/calibration.py` fits the scale and powers of `gdiv.flow.calibration` to the
 dev split and further cases of its kinds with other seeds, and writes them beside that module. The
 stated errors are then evaluated on the test split and written to
 `results/published/bench-errors.json`, from which `python results/render.py` makes a page. This
@@ -26,11 +26,8 @@ from scipy import optimize, stats
 from threads import set_threads
 from tqdm import tqdm
 
-from gdiv.benchmark.cases import Case, Split
-from gdiv.benchmark.scores import CLASSES, pixel_classes, sparsification_area
-from gdiv.benchmark.suite import list_cases, load_case
-from gdiv.files import read_record, write_json
-from gdiv.flow.matchers.calibration import (
+from gdiv.base.files import read_record, write_json
+from gdiv.flow.calibration import (
     ANY,
     CALIBRATIONS,
     FAILED,
@@ -42,8 +39,11 @@ from gdiv.flow.matchers.calibration import (
     local_rms,
     second_predictor,
 )
-from gdiv.flow.matchers.measurement import measure_displacement
-from gdiv.flow.matchers.registry import get_matcher
+from gdiv.flow.matching import measure_displacement
+from gdiv.flow.registry import get_matcher
+from gdiv.validation.benchmark.cases import Case, Split
+from gdiv.validation.benchmark.scores import CLASSES, pixel_classes, sparsification_area
+from gdiv.validation.benchmark.suite import list_cases, load_case
 
 __all__ = ["Sample", "collect", "fit", "list_all", "main", "score"]
 
@@ -88,7 +88,7 @@ class Sample:
     residual : ndarray, shape (N,)
         Forward-backward error in pixels.
     classes : ndarray of bool, shape (classes, N)
-        Pixels of each of `gdiv.benchmark.scores.CLASSES`.
+        Pixels of each of `gdiv.validation.benchmark.scores.CLASSES`.
     """
 
     case: str

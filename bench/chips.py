@@ -12,8 +12,8 @@ from openpiv import pyprocess
 from scipy import ndimage
 from skimage.registration import phase_cross_correlation
 
-from gdiv.flow.horn_schunck.median import median_filter
 from gdiv.images.arrays import Flow, Image
+from gdiv.images.median import median_filter
 
 __all__ = ["AUTORIFT", "autorift", "openpiv_windows", "phase_windows"]
 

@@ -22,30 +22,28 @@ import torch
 from threads import set_threads
 from tqdm import tqdm
 
-from gdiv.benchmark.evaluation import Contestant, evaluate
-from gdiv.benchmark.results import UNIT, summarise_benchmark
-from gdiv.benchmark.running import TRAINED_ON, contestant
-from gdiv.benchmark.suite import list_cases
-from gdiv.files import write_json
-from gdiv.flow.horn_schunck.finest import FinestLevel
-from gdiv.flow.horn_schunck.warping import warp_back
-from gdiv.flow.matchers.errors import estimate_errors
-from gdiv.flow.matchers.measurement import local_correlation
+from gdiv.base.files import write_json
+from gdiv.base.installation import code_hash
+from gdiv.flow.calibration import estimate_errors
+from gdiv.flow.horn_schunck.start import FinestLevel
 from gdiv.flow.matchers.raft import shipped_network
-from gdiv.flow.matchers.registry import get_matcher
+from gdiv.flow.matching import local_correlation
 from gdiv.flow.raft.checkpoints import transfer
-from gdiv.flow.raft.config import PRESETS
-from gdiv.flow.raft.costs import CostVolume
 from gdiv.flow.raft.hybrid import START_SIGMA, complete_start, predict_hybrid, refine_start
-from gdiv.flow.raft.network import Raft, predict_flow
+from gdiv.flow.raft.network import PRESETS, CostVolume, Raft, predict_flow
+from gdiv.flow.registry import get_matcher
 from gdiv.flow.training.loop import TrainConfig, train_network
-from gdiv.flow.training.prewarped import draw_prewarped
 from gdiv.flow.training.renderer import PairRenderer, fractal_textures
+from gdiv.flow.training.samples import draw_prewarped
 from gdiv.images.arrays import Flow, Image
 from gdiv.images.contrast import local_contrast
 from gdiv.images.sampling import compose_flows
+from gdiv.images.warping import warp_back
 from gdiv.pretraining.sources import CROP, REST_REACH, find_shipped_start
-from gdiv.study.provenance import code_hash
+from gdiv.validation.benchmark.evaluation import Contestant, evaluate
+from gdiv.validation.benchmark.results import UNIT, summarise_benchmark
+from gdiv.validation.benchmark.running import TRAINED_ON, contestant
+from gdiv.validation.benchmark.suite import list_cases
 
 __all__ = ["DESIGNS", "VARIANTS", "main", "train_variant"]
 

@@ -25,11 +25,11 @@ from skimage.registration import optical_flow_tvl1
 from threads import set_threads
 
 import gdiv
-from gdiv.flow.horn_schunck.median import median_filter
 from gdiv.flow.horn_schunck.settings import QUADRATIC
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.inverse_search import to_bytes
 from gdiv.images.contrast import local_contrast
+from gdiv.images.median import median_filter
 from gdiv.images.textures import fractal_texture
 
 __all__ = ["find_slower", "main", "measure_ratios"]

@@ -17,7 +17,7 @@ import rasterio.features
 import shapely
 from whole_tile import KIBIBYTES_PER_GIGABYTE, PERIOD, UTM
 
-from gdiv.files import read_record, write_json
+from gdiv.base.files import read_record, write_json
 from gdiv.images.textures import fractal_texture
 
 __all__ = ["main", "measure", "write_scenes"]

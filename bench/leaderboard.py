@@ -25,16 +25,15 @@ from peers import PEERS, PeerSettings
 from threads import set_threads
 from tuning import tune_peer
 
-from gdiv.benchmark.evaluation import Contestant, evaluate, evaluate_real
-from gdiv.benchmark.ranking import TUNED
-from gdiv.benchmark.real_scenes import SITES
-from gdiv.benchmark.results import UNIT, summarise_benchmark
-from gdiv.benchmark.running import TRAINED_ON, contestant
-from gdiv.benchmark.scenes import MissingSceneError
-from gdiv.benchmark.suite import list_cases, load_case
-from gdiv.files import read_record, write_json
+from gdiv.base.files import read_record, write_json
 from gdiv.flow.learned.network import LearnedSolver
 from gdiv.flow.matchers.raft import shipped_network
+from gdiv.validation.benchmark.evaluation import Contestant, evaluate, evaluate_real
+from gdiv.validation.benchmark.real_scenes import SITES
+from gdiv.validation.benchmark.results import TUNED, UNIT, summarise_benchmark
+from gdiv.validation.benchmark.running import TRAINED_ON, contestant
+from gdiv.validation.benchmark.suite import list_cases, load_case
+from gdiv.validation.benchmark.textures import MissingSceneError
 
 __all__ = ["code_hash", "main", "merge_rows", "peer_contestant", "tune_on_dev"]
 

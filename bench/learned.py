@@ -28,11 +28,11 @@ from speed import make_pair
 from threadpoolctl import threadpool_limits
 
 import gdiv
-from gdiv.benchmark.suite import list_cases, load_case
-from gdiv.files import read_record, write_json
+from gdiv.base.files import read_record, write_json
 from gdiv.flow.learned import evidence, solver
 from gdiv.pretraining.real_ice import RealIce, label_pairs, open_real_ice
 from gdiv.pretraining.solver import SOURCES
+from gdiv.validation.benchmark.suite import list_cases, load_case
 
 __all__ = ["PARTS", "main", "score_shift"]
 

@@ -18,10 +18,10 @@ import torch
 from torch import library
 from tqdm import tqdm
 
-from gdiv.files import write_json
+from gdiv.base.files import write_json
 from gdiv.flow.raft.network import PRESETS, Raft
 from gdiv.flow.training.device import choose_device, device_name, supports_bfloat16, synchronise
-from gdiv.flow.training.losses import sequence_loss
+from gdiv.flow.training.loop import sequence_loss
 
 __all__ = ["NETWORKS", "ROOT", "TorchvisionRaft", "main", "time_call"]
 

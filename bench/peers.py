@@ -21,12 +21,13 @@ from scipy.interpolate import RegularGridInterpolator
 from skimage.registration import optical_flow_ilk, optical_flow_tvl1
 
 from gdiv import list_matchers, match_images
-from gdiv.flow.horn_schunck.solver import DEFAULT, PAPER, QUADRATIC, Settings, solve_horn_schunck
+from gdiv.flow.horn_schunck.settings import DEFAULT, PAPER, QUADRATIC, Settings
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.inverse_search import to_bytes
 from gdiv.flow.matchers.correlation import correlate_chips
 from gdiv.flow.matchers.raft import shipped_network
-from gdiv.flow.matchers.registry import matcher_label
 from gdiv.flow.raft.network import predict_flow
+from gdiv.flow.registry import matcher_label
 from gdiv.images.arrays import Component, Flow, Image
 from gdiv.images.contrast import local_contrast
 

@@ -28,24 +28,25 @@ import xarray as xr
 from threads import set_threads
 
 import gdiv
+from gdiv.base.files import read_record, replacing, write_json
 from gdiv.catalog import OWN_CATALOG, Chain, Pairing, load_catalog
-from gdiv.files import read_record, replacing, write_json
-from gdiv.flow.horn_schunck.solver import PAPER, solve_horn_schunck
+from gdiv.flow.horn_schunck.settings import PAPER
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.raft.network import PRESETS, Raft, RaftConfig, predict_flow
 from gdiv.flow.training.loop import train_network
 from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.flow.training.samples import Mixture, Samples
 from gdiv.flow.training.scores import score_network
-from gdiv.imagery.folder import describe_files
-from gdiv.imagery.folder_items import write_items
+from gdiv.imagery.local.folder import describe_files
+from gdiv.imagery.local.folder_items import write_items
 from gdiv.imagery.pairs import choose_pairs, read_pair
 from gdiv.images.arrays import Flow, Mask
 from gdiv.study.own_glacier import describe_glacier, write_catalog
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
+from gdiv.validation.mosaics import true_mosaic
+from gdiv.validation.stakes import score_stakes
 from gdiv.velocity import chain
-from gdiv.velocity.stake_scores import score_stakes
-from gdiv.velocity.validation import true_mosaic
 
 __all__ = ["ROWS", "Row", "Site", "compare_maps", "main", "open_twin", "parse", "score_maps"]
 

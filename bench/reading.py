@@ -25,8 +25,8 @@ from rasterio.windows import Window
 
 import gdiv
 from gdiv.catalog import load_catalog
-from gdiv.imagery.folder_items import write_items
-from gdiv.imagery.scenes import screen_scenes
+from gdiv.imagery.judging.verdicts import screen_scenes
+from gdiv.imagery.local.folder_items import write_items
 
 DATES = ("2020-08-03", "2021-08-08")
 METRES = {"crs": "EPSG:32632", "transform": Affine(10, 0, 339000, 0, -10, 5087000)}

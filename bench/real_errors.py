@@ -18,15 +18,14 @@ import numpy.typing as npt
 from scipy.special import erf
 from tqdm import tqdm
 
-from gdiv.benchmark.chips import chip_error
-from gdiv.benchmark.real_scenes import SITES, Dates, RealScenes
-from gdiv.conventions import DAYS_PER_YEAR
-from gdiv.files import write_json
-from gdiv.flow.matchers.calibration import FAILED
-from gdiv.flow.matchers.matching import match_images
-from gdiv.flow.matchers.registry import get_matcher
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.files import write_json
+from gdiv.flow.calibration import FAILED
+from gdiv.flow.matching import match_images
+from gdiv.flow.registry import get_matcher
 from gdiv.images.arrays import Flow, Mask
-from gdiv.velocity.stable_ground import add_ground_error
+from gdiv.validation.benchmark.real_scenes import SITES, Dates, RealScenes, chip_error
+from gdiv.velocity.filters import add_ground_error
 
 __all__ = ["compare", "main", "measure"]
 

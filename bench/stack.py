@@ -25,15 +25,15 @@ from question import ROOT, TRAINING
 from scipy import ndimage
 
 import gdiv
-from gdiv.benchmark.stacks import make_stack, pair_speed, stack_cases
-from gdiv.conventions import DAYS_PER_YEAR
-from gdiv.files import read_record, replacing, write_json
-from gdiv.flow.matchers.unregistered import MatcherLike
-from gdiv.study.stack import solve_stack
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.files import read_record, replacing, write_json
+from gdiv.flow.plugins import MatcherLike
+from gdiv.study.annual import solve_stack
 from gdiv.twin.truth import read_truth
+from gdiv.validation.benchmark.stacks import make_stack, pair_speed, stack_cases
+from gdiv.validation.mosaics import true_mosaic
+from gdiv.validation.stakes import score_stakes
 from gdiv.velocity.flags import has_flag
-from gdiv.velocity.stake_scores import score_stakes
-from gdiv.velocity.validation import true_mosaic
 
 __all__ = ["VARIANTS", "main"]
 

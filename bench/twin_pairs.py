@@ -6,10 +6,10 @@ import numpy as np
 import xarray as xr
 
 import gdiv
-from gdiv.benchmark.cases import Pair
 from gdiv.imagery.pairs import read_pair
 from gdiv.images.arrays import Mask
 from gdiv.twin.truth import read_truth, true_displacement
+from gdiv.validation.benchmark.cases import Pair
 
 __all__ = ["read_twin_pairs"]
 

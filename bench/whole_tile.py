@@ -20,10 +20,10 @@ import pandas as pd
 import xarray as xr
 
 import gdiv
-from gdiv.files import read_record, write_json
+from gdiv.base.files import read_record, write_json
 from gdiv.flow.horn_schunck.settings import QUADRATIC
 from gdiv.images.textures import fractal_texture
-from gdiv.study.resumable import write_dataset
+from gdiv.study.stored.writing import write_dataset
 
 __all__ = ["main", "measure"]
 

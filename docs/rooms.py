@@ -15,10 +15,8 @@ Arrows = dict[str, set[str]]
 
 #: From the ground up. A room imports only rooms before it.
 ORDER = (
-    "installation", "conventions", "version", "memory", "threads", "startup", "tasks", "files",
-    "errors", "formats", "escaping", "wording", "extras", "catalog", "images", "imagery", "twin",
-    "flow", "velocity", "stack", "figures", "accessor", "study", "pretraining", "region",
-    "benchmark", "command", "old_names",
+    "base", "catalog", "images", "imagery", "twin", "flow", "velocity", "validation", "figures",
+    "accessor", "study", "pretraining", "command", "old_names",
 )  # fmt: skip
 
 

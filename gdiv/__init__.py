@@ -1,6 +1,6 @@
 """Glacier velocity from satellite image pairs.
 
-`gdiv.conventions` states signs, axes and units. Names are imported when they are first used, so
+`gdiv.base.conventions` states signs, axes and units. Names are imported when they are first used, so
 that ``import gdiv`` loads neither PyTorch nor Matplotlib.
 
 Examples
@@ -41,89 +41,91 @@ moves three pixels of 10 m to the east within a year.
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from gdiv.base.installation import __version__
+from gdiv.base.startup import prepare_process as _prepare_process
 from gdiv.old_names import hook as _old_names
-from gdiv.startup import prepare_process as _prepare_process
-from gdiv.version import __version__
 
 if TYPE_CHECKING:
-    from gdiv.benchmark.running import run_benchmark as run_benchmark
-    from gdiv.benchmark.suite import list_cases as list_cases, load_case as load_case
     from gdiv.catalog import load_catalog as load_catalog
-    from gdiv.figures.drawing import draw_outline as draw_outline
-    from gdiv.flow.matchers.matching import match_images as match_images
-    from gdiv.flow.matchers.protocol import Matcher as Matcher
-    from gdiv.flow.matchers.registry import (
-        list_matchers as list_matchers,
-        register_matcher as register_matcher,
-    )
+    from gdiv.figures.scenes import draw_outline as draw_outline
+    from gdiv.flow.matching import match_images as match_images
     from gdiv.flow.raft.checkpoints import (
         load_weights as load_weights,
         save_weights as save_weights,
     )
     from gdiv.flow.raft.network import predict_flow as predict_flow
+    from gdiv.flow.registry import (
+        Matcher as Matcher,
+        list_matchers as list_matchers,
+        register_matcher as register_matcher,
+    )
     from gdiv.flow.training.loop import train_network as train_network
-    from gdiv.imagery.archive import find_items as find_items
-    from gdiv.imagery.coregistration import register_pairs as register_pairs
     from gdiv.imagery.cube import load_cube as load_cube
-    from gdiv.imagery.geotiffs import open_pair as open_pair
+    from gdiv.imagery.judging.verdicts import judge_scenes as judge_scenes
+    from gdiv.imagery.local.pair import open_pair as open_pair
+    from gdiv.imagery.local.stack import open_stack as open_stack
     from gdiv.imagery.masks import make_masks as make_masks
     from gdiv.imagery.outlines import read_outline as read_outline
     from gdiv.imagery.pairs import choose_pairs as choose_pairs
-    from gdiv.imagery.scenes import judge_scenes as judge_scenes
-    from gdiv.imagery.shift import measure_shift as measure_shift
-    from gdiv.imagery.stack_files import open_stack as open_stack
-    from gdiv.stack.velocity import (
+    from gdiv.imagery.registration import (
+        measure_shift as measure_shift,
+        register_pairs as register_pairs,
+    )
+    from gdiv.imagery.stac.archive import find_items as find_items
+    from gdiv.study.opening import open_study as open_study
+    from gdiv.study.published import load_published as load_published
+    from gdiv.study.runner.run import run_study as run_study
+    from gdiv.validation.benchmark.running import run_benchmark as run_benchmark
+    from gdiv.validation.benchmark.suite import list_cases as list_cases, load_case as load_case
+    from gdiv.validation.mosaics import compare_with_truth as compare_with_truth
+    from gdiv.validation.stakes import compare_with_stakes as compare_with_stakes
+    from gdiv.velocity.displacement import match_pairs as match_pairs
+    from gdiv.velocity.mosaic import combine_pairs as combine_pairs, to_velocity as to_velocity
+    from gdiv.velocity.pair import velocity_from_pair as velocity_from_pair
+    from gdiv.velocity.stack.product import (
         annual_velocity as annual_velocity,
         velocity_from_stack as velocity_from_stack,
     )
-    from gdiv.study.opening import open_study as open_study
-    from gdiv.study.provenance import load_published as load_published
-    from gdiv.study.run import run_study as run_study
-    from gdiv.velocity.annual import combine_pairs as combine_pairs, to_velocity as to_velocity
-    from gdiv.velocity.displacement import match_pairs as match_pairs
-    from gdiv.velocity.inversion import invert_network as invert_network
-    from gdiv.velocity.pair import velocity_from_pair as velocity_from_pair
-    from gdiv.velocity.stakes import compare_with_stakes as compare_with_stakes
-    from gdiv.velocity.uncertainty import add_errors as add_errors
-    from gdiv.velocity.validation import compare_with_truth as compare_with_truth
+    from gdiv.velocity.standard_errors import add_errors as add_errors
+    from gdiv.velocity.time_series import invert_network as invert_network
 
 #: Module that defines each public name, in order of task as on the API page.
 _PUBLIC = {
     # Two images
-    "open_pair": "gdiv.imagery.geotiffs",
+    "open_pair": "gdiv.imagery.local.pair",
     "velocity_from_pair": "gdiv.velocity.pair",
-    "match_images": "gdiv.flow.matchers.matching",
-    "measure_shift": "gdiv.imagery.shift",
+    "match_images": "gdiv.flow.matching",
+    "measure_shift": "gdiv.imagery.registration",
     # Many scenes at once
-    "open_stack": "gdiv.imagery.stack_files",
-    "velocity_from_stack": "gdiv.stack.velocity",
-    "annual_velocity": "gdiv.stack.velocity",
+    "open_stack": "gdiv.imagery.local.stack",
+    "velocity_from_stack": "gdiv.velocity.stack.product",
+    "annual_velocity": "gdiv.velocity.stack.product",
     # Matchers
-    "Matcher": "gdiv.flow.matchers.protocol",
-    "list_matchers": "gdiv.flow.matchers.registry",
-    "register_matcher": "gdiv.flow.matchers.registry",
+    "Matcher": "gdiv.flow.registry",
+    "list_matchers": "gdiv.flow.registry",
+    "register_matcher": "gdiv.flow.registry",
     # Scenes of a glacier
     "load_catalog": "gdiv.catalog",
-    "find_items": "gdiv.imagery.archive",
-    "judge_scenes": "gdiv.imagery.scenes",
+    "find_items": "gdiv.imagery.stac.archive",
+    "judge_scenes": "gdiv.imagery.judging.verdicts",
     "load_cube": "gdiv.imagery.cube",
-    "draw_outline": "gdiv.figures.drawing",
+    "draw_outline": "gdiv.figures.scenes",
     "read_outline": "gdiv.imagery.outlines",
     "make_masks": "gdiv.imagery.masks",
     "choose_pairs": "gdiv.imagery.pairs",
-    "register_pairs": "gdiv.imagery.coregistration",
+    "register_pairs": "gdiv.imagery.registration",
     # Velocity
     "match_pairs": "gdiv.velocity.displacement",
-    "to_velocity": "gdiv.velocity.annual",
-    "combine_pairs": "gdiv.velocity.annual",
-    "add_errors": "gdiv.velocity.uncertainty",
-    "invert_network": "gdiv.velocity.inversion",
-    "compare_with_stakes": "gdiv.velocity.stakes",
-    "compare_with_truth": "gdiv.velocity.validation",
+    "to_velocity": "gdiv.velocity.mosaic",
+    "combine_pairs": "gdiv.velocity.mosaic",
+    "add_errors": "gdiv.velocity.standard_errors",
+    "invert_network": "gdiv.velocity.time_series",
+    "compare_with_stakes": "gdiv.validation.stakes",
+    "compare_with_truth": "gdiv.validation.mosaics",
     # Benchmark
-    "list_cases": "gdiv.benchmark.suite",
-    "load_case": "gdiv.benchmark.suite",
-    "run_benchmark": "gdiv.benchmark.running",
+    "list_cases": "gdiv.validation.benchmark.suite",
+    "load_case": "gdiv.validation.benchmark.suite",
+    "run_benchmark": "gdiv.validation.benchmark.running",
     # Training
     "load_weights": "gdiv.flow.raft.checkpoints",
     "save_weights": "gdiv.flow.raft.checkpoints",
@@ -131,8 +133,8 @@ _PUBLIC = {
     "predict_flow": "gdiv.flow.raft.network",
     # The study
     "open_study": "gdiv.study.opening",
-    "run_study": "gdiv.study.run",
-    "load_published": "gdiv.study.provenance",
+    "run_study": "gdiv.study.runner.run",
+    "load_published": "gdiv.study.published",
 }
 
 _old_names.install()

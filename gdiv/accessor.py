@@ -5,10 +5,8 @@ from typing import Any
 
 import xarray as xr
 
-from gdiv.escaping import escape_figure
-from gdiv.formats import FORMAT_KEY, check_format
-
-__all__ = ["GdivAccessor"]
+from gdiv.base.escaping import escape_figure
+from gdiv.base.formats import FORMAT_KEY, check_format
 
 #: Errors that equal the ``error`` of a time series.
 SERIES_ERRORS = ("vx_error", "vy_error", "v_error")
@@ -74,7 +72,7 @@ class GdivAccessor:
         xarray.Dataset
             The dataset with ``v_east``, ``v_north`` and their errors (m/yr).
         """
-        from gdiv.velocity.true_north import rotate_to_true_north
+        from gdiv.velocity.products import rotate_to_true_north
 
         return rotate_to_true_north(self._require("vx", "vy"))
 
@@ -94,7 +92,7 @@ class GdivAccessor:
             ``v``, ``vx``, ``vy`` (m/yr) and their errors, if the dataset has them; means, where the
             new pixels are larger.
         """
-        from gdiv.velocity.true_north import reproject_velocity
+        from gdiv.velocity.products import reproject_velocity
 
         return reproject_velocity(self._require("vx", "vy"), crs, resolution)
 
@@ -113,7 +111,7 @@ class GdivAccessor:
             Mean speed and its standard error (one sigma), over pixels that are not NaN. Both are
             NaN, with a warning, if there is no such pixel.
         """
-        from gdiv.velocity.mean_error import mean_speed
+        from gdiv.velocity.standard_errors import mean_speed
 
         return mean_speed(self._require_map("v", "v_error"), length)
 
@@ -169,7 +167,7 @@ class GdivAccessor:
 
     def _require(self, *names: str) -> xr.Dataset:
         """Check that the dataset has variables, after adding those that follow from others."""
-        from gdiv.velocity.annual import speed
+        from gdiv.velocity.mosaic import speed
 
         dataset = self._dataset.transpose(..., "y", "x", missing_dims="ignore")
         if "y" in dataset.indexes and dataset.y[0] < dataset.y[-1]:

@@ -18,17 +18,16 @@ import xarray as xr
 from published_values import PEER_NAMES
 
 import gdiv
-from gdiv.benchmark.real_scenes import block_edge_ratios
-from gdiv.benchmark.scenes import read_band, read_items
+from gdiv.base.files import read_record, write_json
 from gdiv.catalog import Glacier
-from gdiv.files import read_record, write_json
 from gdiv.imagery.pairs import choose_pairs, read_pair
 from gdiv.images.arrays import Mask
 from gdiv.study.study import Study
 from gdiv.twin.truth import match_perfectly, read_truth
-from gdiv.velocity.annual import combine_displacements
-from gdiv.velocity.intervals import compare_errors, score_intervals
-from gdiv.velocity.validation import compare_with_truth, true_mosaic
+from gdiv.validation.benchmark.real_scenes import block_edge_ratios
+from gdiv.validation.benchmark.textures import read_band, read_items
+from gdiv.validation.mosaics import compare_errors, compare_with_truth, score_intervals, true_mosaic
+from gdiv.velocity.mosaic import combine_displacements
 
 __all__ = [
     "annual_pairs",

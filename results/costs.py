@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from gdiv.files import write_json
+from gdiv.base.files import write_json
 
 __all__ = ["main", "measure"]
 

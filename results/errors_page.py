@@ -5,8 +5,8 @@ from typing import Any
 
 from published_values import MISSING, format_table
 
-from gdiv.benchmark.scores import CLASSES
-from gdiv.flow.matchers.registry import matcher_label
+from gdiv.flow.registry import matcher_label
+from gdiv.validation.benchmark.scores import CLASSES
 
 __all__ = ["errors_page"]
 

@@ -15,7 +15,7 @@ from typing import Any
 from pictures import reduce_colours
 from PIL import Image
 
-from gdiv.study.scrubbing import EMBEDDED_PAGE
+from gdiv.study.stored.workspace import EMBEDDED_PAGE
 
 __all__ = ["main", "publish_notebooks"]
 

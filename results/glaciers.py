@@ -5,10 +5,10 @@
 
 from pathlib import Path
 
+from gdiv.base.files import write_json
 from gdiv.catalog import load_catalog
-from gdiv.files import write_json
 from gdiv.study.claims import Claims, read_claims
-from gdiv.study.run import run_study
+from gdiv.study.runner.run import run_study
 
 __all__ = ["main"]
 

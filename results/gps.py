@@ -17,13 +17,12 @@ from matplotlib.figure import FigureBase
 from pictures import save_picture
 
 from gdiv import open_study
-from gdiv.figures.scale_bar import draw_scale_bar
-from gdiv.figures.style import INK, MARKERS, styled
-from gdiv.figures.years import draw_speed_and_stakes
-from gdiv.files import read_record, write_json
-from gdiv.flow.matchers.registry import matcher_colour, matcher_label
+from gdiv.base.files import read_record, write_json
+from gdiv.figures.panels import INK, MARKERS, draw_scale_bar, styled
+from gdiv.figures.velocity import draw_speed_and_stakes
+from gdiv.flow.registry import matcher_colour, matcher_label
 from gdiv.study.claims import read_claims
-from gdiv.study.paper import STAKES
+from gdiv.study.published import STAKES
 from gdiv.study.study import Study
 
 __all__ = ["main"]

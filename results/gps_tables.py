@@ -12,7 +12,7 @@ from published_values import (
     paper_stake_errors,
 )
 
-from gdiv.study.paper import STAKES
+from gdiv.study.published import STAKES
 
 __all__ = ["gps_run", "gps_scores", "gps_sites", "gps_unfiltered"]
 

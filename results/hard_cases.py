@@ -10,11 +10,11 @@ import numpy as np
 from pictures import save_picture
 
 import gdiv
-from gdiv.benchmark.cases import Case
-from gdiv.benchmark.ranking import best_rows, label_row
-from gdiv.figures.benchmark import plot_case, plot_error_and_time
-from gdiv.flow.matchers.matching import match_images
-from gdiv.flow.matchers.registry import matcher_label
+from gdiv.figures.errors import plot_case, plot_error_and_time
+from gdiv.flow.matching import match_images
+from gdiv.flow.registry import matcher_label
+from gdiv.validation.benchmark.cases import Case
+from gdiv.validation.benchmark.results import best_rows, label_row
 
 __all__ = ["main"]
 

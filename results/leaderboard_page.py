@@ -5,11 +5,17 @@ from typing import Any
 
 from published_values import MISSING, format_interval, format_table
 
-from gdiv.benchmark.kinds import KINDS
-from gdiv.benchmark.ranking import REPEATED, TUNED, best_rows, label_row, sorted_rows
-from gdiv.benchmark.results import shared_ranks
-from gdiv.benchmark.scores import DISPLACEMENT_CLASSES, WIDTH_CLASSES
-from gdiv.flow.matchers.registry import matcher_label
+from gdiv.flow.registry import matcher_label
+from gdiv.validation.benchmark.cases import KINDS
+from gdiv.validation.benchmark.results import (
+    REPEATED,
+    TUNED,
+    best_rows,
+    label_row,
+    shared_ranks,
+    sorted_rows,
+)
+from gdiv.validation.benchmark.scores import DISPLACEMENT_CLASSES, WIDTH_CLASSES
 
 __all__ = ["leaderboard_page", "leaderboard_table"]
 

@@ -5,7 +5,7 @@ from typing import Any
 from published_values import Claims, format_claim, format_table, paper_stake_errors
 
 from gdiv.catalog import Profile, built_in_catalog
-from gdiv.study.paper import STAKES
+from gdiv.study.published import STAKES
 
 __all__ = ["paper_page"]
 

@@ -5,7 +5,7 @@ from typing import Any, TypeAlias
 
 from gdiv import load_published
 from gdiv.study.claims import Claim
-from gdiv.study.paper import STAKES
+from gdiv.study.published import STAKES
 
 __all__ = [
     "PEER_NAMES",

@@ -15,10 +15,10 @@ from pictures import save_picture
 
 from gdiv import open_study, run_study
 from gdiv.figures import plot_speeds
-from gdiv.figures.style import dark_outline
-from gdiv.flow.matchers.registry import matcher_label
-from gdiv.imagery.folder_items import write_items
-from gdiv.velocity.annual import speed
+from gdiv.figures.panels import dark_outline
+from gdiv.flow.registry import matcher_label
+from gdiv.imagery.local.folder_items import write_items
+from gdiv.velocity.mosaic import speed
 
 __all__ = ["SITES", "main"]
 

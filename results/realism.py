@@ -16,19 +16,19 @@ from typing import Any
 import numpy as np
 from scipy import ndimage
 
-from gdiv.benchmark.real_scenes import SITES, RealScenes
+from gdiv.base.files import read_record, write_json
 from gdiv.catalog import Glacier, TwinConditions, load_catalog
-from gdiv.files import read_record, write_json
-from gdiv.flow.matchers.measurement import measure_displacement
-from gdiv.flow.matchers.registry import get_matcher
+from gdiv.flow.matching import measure_displacement
+from gdiv.flow.registry import get_matcher
 from gdiv.imagery.grid import study_grid
-from gdiv.imagery.shift import measure_shift
+from gdiv.imagery.registration import measure_shift
 from gdiv.images.arrays import Image, Mask
 from gdiv.images.statistics import nmad, pool_components
-from gdiv.pretraining.textures import read_scenes
+from gdiv.pretraining.sources import read_scenes
 from gdiv.twin.acquisitions import plan_acquisitions
 from gdiv.twin.scenes import render_twin
 from gdiv.twin.truth import read_truth
+from gdiv.validation.benchmark.real_scenes import SITES, RealScenes
 
 __all__ = ["main"]
 

@@ -5,7 +5,7 @@ from typing import Any
 
 from published_values import format_table
 
-from gdiv.flow.matchers.registry import matcher_label
+from gdiv.flow.registry import matcher_label
 
 __all__ = ["realism_table"]
 

@@ -5,8 +5,8 @@ from typing import Any
 
 from published_values import MISSING, format_interval, format_table
 
-from gdiv.flow.matchers.registry import matcher_label
-from gdiv.wording import counted
+from gdiv.base.errors import counted
+from gdiv.flow.registry import matcher_label
 
 __all__ = ["solver_blocks"]
 

@@ -17,11 +17,10 @@ from pictures import save_picture
 from stack_tables import GLACIERS
 
 import gdiv
-from gdiv.figures.scale_bar import draw_scale_bar
-from gdiv.figures.style import INK, MARKERS, styled
-from gdiv.figures.years import draw_speed_and_stakes
-from gdiv.flow.matchers.registry import matcher_colour
-from gdiv.velocity.stakes import read_stakes
+from gdiv.figures.panels import INK, MARKERS, draw_scale_bar, styled
+from gdiv.figures.velocity import draw_speed_and_stakes
+from gdiv.flow.registry import matcher_colour
+from gdiv.validation.stakes import read_stakes
 
 __all__ = ["main"]
 

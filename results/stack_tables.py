@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 from published_values import format_claim, format_estimate, format_interval, format_table
 
-from gdiv.study.findings import stack_finding
+from gdiv.study.published import stack_finding
 
 __all__ = ["GLACIERS", "stack_blocks", "stack_headline"]
 

@@ -17,12 +17,11 @@ from published_values import (
     paper_stake_errors,
 )
 
-from gdiv.benchmark.ranking import best_rows, label_row
 from gdiv.catalog import load_catalog
-from gdiv.flow.matchers.registry import matcher_label
-from gdiv.pretraining.twins import GLACIERS as TRAINED_ON
-from gdiv.study.findings import NARROW, stack_finding
-from gdiv.study.paper import CHAIN
+from gdiv.flow.registry import matcher_label
+from gdiv.pretraining.sources import GLACIERS as TRAINED_ON
+from gdiv.study.published import CHAIN, NARROW, stack_finding
+from gdiv.validation.benchmark.results import best_rows, label_row
 
 __all__ = [
     "cost_table",

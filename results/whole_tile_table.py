@@ -4,8 +4,8 @@ from collections.abc import Mapping
 
 from published_values import format_table
 
-from gdiv.flow.matchers.registry import matcher_label
-from gdiv.velocity.large_pairs import HALO
+from gdiv.flow.registry import matcher_label
+from gdiv.velocity.displacement import HALO
 
 __all__ = ["whole_tile_table"]
 

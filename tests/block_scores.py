@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from gdiv.benchmark.scores import CLASSES, ERROR_EDGES, BlockScores
+from gdiv.validation.benchmark.scores import CLASSES, ERROR_EDGES, BlockScores
 
 
 def make_scores(errors):

@@ -12,13 +12,14 @@ from local_archive import judge
 from places import MATCHERS, ROOT, SHARED, file_source
 from texture_pairs import make_clean_pairs
 
-from gdiv import files
+from gdiv.base import files
 from gdiv.catalog import load_catalog
 from gdiv.command import main
-from gdiv.imagery import archive, assets, outlines
+from gdiv.imagery import outlines
 from gdiv.imagery.cube import load_cube
 from gdiv.imagery.grid import grid_of_items, study_grid
 from gdiv.imagery.masks import make_masks
+from gdiv.imagery.stac import archive, assets
 from gdiv.old_names.keys import WARNED
 from gdiv.twin.scenes import render_twin
 

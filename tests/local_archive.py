@@ -5,7 +5,9 @@ import json
 from stac_server import StacServer
 
 from gdiv.catalog import load_catalog
-from gdiv.imagery import archive, cube, scenes
+from gdiv.imagery import cube
+from gdiv.imagery.judging import verdicts
+from gdiv.imagery.stac import archive
 
 
 def make_source(server, key="earth-search"):
@@ -16,7 +18,7 @@ def make_source(server, key="earth-search"):
 def judge(items, source, glacier, twin):
     """Judge items on the grid and with the masks of the small twin."""
     masks = twin["masks"].glacier.values, twin["masks"].stable.values
-    return scenes.judge_scenes(items, source, glacier, twin["grid"], *masks)
+    return verdicts.judge_scenes(items, source, glacier, twin["grid"], *masks)
 
 
 def judge_from(server, glacier, twin, key="earth-search", years=(2020, 2021, 2022)):

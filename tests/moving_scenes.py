@@ -12,11 +12,13 @@ from places import file_source
 from rasters import write_geotiff
 
 from gdiv.catalog import Glacier
-from gdiv.imagery import archive, assets, folder_items, resampling
-from gdiv.imagery.file_source import adapt_to_items
-from gdiv.imagery.folder import describe_files
+from gdiv.imagery.files import reprojection
 from gdiv.imagery.grid import grid_of_items
-from gdiv.imagery.items import RESAMPLED
+from gdiv.imagery.local import folder_items
+from gdiv.imagery.local.folder import describe_files
+from gdiv.imagery.stac import archive, assets
+from gdiv.imagery.stac.collections import adapt_to_items
+from gdiv.imagery.stac.items import RESAMPLED
 from gdiv.study.own_glacier import describe_glacier
 
 LEFT, TOP = 339000.0, 5087000.0
@@ -69,6 +71,6 @@ def study_images(folder, band="", role="image", grid=None):
     items = archive.find_items(source, glacier, glacier.years.seasons)
     grid = grid or grid_of_items(items, "image", glacier)
     for item in items:
-        position = resampling.locate_pixels(item, "image")
-        item[RESAMPLED] = bool(resampling.describe_difference(*position, grid))
+        position = reprojection.locate_pixels(item, "image")
+        item[RESAMPLED] = bool(reprojection.describe_difference(*position, grid))
     return items, source, assets.load_asset(items, source, role, grid).compute()

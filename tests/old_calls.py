@@ -241,8 +241,9 @@ def call_products(folder):
 
 
 def call_imagery(folder):
-    from gdiv.imagery import archive, coregistration, cube, grid, items, outlines, pairs, scenes
     from gdiv.imagery.folder import write_items
+
+    from gdiv.imagery import archive, coregistration, cube, grid, items, outlines, pairs, scenes
     from gdiv.velocity import displacement
 
     catalog = gdiv.load_catalog()

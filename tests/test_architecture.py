@@ -6,18 +6,20 @@ import re
 import subprocess
 import sys
 import tomllib
+from pathlib import Path
 
 import pytest
 import yaml
 from places import ROOT
 
-from gdiv.benchmark.scores import DISPLACEMENT_CLASSES, WIDTH_CLASSES
+from gdiv.validation.benchmark.scores import DISPLACEMENT_CLASSES, WIDTH_CLASSES
 
 sys.path.insert(0, str(ROOT / "docs"))
 import rooms
 
 #: Packages that only rooms above `flow` and `images` may import: those two take arrays.
 FILES_AND_TABLES = {"xarray", "dask", "pandas", "geopandas", "rasterio", "stackstac", "rioxarray"}
+FOLDERS = sorted(path.parent.relative_to(ROOT) for path in (ROOT / "gdiv").rglob("__init__.py"))
 
 
 def test_packages_import_only_packages_below_them():
@@ -26,13 +28,19 @@ def test_packages_import_only_packages_below_them():
     assert rooms.upward(arrows) == []
 
 
-@pytest.mark.parametrize(
-    "folder", ["", "benchmark", "flow", "imagery", "stack", "study", "twin", "velocity"]
-)
+@pytest.mark.parametrize("folder", FOLDERS, ids=Path.as_posix)
 def test_imports_have_no_cycle(folder):
-    path = ROOT / "gdiv" / folder
-    arrows = rooms.arrows(path, ".".join(["gdiv", folder]).rstrip("."))
-    assert rooms.circular(arrows) == []
+    assert rooms.circular(rooms.arrows(ROOT / folder, ".".join(folder.parts))) == []
+
+
+def test_velocity_does_not_stand_on_the_twin():
+    assert "twin" not in rooms.arrows(ROOT / "gdiv", "gdiv")["velocity"]
+
+
+def test_folders_of_tests_mirror_those_of_the_package():
+    tests = ROOT / "tests"
+    folders = {"gdiv" / path.parent.relative_to(tests) for path in tests.rglob("test_*.py")}
+    assert folders <= set(FOLDERS)
 
 
 @pytest.mark.parametrize("room", ["images", "flow"])

@@ -20,9 +20,9 @@ import question
 import real_errors
 
 import gdiv
-from gdiv.benchmark import smooth
-from gdiv.benchmark.scores import CLASSES
-from gdiv.flow.matchers.calibration import IMAGES_ALONE, WITH_SECOND, calibrate
+from gdiv.flow.calibration import IMAGES_ALONE, WITH_SECOND, calibrate
+from gdiv.validation.benchmark import smooth
+from gdiv.validation.benchmark.scores import CLASSES
 
 
 @pytest.mark.parametrize("name", [name for name in peers.PEERS if name != "zero"])
@@ -131,9 +131,10 @@ def test_a_gap_in_a_map_scores_like_zero_motion_and_is_counted():
 def test_a_rotated_and_moved_pair_still_matches_its_label(number):
     flow = np.broadcast_to(np.float32([[[1.5]], [[-0.5]]]), (2, 64, 64))
     batch = torch.tensor(np.array([move_texture(flow, size=64)])), torch.tensor(flow[None])
-    (pair,), (label,) = (each.numpy() for each in full_size.draw_moved(lambda _: batch, [number]))
+    crops = full_size.draw_crops(lambda _: batch, 128, [number])
+    (pair,), (label,) = (each.numpy() for each in crops)
     found = np.nanmedian(gdiv.match_images(*pair)[:2], (1, 2))
-    np.testing.assert_allclose(found, np.nanmedian(label, (1, 2)), atol=0.05)
+    np.testing.assert_allclose(found, np.nanmedian(label, (1, 2)), atol=0.05 * full_size.ZOOM)
     assert np.hypot(*(found - flow[:, 0, 0])) > 0.5
 
 
@@ -150,11 +151,13 @@ def test_rows_of_a_later_run_join_the_leaderboard_on_its_scale_of_time():
     assert rows["close"]["behind"] == [] and set(rows["far"]["behind"]) == {"close", dis, "new"}
 
 
-def test_quarters_hold_each_label_of_a_tile_once():
-    labels = np.arange(2.0 * 64 * 64).reshape(2, 64, 64)
-    padded = np.pad(labels, [(0, 0), (16, 16), (16, 16)], constant_values=np.nan)
-    parts = np.array([flow for _, flow in full_size.quarters([(padded, padded)], 64, 16)])
-    assert np.array_equal(np.sort(parts[np.isfinite(parts)]), labels.ravel())
+def test_the_enlarging_network_answers_in_pixels_of_its_images(monkeypatch):
+    def eight_pixels(network, reference, secondary, iterations):
+        return [torch.full((1, 2, *reference.shape[-2:]), 8.0)]
+
+    monkeypatch.setattr(full_size.Raft, "forward", eight_pixels)
+    (flow,) = full_size.Enlarging().eval()(*torch.rand(2, 3, 1, 16, 16))
+    assert flow.shape == (3, 2, 16, 16) and (flow == 8 / full_size.ZOOM).all()
 
 
 def test_the_cost_loss_is_least_for_the_true_displacement():

@@ -12,14 +12,14 @@ import pytest
 import shapely
 import yaml
 
+from gdiv.base.errors import StudyError
 from gdiv.catalog import CatalogError
 from gdiv.catalog.loading import CATALOG_FILE, _validate
 from gdiv.imagery.grid import grid_of_items
+from gdiv.imagery.judging.verdicts import screen_scenes
 from gdiv.imagery.outlines import read_outline
-from gdiv.imagery.scenes import screen_scenes
-from gdiv.study.parameters import check_parameters, notebooks
-from gdiv.study.workspace import StudyError
-from gdiv.velocity.stakes import read_stakes
+from gdiv.study.runner.run import check_parameters, notebooks
+from gdiv.validation.stakes import read_stakes
 
 #: Values that a field may contain by mistake.
 VALUES = (None, "", "x", -1, 1e99, float("nan"), [], {}, True, [None, "a"], {"a": 1})

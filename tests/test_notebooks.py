@@ -17,10 +17,10 @@ from figure_data import EPSG, make_map
 from places import ROOT
 
 from gdiv import load_catalog
+from gdiv.base.files import read_record
 from gdiv.command import main
-from gdiv.files import read_record
 from gdiv.study.claims import read_claims
-from gdiv.study.results import RESULTS, find_result
+from gdiv.study.stored.results import RESULTS, find_result
 
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
 # Cells of a notebook for drawing an outline.

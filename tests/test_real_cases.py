@@ -7,8 +7,8 @@ import pytest
 
 import gdiv
 from gdiv.catalog import load_catalog
-from gdiv.imagery.folder_items import write_items
 from gdiv.imagery.grid import grid_of_items
+from gdiv.imagery.local.folder_items import write_items
 from gdiv.imagery.outlines import read_vector
 from gdiv.study.opening import resolve_source
 

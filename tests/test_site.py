@@ -67,7 +67,11 @@ def test_every_public_name_has_its_page(site):
 
 
 def test_every_module_is_listed(site):
-    without_page = {"gdiv", "gdiv.accessor", "gdiv.version"}  # the accessor is a page of the API
+    without_page = {
+        "gdiv",
+        "gdiv.accessor",
+        "gdiv.base.installation",
+    }  # the accessor is a page of the API
     for path in (ROOT / "gdiv").rglob("*.py"):
         parts = path.relative_to(ROOT).with_suffix("").parts
         module = ".".join(part for part in parts if part != "__init__")

@@ -6,8 +6,9 @@ from affine import Affine
 from rasters import write_geotiff
 
 from gdiv.catalog import load_catalog
-from gdiv.imagery import assets, screening
-from gdiv.imagery.items import PARTS, parse_item
+from gdiv.imagery.judging import metadata
+from gdiv.imagery.stac import assets
+from gdiv.imagery.stac.items import PARTS, parse_item
 
 #: Change of the texture by cubic resampling in digital numbers, for an amplitude of 800.
 TEXTURE_ERROR = 6
@@ -106,4 +107,4 @@ def make_candidate(identifier, year=2020, **properties):
         "properties": defaults | properties,
         "assets": {"nir": {"href": "nir.tif"}, "scl": {"href": "scl.tif"}},
     }
-    return screening.Candidate(item, parse_item(item, "nir"), year)
+    return metadata.Candidate(item, parse_item(item, "nir"), year)

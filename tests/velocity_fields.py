@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.velocity import annual, displacement, products
+from gdiv.velocity import displacement, mosaic, products
 
 
 def make_displacement(u, v, pairs=3, size=40, spacing=10.0, years=1.0, noise=0.0, seed=0):
@@ -62,7 +62,7 @@ def make_mosaic(seed, shared, alone, size=120, rough=2.0, stated=None, motion=3)
         if stated is not None:
             sigma = stated * rough * np.hypot(shared, alone) * np.ones((12, size, size))
             data[f"sigma_{name}"] = (("pair", "y", "x"), sigma)
-    return annual.combine_pairs(annual.to_velocity(data)).load()
+    return mosaic.combine_pairs(mosaic.to_velocity(data)).load()
 
 
 def make_annual_pairs():
@@ -85,5 +85,5 @@ def make_pair_cube():
     ice = np.ones((40, 40), bool)
     errors = xr.DataArray([0.1, 0.2, 0.3, 0.4], dims="pair")
     sigmas = {f"sigma_{name}": 0 * matched.u + errors for name in "uv"}
-    velocity = annual.to_velocity(matched.assign(sigmas))
+    velocity = mosaic.to_velocity(matched.assign(sigmas))
     return products.pair_cube(velocity, ice, 32632, {"matcher": "dis"})

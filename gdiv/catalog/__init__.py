@@ -1,11 +1,12 @@
 """The catalog: glaciers, sources of scenes, and profiles of the study."""
 
-from gdiv.catalog.chain import Chain
-from gdiv.catalog.entries import CatalogError, Pairing, Season
 from gdiv.catalog.glacier import (
     Branch,
+    CatalogError,
     Front,
     Glacier,
+    Pairing,
+    Season,
     Stake,
     TwinConditions,
     TwinDescription,
@@ -19,9 +20,16 @@ from gdiv.catalog.loading import (
     own_catalog,
     services_of,
 )
-from gdiv.catalog.models import REQUIRED_MATCHERS, Catalog, Profile
-from gdiv.catalog.services import Bucket, ItsLive, Services
-from gdiv.catalog.source import Source
+from gdiv.catalog.models import (
+    REQUIRED_MATCHERS,
+    Bucket,
+    Catalog,
+    Chain,
+    ItsLive,
+    Profile,
+    Services,
+    Source,
+)
 
 __all__ = [
     "CATALOG_FILE",

@@ -15,22 +15,11 @@ import yaml
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
-from gdiv.catalog.entries import CatalogError
-from gdiv.catalog.models import Catalog
-from gdiv.catalog.services import Services
-from gdiv.catalog.source import Source
-from gdiv.files import read_text
-from gdiv.formats import FORMAT_KEY, check_format
-from gdiv.installation import shipped_path
-
-__all__ = [
-    "CATALOG_FILE",
-    "OWN_CATALOG",
-    "built_in_catalog",
-    "load_catalog",
-    "own_catalog",
-    "services_of",
-]
+from gdiv.base.files import read_text
+from gdiv.base.formats import FORMAT_KEY, check_format
+from gdiv.base.installation import shipped_path
+from gdiv.catalog.glacier import CatalogError
+from gdiv.catalog.models import Catalog, Services, Source
 
 #: The built-in catalog.
 CATALOG_FILE = shipped_path("data_catalog.yaml")

@@ -1,22 +1,167 @@
-"""The whole catalog: glaciers, sources of scenes, and profiles of the study."""
+"""Addresses of the data that a study reads besides its scenes, and access to buckets.
+
+Sources of scenes: archives, files and the synthetic twin.
+
+The steps by which a network learns from labels and then maps a year alone.
+
+The whole catalog: glaciers, sources of scenes, and profiles of the study.
+"""
 
 import difflib
 from typing import Annotated, Any, Literal, Self
+from urllib.parse import urlsplit
 
-from pydantic import Field, PositiveInt, model_validator
+from pydantic import Field, PositiveFloat, PositiveInt, model_validator
 
-from gdiv.catalog.chain import Chain
-from gdiv.catalog.entries import CatalogError, Entry
-from gdiv.catalog.glacier import Glacier
-from gdiv.catalog.services import Bucket, Services
-from gdiv.catalog.source import Source
-from gdiv.formats import FORMAT
+from gdiv.base.formats import FORMAT
+from gdiv.catalog.glacier import CatalogError, Entry, Glacier, Year
 
-__all__ = ["REQUIRED_MATCHERS", "Catalog", "Profile"]
-
+_Url = Annotated[str, Field(pattern=r"^https?://")]
+#: Names of the local machine.
+LOOPBACK = ("localhost", "127.0.0.1", "::1", "0.0.0.0")
 #: Matchers that every study compares: the matcher that labels the training pairs, the network, and
 #: the matcher on which the error estimates are based.
 REQUIRED_MATCHERS = ("horn-schunck", "raft", "dis")
+
+#: Key of a glacier, also used as the name of a folder.
+Key = Annotated[str, Field(pattern=r"^[\w][\w-]*$")]
+
+
+class Bucket(Entry):
+    """Access to the files of an S3 bucket."""
+
+    access: Literal["public", "keys", "requester-pays"] = Field(
+        description="public: requests are not signed; keys: they are signed with the user's keys; "
+        "requester-pays: the user also pays for the transfer"
+    )
+    region: str | None = Field(None, description="region of AWS")
+    endpoint: _Url | None = Field(None, description="address of the store, if it is not AWS")
+
+
+class ItsLive(Entry):
+    """Addresses at which the cubes of ITS_LIVE are looked up."""
+
+    stac: _Url | None = Field(None, description="landing page of the STAC API")
+    catalog: _Url | None = Field(
+        None, description="GeoJSON of the cubes, used if the STAC API has no cube"
+    )
+
+
+class Services(Entry):
+    """Addresses of outlines, published velocities and elevation; null switches one off."""
+
+    outlines: list[_Url] | None = Field(
+        None,
+        description="folders with the regional files of the Randolph Glacier Inventory 6, tried "
+        "in turn for any outline in one of the built-in folders",
+    )
+    itslive: ItsLive | None = Field(None, description="ITS_LIVE, with which results are compared")
+    elevation: str | None = Field(
+        None, description="elevation model of glaciers without dem: a GeoTIFF or a STAC collection"
+    )
+
+
+class Source(Entry):
+    """Archive of scenes, and the meaning of its digital numbers."""
+
+    label: str = Field(description="name of the source")
+    kind: Literal["twin", "stac", "file"] = Field(
+        description="twin: rendered; stac: STAC API; file: ItemCollection"
+    )
+    url: Annotated[str, Field(pattern=r"^https?://")] | None = Field(
+        None, description="landing page of the STAC API"
+    )
+    path: str | None = Field(None, description="ItemCollection file")
+    collection: str = Field(description="identifier of the collection")
+    image: str = Field(description="asset that is matched (near infrared)")
+    colour: dict[Literal["red", "green", "blue"], str] = Field(
+        {}, description="assets of a true-colour image"
+    )
+    mask: str | None = Field(None, description="asset with the class of each pixel")
+    mask_kind: Literal["scl", "qa_pixel", "fmask", "udm2"] = Field(
+        "scl",
+        description="classes of the mask; scl: Sentinel-2 scene classification; qa_pixel: bits of "
+        "Landsat Collection 2; fmask: bits of HLS; udm2: clear band of Planet's mask",
+    )
+    scale: PositiveFloat = Field(0.0001, description="reflectance per digital number")
+    offset: Literal["flag", "baseline", "raster"] | float = Field(
+        "flag",
+        description="reflectance to add after scaling: a number, or a rule; flag: 0 if "
+        "earthsearch:boa_offset_applied is true, else as baseline; baseline: -0.1 from processing "
+        "baseline 04.00 on; raster: offset in raster:bands of the asset unless that flag is "
+        "true, else as baseline",
+    )
+    nodata: int = Field(0, description="digital number of pixels without data")
+    signing: Literal["none", "planetary-computer"] = Field(
+        "none", description="service that signs the URLs of assets"
+    )
+    aligned: bool = Field(
+        False,
+        description="whether the scenes are already co-registered, so that pairs without stable "
+        "ground are used without a correction",
+    )
+    licence: str = Field(description="licence of the scenes")
+    first_year: Year | None = Field(None, description="first season year that the archive holds")
+    fill_from: str | None = Field(
+        None,
+        description="collection of the same service, with the same assets, that fills the seasons "
+        "of which collection lacks most days",
+    )
+    relink: dict[str, str] = Field(
+        {}, description="beginnings of links that the service states wrongly, and the right ones"
+    )
+
+    @property
+    def is_remote(self) -> bool:
+        """True for a STAC API on another machine."""
+        return self.kind == "stac" and urlsplit(str(self.url)).hostname not in LOOPBACK
+
+    @model_validator(mode="after")
+    def _check_url(self) -> Self:
+        """Check that a STAC API has a URL."""
+        if self.kind == "stac" and not self.url:
+            raise ValueError("kind stac needs url: the landing page of the STAC API")
+        return self
+
+
+class Chain(Entry):
+    """Steps of the paper's method, each of which can be exchanged."""
+
+    filter: Literal["sobel", "sobel-magnitude", "none"] = Field(
+        "sobel",
+        description="sobel: sum of the Sobel derivatives along x and y; sobel-magnitude: length of "
+        "their vector; none: brightness. The paper does not state how it combines the two",
+    )
+    mask: Literal["before", "zeros", "after"] = Field(
+        "before",
+        description="pixels outside the glacier; before: no data before matching; zeros: zero "
+        "before matching; after: matched too",
+    )
+    registration: bool = Field(
+        False, description="subtract the shift of each pair that was measured on stable ground"
+    )
+    labels: Literal["paper", "quadratic", "robust"] = Field(
+        "paper",
+        description="paper: multi-level Horn-Schunck with a 9 x 9 median; quadratic: a similar "
+        "solver on local contrast; robust: gdiv's default Horn-Schunck",
+    )
+    reliable_only: bool = Field(
+        False, description="train on, and average, only vectors that pass gdiv's quality filters"
+    )
+    split: Literal["random", "space", "date"] = Field(
+        "random",
+        description="division of the tiles into training, validation and test; random gives the "
+        "paper's counts, space shares no pixel and date no scene between the sets",
+    )
+    rotations: bool = Field(True, description="rotate tiles by quarter turns, and mirror them")
+    network: Literal["small", "gdiv", "paper"] = Field(
+        "small",
+        description="preset of the RAFT that is trained from random weights; small learns on a "
+        "CPU, paper has the original size and needs a GPU",
+    )
+    mosaic: Literal["mean", "median", "robust"] = Field(
+        "mean", description="combination of the pairs of a year"
+    )
 
 
 class Profile(Entry):
@@ -61,10 +206,6 @@ class Profile(Entry):
                 f"add {', '.join(sorted(missing))} to matchers; every study compares them"
             )
         return self
-
-
-#: Key of a glacier, also used as the name of a folder.
-Key = Annotated[str, Field(pattern=r"^[\w][\w-]*$")]
 
 
 class Catalog(Entry):

@@ -1,19 +1,17 @@
-"""Parser of the ``gdiv`` command."""
+"""Parser of the ``gdiv`` command.
+
+Options of the commands that run a study, or the studies of a region.
+
+Options of ``gdiv pair`` and ``gdiv stack``.
+"""
 
 import argparse
 
-from gdiv.benchmark.kinds import KINDS
+from gdiv.base.installation import __version__
 from gdiv.catalog import OWN_CATALOG
-from gdiv.command.pair_options import add_pair_options, add_stack_options
-from gdiv.command.run_options import (
-    add_region_options,
-    add_run_options,
-    add_scene_options,
-    add_study_options,
-)
-from gdiv.version import __version__
-
-__all__ = ["make_parser"]
+from gdiv.study.region.plan import CORE_HOUR, GIGABYTE_MONTH, MIN_AREA
+from gdiv.validation.benchmark.cases import KINDS
+from gdiv.velocity.mosaic import MIN_QUALITY
 
 EXAMPLES = """\
 examples:
@@ -190,4 +188,269 @@ def _add_catalog_option(command: argparse.ArgumentParser, default: str | None) -
         default=default,
         metavar="FILE",
         help=f"your own catalog, merged with the built-in one; or set {OWN_CATALOG}",
+    )
+
+
+def add_study_options(command: argparse.ArgumentParser) -> None:
+    """Add the options that identify a study."""
+    command.add_argument(
+        "--profile",
+        default="demo",
+        help="extent of the study: smoke, demo (default), full or paper",
+    )
+    command.add_argument(
+        "--source",
+        default="",
+        metavar="NAME|FILE|URL",
+        help="source of the scenes: a name from `gdiv sources`, an ItemCollection or a STAC API; "
+        "prefix it with NAME@ if its assets are named as in the source NAME",
+    )
+    command.add_argument(
+        "--workspace",
+        default="",
+        metavar="DIR",
+        help="folder of the run; default runs/GLACIER-PROFILE",
+    )
+
+
+def add_run_options(command: argparse.ArgumentParser) -> None:
+    """Add the options that apply only to a run."""
+    command.add_argument(
+        "--scenes",
+        default="",
+        metavar="FOLDER",
+        help="folder of your own GeoTIFFs or *.SAFE products, instead of GLACIER and --source; "
+        "needs --outline",
+    )
+    command.add_argument(
+        "--outline", default="", metavar="FILE", help="polygons of the ice; required with --scenes"
+    )
+    command.add_argument(
+        "--speed",
+        type=float,
+        default=100.0,
+        metavar="M/YR",
+        help="maximum expected speed with --scenes, for the colour limits; default 100",
+    )
+    add_scene_options(command)
+    command.add_argument(
+        "--only",
+        default="",
+        metavar="NN,...",
+        help="run these notebooks, even if nothing has changed",
+    )
+    command.add_argument(
+        "--cluster",
+        default="",
+        metavar="ADDRESS|local:N",
+        help="Dask scheduler to use, or N worker processes on this machine; default: environment "
+        "variable DASK_SCHEDULER_ADDRESS, else threads on this machine",
+    )
+    command.add_argument(
+        "--store",
+        default="",
+        metavar="URL",
+        help="where to store the datasets, such as s3://bucket/run, for workers without access to "
+        "the folder of the run; default in that folder",
+    )
+    command.add_argument(
+        "--matchers",
+        default="",
+        metavar="NAME,...",
+        help="matchers to compare, from `gdiv matchers`; default from the profile; horn-schunck, "
+        "raft and dis are always included",
+    )
+    command.add_argument(
+        "--train-on-cpu",
+        action="store_true",
+        help="if there is no GPU, train on the CPU even if that takes more than an hour",
+    )
+    command.add_argument(
+        "-p",
+        "--parameter",
+        action="append",
+        default=[],
+        metavar="NAME=VALUE",
+        help="set a notebook parameter",
+    )
+
+
+def add_scene_options(command: argparse.ArgumentParser) -> None:
+    """Add the options that describe the scenes of a folder."""
+    command.add_argument(
+        "--band",
+        default="",
+        metavar="N|NAME",
+        help="band to match: number or name in multi-band files, or part of the file names of "
+        "single-band files; default near infrared, found by name",
+    )
+    command.add_argument(
+        "--aligned",
+        action="store_true",
+        help="the scenes are co-registered: keep pairs that lack stable ground, uncorrected",
+    )
+
+
+def add_region_options(command: argparse.ArgumentParser) -> None:
+    """Add the options of a region."""
+    command.add_argument(
+        "glaciers", metavar="FILE", help="outlines, such as a region of RGI; or a catalog, *.yaml"
+    )
+    command.add_argument(
+        "--years", type=int, nargs=2, metavar="YEAR", help="two seasons to compare"
+    )
+    command.add_argument(
+        "--min-area",
+        type=float,
+        default=MIN_AREA,
+        metavar="KM2",
+        help="minimum area; default 1 km²",
+    )
+    command.add_argument(
+        "--season",
+        nargs=2,
+        metavar="MM-DD",
+        help="first and last day of the snow-free season; default: local summer",
+    )
+    command.add_argument(
+        "--matcher",
+        default="raft",
+        metavar="NAME",
+        help="matcher, or stack to solve all scenes from the first year to the last; default raft",
+    )
+    command.add_argument("--run", action="store_true", help="run the plan; repeat to resume")
+    command.add_argument(
+        "--workers", type=int, default=1, metavar="N", help="glaciers run in parallel; default 1"
+    )
+    command.add_argument("--cluster", default="", metavar="ADDRESS|local:N", help="as for gdiv run")
+    command.add_argument("--store", default="", metavar="URL", help="as for gdiv run")
+    command.add_argument(
+        "--core-hour",
+        type=float,
+        default=CORE_HOUR,
+        metavar="USD",
+        help="price per core-hour; default %(default)s",
+    )
+    command.add_argument(
+        "--gigabyte-month",
+        type=float,
+        default=GIGABYTE_MONTH,
+        metavar="USD",
+        help="price of storing a gigabyte for a month; default %(default)s",
+    )
+    command.add_argument(
+        "-o",
+        "--output",
+        default="region",
+        metavar="FOLDER",
+        help="folder of the region; default region",
+    )
+
+
+def add_pair_options(command: argparse.ArgumentParser) -> None:
+    """Add the options of a single pair."""
+    command.add_argument("reference", metavar="REFERENCE", help="image of the earlier date")
+    command.add_argument("secondary", metavar="SECONDARY", help="image of the later date")
+    command.add_argument(
+        "--outline",
+        default="",
+        metavar="FILE",
+        help="polygons of moving terrain; ground outside them is stable",
+    )
+    command.add_argument(
+        "--dates",
+        nargs=2,
+        metavar=("DATE", "DATE"),
+        help="dates of both images; default from the file names; they choose from a time axis",
+    )
+    command.add_argument(
+        "--band",
+        default=None,
+        metavar="N|NAME",
+        help="band of the files, by number or by a name such as red or B04; default near infrared "
+        "if so labelled, else the first. Several, separated by commas, are merged",
+    )
+    command.add_argument(
+        "--matcher",
+        metavar="NAME",
+        help="a matcher from `gdiv matchers`, or your own as module:object; default learned-solver",
+    )
+    command.add_argument(
+        "--network",
+        default="",
+        metavar="FILE",
+        help="weights of your own network for the matcher raft, from gdiv.save_weights",
+    )
+    command.add_argument(
+        "--min-quality",
+        type=float,
+        default=MIN_QUALITY,
+        metavar="Q",
+        help=f"remove vectors with a lower local correlation, 0 to 1; default {MIN_QUALITY:g}",
+    )
+    command.add_argument(
+        "--max-error",
+        type=float,
+        metavar="PX",
+        help="remove vectors whose match has a larger standard error, in pixels; inf for no limit; "
+        "default 0.5, but --min-quality 0 alone keeps every vector",
+    )
+    _add_shared_options(command)
+
+
+def add_stack_options(command: argparse.ArgumentParser) -> None:
+    """Add the options of a stack."""
+    command.add_argument("folder", metavar="FOLDER", help="folder of scenes, as for gdiv items")
+    command.add_argument(
+        "--outline",
+        default="",
+        metavar="FILE",
+        help="polygons of the ice; default: the file named outline in the folder",
+    )
+    command.add_argument(
+        "--bands",
+        default="",
+        metavar="N|NAME,...",
+        help="bands, each weighted by what it shows; default near infrared, blue and red",
+    )
+    command.add_argument(
+        "--max-speed",
+        type=float,
+        metavar="M/YR",
+        help="largest speed that is searched for; default 200",
+    )
+    command.add_argument(
+        "--dem",
+        default="",
+        metavar="FILE",
+        help="elevation model, to flag vectors that point uphill",
+    )
+    command.add_argument(
+        "--no-fill", action="store_true", help="leave out the vectors that come from the prior"
+    )
+    command.add_argument(
+        "--cluster",
+        default="",
+        metavar="ADDRESS",
+        help="Dask cluster for the blocks, as for gdiv run",
+    )
+    _add_shared_options(command)
+
+
+def _add_shared_options(command: argparse.ArgumentParser) -> None:
+    """Add the options of stable ground and of the results."""
+    command.add_argument("--stable", default="", metavar="FILE", help="polygons of stable ground")
+    command.add_argument(
+        "--margin",
+        type=float,
+        default=100.0,
+        metavar="M",
+        help="minimum distance of stable ground from the outline in metres; default 100",
+    )
+    command.add_argument(
+        "-o",
+        "--output",
+        default="velocity",
+        metavar="DIR",
+        help="folder of the results; files with the same name are replaced; default velocity",
     )

@@ -9,19 +9,16 @@ import numpy as np
 import xarray as xr
 from dask.base import tokenize
 
-from gdiv.files import write_json
-from gdiv.formats import FORMAT, FORMAT_KEY
-from gdiv.imagery.folder import read_folder
-from gdiv.imagery.folder_items import write_items
-from gdiv.imagery.folder_table import format_fates, format_files
-from gdiv.imagery.single_image import PairError
+from gdiv.base.errors import counted
+from gdiv.base.files import write_json
+from gdiv.base.formats import FORMAT, FORMAT_KEY
+from gdiv.imagery.files.rasters import PairError
+from gdiv.imagery.local.folder import read_folder
+from gdiv.imagery.local.folder_items import format_fates, format_files, write_items
 from gdiv.images.arrays import Image
-from gdiv.study.outputs import recording_outputs
-from gdiv.study.space import is_full
+from gdiv.study.stored.replaced import recording_outputs
+from gdiv.study.stored.workspace import is_full
 from gdiv.velocity.export import DEFAULT_LAYERS
-from gdiv.wording import counted
-
-__all__ = ["compute_pair", "compute_stack", "describe_folder", "render_sample"]
 
 #: Files that ``gdiv pair`` and ``gdiv stack`` may write.
 PAIR_FILES = (
@@ -69,18 +66,18 @@ def _compute_pair(arguments: argparse.Namespace) -> None:
     # Imported here, so that other commands start fast.
     import gdiv
     from gdiv.command.step_reports import show_progress
-    from gdiv.flow.matchers.measurement import MIN_SIDE, check_options
-    from gdiv.flow.matchers.unregistered import choose_matcher
-    from gdiv.velocity.large_pairs import is_large
-    from gdiv.velocity.pair_summary import format_summary, summarise_pair
-    from gdiv.velocity.selection import error_limit
+    from gdiv.flow.matching import MIN_SIDE, check_options
+    from gdiv.flow.plugins import choose_matcher
+    from gdiv.velocity.displacement import is_large
+    from gdiv.velocity.filters import error_limit
+    from gdiv.velocity.pair import format_summary, summarise_pair
 
     # An unknown matcher or a wrong network ends the command before images are read.
     options = {"network": arguments.network} if arguments.network else {}
     matcher = choose_matcher(arguments.matcher, options)
     name = arguments.matcher or matcher.name
     if ":" in name:
-        from gdiv.benchmark.running import contestant
+        from gdiv.validation.benchmark.running import contestant
 
         contestant(name)  # tests it on a small pair, and warns of common mistakes
     try:
@@ -126,9 +123,8 @@ def compute_stack(arguments: argparse.Namespace) -> None:
     """Compute the velocity from all scenes of a folder, with a map and a summary."""
     import gdiv
     from gdiv.command.step_reports import show_progress
-    from gdiv.stack.summary import format_stack, summarise_stack
-    from gdiv.stack.velocity import MAX_SPEED
-    from gdiv.study.cluster import connect, use_cluster
+    from gdiv.study.stored.cluster import connect, use_cluster
+    from gdiv.velocity.stack.product import MAX_SPEED, format_stack, summarise_stack
 
     cube = gdiv.open_stack(
         arguments.folder,

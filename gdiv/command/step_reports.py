@@ -9,8 +9,6 @@ from contextlib import contextmanager
 
 from numba.core import event
 
-__all__ = ["show_progress"]
-
 #: Longest silence, seconds.
 SILENCE = 15.0
 COMPILING = "compiling the solver for this computer; later runs skip this step"

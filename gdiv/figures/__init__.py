@@ -2,20 +2,19 @@
 
 Colour maps are perceptually uniform and safe for colour-blind readers. All speeds of a glacier
 share the colour limits of its catalog entry, so that figures can be compared. Colours and labels
-of matchers come from `gdiv.flow.matchers.registry`.
+of matchers come from `gdiv.flow.registry`.
 """
 
-from gdiv.figures.benchmark import plot_case, plot_relative_errors
-from gdiv.figures.comparison import plot_differences, plot_mosaics, plot_speeds
-from gdiv.figures.drawing import draw_outline
 from gdiv.figures.errors import (
+    plot_case,
     plot_error_by_displacement,
     plot_glaciers,
+    plot_relative_errors,
     plot_reliability,
     plot_subsampling,
 )
 from gdiv.figures.interactive import interactive_map
-from gdiv.figures.learning import plot_drawn_pairs, plot_learning, plot_tiles
+from gdiv.figures.learning import plot_drawn_pairs, plot_learning, plot_schedule, plot_tiles
 from gdiv.figures.pairs import (
     colour_limit,
     plot_pair,
@@ -23,11 +22,16 @@ from gdiv.figures.pairs import (
     plot_pyramid,
     plot_stripes,
 )
-from gdiv.figures.scenes import plot_images, plot_site, plot_timeline
-from gdiv.figures.schedule import plot_schedule
+from gdiv.figures.scenes import draw_outline, plot_images, plot_site, plot_timeline
 from gdiv.figures.stakes import plot_profile, plot_series, plot_stakes
-from gdiv.figures.velocity import plot_speed_map, plot_velocity
-from gdiv.figures.years import plot_years
+from gdiv.figures.velocity import (
+    plot_differences,
+    plot_mosaics,
+    plot_speed_map,
+    plot_speeds,
+    plot_velocity,
+    plot_years,
+)
 
 __all__ = [
     "colour_limit",

@@ -1,8 +1,11 @@
-"""Figures of training: generated samples, learning curves and predictions on test tiles."""
+"""Figures of training: generated samples, learning curves and predictions on test tiles.
+
+Figure of the tasks that Dask has computed.
+"""
 
 from collections.abc import Sequence
 from itertools import cycle
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import matplotlib.pyplot as plt
 import numpy as np
@@ -10,17 +13,19 @@ import pandas as pd
 from matplotlib.figure import Figure
 from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 
-from gdiv.figures.colour_bars import draw_colour_bar
-from gdiv.figures.panels import NO_DATA, NO_VALUE
-from gdiv.figures.scale_bar import draw_pixel_scale
-from gdiv.figures.style import (
+from gdiv.figures.panels import (
+    BLUE,
     FIGURE_WIDTH,
     GREY,
     INK,
     MARKERS,
+    NO_DATA,
+    NO_VALUE,
     PALETTE,
     QUANTITY,
     SPEED,
+    draw_colour_bar,
+    draw_pixel_scale,
     speed_norm,
     styled,
 )
@@ -29,10 +34,10 @@ from gdiv.images.arrays import Flow
 if TYPE_CHECKING:
     from gdiv.flow.training.scores import Sample
 
-__all__ = ["plot_drawn_pairs", "plot_learning", "plot_tiles"]
-
 LINE_STYLES = ("--", ":", "-.")
 DIFFERENCE_SCALE = 3  # the last colour of a difference is three times the largest RMS
+#: Shortest task that is drawn, as a fraction of the whole time; the others would hide it.
+MIN_DURATION = 0.003
 
 
 @styled()
@@ -155,4 +160,32 @@ def plot_learning(history: pd.DataFrame, lines: dict[str, float]) -> Figure:
         axis.yaxis.set_minor_locator(NullLocator())
     right.set_ylabel("distance from labels on\nvalidation tiles (px)")
     figure.legend(*right.get_legend_handles_labels(), loc="outside lower center", ncols=4)
+    return figure
+
+
+@styled()
+def plot_schedule(tasks: Sequence[Any]) -> Figure:
+    """Plot when each thread computed which task.
+
+    Parameters
+    ----------
+    tasks : sequence of dask.diagnostics.profile.TaskData
+        The ``results`` of a `dask.diagnostics.Profiler`; at least one.
+
+    Returns
+    -------
+    matplotlib.figure.Figure
+        One row per thread, and one bar per task.
+    """
+    start = min(task.start_time for task in tasks)
+    duration = max(task.end_time for task in tasks) - start
+    threads = list(dict.fromkeys(task.worker_id for task in tasks))
+    figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 1.1 + 0.3 * len(threads)))
+    for task in tasks:
+        seconds = task.end_time - task.start_time
+        if seconds >= MIN_DURATION * duration:
+            row = threads.index(task.worker_id) + 1
+            axis.barh(row, seconds, left=task.start_time - start, color=BLUE, edgecolor="white")
+    axis.set(xlabel="time (s)", ylabel="thread", yticks=range(1, len(threads) + 1))
+    axis.set_title(f"{len(tasks)} Dask tasks; the shortest are not drawn", loc="left")
     return figure

@@ -11,15 +11,25 @@ import xarray as xr
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from gdiv.figures.colour_bars import draw_colour_bar
-from gdiv.figures.panels import draw_image, make_panels, scene_norm
-from gdiv.figures.scale_bar import draw_pixel_scale, draw_scale_bar
-from gdiv.figures.signs import draw_signs
-from gdiv.figures.style import FIGURE_WIDTH, GREY, INK, PALETTE, QUANTITY, SIGNED, SPEED, styled
+from gdiv.base.errors import counted
+from gdiv.figures.panels import (
+    FIGURE_WIDTH,
+    GREY,
+    INK,
+    PALETTE,
+    QUANTITY,
+    SIGNED,
+    SPEED,
+    draw_colour_bar,
+    draw_image,
+    draw_pixel_scale,
+    draw_scale_bar,
+    draw_signs,
+    make_panels,
+    scene_norm,
+    styled,
+)
 from gdiv.images.arrays import Component, Image, Mask
-from gdiv.wording import counted
-
-__all__ = ["colour_limit", "plot_pair", "plot_pair_network", "plot_pyramid", "plot_stripes"]
 
 ARC_POINTS = 30
 ARC_HEIGHT = 0.7  # of the spacing of rows, for a pair that spans all dates

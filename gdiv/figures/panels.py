@@ -1,6 +1,17 @@
-"""Panels for images and maps: layout, extents and images."""
+"""Style and colours of all figures.
 
-from typing import Any, TypeAlias
+Panels for images and maps: layout, extents and images.
+
+Colour bars and their ticks.
+
+Scale bar and north arrow of a panel.
+
+Plus and minus signs on maps with diverging colours, whose two ends look alike in grey print.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any, Literal, TypeAlias, cast
 
 import geopandas as gpd
 import matplotlib.pyplot as plt
@@ -9,36 +20,61 @@ import numpy.typing as npt
 import shapely
 import xarray as xr
 from matplotlib.axes import Axes
+from matplotlib.colorbar import Colorbar
 from matplotlib.colors import Normalize, PowerNorm
 from matplotlib.figure import Figure
 from matplotlib.image import AxesImage
 from matplotlib.patches import PathPatch
 from matplotlib.path import Path
+from matplotlib.patheffects import AbstractPathEffect, withStroke
+from matplotlib.ticker import MaxNLocator, StrMethodFormatter
 from shapely.geometry.polygon import orient
 
-from gdiv.figures.style import FIGURE_WIDTH, GREY, INK
 from gdiv.images.arrays import Image
 
-__all__ = [
-    "BACKGROUND_OPACITY",
-    "METRES_PER_KM",
-    "NO_DATA",
-    "NO_VALUE",
-    "STRETCH",
-    "Gridded",
-    "choose_columns",
-    "compute_extent",
-    "draw_image",
-    "draw_outline_patch",
-    "make_panels",
-    "outline_in_km",
-    "scene_norm",
-    "thin_image",
-]
-
+#: Width of most figures, inches: a column of a notebook or page.
+FIGURE_WIDTH = 7.4
+#: Number of speeds of a map that decide its colour scale.
+MAX_SAMPLE = 1_000_000
+#: If the median is below this fraction of the limit, most of the ice would have the same colour.
+SLOW_FRACTION = 0.15
+#: Exponent of the colour scale where most of the ice is slow, chosen by eye on Yahtse.
+SLOW_EXPONENT = 0.5
+# Colour maps, perceptually uniform and safe for colour-blind readers.
+SPEED = "viridis"
+SIGNED = "RdBu_r"
+QUANTITY = "magma"  # errors, counts and quality; contains no grey, unlike images below
+GREY = "gray"
+INK = "#1b2a3a"  # text, outlines and reference lines
+# Colours of Okabe and Ito (2008), https://jfly.uni-koeln.de/color/.
+BLUE = "#0072B2"
+VERMILION = "#D55E00"
+ORANGE = "#E69F00"
+#: Colours of series that are not matchers, such as networks, stakes or kinds of mosaic.
+PALETTE = [BLUE, VERMILION, "#009E73", "#CC79A7", ORANGE, "#56B4E9", "#000000"]
+#: Shapes of the series of a graph, in order. Colours alone cannot be distinguished in grey print.
+MARKERS = ("o", "s", "^", "D", "v", "X", "P", "*")
+MOVING_FRACTION = 0.1  # of the colour limit; slower pixels get no arrow. Chosen by eye on the twin.
+OUTLINE_WIDTH = 2.5  # points, around white text and lines
+STYLE: dict[str, Any] = {
+    "font.size": 9,
+    "axes.titlesize": 9,
+    "axes.labelsize": 8,
+    "xtick.labelsize": 7,
+    "ytick.labelsize": 7,
+    "axes.edgecolor": INK,
+    "axes.spines.top": False,
+    "axes.spines.right": False,
+    "lines.markersize": 4,
+    "hatch.linewidth": 0.4,
+    "legend.fontsize": 7,
+    "legend.frameon": False,
+    "legend.title_fontsize": 7,
+    "figure.constrained_layout.use": True,
+    "figure.titlesize": 9,
+}
 #: Data on a grid of projected coordinates ``x`` and ``y``, in metres.
 Gridded: TypeAlias = xr.DataArray | xr.Dataset
-
 METRES_PER_KM = 1000
 STRETCH = (2, 98)  # percentiles of an image shown as black and white
 SCENE_GAMMA = 0.5  # brightens ice and rock, which are much darker than snow
@@ -50,6 +86,70 @@ MAX_SIDE = 2000  # pixels drawn along the longer side; a page does not show more
 PANEL_HEIGHT_EXTRA = 0.3  # inch, for the title
 MAX_COLUMNS = 4
 BAR_WIDTH = 0.5  # inch, of a colour bar with its numbers
+BAR_ASPECT = 25  # length of a colour bar over its width
+MAX_TICKS = 5  # of a horizontal colour bar
+MAX_COUNT_TICKS = 6  # about, on a colour bar of numbers of pairs
+STRETCHED_TICK = 0.2  # position of an extra tick on a square-root scale, as a fraction of a step
+EMPTY_PANEL_BAR = (0.1, 0.55, 0.8, 0.07)  # left, bottom, width and height in an empty panel
+SCALE_LENGTHS = (0.001, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 50)  # km
+PIXEL_LENGTHS = (1, 10, 20, 50, 100, 200, 500)  # px
+SMALLEST_KM = 0.1  # shorter scale bars are labelled in metres
+MAX_SCALE_FRACTION = 0.35  # of the panel's width
+ARROW = 26  # length of the north arrow with its letter, points
+SIGNS_PER_SIDE = 36  # along the longer side of the map; chosen by eye
+MIN_FRACTION = 0.2  # of the colour limit; smaller values are pale and get no sign
+DARK_FRACTION = 0.55  # of the colour limit; above it the colour is dark and the sign is white
+MIN_VALID = 0.5  # fraction of a block that must have values
+SIGN_AREA = 9  # points squared
+
+
+@contextmanager
+def styled() -> Iterator[None]:
+    """Apply `STYLE` while a figure is drawn; use as a context or as a decorator.
+
+    `matplotlib.rc_context` is not suitable: it also restores ``interactive`` to its value before
+    the notebook's backend was loaded, so that only the first figure would be shown.
+    """
+    # matplotlib types the keys as literals, which a dictionary of settings does not satisfy.
+    settings = cast(dict[str, Any], plt.rcParams)
+    before = {name: settings[name] for name in STYLE}
+    settings.update(STYLE)
+    try:
+        yield
+    finally:
+        settings.update(before)
+
+
+def dark_outline() -> list[AbstractPathEffect]:
+    """Outline that keeps white text and lines legible on any background."""
+    return [withStroke(linewidth=OUTLINE_WIDTH, foreground=INK)]
+
+
+def speed_norm(speeds: Iterable[npt.NDArray[np.floating]], max_speed: float) -> Normalize:
+    """Choose the colour scale of speeds: linear, or stretched if most of the ice is slow.
+
+    Parameters
+    ----------
+    speeds : iterable of ndarray
+        Speeds of all maps that share the colours, in m/yr.
+    max_speed : float
+        Speed of the last colour, m/yr.
+
+    Returns
+    -------
+    matplotlib.colors.Normalize
+        Linear, or square root if the median speed is below 15 % of `max_speed`.
+
+    Examples
+    --------
+    >>> float(speed_norm([np.array([100.0, 200.0, 2400.0])], 2500)(625.0))
+    0.5
+    """
+    samples = [np.ravel(speed)[:: np.size(speed) // MAX_SAMPLE + 1] for speed in speeds]
+    values = np.concatenate(samples)
+    if np.isfinite(values).any() and np.nanmedian(values) < SLOW_FRACTION * max_speed:
+        return PowerNorm(SLOW_EXPONENT, 0, max_speed)
+    return Normalize(0, max_speed)
 
 
 def compute_extent(data: Gridded) -> tuple[float, float, float, float]:
@@ -246,3 +346,183 @@ def draw_image(
     axis.set_xticks([])
     axis.set_yticks([])
     return picture
+
+
+def count_ticks(largest: int) -> list[int]:
+    """Choose ticks for a colour bar of whole numbers.
+
+    Parameters
+    ----------
+    largest : int
+        Largest number.
+
+    Returns
+    -------
+    list of int
+        Numbers from 1.
+
+    Examples
+    --------
+    >>> count_ticks(4), count_ticks(12)
+    ([1, 2, 3, 4], [1, 3, 5, 7, 9, 11])
+    """
+    return list(range(1, largest + 1, max(largest // MAX_COUNT_TICKS, 1)))
+
+
+def draw_colour_bar(
+    figure: Figure,
+    picture: AxesImage,
+    axes: Axes | npt.NDArray[Any],
+    label: str = "",
+    extend: Literal["neither", "both", "min", "max"] = "neither",
+    shrink: float = 0.75,
+    location: Literal["right", "bottom"] = "right",
+) -> Colorbar:
+    """Draw a colour bar in an empty panel of the figure, or beside the panels.
+
+    Parameters
+    ----------
+    figure : matplotlib.figure.Figure
+        Figure of the panels.
+    picture : matplotlib.image.AxesImage
+        Drawn values.
+    axes : matplotlib.axes.Axes or ndarray of Axes
+        The panels described by the colour bar.
+    label : str
+        Quantity and unit; leave empty if the panel's title has them.
+    extend : {"neither", "both", "min", "max"}
+        Ends of the bar where values beyond the limits exist.
+    shrink : float
+        Length of the bar as a fraction of the panels' height or width.
+    location : {"right", "bottom"}
+        Side of the panels.
+
+    Returns
+    -------
+    matplotlib.colorbar.Colorbar
+        The colour bar.
+    """
+    empty = [axis for axis in figure.axes if not axis.axison]
+    if empty and isinstance(axes, np.ndarray):
+        bar_axes = empty[0].inset_axes(EMPTY_PANEL_BAR)
+        bar = figure.colorbar(
+            picture, cax=bar_axes, orientation="horizontal", label=label, extend=extend
+        )
+        bar.ax.xaxis.set_major_locator(MaxNLocator(MAX_TICKS))
+        return bar
+    bar = figure.colorbar(
+        picture,
+        ax=axes,
+        location=location,
+        shrink=shrink,
+        aspect=BAR_ASPECT,
+        label=label,
+        extend=extend,
+    )
+    if isinstance(picture.norm, PowerNorm):  # its first step fills almost half of the bar
+        ticks = [tick for tick in bar.get_ticks() if tick <= picture.get_clim()[1]]
+        bar.set_ticks(sorted([*ticks, STRETCHED_TICK * ticks[1]]))
+        bar.formatter = StrMethodFormatter("{x:g}")
+    return bar
+
+
+def _length_label(length: float) -> str:
+    """Format a length in kilometres, or in metres below 0.1 km."""
+    return f"{length:g} km" if length >= SMALLEST_KM else f"{length * METRES_PER_KM:.3g} m"
+
+
+def draw_scale_bar(axis: Axes, mirrored: bool = False) -> None:
+    """Draw a scale bar at the lower left and a north arrow at the upper right.
+
+    The bar has the largest round length up to 35 % of the panel's width.
+
+    Parameters
+    ----------
+    axis : matplotlib.axes.Axes
+        Panel with an image or a map, whose coordinates are kilometres.
+    mirrored : bool, optional
+        Exchange left and right.
+    """
+    _draw_length(axis, SCALE_LENGTHS, _length_label, mirrored)
+    outline = dark_outline()
+    axis.annotate(
+        "N",
+        (0.06 if mirrored else 0.94, 0.97),
+        (0, -ARROW),
+        xycoords="axes fraction",
+        textcoords="offset points",
+        ha="center",
+        va="top",
+        arrowprops={"arrowstyle": "->", "color": "white", "lw": 1.5, "path_effects": outline},
+        **_text_style(),
+    )
+
+
+def draw_pixel_scale(axis: Axes) -> None:
+    """Draw a scale bar in pixels at the lower left of an image without coordinates.
+
+    Parameters
+    ----------
+    axis : matplotlib.axes.Axes
+        Panel with the image.
+    """
+    _draw_length(axis, PIXEL_LENGTHS, "{:g} px".format)
+
+
+def _draw_length(
+    axis: Axes, lengths: Sequence[float], label: Callable[[float], str], mirrored: bool = False
+) -> None:
+    """Draw a bar of the largest round length up to 35 % of the panel's width, in a lower corner."""
+    left, right = axis.get_xlim()
+    bottom, top = axis.get_ylim()
+    width = right - left
+    longest = MAX_SCALE_FRACTION * width
+    length = max((step for step in lengths if step <= longest), default=longest)
+    x = right - 0.05 * width - length if mirrored else left + 0.05 * width
+    y = bottom + 0.05 * (top - bottom)
+    line: dict[str, Any] = {"solid_capstyle": "butt", "zorder": 3}
+    axis.plot([x, x + length], [y, y], color=INK, lw=5, **line)
+    axis.plot([x, x + length], [y, y], color="white", lw=2, **line)
+    axis.annotate(
+        label(length),
+        (x + length if mirrored else x, y),  # if centred, it could extend beyond a small panel
+        (0, 5),
+        textcoords="offset points",
+        ha="right" if mirrored else "left",
+        va="bottom",
+        **_text_style(),
+    )
+
+
+def _text_style() -> dict[str, Any]:
+    """Style of white text on an image."""
+    outline = dark_outline()
+    font = {"fontsize": 8, "weight": "bold"}
+    return {"color": "white", "path_effects": outline, **font}
+
+
+def draw_signs(axis: Axes, values: xr.DataArray, limit: float) -> None:
+    """Mark blocks of a map in which the median is clearly positive or negative.
+
+    Parameters
+    ----------
+    axis : matplotlib.axes.Axes
+        Panel that shows the values, with coordinates in kilometres.
+    values : xarray.DataArray
+        Signed values ``(y, x)`` with coordinates in metres.
+    limit : float
+        Value at the upper end of the colour scale.
+    """
+    step = min(max(values.shape) // SIGNS_PER_SIDE + 1, *values.shape)
+    values = values.transpose("y", "x").compute()
+    blocks: Any = values.coarsen(x=step, y=step, boundary="trim")
+    medians = blocks.median().where(blocks.count() >= MIN_VALID * step**2)
+    centres = values.sel(x=medians.x, y=medians.y, method="nearest").values
+    x, y = np.meshgrid(medians.x / METRES_PER_KM, medians.y / METRES_PER_KM)
+    view = {"xlim": axis.get_xlim(), "ylim": axis.get_ylim()}
+    for marker, sign in (("+", 1), ("_", -1)):
+        # The colour below a mark must have its sign, too.
+        marked = np.minimum(sign * medians.values, sign * centres) > MIN_FRACTION * limit
+        colours = np.where(sign * centres[marked] > DARK_FRACTION * limit, "white", INK).tolist()
+        axis.scatter(x[marked], y[marked], SIGN_AREA, colours, marker=marker, linewidths=0.6)
+    axis.set(**view)

@@ -1,6 +1,10 @@
-"""Figures of the study site and its scenes."""
+"""Figures of the study site and its scenes.
 
-from typing import Any
+Draw a glacier outline on an image in JupyterLab.
+"""
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 import geopandas as gpd
 import matplotlib.dates as mdates
@@ -8,35 +12,38 @@ import matplotlib.pyplot as plt
 import numpy as np
 import numpy.typing as npt
 import pandas as pd
+import rioxarray
 import shapely
+import xarray as xr
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from gdiv.escaping import escape_figure
-from gdiv.extras import require_installed
+from gdiv.base.errors import require_installed
+from gdiv.base.escaping import escape_figure
 from gdiv.figures.panels import (
-    METRES_PER_KM,
-    Gridded,
-    compute_extent,
-    draw_image,
-    make_panels,
-    outline_in_km,
-    thin_image,
-)
-from gdiv.figures.scale_bar import draw_scale_bar
-from gdiv.figures.style import (
     BLUE,
     FIGURE_WIDTH,
     GREY,
     INK,
+    METRES_PER_KM,
     ORANGE,
+    STRETCH,
     VERMILION,
+    Gridded,
+    compute_extent,
     dark_outline,
+    draw_image,
+    draw_scale_bar,
+    make_panels,
+    outline_in_km,
     styled,
+    thin_image,
 )
 from gdiv.images.arrays import Image
 
-__all__ = ["plot_images", "plot_site", "plot_timeline"]
+if TYPE_CHECKING:
+    from holoviews import Overlay
+    from holoviews.streams import PolyDraw
 
 WHITE_PERCENTILE = 97  # percentile of the reflectance shown as white
 GAMMA = 0.75  # below 1 brightens dark rock, chosen by eye on the twin
@@ -60,6 +67,9 @@ REASON_LABELS = {
     "no data": "no data",
     "has data": "no data",
 }
+WIDTH = 700  # screen pixels
+MAX_CELLS = 500_000  # maximum pixels of the image; larger images are subsampled
+HOW_TO_DRAW = "hold the button to begin, click for each corner, hold again to end"
 
 
 @styled()
@@ -160,7 +170,7 @@ def plot_timeline(scenes: pd.DataFrame) -> Figure:
     ----------
     scenes : pandas.DataFrame
         One row per scene, with ``date``, ``season_year``, ``verdict`` ("use" or "drop") and
-        ``reason``, from `gdiv.imagery.scenes.judge_scenes`.
+        ``reason``, from `gdiv.imagery.judging.verdicts.judge_scenes`.
 
     Returns
     -------
@@ -233,3 +243,128 @@ def plot_images(data: Gridded, **images: Image) -> Figure:
         draw_image(axis, image, data, name.replace("_", " "))
     draw_scale_bar(axes[0])
     return figure
+
+
+class OutlineDrawing:
+    """Image with the polygons drawn on it, made by `draw_outline`.
+
+    Parameters
+    ----------
+    view : holoviews.Overlay
+        The image and the polygons.
+    stream : holoviews.streams.PolyDraw
+        Stream that receives the polygons from the browser.
+    crs : str
+        CRS of the image, as WKT.
+    """
+
+    def __init__(self, view: "Overlay", stream: "PolyDraw", crs: str) -> None:
+        self._view = view
+        self._stream = stream
+        self._crs = crs
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
+        """Show the image, for Jupyter."""
+        return self._view._repr_mimebundle_(include, exclude)
+
+    def to_frame(self) -> gpd.GeoDataFrame:
+        """Return the polygons drawn so far.
+
+        Returns
+        -------
+        geopandas.GeoDataFrame
+            One row per polygon, in the CRS of the image.
+
+        Raises
+        ------
+        ValueError
+            If nothing has been drawn.
+        """
+        stream_data = self._stream.data or {}
+        rings = [
+            np.column_stack([x, y])
+            for x, y in zip(stream_data.get("xs", []), stream_data.get("ys", []), strict=True)
+            if len(x) > 2
+        ]
+        if not rings:
+            raise ValueError(f"no polygon has been drawn yet: {HOW_TO_DRAW}")
+        polygons = [shapely.make_valid(shapely.Polygon(ring)) for ring in rings]
+        return gpd.GeoDataFrame(geometry=polygons, crs=self._crs)
+
+    def save(self, path: str | Path) -> Path:
+        """Write the polygons as GeoJSON.
+
+        Parameters
+        ----------
+        path : str or Path
+            File to write, such as ``outline.geojson``.
+
+        Returns
+        -------
+        Path
+            The file, for ``gdiv run --outline`` or `gdiv.open_pair`.
+        """
+        self.to_frame().to_crs(4326).to_file(path, driver="GeoJSON")
+        return Path(path)
+
+
+def draw_outline(image: str | Path | xr.DataArray) -> OutlineDrawing:
+    """Show an image in JupyterLab for drawing the outline of a glacier.
+
+    Hold the mouse button for half a second to begin a polygon, click for each corner, and hold it
+    again to end the polygon. This works offline.
+
+    Parameters
+    ----------
+    image : str, Path or xarray.DataArray
+        GeoTIFF, whose first band is shown, or an image ``(y, x)`` with a CRS.
+
+    Returns
+    -------
+    OutlineDrawing
+        Displayed if it is the last value of a cell; `~OutlineDrawing.save` writes the polygons.
+
+    Raises
+    ------
+    ValueError
+        If the image has no CRS.
+
+    Examples
+    --------
+    In two cells of a notebook::
+
+        outline = gdiv.draw_outline("scene_20200803.tif")
+        outline
+
+        outline.save("outline.geojson")
+        !gdiv run --scenes my-scenes --outline outline.geojson
+    """
+    require_installed("maps", "drawing an outline", "bokeh", "holoviews")
+    import holoviews as hv
+    from holoviews.streams import PolyDraw
+
+    scene: Any = image
+    if not isinstance(image, xr.DataArray):
+        scene = rioxarray.open_rasterio(image, masked=True)
+    if "band" in scene.dims:
+        scene = scene.isel(band=0)
+    if scene.rio.crs is None:
+        raise ValueError("the image has no CRS; write it with image.rio.write_crs(...)")
+    hv.extension("bokeh", logo=False, inline=True)  # inline: scripts are not loaded from the web
+    step = int(np.ceil(np.sqrt(scene.size / MAX_CELLS)))
+    shown = scene.isel(x=slice(None, None, step), y=slice(None, None, step))
+    black, white = np.nanpercentile(shown, STRETCH)
+    height = round(WIDTH * shown.sizes["y"] / shown.sizes["x"])
+    picture = hv.Image((shown.x.values, shown.y.values, shown.values), ["x", "y"]).opts(
+        cmap=GREY,
+        clim=(float(black), float(white)),
+        frame_width=WIDTH,
+        frame_height=height,
+        xaxis=None,
+        yaxis=None,
+        title=HOW_TO_DRAW,
+    )
+    polygons = hv.Path([]).opts(color=ORANGE, line_width=2)
+    stream = PolyDraw(source=polygons, show_vertices=True, vertex_style={"color": ORANGE})
+    polygons = polygons.opts(active_tools=["poly_draw"])
+    return OutlineDrawing(picture * polygons, stream, scene.rio.crs.to_wkt())

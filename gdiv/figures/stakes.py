@@ -10,12 +10,10 @@ from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from gdiv.base.escaping import escape_figure
 from gdiv.catalog import Season
-from gdiv.escaping import escape_figure
-from gdiv.figures.style import FIGURE_WIDTH, INK, MARKERS, PALETTE, styled
-from gdiv.flow.matchers.registry import matcher_colour, matcher_label
-
-__all__ = ["plot_profile", "plot_series", "plot_stakes"]
+from gdiv.figures.panels import FIGURE_WIDTH, INK, MARKERS, PALETTE, styled
+from gdiv.flow.registry import matcher_colour, matcher_label
 
 MIN_OPACITY = 0.25  # of an interval with a large error
 COLUMN_WIDTH = 0.6  # of the distance between two stakes, for the points of all matchers
@@ -33,7 +31,7 @@ def plot_stakes(table: pd.DataFrame, paper: pd.DataFrame | None = None) -> Figur
         One row per stake and matcher, with ``matcher``, ``name`` of the stake, ``measured`` and
         ``estimated`` speed and the ``error`` of the latter (1 sigma), in m/yr.
     paper : pandas.DataFrame, optional
-        Speeds of the paper for a second panel, from `gdiv.study.paper.paper_stakes`.
+        Speeds of the paper for a second panel, from `gdiv.study.published.paper_stakes`.
 
     Returns
     -------
@@ -88,7 +86,7 @@ def plot_profile(tables: dict[str, pd.DataFrame], stakes: pd.DataFrame, highligh
     ----------
     tables : dict of str to pandas.DataFrame
         By name of the matcher: ``distance`` (km), ``speed`` and ``error`` (1 sigma, m/yr), from
-        `gdiv.velocity.profiles.sample_along`; under ``"truth"`` the true speed, if it is known.
+        `gdiv.validation.profiles.sample_along`; under ``"truth"`` the true speed, if it is known.
     stakes : pandas.DataFrame
         ``name``, ``distance`` (km) and ``speed`` (m/yr) of the stakes near the line; may be
         empty.
@@ -157,7 +155,7 @@ def plot_series(table: pd.DataFrame, measured: pd.DataFrame, season: Season) -> 
     ----------
     table : pandas.DataFrame
         ``name`` of the stake, ``start``, ``end``, ``speed`` and ``error`` (m/yr), one row per
-        interval, from `gdiv.velocity.stakes.sample_series`.
+        interval, from `gdiv.validation.stakes.sample_series`.
     measured : pandas.DataFrame
         ``name``, ``year`` and ``speed`` (m/yr) of the stakes. A speed of a year is the mean from
         the end of the season before to the end of the season of that year.

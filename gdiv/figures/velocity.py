@@ -1,7 +1,13 @@
-"""Maps of one velocity product: speed and direction, error, and number of pairs or quality."""
+"""Maps of one velocity product: speed and direction, error, and number of pairs or quality.
+
+Maps that compare matchers: their speeds, mosaics and differences.
+
+Maps of speed with the surveyed speed of each stake in the same colours.
+"""
 
 from typing import Any
 
+import geopandas as gpd
 import matplotlib.pyplot as plt
 import numpy as np
 import pyproj
@@ -9,33 +15,38 @@ import xarray as xr
 from matplotlib.axes import Axes
 from matplotlib.colors import BoundaryNorm, Normalize
 from matplotlib.figure import Figure
+from matplotlib.image import AxesImage
 from matplotlib.patches import Patch
 from matplotlib.ticker import AutoLocator
 from scipy import ndimage
 
-from gdiv.figures.colour_bars import count_ticks, draw_colour_bar
 from gdiv.figures.panels import (
-    METRES_PER_KM,
-    Gridded,
-    compute_extent,
-    draw_image,
-    make_panels,
-    thin_image,
-)
-from gdiv.figures.scale_bar import draw_scale_bar
-from gdiv.figures.style import (
     INK,
+    METRES_PER_KM,
     MOVING_FRACTION,
+    NO_DATA,
+    NO_VALUE,
     QUANTITY,
+    SIGNED,
     SPEED,
     VERMILION,
+    Gridded,
+    compute_extent,
+    count_ticks,
+    draw_colour_bar,
+    draw_image,
+    draw_outline_patch,
+    draw_scale_bar,
+    draw_signs,
+    make_panels,
+    scene_norm,
     speed_norm,
     styled,
+    thin_image,
 )
+from gdiv.flow.registry import matcher_label
 from gdiv.images.arrays import Image
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
-
-__all__ = ["plot_speed_map", "plot_velocity"]
 
 SPEED_PERCENTILE = 98  # percentile of the speeds used as colour limit by default
 SIGMA_PERCENTILE = 99  # percentile of the errors; the colour limit is slightly higher
@@ -56,6 +67,9 @@ HATCHES = {
     "stationary": "..",
     "filled": "xx",
 }
+DIFFERENCE_PERCENTILE = 95  # percentile of the absolute differences used as colour limit
+#: Style of ice without a match. In grey print, its colour alone would look like the fastest ice.
+NO_MATCH = {"facecolor": NO_DATA, "edgecolor": INK, "linewidth": 0, "hatch": 7 * "/"}
 
 
 @styled()
@@ -246,3 +260,219 @@ def _draw_arrows(
         scale=ARROWS_PER_WIDTH * per_row / ARROWS_PER_ROW,
         width=ARROW_WIDTH * ARROWS_PER_ROW / per_row,
     )
+
+
+@styled()
+def plot_speeds(speeds: dict[str, Image], data: Gridded, max_speed: float) -> Figure:
+    """Plot speed maps side by side with one colour bar.
+
+    Parameters
+    ----------
+    speeds : dict of str to ndarray, shape (H, W)
+        Speed in m/yr by name of the matcher.
+    data : xarray.DataArray or xarray.Dataset
+        Grid of the maps.
+    max_speed : float
+        Upper colour limit in m/yr.
+
+    Returns
+    -------
+    matplotlib.figure.Figure
+        One panel per matcher.
+    """
+    figure, axes = make_panels(len(speeds), data)
+    norm = speed_norm(speeds.values(), max_speed)
+    for axis, (name, values) in zip(axes, speeds.items(), strict=True):
+        picture = draw_image(axis, values, data, matcher_label(name), SPEED, norm)
+    draw_colour_bar(figure, picture, axes, "speed (m/yr)", "max")
+    # The scale bar goes into the lower corner with fewer values.
+    has_value = np.isfinite(next(iter(speeds.values())))
+    left, _, right = np.array_split(has_value[-len(has_value) // 4 :], 3, axis=1)
+    draw_scale_bar(axes[0], mirrored=bool(right.mean() < left.mean()))
+    return figure
+
+
+@styled()
+def plot_mosaics(
+    speeds: dict[str, xr.DataArray],
+    stakes: gpd.GeoDataFrame | None,
+    outline: gpd.GeoDataFrame,
+    image: Image,
+    max_speed: float,
+    notes: dict[str, str] | None = None,
+) -> Figure:
+    """Plot the stakes on a scene and the annual speed of each matcher (Figure 3).
+
+    Parameters
+    ----------
+    speeds : dict of str to xarray.DataArray
+        Speed ``(y, x)`` in m/yr by name of the matcher, all on one grid.
+    stakes : geopandas.GeoDataFrame or None
+        Stakes with ``name``, in any projection; may be empty.
+    outline : geopandas.GeoDataFrame
+        Glacier outline in the projection of the grid.
+    image : ndarray, shape (H, W)
+        Scene for the first panel and below the maps.
+    max_speed : float
+        Upper colour limit in m/yr.
+    notes : dict of str to str, optional
+        Second line of the title, by name of the matcher.
+
+    Returns
+    -------
+    matplotlib.figure.Figure
+        The scene and one panel per matcher. Ice without a match is hatched.
+    """
+    if stakes is None:
+        stakes = outline[:0]
+    grid = next(iter(speeds.values()))
+    figure, axes = make_panels(len(speeds) + 1, grid)
+    title = "scene and stakes" if len(stakes) else "scene"
+    draw_image(axes[0], image, grid, title, limits=scene_norm(image))
+    norm = speed_norm([values.values for values in speeds.values()], max_speed)
+    for axis, (name, values) in zip(axes[1:], speeds.items(), strict=True):
+        title = _title_of(name, notes)
+        picture = draw_image(axis, values.values, grid, title, SPEED, norm, image)
+        # Between the scene and the speed, so that it shows where the ice has no match.
+        draw_outline_patch(axis, outline, zorder=0.5, **NO_MATCH)
+        picture.set_zorder(0.6)
+    points = stakes.drop_duplicates("name").to_crs(outline.crs) if len(stakes) else stakes
+    for axis in axes:
+        _draw_outline_and_stakes(axis, outline, points, grid, "white" if axis is axes[0] else INK)
+    draw_colour_bar(figure, picture, axes, "speed (m/yr); hatched: no vector kept", "max")
+    draw_scale_bar(axes[0])
+    return figure
+
+
+def _title_of(name: str, notes: dict[str, str] | None) -> str:
+    """Label of a matcher, with its note on a second line if there is one."""
+    note = (notes or {}).get(name, "")
+    label = matcher_label(name)
+    return "\n".join([label.replace(", ", ",\n"), note]) if note else label
+
+
+def _draw_outline_and_stakes(
+    axis: Axes, outline: gpd.GeoDataFrame, points: gpd.GeoDataFrame, grid: xr.DataArray, colour: str
+) -> None:
+    """Draw an outline and stakes, both in metres, without changing the limits of the panel."""
+    draw_outline_patch(axis, outline, fill=False, edgecolor=colour, lw=0.7, zorder=2)
+    if len(points):
+        x = points.geometry.x / METRES_PER_KM
+        y = points.geometry.y / METRES_PER_KM
+        axis.scatter(x, y, s=26, facecolor="none", edgecolor=VERMILION, lw=1.5)
+    left, right, bottom, top = compute_extent(grid)
+    axis.set(xlim=(left, right), ylim=(bottom, top), aspect="equal", xlabel="", ylabel="")
+
+
+@styled()
+def plot_differences(speeds: dict[str, xr.DataArray], matcher: str, image: Image) -> Figure:
+    """Plot the error of each speed or, without a known truth, its difference from one matcher.
+
+    Parameters
+    ----------
+    speeds : dict of str to xarray.DataArray
+        Speed ``(y, x)`` in m/yr by name of the matcher, all on one grid; under ``"truth"`` the true
+        speed, if it is known.
+    matcher : str
+        Name of the matcher that is subtracted from the others without a true speed.
+    image : ndarray, shape (H, W)
+        Image below the maps.
+
+    Returns
+    -------
+    matplotlib.figure.Figure
+        One panel per other matcher: red with plus signs where it is faster, blue with minus
+        signs where it is slower.
+    """
+    baseline = "truth" if "truth" in speeds else matcher
+    differences = {
+        name: values - speeds[baseline] for name, values in speeds.items() if name != baseline
+    }
+    percentiles = [
+        np.nanpercentile(np.abs(values), DIFFERENCE_PERCENTILE) for values in differences.values()
+    ]
+    limit = float(max(percentiles))
+    figure, axes = make_panels(len(differences), speeds[baseline])
+    for axis, (name, values) in zip(axes, differences.items(), strict=True):
+        title = f"{matcher_label(name)} − {matcher_label(baseline)}"
+        picture = draw_image(axis, values.values, values, title, SIGNED, (-limit, limit), image)
+        draw_signs(axis, values, limit)
+    draw_colour_bar(figure, picture, axes, "speed difference (m/yr)", "both")
+    draw_scale_bar(axes[0])
+    return figure
+
+
+@styled()
+def plot_years(
+    annual: xr.Dataset, stakes: gpd.GeoDataFrame, outline: gpd.GeoDataFrame, max_speed: float
+) -> Figure:
+    """Plot the speed of each year, with the stakes of that year.
+
+    Parameters
+    ----------
+    annual : xarray.Dataset
+        Speed ``v`` (m/yr) on ``(year, y, x)``, from `gdiv.study.annual.combine_years`.
+    stakes : geopandas.GeoDataFrame
+        Stakes with ``year`` and ``speed``; may be empty.
+    outline : geopandas.GeoDataFrame
+        Glacier outline in the projection of the grid.
+    max_speed : float
+        Upper colour limit in m/yr.
+
+    Returns
+    -------
+    matplotlib.figure.Figure
+        One panel per year. A stake that differs in colour from the ice around it shows an error.
+    """
+    figure, axes = make_panels(annual.sizes["year"], annual)
+    for number, axis in enumerate(axes):
+        layer = annual.isel(year=number)
+        start, end = (day.compute().dt.strftime("%b %Y").item() for day in (layer.start, layer.end))
+        surveyed = stakes[stakes.year == layer.year.item()]
+        title = f"{start} to {end}"
+        picture = draw_speed_and_stakes(axis, layer.v, surveyed, outline, title, max_speed)
+    label = "speed (m/yr); grey: no vector" + ("; circles: stakes" if len(stakes) else "")
+    draw_colour_bar(figure, picture, axes, label, "max")
+    draw_scale_bar(axes[0], mirrored=True)
+    return figure
+
+
+def draw_speed_and_stakes(
+    axis: Axes,
+    speed: xr.DataArray,
+    stakes: gpd.GeoDataFrame,
+    outline: gpd.GeoDataFrame,
+    title: str,
+    max_speed: float,
+) -> AxesImage:
+    """Draw one map of speed, and stakes as circles in the colour of their surveyed speed.
+
+    Parameters
+    ----------
+    axis : matplotlib.axes.Axes
+        Panel to draw on.
+    speed : xarray.DataArray
+        Speed ``(y, x)`` in m/yr.
+    stakes, outline : geopandas.GeoDataFrame
+        As in `plot_years`.
+    title : str
+        Title of the panel.
+    max_speed : float
+        Upper colour limit in m/yr.
+
+    Returns
+    -------
+    matplotlib.image.AxesImage
+        The map, for a colour bar.
+    """
+    norm = Normalize(0, max_speed)
+    draw_outline_patch(axis, outline, color=NO_VALUE, zorder=-1)
+    picture = draw_image(axis, speed.values, speed, title, SPEED, norm)
+    draw_outline_patch(axis, outline, fill=False, edgecolor=INK, lw=0.4, zorder=2)
+    points = stakes.to_crs(outline.crs).geometry
+    x, y = points.x / METRES_PER_KM, points.y / METRES_PER_KM
+    axis.scatter(x, y, 60, stakes.speed, cmap=SPEED, norm=norm, edgecolor="white", zorder=3)
+    left, right, bottom, top = picture.get_extent()
+    axis.set(xlim=(left, right), ylim=(bottom, top), xlabel="", ylabel="", facecolor="white")
+    axis.spines[:].set_visible(False)
+    return picture

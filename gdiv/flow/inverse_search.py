@@ -9,8 +9,6 @@ import numpy.typing as npt
 
 from gdiv.images.arrays import Component, Image
 
-__all__ = ["search_patches", "to_bytes"]
-
 #: Grey levels per local standard deviation, so that plus and minus three span eight bits.
 LEVELS_PER_SPREAD = 42
 #: Grey level of the local mean, and of pixels without data.

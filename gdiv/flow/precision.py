@@ -10,8 +10,6 @@ import numpy as np
 
 from gdiv.images.arrays import Image, as_image
 
-__all__ = ["matchable_image", "torch_in_float32"]
-
 #: Range of contrast whose squares and products stay well within float32.
 MIN_CONTRAST, MAX_CONTRAST = 1e-10, 1e10
 #: Maximum ratio of brightness to contrast; float32 has seven digits.

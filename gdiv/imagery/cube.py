@@ -11,17 +11,9 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 
 from gdiv.catalog import Source
-from gdiv.imagery.assets import load_asset
-from gdiv.imagery.classes import classify
-from gdiv.imagery.items import PARTS, RESAMPLED, is_synthetic, read_id
-from gdiv.imagery.projection import map_scale
-
-__all__ = [
-    "SEPARATOR",
-    "load_cube",
-    "load_picture",
-    "scene_items",
-]
+from gdiv.imagery.grid import map_scale
+from gdiv.imagery.stac.assets import classify, load_asset
+from gdiv.imagery.stac.items import PARTS, RESAMPLED, is_synthetic, read_id
 
 #: Separator of the identifiers of the tiles of a scene in a table.
 SEPARATOR = "|"
@@ -69,9 +61,9 @@ def load_cube(
     Parameters
     ----------
     items : list of dict
-        STAC items, as from `gdiv.imagery.archive.find_items`.
+        STAC items, as from `gdiv.imagery.stac.archive.find_items`.
     scenes : pandas.DataFrame
-        Scene table from `gdiv.imagery.scenes.judge_scenes`. Scenes with the verdict "use" are
+        Scene table from `gdiv.imagery.judging.verdicts.judge_scenes`. Scenes with the verdict "use" are
         loaded; their identifiers are unique.
     source : gdiv.catalog.Source
         Archive of the scenes.
@@ -138,7 +130,7 @@ def scene_items(items: list[dict[str, Any]], scenes: pd.DataFrame) -> dict[str, 
     items : list of dict
         STAC items.
     scenes : pandas.DataFrame
-        Scene table from `gdiv.imagery.scenes.judge_scenes`.
+        Scene table from `gdiv.imagery.judging.verdicts.judge_scenes`.
 
     Returns
     -------

@@ -8,23 +8,16 @@ from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
 from rasterio.vrt import WarpedVRT
 
+from gdiv.base.errors import FixableError
+from gdiv.base.files import redacted
 from gdiv.catalog import Glacier, Source
-from gdiv.errors import FixableError
-from gdiv.files import redacted
-from gdiv.imagery.archive import open_service
-from gdiv.imagery.assets import load_asset
-from gdiv.imagery.buckets import bucket_options
+from gdiv.imagery.files.locations import bucket_options
+from gdiv.imagery.files.rasters import exact_warp, open_raster
 from gdiv.imagery.grid import grid_crs
-from gdiv.imagery.items import PARTS, RESAMPLED
-from gdiv.imagery.rasters import exact_warp, open_raster
+from gdiv.imagery.stac.archive import open_service
+from gdiv.imagery.stac.assets import load_asset
+from gdiv.imagery.stac.items import PARTS, RESAMPLED
 from gdiv.images.arrays import Image
-
-__all__ = [
-    "TERRAIN_FILE",
-    "ElevationError",
-    "read_elevation",
-    "shade_terrain",
-]
 
 #: Optional file beside the scenes with the elevation of the ground, m.
 TERRAIN_FILE = "dem.tif"

@@ -11,8 +11,6 @@ from rasterio import features
 from gdiv.imagery.grid import grid_crs, pixel_centres
 from gdiv.images.arrays import Mask
 
-__all__ = ["MARGIN", "SURROUNDINGS", "ice_window", "leave_out_water", "make_masks"]
-
 #: Distance from the ice at which stable ground begins, in metres (ten pixels of Sentinel-2). Ice
 #: beyond an old outline, shaded rims and mixed pixels are not stable.
 MARGIN = 100.0

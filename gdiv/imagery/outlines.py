@@ -1,41 +1,41 @@
-"""Read glacier outlines and other polygons, in the same way for a pair, a study and a region."""
+"""Read glacier outlines and other polygons, in the same way for a pair, a study and a region.
 
+Select the ice of one survey from polygons that include older outlines, rock or lakes.
+
+Download outlines from the first address that has them, and keep them in the user's cache.
+"""
+
+import hashlib
 import io
 import json
+import os
 import re
+import sys
+import tempfile
+import warnings
 import zipfile
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import datetime
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Any, TypeAlias
+from urllib.parse import urlsplit
+from zipfile import is_zipfile
 
 import geopandas as gpd
+import numpy as np
 import pandas as pd
+import requests
 import shapely
 from odc.geo.geobox import GeoBox
+from tqdm import tqdm
 
-from gdiv.catalog import Glacier, load_catalog
-from gdiv.errors import FixableError
-from gdiv.files import read_text, redacted
-from gdiv.imagery.companions import VECTOR_SUFFIXES
-from gdiv.imagery.downloads import fetch_outlines, outline_addresses
-from gdiv.imagery.grid import grid_crs
-from gdiv.imagery.ice_selection import LAYER, select_ice, select_layers
-from gdiv.imagery.limits import LIMITS, LimitError, check_limit
-from gdiv.imagery.placement import box_polygon
-
-__all__ = [
-    "VectorError",
-    "middle_of_years",
-    "polygon_parts",
-    "read_area",
-    "read_inventory",
-    "read_other_ice",
-    "read_outline",
-    "read_polygons",
-    "read_shapes",
-    "read_vector",
-]
+from gdiv.base.errors import LIMITS, FixableError, LimitError, check_limit, counted, listed
+from gdiv.base.files import hash_file, read_text, redacted, retry, short_message
+from gdiv.catalog import Glacier, Services, built_in_catalog, load_catalog
+from gdiv.imagery.files.dates import DateError, parse_date
+from gdiv.imagery.files.locations import VECTOR_SUFFIXES
+from gdiv.imagery.grid import box_polygon, grid_crs
 
 #: A file, or shapes with a CRS.
 Shapes: TypeAlias = str | Path | gpd.GeoDataFrame | gpd.GeoSeries
@@ -49,6 +49,32 @@ TOLERANCE = 0.02
 POLYGONS = ("Polygon", "MultiPolygon", "GeometryCollection")
 #: Columns of the identifier in the Randolph Glacier Inventory, versions 5 to 7, in lower case.
 RGI_COLUMNS = ("rgiid", "rgi_id")
+#: Column with the layer of each shape, in files with several.
+LAYER = "gdiv_layer"
+#: Words in the names of layers.
+ICE = re.compile(r"glaci|gletsch|ghiacc|(?<![a-z])(ice|eis)")
+ROCK = re.compile(r"(?<![a-z])(?<!without.)(?<!no.)((bed)?rock|nunata|outcrop|fels|roche)")
+STABLE = re.compile(r"(?<![a-z])(stable|static|off.?(ice|glacier)|ice.?free|(non|no).?(ice|glac))")
+OTHER = re.compile(r"(?<![a-z])(lake|water|moraine|forefield|aoi|b?box|study|catchm)")
+#: Class or name of a polygon of rock, which GLIMS calls intrnl_rock, and of other ground.
+ROCK_CLASS = r"(intrnl_|internal.|bed)?(rock|nunatak|outcrop)s?[\W\d_]*"
+OTHER_CLASS = r"(lake|water|moraine|stable(.ground)?)s?[\W\d_]*"
+#: Columns with the date of a survey: of GLIMS and the RGI, then others, except dates of editing.
+DATE_COLUMNS = (
+    r"src_date|bgndate",
+    r"(?!.*(creat|edit|modif|update|release|publ|subm)).*(date|datum|year|jahr|ann[eéo]|epoch).*",
+    r"yr|survey|time|timestamp|begin",
+    rf"{LAYER}|name",
+)
+#: Columns that identify a glacier in GLIMS, the RGI and the Swiss inventory.
+ID_COLUMNS = r"glac_id|glims_?id|rgi_?id|sgi.?id"
+#: Two outlines are of one glacier if they share this fraction of the smaller. Neighbours in an
+#: inventory share only slivers.
+MIN_OVERLAP = 0.5
+#: Seconds without a response after which a download is abandoned.
+TIMEOUT = 30
+#: Bytes that are written at a time.
+PIECE = 2**16
 
 
 class VectorError(FixableError, ValueError):
@@ -379,7 +405,7 @@ def read_vector(
     Parameters
     ----------
     path : str or Path
-        File or URL. A local GeoJSON may have any encoding that `gdiv.files.read_text` reads.
+        File or URL. A local GeoJSON may have any encoding that `gdiv.base.files.read_text` reads.
     types : sequence of str, optional
         Types of shapes by which layers are selected; polygons by default.
     **options
@@ -443,3 +469,292 @@ def _within_zip(path: Path) -> list[str]:
         if found:
             return [f"/vsizip/{{{path.resolve()}}}/{name}" for name in found]
     raise VectorError(f"{path} contains no vector file ({', '.join(VECTOR_SUFFIXES)})")
+
+
+def select_layers(shapes: gpd.GeoDataFrame, kind: str, name: str) -> gpd.GeoDataFrame:
+    """Select layers by their names, and state the choice in a warning.
+
+    Parameters
+    ----------
+    shapes : geopandas.GeoDataFrame
+        Shapes, with the column `LAYER` if they are of several layers.
+    kind : str
+        For "outline", layers named like lakes, moraines or stable ground are left out. For "stable
+        ground", layers named like it are preferred. Otherwise all are kept.
+    name : str
+        File, for the warning.
+
+    Returns
+    -------
+    geopandas.GeoDataFrame
+        Shapes of the selected layers.
+    """
+    layers = list(shapes[LAYER].unique()) if LAYER in shapes else []
+    if len(layers) < 2:
+        return shapes
+    wanted = {"outline": ("ice", ""), "stable ground": ("stable", "rock")}.get(kind, ())
+    used = layers
+    if any(_content(layer) in wanted for layer in layers):
+        used = [layer for layer in layers if _content(layer) in (*wanted, "rock")]
+    unused = [layer for layer in layers if layer not in used]
+    rest = f"; left out by their names: {listed(unused)}" if unused else ""
+    warnings.warn(f"{name}: layers read as {kind}: {listed(used)}{rest}", stacklevel=2)
+    return shapes[shapes[LAYER].isin(used)]
+
+
+def select_ice(shapes: gpd.GeoDataFrame, when: datetime | None, name: str) -> gpd.GeoDataFrame:
+    """Select one survey of each glacier and subtract its rock; warnings state what was done.
+
+    Parameters
+    ----------
+    shapes : geopandas.GeoDataFrame
+        Valid polygons with their attributes.
+    when : datetime or None
+        Time of the scenes, to which the nearest survey is selected; None for the latest.
+    name : str
+        File, for the warnings.
+
+    Returns
+    -------
+    geopandas.GeoDataFrame
+        Polygons of ice.
+    """
+    shapes = shapes.reset_index(drop=True)
+    is_rock = pd.Series(False, shapes.index)
+    is_other = is_rock.copy()
+    for column in _columns(shapes, r"line_type|type|class|category|kind|name"):
+        is_rock |= column.astype(str).str.fullmatch(ROCK_CLASS, case=False)
+        is_other |= column.astype(str).str.fullmatch(OTHER_CLASS, case=False)
+    for column in _columns(shapes, LAYER):
+        is_rock |= column.map(_content) == "rock"
+    for column in _columns(shapes, "line_type"):  # GLIMS also has lakes, debris and basins
+        if (column == "glac_bound").any():
+            is_other |= (column != "glac_bound") & column.notna() & ~is_rock
+    is_ice = ~is_rock & ~is_other
+    if not is_ice.any():
+        return shapes
+    if is_other.any():
+        count = counted(is_other.sum(), "polygon")
+        warnings.warn(f"{name}: left out as lakes or other ground: {count}", stacklevel=2)
+    dates = _survey_dates(shapes)
+    ice = _nearest_surveys(shapes[is_ice], dates[is_ice], when, name)
+    rock = shapes.geometry[is_rock]
+    if rock.empty:
+        return ice
+    # Rock of another survey may be covered by ice in this one.
+    is_general = ~dates[is_rock].isin(dates[is_ice].dropna())
+    outlines = ice.geometry.copy()
+    for label, outline in ice.geometry.items():
+        near = rock.index[rock.sindex.query(outline, "intersects")]
+        near = near[is_general[near] | (dates[near] == dates[label])]
+        if len(near):
+            outlines[label] = outline.difference(rock[near].union_all())
+    warnings.warn(f"{name}: rock is subtracted from the ice", stacklevel=2)
+    return ice.set_geometry(outlines)[~outlines.is_empty]
+
+
+def _content(layer: str) -> str:
+    """Content of a layer by its name; empty if the name gives no hint."""
+    words = {"stable": STABLE, "ice": ICE, "rock": ROCK, "other": OTHER}
+    # "glacier_rock" and "glacier lakes" are not ice, but "rock glacier" is.
+    found = [(m.end(), key) for key, word in words.items() for m in word.finditer(layer.lower())]
+    return "stable" if STABLE.search(layer.lower()) else max(found, default=(0, ""))[1]
+
+
+def _columns(shapes: pd.DataFrame, pattern: str) -> list[pd.Series]:
+    """Columns whose name in lower case matches a pattern."""
+    return [values for name, values in shapes.items() if re.fullmatch(pattern, str(name).lower())]
+
+
+def _survey_dates(shapes: pd.DataFrame) -> pd.Series:
+    """Date of each shape from the first column that has one; NaT without."""
+    dates = pd.Series(pd.NaT, shapes.index, "datetime64[s]")
+    for pattern in DATE_COLUMNS:
+        for column in _columns(shapes, pattern):
+            texts = column[dates.isna()].astype(str)
+            parsed = texts.map({text: _survey_date(text) for text in texts.unique()})
+            dates = dates.fillna(parsed.astype(dates.dtype))
+    return dates
+
+
+def _survey_date(text: str) -> datetime | None:
+    """Day in a text, or the middle of the year in it, as in "outline_1850" or 20039999."""
+    with suppress(DateError):
+        return parse_date(text)
+    year = re.search(r"(?<!\d)(1[6-9]\d\d|20\d\d)(\d{4})?(?!\d)", text)
+    return datetime(int(year[1]), 7, 1) if year else None
+
+
+def _nearest_surveys(
+    ice: gpd.GeoDataFrame, dates: pd.Series, when: datetime | None, name: str
+) -> gpd.GeoDataFrame:
+    """Outlines without those of which another survey is nearer in time."""
+    if len(ice) < 2:
+        return ice
+    days = dates.dt.strftime("%Y-%m-%d").fillna("no date").to_numpy()
+    identified = _columns(ice, ID_COLUMNS)
+    owners = next(iter(identified + _columns(ice, "name|glac_name")), pd.Series("", ice.index))
+    # One survey of a glacier may have several polygons, which are kept or left out together.
+    surveys = list(zip(owners.fillna("").astype(str), days, strict=True))
+    rivals: dict[tuple[str, str], set[tuple[str, str]]] = {survey: set() for survey in surveys}
+    has_nested = False
+    for one, other in _overlapping(ice.geometry.to_numpy()):
+        if days[one] != days[other]:
+            rivals[surveys[one]].add(surveys[other])
+            rivals[surveys[other]].add(surveys[one])
+        is_other_glacier = bool(identified) and surveys[one] != surveys[other]
+        has_nested |= days[one] == days[other] == "no date" and not is_other_glacier
+    if has_nested:
+        warnings.warn(
+            f"{name}: polygons overlap and have no dates, so all count as ice; if they are of "
+            f"several surveys, add a column year",
+            stacklevel=2,
+        )
+    distances = (dates - np.datetime64(when or datetime.max, "s")).abs()
+    kept: set[tuple[str, str]] = set()
+    glaciers = set()
+    for number in np.argsort(distances.to_numpy(), kind="stable"):  # undated ones come last
+        survey = surveys[number]
+        if not (rivals[survey] & kept or (identified and survey[0] and survey[0] in glaciers)):
+            kept.add(survey)
+            glaciers.add(survey[0])
+    is_kept = np.array([survey in kept for survey in surveys])
+    if not is_kept.all():
+        shown = np.array([day.removesuffix("-07-01") for day in days])
+        warnings.warn(
+            f"{name} has outlines of several dates; used: {listed(sorted(shown[is_kept]))}, "
+            f"{'nearest to the scenes' if when else 'the latest'}; left out: "
+            f"{listed(sorted(shown[~is_kept]))}",
+            stacklevel=2,
+        )
+    return ice[is_kept]
+
+
+def _overlapping(outlines: np.ndarray) -> list[tuple[int, int]]:
+    """Positions of the pairs of outlines that cover the same ice."""
+    inner_points = shapely.STRtree(shapely.point_on_surface(outlines))
+    outer, inner = inner_points.query(outlines, "contains")
+    outer, inner = outer[outer != inner], inner[outer != inner]
+    areas = shapely.area(outlines)
+    shared = shapely.area(shapely.intersection(outlines[outer], outlines[inner]))
+    is_same = shared > MIN_OVERLAP * np.minimum(areas[outer], areas[inner])
+    return list(zip(outer[is_same], inner[is_same], strict=True))
+
+
+def outline_addresses(outline: str | Path | Sequence[str], services: Services) -> list[str]:
+    """List the addresses of outlines in the order in which they are tried.
+
+    Parameters
+    ----------
+    outline : str, Path or sequence of str
+        Files or URLs.
+    services : gdiv.catalog.Services
+        Its folders of outlines replace those of the built-in catalog.
+
+    Returns
+    -------
+    list of str
+        Addresses without repetition; empty if all are switched off.
+    """
+    built_in = built_in_catalog().services.outlines or []
+    addresses = []
+    for address in [str(outline)] if isinstance(outline, str | Path) else outline:
+        folder, _, name = address.rpartition("/")
+        if f"{folder}/" in built_in:
+            addresses += [f"{each.rstrip('/')}/{name}" for each in services.outlines or []]
+        else:
+            addresses.append(address)
+    return list(dict.fromkeys(addresses))
+
+
+def fetch_outlines(addresses: Sequence[str], sha256: str | None = None) -> str:
+    """Find the first file that is on this machine, or otherwise download one.
+
+    Parameters
+    ----------
+    addresses : sequence of str
+        Files or URLs of the same outlines.
+    sha256 : str, optional
+        Checksum that the file must have.
+
+    Returns
+    -------
+    str
+        Path of the file. A location that cannot be downloaded as one file, such as the URL of a
+        shapefile without its zip archive, is returned unchanged.
+
+    Raises
+    ------
+    OSError
+        If no address has the file; the message gives the reason for each.
+    """
+    faults = []
+    for address in sorted(addresses, key=lambda each: _is_url(each) and not _cached(each, sha256)):
+        try:
+            if _is_url(address):
+                return str(_cached(address, sha256) or _download(address, sha256))
+            if "://" not in address and not address.startswith("/vsi"):
+                Path(address).stat()
+                _verify(Path(address), sha256)
+            return address
+        except (OSError, ValueError) as error:
+            reason = str(error) if type(error) is ValueError else short_message(error)
+            faults.append(f"{redacted(address)} ({reason})")
+    raise OSError("; ".join(faults) or "services.outlines is switched off in the catalog")
+
+
+def _is_url(address: str) -> bool:
+    """Check whether an address is one file on the web."""
+    return address.startswith(("http://", "https://")) and not address.endswith(".shp")
+
+
+def _verify(path: Path, sha256: str | None) -> None:
+    """Raise a ValueError unless a file has the stated checksum."""
+    if sha256 and (actual := hash_file(path)) != sha256:
+        raise ValueError(f"its SHA-256 is {actual}, not the outline_sha256 of the catalog")
+
+
+def _cache_of(address: str) -> Path:
+    """Folder for the file of one address; it is temporary if the user's cache is not writable."""
+    name = Path("outlines", hashlib.sha256(address.encode()).hexdigest()[:16])
+    try:
+        folder = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "gdiv", name)
+        folder.mkdir(parents=True, exist_ok=True)
+    except (OSError, RuntimeError):
+        return Path(tempfile.mkdtemp())
+    return folder
+
+
+def _cached(address: str, sha256: str | None) -> Path | None:
+    """Earlier download that still has the checksum with which its name begins."""
+    files = _cache_of(address).glob(f"{sha256 or '*'}-*")
+    return next((file for file in files if file.name.startswith(hash_file(file))), None)
+
+
+def _download(address: str, sha256: str | None) -> Path:
+    """Download and check a file, and add it to the cache."""
+    name = PurePosixPath(urlsplit(address).path).name
+    folder = _cache_of(address)
+    with tempfile.TemporaryDirectory(dir=folder) as scratch:
+        partial = Path(scratch, "download")
+        retry(lambda: _transfer(address, partial))
+        with partial.open("rb") as file:
+            is_page = file.read(PIECE).lstrip().lower().startswith((b"<!doctype html", b"<html"))
+        if is_page or (name.endswith(".zip") and not is_zipfile(partial)):
+            raise ValueError("the response is a web page or a damaged archive")
+        _verify(partial, sha256)
+        return partial.replace(folder / f"{hash_file(partial)}-{name}")
+
+
+def _transfer(address: str, target: Path) -> None:
+    """Copy a URL to a file; a ValueError means that another attempt would not help."""
+    with requests.get(address, stream=True, timeout=TIMEOUT) as response, target.open("wb") as file:
+        if response.status_code in (401, 403, 404, 410):
+            raise ValueError(f"HTTP {response.status_code}")
+        response.raise_for_status()
+        size = int(response.headers.get("Content-Length", 0)) or None
+        with tqdm(
+            desc="outlines", total=size, unit="B", unit_scale=True, file=sys.stdout, delay=1
+        ) as bar:
+            for piece in response.iter_content(PIECE):
+                bar.update(file.write(piece))

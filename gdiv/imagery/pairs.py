@@ -6,13 +6,11 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.errors import check_limit
+from gdiv.base.formats import with_scene_ids
 from gdiv.catalog import Glacier, Pairing
-from gdiv.conventions import DAYS_PER_YEAR
-from gdiv.formats import with_scene_ids
-from gdiv.imagery.limits import check_limit
 from gdiv.images.arrays import Image
-
-__all__ = ["can_pair", "choose_pairs", "choose_sets", "label_sets", "read_pair", "terrain_note"]
 
 #: First processing baseline of Sentinel-2 with the Copernicus elevation model, of 30 March 2021.
 TERRAIN_BASELINE = "03.00"
@@ -26,7 +24,7 @@ def choose_pairs(
     Parameters
     ----------
     scenes : pandas.DataFrame
-        Scene table from `gdiv.imagery.scenes.judge_scenes`.
+        Scene table from `gdiv.imagery.judging.verdicts.judge_scenes`.
     glacier : gdiv.catalog.Glacier
         Glacier whose pairing rule determines which scenes are compared.
     years : list of int

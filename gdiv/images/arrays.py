@@ -10,8 +10,6 @@ from typing import Any, TypeAlias
 import numpy as np
 import numpy.typing as npt
 
-__all__ = ["Component", "Flow", "Image", "Layers", "Mask", "Points", "Series", "as_image"]
-
 #: ``(H, W)``, brightness or another quantity at each pixel; NaN is no data.
 Image: TypeAlias = npt.NDArray[np.floating[Any]]
 #: ``(H, W)``, one component of a displacement (pixel) or velocity (m/yr).

@@ -7,16 +7,11 @@ import numpy as np
 import numpy.typing as npt
 from numba import njit
 
-__all__ = ["FloatArray", "compile_kernel", "f32", "inline_kernel"]
-
 Kernel = TypeVar("Kernel", bound=Callable[..., Any])
-
 #: float32 array that a kernel reads or writes.
 FloatArray: TypeAlias = npt.NDArray[np.float32]
-
 #: Literals in kernels are ``f32(0.5)``: a bare ``0.5`` would turn the arithmetic into float64.
 f32 = np.float32
-
 # Reassociation lets LLVM vectorise the loops over a row. The order of a kernel's loads then decides
 # how its sums are rounded: swapping two statements can change a displacement by 1e-4 pixel. NaN
 # handling stays exact, because the `nnan` flag is not among the options.

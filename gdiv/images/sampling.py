@@ -5,15 +5,6 @@ from scipy import ndimage
 
 from gdiv.images.arrays import Flow, Image, Mask, Points
 
-__all__ = [
-    "compose_flows",
-    "forward_backward_error",
-    "invert_flow",
-    "pixel_grid",
-    "sample_at",
-    "stays_inside",
-]
-
 #: Fixed-point steps that invert a flow.
 INVERSION_STEPS = 8
 

@@ -8,8 +8,6 @@ import numpy.typing as npt
 
 from gdiv.images.arrays import Flow, Mask, Series
 
-__all__ = ["along_flow_ratio", "nmad", "pool_components", "resample_blocks"]
-
 #: Ratio of the standard deviation of a normal distribution to its median absolute deviation.
 NORMAL_CONSISTENCY = 1.4826
 #: Minimum length of a true vector, to avoid division by zero.

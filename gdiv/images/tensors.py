@@ -14,11 +14,8 @@ import torch.nn.functional as F
 
 from gdiv.images.contrast import LIMIT
 
-__all__ = ["blur", "box_mean", "local_contrast", "pixel_grid", "sample", "stays_inside"]
-
 #: Values outside the frame: zero, or those of the nearest edge pixel.
 Padding: TypeAlias = Literal["zeros", "border"]
-
 #: Constant added to every local spread, as a fraction of the mean spread. As in
 #: `gdiv.images.contrast`, it prevents sensor noise in flat snow from reaching full contrast.
 CONTRAST_FLOOR = 0.2

@@ -7,14 +7,11 @@ from scipy import ndimage
 
 from gdiv.images.arrays import Image
 
-__all__ = ["fractal_texture", "smooth_field"]
-
 # Gaussian-like cut-off in cycles per pixel; the amplitude falls as exp(-(k / CUTOFF)^4). Little
 # is left above 0.4 cycles per pixel (wavelengths under 2.5 pixels), so sampling does not alias.
 CUTOFF = 0.32
 CUTOFF_EXPONENT = 4
 MIN_CYCLES = 2  # cycles per side; longer waves have the same amplitude
-
 NODE_SMOOTHING = 0.8  # nodes, sigma: neighbouring nodes of a smooth field correlate
 NODE_MARGIN = 2  # nodes before the first pixel, for the cubic spline
 EXTRA_NODES = 6  # total of the margins on both sides

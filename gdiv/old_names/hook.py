@@ -63,17 +63,16 @@ def _adapt(row: Adapted | Changed, function: Callable[[], Any]) -> Any:
 
 
 @cache
-def _value(old: str) -> Any:
-    """Value of an old name."""
+def _adapted(old: str) -> Any:
+    """Value of an old name that has an adapter; None for other names."""
     row = ROWS.get(old)
-    target = partial(_load, successor(old))
-    return _adapt(row, target) if isinstance(row, Adapted) else target()
+    return _adapt(row, partial(_load, successor(old))) if isinstance(row, Adapted) else None
 
 
 def _use(old: str) -> Any:
     """Return the value of an old name, with a warning."""
-    value = _value(old)
     new = successor(old)
+    value = _load(new) if _adapted(old) is None else _adapted(old)
     warn_once(f"{old} is deprecated" + (f"; use {new}" if new else " and has no successor"))
     return value
 
@@ -85,12 +84,12 @@ def find_attribute(module: str, name: str) -> Any:
         return _use(old)
     if _is_old_module(old):
         return import_module(old)
-    if today(module) != module:
-        present = import_module(today(module))
-        if name == "__all__":
-            return list(NAMES.get(module, {}) | dict.fromkeys(getattr(present, name, ())))
-        if not name.startswith("__") and hasattr(present, name):
-            return _use(old)
+    if name == "__all__":  # for ``from module import *``
+        present = (each for each in vars(import_module(today(module))) if not each.startswith("_"))
+        return list(NAMES.get(module, {}) | dict.fromkeys(present))
+    is_forwarded = today(module) != module and (name == "__version__" or not name.startswith("__"))
+    if is_forwarded and hasattr(import_module(today(module)), name):
+        return _use(old)
     raise AttributeError(f"module {module!r} has no attribute {name!r}")
 
 
@@ -132,6 +131,16 @@ class _Module(ModuleType):
 
     def __reduce__(self) -> tuple[Any, ...]:
         return import_module, (self.__name__,)
+
+
+class _OldModule(_Module):
+    """Stand-in for a module that has moved. A constant that is set on it is set in today's."""
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        if not name.isupper() or isinstance(ROWS.get(f"{self.__name__}.{name}"), Adapted):
+            return super().__setattr__(name, value)
+        holder, _, new = today(f"{self.__name__}.{name}").rpartition(".")
+        setattr(_load(holder), new, value)
 
 
 class BothForms(inspect.Signature):
@@ -241,8 +250,8 @@ class _Finder:
             spec.loader = _Loader(name, spec.loader.path)
         return spec
 
-    def create_module(self, spec: ModuleSpec) -> None:
-        """Use a plain module."""
+    def create_module(self, spec: ModuleSpec) -> ModuleType:
+        return _OldModule(spec.name)
 
     def exec_module(self, module: ModuleType) -> None:
         module.__doc__ = f"Deprecated; use {today(module.__name__)}."

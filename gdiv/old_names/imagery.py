@@ -10,11 +10,18 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 
 from gdiv.catalog import Glacier, Source
-from gdiv.imagery import assets, classes, cube as cubes
-from gdiv.imagery.coregistration import register_pairs
-from gdiv.imagery.items import SceneItem, parse_item, read_moment
-from gdiv.imagery.offsets import OffsetMetadata, choose_offset
-from gdiv.imagery.orbits import read_orbit, read_tile
+from gdiv.imagery import cube as cubes
+from gdiv.imagery.registration import register_pairs
+from gdiv.imagery.stac import assets
+from gdiv.imagery.stac.items import (
+    OffsetMetadata,
+    SceneItem,
+    choose_offset,
+    parse_item,
+    read_moment,
+    read_orbit,
+    read_tile,
+)
 from gdiv.images.arrays import Image, Mask
 from gdiv.images.statistics import nmad
 from gdiv.old_names.keys import ID_ATTRIBUTES
@@ -90,7 +97,7 @@ def offset_of(item: Item, source: Source, dark: float | None = None) -> tuple[fl
 
 def classify(mask: Any, kind: Any) -> tuple[Mask, ...]:
     """Mark the clear pixels of a mask band, and those of snow."""
-    return classes.classify(mask, kind)[:2]
+    return assets.classify(mask, kind)[:2]
 
 
 def load_asset(items: list[Item], source: Source, role: str, grid: GeoBox) -> xr.DataArray:

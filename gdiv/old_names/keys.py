@@ -120,7 +120,7 @@ def with_old_content(result: Any) -> Any:
 
 def with_old_asset(path: Path) -> Path:
     """Repeat the asset ``image`` as ``nir`` in the items of files that version 0.1.0 accepted."""
-    from gdiv.files import write_json
+    from gdiv.base.files import write_json
 
     collection = json.loads(path.read_text(encoding="utf-8"))
     for item in collection["features"]:

@@ -6,8 +6,8 @@ from functools import partial
 
 import torch
 
-from gdiv.flow.raft import update
-from gdiv.flow.raft.blocks import predict_in_blocks
+from gdiv.flow.blocks import predict_in_blocks
+from gdiv.flow.raft import network as update
 from gdiv.flow.raft.network import Raft, predict_flow
 from gdiv.flow.training.tiles import Tile, list_tiles
 from gdiv.images.arrays import Flow, Image, Mask

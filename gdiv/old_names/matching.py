@@ -7,12 +7,12 @@ from typing import Any, NamedTuple
 import cv2
 import numpy as np
 
-from gdiv.flow.horn_schunck import paths, settings as today, solver
-from gdiv.flow.horn_schunck.blocks import solve_in_blocks
-from gdiv.flow.horn_schunck.warping import warp_back
-from gdiv.flow.matchers.matching import match_images
+from gdiv.flow.horn_schunck import search, settings as today, solver
+from gdiv.flow.horn_schunck.solver import solve_in_blocks
+from gdiv.flow.matching import match_images
 from gdiv.images.arrays import Image, Mask
 from gdiv.images.sampling import forward_backward_error
+from gdiv.images.warping import warp_back
 
 MIN_VALID = 1e-3
 OUTSIDE_COST = np.float32(1e9)
@@ -171,7 +171,7 @@ def choose_displacements(
 ) -> tuple[Image, Image]:
     """Choose displacements from costs that are real numbers."""
     costs = strip_costs(0, shape[0])
-    steps = paths.UNIT * (costs - costs.min(-1, keepdims=True)) + 0.5
-    rounded = np.where(costs < OUTSIDE_COST, np.minimum(steps, paths.MAX_COST), paths.OUTSIDE)
-    u, v, _ = paths.cheapest_paths(rounded.astype(np.uint8), radius, penalties)
+    steps = search.UNIT * (costs - costs.min(-1, keepdims=True)) + 0.5
+    rounded = np.where(costs < OUTSIDE_COST, np.minimum(steps, search.MAX_COST), search.OUTSIDE)
+    u, v, _ = search.cheapest_paths(rounded.astype(np.uint8), radius, penalties)
     return u, v

@@ -9,10 +9,11 @@ import pandas as pd
 import pyproj
 import xarray as xr
 
+from gdiv.imagery import grid
 from gdiv.images.arrays import Mask
 from gdiv.images.statistics import nmad, pool_components
 from gdiv.old_names.imagery import to_coordinates
-from gdiv.velocity import export, grid_mapping, products
+from gdiv.velocity import export, products
 
 #: Fraction of a cell of ITS_LIVE that must have a velocity.
 MIN_FILLED = 0.5
@@ -20,7 +21,7 @@ MIN_FILLED = 0.5
 
 def with_crs(dataset: xr.Dataset, epsg: int) -> xr.Dataset:
     """Add a CRS as the grid mapping ``mapping``."""
-    return grid_mapping.with_crs(dataset, epsg, "mapping")
+    return grid.with_crs(dataset, epsg, "mapping")
 
 
 def pair_cube(

@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from gdiv.velocity.series_equations import DAMPING, Matrix, PixelValues
+from gdiv.velocity.time_series import DAMPING, Matrix, PixelValues
 
 
 def steadiness_matrix(intervals: int, smooth: float) -> Matrix:

@@ -11,11 +11,10 @@ import xarray as xr
 
 from gdiv.catalog import CATALOG_FILE, Catalog, loading
 from gdiv.old_names import keys
-from gdiv.study import resumable, store
-from gdiv.study.claims import read_claims, write_claims
-from gdiv.study.declared_claims import row_claims
-from gdiv.study.provenance import load_published
-from gdiv.study.results import KINDS, SUFFIXES, kind_of_value
+from gdiv.study.claims import read_claims, row_claims, write_claims
+from gdiv.study.published import load_published
+from gdiv.study.stored import writing
+from gdiv.study.stored.results import KINDS, SUFFIXES, kind_of_value
 from gdiv.study.study import Study
 
 #: Key, unit and meaning of the claims about each mosaic.
@@ -104,19 +103,19 @@ def find_result(stem: Path) -> Path:
 
 def read_result(path: Path) -> Any:
     """Read a result of the kind that its suffix states."""
-    return keys.with_ids(store.read_result(path, KINDS.get(path.suffix, "json")))
+    return keys.with_ids(writing.read_result(path, KINDS.get(path.suffix, "json")))
 
 
 def write_dataset(dataset: xr.Dataset, final: Path, epsg: int) -> list[str]:
     """Write a dataset with its CRS, and list the scenes that could not be read."""
     from gdiv.old_names.imagery import to_coordinates
 
-    return resumable.write_dataset(to_coordinates(dataset), final, epsg)
+    return writing.write_dataset(to_coordinates(dataset), final, epsg)
 
 
 def write_result(value: Any, stem: Path, epsg: int, card: dict[str, str]) -> Path:
     """Write a value with the suffix of its kind."""
     kind = kind_of_value(value)
     path = stem.with_name(stem.name + SUFFIXES[kind])
-    store.write_result(value, path, kind, epsg, card)
+    writing.write_result(value, path, kind, epsg, card)
     return path

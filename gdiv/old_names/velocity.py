@@ -12,10 +12,17 @@ from gdiv.images.arrays import Image, Mask
 from gdiv.images.statistics import nmad, pool_components
 from gdiv.old_names.imagery import to_coordinates
 from gdiv.old_names.matching import convert_options
-from gdiv.velocity import annual, displacement, matched_pairs, mean_error, scores, validation
-from gdiv.velocity.reliability import observed_coverage
-from gdiv.velocity.stakes import compare_with_stakes, sample_series
-from gdiv.velocity.uncertainty import MIN_SPREAD_PAIRS, add_errors
+from gdiv.validation import mosaics as validation, pairs as scores
+from gdiv.validation.reliability import observed_coverage
+from gdiv.validation.stakes import compare_with_stakes, sample_series
+from gdiv.velocity import (
+    chain,
+    displacement,
+    mosaic as annual,
+    standard_errors,
+)
+from gdiv.velocity.filters import stable_ground_velocity
+from gdiv.velocity.standard_errors import MIN_SPREAD_PAIRS, add_errors
 
 #: Classes of the spread of the pairs in `repeat_error`, and the pixels that each needs.
 CLASSES = 10
@@ -37,7 +44,7 @@ def match_pairs(
 
 def training_arrays(cube: xr.Dataset, labels: xr.Dataset, where: Mask) -> tuple[Any, ...]:
     """Load the images, the scenes of each pair and the labels."""
-    return matched_pairs.training_arrays(cube, to_coordinates(labels), where)
+    return chain.training_arrays(cube, to_coordinates(labels), where)
 
 
 def rows_at_once(velocity: xr.Dataset) -> int:
@@ -97,14 +104,16 @@ def repeat_error(first: xr.Dataset, second: xr.Dataset, where: Mask) -> Image:
 
 def correlation_length(errors: xr.Dataset, where: Mask, farthest: int = 60) -> float:
     """Compute the correlation length in metres, up to `farthest` pixels."""
-    every = slice(None, None, -(-farthest // mean_error.MAX_LAG))
-    length = mean_error.correlation_length(errors.isel(x=every, y=every), where[every, every])
+    every = slice(None, None, -(-farthest // standard_errors.MAX_LAG))
+    length = standard_errors.correlation_length(errors.isel(x=every, y=every), where[every, every])
     return float(np.minimum(length, farthest * abs(float(errors.x[1] - errors.x[0]))))
 
 
 def error_of_mean(sigma: Image, spacing: float, length: float) -> float:
     """Compute the error of a mean if no part of the errors is common to all pixels."""
-    return mean_error.error_of_mean(sigma, spacing, length).random / np.sqrt(1 - mean_error.COMMON)
+    return standard_errors.error_of_mean(sigma, spacing, length).random / np.sqrt(
+        1 - standard_errors.COMMON
+    )
 
 
 def closure(displacements: xr.Dataset, ice: Mask) -> float:
@@ -124,7 +133,7 @@ def score_pairs(
 def off_ice(velocity: xr.Dataset, stable: Mask) -> dict[str, float]:
     """Compute the bias, the spread and GLAFT's measure on stable ground, m/yr."""
     glaft = validation.glaft_metric(velocity, stable)
-    return validation.stable_ground_velocity(velocity, stable) | {"glaft": glaft}
+    return stable_ground_velocity(velocity, stable) | {"glaft": glaft}
 
 
 def reliability(mosaic: xr.Dataset, truth: xr.Dataset | None, ice: Mask) -> pd.DataFrame:

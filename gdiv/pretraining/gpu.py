@@ -25,17 +25,14 @@ import torch
 from torch.utils.benchmark import Timer
 from tqdm import tqdm
 
-from gdiv.files import write_json
+from gdiv.base.files import write_json
+from gdiv.base.installation import code_hash
 from gdiv.flow.raft.checkpoints import load_weights, save_weights
 from gdiv.flow.raft.network import PRESETS, Raft
 from gdiv.flow.training.device import choose_device, device_name, supports_bfloat16, synchronise
-from gdiv.flow.training.loop import TrainConfig, train_network
-from gdiv.flow.training.losses import sequence_loss
+from gdiv.flow.training.loop import TrainConfig, sequence_loss, train_network
 from gdiv.pretraining.sources import Sources, held_out
 from gdiv.pretraining.stages import HARD_SEED, STAGES, show_progress
-from gdiv.study.provenance import code_hash
-
-__all__ = ["PAPER_SCALE", "REDUCED", "Scale", "main", "measure_speed", "train_slices"]
 
 #: Presets that are trained, the smaller one first.
 TRAINED = ("gdiv", "paper")

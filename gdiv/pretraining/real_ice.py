@@ -2,28 +2,38 @@
 
 Each glacier is a folder that `gdiv.open_stack` reads. Its stack's velocity is the label of its
 pairs, and also one kind of drawn motion.
+
+Synthetic pairs for the learned solver: real textures moved by drawn fields of four kinds.
+
+Between the dates, part of the texture is replaced by real changes of other places, shading stays in
+place while the ice moves, and `gdiv.flow.training.draws` adds weather. All ranges were chosen
+by eye. The benchmark draws its fields and changes with other code, from other textures.
 """
 
 import warnings
+from collections.abc import Sequence
 from itertools import combinations
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import cv2
 import numpy as np
 import numpy.typing as npt
+import torch
 import xarray as xr
+from numpy.random import Generator
 
-from gdiv.conventions import DAYS_PER_YEAR
-from gdiv.files import replacing
-from gdiv.flow.horn_schunck.warping import remove_motion
-from gdiv.imagery.shift import MAX_SPREAD, MIN_BLOCKS, measure_shift
-from gdiv.imagery.stack_files import open_stack
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.files import replacing
+from gdiv.flow.training.draws import RandomDraws, degrade, draw_motion
+from gdiv.imagery.local.stack import open_stack
+from gdiv.imagery.registration import MAX_SPREAD, MIN_BLOCKS, measure_shift
 from gdiv.images.arrays import Flow, Image, Mask
-from gdiv.stack.velocity import velocity_from_stack
+from gdiv.images.sampling import pixel_grid
+from gdiv.images.textures import fractal_texture
+from gdiv.images.warping import remove_motion
 from gdiv.velocity.flags import has_flag
-
-__all__ = ["GLACIERS", "LabelledPairs", "RealIce", "label_pairs", "open_real_ice", "patchwork"]
+from gdiv.velocity.stack.product import velocity_from_stack
 
 #: Swiss glaciers that may be trained on. Rhone and Zmutt are kept for scoring.
 GLACIERS = ("brenay", "ferpecle", "forno", "lang", "mittelaletsch", "oberer-grindelwald", "ried")
@@ -34,6 +44,11 @@ MAX_ERROR = 5.0
 MAX_YEARS = 1.3
 #: Most layers of a patchwork; about a dozen cover it.
 LAYERS = 60
+#: Side of a texture in pixels; numbers of real and of random surfaces, and of real changes.
+TEXTURE = 256
+SURFACES, FRACTALS, CHANGES = 300, 100, 100
+#: Probabilities of tongues, of branching ice, of a real glacier's field and of a moving frame.
+KINDS = (0.35, 0.35, 0.2, 0.1)
 
 
 class RealIce(NamedTuple):
@@ -118,3 +133,182 @@ def label_pairs(glacier: RealIce) -> LabelledPairs:
             pairs.append((i, j))
             flows.append(np.where(glacier.reliable, flow, np.float32("nan")))
     return LabelledPairs(images, pairs, np.array(flows))
+
+
+def _between(low: float, high: float, rng: Generator) -> float:
+    """Draw a number whose logarithm is uniform."""
+    return float(low * (high / low) ** rng.random())
+
+
+def _blur(image: npt.NDArray[Any], sigma: float) -> Image:
+    return np.asarray(cv2.GaussianBlur(image, (0, 0), sigma), np.float32)
+
+
+def _waves(side: int, length: float, rng: Generator) -> Image:
+    """Smooth noise of about unit spread, with independent values `length` pixels apart."""
+    nodes = rng.standard_normal((int(side / length) + 6,) * 2, np.float32)
+    x, y = pixel_grid((side, side), np.float32) / np.float32(length) + np.float32(2 + rng.random())
+    waves = cv2.remap(2 * _blur(nodes, 0.6), x, y, cv2.INTER_CUBIC)
+    return _blur(waves, min(length / 8, 2))
+
+
+def _branches(side: int, reach: float, rng: Generator) -> Flow:
+    """Ice that follows the contours of smooth fields, with margins from sharp to soft."""
+    half_width = _between(2.5, 40, rng)
+    fastest = min(_between(0.5, 1.5 * reach, rng), 1.5 * half_width, reach)
+    flow = np.zeros((2, side, side), np.float32)
+    for _ in range(rng.integers(1, 4)):
+        level = _waves(side, max(3 * half_width, rng.uniform(25, 70)), rng)
+        level -= level[tuple(rng.integers(side // 4, 3 * side // 4, 2))]
+        down, along = np.gradient(level)
+        slope = np.hypot(down, along) + 1e-6
+        width = half_width * np.exp(0.35 * _waves(side, _between(12, 60, rng), rng))
+        depth = width - np.abs(level) / (0.5 * slope + 0.5 * slope.mean())
+        slip, power = rng.random() ** 1.5, _between(1.5, 8, rng)
+        profile = 1 - (1 - slip) * np.clip(1 - depth / width, 0, 1) ** power
+        speed = np.exp(rng.uniform(0, 1) * _waves(side, _between(15, 80, rng), rng))
+        speed *= profile * np.clip(depth / rng.uniform(0.5, 4), 0, 1) / speed[depth > 0].max()
+        own = fastest * speed * np.stack([down, -along]) / (slope + 0.1 * slope.mean())
+        flow = np.where(speed * fastest > np.hypot(*flow), own, flow)
+        half_width, fastest = half_width * rng.uniform(0.5, 1), fastest * rng.uniform(0.3, 1)
+    return flow
+
+
+def _glacier_field(glacier: RealIce, side: int, reach: float, rng: Generator) -> Flow:
+    """The outline and the velocity of a real glacier, at another size and speed."""
+    zoom, angle = _between(0.15, 1.5, rng), rng.uniform(0, 2 * np.pi)
+    turn = np.array([[np.cos(angle), -np.sin(angle)], [np.sin(angle), np.cos(angle)]])
+    centre = rng.choice(np.argwhere(glacier.reliable))[::-1]
+    mapping = np.column_stack([turn / zoom, centre - turn @ np.full(2, side / 2 / zoom)])
+    u, v = (
+        cv2.warpAffine(each, mapping, (side, side), flags=cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP)
+        for each in np.nan_to_num(glacier.velocity)
+    )
+    flow = np.tensordot(turn.T, [_blur(u, 0.7), _blur(v, 0.7)], 1)
+    fastest = min(_between(0.7, 1.5 * reach, rng), 40 * zoom, reach)
+    return np.asarray(flow * fastest / (np.hypot(*flow).max() + 1e-6), np.float32)
+
+
+def _moving_frame(side: int, reach: float, rng: Generator) -> Flow:
+    """Motion of the whole frame: a shift, with or without smooth waves."""
+    length = _between(0.05, reach, rng)
+    waves = np.stack([_waves(side, _between(15, 120, rng), rng) for _ in "uv"])
+    amplitude = (rng.random() < 0.7) * min(length * rng.uniform(0, 0.5), 3)
+    return np.asarray(amplitude * waves + length * rng.uniform(-0.8, 0.8, (2, 1, 1)), np.float32)
+
+
+class MovedIce:
+    """Pairs with exact motion; a pair is a pure function of its number and its size."""
+
+    def __init__(self, glaciers: list[RealIce], seed: int = 0) -> None:
+        rng = np.random.default_rng(seed)
+        self._glaciers, self._seed = glaciers, seed
+        self._surfaces = [patchwork(glaciers, TEXTURE, False, rng) for _ in range(SURFACES)]
+        self._surfaces += [
+            fractal_texture(TEXTURE, rng.uniform(0.4, 2.2), rng, rng.uniform(1, 1.8))
+            for _ in range(FRACTALS)
+        ]
+        self._changes = [patchwork(glaciers, TEXTURE, True, rng) for _ in range(CHANGES)]
+
+    def draw(
+        self, numbers: Sequence[int], side: int, reach: float, far: bool = False
+    ) -> tuple[torch.Tensor, ...]:
+        """Draw images ``(B, 2, side, side)`` and their flows of at most about `reach` px.
+
+        With `far`, the ice is wide and the longest motion is at least a third of the reach.
+        """
+        generators = [np.random.default_rng([self._seed, number]) for number in numbers]
+        move = self._far_motion if far else self._motion
+        parts = [self._scene(move(side, reach, rng), rng) for rng in generators]
+        scenes, flows = zip(*parts, strict=True)
+        draws = RandomDraws(generators, "cpu")
+        difficulty = draws.uniform(0, 1) ** 1.5
+        dates = torch.from_numpy(np.stack(scenes)).chunk(2, dim=1)
+        gaps = [date.isnan() for date in dates]
+        images = [degrade(date.nan_to_num(), difficulty, draws) for date in dates]
+        pairs = torch.cat(images, 1).masked_fill(torch.cat(gaps, 1), torch.nan)
+        return pairs, torch.from_numpy(np.stack(flows))
+
+    def _motion(self, side: int, reach: float, rng: Generator) -> Flow:
+        """Motion of ice, which is exactly zero on stable ground."""
+        kind = rng.choice(len(KINDS), p=KINDS)
+        if kind == 3:
+            return _moving_frame(side, reach, rng)
+        if kind == 0:
+            flow = draw_motion(side, reach, RandomDraws([rng], "cpu"))[0].numpy()
+            slowest = np.unravel_index(
+                np.abs(np.gradient(flow, axis=1)).sum(0).argmin(), (side,) * 2
+            )
+            ground = flow[:, *slowest]  # the mis-registration, if there is stable ground
+            return flow - (np.hypot(*ground) < 1) * ground[:, None, None]
+        if kind == 1:
+            flow = _branches(side, reach, rng)
+        else:
+            flow = _glacier_field(
+                self._glaciers[rng.integers(len(self._glaciers))], side, reach, rng
+            )
+        length = _between(1.5, 12, rng)
+        roughness = np.minimum(rng.uniform(0, 0.3) * np.hypot(*flow), 0.15 * length)
+        return flow + roughness * np.stack([_waves(side, length, rng) for _ in "uv"])
+
+    def _far_motion(self, side: int, reach: float, rng: Generator) -> Flow:
+        """Motion of the whole frame, or of ice that is twice as wide as usual."""
+        longest, angle = rng.uniform(1 / 3, 1.05) * reach, rng.uniform(0, 2 * np.pi)
+        if rng.random() < 0.4:
+            drift = longest * np.array([np.cos(angle), np.sin(angle)], np.float32)
+            return self._motion(side, 4, rng) + drift[:, None, None]
+        small = draw_motion(side // 2, 20, RandomDraws([rng], "cpu"))[0].numpy()
+        flow = np.array([cv2.resize(each, (side, side)) for each in small])
+        return flow * np.float32(min(longest / np.hypot(*flow).max(), 8))
+
+    def _scene(self, motion: Flow, rng: Generator) -> tuple[Image, Flow]:
+        """Both dates before the weather, with about unit spread, and the flow between them."""
+        side = motion.shape[-1]
+        shift = rng.normal(0, _between(0.02, 0.7, rng), (2, 1, 1)).astype(np.float32)
+        grid = pixel_grid((side, side), np.float32)
+        moving, still = np.stack([grid + motion + shift, grid]), np.stack([grid + shift, grid])
+        is_ice = (np.hypot(*motion) > 1e-3).astype(np.float32)
+        ice = _blur(is_ice, 0.7)
+        scene = self._read(self._surfaces, moving, rng)
+        if rng.random() < 0.4:  # rock does not look like ice
+            rock = _between(0.5, 3, rng) * self._read(self._surfaces, still, rng) + rng.normal()
+            scene = (ice * scene + (1 - ice) * rock) / (ice * scene + (1 - ice) * rock).std()
+        detail = np.sqrt(_blur((scene[1] - _blur(scene[1], 2)) ** 2, 12))
+
+        def like_scene(layers: Image, low: float, high: float) -> Image:
+            """Scale layers to a varying fraction of the scene's detail."""
+            own = np.sqrt(np.mean((layers[0] - _blur(layers[0], 2)) ** 2)) + 1e-6
+            varied = np.exp(rng.uniform(0, 0.7) * _waves(side, _between(15, 60, rng), rng))
+            return np.asarray(layers * (_between(low, high, rng) / own * varied * detail), "f4")
+
+        if rng.random() < 0.9:
+            source = self._changes if rng.random() < 0.6 else self._surfaces
+            change = np.concatenate([self._read(source, still[1:], rng) for _ in range(2)])
+            if rng.random() < 0.5:  # only fine detail changes
+                sigma = _between(1, 5, rng)
+                change -= np.stack([_blur(each, sigma) for each in change])
+            scene += like_scene(change, 0.1, 0.9) * np.maximum(ice, rng.random() ** 2)
+        if rng.random() < 0.3:  # shading stays in place
+            sigma = _between(0.5, 2.5, rng)
+            shading = np.stack(
+                [_blur(each, sigma) for each in self._read(self._surfaces, still, rng)]
+            )
+            scene += like_scene(shading, 0.2, 1.2)
+        if rng.random() < 0.1:  # the scenes are masked to the ice
+            scene[:, _blur(is_ice, _between(1, 6, rng)) < 0.05] = np.nan
+        return scene, motion + shift
+
+    @staticmethod
+    def _read(textures: list[Image], points: Image, rng: Generator) -> Image:
+        """A random texture, rotated and scaled, at the points ``(dates, 2, H, W)``."""
+        texture = textures[rng.integers(len(textures))]
+        angle, scale = rng.uniform(0, 2 * np.pi), 1.1 * _between(0.4, 1, rng) ** rng.random()
+        turn = scale * np.array([[np.cos(angle), -np.sin(angle)], [np.sin(angle), np.cos(angle)]])
+        places = np.einsum("ij,djhw->dihw", turn.astype("f4"), points - points.shape[-1] / 2)
+        places += rng.uniform(0.3, 0.7, (2, 1, 1)).astype("f4") * TEXTURE
+        return np.stack(
+            [
+                cv2.remap(texture, x, y, cv2.INTER_LANCZOS4, None, cv2.BORDER_REFLECT)
+                for x, y in places
+            ]
+        )

@@ -25,22 +25,11 @@ from tqdm import tqdm
 
 from gdiv.flow.learned.network import LearnedSolver, enlarge
 from gdiv.flow.learned.solver import FILES, SHIPPED, Solution
-from gdiv.flow.training.checks import valid_pixels
-from gdiv.flow.training.loop import Draw, TrainConfig, Training
+from gdiv.flow.training.loop import Draw, TrainConfig, Training, valid_pixels
 from gdiv.flow.training.samples import Samples
 from gdiv.images.tensors import local_contrast, pixel_grid, sample
-from gdiv.pretraining import real_ice, twins
-from gdiv.pretraining.moved_ice import MovedIce
-
-__all__ = [
-    "SOURCES",
-    "Batches",
-    "choice_loss",
-    "label_loss",
-    "main",
-    "photometric_loss",
-    "train_stage",
-]
+from gdiv.pretraining import real_ice, sources
+from gdiv.pretraining.real_ice import MovedIce
 
 BATCH = 6
 SOURCES = ("exact", "stack", "photometric")
@@ -68,13 +57,15 @@ class Batches:
             real_ice.open_real_ice(scenes / name, folder / "stacks") for name in names
         ]
         self.moved = MovedIce(self._glaciers)
-        self._twins = [self._windows(*twins.twin_pairs(folder / "twin", n)) for n in twins.GLACIERS]
+        self._twins = [
+            self._windows(*sources.twin_pairs(folder / "twin", n)) for n in sources.GLACIERS
+        ]
 
     @staticmethod
     def _windows(images: np.ndarray, pairs: list[tuple[int, int]], *rest: np.ndarray) -> Samples:
         flows, ice = rest
         return Samples(
-            images, pairs, flows, twins.list_windows(ice, len(pairs), USUAL[0]), USUAL[0]
+            images, pairs, flows, sources.list_windows(ice, len(pairs), USUAL[0]), USUAL[0]
         )
 
     @cached_property

@@ -1,35 +1,64 @@
-"""Training and validation data of the weights shipped with gdiv.
+"""Textures for the pairs that train the shipped weights: random ones, and parts of real scenes.
+
+Pairs of synthetic twins that train the shipped weights, with their displacement.
+
+Training and validation data of the weights shipped with gdiv.
 
 Three sources provide pairs with their displacement: textures moved by a drawn flow, the synthetic
 twins of two glaciers, and the same twins labelled by Horn-Schunck. The twin of Mer de Glace and
 all scenes of Mer de Glace and Perito Moreno are reserved for scoring.
 """
 
+import hashlib
+import json
 from collections.abc import Mapping
 from functools import cached_property, partial
 from pathlib import Path
+from typing import Any, NamedTuple
 
+import numpy as np
+import numpy.typing as npt
+import rasterio
 from tqdm import tqdm
 
+from gdiv.catalog import load_catalog
 from gdiv.flow.matchers.raft import shipped_network
 from gdiv.flow.raft.hybrid import find_start
 from gdiv.flow.training.loop import Draw
-from gdiv.flow.training.prewarped import draw_prewarped
-from gdiv.flow.training.renderer import PairRenderer, fractal_textures
-from gdiv.flow.training.samples import Mixture, Samples
+from gdiv.flow.training.renderer import PairRenderer, fractal_textures, spline_coefficients
+from gdiv.flow.training.samples import Mixture, Samples, draw_prewarped
 from gdiv.flow.training.scores import Sample
-from gdiv.images.arrays import Flow, Image
-from gdiv.pretraining.textures import draw_textures
-from gdiv.pretraining.twins import (
-    GLACIERS,
-    REACH,
-    TWIN_SEED,
-    list_windows,
-    twin_pairs,
-)
+from gdiv.flow.training.tiles import Tile
+from gdiv.imagery.grid import study_grid
+from gdiv.images.arrays import Flow, Image, Mask
+from gdiv.twin.scenes import render_twin
+from gdiv.twin.truth import read_truth, true_displacement
 
-__all__ = ["CROP", "REST_REACH", "Sources", "find_shipped_start", "held_out"]
-
+#: Side of a texture, in pixels.
+TEXTURE_SIDE = 512
+#: Number of random textures, and approximate number of textures from real scenes.
+RANDOM_TEXTURES = 40
+REAL_TEXTURES = 8
+#: Seed of the random textures.
+SEED = 1
+#: Glaciers whose twins are used for training.
+GLACIERS = ("argentiere", "tasman")
+#: Seed of their twins, different from that of studies.
+TWIN_SEED = 11
+#: Number of clear scenes of a twin in each season year.
+USABLE_SCENES = [2, 3, 3]
+#: Range of the time separation of pairs of a twin, days; one in `PAIR_STEP` pairs is used.
+MIN_DAYS = 200
+MAX_DAYS = 500
+PAIR_STEP = 3
+#: Maximum displacement, in pixels.
+REACH = 16
+#: Number of windows of a pair per side of a window.
+WINDOWS_PER_SIDE = 4
+#: Minimum ice fraction of a window.
+MIN_ICE = 0.2
+#: Quarter turns of a window.
+TURNS = 4
 #: Side of a sample, in pixels.
 CROP = 96
 #: Maximum displacement of pairs for the network that refines a start, in pixels.
@@ -37,6 +66,197 @@ REST_REACH = 24
 #: Textures of the held-out pairs, and their seed.
 HELD_OUT_TEXTURES = 12
 HELD_OUT_SEED = 777
+
+
+def draw_textures(scenes: Path | None) -> npt.NDArray[np.float32]:
+    """Draw random textures, and add real ones if there are any.
+
+    Parameters
+    ----------
+    scenes : Path or None
+        Folder of an ItemCollection whose scenes provide about eight textures, repeated if there are
+        fewer; None for random textures only.
+
+    Returns
+    -------
+    ndarray, shape (count, 512, 512)
+        Spline coefficients.
+    """
+    random = fractal_textures(RANDOM_TEXTURES, SEED)
+    if scenes is None:
+        return random
+    real = _read_scene_textures(scenes)
+    repeats = max(1, round(REAL_TEXTURES / len(real)))
+    return np.concatenate([random, *[real] * repeats])
+
+
+def _read_scene_textures(folder: Path) -> npt.NDArray[np.float32]:
+    """Textures from the upper left and the lower right corner of each near-infrared scene."""
+    textures = []
+    for image in read_scenes(folder, "nir08").values():
+        upper_left = image[:TEXTURE_SIDE, :TEXTURE_SIDE]
+        lower_right = image[-TEXTURE_SIDE:, -TEXTURE_SIDE:]
+        for part in (upper_left, lower_right):
+            padding = [(0, TEXTURE_SIDE - side) for side in part.shape]
+            textures.append(spline_coefficients(np.pad(part, padding, mode="reflect")))
+    return np.stack(textures)
+
+
+def read_scenes(folder: Path, asset: str) -> dict[str, npt.NDArray[np.float32]]:
+    """Read one band of all scenes of an ItemCollection.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder that holds ``items.json`` and the scenes.
+    asset : str
+        Key of the band. Scenes without it are left out.
+
+    Returns
+    -------
+    dict of str to ndarray
+        Digital numbers ``(H, W)`` by identifier of the scene; the first of several with one
+        identifier.
+    """
+    images: dict[str, npt.NDArray[np.float32]] = {}
+    for item in _read_items(folder):
+        if asset in item["assets"] and item["id"] not in images:
+            with rasterio.open(folder / item["assets"][asset]["href"]) as file:
+                images[item["id"]] = file.read(1).astype(np.float32)
+    return images
+
+
+def hash_scenes(folder: Path) -> dict[str, str]:
+    """Hash the scenes whose textures are used for training, for the model card.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder that holds ``items.json`` and the scenes.
+
+    Returns
+    -------
+    dict of str to str
+        First sixteen digits of the SHA-256 of each file, by its path in the folder.
+    """
+    assets = [item["assets"] for item in _read_items(folder)]
+    files = [each["nir08"]["href"] for each in assets if "nir08" in each]
+    return {file: hashlib.sha256((folder / file).read_bytes()).hexdigest()[:16] for file in files}
+
+
+def _read_items(folder: Path) -> list[dict[str, Any]]:
+    """Items of the collection in a folder."""
+    return json.loads((folder / "items.json").read_text(encoding="utf-8"))["features"]
+
+
+def render_glacier(folder: Path, glacier: str) -> Path:
+    """Render the twin of a glacier, unless it already exists.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the twins.
+    glacier : str
+        Key of the catalog.
+
+    Returns
+    -------
+    Path
+        Folder of this twin.
+    """
+    entry = load_catalog().glaciers[glacier]
+    grid = study_grid(entry.bbox, entry.crs)
+    return render_twin(entry, grid, USABLE_SCENES, folder / glacier, TWIN_SEED).parent
+
+
+class TwinPairs(NamedTuple):
+    """Pairs of a twin with their displacement, for `gdiv.flow.training.samples.Samples`.
+
+    Attributes
+    ----------
+    images : ndarray, shape (scene, H, W)
+        Digital numbers, float32, including cloudy, snow-covered and misregistered scenes.
+    pairs : list of (int, int)
+        Numbers of the reference and the secondary scene of each pair.
+    flows : ndarray, shape (pair, 2, H, W)
+        Displacement of the image in pixels, mis-registration included; NaN beyond 16 pixels.
+    ice : ndarray, shape (H, W)
+        True on moving ice.
+    """
+
+    images: npt.NDArray[np.float32]
+    pairs: list[tuple[int, int]]
+    flows: npt.NDArray[np.float32]
+    ice: Mask
+
+
+def twin_pairs(folder: Path, glacier: str) -> TwinPairs:
+    """Load pairs of a glacier's twin with a separation of about one year.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the twins.
+    glacier : str
+        Key of the catalog.
+
+    Returns
+    -------
+    TwinPairs
+        Images, pairs, flows and ice.
+    """
+    twin = render_glacier(folder, glacier)
+    truth = read_truth(twin)
+    assert truth is not None, "the twin was rendered above together with its truth"
+    images = read_scenes(twin, "nir")
+    names = list(images)
+    pairs = _choose_pairs(truth.day.sel(scene=names).values)
+    flows = np.stack([np.stack(true_displacement(truth, names[i], names[j])) for i, j in pairs])
+    too_long = np.hypot(flows[:, 0], flows[:, 1]) > REACH
+    flows[np.broadcast_to(too_long[:, None], flows.shape)] = np.nan
+    ice = np.hypot(truth.vx, truth.vy).values > 0
+    return TwinPairs(np.stack(list(images.values())), pairs, flows, ice)
+
+
+def _choose_pairs(days: npt.NDArray[np.number]) -> list[tuple[int, int]]:
+    """Choose one in three pairs of scenes about a year apart, from the day of each scene."""
+    scenes = range(len(days))
+    a_year_apart = [
+        (i, j) for i in scenes for j in scenes if MIN_DAYS < days[j] - days[i] < MAX_DAYS
+    ]
+    return a_year_apart[::PAIR_STEP]
+
+
+def list_windows(ice: Mask, pairs: int, size: int) -> list[Tile]:
+    """List the windows of all pairs that are more than 20 % ice, each in four rotations.
+
+    Parameters
+    ----------
+    ice : ndarray, shape (H, W)
+        True on ice.
+    pairs : int
+        Number of pairs.
+    size : int
+        Side of the windows, in pixels; they are spaced by a quarter of it.
+
+    Returns
+    -------
+    list of Tile
+        The windows.
+    """
+    height, width = ice.shape
+    corners = [
+        (row, column)
+        for row in range(0, height - size + 1, size // WINDOWS_PER_SIDE)
+        for column in range(0, width - size + 1, size // WINDOWS_PER_SIDE)
+        if ice[row : row + size, column : column + size].mean() > MIN_ICE
+    ]
+    return [
+        Tile(pair, row, column, turns, "train")
+        for pair in range(pairs)
+        for row, column in corners
+        for turns in range(TURNS)
+    ]
 
 
 class Sources:

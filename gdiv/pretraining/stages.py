@@ -23,19 +23,22 @@ import torch
 import torch.distributed as dist
 from tqdm import tqdm
 
-from gdiv.files import replacing
+from gdiv.base.files import replacing
+from gdiv.base.installation import code_hash
 from gdiv.flow.raft.checkpoints import SHIPPED, load_weights, save_weights, transfer
 from gdiv.flow.raft.network import PRESETS, Raft
 from gdiv.flow.training.device import choose_device, device_name
 from gdiv.flow.training.loop import TrainConfig, train_network
-from gdiv.flow.training.prewarped import prewarp
+from gdiv.flow.training.samples import prewarp
 from gdiv.flow.training.scores import Sample, score_network, score_zero_motion
-from gdiv.pretraining.sources import Sources, find_shipped_start, held_out
-from gdiv.pretraining.textures import hash_scenes
-from gdiv.pretraining.twins import GLACIERS, render_glacier
-from gdiv.study.provenance import code_hash
-
-__all__ = ["STAGES", "Stage", "device_name", "main", "pretrain", "show_progress"]
+from gdiv.pretraining.sources import (
+    GLACIERS,
+    Sources,
+    find_shipped_start,
+    hash_scenes,
+    held_out,
+    render_glacier,
+)
 
 #: Seed of the first weights.
 WEIGHTS_SEED = 1

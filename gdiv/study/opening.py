@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from pathlib import Path
 
+from gdiv.base.files import redacted
 from gdiv.catalog import (
     REQUIRED_MATCHERS,
     CatalogError,
@@ -12,15 +13,12 @@ from gdiv.catalog import (
     Source,
     load_catalog,
 )
-from gdiv.files import redacted
-from gdiv.flow.matchers.registry import UnknownMatcherError, list_matchers
-from gdiv.imagery.file_source import adapt_to_items
-from gdiv.study.cluster import connect
-from gdiv.study.migrations import with_stored_crs
+from gdiv.flow.registry import UnknownMatcherError, list_matchers
+from gdiv.imagery.stac.collections import adapt_to_items
+from gdiv.study.stored.cluster import connect
+from gdiv.study.stored.run_record import with_stored_crs
+from gdiv.study.stored.workspace import default_workspace, prepare, split_source
 from gdiv.study.study import Study
-from gdiv.study.workspace import default_workspace, prepare, split_source
-
-__all__ = ["PairingError", "open_study", "resolve_matchers", "resolve_source", "resolve_study"]
 
 
 class PairingError(CatalogError):

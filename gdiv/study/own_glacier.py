@@ -13,18 +13,15 @@ import shapely
 import yaml
 from odc.geo.geobox import GeoBox
 
+from gdiv.base.errors import StudyError
+from gdiv.base.escaping import escape_file_name
+from gdiv.base.files import read_text
+from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.catalog import Season
-from gdiv.escaping import escape_file_name
-from gdiv.files import read_text
-from gdiv.formats import FORMAT, FORMAT_KEY
-from gdiv.imagery.folder import SceneFile
-from gdiv.imagery.grid import grid_crs
+from gdiv.imagery.grid import grid_crs, utm_half
+from gdiv.imagery.local.folder import SceneFile
 from gdiv.imagery.masks import SURROUNDINGS
 from gdiv.imagery.outlines import VectorError, middle_of_years, read_polygons
-from gdiv.imagery.placement import utm_half
-from gdiv.study.workspace import StudyError
-
-__all__ = ["describe_glacier", "key_of", "write_catalog"]
 
 #: Maximum time between the first and last scene of one season, days.
 ONE_SEASON = 200
@@ -49,7 +46,7 @@ def describe_glacier(
     Parameters
     ----------
     scenes : sequence of SceneFile
-        Scenes, from `gdiv.imagery.folder.describe_files`.
+        Scenes, from `gdiv.imagery.local.folder.describe_files`.
     outline : Path
         File of the outline.
     label : str

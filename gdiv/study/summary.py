@@ -1,17 +1,18 @@
-"""Summarise the main results of a run in words, for the terminal."""
+"""Summarise the main results of a run in words, for the terminal.
+
+State in words how a velocity compares with the stakes, and whether they contradict it.
+"""
 
 from collections.abc import Iterator
 
 import pandas as pd
+from scipy.special import bdtr
 
-from gdiv.flow.matchers.registry import matcher_label
+from gdiv.base.errors import counted
+from gdiv.flow.registry import matcher_label
 from gdiv.study.claims import Claims
-from gdiv.study.paper import CHAIN
-from gdiv.study.stake_verdict import describe_stakes
+from gdiv.study.published import CHAIN
 from gdiv.velocity.flags import DOUBTS, describe_doubts
-from gdiv.wording import counted
-
-__all__ = ["summarise_run"]
 
 #: Scores of a mosaic by the last part of their key: both lines of the heading, and the format.
 SCORES = {
@@ -33,6 +34,10 @@ STAKE_SCORES = {
 OTHER_MOSAICS = ("-mean", "-median", "-unfiltered", "zero", *CHAIN)
 #: Sentences share a line up to this number of characters.
 WIDTH = 88
+#: Fraction of normal errors within one sigma.
+COVERAGE = 0.68
+#: Probability of so few speeds within one sigma below which the stated errors count as refuted.
+SIGNIFICANCE = 0.05
 
 
 def summarise_run(claims: Claims) -> str:
@@ -150,3 +155,43 @@ def _format_scores(
                 cell = number_format.format(value).replace("%", " %")
                 columns.setdefault((heading, unit), {})[matcher_label(name)] = cell
     return pd.DataFrame(columns).fillna("").to_string(col_space=8) if columns else ""
+
+
+def describe_stakes(claims: Claims, matcher: str) -> Iterator[str]:
+    """Describe the agreement of one matcher with the stakes.
+
+    Parameters
+    ----------
+    claims : dict
+        Claims of a run.
+    matcher : str
+        Name of the matcher.
+
+    Yields
+    ------
+    str
+        Sentences; none if the study has no stakes.
+    """
+    prefix = f"stakes.{matcher}."
+    scores = {
+        key.removeprefix(prefix): claim["value"]
+        for key, claim in claims.items()
+        if key.startswith(prefix)
+    }
+    if not scores.get("surveys"):
+        return
+    compared, within = int(scores["compared"]), int(scores.get("within", 0))
+    yield (
+        f"At {counted(scores['sites'], 'stake')}, {matcher_label(matcher)} has a velocity for "
+        f"{compared} of {counted(scores['surveys'], 'survey')}."
+    )
+    if not compared:
+        yield "WARNING: no stake confirms this map."
+        return
+    bias = f" (bias {scores['speed_bias']:+z.0f} %)" if "speed_bias" in scores else ""
+    yield (
+        f"Its speeds differ by {scores['misfit']:.1f} m/yr on average{bias}, and {within} of "
+        f"{compared} lie within one stated sigma."
+    )
+    if bdtr(within, compared, COVERAGE) < SIGNIFICANCE:
+        yield "WARNING: the stakes contradict this map. Its errors are larger than it states."

@@ -5,12 +5,10 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from gdiv.flow.matchers.registry import matcher_label
+from gdiv.flow.registry import matcher_label
 
 if TYPE_CHECKING:  # it loads matplotlib
     from pandas.io.formats.style import Styler
-
-__all__ = ["tabulate"]
 
 #: Headings of columns of saved tables. Fractions are shown in per cent if the unit is %.
 HEADINGS = {

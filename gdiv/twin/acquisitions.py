@@ -1,20 +1,61 @@
-"""Dates and faults of the scenes of a twin."""
+"""Checked inputs of a twin, and the keys of its random generators.
+
+Each generator is seeded with the twin's seed and one of the keys below, so that changing one part
+of the twin leaves the random draws of the other parts unchanged.
+
+Clock of the twin's ice: seasonal variation and trend of the speed.
+
+The speed at every point is that of the catalog multiplied by a time-dependent factor,
+``1 + trend t + amplitude cos(2 pi (t - peak))`` with `t` in years. The ice follows the same paths
+as in a steady field, and only the rate changes, so that displacement remains exact.
+
+Dates and faults of the scenes of a twin.
+
+Geolocation errors of the twin's scenes.
+
+A pixel `q` of a scene shows the point ``q - shift - relief_shift relief(q) - thinning_shift
+thinning(q) - jitter(row of q)`` of the world, in pixels. The first is the mis-registration of the
+whole scene. The second and third act along columns, across the track: an error `dh` of the terrain
+model displaces a pixel by ``dh tan(incidence)`` (Altena and Kääb 2017, doi:10.3390/rs9030300).
+Errors of the relief are constant; thinning ice sinks further below the elevation model each year.
+Jitter varies along the track.
+"""
 
 from dataclasses import dataclass
 from datetime import date
 from typing import Literal, NamedTuple, TypeAlias
 
 import numpy as np
+import numpy.typing as npt
+from odc.geo.geobox import GeoBox
+from scipy import ndimage
 
-from gdiv.catalog import Glacier
-from gdiv.twin.inputs import PLAN_KEY, require_description
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.catalog import Glacier, TwinConditions, TwinDescription
+from gdiv.images.arrays import Component, Image, Series
+from gdiv.images.textures import smooth_field
 
-__all__ = ["ORBIT", "OTHER_ORBIT", "Acquisition", "Kind", "Offset", "plan_acquisitions"]
-
+#: Raise it when a change in the code changes the scenes, so that stored twins are rendered again.
+VERSION = 1
+#: Key of the generator that draws the dates and the clouds of the acquisitions.
+PLAN_KEY = 1
+#: Key of the generator that draws relief and textures.
+WORLD_KEY = 2
+#: Key of the generators that draw weather and noise; the day of the scene is a third key.
+SCENE_KEY = 3
+#: Key of the generator that draws the mis-registration of the scenes.
+SHIFT_KEY = 4
+#: Key of the generator that varies the speeds and widths of the ice.
+ICE_KEY = 5
+#: Key of the generator that draws the ice mélange beyond a calving front.
+FRONT_KEY = 6
+#: Key of the generator that draws bumps and crevasse fields that stay in place.
+STANDING_KEY = 7
+#: Fraction of the melt season at maximum speed; meltwater reaches the bed early in summer.
+PEAK = 0.2
 #: Relative orbit of the scenes, and of the scene from another orbit.
 ORBIT = 108
 OTHER_ORBIT = 65
-
 REVISIT = 5  # days between acquisitions of one orbit by the two Sentinel-2 satellites
 OTHER_ORBIT_DAY = 3  # days by which the other orbit follows, modulo REVISIT
 OTHER_ORBIT_DELAY = 2  # days, at least, from the first clear day of the season
@@ -27,9 +68,148 @@ OFFSET_CYCLE = 3
 SNOWY_FRACTION = 0.2  # fraction of the season with snow; chosen by eye on Sentinel-2 scenes
 CLOUD_COVERS = (0, 0, 0.03, 0.08)  # fractions drawn for a clear scene, equally likely
 CLOUDY_COVER = 0.75  # fraction of the cloudy scene
-
 Kind: TypeAlias = Literal["usable", "cloud", "snow", "other-orbit", "duplicate", "missing-asset"]
 Offset: TypeAlias = Literal["absent", "removed", "left-in"]
+MAX_SHIFT = 0.3  # pixels in each direction, about Sentinel-2's multi-temporal registration
+SHIFT_DECIMALS = 3  # of a pixel
+# Shift of the highest ground due to errors of the elevation model, in pixels. It nearly cancels
+# within an orbit, whose scenes have the same view, but not between orbits.
+RELIEF_SHIFTS = {ORBIT: 0.1, OTHER_ORBIT: 1.0}
+# Tangent of the angle of incidence, positive if the sensor looks from the west; Sentinel-2's swath
+# spans about 0.19 to both sides.
+TAN_INCIDENCE = {ORBIT: 0.12, OTHER_ORBIT: -0.15}
+# Since this day, ESA has used the Copernicus elevation model, with TanDEM-X data of about 2013;
+# before, PlanetDEM with data of about 2000 to 2011 over mountains (ESA, baseline 03.00).
+MODEL_SWITCH = date(2021, 3, 30)
+OLD_MODEL = date(2008, 7, 1)
+NEW_MODEL = date(2013, 7, 1)
+JITTER_LENGTH = 40  # rows, correlation length of jitter; chosen by eye on shifts of real scenes
+INVERSIONS = 8  # fixed-point steps from the world to a pixel; patterns are smooth
+
+
+def require_description(glacier: Glacier) -> TwinDescription:
+    """Return the description of a glacier's twin.
+
+    Parameters
+    ----------
+    glacier : Glacier
+        Entry of the catalog.
+
+    Returns
+    -------
+    TwinDescription
+        Streams, elevation, relief and season years of the twin.
+
+    Raises
+    ------
+    ValueError
+        If the catalog has no description of a twin of this glacier.
+    """
+    if glacier.twin is None:
+        raise ValueError(
+            f"{glacier.label} has no twin description in data_catalog.yaml; "
+            "name a source of real scenes instead"
+        )
+    return glacier.twin
+
+
+def require_epsg(geobox: GeoBox) -> int:
+    """Return the EPSG code of a grid.
+
+    Parameters
+    ----------
+    geobox : GeoBox
+        Grid of the study.
+
+    Returns
+    -------
+    int
+        Code of the projected coordinate reference system.
+
+    Raises
+    ------
+    ValueError
+        If the grid has no coordinate reference system, or one without a code.
+    """
+    epsg = None if geobox.crs is None else geobox.crs.epsg
+    if epsg is None:
+        raise ValueError(f"the grid of a twin must have an EPSG code, got {geobox.crs}")
+    return epsg
+
+
+class Clock(NamedTuple):
+    """Factor of the speed over time.
+
+    Attributes
+    ----------
+    middle : float
+        Ordinal day on which the trend crosses the mean speed.
+    peak : float
+        Ordinal day of the seasonal maximum in one of the years.
+    trend : float
+        Change of the factor per year.
+    amplitude : float
+        Amplitude of the season.
+    """
+
+    middle: float
+    peak: float
+    trend: float
+    amplitude: float
+
+    def ice_years(self, first: float, last: float) -> float:
+        """Compute the years of motion at mean speed between two days.
+
+        Parameters
+        ----------
+        first, last : float
+            Ordinal days.
+
+        Returns
+        -------
+        float
+            Years; negative if `last` is earlier.
+
+        Examples
+        --------
+        >>> steady = Clock(middle=0, peak=0, trend=0, amplitude=0)
+        >>> steady.ice_years(0, 365.25)
+        1.0
+        """
+        return self._integral(last) - self._integral(first)
+
+    def _integral(self, day: float) -> float:
+        """Integral of the factor from the middle to a day, years."""
+        years = (day - self.middle) / DAYS_PER_YEAR
+        phase = 2 * np.pi * (day - self.peak) / DAYS_PER_YEAR
+        return float(
+            years + self.trend / 2 * years**2 + self.amplitude / (2 * np.pi) * np.sin(phase)
+        )
+
+
+def clock_of(glacier: Glacier) -> Clock:
+    """Make the clock of a glacier's twin; the trend equals the catalog's speed mid-season.
+
+    Parameters
+    ----------
+    glacier : Glacier
+        Entry of the catalog, with a description of its twin.
+
+    Returns
+    -------
+    Clock
+        Factor of the speed over time.
+    """
+    twin = require_description(glacier)
+    conditions = twin.conditions
+    first, last = glacier.season.dates(twin.years[len(twin.years) // 2])
+    length = (last - first).days
+    return Clock(
+        middle=first.toordinal() + length / 2,
+        peak=first.toordinal() + PEAK * length,
+        trend=conditions.speed_trend,
+        amplitude=conditions.seasonal_speed,
+    )
 
 
 @dataclass(frozen=True)
@@ -164,3 +344,134 @@ def _clear_scenes(days: list[date], rng: np.random.Generator) -> list[Acquisitio
         cover = float(rng.choice(CLOUD_COVERS))
         scenes.append(Acquisition(day, "usable", offset, cover))
     return scenes
+
+
+class Patterns(NamedTuple):
+    """Patterns on the grid of the scenes, from 0 to 1.
+
+    Attributes
+    ----------
+    relief : ndarray, shape (H, W)
+        Smooth elevation.
+    thinning : ndarray, shape (H, W)
+        Thinning relative to the terminus; 0 off the ice.
+    """
+
+    relief: Image
+    thinning: Image
+
+
+class Distortion(NamedTuple):
+    """Geolocation errors of one scene, in pixels.
+
+    Attributes
+    ----------
+    shift : ndarray, shape (2,)
+        Shift of the whole scene, columns and rows.
+    relief_shift, thinning_shift : float
+        Shift along columns where the pattern is 1.
+    jitter : ndarray, shape (2, H)
+        Shift of each row along columns and rows.
+    """
+
+    shift: npt.NDArray[np.floating]
+    relief_shift: float
+    thinning_shift: float
+    jitter: Series
+
+    def to_world(
+        self, patterns: Patterns, columns: Component, rows: Component
+    ) -> tuple[Component, Component]:
+        """Convert positions in the scene to points of the world, in pixels of the scene's grid.
+
+        Parameters
+        ----------
+        patterns : Patterns
+            Patterns of the twin.
+        columns, rows : ndarray, shape (H, W)
+            Positions in the scene.
+
+        Returns
+        -------
+        columns, rows : ndarray, shape (H, W)
+            Points of the world.
+        """
+        column_shift, row_shift = self._shifts(patterns, columns, rows)
+        return columns - column_shift, rows - row_shift
+
+    def from_world(
+        self, patterns: Patterns, columns: Component, rows: Component
+    ) -> tuple[Component, Component]:
+        """Convert points of the world to positions in the scene; inverse of `to_world`.
+
+        Parameters
+        ----------
+        patterns : Patterns
+            Patterns of the twin.
+        columns, rows : ndarray, shape (H, W)
+            Points of the world.
+
+        Returns
+        -------
+        columns, rows : ndarray, shape (H, W)
+            Positions in the scene.
+        """
+        column, row = columns, rows
+        for _ in range(INVERSIONS):
+            column_shift, row_shift = self._shifts(patterns, column, row)
+            column, row = columns + column_shift, rows + row_shift
+        return column, row
+
+    def _shifts(
+        self, patterns: Patterns, columns: Component, rows: Component
+    ) -> tuple[Component, Component]:
+        """Shift of positions of the scene, linear between pixels."""
+        points = [rows, columns]
+        relief = ndimage.map_coordinates(patterns.relief, points, order=1, mode="nearest")
+        thinning = ndimage.map_coordinates(patterns.thinning, points, order=1, mode="nearest")
+        along_columns, along_rows = (
+            ndimage.map_coordinates(part, [rows], order=1, mode="nearest") for part in self.jitter
+        )
+        column_shift = self.shift[0] + self.relief_shift * relief + self.thinning_shift * thinning
+        return column_shift + along_columns, self.shift[1] + along_rows
+
+
+def draw_distortion(
+    acquisition: Acquisition,
+    conditions: TwinConditions,
+    rows: int,
+    spacing: float,
+    rng: np.random.Generator,
+) -> Distortion:
+    """Draw the geolocation errors of one scene.
+
+    Parameters
+    ----------
+    acquisition : Acquisition
+        Day and orbit of the scene.
+    conditions : TwinConditions
+        Thinning in m/yr and jitter in pixels.
+    rows : int
+        Rows of the scene.
+    spacing : float
+        Size of a pixel in metres.
+    rng : numpy.random.Generator
+        Source of shift and jitter.
+
+    Returns
+    -------
+    Distortion
+        Geolocation errors.
+    """
+    shift = np.round(rng.uniform(-MAX_SHIFT, MAX_SHIFT, 2), SHIFT_DECIMALS)
+    wobble = np.stack([smooth_field((rows, 4), JITTER_LENGTH, rng)[:, 0] for _ in range(2)])
+    model = OLD_MODEL if acquisition.day < MODEL_SWITCH else NEW_MODEL
+    years = (acquisition.day - model).days / DAYS_PER_YEAR
+    # The ice is below the elevation model, so it appears shifted towards the sensor.
+    lowering = conditions.thinning * years
+    return Distortion(
+        shift,
+        RELIEF_SHIFTS[acquisition.orbit],
+        -lowering * TAN_INCIDENCE[acquisition.orbit] / spacing,
+        (conditions.jitter * wobble).astype(np.float64),
+    )

@@ -1,17 +1,73 @@
-"""Geometry and velocity of the twin's ice."""
+"""Thickness, thinning and surface mass balance of the twin, consistent with mass conservation.
+
+``b = div(gamma H u) + dh/dt``: surface mass balance `b`, thickness `H`, surface velocity `u` and
+change of the surface ``dh/dt`` (Cuffey and Paterson 2010, The Physics of Glaciers, section 8.5.5).
+The thickness of each stream follows from the ice flux, its width and its speed, for a balance that
+increases with elevation. The balance on the grid is then computed from this equation and averaged
+over 100 m.
+
+Streams of the twin's ice along centrelines, joined into one glacier.
+
+Geometry and velocity of the twin's ice.
+
+Motion of material in a steady velocity field.
+"""
+
+from typing import NamedTuple
 
 import numpy as np
+import numpy.typing as npt
+import shapely
 from odc.geo.geobox import GeoBox
+from pyproj import Transformer
 from rasterio import features
 from scipy import ndimage
+from scipy.integrate import cumulative_trapezoid
+from scipy.interpolate import PchipInterpolator, make_interp_spline
+from scipy.spatial import cKDTree
 
-from gdiv.catalog import Branch, Glacier
-from gdiv.images.arrays import Component, Image, Mask
-from gdiv.twin.inputs import ICE_KEY, require_description
-from gdiv.twin.streams import Streams, join_streams
+from gdiv.catalog import Branch, Glacier, TwinDescription
+from gdiv.images.arrays import Component, Image, Mask, Points, Series
+from gdiv.images.compilation import compile_kernel, inline_kernel
+from gdiv.twin.acquisitions import ICE_KEY, require_description, require_epsg
 
-__all__ = ["Ice", "vary_branches"]
-
+#: Depth-averaged velocity relative to surface velocity, between 0.8 for pure deformation and 1 for
+#: pure sliding.
+DEPTH_FACTOR = 0.9
+#: Thickness at the head of a stream relative to its half-width.
+HEAD_RATIO = 0.45
+#: Minimum flux of a stream relative to its head, so that a tongue does not vanish.
+MIN_FLUX = 0.05
+#: Mass-balance gradient, 1/yr, typical of Alpine glacier tongues.
+BALANCE_GRADIENT = 0.007
+#: Integral of thickness times speed, relative to the centre, over a parabolic cross-section in
+#: half-widths, for a fourth-power speed profile.
+SECTION = 4 / 3
+SECTION_LOSS = 2 / 5 - 2 / 7
+#: Smoothing of the balance, m.
+SMOOTHING = 100.0
+# Unless a source is given, numbers were chosen by eye on the twin of the Mer de Glace.
+CENTRELINE_STEP = 20  # m between points of a centreline
+MIN_CENTRELINE_POINTS = 200
+# Speed falls from the centreline to the margin as 1 - |across|^4: the profile of ice resisted only
+# by its walls, with exponent 3 in Glen's law (Cuffey and Paterson 2010, The Physics of Glaciers).
+PROFILE_EXPONENT = 4
+MIN_PROFILE = 0.15  # of the centreline's speed, so that ice at a margin has a finite age
+MIN_TRAVEL_SPEED = 1  # m/yr, so that the travel time down a centreline is finite
+# The outline widens and narrows along the centreline, since natural margins are not smooth:
+# relative amplitude, length (m) per radian, and phase (radian) of two waves.
+LONG_RIPPLE = (0.05, 170, 0)
+SHORT_RIPPLE = (0.04, 61, 1)
+MIN_WEIGHT = 1e-6  # minimum total weight of all streams, to avoid division by zero
+# Debris across a stream, in half widths from the centreline; `d` is the debris of the branch.
+CLEAN_WIDTH = 0.95  # where the debris of the margin begins on a stream without debris
+CLEAN_LOSS = 0.55  # times d, on both sides
+CLEAN_LOSS_RIGHT = 0.45  # times the root of d, on the right
+MARGIN_TRANSITION = 0.2  # from clean to covered
+MEDIAL_WIDTH = 0.03  # of a medial moraine
+MEDIAL_MORAINES = ((-0.3, 1.0), (0.15, 0.5), (0.5, 0.9))  # position, cover
+SCATTERED_DEBRIS = 0.3  # cover between the moraines, times d
+MARGIN_DEBRIS = 0.85  # cover at the margins
 # All numbers were chosen by eye on the twin of the Mer de Glace.
 MARGIN_WIDTH = 220  # m, width of the margin slowed by drag
 MARGIN_EXPONENT = 2.5  # larger values confine the drag to the outermost ice
@@ -24,6 +80,252 @@ THINNING_MARGIN = 100  # m, distance from a margin beyond which thinning is undi
 THINNING_SMOOTHING = 60  # m, sigma
 DEBRIS_SMOOTHING = 2  # pixels, sigma
 MASK_SMOOTHING = 0.7  # pixels, sigma, to avoid stair-stepped margins
+MIN_STEPS = 2  # of the integration, even for slow ice
+
+
+def centre_thickness(
+    distance: Series, half_width: Series, speed: Series, twin: TwinDescription
+) -> Series:
+    """Compute the thickness on a centreline from the ice flux implied by the mass balance.
+
+    Parameters
+    ----------
+    distance, half_width : ndarray, shape (N,)
+        Distance down the centreline and half-width, m.
+    speed : ndarray, shape (N,)
+        Speed on the centreline, m/yr.
+    twin : TwinDescription
+        Elevations of head and foot, snow line and thinning.
+
+    Returns
+    -------
+    ndarray, shape (N,)
+        Thickness in metres.
+    """
+    conditions = twin.conditions
+    foot, head = twin.elevation
+    fraction = distance / distance[-1]
+    elevation = head - (head - foot) * fraction
+    balance = BALANCE_GRADIENT * (elevation - twin.snow_line) + conditions.thinning * fraction
+    section = DEPTH_FACTOR * (SECTION - (1 - conditions.margin_slip) * SECTION_LOSS)
+    per_thickness = section * half_width * np.maximum(speed, 1)
+    inflow = HEAD_RATIO * half_width[0] * per_thickness[0]
+    flux = inflow + cumulative_trapezoid(2 * half_width * balance, distance, initial=0)
+    return np.maximum(flux, MIN_FLUX * inflow) / per_thickness
+
+
+def mass_balance(
+    vx: Component, vy: Component, thickness: Image, thinning: Image, mask: Mask, spacing: float
+) -> Image:
+    """Compute the surface mass balance that conserves mass.
+
+    Parameters
+    ----------
+    vx, vy : ndarray, shape (H, W)
+        Velocity of the surface in m/yr, east and north. Rows run south.
+    thickness : ndarray, shape (H, W)
+        Thickness in metres.
+    thinning : ndarray, shape (H, W)
+        Thinning in m/yr, positive where the surface sinks.
+    mask : ndarray of bool, shape (H, W)
+        Ice.
+    spacing : float
+        Size of a pixel in metres.
+
+    Returns
+    -------
+    ndarray, shape (H, W)
+        Balance in metres of ice per year, averaged over `SMOOTHING`; 0 off the ice.
+
+    Examples
+    --------
+    A longitudinal strain rate of 0.1 per year requires accumulation:
+
+    >>> mask = np.ones((64, 64), bool)
+    >>> vx = np.tile(0.1 * 10 * np.arange(64.0), (64, 1))
+    >>> balance = mass_balance(vx, 0 * vx, 100 + 0 * vx, 0 * vx, mask, 10.0)
+    >>> round(float(balance[32, 32]), 6)
+    9.0
+    """
+    flux_east = DEPTH_FACTOR * thickness * vx
+    flux_north = DEPTH_FACTOR * thickness * vy
+    divergence = np.gradient(flux_east, spacing, axis=1) - np.gradient(flux_north, spacing, axis=0)
+    smooth = ndimage.gaussian_filter(divergence, SMOOTHING / spacing, mode="nearest")
+    return (smooth - thinning) * mask
+
+
+class Streams(NamedTuple):
+    """Means over all streams on the grid, weighted by their profiles of speed; 0 off the ice."""
+
+    east: Component  # m/yr
+    north: Component  # m/yr
+    debris: Image
+    along: Image  # position down the streams, 0 to 1
+    thickness: Image  # m
+    weight: Image  # sum of the weights
+    age: Image  # years since the icefall, not a mean; NaN outside streams with ogives
+    length: float  # m, of the longest centreline
+    outline: shapely.Geometry
+
+
+class _Centreline(NamedTuple):
+    """One centreline at points down the flow."""
+
+    distance: Series  # m from the first point
+    x: Series  # m east
+    y: Series  # m north
+    tangent_x: Series  # unit vector down the flow
+    tangent_y: Series
+    half_width: Series  # m
+    speed: Series  # m/yr
+
+
+class _Stream(NamedTuple):
+    """One branch on the grid."""
+
+    weight: Image  # 1 on the centreline, 0 at the margin and outside
+    east: Component  # m/yr
+    north: Component  # m/yr
+    debris: Image  # fraction of the surface
+    along: Image  # position along the centreline, 0 to 1
+    thickness: Image  # m
+    age: Image  # years since the first point of the centreline
+
+
+def join_streams(twin: TwinDescription, branches: list[Branch], geobox: GeoBox) -> Streams:
+    """Average the streams with weights, so that neighbours blend where they meet.
+
+    Parameters
+    ----------
+    twin : TwinDescription
+        Elevation, snow line and difficulties.
+    branches : list of Branch
+        Streams: centrelines with half width and speed.
+    geobox : GeoBox
+        Grid, in metres with rows running south.
+
+    Returns
+    -------
+    Streams
+        Weighted means of velocity, debris, position and thickness on the grid.
+    """
+    to_grid = Transformer.from_crs(4326, require_epsg(geobox), always_xy=True)
+    x = geobox.coordinates["x"].values
+    grid = np.meshgrid(x, geobox.coordinates["y"].values)
+    polygons = []
+    weight = np.zeros(grid[0].shape)
+    sums = np.zeros((5, *weight.shape))
+    age = np.full(weight.shape, np.nan)
+    length = 0.0
+    for branch in branches:
+        line = _centreline(branch, to_grid)
+        polygons.append(_channel_polygon(line))
+        length = max(length, float(line.distance[-1]))
+        stream = _stream(line, branch.debris, twin, *grid)
+        weight += stream.weight
+        parts = (stream.east, stream.north, stream.debris, stream.along, stream.thickness)
+        sums += stream.weight * np.stack(parts)
+        if branch.ogives:
+            age = np.where(stream.weight > 0, stream.age, np.nan)
+    east, north, debris, along, thickness = sums / np.maximum(weight, MIN_WEIGHT)
+    outline = shapely.union_all(polygons).buffer(0)
+    return Streams(east, north, debris, along, thickness, weight, age, length, outline)
+
+
+def _centreline(branch: Branch, to_grid: Transformer) -> _Centreline:
+    """Interpolate the centreline of a branch between the points of the catalog."""
+    points = np.array(branch.points)
+    x, y = to_grid.transform(points[:, 0], points[:, 1])
+    length = np.concatenate([[0], np.cumsum(np.hypot(np.diff(x), np.diff(y)))])
+    count = max(MIN_CENTRELINE_POINTS, int(length[-1] / CENTRELINE_STEP))
+    distance = np.linspace(0, length[-1], count)
+    degree = min(3, len(x) - 1)  # a spline of degree k needs k + 1 points
+    line_x, line_y = make_interp_spline(length, np.c_[x, y], k=degree)(distance).T
+    # Unlike a spline, PCHIP does not overshoot: widths and speeds stay between the given values.
+    half_width = PchipInterpolator(length, points[:, 2])(distance)
+    speed = PchipInterpolator(length, points[:, 3])(distance)
+    tangent_x = np.gradient(line_x, distance)
+    tangent_y = np.gradient(line_y, distance)
+    norm = np.hypot(tangent_x, tangent_y)
+    return _Centreline(
+        distance, line_x, line_y, tangent_x / norm, tangent_y / norm, half_width, speed
+    )
+
+
+def _stream(
+    line: _Centreline, debris: float, twin: TwinDescription, east: Image, north: Image
+) -> _Stream:
+    """Velocity, debris, thickness and age of one branch at the points of the grid.
+
+    Streamlines keep their relative distance from the centreline, so ice converges where the
+    channel narrows.
+    """
+    nearest = _nearest_points(line, east, north)
+    tangent_x = line.tangent_x[nearest]
+    tangent_y = line.tangent_y[nearest]
+    # Distance from the centreline in half widths, positive on the left of the flow.
+    offset = (east - line.x[nearest]) * -tangent_y + (north - line.y[nearest]) * tangent_x
+    across = offset / line.half_width[nearest]
+    inside = (np.abs(across) < 1) & (nearest > 0) & (nearest < len(line.distance) - 1)
+    deforming = np.clip(1 - np.abs(across) ** PROFILE_EXPONENT, 0, None)
+    slip = twin.conditions.margin_slip
+    profile = slip + (1 - slip) * deforming
+    speed = line.speed[nearest] * profile
+    # A streamline at a constant fraction of the half width moves sideways as the width changes.
+    sideways = speed * across * np.gradient(line.half_width, line.distance)[nearest]
+    depth = centre_thickness(line.distance, line.half_width, line.speed, twin)
+    return _Stream(
+        weight=deforming * inside,
+        east=speed * tangent_x - sideways * tangent_y,
+        north=speed * tangent_y + sideways * tangent_x,
+        debris=_moraines(debris, across),
+        along=nearest / len(line.distance),
+        thickness=depth[nearest] * np.clip(1 - across**2, 0, None),
+        age=_travel_time(line)[nearest] / np.maximum(profile, MIN_PROFILE),
+    )
+
+
+def _nearest_points(line: _Centreline, east: Image, north: Image) -> npt.NDArray[np.intp]:
+    """Index of the point of the centreline nearest to each point of the grid."""
+    tree = cKDTree(np.c_[line.x, line.y])
+    _, nearest = tree.query(np.c_[east.ravel(), north.ravel()])
+    return nearest.reshape(east.shape)
+
+
+def _travel_time(line: _Centreline) -> Series:
+    """Travel time in years from the first point of the centreline to each point."""
+    mean_speed = (line.speed[1:] + line.speed[:-1]) / 2
+    years = np.diff(line.distance) / np.maximum(mean_speed, MIN_TRAVEL_SPEED)
+    return np.concatenate([[0], np.cumsum(years)])
+
+
+def _channel_polygon(line: _Centreline) -> shapely.Geometry:
+    """Outline of one stream, with an undulating margin."""
+    ripple = 1 + _wave(line.distance, *LONG_RIPPLE) + _wave(line.distance, *SHORT_RIPPLE)
+    east_offset = line.tangent_y * line.half_width
+    north_offset = line.tangent_x * line.half_width
+    centre = np.c_[line.x, line.y]
+    left = np.c_[line.x - east_offset, line.y + north_offset]
+    right = np.c_[line.x + east_offset, line.y - north_offset]
+    left_bank = centre + (left - centre) * ripple[:, None]
+    right_bank = centre + (right - centre) * ripple[:, None]
+    return shapely.Polygon(np.concatenate([left_bank, right_bank[::-1]])).buffer(0)
+
+
+def _wave(distance: Series, amplitude: float, length: float, phase: float) -> Series:
+    """Sine along a centreline, of `length` metres per radian."""
+    return amplitude * np.sin(distance / length + phase)
+
+
+def _moraines(debris: float, across: Image) -> Image:
+    """Fraction of debris across a stream: medial moraines and margins, wider on the right."""
+    clean_width = CLEAN_WIDTH - CLEAN_LOSS * debris - CLEAN_LOSS_RIGHT * debris**0.5 * (across < 0)
+    margin = np.clip((np.abs(across) - clean_width) / MARGIN_TRANSITION, 0, 1)
+    medial = np.zeros_like(across)
+    for position, cover in MEDIAL_MORAINES:
+        medial += cover * np.exp(-(((across - position) / MEDIAL_WIDTH) ** 2))
+    scattered = SCATTERED_DEBRIS * debris
+    return np.clip(scattered + MARGIN_DEBRIS * margin + medial * debris**0.5, 0, 1)
 
 
 def vary_branches(branches: list[Branch], seed: int) -> list[Branch]:
@@ -147,3 +449,71 @@ class Ice:
         )
         surface = head - (head - foot) * streams.along[tuple(nearest)]
         return ndimage.gaussian_filter(surface, ELEVATION_SMOOTHING / self.spacing)
+
+
+def advect(vx: Component, vy: Component, spacing: float, points: Points, years: float) -> Points:
+    """Advect points in a steady velocity field with fourth-order Runge-Kutta.
+
+    In one step, the fastest ice moves at most one pixel.
+
+    Parameters
+    ----------
+    vx, vy : ndarray, shape (H, W)
+        Velocity in m/yr, positive east and north. Rows run south.
+    spacing : float
+        Size of a pixel in metres.
+    points : ndarray, shape (2, ...)
+        Positions as (column, row) in pixels. Beyond the frame the velocity of the nearest pixel is
+        used.
+    years : float
+        Time to integrate over. Negative values move the points backwards.
+
+    Returns
+    -------
+    ndarray, shape (2, ...)
+        Positions after `years`.
+    """
+    fastest = float(np.hypot(vx, vy).max()) / spacing
+    steps = max(MIN_STEPS, int(np.ceil(abs(years) * fastest)))
+    east, south = np.ascontiguousarray(vx, float), -np.ascontiguousarray(vy, float)
+    moved = np.array(points, float, order="C")  # a copy, since the kernel moves points in place
+    column, row = moved.reshape(2, -1)
+    _advance(east, south, column, row, years / steps / spacing, steps)
+    return moved
+
+
+@inline_kernel
+def _velocity_at(
+    east: Component, south: Component, column: float, row: float
+) -> tuple[float, float]:
+    """Bilinear interpolation of both components; the nearest pixel beyond the frame."""
+    height, width = east.shape
+    column = min(max(column, 0.0), width - 1.0)
+    row = min(max(row, 0.0), height - 1.0)
+    left, top = int(column), int(row)
+    right, bottom = min(left + 1, width - 1), min(top + 1, height - 1)
+    across, down = column - left, row - top
+    u = (1 - down) * ((1 - across) * east[top, left] + across * east[top, right])
+    u += down * ((1 - across) * east[bottom, left] + across * east[bottom, right])
+    v = (1 - down) * ((1 - across) * south[top, left] + across * south[top, right])
+    v += down * ((1 - across) * south[bottom, left] + across * south[bottom, right])
+    return u, v
+
+
+@compile_kernel
+def _advance(
+    east: Component, south: Component, column: Series, row: Series, step: float, steps: int
+) -> None:
+    """Move each point by `steps` steps, in place."""
+    for point in range(column.size):
+        c, r = column[point], row[point]
+        for _ in range(steps):
+            u1, v1 = _velocity_at(east, south, c, r)
+            if u1 == 0 and v1 == 0:
+                break  # Most points of a scene are on rock, and a point at rest stays there.
+            u2, v2 = _velocity_at(east, south, c + step * u1 / 2, r + step * v1 / 2)
+            u3, v3 = _velocity_at(east, south, c + step * u2 / 2, r + step * v2 / 2)
+            u4, v4 = _velocity_at(east, south, c + step * u3, r + step * v3)
+            c += step * (u1 + 2 * u2 + 2 * u3 + u4) / 6
+            r += step * (v1 + 2 * v2 + 2 * v3 + v4) / 6
+        column[point], row[point] = c, r

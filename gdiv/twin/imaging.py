@@ -13,20 +13,25 @@ import numpy as np
 import numpy.typing as npt
 from scipy import ndimage
 
+from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import Glacier, TwinConditions
-from gdiv.conventions import DAYS_PER_YEAR
 from gdiv.images.arrays import Component, Image, Mask, Series
 from gdiv.images.sampling import pixel_grid
-from gdiv.twin.acquisitions import Acquisition
-from gdiv.twin.classification import ICE_MIN, Surface, classify_surface, confuse_classes
-from gdiv.twin.distortion import Distortion
-from gdiv.twin.inputs import SCENE_KEY, require_description
-from gdiv.twin.motion import advect
-from gdiv.twin.rendering import Clouds, draw_clouds, draw_texture, mix, spectrum
-from gdiv.twin.terrain import illuminate
+from gdiv.twin.acquisitions import SCENE_KEY, Acquisition, Distortion, require_description
+from gdiv.twin.ice import advect
+from gdiv.twin.surface import (
+    ICE_MIN,
+    Clouds,
+    Surface,
+    classify_surface,
+    confuse_classes,
+    draw_clouds,
+    draw_texture,
+    illuminate,
+    mix,
+    spectrum,
+)
 from gdiv.twin.world import AGEING_YEARS, World
-
-__all__ = ["Sun", "TwinImage", "image_world"]
 
 # All numbers were chosen by eye on the twin of the Mer de Glace.
 # Sun at the time of Sentinel-2's pass, about 10:30 local time; it is highest early in the season.
@@ -37,13 +42,11 @@ SUN_EXPONENT = 1.2
 NORTHERN_AZIMUTH = 150  # degrees at the beginning of the season
 SOUTHERN_AZIMUTH = 30
 AZIMUTH_DRIFT = 12  # degrees over the season
-
 # Ice.
 MIN_FRACTION = 0.01  # minimum ice fraction of a pixel for which material is sampled
 YEAR_ZERO = 4  # index of the ageing texture of the reference date, in the middle of `AGEING_YEARS`
 DAILY_FRACTION = 0.5  # daily change of the ice relative to the change from year to year
 DAILY_SLOPE = 0.9  # of the spectrum of daily changes: melt and wetness
-
 # Snow.
 EARLY_LINE_DROP = 700  # m by which the snow line is lower when the season begins
 EARLY_FRACTION = 0.3  # of the season, after which the snow line is at its final elevation
@@ -56,7 +59,6 @@ FRESH_GAPS = 0.3  # cover that patches remove
 SNOW_PATCHES = 0.05  # of log-brightness
 SNOW_GRAIN = 0.03  # of log-brightness
 SNOW_HIDES = 0.75  # fraction of the contrast of standing crevasses
-
 # Atmosphere and sensor.
 CLOUD_SHADOW = 0.65  # fraction of the light that a cloud blocks
 GAIN_SPREAD = 0.04  # sigma of the gain between scenes

@@ -1,5 +1,9 @@
-"""STAC items and GeoTIFFs of the twin, in the format of Earth Search."""
+"""STAC items and GeoTIFFs of the twin, in the format of Earth Search.
 
+Outline of the twin's ice, and simulated annual surveys of its stakes.
+"""
+
+from datetime import date
 from pathlib import Path
 from typing import Any, Literal
 
@@ -11,17 +15,15 @@ import shapely
 from odc.geo.geobox import GeoBox
 
 from gdiv.catalog import Glacier
-from gdiv.imagery.items import NOTICE, SYNTHETIC
-from gdiv.twin.acquisitions import Acquisition, Offset
+from gdiv.imagery.stac.items import NOTICE, SYNTHETIC
+from gdiv.twin.acquisitions import Acquisition, Offset, require_description, require_epsg
+from gdiv.twin.ice import advect
 from gdiv.twin.imaging import TwinImage
-from gdiv.twin.inputs import require_epsg
-from gdiv.twin.rendering import BANDS, SCL
-
-__all__ = ["TAGS", "write_scene"]
+from gdiv.twin.surface import BANDS, SCL
+from gdiv.twin.world import World
 
 #: Tags of every GeoTIFF.
 TAGS = {"TIFFTAG_IMAGEDESCRIPTION": NOTICE, "SYNTHETIC": "YES"}
-
 SCALE = 0.0001  # reflectance per digital number, as in Sentinel-2's level 2A
 NUMBERS_PER_REFLECTANCE = 10000  # its reciprocal
 ADDED_NUMBER = 1000  # added by processing baselines since 04.00
@@ -39,6 +41,9 @@ EXTENSIONS = (
     "sat/v1.0.0",
     "view/v1.0.0",
 )
+SURVEY_DAY = (9, 15)  # of the yearly survey of the stakes, month and day
+SHRINKAGE = 2.0  # m/yr by which a margin retreats, about that of Alpine tongues since 2003
+SPEED_DECIMALS = 2  # of a stake's speed in m/yr
 
 
 def write_scene(
@@ -178,3 +183,58 @@ def _write_cog(
     ) as file:
         file.update_tags(**TAGS)
         file.write(values, 1)
+
+
+def write_outline(folder: Path, world: World) -> None:
+    """Write the outline of the ice to `outline.geojson`, enlarged according to its age.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the twin.
+    world : World
+        The world that was rendered.
+    """
+    grown = world.ice.outline.buffer(SHRINKAGE * world.conditions.outline_age)
+    outline = gpd.GeoDataFrame(
+        {"name": [world.glacier.label], "synthetic": [True]},
+        geometry=[grown],
+        crs=require_epsg(world.geobox),
+    )
+    outline.to_crs(4326).to_file(folder / "outline.geojson")
+
+
+def write_stakes(folder: Path, world: World) -> None:
+    """Write the yearly motion of the glacier's stakes to `stakes.geojson`, if it has stakes.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the twin.
+    world : World
+        The world that was rendered.
+    """
+    stakes = world.glacier.stakes
+    epsg = require_epsg(world.geobox)
+    points = gpd.points_from_xy([stake.lon for stake in stakes], [stake.lat for stake in stakes])
+    rows = []
+    for stake, point in zip(stakes, gpd.GeoSeries(points, crs=4326).to_crs(epsg), strict=True):
+        for year in require_description(world.glacier).years[1:]:
+            speed = round(_yearly_speed(world, point, year), SPEED_DECIMALS)
+            row = {"name": stake.name, "year": year, "speed": speed, "synthetic": True}
+            rows.append(row | {"geometry": point})
+    if rows:
+        survey = gpd.GeoDataFrame(rows, crs=epsg)
+        survey.to_crs(4326).to_file(folder / "stakes.geojson")
+
+
+def _yearly_speed(world: World, point: shapely.Point, year: int) -> float:
+    """Speed of the ice that starts at a point, between the surveys of two years, m/yr."""
+    surveys = [date(season, *SURVEY_DAY).toordinal() for season in (year - 1, year)]
+    ice_years = world.clock.ice_years(*surveys)
+    vx, vy = world.cut(world.ice.vx), world.cut(world.ice.vy)
+    column, row = ~world.geobox.affine * (point.x, point.y)
+    # Affine coordinates refer to the corner of the first pixel, positions to its centre.
+    start = np.array([column, row]) - 0.5
+    end = advect(vx, vy, world.spacing, start, ice_years)
+    return float(np.hypot(*(end - start))) * world.spacing

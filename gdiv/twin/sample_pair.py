@@ -9,16 +9,14 @@ import geopandas as gpd
 import numpy as np
 import rioxarray  # noqa: F401  (registers .rio)
 
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.errors import FixableError
 from gdiv.catalog import load_catalog
-from gdiv.conventions import DAYS_PER_YEAR
-from gdiv.errors import FixableError
 from gdiv.imagery.grid import study_grid
 from gdiv.twin.acquisitions import Acquisition
 from gdiv.twin.items import TAGS
 from gdiv.twin.scenes import render_acquisitions
 from gdiv.twin.truth import read_truth, true_velocity
-
-__all__ = ["SampleError", "write_sample"]
 
 #: Glacier and cloud-free scenes; the examples of the documentation use these dates.
 GLACIER = "mer-de-glace"

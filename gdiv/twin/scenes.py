@@ -17,24 +17,26 @@ import numpy as np
 from dask.delayed import delayed
 from odc.geo.geobox import GeoBox
 
+from gdiv.base.files import read_record, write_json
+from gdiv.base.parallel import run_tasks
 from gdiv.catalog import Glacier
-from gdiv.files import read_record, write_json
-from gdiv.tasks import run_tasks
-from gdiv.twin.acquisitions import Acquisition, plan_acquisitions
-from gdiv.twin.clock import clock_of
-from gdiv.twin.distortion import Distortion, draw_distortion
+from gdiv.twin.acquisitions import (
+    SHIFT_KEY,
+    VERSION,
+    Acquisition,
+    Distortion,
+    clock_of,
+    draw_distortion,
+    plan_acquisitions,
+    require_description,
+)
 from gdiv.twin.imaging import image_world
-from gdiv.twin.inputs import SHIFT_KEY, VERSION, require_description
-from gdiv.twin.items import write_scene
-from gdiv.twin.survey import write_outline, write_stakes
+from gdiv.twin.items import write_outline, write_scene, write_stakes
 from gdiv.twin.truth import write_truth
 from gdiv.twin.world import World
 
-__all__ = ["render_acquisitions", "render_twin"]
-
 #: Maximum number of scenes rendered in parallel; each needs memory for all of its layers.
 MAX_PARALLEL = 4
-
 Distortions = dict[Acquisition, Distortion]
 
 

@@ -9,26 +9,13 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.conventions import DAYS_PER_YEAR
-from gdiv.imagery.items import MARKS
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.imagery.stac.items import MARKS
 from gdiv.images.arrays import Component
 from gdiv.images.sampling import pixel_grid, sample_at
-from gdiv.twin.acquisitions import Acquisition
-from gdiv.twin.clock import Clock
-from gdiv.twin.distortion import Distortion, Patterns
-from gdiv.twin.inputs import require_epsg
-from gdiv.twin.mass import mass_balance
-from gdiv.twin.motion import advect
+from gdiv.twin.acquisitions import Acquisition, Clock, Distortion, Patterns, require_epsg
+from gdiv.twin.ice import advect, mass_balance
 from gdiv.twin.world import World
-
-__all__ = [
-    "read_truth",
-    "true_displacement",
-    "true_motion",
-    "true_pairs",
-    "true_velocity",
-    "write_truth",
-]
 
 TRUTH = "truth.zarr"
 IDENTIFIER_TYPE = "U40"  # longer than any identifier of a scene

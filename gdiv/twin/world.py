@@ -1,32 +1,42 @@
-"""Parts of the twin that do not change between scenes: ice, valley walls and their textures."""
+"""Calving front of the twin, and the ice mélange that drifts beyond it.
+
+Parts of the twin that do not change between scenes: ice, valley walls and their textures.
+"""
 
 from datetime import date
+from typing import NamedTuple
 
 import numpy as np
+import numpy.typing as npt
 from odc.geo.geobox import GeoBox
 from scipy import ndimage
 
-from gdiv.catalog import Glacier
-from gdiv.images.arrays import Image
-from gdiv.images.textures import smooth_field
-from gdiv.twin.clock import clock_of
-from gdiv.twin.distortion import Patterns
-from gdiv.twin.front import CalvingFront
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.catalog import Front, Glacier
+from gdiv.images.arrays import Component, Image
+from gdiv.images.textures import fractal_texture, smooth_field
+from gdiv.twin.acquisitions import (
+    FRONT_KEY,
+    STANDING_KEY,
+    WORLD_KEY,
+    Patterns,
+    clock_of,
+    require_description,
+)
 from gdiv.twin.ice import Ice, vary_branches
-from gdiv.twin.inputs import STANDING_KEY, WORLD_KEY, require_description
-from gdiv.twin.rendering import draw_texture, mix
-from gdiv.twin.terrain import draw_relief
+from gdiv.twin.surface import TEXTURE_SIZE, draw_relief, draw_texture, mix
 
-__all__ = ["AGEING_YEARS", "World"]
-
+# Mélange; chosen by eye on Sentinel-2 scenes of Greenland's fjords.
+MELANGE_SLOPE = 1.0  # of the spectrum of its blocks
+ICE_LEVEL = -0.3  # threshold of unit noise above which a pixel is ice instead of water
+LEVEL_WIDTH = 0.4
+BLOCK_CONTRAST = 0.25  # of log-brightness
 #: Textures of the ageing of the surface; one replaces the other every year.
 AGEING_YEARS = 8
-
 # All numbers were chosen by eye on the twin of the Mer de Glace.
 LATTICE_MARGIN = 12  # pixels beyond the farthest travel, for interpolation
 MAX_PAD = 400  # pixels, so that the lattice of a very fast glacier fits into memory
 RELIEF_SMOOTHING = 300  # m, sigma; errors of an elevation model are smooth
-
 # Stable ground.
 PATCH_LENGTHS = (400, 90)  # m, correlation lengths of patches of snow and plants
 PATCH_RATIO = 0.5  # amplitude of the small patches over that of the large
@@ -40,7 +50,6 @@ ROUGH_CONTRAST = 0.22  # of log-brightness
 PATCH_CONTRAST = 0.12  # of log-brightness
 TILL_CONTRAST = 0.25  # of log-brightness: fresh till is light
 TILL_WIDTH = 90  # m, fading distance of the till left by the retreating ice
-
 # Ice.
 FINE_SLOPES = (1.2, 0.7)  # of the spectra of two textures
 FINE_CONTRASTS = (0.12, 0.08)  # of log-brightness
@@ -48,7 +57,6 @@ DEBRIS_LENGTH = 300  # m, correlation length of patches of debris
 DEBRIS_PATCHES = 0.12  # contrast of the patches
 DEBRIS_GRAIN = 0.05  # contrast of single blocks
 AGEING_SLOPE = 0.9  # of the spectrum of ageing
-
 # Ogives. They are wider than today's annual motion, because the glacier was faster when they
 # formed.
 OGIVE_PERIOD = 2.1  # years of motion of today's ice
@@ -59,17 +67,101 @@ OGIVE_CONTRAST = 0.42  # of log-brightness
 OGIVE_SMOOTHING = 0.8  # pixels, sigma
 OGIVE_MAX_AGE = 190  # yr; debris hides older ones
 OGIVE_CLEAN = (1.3, 1.6)  # visibility without debris, and its loss per fraction of debris
-
 # Crevasses.
 CREVASSE_SLOPE = 0.4  # of the spectrum
 CREVASSE_STRETCH = 2.2
 CREVASSE_ANGLE = 0.3  # radian
 CREVASSE_CONTRAST = 0.3  # of log-brightness
 CREVASSE_SPEED = 0.7  # of the fastest ice; crevasses begin to open at half of this
-
 # Patterns that stay in place while the ice moves through them; chosen by eye on Swiss glaciers.
 BUMP_SLOPE = 2.1  # of the spectrum of the height
 FIELD_LENGTH = 400  # m, correlation length of the fields in which crevasses open
+
+
+class FrontState(NamedTuple):
+    """Front and mélange at one scene.
+
+    Attributes
+    ----------
+    limit : float
+        Position of the front down the centreline, 0 to 1; infinite without a front.
+    drift : ndarray, shape (2,)
+        Drift of the mélange since the first scene, columns and rows, pixels.
+    """
+
+    limit: float
+    drift: npt.NDArray[np.floating]
+
+
+class CalvingFront:
+    """Front of a twin over time.
+
+    Parameters
+    ----------
+    front : Front or None
+        Front of the catalog; None for ice without one.
+    length : float
+        Length of the centreline in metres.
+    middle : float
+        Ordinal day on which the front is at its position in the catalog.
+    spacing : float
+        Size of a pixel in metres.
+    seed : int
+        Seed of the drift and the texture of the mélange.
+    """
+
+    def __init__(
+        self, front: Front | None, length: float, middle: float, spacing: float, seed: int
+    ) -> None:
+        self.front = front
+        self.length = length
+        self.middle = middle
+        self.spacing = spacing
+        self.seed = seed
+
+    def state(self, day: float) -> FrontState:
+        """Compute the front and the drift of the mélange on a day.
+
+        Parameters
+        ----------
+        day : float
+            Ordinal day.
+
+        Returns
+        -------
+        FrontState
+            Front and drift.
+        """
+        if self.front is None:
+            return FrontState(float("inf"), np.zeros(2))
+        years = (day - self.middle) / DAYS_PER_YEAR
+        limit = self.front.position + self.front.advance * years / self.length
+        rng = np.random.default_rng([self.seed, FRONT_KEY, int(day)])
+        drift = np.round(rng.normal(0, self.front.drift / self.spacing, 2), 3)
+        return FrontState(limit, drift)
+
+    def melange(self, columns: Component, rows: Component, day: float) -> Image:
+        """Sample the reflectance of the mélange.
+
+        Parameters
+        ----------
+        columns, rows : ndarray, shape (H, W)
+            Points of the lattice in pixels.
+        day : float
+            Ordinal day.
+
+        Returns
+        -------
+        ndarray, shape (4, H, W)
+            Reflectance in the order of the bands.
+        """
+        texture = fractal_texture(TEXTURE_SIZE, MELANGE_SLOPE, [self.seed, FRONT_KEY])
+        drift = self.state(day).drift
+        blocks = ndimage.map_coordinates(
+            texture, [rows - drift[1], columns - drift[0]], order=3, mode="grid-wrap"
+        )
+        ice = np.clip(0.5 + (blocks - ICE_LEVEL) / LEVEL_WIDTH, 0, 1)
+        return mix({"ice": ice, "water": 1 - ice}) * np.exp(BLOCK_CONTRAST * blocks)
 
 
 class World:

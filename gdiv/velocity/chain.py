@@ -9,33 +9,22 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
+import numpy.typing as npt
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.formats import with_scene_ids
 from gdiv.catalog import Chain, Profile
 from gdiv.flow.horn_schunck.settings import DEFAULT, QUADRATIC
-from gdiv.formats import with_scene_ids
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.contrast import sobel_gradient
-from gdiv.velocity.annual import combine_displacements
 from gdiv.velocity.displacement import match_pairs
-from gdiv.velocity.matched_pairs import training_arrays
-from gdiv.velocity.selection import is_reliable
+from gdiv.velocity.filters import is_reliable
+from gdiv.velocity.mosaic import combine_displacements
 
 if TYPE_CHECKING:
     from gdiv.flow.raft.network import Raft
     from gdiv.flow.training.samples import Samples
-
-__all__ = [
-    "SOLVERS",
-    "average_pairs",
-    "cut_tiles",
-    "label_pairs",
-    "predict_pairs",
-    "prepare_images",
-    "score_held_out",
-    "true_tiles",
-]
 
 #: Settings of Horn-Schunck for each kind of labels. The paper states only the 9 x 9 median. The
 #: levels are the usual ones of the solver that it cites; the weight was chosen on the twin.
@@ -164,6 +153,50 @@ def average_pairs(displacement: xr.Dataset, chain: Chain) -> xr.Dataset:
     return combine_displacements(displacement, chain.mosaic, min_quality=0, max_error=None)
 
 
+def training_arrays(
+    cube: xr.Dataset, labels: xr.Dataset, where: Mask, reliable_only: bool = True
+) -> tuple[npt.NDArray[Any], list[tuple[int, int]], npt.NDArray[Any]]:
+    """Load the arrays from which training tiles are cut.
+
+    The registration shift is added back to the labels, because the network receives the original
+    images, including their misregistration.
+
+    Parameters
+    ----------
+    cube : xarray.Dataset
+        ``reflectance`` with dimensions ``(scene, y, x)``.
+    labels : xarray.Dataset
+        Displacement of the pairs, from `gdiv.match_pairs`.
+    where : ndarray of bool, shape (H, W)
+        Pixels whose labels are used for training.
+    reliable_only : bool, optional
+        If False, keep the labels that are not reliable.
+
+    Returns
+    -------
+    images : ndarray, shape (scene, H, W)
+        Reflectance.
+    scenes : list of tuple of int
+        Indices of the reference and the secondary of each pair along ``scene``.
+    flows : ndarray, shape (pair, 2, H, W)
+        Labels in pixels, NaN outside `where` and where they are not reliable: a quality below 0.5,
+        or a stated error above 0.5 pixels.
+    """
+    position = {name: index for index, name in enumerate(with_scene_ids(cube).scene.values)}
+    references = labels.reference.values.tolist()
+    secondaries = labels.secondary.values.tolist()
+    scenes = [
+        (position[reference], position[secondary])
+        for reference, secondary in zip(references, secondaries, strict=True)
+    ]
+    u = (labels.u + labels.shift_x).values
+    v = (labels.v + labels.shift_y).values
+    flow = np.stack([u, v], axis=1)
+    learned = where & (is_reliable(labels) if reliable_only else np.isfinite(u))
+    flows = np.where(learned[:, None], flow, np.float32(np.nan)).astype(np.float32)
+    return cube.reflectance.values, scenes, flows
+
+
 def cut_tiles(
     images: xr.Dataset, labels: xr.Dataset, ice: Mask, profile: Profile
 ) -> dict[str, "Samples"]:
@@ -214,7 +247,7 @@ def true_tiles(samples: "Samples", motion: xr.Dataset | None) -> "Samples | None
     samples : Samples
         From `cut_tiles`.
     motion : xarray.Dataset or None
-        The labels with the true ``u`` and ``v``, from `gdiv.velocity.scores.with_true_motion`.
+        The labels with the true ``u`` and ``v``, from `gdiv.validation.pairs.with_true_motion`.
 
     Returns
     -------

@@ -1,7 +1,14 @@
-"""Filters after matching: motion against the slope, and stripes along the track of the satellite.
+"""Apparent displacement of stable ground: its statistics, and the errors that it reveals.
+
+The two filters of a vector: a minimum of its quality, and a maximum of its stated error.
+
+Filters after matching: motion against the slope, and stripes along the track of the satellite.
 
 Both are off by default: the paper uses neither, and both can remove real motion.
 """
+
+import math
+from typing import TYPE_CHECKING, Literal, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
@@ -9,10 +16,22 @@ import pyproj
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.images.arrays import Component, Image, Mask
+from gdiv.flow.calibration import FAILED
+from gdiv.imagery.files.rasters import PairError
+from gdiv.images.arrays import Component, Image, Mask, Series
+from gdiv.images.statistics import nmad, pool_components
 
-__all__ = ["against_slope", "remove_stripes", "track_azimuth"]
+if TYPE_CHECKING:  # it loads Numba, which most commands do not need
+    from gdiv.flow.matching import Match, RatedMatch
 
+#: Names of the statistics of stable ground, in order.
+STATISTICS = ("bias_x", "bias_y", "nmad_x", "nmad_y")
+#: Minimum quality of a vector, on stable ground and as a label.
+MIN_RELIABLE = 0.5
+#: Minimum number of pixels of stable ground for statistics and errors.
+MIN_STABLE = 100
+#: Limit of the stated error of a match in pixels; None for no limit, "auto" for the default.
+MaxError: TypeAlias = float | Literal["auto"] | None
 #: Standard deviation of the smoothing of the terrain, m, since ice responds to the slope over
 #: several ice thicknesses.
 SMOOTHING = 300.0
@@ -30,6 +49,156 @@ EQUATOR_SPEED = 465.1
 #: Pixels across the track over which a stripe is averaged, and minimum number on stable ground.
 STRIPE_WIDTH = 5
 MIN_PIXELS = 50
+
+
+def stable_ground_statistics(u: Component, v: Component, ground: Mask) -> npt.NDArray[np.float32]:
+    """Compute bias and spread of a displacement on stable ground.
+
+    Parameters
+    ----------
+    u, v : ndarray, shape (H, W)
+        Displacement along columns and along rows, in pixels. NaN is no data.
+    ground : ndarray of bool, shape (H, W)
+        Stable ground.
+
+    Returns
+    -------
+    ndarray, shape (4,)
+        Medians and NMADs of both components in pixels, in the order of `STATISTICS`; NaN if fewer
+        than 100 pixels have a displacement.
+    """
+    valid = ground & np.isfinite(u) & np.isfinite(v)
+    if valid.sum() < MIN_STABLE:
+        return np.full(len(STATISTICS), np.nan, np.float32)
+    x = u[valid]
+    y = v[valid]
+    return np.array([np.median(x), np.median(y), nmad(x), nmad(y)], np.float32)
+
+
+def add_ground_error(component: Component, sigma: Component, ground: Mask) -> Component:
+    """Add the excess error on stable ground to the standard error of a match.
+
+    The standard error of a match only describes the matching of texture. Registration,
+    orthorectification and relief also displace the surface, which is only detectable on ground of
+    known displacement.
+
+    Parameters
+    ----------
+    component : ndarray, shape (H, W)
+        One component of the displacement after registration, pixels.
+    sigma : ndarray, shape (H, W)
+        Standard error of the match, pixels.
+    ground : ndarray of bool, shape (H, W)
+        Stable ground with a reliable match.
+
+    Returns
+    -------
+    ndarray, shape (H, W)
+        Standard error in pixels, at least `sigma`; equal to `sigma` with fewer than 100 pixels of
+        stable ground.
+
+    Examples
+    --------
+    A spread of 0.5 px with a stated error of 0.3 px implies an excess error of 0.4 px:
+
+    >>> apparent = np.random.default_rng(0).normal(0, 0.5, (100, 100))
+    >>> sigma = np.full((100, 100), 0.3)
+    >>> round(float(add_ground_error(apparent, sigma, sigma > 0).mean()), 2)
+    0.5
+    """
+    is_valid = ground & np.isfinite(component) & np.isfinite(sigma)
+    return np.sqrt(sigma**2 + np.float32(excess_variance(component[is_valid], sigma[is_valid])))
+
+
+def excess_variance(apparent: Series, stated: Series) -> float:
+    """Estimate the excess variance on stable ground over the stated errors.
+
+    Parameters
+    ----------
+    apparent : ndarray, shape (N,)
+        Displacement of stable ground along one axis, pixels.
+    stated : ndarray, shape (N,)
+        Stated standard errors, pixels.
+
+    Returns
+    -------
+    float
+        Variance in square pixels; 0 with fewer than 100 values.
+    """
+    if apparent.size < MIN_STABLE:
+        return 0.0
+    return max(nmad(apparent, 0) ** 2 - float(np.median(stated)) ** 2, 0.0)
+
+
+def error_limit(min_quality: float, max_error: MaxError) -> float:
+    """Check the settings of both filters, and resolve the limit of the error.
+
+    Parameters
+    ----------
+    min_quality : float
+        As in `gdiv.to_velocity`.
+    max_error : float, None or "auto"
+        As in `gdiv.to_velocity`.
+
+    Returns
+    -------
+    float
+        Limit in pixels; infinite if there is none.
+
+    Raises
+    ------
+    PairError
+        If `max_error` is not positive.
+
+    Examples
+    --------
+    >>> error_limit(0.3, "auto"), error_limit(0, "auto"), error_limit(0, 0.5)
+    (0.5, inf, 0.5)
+    """
+    if max_error == "auto":
+        return FAILED if min_quality > 0 else math.inf
+    if max_error is None:
+        return math.inf
+    if not (np.isreal(max_error) and max_error > 0):
+        raise PairError(
+            f"max_error must be a positive number of pixels, or inf for no limit; got {max_error!r}"
+        )
+    return float(max_error)
+
+
+def match_error(displacement: xr.Dataset) -> xr.DataArray:
+    """Read the error to which ``max_error`` applies.
+
+    Parameters
+    ----------
+    displacement : xarray.Dataset
+        From `gdiv.match_pairs`.
+
+    Returns
+    -------
+    xarray.DataArray
+        ``match_error`` in pixels. Zero for a displacement stored without it, whose failed matches
+        have a quality of 0 instead.
+    """
+    return displacement.get("match_error", xr.zeros_like(displacement.quality))
+
+
+def is_reliable(match: "Match | RatedMatch | xr.Dataset") -> Mask:
+    """Find the vectors that may serve as labels or as stable ground.
+
+    Parameters
+    ----------
+    match : Match or xarray.Dataset
+        From `gdiv.match_images` or `gdiv.match_pairs`.
+
+    Returns
+    -------
+    ndarray of bool
+        True where the quality is at least 0.5 and the error of the match at most 0.5 pixels.
+    """
+    if isinstance(match, xr.Dataset):
+        return ((match.quality >= MIN_RELIABLE) & (match_error(match) <= FAILED)).values
+    return (match.quality >= MIN_RELIABLE) & (match.match_error <= FAILED)
 
 
 def against_slope(mosaic: xr.Dataset, elevation: Image, spacing: float) -> xr.DataArray:
@@ -178,3 +347,35 @@ def _stripes(component: Component, stable: Mask, across: npt.NDArray[np.intp]) -
     profile = np.interp(np.arange(count), is_valid, profile[is_valid]) - np.median(values)
     stripes: Component = profile[across].astype(np.float32)
     return stripes
+
+
+def stable_ground_velocity(velocity: xr.Dataset, stable: Mask) -> dict[str, float]:
+    """Compute the apparent velocity of stable ground, m/yr.
+
+    Parameters
+    ----------
+    velocity : xarray.Dataset
+        ``vx``, ``vy`` (m/yr) with dimensions ``(y, x)``.
+    stable : ndarray of bool, shape (H, W)
+        Stable ground.
+
+    Returns
+    -------
+    dict
+        ``bias``, the length of the median vector, and ``nmad``, both components pooled; NaN
+        without a value on stable ground.
+    """
+    x, y = vectors_on(velocity, stable)
+    if not x.size:
+        return dict.fromkeys(("bias", "nmad"), float("nan"))
+    return {
+        "bias": float(np.hypot(np.median(x), np.median(y))),
+        "nmad": float(pool_components(nmad(x), nmad(y))),
+    }
+
+
+def vectors_on(velocity: xr.Dataset, where: Mask) -> tuple[Series, Series]:
+    """Components of the valid vectors at the given pixels."""
+    vectors = np.stack([velocity[name].values[where] for name in ("vx", "vy")])
+    x, y = vectors[:, np.isfinite(vectors).all(0)]
+    return x, y

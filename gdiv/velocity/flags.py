@@ -5,21 +5,6 @@ from collections.abc import Mapping
 import numpy as np
 import xarray as xr
 
-__all__ = [
-    "DOUBTS",
-    "FLAGS",
-    "GCOS_GOAL",
-    "GCOS_THRESHOLD",
-    "HALF",
-    "PAIR_DOUBTS",
-    "PAIR_FLAGS",
-    "describe_doubts",
-    "flag_pixels",
-    "has_flag",
-    "share_flagged",
-    "share_within",
-]
-
 #: Bits by meaning.
 FLAGS = {
     "no_vector": 1,

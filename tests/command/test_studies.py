@@ -7,8 +7,8 @@ import pytest
 import shapely
 
 from gdiv import load_published
+from gdiv.base.files import write_json
 from gdiv.command import main, studies
-from gdiv.files import write_json
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.figures.benchmark import plot_case
+from gdiv.figures.errors import plot_case
 
 pytestmark = pytest.mark.usefixtures("close_figures")
 

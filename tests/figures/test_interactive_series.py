@@ -6,8 +6,8 @@ from bokeh.models import TabPanel, Tabs
 from bokeh.plotting import figure
 from figure_data import make_series
 
-from gdiv.figures import interactive_series
-from gdiv.figures.interactive_series import connect_series, draw_series
+from gdiv.figures import interactive
+from gdiv.figures.interactive import connect_series, draw_series
 
 
 @pytest.fixture
@@ -69,7 +69,7 @@ def test_pixels_without_data_have_no_series(connect):
 
 
 def test_large_maps_are_thinned(connect, monkeypatch):
-    monkeypatch.setattr(interactive_series, "MAX_VALUES", 3200)
+    monkeypatch.setattr(interactive, "MAX_VALUES", 3200)
     on_change, _ = connect()
     assert 0 < sum(map(len, on_change.args["speeds"] + on_change.args["errors"])) <= 3200
     assert on_change.args["reach"][0] == 40

@@ -4,10 +4,10 @@ import numpy as np
 import pytest
 from figure_data import make_map, make_outline
 
-from gdiv.figures.colour_bars import draw_colour_bar
 from gdiv.figures.panels import (
     choose_columns,
     compute_extent,
+    draw_colour_bar,
     draw_image,
     make_panels,
     outline_in_km,

@@ -3,8 +3,7 @@
 import pytest
 from figure_data import make_map
 
-from gdiv.figures.panels import draw_image, make_panels
-from gdiv.figures.scale_bar import draw_scale_bar
+from gdiv.figures.panels import draw_image, draw_scale_bar, make_panels
 
 pytestmark = pytest.mark.usefixtures("close_figures")
 

@@ -6,7 +6,7 @@ import pytest
 import xarray as xr
 from figure_data import make_map
 
-from gdiv.figures.signs import draw_signs
+from gdiv.figures.panels import draw_signs
 
 pytestmark = pytest.mark.usefixtures("close_figures")
 

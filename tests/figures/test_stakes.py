@@ -8,7 +8,7 @@ from matplotlib.dates import num2date
 
 from gdiv.catalog import load_catalog
 from gdiv.figures import plot_profile, plot_series, plot_stakes
-from gdiv.study.paper import paper_stakes
+from gdiv.study.published import paper_stakes
 
 pytestmark = pytest.mark.usefixtures("close_figures")
 

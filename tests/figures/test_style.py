@@ -4,7 +4,7 @@ import matplotlib.pyplot as plt
 import numpy as np
 import pytest
 
-from gdiv.figures.style import STYLE, speed_norm, styled
+from gdiv.figures.panels import STYLE, speed_norm, styled
 
 
 def test_the_style_is_restored_after_an_error():

@@ -8,10 +8,10 @@ from local_archive import judge_from
 from planetary_computer.settings import Settings
 from stac_server import StacServer
 
-from gdiv.files import write_json
+from gdiv.base.files import write_json
 from gdiv.imagery import cube
-from gdiv.imagery.assets import load_asset
-from gdiv.study.resumable import write_dataset
+from gdiv.imagery.stac.assets import load_asset
+from gdiv.study.stored.writing import write_dataset
 
 pytestmark = pytest.mark.usefixtures("short_waits")
 
@@ -59,7 +59,7 @@ def test_signatures_are_renewed_and_never_stored(
         server.expire()
         monkeypatch.setattr("dask.system.cpu_count", lambda: 1)  # one scene after the other
         monkeypatch.setattr(
-            "gdiv.study.resumable.write_json",
+            "gdiv.base.files.write_json",
             lambda *content, indent: (write_json(*content), server.expire()),
         )
         before = server.tokens

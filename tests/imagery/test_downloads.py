@@ -10,8 +10,7 @@ import pytest
 from stac_server import StacServer
 
 from gdiv.catalog import load_catalog
-from gdiv.imagery.downloads import fetch_outlines, outline_addresses
-from gdiv.imagery.outlines import read_outline
+from gdiv.imagery.outlines import fetch_outlines, outline_addresses, read_outline
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 NAME = "11_rgi60_CentralEurope.zip"

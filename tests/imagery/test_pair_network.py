@@ -6,8 +6,7 @@ import pytest
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.imagery.coregistration import register_pairs
-from gdiv.imagery.pair_network import find_outliers, network_shifts
+from gdiv.imagery.registration import find_outliers, network_shifts, register_pairs
 from gdiv.images.textures import fractal_texture
 
 SHIFTS = {"a": (0.3, -0.2), "b": (-0.1, 0.1), "c": (0.2, 0.3), "d": (-0.4, 0.0)}

@@ -6,7 +6,7 @@ from affine import Affine
 from odc.geo.geobox import GeoBox
 from pyproj import Geod, Transformer
 
-from gdiv.imagery.projection import map_scale, meridian_convergence
+from gdiv.imagery.grid import map_scale, meridian_convergence
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 import xarray as xr
 
-from gdiv.flow.matchers.matching import match_images
+from gdiv.flow.matching import match_images
 from gdiv.images.arrays import as_image
 from gdiv.images.textures import fractal_texture
 

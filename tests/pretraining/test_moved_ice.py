@@ -5,9 +5,9 @@ import pytest
 import torch
 from texture_pairs import move_texture
 
-from gdiv.flow.horn_schunck.warping import remove_motion
 from gdiv.images.contrast import local_contrast
-from gdiv.pretraining import moved_ice, real_ice, solver
+from gdiv.images.warping import remove_motion
+from gdiv.pretraining import real_ice, solver
 
 
 @pytest.fixture(scope="module")
@@ -25,8 +25,8 @@ def glacier():
 def moved(glacier):
     with pytest.MonkeyPatch.context() as patch:
         for name in ("SURFACES", "FRACTALS", "CHANGES"):
-            patch.setattr(moved_ice, name, 2)
-        return moved_ice.MovedIce([glacier])
+            patch.setattr(real_ice, name, 2)
+        return real_ice.MovedIce([glacier])
 
 
 def test_a_label_is_the_motion_of_the_stack_plus_the_shift_of_its_pair(glacier):

@@ -4,13 +4,13 @@ import hashlib
 
 import pytest
 
-from gdiv.benchmark.cases import TEXTURES
-from gdiv.benchmark.suite import list_cases
 from gdiv.flow.raft.checkpoints import SHIPPED, load_weights
 from gdiv.flow.raft.network import PRESETS
-from gdiv.flow.training.prewarped import prewarp
+from gdiv.flow.training.samples import prewarp
 from gdiv.flow.training.scores import score_network, score_zero_motion
-from gdiv.pretraining import sources, stages, textures, twins
+from gdiv.pretraining import sources, stages
+from gdiv.validation.benchmark.cases import TEXTURES
+from gdiv.validation.benchmark.suite import list_cases
 
 WEIGHTS = {"gdiv": SHIPPED, "refinement": SHIPPED.with_stem("refinement")}
 
@@ -60,9 +60,9 @@ def test_training_used_nothing_from_the_test_split(real):
         assert card["scenes"] not in reserved
         assert not hashes & set(card.get("scene_hashes", {}).values())
     newest = load_weights(SHIPPED)[1]
-    assert newest["scene_hashes"] == textures.hash_scenes(real / newest["scenes"])
+    assert newest["scene_hashes"] == sources.hash_scenes(real / newest["scenes"])
     scored = {case.family for case in list_cases("test", ["twin"])}
-    assert scored and not scored & set(twins.GLACIERS)
+    assert scored and not scored & set(sources.GLACIERS)
 
 
 @pytest.mark.parametrize("stage", stages.STAGES.values(), ids=stages.STAGES)

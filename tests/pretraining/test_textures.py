@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from gdiv.pretraining.textures import draw_textures
+from gdiv.pretraining.sources import draw_textures
 
 
 def test_textures_of_real_scenes_are_added(real):

@@ -4,13 +4,13 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.images.contrast import local_contrast
-from gdiv.pretraining import twins
+from gdiv.pretraining import sources
 
 
 def test_displacement_of_a_twin_aligns_its_images(monkeypatch, twin_folder):
     """The displacement includes the mis-registration."""
-    monkeypatch.setattr(twins, "render_glacier", lambda folder, glacier: twin_folder)
-    images, pairs, flows, ice = twins.twin_pairs(twin_folder, "mer-de-glace")
+    monkeypatch.setattr(sources, "render_glacier", lambda folder, glacier: twin_folder)
+    images, pairs, flows, ice = sources.twin_pairs(twin_folder, "mer-de-glace")
     assert len(pairs) == len(flows) >= 3 and 0 < ice.mean() < 1
     # Clouds and illumination do not move with the ice.
     contrasts = [local_contrast(image) for image in images]
@@ -30,7 +30,7 @@ def test_displacement_of_a_twin_aligns_its_images(monkeypatch, twin_folder):
 def test_windows_contain_ice():
     ice = np.zeros((300, 300), bool)
     ice[:, :150] = True
-    tiles = twins.list_windows(ice, 2, 96)
+    tiles = sources.list_windows(ice, 2, 96)
     assert {tile.pair for tile in tiles} == {0, 1}
     assert {tile.turns for tile in tiles} == {0, 1, 2, 3}
     assert all(ice[t.row : t.row + 128, t.column : t.column + 128].mean() > 0.2 for t in tiles)

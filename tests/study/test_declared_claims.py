@@ -2,18 +2,18 @@
 
 import pytest
 
-from gdiv.study.declared_claims import CLAIMS, find_claim, row_claims
-from gdiv.study.workspace import StudyError
+from gdiv.base.errors import StudyError
+from gdiv.study.claims import DECLARED, find_claim, row_claims
 
 
 def test_keys_are_unique_and_claims_have_unit_and_meaning():
-    keys = [claim.key for claim in CLAIMS]
+    keys = [claim.key for claim in DECLARED]
     assert len(set(keys)) == len(keys)
-    assert all(claim.unit and claim.meaning for claim in CLAIMS)
+    assert all(claim.unit and claim.meaning for claim in DECLARED)
 
 
 def test_claims_of_rows_name_their_row():
-    for claim in CLAIMS:
+    for claim in DECLARED:
         assert ("*" in claim.key) == ("{row}" in claim.meaning), claim.key
 
 

@@ -11,12 +11,12 @@ import shapely
 from rasters import write_geotiff
 from stac_server import StacServer
 
+from gdiv.base.errors import StudyError
 from gdiv.imagery.grid import study_grid
 from gdiv.imagery.outlines import VectorError
-from gdiv.study.dependencies import signatures
 from gdiv.study.opening import open_study
-from gdiv.study.workspace import StudyError
-from gdiv.velocity.itslive import find_cube
+from gdiv.study.runner.freshness import signatures
+from gdiv.validation.itslive import find_cube
 
 
 @pytest.fixture

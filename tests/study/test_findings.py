@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from gdiv.study.findings import fill_in_claims, published_findings
-from gdiv.study.workspace import StudyError
+from gdiv.base.errors import StudyError
+from gdiv.study.published import fill_in_claims, published_findings
 
 
 def test_the_difference_between_the_two_errors_is_significant():

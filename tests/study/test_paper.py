@@ -2,7 +2,7 @@
 
 import pytest
 
-from gdiv.study.paper import STAKES
+from gdiv.study.published import STAKES
 
 
 def test_the_table_gives_the_quoted_mean_differences():

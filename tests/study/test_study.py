@@ -7,10 +7,10 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from gdiv.base.errors import StudyError
 from gdiv.study import claims
 from gdiv.study.opening import open_study
-from gdiv.study.results import find_result
-from gdiv.study.workspace import StudyError
+from gdiv.study.stored.results import find_result
 
 
 def test_a_missing_result_raises_an_error_that_names_the_command(tmp_path):

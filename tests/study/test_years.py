@@ -13,15 +13,15 @@ import yaml
 from rasters import write_geotiff
 
 import gdiv
-from gdiv.imagery.folder import describe_files
-from gdiv.imagery.folder_items import write_items
+from gdiv.base.errors import StudyError
+from gdiv.imagery.local.folder import describe_files
+from gdiv.imagery.local.folder_items import write_items
 from gdiv.imagery.pairs import choose_sets
 from gdiv.images.textures import fractal_texture
+from gdiv.study.annual import combine_years, compare_years_with_stakes
 from gdiv.study.own_glacier import describe_glacier
-from gdiv.study.workspace import StudyError
-from gdiv.study.years import combine_years, compare_years_with_stakes
-from gdiv.velocity.annual import combine_displacements
-from gdiv.velocity.stake_scores import score_matchers
+from gdiv.validation.stakes import score_matchers
+from gdiv.velocity.mosaic import combine_displacements
 
 EAST, NORTH = 338000, 5087000
 #: Pixels that the synthetic ice has moved east by each summer: 10, 20 and 30 m/yr.

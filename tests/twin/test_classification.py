@@ -3,8 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.twin.classification import Surface, classify_surface, confuse_classes
-from gdiv.twin.rendering import SCL, Clouds
+from gdiv.twin.surface import SCL, Clouds, Surface, classify_surface, confuse_classes
 
 SHAPE = (64, 64)
 

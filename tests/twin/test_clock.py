@@ -2,7 +2,7 @@
 
 import pytest
 
-from gdiv.twin.clock import Clock
+from gdiv.twin.acquisitions import Clock
 
 
 def test_seasons_cancel_over_a_year_and_the_trend_adds():

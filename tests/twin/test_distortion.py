@@ -7,8 +7,7 @@ import pytest
 
 from gdiv.catalog import TwinConditions
 from gdiv.images.sampling import pixel_grid
-from gdiv.twin.acquisitions import Acquisition
-from gdiv.twin.distortion import Patterns, draw_distortion
+from gdiv.twin.acquisitions import Acquisition, Patterns, draw_distortion
 
 
 def draw(day, **conditions):

@@ -5,7 +5,7 @@ import pytest
 
 from gdiv.catalog import Front
 from gdiv.images.sampling import pixel_grid
-from gdiv.twin.front import CalvingFront
+from gdiv.twin.world import CalvingFront
 
 
 def make_front(front):

@@ -6,8 +6,7 @@ from pyproj import Transformer
 
 from gdiv.catalog import load_catalog
 from gdiv.imagery.grid import study_grid
-from gdiv.twin.ice import Ice
-from gdiv.twin.motion import advect
+from gdiv.twin.ice import Ice, advect
 
 
 def test_stakes_move_at_their_published_speed():

@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from gdiv.twin.mass import DEPTH_FACTOR, SMOOTHING
+from gdiv.twin.ice import DEPTH_FACTOR, SMOOTHING
 
 
 def test_the_twin_conserves_mass(truth):

@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from gdiv.twin.motion import advect
+from gdiv.twin.ice import advect
 
 
 def test_advection_forward_and_backward_returns_to_the_start(truth):

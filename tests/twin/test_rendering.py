@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.twin.rendering import BANDS, TEXTURE_SIZE, draw_clouds, draw_texture, mix, spectrum
+from gdiv.twin.surface import BANDS, TEXTURE_SIZE, draw_clouds, draw_texture, mix, spectrum
 
 
 def test_periodic_textures_are_repeated():

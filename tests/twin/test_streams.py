@@ -7,7 +7,7 @@ from pyproj import Transformer
 
 from gdiv.catalog import Branch, TwinDescription
 from gdiv.imagery.grid import study_grid
-from gdiv.twin.streams import join_streams
+from gdiv.twin.ice import join_streams
 
 EPSG = 32632
 #: Longitude, latitude, half width in metres and speed in m/yr: straight north.

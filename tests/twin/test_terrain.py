@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.twin.terrain import draw_relief, illuminate
+from gdiv.twin.surface import draw_relief, illuminate
 
 SPACING = 10.0
 

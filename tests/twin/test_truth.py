@@ -9,10 +9,10 @@ from velocity_fields import add_scene_ids, make_displacement
 
 from gdiv.images.contrast import local_contrast
 from gdiv.images.sampling import pixel_grid
-from gdiv.twin import clock, distortion
-from gdiv.twin.motion import advect
+from gdiv.twin import acquisitions
+from gdiv.twin.ice import advect
 from gdiv.twin.truth import match_perfectly, read_truth, true_displacement, true_velocity
-from gdiv.velocity import annual
+from gdiv.velocity import mosaic
 
 
 def test_true_displacement_aligns_the_scenes_of_a_pair(twin_folder, items, truth, twin):
@@ -38,11 +38,11 @@ def test_both_scenes_of_a_true_displacement_show_the_same_material(truth, twin):
     """Exact to 1e-4 px, with all geolocation errors of both scenes."""
     first, second = choose_clear_pair(twin, 2020)
     flow = np.stack(true_displacement(truth, first, second)).astype(float)
-    patterns = distortion.Patterns(truth.relief.values, truth.thinning_pattern.values)
+    patterns = acquisitions.Patterns(truth.relief.values, truth.thinning_pattern.values)
     errors = {}
     for name in (first, second):
         one = truth.sel(scene=name)
-        errors[name] = distortion.Distortion(
+        errors[name] = acquisitions.Distortion(
             one["shift"].values,
             float(one.relief_shift),
             float(one.thinning_shift),
@@ -53,7 +53,7 @@ def test_both_scenes_of_a_true_displacement_show_the_same_material(truth, twin):
     start = errors[first].to_world(patterns, columns, rows)
     end = errors[second].to_world(patterns, columns + flow[0], rows + flow[1])
     days = [float(truth.day.sel(scene=name)) for name in (first, second)]
-    years = clock.Clock(*(truth.attrs[f"clock_{key}"] for key in clock.Clock._fields))
+    years = acquisitions.Clock(*(truth.attrs[f"clock_{key}"] for key in acquisitions.Clock._fields))
     moved = advect(
         truth.vx.values,
         truth.vy.values,
@@ -93,5 +93,5 @@ def test_true_velocity_over_a_short_time_equals_the_velocity(truth):
     assert np.abs(brief.vx - truth.vx).max() < 0.5
     assert np.abs(brief.vy - truth.vy).max() < 0.5
     assert np.abs(year.vx - truth.vx).max() > np.abs(brief.vx - truth.vx).max()
-    combined = annual.combine_pairs(annual.to_velocity(make_displacement(1, 1, years=0.03)))
+    combined = mosaic.combine_pairs(mosaic.to_velocity(make_displacement(1, 1, years=0.03)))
     assert combined.attrs["longest_years"] == pytest.approx(0.03)

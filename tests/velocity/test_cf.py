@@ -13,8 +13,8 @@ from velocity_fields import make_annual_pairs, make_pair_cube
 
 import gdiv
 from gdiv.images.textures import fractal_texture
-from gdiv.velocity.annual import combine_displacements
 from gdiv.velocity.export import write_zarr
+from gdiv.velocity.mosaic import combine_displacements
 from gdiv.velocity.products import velocity_product
 
 CHECKER = shutil.which("compliance-checker")

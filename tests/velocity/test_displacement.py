@@ -10,12 +10,13 @@ from distributed import Client, LocalCluster
 from small_networks import make_network
 from velocity_fields import make_pair_table
 
-from gdiv.flow.matchers.matching import Match
+from gdiv.flow.matching import Match
 from gdiv.flow.raft.checkpoints import fingerprint, save_weights
-from gdiv.imagery import coregistration, pairs
+from gdiv.imagery import pairs, registration
 from gdiv.images.textures import fractal_texture
 from gdiv.twin.truth import read_truth, true_pairs
-from gdiv.velocity import displacement, matched_pairs, scores
+from gdiv.validation import pairs as scores
+from gdiv.velocity import displacement
 
 
 def test_matching_no_pair_raises_an_error():
@@ -58,7 +59,7 @@ def test_unreliable_vectors_on_stable_ground_do_not_count():
 def matched(twin, twin_cube, glacier):
     """Cube and pairs of the small twin."""
     table = pairs.choose_pairs(twin["table"], glacier, [2020, 2021], 2)
-    return twin_cube, coregistration.register_pairs(twin_cube, table, twin["masks"])
+    return twin_cube, registration.register_pairs(twin_cube, table, twin["masks"])
 
 
 @pytest.mark.run
@@ -125,6 +126,6 @@ def test_matching_is_lazy_and_recovers_the_motion_of_the_ice(matched, twin, twin
     assert matcher["error"] < 0.5 * zero["error"]
     assert abs(matcher["along"]) < 0.15
     assert zero["along"] == pytest.approx(-1)
-    table = matched_pairs.summarise_pairs(result, ice)
+    table = displacement.summarise_pairs(result, ice)
     assert table.px_per_day[0] == pytest.approx(table.median_px[0] / table.days[0])
     assert table.m_per_year[0] == pytest.approx(table.median_px[0] * 10 / (table.days[0] / 365.25))

@@ -15,8 +15,8 @@ from gdiv.command import main
 from gdiv.figures import plot_speed_map
 from gdiv.images.textures import fractal_texture
 from gdiv.study.summary import summarise_run
-from gdiv.velocity.annual import combine_displacements
 from gdiv.velocity.flags import FLAGS, has_flag, share_flagged
+from gdiv.velocity.mosaic import combine_displacements
 
 GRID = GeoBox((160, 160), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
 

@@ -15,7 +15,8 @@ import xarray as xr
 from velocity_fields import make_annual_pairs, make_pair_cube
 
 from gdiv.catalog import load_catalog
-from gdiv.velocity import annual, export, products, stac_item, stakes, uncertainty
+from gdiv.validation import stakes
+from gdiv.velocity import export, mosaic as annual, products, standard_errors
 from gdiv.velocity.flags import FLAGS, flag_pixels
 
 
@@ -60,7 +61,7 @@ def test_products_open_unchanged_in_other_tools(tmp_path):
     import pystac
     from pystac.validation import validate_dict
 
-    file = stac_item.write_stac_item(product, sorted(tmp_path.glob("*.tif")), "test", tmp_path)
+    file = export.write_stac_item(product, sorted(tmp_path.glob("*.tif")), "test", tmp_path)
     item = pystac.Item.from_file(str(file))
     validate_dict(json.loads(file.read_text(encoding="utf-8")), extensions=[])
     assert item.properties["start_datetime"].startswith("2020-08-18")
@@ -127,7 +128,7 @@ def test_packing_rounds_to_half_a_step_and_keeps_missing_data(tmp_path, fastest,
 def test_command_line_tools_of_gdal_read_all_products(tmp_path):
     ice = np.ones((40, 40), bool)
     mosaic = annual.combine_pairs(annual.to_velocity(make_annual_pairs()))
-    mosaic = uncertainty.add_errors(mosaic, ice, ~ice)
+    mosaic = standard_errors.add_errors(mosaic, ice, ~ice)
     dates = pd.Timestamp("2020-08-18"), pd.Timestamp("2021-09-07")
     product = products.velocity_product(mosaic.load(), 32632, "Test", {"matcher": "dis"}, dates)
     export.write_geotiffs(product, tmp_path)
@@ -168,7 +169,9 @@ def test_flags_reach_every_product_as_bits(tmp_path):
     matched = make_annual_pairs()
     matched.quality[:2, 20:] = 0
     matched.quality[:, :4] = 0
-    mosaic = uncertainty.add_errors(annual.combine_pairs(annual.to_velocity(matched)), ice, ~ice)
+    mosaic = standard_errors.add_errors(
+        annual.combine_pairs(annual.to_velocity(matched)), ice, ~ice
+    )
     flags = flag_pixels(mosaic, mosaic["count"].copy(data=ice))
     dates = pd.Timestamp("2020-07-01"), pd.Timestamp("2021-08-10")
     attributes = {"matcher": "dis"}

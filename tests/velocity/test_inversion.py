@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import xarray as xr
 
-from gdiv.velocity import inversion
+from gdiv.velocity import time_series
 
 
 def make_pairs(pairs, days, truth, size=(6, 5), noise=0.0):
@@ -35,12 +35,12 @@ ALL_PAIRS = [(i, j) for i in range(5) for j in range(i + 1, 5)]
 
 def test_inversion_recovers_the_velocity_averaged_by_pairs():
     truth, days = np.array([[10.0, 0], [40, -5], [20, 5], [30, 0]]), [30, 60, 20, 90]
-    series = inversion.invert_network(make_pairs(ALL_PAIRS, days, truth), smooth=1e-3)
+    series = time_series.invert_network(make_pairs(ALL_PAIRS, days, truth), smooth=1e-3)
     assert np.abs(series.vx.values - truth[:, 0, None, None]).max() < 0.05
     assert np.abs(series.vy.values - truth[:, 1, None, None]).max() < 0.05
     assert float(series.closure.max()) < 0.05
     assert ((series.end - series.start) / np.timedelta64(1, "D")).values.tolist() == days
-    steady = inversion.invert_network(make_pairs(ALL_PAIRS, days, truth), smooth=100)
+    steady = time_series.invert_network(make_pairs(ALL_PAIRS, days, truth), smooth=100)
     assert np.ptp(steady.vx.values, axis=0).max() < 0.5
 
 
@@ -49,7 +49,7 @@ def test_inversion_is_robust_to_an_outlier_that_the_closure_reveals():
     data = make_pairs(ALL_PAIRS, days, truth, noise=0.3)
     data.vx[2] += 60  # one outlier among ten pairs
     data.vy[5, 0, 0] = np.nan
-    series = inversion.invert_network(data, smooth=0.1)
+    series = time_series.invert_network(data, smooth=0.1)
     assert np.abs(series.vx.values - 30).max() < 3
     assert np.isfinite(series.vy.values).all() and float(series.closure.min()) > 10, (
         "the closure must reveal it"
@@ -59,7 +59,7 @@ def test_inversion_is_robust_to_an_outlier_that_the_closure_reveals():
 def test_the_closure_is_the_difference_of_the_pairs_from_the_series():
     pairs = make_pairs([(0, 1), (0, 1)], [365], np.array([[30.0, 0]]))
     pairs.vx[1] += 20
-    series = inversion.invert_network(pairs, smooth=0.1)
+    series = time_series.invert_network(pairs, smooth=0.1)
     assert series.vx.values == pytest.approx(40, abs=0.1)
     assert series.closure.values == pytest.approx(10, abs=0.1)
 
@@ -67,7 +67,7 @@ def test_the_closure_is_the_difference_of_the_pairs_from_the_series():
 def test_one_long_pair_does_not_flatten_a_series_of_short_ones():
     truth, days = np.stack([30 + 10 * np.sin(np.arange(12)), np.zeros(12)], axis=1), [30] * 12
     short = [(i, i + 1) for i in range(12)]
-    series = inversion.invert_network(make_pairs([*short, (0, 12)], days, truth))
+    series = time_series.invert_network(make_pairs([*short, (0, 12)], days, truth))
     assert np.ptp(series.vx.values[:, 0, 0]) > 0.8 * np.ptp(truth[:, 0])
 
 
@@ -81,7 +81,7 @@ def test_a_season_is_recovered_with_and_without_stable_ground(ice_rows):
     scenes = 2 * np.random.default_rng(0).normal(size=(12, 10, 40))  # errors of scenes, m
     first, last = np.transpose(network)
     pairs["vx"] += (scenes[last] - scenes[first]) / pairs.years.values[:, None, None]
-    series = inversion.invert_network(pairs).vx[:, :ice_rows].mean(("y", "x"))
+    series = time_series.invert_network(pairs).vx[:, :ice_rows].mean(("y", "x"))
     assert np.abs(series - truth[:, 0]).max() < 5
 
 
@@ -92,11 +92,11 @@ def test_a_season_seen_by_ten_scenes_in_two_years_is_recovered():
     truth = np.stack([40 + 25 * np.cos(2 * np.pi * middle), 0 * middle], axis=1)
     network = [(i, j) for i in range(10) for j in range(i + 1, 10)]
     pairs = make_pairs(network, days, truth, (20, 20), noise=0.3)
-    series = inversion.invert_network(pairs)
+    series = time_series.invert_network(pairs)
     assert np.abs(series.vx.mean(("y", "x")) - truth[:, 0]).max() < 2
     # Residuals above the stated errors reveal a series that is too smooth.
     stated = pairs.assign(sigma_x=0 * pairs.vx + 0.3, sigma_y=0 * pairs.vx + 0.3)
-    smooth = inversion.invert_network(stated, smooth=3)
+    smooth = time_series.invert_network(stated, smooth=3)
     assert float(smooth.error.mean()) > 3 * 0.3
 
 
@@ -109,7 +109,7 @@ def test_a_surge_on_a_tenth_of_the_ice_is_recovered(reach):
     pairs = make_pairs(network, days, truth, (10, 40), noise=5)
     pairs["vx"][:, 1:] = 500 + (pairs.vx - pairs.vx.mean(("y", "x")))[:, 1:]
     stated = pairs.assign(sigma_x=0 * pairs.vx + 5, sigma_y=0 * pairs.vx + 5)
-    series = inversion.invert_network(stated)
+    series = time_series.invert_network(stated)
     assert np.abs(series.vx[:, 0].mean("x") - truth[:, 0]).max() < 20
     assert np.abs(series.vx[:, 1:].mean(("y", "x")) - 500).max() < 5
 
@@ -117,7 +117,7 @@ def test_a_surge_on_a_tenth_of_the_ice_is_recovered(reach):
 def test_a_series_does_not_depend_on_chunks_and_is_nan_without_data():
     data = make_pairs(ALL_PAIRS, [30, 60, 20, 90], np.full((4, 2), 30.0), noise=1)
     data.vx[:, 2, 3] = np.nan
-    whole, lazy = (inversion.invert_network(d) for d in (data, data.chunk(pair=1, y=2, x=2)))
+    whole, lazy = (time_series.invert_network(d) for d in (data, data.chunk(pair=1, y=2, x=2)))
     assert lazy.vx.chunks is not None
     xr.testing.assert_allclose(whole.compute(), lazy.compute())
     assert (
@@ -126,19 +126,19 @@ def test_a_series_does_not_depend_on_chunks_and_is_nan_without_data():
         and np.isfinite(whole.closure[0, 0])
     )
     with pytest.raises(ValueError, match="at least one pair"):
-        inversion.invert_network(data.isel(pair=[]))
+        time_series.invert_network(data.isel(pair=[]))
 
 
 def test_the_error_covers_noise_and_grows_where_few_pairs_constrain_an_interval():
     truth, days = np.tile([[20.0, 5]], (6, 1)), [30] * 6
     pairs = [(i, j) for i in range(5) for j in range(i + 1, 5)]
-    series = inversion.invert_network(make_pairs(pairs, days, truth, (40, 40), noise=2.0))
+    series = time_series.invert_network(make_pairs(pairs, days, truth, (40, 40), noise=2.0))
     inside = np.abs(series.vx.values - 20) <= series.error.values
     # Half of the pairs count as independent: errors of independent pairs are overestimated.
     assert 0.68 < inside.mean() < 0.97
     few = [*[(0, 1)] * 6, (1, 2)]
     few_pairs = make_pairs(few, days, truth, (40, 40), noise=2.0)
-    error = inversion.invert_network(few_pairs, smooth=0.01).error.median(("y", "x")).values
+    error = time_series.invert_network(few_pairs, smooth=0.01).error.median(("y", "x")).values
     assert error[1] > 2 * error[0]
 
 
@@ -146,7 +146,7 @@ def test_errors_common_to_all_pairs_remain_in_the_series():
     truth, days = np.tile([[20.0, 5]], (4, 1)), [30, 60, 20, 90]
     pairs = make_pairs(ALL_PAIRS, days, truth, noise=0.01)
     stated = pairs.assign(sigma_x=0 * pairs.vx + 3, sigma_y=0 * pairs.vx + 3)
-    series = inversion.invert_network(stated, smooth=1e-3)
+    series = time_series.invert_network(stated, smooth=1e-3)
     assert float(series.error.min()) > 2.9
 
 
@@ -160,7 +160,7 @@ def test_errors_of_scenes_remain_in_the_series_of_their_pairs():
     years = pairs.years.values[:, None, None]
     pairs["vx"] += (scenes[last] - scenes[first]) / years
     sigma = 0 * pairs.vx + np.sqrt(2) / years
-    series = inversion.invert_network(pairs.assign(sigma_x=sigma, sigma_y=sigma), smooth=0.01)
+    series = time_series.invert_network(pairs.assign(sigma_x=sigma, sigma_y=sigma), smooth=0.01)
     expected = np.sqrt(2) / (30 / 365.25)  # m/yr, however many pairs span an interval
     assert (series.vx - 20).std(("y", "x")).values == pytest.approx(expected, rel=0.1)
     assert series.error.values.mean((1, 2)) == pytest.approx(expected, rel=0.1)
@@ -170,8 +170,8 @@ def test_a_series_is_empty_where_no_pair_has_a_vector():
     truth, days = np.full((4, 2), 30.0), [30, 60, 20, 90]
     data = make_pairs(ALL_PAIRS, days, truth)
     data["vx"][:, :3] = np.nan
-    series = inversion.invert_network(data)
+    series = time_series.invert_network(data)
     assert series.vx[:, :3].isnull().all() and series.closure[:3].isnull().all()
     assert np.abs(series.vx.values[:, 3:] - 30).max() < 0.1
-    nothing = inversion.invert_network(data.isel(y=slice(0, 3)))
+    nothing = time_series.invert_network(data.isel(y=slice(0, 3)))
     assert nothing.error.isnull().all()

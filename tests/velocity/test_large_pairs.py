@@ -7,9 +7,8 @@ from scipy import ndimage
 from velocity_fields import make_pair_table
 
 from gdiv.images.textures import fractal_texture
-from gdiv.study.resumable import write_dataset
-from gdiv.study.store import read_result
-from gdiv.velocity import displacement, large_pairs
+from gdiv.study.stored.writing import read_result, write_dataset
+from gdiv.velocity import displacement
 from gdiv.velocity.filters import remove_stripes
 
 SIZE = 600
@@ -48,8 +47,8 @@ def scene():
 
 @pytest.fixture
 def small_blocks(monkeypatch):
-    monkeypatch.setattr(large_pairs, "LARGE", SIZE * SIZE - 1)
-    monkeypatch.setattr(large_pairs, "BLOCK", 256)
+    monkeypatch.setattr(displacement, "LARGE", SIZE * SIZE - 1)
+    monkeypatch.setattr(displacement, "BLOCK", 256)
 
 
 @pytest.mark.parametrize(
@@ -61,7 +60,7 @@ def test_blocks_give_the_displacement_of_the_whole_pair(matcher, alike, scene, s
     blocks = displacement.match_pairs(data, PAIRS, stable, matcher)
     assert len(blocks.chunks["y"]) == 2
     blocks = blocks.compute()
-    large_pairs.LARGE = SIZE * SIZE
+    displacement.LARGE = SIZE * SIZE
     whole = displacement.match_pairs(data, PAIRS, stable, matcher).compute()
     assert set(blocks.data_vars) == set(whole.data_vars) and blocks.attrs == whole.attrs
     for name in ("u", "v", "sigma_u", "sigma_v"):
@@ -77,8 +76,8 @@ def test_blocks_give_the_displacement_of_the_whole_pair(matcher, alike, scene, s
 
 
 def test_options_that_are_images_are_cropped_to_the_block(scene, monkeypatch):
-    monkeypatch.setattr(large_pairs, "LARGE", 0)
-    monkeypatch.setattr(large_pairs, "BLOCK", 128)
+    monkeypatch.setattr(displacement, "LARGE", 0)
+    monkeypatch.setattr(displacement, "BLOCK", 128)
     data, _, stable = scene
     corner, stable = data.isel(y=slice(256), x=slice(256)), stable[:256, :256]
     regions = displacement.match_pairs(corner, PAIRS, stable, "horn-schunck", regions=~stable)
@@ -93,7 +92,7 @@ def test_blocks_are_stored_as_they_finish(scene, small_blocks, tmp_path, monkeyp
     assert np.array_equal(stored.u.values, lazy.u.values, equal_nan=True)
     assert stored.u.encoding["chunks"] == (1, 128, 256)
     assert read_result(tmp_path / "pairs.zarr", "dataset").u.data.chunksize == (1, SIZE, SIZE)
-    monkeypatch.setattr("gdiv.study.store.MAX_SMALL", large_pairs.LARGE)
+    monkeypatch.setattr("gdiv.study.stored.writing.MAX_SMALL", displacement.LARGE)
     opened = read_result(tmp_path / "pairs.zarr", "dataset")
     assert opened.u.data.chunksize == (1, 128, SIZE)
 
@@ -102,7 +101,7 @@ def test_an_interrupted_pair_resumes_with_the_missing_blocks(
     scene, small_blocks, tmp_path, monkeypatch
 ):
     data, _, stable = scene
-    match_block = large_pairs._match_block
+    match_block = displacement._match_block
     matched = []
     interruptions = [KeyboardInterrupt]
 
@@ -113,7 +112,7 @@ def test_an_interrupted_pair_resumes_with_the_missing_blocks(
         return match_block(match, images, window, *others)
 
     expected = displacement.match_pairs(data, PAIRS, stable, "zero").compute()
-    monkeypatch.setattr(large_pairs, "_match_block", counting)
+    monkeypatch.setattr(displacement, "_match_block", counting)
     monkeypatch.setattr("dask.system.cpu_count", lambda: 1)
     path = tmp_path / "pairs.zarr"
     with pytest.raises(KeyboardInterrupt):
@@ -126,7 +125,7 @@ def test_an_interrupted_pair_resumes_with_the_missing_blocks(
 
 
 def test_a_scene_is_large_by_its_pixels():
-    assert large_pairs.is_large(10980, 10980) and not large_pairs.is_large(2000, 2000)
+    assert displacement.is_large(10980, 10980) and not displacement.is_large(2000, 2000)
 
 
 @pytest.mark.parametrize("change", ["crop", "destripe", "lazy mask"])

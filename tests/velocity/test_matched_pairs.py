@@ -6,7 +6,8 @@ import pytest
 import xarray as xr
 from velocity_fields import make_displacement
 
-from gdiv.velocity.matched_pairs import summarise_pairs, training_arrays
+from gdiv.velocity.chain import training_arrays
+from gdiv.velocity.displacement import summarise_pairs
 
 ICE = np.ones((40, 40), bool)
 

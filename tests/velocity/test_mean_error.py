@@ -5,7 +5,7 @@ import pytest
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.velocity import mean_error
+from gdiv.velocity import standard_errors
 
 
 @pytest.mark.parametrize("sigma", [2.0, 5.0])
@@ -22,19 +22,19 @@ def test_correlation_length_and_error_of_mean_match_blurred_noise(sigma):
         {name: (("y", "x"), noise[0]) for name, noise in zip(("vx", "vy"), fields, strict=True)},
         coords,
     )
-    length = mean_error.correlation_length(errors, np.ones((size, size), bool))
+    length = standard_errors.correlation_length(errors, np.ones((size, size), bool))
     assert length == pytest.approx(20 * sigma, rel=0.25)
     # These errors have no part that is common to all pixels.
-    random = mean_error.error_of_mean(np.ones((size, size)), 10.0, length).random
-    random /= np.sqrt(1 - mean_error.COMMON)
+    random = standard_errors.error_of_mean(np.ones((size, size)), 10.0, length).random
+    random /= np.sqrt(1 - standard_errors.COMMON)
     means = [noise.mean() for noise in np.concatenate(fields)]
     assert random == pytest.approx(np.std(means), rel=0.4)
-    assert np.isnan(mean_error.correlation_length(errors * 0, np.ones((size, size), bool)))
+    assert np.isnan(standard_errors.correlation_length(errors * 0, np.ones((size, size), bool)))
 
 
 def test_the_systematic_part_does_not_decrease_with_the_area():
     near, far = (
-        mean_error.error_of_mean(np.ones((side, side)), 10.0, 100.0) for side in (100, 400)
+        standard_errors.error_of_mean(np.ones((side, side)), 10.0, 100.0) for side in (100, 400)
     )
     assert far.systematic == near.systematic and far.random < near.random / 3
 
@@ -47,5 +47,5 @@ def test_the_correlation_length_of_a_small_map_is_found():
     errors = xr.Dataset(
         {n: (("y", "x"), e) for n, e in zip(("vx", "vy"), smooth, strict=True)}, coords
     )
-    length = mean_error.correlation_length(errors, np.ones((30, 40), bool))
+    length = standard_errors.correlation_length(errors, np.ones((30, 40), bool))
     assert 20 <= length <= 60

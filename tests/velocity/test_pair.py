@@ -11,11 +11,11 @@ from odc.geo.geobox import GeoBox
 from scipy import ndimage
 
 import gdiv
-from gdiv.flow.matchers.registry import get_matcher
+from gdiv.flow.registry import get_matcher
 from gdiv.images.textures import fractal_texture
-from gdiv.velocity import large_pairs
+from gdiv.velocity import displacement
 from gdiv.velocity.flags import FLAGS
-from gdiv.velocity.pair_summary import summarise_pair
+from gdiv.velocity.pair import summarise_pair
 
 GRID = GeoBox((256, 256), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
 ICE = shapely.box(340700, 5088200, 341900, 5089400)  # 120 x 120 pixels in the middle
@@ -62,7 +62,7 @@ def test_a_coarsened_or_transposed_pair_has_the_same_velocity(pair):
 
 def test_large_images_are_matched_in_blocks(pair, velocity, monkeypatch):
     for name, value in {"LARGE": 0, "BLOCK": 128, "HALO": 64}.items():
-        monkeypatch.setattr(large_pairs, name, value)
+        monkeypatch.setattr(displacement, name, value)
     in_blocks = gdiv.velocity_from_pair(pair, matcher="dis")
     difference = np.abs(in_blocks.vx - velocity.vx)
     assert float(difference.median()) < 0.5 and float(difference.quantile(0.95)) < 3

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import xarray as xr
 
-from gdiv.velocity.pair_summary import format_summary, summarise_pair
+from gdiv.velocity.pair import format_summary, summarise_pair
 
 AXES = ("y", "x")
 

@@ -7,7 +7,7 @@ import pytest
 import xarray as xr
 from velocity_fields import make_annual_pairs, make_pair_cube
 
-from gdiv.study.store import read_result, write_result
+from gdiv.study.stored.writing import read_result, write_result
 from gdiv.velocity import export, products
 from gdiv.velocity.products import scene_provenance
 

@@ -5,8 +5,8 @@ import pytest
 from velocity_fields import make_displacement
 
 import gdiv
-from gdiv.velocity.annual import combine_displacements
-from gdiv.velocity.selection import is_reliable
+from gdiv.velocity.filters import is_reliable
+from gdiv.velocity.mosaic import combine_displacements
 
 
 @pytest.fixture

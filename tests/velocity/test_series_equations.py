@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from gdiv.old_names.series import normal_matrix, solve_series, steadiness_matrix
-from gdiv.velocity.series_equations import Equations, design_matrix
+from gdiv.velocity.time_series import Equations, design_matrix
 
 SMOOTH = 0.2
 

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.velocity.stable_ground import add_ground_error, stable_ground_statistics
+from gdiv.velocity.filters import add_ground_error, stable_ground_statistics
 
 ICE = np.arange(200)[:, None] + np.zeros(200) < 100
 

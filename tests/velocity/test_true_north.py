@@ -5,8 +5,8 @@ import pytest
 import xarray as xr
 from pyproj import Geod, Transformer
 
-from gdiv.velocity.grid_mapping import with_crs
-from gdiv.velocity.true_north import reproject_velocity, rotate_to_true_north
+from gdiv.imagery.grid import with_crs
+from gdiv.velocity.products import reproject_velocity, rotate_to_true_north
 
 GEOD = Geod(ellps="WGS84")
 

@@ -5,7 +5,8 @@ import pytest
 import xarray as xr
 from velocity_fields import make_displacement, make_mosaic
 
-from gdiv.velocity import annual, error_checks, uncertainty, validation
+from gdiv.validation import mosaics
+from gdiv.velocity import mosaic as annual, standard_errors
 
 
 def test_errors_cover_independent_noise():
@@ -13,8 +14,8 @@ def test_errors_cover_independent_noise():
     noisy = annual.combine_pairs(
         annual.to_velocity(make_displacement(3, 0, pairs=30, size=80, noise=0.3))
     )
-    noisy = uncertainty.add_errors(noisy, ice, ~ice)
-    covered = error_checks.coverage((noisy.vx - 30).values, noisy.vx_error.values)
+    noisy = standard_errors.add_errors(noisy, ice, ~ice)
+    covered = standard_errors.coverage((noisy.vx - 30).values, noisy.vx_error.values)
     # Half of the pairs count as independent: errors of independent pairs are overestimated.
     assert 0.68 < covered < 0.95
 
@@ -25,10 +26,10 @@ def test_one_season_pair_is_well_calibrated_if_its_pairs_are(ratio, shared, alon
     """Errors may be common or independent, and may vary in space."""
     ice = np.ones((120, 120), bool)
     mosaic = make_mosaic(1, shared, alone, rough=ratio, stated=1.0)
-    with_errors = uncertainty.add_errors(mosaic, ice, ~ice)
+    with_errors = standard_errors.add_errors(mosaic, ice, ~ice)
     for half in (slice(0, 60), slice(60, 120)):
         error = (mosaic.vx - 30).values[half]
-        covered = error_checks.coverage(error, with_errors.vx_error.values[half])
+        covered = standard_errors.coverage(error, with_errors.vx_error.values[half])
         # Independent errors are overestimated: only half of the pairs count as independent, and
         # their spread is noisy.
         assert 0.6 < covered < (0.76 if shared > alone else 0.96)
@@ -36,7 +37,7 @@ def test_one_season_pair_is_well_calibrated_if_its_pairs_are(ratio, shared, alon
 
 def test_uncertainty_without_evidence_is_nan():
     ice = np.ones((40, 40), bool)
-    single = uncertainty.add_errors(
+    single = standard_errors.add_errors(
         annual.combine_pairs(annual.to_velocity(make_displacement(3, 0, pairs=1))), ice, ~ice
     )
     assert np.isnan(single.v_error).all() and single.vx.notnull().all()
@@ -45,22 +46,22 @@ def test_uncertainty_without_evidence_is_nan():
 def test_a_second_season_pair_increases_underestimated_errors():
     ice = np.ones((120, 120), bool)
     first, second = (
-        uncertainty.add_errors(make_mosaic(seed, 0.2, 0.05, stated=0.25), ice, ~ice)
+        standard_errors.add_errors(make_mosaic(seed, 0.2, 0.05, stated=0.25), ice, ~ice)
         for seed in (1, 2)
     )
-    assert error_checks.coverage((first.vx - 30).values, first.vx_error.values) < 0.3
-    checked = uncertainty.add_errors(first, ice, ~ice, second)
+    assert standard_errors.coverage((first.vx - 30).values, first.vx_error.values) < 0.3
+    checked = standard_errors.add_errors(first, ice, ~ice, second)
     assert checked.attrs["error_factor"] > 2
-    assert 0.6 < error_checks.coverage((first.vx - 30).values, checked.vx_error.values) < 0.76
+    assert 0.6 < standard_errors.coverage((first.vx - 30).values, checked.vx_error.values) < 0.76
 
 
 def test_a_second_season_pair_never_decreases_errors():
     ice = np.ones((120, 120), bool)
     first, second = (
-        uncertainty.add_errors(make_mosaic(seed, 0.2, 0.05, stated=4.0), ice, ~ice)
+        standard_errors.add_errors(make_mosaic(seed, 0.2, 0.05, stated=4.0), ice, ~ice)
         for seed in (1, 2)
     )
-    checked = uncertainty.add_errors(first, ice, ~ice, second)
+    checked = standard_errors.add_errors(first, ice, ~ice, second)
     assert checked.attrs["error_factor"] < 0.5
     assert np.array_equal(checked.vx_error, first.vx_error)
 
@@ -70,7 +71,7 @@ def test_a_pixel_with_one_pair_takes_the_spread_of_the_others():
     mosaic = make_mosaic(1, 0.05, 0.2, rough=1.0)
     mosaic["count"][0, 0] = 1
     mosaic["spread_x"][0, 0] = 0
-    error = uncertainty.add_errors(mosaic, ice, ~ice).vx_error
+    error = standard_errors.add_errors(mosaic, ice, ~ice).vx_error
     assert float(error[0, 0]) > 2 * float(error.median())
 
 
@@ -78,23 +79,23 @@ def test_a_pixel_with_one_pair_takes_the_spread_of_the_others():
 def test_a_change_of_speed_is_not_an_error(change):
     ice = np.ones((120, 120), bool)
     later = make_mosaic(1, 0.2, 0.05, stated=1.0, motion=3 * (1 + change))
-    earlier = uncertainty.add_errors(make_mosaic(2, 0.2, 0.05, stated=1.0), ice, ~ice)
-    checked = uncertainty.add_errors(later, ice, ~ice, earlier)
+    earlier = standard_errors.add_errors(make_mosaic(2, 0.2, 0.05, stated=1.0), ice, ~ice)
+    checked = standard_errors.add_errors(later, ice, ~ice, earlier)
     assert checked.attrs["season_change"] == pytest.approx(change, abs=0.01)
     assert checked.attrs["error_factor"] == pytest.approx(1, abs=0.1)
     error = (later.vx - 30 * (1 + change)).values
-    assert 0.63 < error_checks.coverage(error, checked.vx_error.values) < 0.76
+    assert 0.63 < standard_errors.coverage(error, checked.vx_error.values) < 0.76
 
 
 def test_too_few_pixels_give_no_check():
     few = np.zeros((120, 120), bool)
     few[:10, :10] = True
     first, second = (
-        uncertainty.add_errors(make_mosaic(seed, 0.2, 0.05, stated=1.0), few, ~few)
+        standard_errors.add_errors(make_mosaic(seed, 0.2, 0.05, stated=1.0), few, ~few)
         for seed in (1, 2)
     )
-    assert np.isnan(error_checks.season_check(first, second, few)).all()
-    checked = uncertainty.add_errors(first, few, ~few, second)
+    assert np.isnan(standard_errors.season_check(first, second, few)).all()
+    checked = standard_errors.add_errors(first, few, ~few, second)
     xr.testing.assert_allclose(checked.vx_error, first.vx_error)
 
 
@@ -102,20 +103,20 @@ def test_different_grids_raise_an_error():
     ice = np.ones((120, 120), bool)
     first, second = make_mosaic(1, 0.2, 0.05), make_mosaic(2, 0.2, 0.05)
     with pytest.raises(ValueError, match="repeat has no errors"):
-        uncertainty.add_errors(first, ice, ~ice, second)
-    second = uncertainty.add_errors(second, ice, ~ice)
+        standard_errors.add_errors(first, ice, ~ice, second)
+    second = standard_errors.add_errors(second, ice, ~ice)
     with pytest.raises(ValueError, match=r"repeat is on a grid of \(119, 120\)"):
-        uncertainty.add_errors(first, ice, ~ice, second.isel(y=slice(1, None)))
+        standard_errors.add_errors(first, ice, ~ice, second.isel(y=slice(1, None)))
     with pytest.raises(ValueError, match=r"stable is on a grid of \(60, 120\)"):
-        uncertainty.add_errors(first, ice, ~ice[:60])
+        standard_errors.add_errors(first, ice, ~ice[:60])
     here, shifted = (
         data.assign_coords(y=start + np.arange(120))
         for data, start in ((first, 0.0), (second, 5.0))
     )
     with pytest.raises(ValueError, match="exact"):
-        uncertainty.add_errors(here, ice, ~ice, shifted)
+        standard_errors.add_errors(here, ice, ~ice, shifted)
     with pytest.raises(ValueError, match="exact"):
-        validation.compare_with_truth(here, shifted, ice)
+        mosaics.compare_with_truth(here, shifted, ice)
 
 
 def test_apparent_motion_of_stable_ground_adds_to_the_error_of_ice():
@@ -123,7 +124,7 @@ def test_apparent_motion_of_stable_ground_adds_to_the_error_of_ice():
     ice[:60] = True
     mosaic = make_mosaic(4, 0.01, 0.05)
     apparent = mosaic.assign(vx=mosaic.vx - 30 + 5, vy=mosaic.vy)
-    with_errors = uncertainty.add_errors(apparent, ice, ~ice)
+    with_errors = standard_errors.add_errors(apparent, ice, ~ice)
     assert (with_errors.vx_error >= 5).all() and float(with_errors.vy_error.median()) < 2
 
 
@@ -131,5 +132,5 @@ def test_a_mosaic_cut_to_the_ice_has_errors_there():
     ice = np.ones((120, 120), bool)
     ice[:40] = False
     whole = make_mosaic(1, 0.2, 0.05, stated=1.0)
-    cut = uncertainty.add_errors(whole.where(xr.DataArray(ice, dims=("y", "x"))), ice, ~ice)
+    cut = standard_errors.add_errors(whole.where(xr.DataArray(ice, dims=("y", "x"))), ice, ~ice)
     assert np.array_equal(cut.vx_error.notnull().values, ice)

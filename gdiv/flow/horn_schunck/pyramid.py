@@ -1,21 +1,384 @@
-"""Pyramid of both images, and the feature compared at each level."""
+"""Pyramid of one image: its levels, and displacements between them.
 
+Features of an image that Horn-Schunck compares instead of brightness.
+
+Pyramid of both images, and the feature compared at each level.
+"""
+
+import math
 from collections.abc import Sequence
+from functools import cache
+from typing import NamedTuple
 
+import cv2
 import numpy as np
 
-from gdiv.flow.horn_schunck.features import (
-    level_contrast,
-    measure_grain,
-    sobel_magnitude,
-    standardise,
-)
-from gdiv.flow.horn_schunck.levels import Level, finest_level, halve, halve_mask, pad_mask
+from gdiv.base.conventions import MAX_BRIGHTNESS
 from gdiv.flow.horn_schunck.settings import Settings
 from gdiv.images.arrays import Image, Mask
-from gdiv.images.compilation import FloatArray
+from gdiv.images.compilation import FloatArray, compile_kernel, f32
 
-__all__ = ["compare_level", "prepare_levels"]
+#: Minimum sum of Gaussian weights on valid pixels, to avoid division by zero where no pixel is
+#: valid.
+MIN_WEIGHT = 1e-3
+#: Deviation from the mean up to which an image counts as uniform, in rounding errors of the mean.
+#: For exact sums, 1 would suffice; the rest is a margin chosen by hand.
+ROUNDING_STEPS = 8
+#: Limit of the local contrast, in local spreads, so that single bright or dark pixels do not
+#: dominate; chosen by hand.
+CONTRAST_LIMIT = 3
+#: Added to a spread, to avoid division by zero for an image of uniform brightness.
+TINY = 1e-30
+
+
+class Level(NamedTuple):
+    """One level of the pyramid.
+
+    Attributes
+    ----------
+    image : ndarray
+        float32 ``(H, W)``, brightness or a feature of it, finite everywhere.
+    valid : ndarray
+        float32 ``(H, W)``, one where the image has data, else zero.
+    full : bool
+        True if every pixel is valid, which halves the work of a local mean.
+    """
+
+    image: FloatArray
+    valid: FloatArray
+    full: bool
+
+    @property
+    def shape(self) -> tuple[int, int]:
+        """``(H, W)`` of the level."""
+        height, width = self.image.shape
+        return height, width
+
+
+def finest_level(image: Image, multiple: int) -> Level:
+    """Turn an image into the finest level of its pyramid.
+
+    The mean is subtracted, so that squares of weak contrast at high brightness keep their
+    precision. The image is padded at the bottom and at the right.
+
+    Parameters
+    ----------
+    image : ndarray
+        ``(H, W)`` of any real type. NaN, infinity and fill values count as no data.
+    multiple : int
+        Both sides are padded to a multiple of this many pixels.
+
+    Returns
+    -------
+    Level
+        The centred image. Padding and pixels without data are invalid.
+    """
+    image = np.asarray(image)
+    finite = np.abs(image) < MAX_BRIGHTNESS
+    full = bool(finite.all())
+    mean = image.mean(where=finite, dtype=np.float64) if finite.any() else 0.0
+    # In the image's own type, before it is rounded to float32.
+    centred = image - (image.dtype.type(mean) if image.dtype.kind == "f" else mean)
+    filled = centred if full else np.where(finite, centred, 0)
+    brightness = np.ascontiguousarray(filled, np.float32)
+    rounding_error = ROUNDING_STEPS * np.finfo(centred.dtype).eps * abs(mean)
+    if np.abs(brightness).max() <= rounding_error:
+        brightness[:] = 0  # the image is uniform; any difference is a rounding error
+    valid = finite.astype(np.float32)
+    below, right = (-side % multiple for side in image.shape)
+    if below or right:
+        brightness = _pad(brightness, below, right, cv2.BORDER_REPLICATE)
+        valid = _pad(valid, below, right, cv2.BORDER_CONSTANT)
+    return Level(brightness, valid, full and not below and not right)
+
+
+def pad_mask(mask: Mask, level: Level) -> FloatArray:
+    """Pad a mask with zeros to the shape of a level.
+
+    Parameters
+    ----------
+    mask : ndarray
+        Boolean ``(h, w)``, not larger than the level.
+    level : Level
+        Finest level of the pyramid.
+
+    Returns
+    -------
+    ndarray
+        float32 ``(H, W)``, one where the mask is True, else zero.
+    """
+    below, right = (large - small for large, small in zip(level.shape, mask.shape, strict=True))
+    return _pad(np.asarray(mask, np.float32), below, right, cv2.BORDER_CONSTANT)
+
+
+def halve_mask(mask: FloatArray) -> FloatArray:
+    """Halve the resolution of a mask of ones and zeros.
+
+    Parameters
+    ----------
+    mask : ndarray
+        float32 ``(H, W)``.
+
+    Returns
+    -------
+    ndarray
+        float32 ``(H / 2, W / 2)``, one where more than half of the area is one, else zero.
+    """
+    return (_halve_image(mask) > 0.5).astype(np.float32)
+
+
+def halve(level: Level) -> Level:
+    """Blur a level and sample it at half the resolution.
+
+    Parameters
+    ----------
+    level : Level
+        A level with even sides.
+
+    Returns
+    -------
+    Level
+        The next coarser level, valid where more than half of the area is.
+    """
+    # A standard deviation of one pixel removes most frequencies that half the resolution aliases.
+    image = _halve_image(local_mean(level.image, level, gaussian(1.0)))
+    if level.full:
+        return Level(image, _halve_image(level.valid), True)
+    valid = halve_mask(level.valid)
+    return Level(image * valid, valid, False)
+
+
+def double(component: FloatArray) -> FloatArray:
+    """Resample a component of the displacement to the next finer level.
+
+    Parameters
+    ----------
+    component : ndarray
+        float32 ``(H, W)``, in pixels of the coarser level.
+
+    Returns
+    -------
+    ndarray
+        float32 ``(2 H, 2 W)``, in pixels of the finer level.
+    """
+    size = (component.shape[1] * 2, component.shape[0] * 2)
+    resized = cv2.resize(component, size, interpolation=cv2.INTER_LINEAR)
+    return np.asarray(resized, np.float32) * f32(2)
+
+
+@cache
+def gaussian(sigma: float) -> FloatArray:
+    """Compute the weights of a Gaussian, cut at three standard deviations.
+
+    Parameters
+    ----------
+    sigma : float
+        Standard deviation (pixel).
+
+    Returns
+    -------
+    ndarray
+        float32 ``(2 ceil(3 sigma) + 1,)``, with a sum of one.
+    """
+    reach = math.ceil(3 * sigma)
+    weights = np.exp(-0.5 * (np.arange(-reach, reach + 1) / sigma) ** 2)
+    return (weights / weights.sum()).astype(np.float32)
+
+
+def local_mean(image: FloatArray, level: Level, kernel: FloatArray) -> FloatArray:
+    """Average an image under a kernel, over valid pixels in the frame.
+
+    Parameters
+    ----------
+    image : ndarray
+        float32 ``(H, W)``.
+    level : Level
+        Level of the same shape whose valid pixels are averaged.
+    kernel : ndarray
+        float32 ``(N,)``, the weights along one axis.
+
+    Returns
+    -------
+    ndarray
+        float32 ``(H, W)``, weighted mean around each pixel.
+    """
+    if level.full:
+        # The weights in the frame are the product of those along rows and along columns.
+        reach = kernel.size // 2
+        row_weights, column_weights = (
+            np.convolve(np.ones(side, np.float32), kernel)[reach : reach + side]
+            for side in image.shape
+        )
+        return _divide(blur(image, kernel), row_weights, column_weights)
+    weights: FloatArray = np.maximum(blur(level.valid, kernel), f32(MIN_WEIGHT))
+    return blur(image * level.valid, kernel) / weights
+
+
+@compile_kernel
+def _divide(
+    blurred: FloatArray,
+    row_weights: FloatArray,
+    column_weights: FloatArray,
+) -> FloatArray:
+    """Divide an image by a weight per row and a weight per column, in place."""
+    inverse = f32(1) / column_weights
+    for y in range(blurred.shape[0]):
+        scale = f32(1) / row_weights[y]
+        for x in range(blurred.shape[1]):
+            blurred[y, x] *= scale * inverse[x]
+    return blurred
+
+
+def _pad(image: FloatArray, below: int, right: int, border: int) -> FloatArray:
+    """Pad an image at the bottom and at the right, with the OpenCV border type `border`."""
+    return np.asarray(cv2.copyMakeBorder(image, 0, below, 0, right, border), np.float32)
+
+
+def blur(image: FloatArray, kernel: FloatArray) -> FloatArray:
+    """Weighted sum under a kernel along both axes, with zeros beyond the frame.
+
+    Parameters
+    ----------
+    image : ndarray
+        float32 ``(H, W)``.
+    kernel : ndarray
+        float32 ``(N,)``, the weights along one axis.
+
+    Returns
+    -------
+    ndarray
+        float32 ``(H, W)``.
+    """
+    blurred = cv2.sepFilter2D(image, -1, kernel, kernel, borderType=cv2.BORDER_CONSTANT)
+    return np.asarray(blurred, np.float32)
+
+
+def _halve_image(image: FloatArray) -> FloatArray:
+    """Average blocks of 2 x 2 pixels."""
+    size = (image.shape[1] // 2, image.shape[0] // 2)
+    return np.asarray(cv2.resize(image, size, interpolation=cv2.INTER_LINEAR), np.float32)
+
+
+@compile_kernel
+def measure_grain(image: FloatArray, valid: FloatArray) -> float:
+    """Mean absolute difference of horizontal neighbours: the strength of the finest texture.
+
+    Parameters
+    ----------
+    image, valid : ndarray
+        The finest level of the pyramid.
+
+    Returns
+    -------
+    float
+        Grain in units of the brightness; 0 if no two neighbours are valid.
+    """
+    total = 0.0
+    count = 0.0
+    for y in range(image.shape[0]):
+        for x in range(image.shape[1] - 1):
+            both = valid[y, x] * valid[y, x + 1]
+            total += both * abs(image[y, x + 1] - image[y, x])
+            count += both
+    return total / count if count > 0 else 0.0
+
+
+def level_contrast(level: Level, sigma: float, floor: float) -> Level:
+    """Local contrast of a level: local mean removed, divided by the local spread.
+
+    Parameters
+    ----------
+    level : Level
+        A level of brightness.
+    sigma : float
+        Standard deviation (pixel of the level) of the Gaussian neighbourhood.
+    floor : float
+        Added to the local spread, in units of the brightness. A larger floor suppresses weak
+        texture more.
+
+    Returns
+    -------
+    Level
+        Local contrast, clipped at plus and minus three. Valid where all neighbours are.
+    """
+    kernel = gaussian(sigma)
+    mean = local_mean(level.image, level, kernel)
+    centred, squared = _centre(level.image, mean, level.valid)
+    variance = local_mean(squared, level, kernel)
+    return _replace_image(level, _scale(centred, variance, f32(floor)))
+
+
+@compile_kernel
+def _centre(
+    image: FloatArray, mean: FloatArray, valid: FloatArray
+) -> tuple[FloatArray, FloatArray]:
+    """Subtract the mean where valid; return the difference and its square."""
+    centred = np.empty_like(image)
+    squared = np.empty_like(image)
+    for y in range(image.shape[0]):
+        for x in range(image.shape[1]):
+            centred[y, x] = (image[y, x] - mean[y, x]) * valid[y, x]
+            squared[y, x] = centred[y, x] * centred[y, x]
+    return centred, squared
+
+
+@compile_kernel
+def _scale(centred: FloatArray, variance: FloatArray, floor: np.float32) -> FloatArray:
+    """Divide by the local spread plus `floor` and clip, in place."""
+    for y in range(centred.shape[0]):
+        for x in range(centred.shape[1]):
+            value = centred[y, x] / (np.sqrt(variance[y, x]) + floor + f32(TINY))
+            centred[y, x] = min(max(value, f32(-CONTRAST_LIMIT)), f32(CONTRAST_LIMIT))
+    return centred
+
+
+def standardise(level: Level) -> Level:
+    """Remove the mean of a level and divide by the standard deviation.
+
+    Parameters
+    ----------
+    level : Level
+        A level of brightness or of gradient magnitude.
+
+    Returns
+    -------
+    Level
+        Image of zero mean and unit spread. Valid where all neighbours are.
+    """
+    count = max(float(level.valid.sum(dtype=np.float64)), 1)
+    mean = float((level.image * level.valid).sum(dtype=np.float64)) / count
+    centred = (level.image - f32(mean)) * level.valid
+    spread = math.sqrt(float((centred * centred).sum(dtype=np.float64)) / count)
+    return _replace_image(level, centred / f32(spread + TINY))
+
+
+def sobel_magnitude(level: Level) -> Level:
+    """Magnitude of the Sobel gradient.
+
+    Parameters
+    ----------
+    level : Level
+        A level of brightness.
+
+    Returns
+    -------
+    Level
+        Gradient magnitude in brightness per pixel. Valid where all neighbours are.
+    """
+    # The weights of Sobel's kernel sum to eight per pixel of distance.
+    across = cv2.Sobel(level.image, cv2.CV_32F, 1, 0, scale=1 / 8)
+    down = cv2.Sobel(level.image, cv2.CV_32F, 0, 1, scale=1 / 8)
+    magnitude = _replace_image(level, np.hypot(across, down))
+    return Level(magnitude.image * magnitude.valid, magnitude.valid, magnitude.full)
+
+
+def _replace_image(level: Level, image: FloatArray) -> Level:
+    """Level with another image, valid where all neighbours of the level are."""
+    if level.full:
+        return Level(image, level.valid, True)
+    neighbours = np.ones((3, 3), np.uint8)
+    valid = cv2.erode(level.valid, neighbours, borderValue=1)
+    return Level(image, np.asarray(valid, np.float32), False)
 
 
 def prepare_levels(

@@ -2,18 +2,27 @@
 
 The penalties depend on the displacement, so they are recomputed at each warp and fixed while the
 linear equations are solved (lagged diffusivity, Vogel and Oman 1996, doi:10.1137/0917016).
+
+Fields whose even and odd columns are stored separately, so that the compiler vectorises steps.
+
+A Jacobi step updates the even columns of a row first and then the odd ones.
+
+Smoothness term that preserves margins, and the Jacobi steps that solve the equations.
+
+At a margin, the displacement changes across it but hardly along it. The smoothness term therefore
+has a direction: it is weak across a margin and strong along it, where it still averages noise
+(Nagel and Enkelmann 1986, doi:10.1109/TPAMI.1986.4767833; driven by the displacement instead of the
+image: Weickert and Schnörr 2001, doi:10.1023/A:1013614317973). Each pixel is linked to its eight
+neighbours. The links to the diagonal ones represent directions between rows and columns.
 """
 
 import numpy as np
 
-from gdiv.flow.horn_schunck.columns import allocate_columns, merge_columns, split_columns
-from gdiv.flow.horn_schunck.diffusion import combine, relax, smooth_along_margins
-from gdiv.flow.horn_schunck.levels import Level, blur, gaussian
+from gdiv.flow.horn_schunck.pyramid import Level, blur, gaussian
+from gdiv.flow.horn_schunck.quadratic import FLOATS, allocate_aligned
 from gdiv.flow.horn_schunck.settings import Stencil
-from gdiv.flow.horn_schunck.warping import pad_for_bicubic, warp
 from gdiv.images.compilation import FloatArray, compile_kernel, f32
-
-__all__ = ["RobustWorkspace"]
+from gdiv.images.warping import pad_for_bicubic, warp
 
 #: Difference of local contrast beyond which the robust penalty grows linearly.
 OUTLIER = 0.5
@@ -30,6 +39,12 @@ _MIN_SCALE = 0.5
 _MAX_SCALE = 2.0
 _REACH = 3  # pixels that the longest central difference reads on each side
 _MIN_FRACTION = f32(1e-3)  # minimum fraction of a neighbourhood with data
+#: Standard deviation (pixel) of the neighbourhood in which the direction of a margin is measured.
+MARGIN_SIGMA = 1.0
+#: Largest ratio between the smoothness along a margin and across it. Beyond ``3 + sqrt(8)``, links
+#: to some neighbours would need a negative weight (Weickert 1998, Anisotropic Diffusion in Image
+#: Processing, section 3.4.2).
+MAX_ANISOTROPY = 5.8
 
 
 class RobustWorkspace:
@@ -174,3 +189,285 @@ def _multiply(
             products[3, y, x] = data * ix * it
             products[4, y, x] = data * iy * it
             squares[y, x] = counts * difference * difference
+
+
+def allocate_columns(count: int, height: int, width: int) -> FloatArray:
+    """Allocate fields whose even and odd columns are contiguous.
+
+    Parameters
+    ----------
+    count : int
+        Number of fields.
+    height, width : int
+        Sides of the image.
+
+    Returns
+    -------
+    ndarray
+        float32 ``(count, 2, H + 2, half row)``, zero. The first and the last row lie outside the
+        frame, as do `FLOATS` values at the beginning of each row.
+    """
+    half = (width + 1) // 2
+    # An odd number of cache lines per row: rows spaced by a power of two compete for cache sets.
+    lines = (-(-half // FLOATS) + 2) | 1
+    fields = allocate_aligned(count, 2, height + 2, lines * FLOATS)
+    fields.fill(0)
+    return fields
+
+
+@compile_kernel
+def split_columns(field: FloatArray, packed: FloatArray) -> None:
+    """Store even and odd columns contiguously.
+
+    Parameters
+    ----------
+    field : ndarray
+        float32 ``(H, W)``.
+    packed : ndarray
+        float32 ``(2, H + 2, half row)``, from `allocate_columns`; overwritten inside the frame.
+    """
+    height, width = field.shape
+    for y in range(height):
+        for parity in range(2):
+            for i in range((width - parity + 1) // 2):
+                packed[parity, y + 1, FLOATS + i] = field[y, 2 * i + parity]
+
+
+@compile_kernel
+def merge_columns(packed: FloatArray, field: FloatArray) -> None:
+    """Write even and odd columns back to their pixels.
+
+    Parameters
+    ----------
+    packed : ndarray
+        float32 ``(2, H + 2, half row)``, from `split_columns`.
+    field : ndarray
+        float32 ``(H, W)``, overwritten.
+    """
+    height, width = field.shape
+    for y in range(height):
+        for parity in range(2):
+            for i in range((width - parity + 1) // 2):
+                field[y, 2 * i + parity] = packed[parity, y + 1, FLOATS + i]
+
+
+def smooth_along_margins(
+    u: FloatArray, v: FloatArray, weight: np.float32, slopes: FloatArray
+) -> FloatArray:
+    """Weight of the smoothness term at each pixel in four directions.
+
+    Parameters
+    ----------
+    u, v : ndarray
+        float32 ``(H, W)``, displacement in pixels.
+    weight : numpy.float32
+        Weight where the displacement is constant.
+    slopes : ndarray
+        float32 ``(H, W)``, change of the displacement between neighbouring pixels at which a margin
+        begins.
+
+    Returns
+    -------
+    ndarray
+        float32 ``(4, H, W)``: along the row, along the column, along the diagonal to the lower
+        right, and along that to the lower left.
+    """
+    changes = np.empty((3, *u.shape), np.float32)
+    _multiply_changes(u, v, changes)
+    kernel = gaussian(MARGIN_SIGMA)
+    smoothness = np.empty((4, *u.shape), np.float32)
+    _direct(np.stack([blur(part, kernel) for part in changes]), weight, slopes, smoothness)
+    return smoothness
+
+
+@compile_kernel
+def _multiply_changes(u: FloatArray, v: FloatArray, changes: FloatArray) -> None:
+    """Products of the slopes along rows and columns, summed over both components."""
+    height, width = u.shape
+    quarter = f32(0.25)
+    for y in range(height):
+        up = max(y - 1, 0)
+        down = min(y + 1, height - 1)
+        for x in range(width):
+            left = max(x - 1, 0)
+            right = min(x + 1, width - 1)
+            u_x = u[y, right] - u[y, left]
+            u_y = u[down, x] - u[up, x]
+            v_x = v[y, right] - v[y, left]
+            v_y = v[down, x] - v[up, x]
+            changes[0, y, x] = quarter * (u_x * u_x + v_x * v_x)
+            changes[1, y, x] = quarter * (u_x * u_y + v_x * v_y)
+            changes[2, y, x] = quarter * (u_y * u_y + v_y * v_y)
+
+
+@compile_kernel
+def _direct(
+    changes: FloatArray, weight: np.float32, slopes: FloatArray, smoothness: FloatArray
+) -> None:
+    """Turn the products of slopes into the weight of each direction.
+
+    The eigenvectors of the products point across and along a margin. With at most `MAX_ANISOTROPY`
+    between both weights, none of the four is negative.
+    """
+    _, height, width = changes.shape
+    half = f32(0.5)
+    for y in range(height):
+        for x in range(width):
+            xx = changes[0, y, x]
+            xy = changes[1, y, x]
+            yy = changes[2, y, x]
+            threshold = slopes[y, x] * slopes[y, x]
+            difference = np.sqrt((xx - yy) * (xx - yy) + f32(4) * xy * xy) + f32(1e-20)
+            most = half * (xx + yy + difference)
+            least = max(half * (xx + yy - difference), f32(0))
+            across = threshold / (most + threshold)
+            along = min(threshold / (least + threshold), f32(MAX_ANISOTROPY) * across)
+            mean = half * weight * (across + along)
+            turn = half * weight * (across - along) / difference
+            diagonal = f32(2) * turn * xy
+            smoothness[0, y, x] = mean + turn * (xx - yy) - abs(diagonal)
+            smoothness[1, y, x] = mean - turn * (xx - yy) - abs(diagonal)
+            smoothness[2, y, x] = max(diagonal, f32(0))
+            smoothness[3, y, x] = max(-diagonal, f32(0))
+
+
+@compile_kernel
+def combine(
+    products: FloatArray, smoothness: FloatArray, links: FloatArray, system: FloatArray
+) -> None:
+    """Compute the coefficients of a Jacobi step: links of pixels, and the inverse of each system.
+
+    Parameters
+    ----------
+    products : ndarray
+        float32 ``(5, H, W)``, products of the gradients and the temporal difference.
+    smoothness : ndarray
+        float32 ``(4, H, W)``, from `smooth_along_margins`.
+    links : ndarray
+        float32 ``(4, 2, H + 2, half row)``, stored as in `gdiv.flow.horn_schunck.robust`;
+        overwritten with the weights of the right, lower, lower right and lower left neighbour. No
+        link leaves the frame.
+    system : ndarray
+        float32 ``(5, 2, H + 2, half row)``, overwritten with the inverse and the constants.
+    """
+    _, height, width = products.shape
+    half = f32(0.5)
+    # Column x is stored at x + 1. Links from the row above, and from this one.
+    above = np.zeros((4, width + 2), np.float32)
+    here = np.zeros((4, width + 2), np.float32)
+    row = np.empty((5, width), np.float32)
+    for y in range(height):
+        for x in range(width - 1):
+            here[0, x + 1] = half * (smoothness[0, y, x] + smoothness[0, y, x + 1])
+        if y < height - 1:
+            for x in range(width):
+                here[1, x + 1] = half * (smoothness[1, y, x] + smoothness[1, y + 1, x])
+            for x in range(width - 1):
+                here[2, x + 1] = half * (smoothness[2, y, x] + smoothness[2, y + 1, x + 1])
+                here[3, x + 2] = half * (smoothness[3, y, x + 1] + smoothness[3, y + 1, x])
+        else:
+            here[1:] = f32(0)
+        for x in range(width):
+            total = (here[0, x + 1] + here[0, x]) + (here[1, x + 1] + above[1, x + 1])
+            total += (here[2, x + 1] + above[2, x]) + (here[3, x + 1] + above[3, x + 2])
+            a = products[0, y, x] + total
+            b = products[1, y, x]
+            d = products[2, y, x] + total
+            p = products[3, y, x]
+            q = products[4, y, x]
+            inverse = f32(1) / (a * d - b * b)
+            row[0, x] = d * inverse
+            row[1, x] = -b * inverse
+            row[2, x] = a * inverse
+            row[3, x] = (b * q - d * p) * inverse
+            row[4, x] = (b * p - a * q) * inverse
+        for parity in range(2):
+            for i in range((width - parity + 1) // 2):
+                x = 2 * i + parity
+                for n in range(4):
+                    links[n, parity, y + 1, FLOATS + i] = here[n, x + 1]
+                for n in range(5):
+                    system[n, parity, y + 1, FLOATS + i] = row[n, x]
+        above, here = here, above
+
+
+@compile_kernel
+def relax(
+    links: FloatArray, system: FloatArray, flow: FloatArray, width: int, omegas: FloatArray
+) -> None:
+    """Run Jacobi steps on the displacement, in place.
+
+    Parameters
+    ----------
+    links, system : ndarray
+        Coefficients from `combine`.
+    flow : ndarray
+        float32 ``(2, 2, H + 2, half row)``, both components of the displacement (pixel).
+    width : int
+        Pixels in a row of the image.
+    omegas : ndarray
+        float32 ``(N,)``, relaxation factor of each step. Step ``k`` updates every second row,
+        beginning with row ``k % 2``: first its even columns, then the odd ones.
+
+    Notes
+    -----
+    The steps run as a wavefront, as in `gdiv.flow.horn_schunck.quadratic.relax`.
+    """
+    height = flow.shape[2] - 2
+    steps = omegas.size
+    u, v = flow
+    for front in range(0, height + steps - 1, 2):
+        for k in range(max(0, front - height + 1), min(steps, front + 1)):
+            y = front - k + 1
+            omega = omegas[k]
+            for own in range(2):
+                other = 1 - own
+                here = FLOATS
+                west = FLOATS - 1 + own
+                east = FLOATS + own
+                own_u = u[own, y, here:]
+                own_v = v[own, y, here:]
+                n_u = u[own, y - 1, here:]
+                n_v = v[own, y - 1, here:]
+                s_u = u[own, y + 1, here:]
+                s_v = v[own, y + 1, here:]
+                w_u = u[other, y, west:]
+                w_v = v[other, y, west:]
+                e_u = u[other, y, east:]
+                e_v = v[other, y, east:]
+                nw_u = u[other, y - 1, west:]
+                nw_v = v[other, y - 1, west:]
+                ne_u = u[other, y - 1, east:]
+                ne_v = v[other, y - 1, east:]
+                sw_u = u[other, y + 1, west:]
+                sw_v = v[other, y + 1, west:]
+                se_u = u[other, y + 1, east:]
+                se_v = v[other, y + 1, east:]
+                to_e = links[0, own, y, here:]
+                to_w = links[0, other, y, west:]
+                to_s = links[1, own, y, here:]
+                to_n = links[1, own, y - 1, here:]
+                to_se = links[2, own, y, here:]
+                to_nw = links[2, other, y - 1, west:]
+                to_sw = links[3, own, y, here:]
+                to_ne = links[3, other, y - 1, east:]
+                uu = system[0, own, y, here:]
+                uv = system[1, own, y, here:]
+                vv = system[2, own, y, here:]
+                cu = system[3, own, y, here:]
+                cv = system[4, own, y, here:]
+                for i in range((width - own + 1) // 2):
+                    sum_u = (
+                        (to_e[i] * e_u[i] + to_w[i] * w_u[i])
+                        + (to_s[i] * s_u[i] + to_n[i] * n_u[i])
+                        + (to_se[i] * se_u[i] + to_nw[i] * nw_u[i])
+                        + (to_sw[i] * sw_u[i] + to_ne[i] * ne_u[i])
+                    )
+                    sum_v = (
+                        (to_e[i] * e_v[i] + to_w[i] * w_v[i])
+                        + (to_s[i] * s_v[i] + to_n[i] * n_v[i])
+                        + (to_se[i] * se_v[i] + to_nw[i] * nw_v[i])
+                        + (to_sw[i] * sw_v[i] + to_ne[i] * ne_v[i])
+                    )
+                    own_u[i] += omega * (uu[i] * sum_u + uv[i] * sum_v + cu[i] - own_u[i])
+                    own_v[i] += omega * (uv[i] * sum_u + vv[i] * sum_v + cv[i] - own_v[i])

@@ -7,18 +7,7 @@ from typing import Literal, TypeAlias, get_args
 import numpy as np
 import numpy.typing as npt
 
-from gdiv.flow.horn_schunck.median import MAX_WINDOW
-
-__all__ = [
-    "DEFAULT",
-    "MIN_SIDE",
-    "PAPER",
-    "QUADRATIC",
-    "Feature",
-    "Penalty",
-    "Settings",
-    "Stencil",
-]
+from gdiv.images.median import MAX_WINDOW
 
 #: Image quantity that is compared.
 Feature: TypeAlias = Literal["contrast", "sobel", "brightness"]
@@ -26,10 +15,8 @@ Feature: TypeAlias = Literal["contrast", "sobel", "brightness"]
 Penalty: TypeAlias = Literal["robust", "quadratic"]
 #: Weights of a central difference at one, two and three pixels.
 Stencil: TypeAlias = tuple[float, float, float]
-
 #: Smallest side of the coarsest pyramid level (pixel).
 MIN_SIDE = 16
-
 # Weights of the central difference at one, two and three pixels, by number of taps; exact to fourth
 # and sixth order (Fornberg 1988, doi:10.1090/S0025-5718-1988-0935077-0).
 _STENCILS: dict[int, Stencil] = {

@@ -10,16 +10,13 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from gdiv.conventions import MAX_BRIGHTNESS
-from gdiv.flow.horn_schunck.levels import Level
+from gdiv.base.conventions import MAX_BRIGHTNESS
+from gdiv.flow.horn_schunck.pyramid import Level
 from gdiv.flow.horn_schunck.search import PENALTIES, search_nodes
 from gdiv.images.arrays import Image
 from gdiv.images.compilation import FloatArray, compile_kernel, f32, inline_kernel
 
-__all__ = ["BANDS", "FEATURES", "MULTIPLE", "PROPOSAL_FEATURES", "Evidence", "enlarge"]
-
 Indices: TypeAlias = npt.NDArray[np.uint32]
-
 #: Sides are padded to a multiple of this many pixels, the coarsest step of the networks.
 MULTIPLE = 16
 #: Radius of the search at full, half and quarter resolution, in pixels of each: it reaches 72.
@@ -37,10 +34,11 @@ FEATURES, PROPOSAL_FEATURES = 24, 16
 #: Filter from pixels to the coefficients of a cubic B-spline (doi:10.1109/79.799930).
 #: Keys's cubic would misplace the finest band by 0.05 px.
 PREFILTER = (3**0.5 * (3**0.5 - 2) ** np.abs(np.arange(-6, 7))).astype(np.float32)
-PREFILTER /= PREFILTER.sum()
 #: Central difference of fourth order of the mean of two images, applied to their sum.
 DERIVATIVE = np.array([1, -8, 0, 8, -1], np.float32) / 24
 SAME = np.ones(1, np.float32)
+
+PREFILTER /= PREFILTER.sum()
 
 
 def _blur(image: FloatArray, sigma: float) -> FloatArray:

@@ -13,11 +13,9 @@ import torch
 import torch.nn.functional as F
 from torch import nn
 
-from gdiv.files import replacing
+from gdiv.base.files import replacing
 from gdiv.flow.learned.evidence import FEATURES, PROPOSAL_FEATURES, Evidence
 from gdiv.flow.learned.solver import FILES, Solution, Steps, find_flows, solve_equations
-
-__all__ = ["LearnedSolver", "SolverConfig", "enlarge"]
 
 #: Logarithms of the weights before training: four proposals, damping, and two edges.
 FIRST_CHOICE = (-1.0, 1.0, -0.5, -1.0, 0.0, 0.0, 0.0)

@@ -28,16 +28,6 @@ from gdiv.flow.learned.evidence import BANDS, Evidence, enlarge
 from gdiv.images.arrays import Image
 from gdiv.images.compilation import FloatArray, compile_kernel, f32
 
-__all__ = [
-    "SHIPPED",
-    "Solution",
-    "Steps",
-    "find_flows",
-    "open_networks",
-    "predict",
-    "solve_equations",
-]
-
 #: Folder of the shipped networks, and the file of each.
 SHIPPED = Path(__file__).parent / "weights"
 FILES = ("choose.onnx", "refine.onnx")

@@ -1,1 +1,1 @@
-"""Matchers, one per module, with the interface of `gdiv.flow.matchers.registry.Matcher`."""
+"""Matchers, one per module, with the interface of `gdiv.flow.registry.Matcher`."""

@@ -5,11 +5,9 @@ import numpy as np
 from cv2.typing import MatLike
 from scipy import ndimage
 
-from gdiv.flow.horn_schunck.median import median_filter
 from gdiv.images.arrays import Component, Flow, Image, Series
 from gdiv.images.contrast import local_contrast
-
-__all__ = ["MATCHER", "correlate_chips", "match_chip", "parabola_vertex"]
+from gdiv.images.median import median_filter
 
 #: Side of a chip in pixels.
 WINDOW = 32

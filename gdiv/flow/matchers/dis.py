@@ -4,8 +4,6 @@ from gdiv.flow.inverse_search import search_patches
 from gdiv.images.arrays import Component, Image
 from gdiv.images.contrast import local_contrast
 
-__all__ = ["MATCHER"]
-
 
 class Dis:
     """Dense inverse search (Kroeger et al. 2016), refined to the finest scale.

@@ -2,11 +2,9 @@
 
 import numpy as np
 
-from gdiv.flow.horn_schunck.blocks import solve_in_blocks
-from gdiv.flow.horn_schunck.solver import DEFAULT, Settings, solve_horn_schunck
+from gdiv.flow.horn_schunck.settings import DEFAULT, Settings
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck, solve_in_blocks
 from gdiv.images.arrays import Component, Image, Mask
-
-__all__ = ["MATCHER"]
 
 #: Maximum number of pixels solved at once, in about 0.8 GB of memory; larger images need blocks.
 MAX_WHOLE = 1536**2
@@ -38,7 +36,7 @@ class HornSchunck:
         reference, secondary : ndarray, shape (H, W)
             The earlier and the later image; NaN is no data.
         settings : Settings, optional
-            Settings of the solver; `gdiv.flow.horn_schunck.solver.DEFAULT` by default.
+            Settings of the solver; `gdiv.flow.horn_schunck.settings.DEFAULT` by default.
         regions : ndarray of bool, shape (H, W), optional
             Pixels inside and outside are matched independently, so that smoothing does not mix the
             motion of ice and stable ground.

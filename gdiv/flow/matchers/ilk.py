@@ -5,8 +5,6 @@ import numpy as np
 from gdiv.images.arrays import Component, Image
 from gdiv.images.contrast import local_contrast
 
-__all__ = ["MATCHER"]
-
 #: Radius of the window in pixels; a larger window averages motion over a larger area.
 RADIUS = 12
 

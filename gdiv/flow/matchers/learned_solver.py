@@ -11,8 +11,6 @@ from gdiv.flow.blocks import BlockWindow, block_windows
 from gdiv.flow.learned.solver import SHIPPED, open_networks, predict
 from gdiv.images.arrays import Component, Image
 
-__all__ = ["MATCHER"]
-
 #: Rows and columns of a block, and its halo, which covers the reach; pixels.
 BLOCK = (512, 1024)
 HALO = 64

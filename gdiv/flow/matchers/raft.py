@@ -4,13 +4,11 @@ from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gdiv.extras import requires
+from gdiv.base.errors import requires
 from gdiv.images.arrays import Component, Image
 
 if TYPE_CHECKING:
     from gdiv.flow.raft.network import Raft
-
-__all__ = ["MATCHER", "shipped_network"]
 
 #: Maximum number of pixels matched at once; larger images are matched in blocks.
 MAX_WHOLE = 1536**2
@@ -71,7 +69,7 @@ class RaftMatcher:
             Their standard errors, in pixels.
         """
         with requires("train", "RAFT"):
-            from gdiv.flow.raft.blocks import predict_in_blocks
+            from gdiv.flow.blocks import predict_in_blocks
             from gdiv.flow.raft.checkpoints import load_weights
             from gdiv.flow.raft.hybrid import predict_hybrid
         if isinstance(network, str | Path):

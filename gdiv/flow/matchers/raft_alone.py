@@ -3,14 +3,12 @@
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gdiv.extras import requires
+from gdiv.base.errors import requires
 from gdiv.flow.matchers.raft import shipped_network
 from gdiv.images.arrays import Component, Image
 
 if TYPE_CHECKING:
     from gdiv.flow.raft.network import Raft
-
-__all__ = ["MATCHER"]
 
 
 class RaftAlone:

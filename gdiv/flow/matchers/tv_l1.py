@@ -5,8 +5,6 @@ import numpy as np
 from gdiv.images.arrays import Component, Image
 from gdiv.images.contrast import local_contrast
 
-__all__ = ["MATCHER"]
-
 #: Weight of the image difference relative to the total variation; smaller values are smoother.
 ATTACHMENT = 5
 

@@ -4,8 +4,6 @@ import numpy as np
 
 from gdiv.images.arrays import Component, Image
 
-__all__ = ["MATCHER"]
-
 
 class Zero:
     """Zero displacement everywhere."""

@@ -15,23 +15,10 @@ import torch
 from safetensors import safe_open
 from safetensors.torch import save
 
-from gdiv.files import free_name, replacing
+from gdiv.base.files import free_name, replacing
+from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.flow.precision import torch_in_float32
 from gdiv.flow.raft.network import Raft, RaftConfig
-from gdiv.formats import FORMAT, FORMAT_KEY, FormatError, check_format
-
-__all__ = [
-    "SHIPPED",
-    "fingerprint",
-    "load_weights",
-    "read_losses",
-    "read_seconds",
-    "resume",
-    "round_moments",
-    "save_state",
-    "save_weights",
-    "transfer",
-]
 
 #: The weights shipped with gdiv; those of the other presets are in the same folder.
 SHIPPED = Path(__file__).parent / "weights" / "gdiv.safetensors"

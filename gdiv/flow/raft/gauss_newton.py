@@ -11,8 +11,6 @@ from torch import nn
 
 from gdiv.images.tensors import box_mean, pixel_grid, sample
 
-__all__ = ["GaussNewton"]
-
 #: Minimum fraction of a bilinear sample that must come from valid pixels.
 MIN_VALID = 0.99
 #: Longest step, in pixels: the linearisation holds for a pixel or two.

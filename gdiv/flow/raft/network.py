@@ -1,4 +1,18 @@
-"""RAFT for glacier images: recurrent refinement of a flow from a cost volume.
+"""Sizes of the networks: presets and derived quantities.
+
+Convolutional encoders of images.
+
+Shapes: B batch, C channels, H x W pixels.
+
+Costs of displacements: similarity between cells of the reference and of the secondary.
+
+Shapes: B batch, C channels, h x w cells. Flows and positions are (column, row).
+
+The recurrent update of a flow, and its upsampling from cells to pixels.
+
+Shapes: B batch, H x W pixels, h x w cells. Flows are (column, row).
+
+RAFT for glacier images: recurrent refinement of a flow from a cost volume.
 
 The network has five parts: an encoder of matching features, an encoder of context, a cost volume,
 a recurrent update and a convex upsampling (Teed and Deng 2020,
@@ -20,6 +34,7 @@ Shapes: B batch, C channels, H x W pixels, h x w cells. Flows and positions are 
 """
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
 
 import numpy as np
@@ -28,19 +43,29 @@ import torch
 import torch.nn.functional as F
 from torch import nn
 
-from gdiv.conventions import MAX_BRIGHTNESS
+from gdiv.base.conventions import MAX_BRIGHTNESS
+from gdiv.base.parallel import without_nested_threads
+from gdiv.flow.blocks import predict_in_blocks
 from gdiv.flow.precision import torch_in_float32
-from gdiv.flow.raft.blocks import predict_in_blocks
-from gdiv.flow.raft.config import PRESETS, RaftConfig
-from gdiv.flow.raft.costs import CostVolume, HalfStepCosts
-from gdiv.flow.raft.encoders import Encoder
 from gdiv.flow.raft.gauss_newton import GaussNewton
-from gdiv.flow.raft.update import Update, Upsampling
-from gdiv.images.tensors import local_contrast
-from gdiv.threads import without_nested_threads
+from gdiv.images.tensors import box_mean, local_contrast, pixel_grid, sample
 
-__all__ = ["PRESETS", "Raft", "RaftConfig", "predict_flow"]
-
+#: Images are padded to sides divisible by this, which `gdiv.images.tensors.blur` needs.
+MIN_PADDED_SIDE = 8
+#: Side of the chip over which one of the planes of costs is averaged, in cells.
+CHIP = 5
+#: Cells of a row that are compared in one matrix product.
+RUN = 16
+#: The same side for costs in half steps, and their factor, which keeps the GRU from saturating.
+HALF_STEP_CHIP = 3
+HALF_STEP_SCALE = 0.3
+#: Channels of the motion features that hold the flow itself.
+FLOW_CHANNELS = 2
+#: Factor of the upsampling's weights before the softmax, which balances their gradients (Teed and
+#: Deng 2020).
+MASK_SCALE = 0.25
+#: Minimum bilinear weight before the logarithm, so that no combination is excluded.
+MIN_BILINEAR = 0.01
 #: Logarithm of the similarities' factor before training.
 FIRST_SHARPNESS = 2.7
 #: Logarithm of the scale of errors before training, in pixels.
@@ -53,6 +78,574 @@ BLOCK = 640
 HALO = 16
 #: The halo of a tile is an eighth of its side, in multiples of this many pixels.
 TILE_HALO = 16
+
+
+@dataclass(frozen=True)
+class RaftConfig:
+    """Sizes of the network. The defaults are the ``gdiv`` preset of `PRESETS`.
+
+    Attributes
+    ----------
+    channels : int
+        Bands of an image.
+    contrast : tuple of float
+        Widths of the neighbourhoods of the local contrast, in pixels.
+    stride : {2, 4, 8}
+        Pixels per side of a cell. Features, costs and refinements have one value per cell.
+    narrow : int
+        Channels of the first layer of both encoders.
+    features : int
+        Channels of the matching features.
+    hidden : int
+        Channels of the recurrent state, and of the context.
+    fine : int
+        Channels of the features of every pixel; 0 for no Gauss-Newton step.
+    windows : tuple of int
+        Sides of the windows over which the sums of a Gauss-Newton step are averaged, in cells. Each
+        window averages the result of the previous one.
+    blocks : int
+        Residual blocks per resolution of the encoders.
+    norm : bool
+        Use instance normalisation in both encoders, as RAFT-PIV does.
+    cost_layers : tuple of int
+        Channels of the two layers that process the costs in each refinement.
+    flow_layers : tuple of int
+        Channels of the one or two layers that process the flow in each refinement.
+    separable : bool
+        Use a recurrence of one row and then one column instead of one square.
+    reach : int
+        Extent of the cost volume around zero displacement, in cells; 0 compares all pairs of cells.
+    levels : int
+        Pyramid levels of the cost volume.
+    radius : int
+        Cells looked up around the current flow.
+    first_flow : bool
+        Start from the expected flow instead of zero.
+    iterations : int
+        Number of refinements. Many more than in training degrade the flow.
+    errors : bool
+        Also predict the scale of the error of each component.
+    half_steps : bool
+        Compute matching features and costs in steps of half a cell, which a network learns from
+        much sooner. `reach` and `radius` then count these steps. Needs a stride of 4.
+    """
+
+    channels: int = 1
+    contrast: tuple[float, ...] = (3.0, 12.0)
+    stride: int = 4
+    narrow: int = 24
+    features: int = 32
+    hidden: int = 32
+    fine: int = 8
+    windows: tuple[int, ...] = (3, 5, 9)
+    blocks: int = 1
+    norm: bool = False
+    cost_layers: tuple[int, int] = (32, 32)
+    flow_layers: tuple[int, ...] = (16,)
+    separable: bool = False
+    reach: int = 4
+    levels: int = 1
+    radius: int = 3
+    first_flow: bool = True
+    iterations: int = 4
+    errors: bool = False
+    half_steps: bool = False
+
+    @property
+    def inputs(self) -> int:
+        """Channels of an image's local contrast."""
+        return self.channels * len(self.contrast)
+
+    @property
+    def costs(self) -> int:
+        """Costs looked up per cell: a square window of each plane."""
+        planes = 2 if self.reach else self.levels
+        return planes * (2 * self.radius + 1) ** 2
+
+    @property
+    def steps(self) -> int:
+        """Gauss-Newton steps per cell, one for each window."""
+        return len(self.windows) if self.fine else 0
+
+    @property
+    def padded_side(self) -> int:
+        """Padding unit: the sides of an image are padded to a multiple of this many pixels."""
+        return max(MIN_PADDED_SIDE, self.stride * 2 ** (self.levels - 1))
+
+
+PRESETS = {
+    "gdiv": RaftConfig(),
+    "refinement": RaftConfig(contrast=(2.0, 8.0), stride=2, errors=True),
+    "small": RaftConfig(
+        contrast=(5.0,),
+        narrow=16,
+        features=16,
+        fine=0,
+        reach=6,
+        radius=2,
+        iterations=2,
+        half_steps=True,
+    ),
+    "paper": RaftConfig(
+        contrast=(5.0,),
+        stride=8,
+        narrow=64,
+        features=256,
+        hidden=128,
+        fine=0,
+        blocks=2,
+        norm=True,
+        cost_layers=(256, 192),
+        flow_layers=(128, 64),
+        separable=True,
+        reach=0,
+        levels=4,
+        radius=4,
+        first_flow=False,
+        iterations=16,
+    ),
+}
+
+
+class Encoder(nn.Sequential):
+    """Residual blocks from ``(B, C, H, W)`` to ``(B, outputs, H / stride, W / stride)``.
+
+    Parameters
+    ----------
+    inputs, outputs : int
+        Channels of the image and of the features.
+    narrow : int
+        Channels of the first layer. Later resolutions have 1.5 and 2 times as many.
+    stride : {2, 4, 8}
+        Pixels per side of a cell.
+    blocks : int
+        Residual blocks per resolution.
+    norm : bool
+        Normalise each channel of each image after every convolution.
+    shallow : bool, optional
+        Keep only the blocks of the first resolution; for a stride of 2.
+    """
+
+    def __init__(
+        self,
+        inputs: int,
+        outputs: int,
+        narrow: int,
+        stride: int,
+        blocks: int,
+        norm: bool,
+        shallow: bool = False,
+    ):
+        depth = 3 if stride == 8 else 2
+        widths = [narrow, narrow * 3 // 2, narrow * 2][: 1 if shallow else depth]
+        layers: list[nn.Module] = [
+            nn.Conv2d(inputs, narrow, 7, 2, 3),
+            _normalisation(narrow, norm),
+            nn.ReLU(inplace=True),
+        ]
+        previous = narrow
+        for index, width in enumerate(widths):
+            # The first convolution has halved the resolution already.
+            halves = index > 0 and stride > 2
+            layers.append(_Residual(previous, width, 2 if halves else 1, norm))
+            layers += [_Residual(width, width, 1, norm) for _ in range(blocks - 1)]
+            previous = width
+        super().__init__(*layers, nn.Conv2d(previous, outputs, 1))
+
+
+def _normalisation(channels: int, norm: bool) -> nn.Module:
+    """Instance normalisation; unlike ``InstanceNorm2d``, it keeps channels last in memory."""
+    return nn.GroupNorm(channels, channels, affine=False) if norm else nn.Identity()
+
+
+class _Residual(nn.Module):
+    """Two convolutions with a shortcut; `norm` normalises each channel of each image."""
+
+    def __init__(self, inputs: int, outputs: int, stride: int, norm: bool):
+        super().__init__()
+        self.body = nn.Sequential(
+            nn.Conv2d(inputs, outputs, 3, stride, 1),
+            _normalisation(outputs, norm),
+            nn.ReLU(inplace=True),
+            nn.Conv2d(outputs, outputs, 3, 1, 1),
+            _normalisation(outputs, norm),
+            nn.ReLU(inplace=True),
+        )
+        same = inputs == outputs and stride == 1
+        self.skip = nn.Identity() if same else nn.Conv2d(inputs, outputs, 1, stride)
+
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        """Features ``(B, outputs, H / stride, W / stride)``."""
+        return torch.relu(self.skip(x) + self.body(x))
+
+
+class CostVolume:
+    """Similarity of each cell of the reference with cells of the secondary.
+
+    With ``reach`` above zero, each cell has two planes with the similarities of displacements of
+    up to `reach` cells. Similarity is the cosine of the mean-free features times the sharpness:
+    like the correlation of image chips, but with learned features. The first plane is its mean
+    over 5 x 5 cells, similar to a chip, and the second the similarity of the cell alone.
+
+    With ``reach = 0``, each cell has planes of the dot products with all cells, and their means
+    over 2 x 2, 4 x 4, ... cells, as in the original RAFT.
+
+    Parameters
+    ----------
+    first, second : torch.Tensor, shape (B, C, h, w)
+        Matching features of the reference and the secondary.
+    reach : int
+        Extent of a plane around zero displacement, in cells; 0 for all pairs of cells.
+    radius : int
+        Cells looked up around a flow.
+    levels : int
+        Pyramid levels with all pairs of cells.
+    sharpness : torch.Tensor or None
+        Logarithm of the factor of the similarities; not used with all pairs.
+    """
+
+    #: Steps of displacement, and features, per side of a cell.
+    steps = 1
+
+    def __init__(
+        self,
+        first: torch.Tensor,
+        second: torch.Tensor,
+        reach: int,
+        radius: int,
+        levels: int,
+        sharpness: torch.Tensor | None,
+    ):
+        self.radius = radius
+        self.reach = reach
+        batch, _, rows, columns = first.shape
+        self.shape = (batch, rows // self.steps, columns // self.steps)
+        if reach:
+            assert sharpness is not None, "costs near zero displacement need a sharpness"
+            self.planes = [_compare_nearby(first, second, reach, sharpness, self.steps)]
+        else:
+            self.planes = _compare_all_pairs(first, second, levels)
+
+    def _origin(self) -> torch.Tensor:
+        """Position of zero displacement on the plane of each cell, ``(B, 2, h, w)``."""
+        batch, rows, columns = self.shape
+        device = self.planes[0].device
+        if self.reach:
+            return torch.full((batch, 2, rows, columns), float(self.reach), device=device)
+        return pixel_grid(rows, columns, device).expand(batch, -1, -1, -1)
+
+    def no_flow(self) -> torch.Tensor:
+        """Zero displacement, ``(B, 2, h, w)``."""
+        return torch.zeros_like(self._origin())
+
+    def expected_flow(self) -> torch.Tensor:
+        """Mean displacement under the softmax over each plane, ``(B, 2, h, w)`` in cells."""
+        plane = self.planes[0][:, 0]
+        chance = plane.flatten(1).softmax(1).view_as(plane)
+        columns = torch.arange(plane.shape[2], device=plane.device, dtype=plane.dtype)
+        rows = torch.arange(plane.shape[1], device=plane.device, dtype=plane.dtype)
+        mean_column = (chance.sum(1) * columns).sum(1)
+        mean_row = (chance.sum(2) * rows).sum(1)
+        mean = torch.stack([mean_column, mean_row], dim=1)
+        batch, h, w = self.shape
+        return mean.view(batch, h, w, 2).permute(0, 3, 1, 2) - self._origin()
+
+    def lookup(self, flow: torch.Tensor) -> torch.Tensor:
+        """Read the costs in a window around a flow.
+
+        Parameters
+        ----------
+        flow : torch.Tensor, shape (B, 2, h, w)
+            Displacement in cells.
+
+        Returns
+        -------
+        torch.Tensor, shape (B, planes (2 radius + 1)^2, h, w)
+            Costs; zero outside a plane.
+        """
+        batch, rows, columns = self.shape
+        center = (flow.float() + self._origin()).permute(0, 2, 3, 1).reshape(-1, 2, 1, 1)
+        side = 2 * self.radius + 1
+        window = pixel_grid(side, side, flow.device) - self.radius
+        costs = []
+        for level, plane in enumerate(self.planes):
+            # Average pooling moves the centres of cells: position p of the finest plane is
+            # (p + 0.5) / 2^level - 0.5 of a coarser one.
+            coarse_center = center / 2**level + (0.5 / 2**level - 0.5)
+            window_costs = sample(plane, coarse_center, "zeros", offset=window)
+            costs.append(window_costs.view(batch, rows, columns, -1))
+        joined = torch.cat(costs, dim=-1) if len(costs) > 1 else costs[0]
+        return joined.permute(0, 3, 1, 2)
+
+
+class HalfStepCosts(CostVolume):
+    """Costs near zero displacement, from features with twice the resolution of the cells.
+
+    `reach` and `radius` count steps of half a cell; flows are in cells.
+    """
+
+    steps = 2
+
+    def expected_flow(self) -> torch.Tensor:
+        """Mean displacement under the softmax over each plane, ``(B, 2, h, w)`` in cells."""
+        return super().expected_flow() / self.steps
+
+    def lookup(self, flow: torch.Tensor) -> torch.Tensor:
+        """Read the costs in a window around a flow.
+
+        Parameters
+        ----------
+        flow : torch.Tensor, shape (B, 2, h, w)
+            Displacement in cells.
+
+        Returns
+        -------
+        torch.Tensor, shape (B, 2 (2 radius + 1)^2, h, w)
+            Costs; zero outside a plane.
+        """
+        return HALF_STEP_SCALE * super().lookup(self.steps * flow)
+
+
+def _compare_nearby(
+    first: torch.Tensor, second: torch.Tensor, reach: int, sharpness: torch.Tensor, steps: int
+) -> torch.Tensor:
+    """Planes of nearby displacements, ``(B h w, 2, 2 reach + 1, 2 reach + 1)``."""
+    side = 2 * reach + 1
+    cosines = _cosines(_unit_features(first), _unit_features(second), reach)
+    # Displacements are the channels, and last in memory, which makes the means fast.
+    if steps > 1:
+        cosines = F.avg_pool2d(cosines.movedim(-1, 1), steps).movedim(1, -1)
+    plane = sharpness.exp() * cosines
+    chips = box_mean(plane.movedim(-1, 1), HALF_STEP_CHIP if steps > 1 else CHIP).movedim(1, -1)
+    return torch.stack([chips, plane], dim=3).view(-1, 2, side, side)
+
+
+def _cosines(first: torch.Tensor, second: torch.Tensor, reach: int) -> torch.Tensor:
+    """Products of unit features at nearby displacements, ``(B, h, w, (2 reach + 1)^2)``.
+
+    Each run of `RUN` cells of a row is multiplied with all cells that any of them can reach. A
+    third of the products is not needed, but one matrix product is three times faster than a sum for
+    every displacement.
+    """
+    rows, columns = first.shape[-2:]
+    side = 2 * reach + 1
+    beyond = -columns % RUN
+    runs = F.pad(first, (0, beyond)).movedim(1, -1).unflatten(2, (-1, RUN)).contiguous()
+    padded = F.pad(second, (reach, reach + beyond, reach, reach)).movedim(1, -1)
+    windows = padded.unfold(2, RUN + 2 * reach, RUN).contiguous()
+    bands = []
+    for row in range(side):
+        product = torch.matmul(runs, windows[:, row : row + rows])
+        # Cell t of a run is compared with cells t to t + 2 reach of the window: a diagonal band.
+        *strides, along_run, along_window = product.stride()
+        band = (*strides, along_run + along_window, along_window)
+        # A copy, so that the products outside the band do not stay in memory.
+        bands.append(product.as_strided((*product.shape[:-1], side), band).contiguous())
+    return torch.stack(bands, dim=-2).flatten(2, 3)[:, :, :columns].flatten(-2)
+
+
+def _unit_features(features: torch.Tensor) -> torch.Tensor:
+    """Features minus their mean over the image, scaled to unit length in each cell."""
+    mean = features.float().mean((2, 3), keepdim=True)
+    return F.normalize(features.float() - mean, dim=1)
+
+
+def _compare_all_pairs(
+    first: torch.Tensor, second: torch.Tensor, levels: int
+) -> list[torch.Tensor]:
+    """Planes of all cells from fine to coarse, each ``(B h w, 1, h / 2^level, w / 2^level)``."""
+    _, features, rows, columns = first.shape
+    products = torch.einsum("bchw,bcij->bhwij", first, second).reshape(-1, 1, rows, columns)
+    planes = [products.float() / features**0.5]
+    for _ in range(levels - 1):
+        planes.append(F.avg_pool2d(planes[-1], 2))
+    return planes
+
+
+class Update(nn.Module):
+    """A convolutional GRU that updates a flow from costs and Gauss-Newton steps.
+
+    Parameters
+    ----------
+    config : RaftConfig
+        Sizes of the network.
+    """
+
+    def __init__(self, config: RaftConfig):
+        super().__init__()
+        hidden = config.hidden
+        self.offers = config.steps  # Gauss-Newton steps to choose from
+        narrow, wide = config.cost_layers
+        self.costs = nn.Sequential(
+            nn.Conv2d(config.costs, narrow, 1),
+            nn.ReLU(inplace=True),
+            nn.Conv2d(narrow, wide, 3, padding=1),
+            nn.ReLU(inplace=True),
+        )
+        self.flow = _flow_layers(config)
+        self.motion = nn.Sequential(
+            nn.Conv2d(wide + config.flow_layers[-1], hidden - FLOW_CHANNELS, 3, padding=1),
+            nn.ReLU(inplace=True),
+        )
+        if config.separable:
+            shapes = [((1, 5), (0, 2)), ((5, 1), (2, 0))]
+        else:
+            shapes = [((3, 3), (1, 1))]
+        # The context is the same in every refinement, so its part of each gate is computed once.
+        self.given = nn.ModuleList(nn.Conv2d(hidden, 3 * hidden, k, padding=p) for k, p in shapes)
+        self.gates = nn.ModuleList(
+            nn.Conv2d(2 * hidden, 2 * hidden, k, padding=p, bias=False) for k, p in shapes
+        )
+        self.candidate = nn.ModuleList(
+            nn.Conv2d(2 * hidden, hidden, k, padding=p, bias=False) for k, p in shapes
+        )
+        trust = self.offers + 1 if self.offers else 0
+        first = nn.Conv2d(hidden, 2 * hidden, 3, padding=1)
+        last = nn.Conv2d(2 * hidden, FLOW_CHANNELS + trust, 3, padding=1)
+        self.head = nn.Sequential(first, nn.ReLU(inplace=True), last)
+        # The untrained network relies only on the costs and the steps.
+        for parameter in last.parameters():
+            nn.init.zeros_(parameter)
+
+    def prepare(self, context: torch.Tensor) -> list[torch.Tensor]:
+        """Compute the context's part of the gates.
+
+        Parameters
+        ----------
+        context : torch.Tensor, shape (B, hidden, h, w)
+            Features of the context.
+
+        Returns
+        -------
+        list of torch.Tensor
+            One ``(B, 3 hidden, h, w)`` for each kernel.
+        """
+        return [given(context) for given in self.given]
+
+    def forward(
+        self,
+        state: torch.Tensor,
+        context: list[torch.Tensor],
+        costs: torch.Tensor,
+        steps: torch.Tensor,
+        flow: torch.Tensor,
+    ) -> tuple[torch.Tensor, torch.Tensor]:
+        """Refine a flow once.
+
+        Parameters
+        ----------
+        state : torch.Tensor, shape (B, hidden, h, w)
+            Recurrent state.
+        context : list of torch.Tensor
+            The context's part of the gates, from `prepare`.
+        costs : torch.Tensor, shape (B, planes (2 radius + 1)^2, h, w)
+            Costs around the flow.
+        steps : torch.Tensor, shape (B, 4 windows, h, w)
+            Gauss-Newton steps and their certainty; no channel where the network has none.
+        flow : torch.Tensor, shape (B, 2, h, w)
+            Displacement in cells.
+
+        Returns
+        -------
+        state : torch.Tensor, shape (B, hidden, h, w)
+        flow : torch.Tensor, shape (B, 2, h, w)
+        """
+        # bfloat16 resolves a flow of a few cells only to a few hundredths of a cell.
+        with torch.autocast(flow.device.type, enabled=False):
+            flow_features = self.flow(torch.cat([flow, steps], dim=1))
+        motion = self.motion(torch.cat([self.costs(costs), flow_features], dim=1))
+        state = self._recur(state, context, torch.cat([motion, flow], dim=1))
+        output = self.head(state).float()
+        flow = flow + output[:, :FLOW_CHANNELS]
+        if self.offers:
+            # Weights of the windows' steps; the last one is the weight of no step.
+            trust = output[:, FLOW_CHANNELS:].softmax(dim=1)
+            offers = steps[:, : 2 * self.offers].unflatten(1, (self.offers, 2))
+            flow = flow + (trust[:, :-1, None] * offers).sum(1)
+        return state, flow
+
+    def _recur(
+        self, state: torch.Tensor, context: list[torch.Tensor], inputs: torch.Tensor
+    ) -> torch.Tensor:
+        """Next state of the GRU, ``(B, hidden, h, w)``."""
+        hidden = state.shape[1]
+        for given, gates, candidate in zip(context, self.gates, self.candidate, strict=True):
+            gates_given, candidate_given = given.split([2 * hidden, hidden], dim=1)
+            opened = torch.sigmoid(gates_given + gates(torch.cat([state, inputs], dim=1)))
+            update, reset = opened.chunk(2, dim=1)
+            proposal = torch.tanh(
+                candidate_given + candidate(torch.cat([reset * state, inputs], dim=1))
+            )
+            state = (1 - update) * state + update * proposal
+        return state
+
+
+def _flow_layers(config: RaftConfig) -> nn.Sequential:
+    """Layers that process the flow and the Gauss-Newton steps."""
+    # One layer has a kernel of 5 x 5 cells; two have 7 x 7 and then 3 x 3, as in the original.
+    first, *others = config.flow_layers
+    side = 7 if others else 5
+    inputs = FLOW_CHANNELS + 4 * config.steps
+    layers: list[nn.Module] = [
+        nn.Conv2d(inputs, first, side, padding=side // 2),
+        nn.ReLU(inplace=True),
+    ]
+    for width in others:
+        layers += [nn.Conv2d(first, width, 3, padding=1), nn.ReLU(inplace=True)]
+    return nn.Sequential(*layers)
+
+
+class Upsampling(nn.Module):
+    """Value of each pixel as a learned convex combination of its 3 x 3 nearest cells.
+
+    The combination is bilinear before training.
+
+    Parameters
+    ----------
+    config : RaftConfig
+        Sizes of the network.
+    """
+
+    def __init__(self, config: RaftConfig):
+        super().__init__()
+        self.stride = config.stride
+        first = nn.Conv2d(config.hidden, 2 * config.hidden, 3, padding=1)
+        last = nn.Conv2d(2 * config.hidden, 9 * config.stride**2, 1)
+        self.weights = nn.Sequential(first, nn.ReLU(inplace=True), last)
+        # Position of each pixel of a cell relative to the cell's centre, in cells.
+        position = (torch.arange(config.stride) + 0.5) / config.stride - 0.5
+        distance = (position[None] - torch.tensor([-1.0, 0.0, 1.0])[:, None]).abs()  # (3, stride)
+        linear = (1 - distance).clamp(min=MIN_BILINEAR)
+        bilinear = torch.einsum("ir,jc->ijrc", linear, linear)
+        with torch.no_grad():
+            last.get_parameter("bias").copy_(bilinear.log().flatten() / MASK_SCALE)
+
+    def forward(self, coarse: torch.Tensor, state: torch.Tensor) -> torch.Tensor:
+        """Interpolate values from cells to pixels.
+
+        Parameters
+        ----------
+        coarse : torch.Tensor, shape (B, C, h, w)
+            Values of the cells.
+        state : torch.Tensor, shape (B, hidden, h, w)
+            Recurrent state.
+
+        Returns
+        -------
+        torch.Tensor, shape (B, C, H, W)
+            Values of the pixels.
+        """
+        batch, _, rows, columns = coarse.shape
+        logits = (MASK_SCALE * self.weights(state)).float()
+        weights = logits.view(batch, 9, self.stride**2, rows, columns).softmax(dim=1)
+        padded = F.pad(coarse, (1, 1, 1, 1), mode="replicate")
+        neighbours = [
+            padded[:, :, None, j : j + rows, i : i + columns] for j in range(3) for i in range(3)
+        ]
+        fine = torch.zeros((), device=coarse.device)
+        for weight, cell in zip(weights.unbind(1), neighbours, strict=True):
+            fine = fine + weight[:, None] * cell  # (B, C, stride^2, h, w)
+        return F.pixel_shuffle(fine.flatten(1, 2), self.stride)
 
 
 class Raft(nn.Module):

@@ -5,17 +5,8 @@ import warnings
 
 import torch
 
-from gdiv.errors import FixableError
+from gdiv.base.errors import FixableError
 from gdiv.flow.raft.network import Raft
-
-__all__ = [
-    "DEVICE_VARIABLE",
-    "DeviceError",
-    "choose_device",
-    "device_name",
-    "supports_bfloat16",
-    "synchronise",
-]
 
 #: Environment variable that overrides the choice of the device.
 DEVICE_VARIABLE = "GDIV_DEVICE"

@@ -4,8 +4,20 @@ Samples are drawn by their numbers with ``draw(numbers)``, which returns images 
 (the bands of the reference and then of the secondary, NaN no data) and flows ``(B, 2, H, W)``, NaN
 where unknown. `gdiv.flow.training.samples` cuts them from scenes, `gdiv.flow.training.renderer`
 draws them.
+
+Losses of predicted flows.
+
+Shapes: B batch, H x W pixels.
+
+Check samples before training, which may take hours.
+
+Muon for convolutions: momentum that is orthogonalised before each update (Jordan et al. 2024).
+
+``torch.optim.Muon`` takes only matrices, needs a second optimiser for the other weights, and always
+computes in bfloat16, which is slow on most CPUs.
 """
 
+import hashlib
 import json
 import math
 import sys
@@ -13,7 +25,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 import numpy as np
 import torch
@@ -31,13 +43,9 @@ from gdiv.flow.raft.checkpoints import (
     save_state,
 )
 from gdiv.flow.raft.network import Raft, RaftConfig
-from gdiv.flow.training.checks import as_samples, hash_batch, valid_pixels
 from gdiv.flow.training.device import supports_bfloat16
-from gdiv.flow.training.losses import sequence_loss
-from gdiv.flow.training.muon import Muon
 from gdiv.flow.training.scores import Network, Sample, score_network
-
-__all__ = ["Draw", "TrainConfig", "Training", "learning_rate", "train_network"]
+from gdiv.images.tensors import stays_inside
 
 #: Offset between the first samples of consecutive seeds; larger than any run.
 SEED_STRIDE = 10**9
@@ -45,9 +53,24 @@ SEED_STRIDE = 10**9
 WARM_UP = 20
 #: Maximum time between checkpoints, which is the work that an interruption loses, seconds.
 CHECKPOINT_SECONDS = 120.0
-
 #: Images and flows of samples by their numbers; a pure function.
 Draw: TypeAlias = Callable[[Sequence[int]], tuple[torch.Tensor, torch.Tensor]]
+#: Weight of the negative log-likelihood of the errors.
+ERROR_WEIGHT = 0.2
+#: Range of the logarithm of their scale in pixels.
+LOG_SCALES = (-4.5, 2.5)
+#: Hexadecimal digits of the hash of a batch.
+HASH_DIGITS = 16
+MOMENTUM = 0.9
+#: Root mean square of an update, in learning rates; twice that of AdamW (Liu et al. 2025,
+#: arXiv:2502.16982). Chosen on the twin of Argentière.
+UPDATE_SIZE = 0.4
+#: Coefficients and number of the Newton-Schulz iterations of Jordan et al. (2024).
+COEFFICIENTS = (3.4445, -4.775, 2.0315)
+ITERATIONS = 5
+#: Layers with at most this many outputs or inputs touch flows or images, and are left to AdamW.
+FEW_OUTPUTS = 8
+FEW_INPUTS = 2
 
 
 @dataclass(frozen=True)
@@ -68,7 +91,7 @@ class TrainConfig:
         Maximum norm of the gradient; larger gradients are clipped.
     gamma : float
         Weight of a refinement relative to the next, for
-        `gdiv.flow.training.losses.sequence_loss`.
+        `gdiv.flow.training.loop.sequence_loss`.
     seed : int
         Seed of the samples; different seeds give different samples.
     validate_every : int
@@ -80,7 +103,7 @@ class TrainConfig:
         Round the moments of AdamW to bfloat16 at every validation, so that its checkpoint takes
         8 instead of 12 bytes per weight.
     muon : bool
-        Update the hidden convolutions with `gdiv.flow.training.muon.Muon` instead of AdamW.
+        Update the hidden convolutions with `gdiv.flow.training.loop.Muon` instead of AdamW.
     """
 
     steps: int = 200
@@ -392,3 +415,210 @@ def _run_identity(network: Network, draw: Draw, config: TrainConfig) -> str:
 def _settings(config: TrainConfig | RaftConfig | SolverConfig, newer: str) -> dict[str, object]:
     """Settings without a newer one that is off, so that checkpoints of earlier versions resume."""
     return {name: value for name, value in asdict(config).items() if name != newer or value}
+
+
+def sequence_loss(
+    flows: list[torch.Tensor],
+    truth: torch.Tensor,
+    valid: torch.Tensor,
+    gamma: float = 0.8,
+    count: torch.Tensor | None = None,
+) -> torch.Tensor:
+    """L1 distance of every refinement from the truth, with larger weights for later ones.
+
+    This is equation 7 of Teed and Deng (2020), doi:10.1007/978-3-030-58536-5_24. If the last
+    refinement includes the scale of its errors, distances are divided by the square root of the
+    scale, so that unmatchable surfaces do not dominate. The negative log-likelihood of the errors
+    under a Laplace distribution is added (beta-NLL of Seitzer et al. 2022, arXiv:2203.09168, with
+    beta = 0.5).
+
+    Parameters
+    ----------
+    flows : list of torch.Tensor, shape (B, 2, H, W)
+        The refinements in pixels, the best one last. The last one may have two more channels, the
+        logarithm of the scale of each component's error.
+    truth : torch.Tensor, shape (B, 2, H, W)
+        True flow in pixels. Values where `valid` is False are ignored, and may be NaN.
+    valid : torch.Tensor, shape (B, H, W)
+        Boolean, True for pixels to include.
+    gamma : float, optional
+        Weight of a refinement relative to the next. A smaller value stresses the last ones.
+    count : torch.Tensor, optional
+        Number of pixels by which the sum is divided; by default the number of valid pixels.
+
+    Returns
+    -------
+    torch.Tensor
+        Weighted sum of the mean distances, in pixels, and of the negative log-likelihood.
+    """
+    mask = valid[:, None]
+    target = torch.where(mask, truth, 0)
+    count = (mask.sum() if count is None else count).clamp(min=1)
+    scales = flows[-1][:, 2:].clamp(*LOG_SCALES)
+    certainty: torch.Tensor | float = 1.0
+    loss = torch.zeros((), device=truth.device)
+    if scales.shape[1]:
+        certainty = torch.exp(-scales.detach() / 2)
+        distance = (flows[-1][:, :2].detach() - target).abs()
+        loss = ERROR_WEIGHT * (mask * (distance * torch.exp(-scales) + scales)).sum() / count
+    for index, flow in enumerate(flows):
+        weight = gamma ** (len(flows) - 1 - index)
+        distance = (flow[:, :2] - target).abs()
+        loss = loss + weight * (mask * certainty * distance).sum() / count
+    return loss
+
+
+def as_samples(samples: Sequence[Sample], bands: int) -> list[Sample]:
+    """Convert validation samples to float32 arrays.
+
+    Parameters
+    ----------
+    samples : sequence of (pair, flow)
+        Images and displacements, as arrays or tensors.
+    bands : int
+        Bands of both images together.
+
+    Returns
+    -------
+    list of (pair, flow)
+        Arrays ``(bands, H, W)`` and ``(2, H, W)``.
+
+    Raises
+    ------
+    ValueError
+        If a sample has another form, or samples differ in size.
+    """
+    arrays = [
+        (np.asarray(pair, np.float32), np.asarray(flow, np.float32)) for pair, flow in samples
+    ]
+    for pair, flow in arrays:
+        size = arrays[0][0].shape[1:]
+        if pair.shape != (bands, *size) or flow.shape != (2, *size):
+            raise ValueError(
+                f"validation must have images ({bands}, H, W) and displacements (2, H, W) of one "
+                f"size, got {pair.shape} and {flow.shape}"
+            )
+    return arrays
+
+
+def valid_pixels(pair: torch.Tensor, flow: torch.Tensor) -> torch.Tensor:
+    """Mark the pixels that a network can learn from.
+
+    Parameters
+    ----------
+    pair : torch.Tensor, shape (B, C, H, W)
+        Bands of both images; NaN is no data.
+    flow : torch.Tensor, shape (B, 2, H, W)
+        Displacement in pixels; NaN where unknown.
+
+    Returns
+    -------
+    torch.Tensor of bool, shape (B, H, W)
+        True where both images have data and the displacement stays inside the frame.
+    """
+    return stays_inside(flow) & pair.isfinite().all(1)
+
+
+def hash_batch(batch: Sequence[torch.Tensor], count: int, bands: int) -> str:
+    """Check a batch and hash it, so that a changed source of samples is noticed.
+
+    Parameters
+    ----------
+    batch : (pairs, flows)
+        Images ``(count, bands, H, W)`` and displacements ``(count, 2, H, W)``.
+    count : int
+        Number of samples.
+    bands : int
+        Bands of both images together.
+
+    Returns
+    -------
+    str
+        Sixteen hexadecimal digits.
+
+    Raises
+    ------
+    ValueError
+        If the batch has another form, or no valid pixel.
+    """
+    shapes = [tuple(part.shape) for part in batch]
+    size = shapes[0][2:]
+    alike = shapes == [(count, bands, *size), (count, 2, *size)]
+    if not alike or any(part.dtype != torch.float32 for part in batch):
+        raise ValueError(
+            f"draw must return float32 tensors, images (B, {bands}, H, W) and displacements "
+            f"(B, 2, H, W) for B numbers, got {shapes} of "
+            f"{', '.join(str(part.dtype) for part in batch)}"
+        )
+    if not valid_pixels(*batch).any():
+        raise ValueError(
+            "no pixel of the first batch has data in both images and a displacement, in pixels, "
+            "that stays inside the frame"
+        )
+    content = b"".join(part.cpu().numpy().tobytes() for part in batch)
+    return hashlib.sha256(content).hexdigest()[:HASH_DIGITS]
+
+
+class Muon(torch.optim.AdamW):
+    """Muon for the hidden convolutions of a network, and AdamW for its other weights.
+
+    Parameters
+    ----------
+    params : iterable of torch.Tensor
+        All weights of the network.
+    lr : float
+        Learning rate of AdamW.
+    weight_decay : float
+        Decoupled weight decay.
+    """
+
+    def __init__(self, params: Iterable[torch.Tensor], lr: float, weight_decay: float):
+        super().__init__(params, lr=lr, weight_decay=weight_decay, foreach=True)
+
+    @torch.no_grad()
+    def step(self, closure: Any = None) -> Any:
+        """Update all weights that have a gradient.
+
+        Parameters
+        ----------
+        closure : None
+            Not supported.
+
+        Returns
+        -------
+        None
+            As AdamW without a closure.
+        """
+        for group in self.param_groups:
+            for weight in filter(_is_hidden, group["params"]):
+                state = self.state[weight]
+                if not state:  # AdamW expects a step in each state that it loads
+                    state.update(step=torch.zeros(()), exp_avg=torch.zeros_like(weight))
+                state["exp_avg"].lerp_(weight.grad, 1 - MOMENTUM)
+                nesterov = weight.grad.lerp(state["exp_avg"], MOMENTUM)
+                update = _orthogonalise(nesterov.flatten(1)).reshape(weight.shape)
+                weight.mul_(1 - group["lr"] * group["weight_decay"])
+                weight.add_(update, alpha=-group["lr"] * UPDATE_SIZE)
+                weight.grad = None  # so that AdamW skips it
+        return super().step()
+
+
+def _is_hidden(weight: torch.Tensor) -> bool:
+    """Check whether a weight belongs to a hidden convolution and has a gradient."""
+    if weight.ndim != 4 or weight.grad is None:
+        return False
+    return weight.shape[0] > FEW_OUTPUTS and weight.shape[1] > FEW_INPUTS
+
+
+def _orthogonalise(matrix: torch.Tensor) -> torch.Tensor:
+    """Make the singular values of a matrix about equal, with elements of about unit size."""
+    rows, columns = matrix.shape
+    if rows > columns:
+        return _orthogonalise(matrix.T).T
+    linear, cubic, quintic = COEFFICIENTS
+    matrix = matrix / matrix.norm().clamp(min=1e-12)
+    for _ in range(ITERATIONS):
+        gram = matrix @ matrix.T
+        polynomial = torch.addmm(gram, gram, gram, beta=cubic, alpha=quintic)
+        matrix = torch.addmm(matrix, polynomial, matrix, beta=linear)
+    return matrix * float(columns**0.5)

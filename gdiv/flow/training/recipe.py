@@ -5,8 +5,6 @@ import torch
 from gdiv.flow.raft.network import PRESETS, Raft
 from gdiv.flow.training.loop import TrainConfig
 
-__all__ = ["new_network", "training_config"]
-
 #: Largest learning rate of each preset, chosen on synthetic twins.
 RATES = {"small": 3e-3, "gdiv": 3e-3, "paper": 1e-3}
 #: Points of a learning curve.
@@ -19,7 +17,7 @@ def new_network(preset: str, seed: int = 0) -> Raft:
     Parameters
     ----------
     preset : {"small", "gdiv", "paper"}
-        Sizes of the network, from `gdiv.flow.raft.config.PRESETS`.
+        Sizes of the network, from `gdiv.flow.raft.network.PRESETS`.
     seed : int, optional
         Seed of the weights; other random numbers are not affected.
 

@@ -10,16 +10,6 @@ from gdiv.flow.learned.network import LearnedSolver
 from gdiv.flow.raft.network import Raft
 from gdiv.images.arrays import Flow, Image
 
-__all__ = [
-    "Network",
-    "Sample",
-    "predict_samples",
-    "rms_differences",
-    "score_flows",
-    "score_network",
-    "score_zero_motion",
-]
-
 #: Number of samples predicted at once, which takes two thirds of the time of one by one.
 BATCH = 6
 #: What can be trained and scored.

@@ -13,8 +13,6 @@ import numpy as np
 
 from gdiv.images.arrays import Mask
 
-__all__ = ["SETS", "SPLITS", "Tile", "largest_tile_size", "list_tiles"]
-
 SETS = ("train", "validation", "test")
 SPLITS = ("random", "space", "date")
 #: Fraction held out for test, and fraction of the remainder held out for validation. A random split
@@ -36,7 +34,6 @@ MIN_REMAINING_FRACTION = 0.5
 HELD_OUT_SCENES = 4
 #: Random divisions of the scenes that are compared.
 DIVISIONS = 300
-
 #: Upper left corner of a tile, (row, column).
 Window: TypeAlias = tuple[int, int]
 

@@ -18,8 +18,6 @@ from gdiv.flow.training.scores import (
 )
 from gdiv.images.arrays import Flow
 
-__all__ = ["HeldOutScores", "Variant", "score_variants", "train_variants"]
-
 #: Peak learning rate of fine-tuning.
 FINE_TUNING_RATE = 1e-4
 #: Approximate number of scored tiles: during training, and at its end.

@@ -5,8 +5,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gdiv.flow.horn_schunck.blocks import solve_in_blocks
-from gdiv.flow.horn_schunck.solver import PAPER, QUADRATIC, Settings, solve_horn_schunck
+from gdiv.flow.horn_schunck.settings import PAPER, QUADRATIC, Settings
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck, solve_in_blocks
 from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 
 

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.flow.horn_schunck import features, levels
+from gdiv.flow.horn_schunck import pyramid
 from gdiv.images.textures import fractal_texture
 
 
@@ -12,22 +12,22 @@ def level():
     """An image with a gap."""
     image = 500 * fractal_texture(128, 1.3, 3)[:80, :112] + 3000
     image[20:30, 40:60] = np.nan
-    return levels.finest_level(image, 16)
+    return pyramid.finest_level(image, 16)
 
 
 def test_grain_is_the_mean_difference_of_neighbours(level):
     image = np.where(level.valid > 0, level.image, np.nan)
     expected = np.nanmean(np.abs(np.diff(image, axis=1)))
-    assert features.measure_grain(level.image, level.valid) == pytest.approx(expected, rel=1e-5)
+    assert pyramid.measure_grain(level.image, level.valid) == pytest.approx(expected, rel=1e-5)
 
 
 @pytest.mark.parametrize("sigma", [2.0, 4.0])
 def test_local_contrast_is_limited(level, sigma):
-    contrast = features.level_contrast(level, sigma, 5.0)
-    assert np.abs(contrast.image).max() <= features.CONTRAST_LIMIT
+    contrast = pyramid.level_contrast(level, sigma, 5.0)
+    assert np.abs(contrast.image).max() <= pyramid.CONTRAST_LIMIT
     assert contrast.image[contrast.valid > 0].std() == pytest.approx(1, abs=0.2)
 
 
 def test_standardised_levels_have_unit_spread(level):
-    standardised = features.standardise(level)
+    standardised = pyramid.standardise(level)
     assert standardised.image[level.valid > 0].std() == pytest.approx(1, abs=1e-3)

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 from texture_pairs import shift_texture
 
-from gdiv.flow.horn_schunck.finest import FinestLevel
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
+from gdiv.flow.horn_schunck.start import FinestLevel
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.flow.horn_schunck import levels
+from gdiv.flow.horn_schunck import pyramid
 from gdiv.images.textures import fractal_texture
 
 
@@ -15,7 +15,7 @@ def image():
 
 
 def test_the_finest_level_is_centred_and_padded(image):
-    level = levels.finest_level(image, 16)
+    level = pyramid.finest_level(image, 16)
     assert level.shape == (80, 96)
     assert not level.full
     assert level.image[level.valid > 0].mean() == pytest.approx(0, abs=1e-4)
@@ -24,7 +24,7 @@ def test_the_finest_level_is_centred_and_padded(image):
 
 
 def test_halving_keeps_the_gap(image):
-    level = levels.halve(levels.finest_level(image, 16))
+    level = pyramid.halve(pyramid.finest_level(image, 16))
     assert level.shape == (40, 48)
     assert not level.valid[5:10, 15:25].any()
     assert level.valid[:5, :45].all()
@@ -34,4 +34,4 @@ def test_masks_are_halved_by_majority():
     mask = np.zeros((4, 4), np.float32)
     mask[:2, :2] = 1
     mask[2:, 2] = 1
-    assert levels.halve_mask(mask).tolist() == [[1, 0], [0, 0]]
+    assert pyramid.halve_mask(mask).tolist() == [[1, 0], [0, 0]]

@@ -7,7 +7,7 @@ import sys
 import numpy as np
 import pytest
 
-from gdiv.flow.horn_schunck import paths
+from gdiv.flow.horn_schunck import search
 
 CODE = """
 import hashlib
@@ -45,19 +45,19 @@ def plain_totals(costs, small, large):
 
 
 def test_paths_of_bytes_equal_those_of_large_integers():
-    square = np.random.default_rng(0).integers(0, paths.MAX_COST + 1, (9, 7, 5, 5))
-    margins = ((0, 0), (0, 0), (1, 1), (0, paths.MARGIN))
-    costs = np.pad(square, margins, constant_values=paths.OUTSIDE).reshape(9, 7, -1)
-    u, v, cost = paths.cheapest_paths(costs.astype(np.uint8), 2, (0.1, 0.6))
+    square = np.random.default_rng(0).integers(0, search.MAX_COST + 1, (9, 7, 5, 5))
+    margins = ((0, 0), (0, 0), (1, 1), (0, search.MARGIN))
+    costs = np.pad(square, margins, constant_values=search.OUTSIDE).reshape(9, 7, -1)
+    u, v, cost = search.cheapest_paths(costs.astype(np.uint8), 2, (0.1, 0.6))
     totals = plain_totals(square, 12, 72).reshape(9, 7, -1)
-    np.testing.assert_allclose(4 * paths.UNIT * cost, totals.min(-1), rtol=1e-6)
+    np.testing.assert_allclose(4 * search.UNIT * cost, totals.min(-1), rtol=1e-6)
     row, column = np.divmod(totals.argmin(-1), 5)
     assert np.mean((np.abs(u + 2 - column) <= 0.5) & (np.abs(v + 2 - row) <= 0.5)) > 0.95
 
 
 def test_costs_that_are_real_numbers_can_still_be_chosen_from():
-    costs = np.ones((4, 6, paths.count_costs(2)), np.float32)
+    costs = np.ones((4, 6, search.count_costs(2)), np.float32)
     costs[..., 2 * 8 + 3] = 0.2  # the second row of the square, and its fourth column
     with pytest.warns(DeprecationWarning):
-        u, v = paths.choose_displacements(lambda *rows: costs[slice(*rows)], (4, 6), 2, (0.1, 0.6))
+        u, v = search.choose_displacements(lambda *rows: costs[slice(*rows)], (4, 6), 2, (0.1, 0.6))
     assert (u == 1).all() and (v == -1).all()

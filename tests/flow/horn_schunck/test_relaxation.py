@@ -3,16 +3,16 @@
 import numpy as np
 import pytest
 
-from gdiv.flow.horn_schunck import relaxation
+from gdiv.flow.horn_schunck import quadratic
 
-EDGE = relaxation.EDGE
+EDGE = quadratic.EDGE
 
 
 def pack(field):
     """Split a field into its two colours."""
     height, width = field.shape
     packed = np.zeros((2, height, (width + 1) // 2 + 2 * EDGE), np.float32)
-    relaxation.split_colours(field, packed)
+    quadratic.split_colours(field, packed)
     return packed
 
 
@@ -20,7 +20,7 @@ def pack(field):
 def test_merging_colours_restores_the_field(shape):
     field = np.random.default_rng(0).normal(size=shape).astype(np.float32)
     merged = np.empty_like(field)
-    relaxation.merge_colours(pack(field), merged)
+    quadratic.merge_colours(pack(field), merged)
     assert np.array_equal(merged, field)
 
 
@@ -32,10 +32,10 @@ def test_without_data_steps_converge_to_a_uniform_field(shape):
     v = pack(-field)
     zero = np.zeros((2, shape[0], (shape[1] + 1) // 2), np.float32)
     omegas = np.ones(2000, np.float32)
-    relaxation.relax(zero, zero, zero, u, v, shape[1], omegas)
+    quadratic.relax(zero, zero, zero, u, v, shape[1], omegas)
     merged = np.empty_like(field)
-    relaxation.merge_colours(u, merged)
+    quadratic.merge_colours(u, merged)
     assert np.ptp(merged) < 1e-3
     opposite = np.empty_like(field)
-    relaxation.merge_colours(v, opposite)
+    quadratic.merge_colours(v, opposite)
     assert opposite == pytest.approx(-merged, abs=1e-5)

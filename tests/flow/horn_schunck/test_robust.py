@@ -7,7 +7,8 @@ import pytest
 from scipy import ndimage
 from texture_pairs import move_texture
 
-from gdiv.flow.horn_schunck.solver import DEFAULT, QUADRATIC, solve_horn_schunck
+from gdiv.flow.horn_schunck.settings import DEFAULT, QUADRATIC
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 
 SIDE = 160
 ROWS = np.arange(SIDE)[:, None] + np.zeros(SIDE)

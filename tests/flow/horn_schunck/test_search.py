@@ -4,8 +4,7 @@ import numpy as np
 import pytest
 from texture_pairs import move_texture
 
-from gdiv.flow.horn_schunck.features import level_contrast
-from gdiv.flow.horn_schunck.levels import finest_level
+from gdiv.flow.horn_schunck.pyramid import finest_level, level_contrast
 from gdiv.flow.horn_schunck.search import chip_correlation, search_lattice
 
 PENALTIES = (0.1, 0.6)

@@ -7,8 +7,9 @@ import pytest
 from scipy import ndimage
 from texture_pairs import move_texture
 
-from gdiv.flow.horn_schunck.median import median_filter
-from gdiv.flow.horn_schunck.solver import PAPER, QUADRATIC, Settings, solve_horn_schunck
+from gdiv.flow.horn_schunck.settings import PAPER, QUADRATIC, Settings
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
+from gdiv.images.median import median_filter
 
 CLEAN = replace(QUADRATIC, weight=1, median=1)
 INNER = (slice(10, -10),) * 2

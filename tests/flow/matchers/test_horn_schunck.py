@@ -4,10 +4,10 @@ import numpy as np
 import pytest
 from texture_pairs import move_texture
 
-from gdiv.flow.horn_schunck.blocks import solve_in_blocks
-from gdiv.flow.horn_schunck.solver import PAPER, solve_horn_schunck
+from gdiv.flow.horn_schunck.settings import PAPER
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck, solve_in_blocks
 from gdiv.flow.matchers import horn_schunck
-from gdiv.flow.matchers.matching import match_images
+from gdiv.flow.matching import match_images
 
 
 def test_regions_match_ice_and_stable_ground_independently():

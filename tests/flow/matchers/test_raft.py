@@ -6,7 +6,7 @@ from small_networks import make_network
 from texture_pairs import shift_texture
 
 from gdiv.flow.matchers import raft
-from gdiv.flow.matchers.matching import match_images
+from gdiv.flow.matching import match_images
 
 
 @pytest.mark.parametrize("preset", ["gdiv", "refinement"])

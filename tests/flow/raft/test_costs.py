@@ -2,7 +2,7 @@
 
 import torch
 
-from gdiv.flow.raft.costs import CostVolume
+from gdiv.flow.raft.network import CostVolume
 
 
 def test_local_and_full_cost_volumes_have_the_same_maximum():

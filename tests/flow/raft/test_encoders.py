@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from gdiv.flow.raft.encoders import Encoder
+from gdiv.flow.raft.network import Encoder
 
 
 @pytest.mark.parametrize("stride", [4, 8])

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 from texture_pairs import shift_texture
 
-from gdiv.flow.horn_schunck.finest import FinestLevel
-from gdiv.flow.raft.growth import extend_fast_ice
+from gdiv.flow.horn_schunck.start import FinestLevel
+from gdiv.flow.raft.hybrid import extend_fast_ice
 
 
 def extend(images, start):

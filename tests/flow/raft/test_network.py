@@ -9,7 +9,7 @@ from small_networks import TINY, make_network, make_renderer
 
 from gdiv.flow.raft import checkpoints, network as raft
 from gdiv.flow.training import tiles
-from gdiv.flow.training.losses import sequence_loss
+from gdiv.flow.training.loop import sequence_loss
 from gdiv.flow.training.samples import Samples
 from gdiv.flow.training.scores import score_network
 

@@ -4,7 +4,7 @@ import pytest
 import torch
 from small_networks import TINY
 
-from gdiv.flow.raft.update import Update, Upsampling
+from gdiv.flow.raft.network import Update, Upsampling
 
 
 def test_an_untrained_update_predicts_no_change():

@@ -4,8 +4,7 @@ import numpy as np
 import torch
 from small_networks import TEXTURES
 
-from gdiv.flow.training.degradation import degrade
-from gdiv.flow.training.draws import RandomDraws
+from gdiv.flow.training.draws import RandomDraws, degrade
 
 SCENES = torch.from_numpy(TEXTURES[:, None, :96, :96])
 

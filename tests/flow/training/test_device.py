@@ -12,7 +12,7 @@ from torch.utils._python_dispatch import TorchDispatchMode
 
 from gdiv.flow.training import device, loop
 from gdiv.flow.training.device import DeviceError, choose_device, supports_bfloat16
-from gdiv.flow.training.muon import Muon
+from gdiv.flow.training.loop import Muon
 from gdiv.flow.training.recipe import new_network, training_config
 
 

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from gdiv.flow.training.losses import sequence_loss
+from gdiv.flow.training.loop import sequence_loss
 
 
 def test_the_loss_ignores_pixels_without_a_label():

@@ -4,7 +4,7 @@ import numpy as np
 import torch
 from small_networks import make_renderer
 
-from gdiv.flow.training.prewarped import draw_prewarped, prewarp, remaining_flow
+from gdiv.flow.training.samples import draw_prewarped, prewarp, remaining_flow
 from gdiv.images.sampling import compose_flows
 
 

@@ -6,9 +6,7 @@ import torch
 from small_networks import TEXTURES, make_renderer
 
 from gdiv.flow.raft.checkpoints import fingerprint
-from gdiv.flow.training.checks import valid_pixels
-from gdiv.flow.training.loop import Training, train_network
-from gdiv.flow.training.losses import sequence_loss
+from gdiv.flow.training.loop import Training, sequence_loss, train_network, valid_pixels
 from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.flow.training.scores import score_network, score_zero_motion
 

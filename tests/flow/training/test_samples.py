@@ -5,7 +5,7 @@ import pytest
 import torch
 from texture_pairs import shift_texture
 
-from gdiv.flow.matchers.matching import match_images
+from gdiv.flow.matching import match_images
 from gdiv.flow.training import tiles
 from gdiv.flow.training.samples import Mixture, MovingSamples, Samples, rotate
 

@@ -5,7 +5,7 @@ import torch
 from scipy import ndimage
 from small_networks import TEXTURES
 
-from gdiv.flow.training.splines import read_spline
+from gdiv.flow.training.renderer import read_spline
 
 
 def test_read_spline_agrees_with_scipy():

@@ -3,8 +3,7 @@
 import numpy as np
 import torch
 
-from gdiv.flow.training.draws import RandomDraws
-from gdiv.flow.training.tongues import HALF_WIDTHS, MAX_ROUGHNESS, draw_tongues
+from gdiv.flow.training.draws import HALF_WIDTHS, MAX_ROUGHNESS, RandomDraws, draw_tongues
 
 SIDE = 96
 REACH = 20

@@ -1,0 +1,1 @@
+"""What every room needs: conventions, errors, files, threads and the installation."""

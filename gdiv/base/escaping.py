@@ -1,0 +1,129 @@
+"""Keep users' text as text in CSV files, Markdown, figures and file names."""
+
+import hashlib
+import html
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+import pandas as pd
+
+#: Place where a spreadsheet would begin a formula: at the start of a cell, or after a semicolon,
+#: which separates cells in many languages. Apostrophes count, so that the escape can be reversed.
+FORMULA = r"^{0}(?='*[\s=+@-])|(?<=;){0}(?='*[=+@-])"
+#: Characters with a meaning within a line of Markdown, apart from those of HTML.
+MARKUP = re.compile(r"[\\`*_\[\]{}$~|#]")
+#: Line breaks and other control characters, which are not valid in SVG.
+CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
+#: Names that Windows reserves for devices.
+DEVICES = re.compile(r"con|prn|aux|nul|com\d|lpt\d")
+#: Maximum length of a name in bytes. File systems allow 255, and gdiv appends to names.
+MAX_NAME = 120
+
+
+def write_csv(table: pd.DataFrame, path: Path) -> None:
+    """Write a table, with an apostrophe before text that a spreadsheet would run as a formula.
+
+    Parameters
+    ----------
+    table : pandas.DataFrame
+        Table; its index is not written.
+    path : Path
+        File to write.
+    """
+    _replace_in_text(table, FORMULA.format(""), "'").to_csv(path, index=False)
+
+
+def read_csv(path: Path, text_columns: Sequence[str] = ()) -> pd.DataFrame:
+    """Read a table from `write_csv`. Only empty cells are missing, so that NA can be a name.
+
+    Parameters
+    ----------
+    path : Path
+        File to read.
+    text_columns : sequence of str, optional
+        Columns that are kept as text even if they contain only numbers.
+
+    Returns
+    -------
+    pandas.DataFrame
+        The table as it was before it was written.
+    """
+    types = dict.fromkeys(text_columns, str)
+    table = pd.read_csv(path, dtype=types, keep_default_na=False, na_values=[""])
+    return _replace_in_text(table, FORMULA.format("'"), "")
+
+
+def _replace_in_text(table: pd.DataFrame, pattern: str, replacement: str) -> pd.DataFrame:
+    """Replace a pattern in the text cells and the column names of a table."""
+
+    def replace(cell: object) -> object:
+        return re.sub(pattern, replacement, cell) if isinstance(cell, str) else cell
+
+    replaced = table.copy()
+    for name, column in table.select_dtypes(["object", "string", "category"]).items():
+        replaced[name] = pd.Series(map(replace, column), table.index, object)
+    return replaced.rename(columns=replace)
+
+
+def escape_markdown(text: str) -> str:
+    """Escape text for use within a line of Markdown.
+
+    Parameters
+    ----------
+    text : str
+        Any text.
+
+    Returns
+    -------
+    str
+        One line without HTML, links, emphasis or mathematics.
+
+    Examples
+    --------
+    >>> print(escape_markdown("<b>*x*"))
+    &lt;b&gt;\\*x\\*
+    """
+    return html.escape(MARKUP.sub(r"\\\g<0>", CONTROLS.sub(" ", text)), quote=False)
+
+
+def escape_figure(text: object) -> str:
+    """Escape text for Matplotlib, which reads text between dollar signs as mathematics.
+
+    Parameters
+    ----------
+    text : object
+        Any text, or a number.
+
+    Returns
+    -------
+    str
+        One line that is drawn as it is written.
+    """
+    return CONTROLS.sub(" ", str(text)).replace("$", r"\$")
+
+
+def escape_file_name(text: str) -> str:
+    """Turn text into a name that every file system accepts.
+
+    Parameters
+    ----------
+    text : str
+        Any text.
+
+    Returns
+    -------
+    str
+        Lower-case letters, digits and hyphens; empty if the text has no letter or digit. A long or
+        reserved name ends with a hash of the text.
+
+    Examples
+    --------
+    >>> escape_file_name("../Mont Miné: 2020")
+    'mont-miné-2020'
+    """
+    name = re.sub(r"\W+", "-", text.lower()).strip("-")
+    encoded = name.encode()
+    if len(encoded) <= MAX_NAME and not DEVICES.fullmatch(name):
+        return name
+    return f"{encoded[:MAX_NAME].decode(errors='ignore')}-{hashlib.sha256(encoded).hexdigest()[:8]}"

@@ -1,0 +1,422 @@
+"""Read, replace and move files safely.
+
+Text files may have any encoding, network reads may fail temporarily, and a killed process must
+never leave a partial file. Stores may also be on an object store, such as S3.
+"""
+
+import codecs
+import errno
+import hashlib
+import itertools
+import json
+import os
+import re
+import shutil
+import socket
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import datetime
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TextIO, TypeAlias, TypeVar, Union
+
+from gdiv.base.errors import StudyError
+
+if sys.platform == "win32":
+    import msvcrt
+else:
+    import fcntl
+
+if TYPE_CHECKING:
+    from upath import UPath
+
+T = TypeVar("T")
+#: Path of a file or store, local or of any file system of fsspec.
+Location: TypeAlias = Union[Path, "UPath"]
+#: Attempts to read a file, in addition to those of GDAL itself.
+ATTEMPTS = 3
+#: Seconds before the second attempt; doubled before each further one.
+PAUSE = 1.0
+#: File without which a Zarr store cannot be opened.
+ZARR_ROOT = "zarr.json"
+#: Maximum length of an error message, characters.
+MESSAGE_LENGTH = 100
+#: User, password and query string of a URL, which may be secrets.
+USER_INFO = re.compile(r"(?<=://)[^/\s'\"<>?#]*@")
+QUERY = re.compile(r"(?<![\w/])(\w[\w+.-]*://[^\s'\"<>?]*)\?[^\s'\"<>)\]]*")
+#: File that is locked while a study runs.
+LOCK = "run.lock"
+#: Offset of the byte locked on Windows, far beyond the text of the file.
+LOCKED_BYTE = 1 << 20
+#: Operating system errors that indicate that another process holds the lock.
+LOCK_ERRORS = (errno.EACCES, errno.EAGAIN, errno.EDEADLK, errno.EWOULDBLOCK)
+#: Seconds between two attempts to take a lock.
+LOCK_PAUSE = 0.2
+
+
+def read_text(path: str | Path) -> str:
+    """Read a text file, whatever its encoding.
+
+    UTF-8 is tried first. A byte order mark is dropped. A file that is not UTF-8 is read as
+    Windows-1252, the superset of Latin-1 that Western editors write.
+
+    Parameters
+    ----------
+    path : str or Path
+        File to read.
+
+    Returns
+    -------
+    str
+        Its text.
+
+    Raises
+    ------
+    OSError
+        If it cannot be read, or is not a regular file.
+    """
+    if Path(path).exists() and not Path(path).is_file():
+        raise OSError(f"{path} is not a regular file")  # reading a pipe would block forever
+    content = Path(path).read_bytes()
+    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return content.decode("utf-16")
+    try:
+        return content.decode("utf-8-sig")
+    except UnicodeDecodeError:
+        return content.decode("cp1252", errors="replace")
+
+
+def redacted(text: str) -> str:
+    """Take user names, passwords and queries out of the URLs in a text.
+
+    Parameters
+    ----------
+    text : str
+        Any text.
+
+    Returns
+    -------
+    str
+        The text without possible secrets.
+
+    Examples
+    --------
+    >>> redacted("http://me:secret@host/a.tif?sig=key could not be read")
+    'http://host/a.tif could not be read'
+    """
+    return QUERY.sub(r"\1", USER_INFO.sub("", text))
+
+
+@contextmanager
+def replacing(path: Path) -> Iterator[Path]:
+    """Write a file or folder under a temporary name and rename it once it is complete.
+
+    Parameters
+    ----------
+    path : Path
+        Final name. An existing file or folder is replaced.
+
+    Yields
+    ------
+    Path
+        Temporary path to write to. It has the same suffix, for drivers that choose a format by the
+        suffix. If the block raises, it is removed and `path` is left unchanged.
+
+    Examples
+    --------
+    >>> import tempfile
+    >>> target = Path(tempfile.mkdtemp()) / "claims.json"
+    >>> with replacing(target) as partial:
+    ...     _ = partial.write_text("{}")
+    >>> target.read_text()
+    '{}'
+    """
+    path = Path(path)
+    # The name is unique, so that several processes or threads can write the same file.
+    mark = f"{os.getpid()}-{threading.get_ident()}"
+    partial = path.with_name(f"{path.stem}.{mark}.part{path.suffix}")
+    remove(partial)
+    try:
+        yield partial
+        if path.is_dir() and not path.is_symlink():
+            previous = path.with_name(f"{path.name}.{mark}.old")
+            path.rename(previous)
+            partial.rename(path)
+            remove(previous)
+        else:
+            if partial.is_dir():
+                path.unlink(missing_ok=True)
+            partial.replace(path)
+    finally:
+        remove(partial)
+
+
+def remove(path: Location) -> None:
+    """Remove a file, folder or store if it exists.
+
+    Parameters
+    ----------
+    path : Path or upath.UPath
+        Path to remove.
+    """
+    if not isinstance(path, Path):
+        if (path / ZARR_ROOT).exists():  # a partly removed store must not be opened
+            path.fs.rm_file(f"{path.path}/{ZARR_ROOT}")
+        if path.exists():
+            path.fs.rm(path.path, recursive=True)
+    elif path.is_dir() and not path.is_symlink():
+        shutil.rmtree(path, ignore_errors=True)
+    else:
+        path.unlink(missing_ok=True)
+
+
+def publish(source: Location, target: Location) -> None:
+    """Make a finished store available under its final name, replacing another one.
+
+    Parameters
+    ----------
+    source, target : Path or upath.UPath
+        Present and final path, on the same file system. A local store is renamed. On an object
+        store, every object is copied, first the chunks and last the root of the store, which cannot
+        be opened before it is complete; `source` is left.
+    """
+    remove(target)
+    if isinstance(source, Path):
+        source.rename(str(target))
+        return
+    root = f"{source.path}/{ZARR_ROOT}"
+    chunks = [name for name in source.fs.find(source.path) if name != root]
+    source.fs.copy(chunks, [f"{target}{name.removeprefix(source.path)}" for name in chunks])
+    source.fs.copy(root, f"{target}/{ZARR_ROOT}")
+
+
+def free_name(path: Path) -> Path:
+    """Number a path, if it is taken.
+
+    Parameters
+    ----------
+    path : Path
+        Preferred name.
+
+    Returns
+    -------
+    Path
+        `path`, or the first free one of ``NAME-2.SUFFIX``, ``NAME-3.SUFFIX`` and so on.
+    """
+    numbered = (path.with_stem(f"{path.stem}-{number}") for number in itertools.count(2))
+    return next(each for each in itertools.chain([path], numbered) if not each.exists())
+
+
+def write_json(path: Path, content: Any, indent: int | None = 1) -> None:
+    """Write a JSON file completely or not at all.
+
+    Parameters
+    ----------
+    path : Path
+        File to write.
+    content : Any
+        Value that can be stored as JSON.
+    indent : int or None, optional
+        Spaces per level; None for one line.
+    """
+    with replacing(path) as partial:
+        text = json.dumps(content, indent=indent, ensure_ascii=False)
+        partial.write_text(text, encoding="utf-8")
+
+
+def file_sizes(path: Location) -> list[int]:
+    """List the sizes of a file, or of all files of a store.
+
+    Parameters
+    ----------
+    path : Path or upath.UPath
+        File, folder or store.
+
+    Returns
+    -------
+    list of int
+        Bytes of each file; empty if the path does not exist.
+    """
+    return list(list_files(path).values())
+
+
+def list_files(path: Location) -> dict[str, int]:
+    """List the files of a store.
+
+    Parameters
+    ----------
+    path : Path or upath.UPath
+        File, folder or store.
+
+    Returns
+    -------
+    dict of str to int
+        Bytes of each file by its path below `path`, in order.
+    """
+    if isinstance(path, Path):
+        files = (file for file in (path, *path.rglob("*")) if file.is_file())
+        sizes = {file.relative_to(path).as_posix(): file.stat().st_size for file in files}
+    else:
+        path.fs.invalidate_cache()  # other processes write to it
+        found = path.fs.find(path.path, detail=True).items()
+        sizes = {name.removeprefix(f"{path.path}/"): entry["size"] for name, entry in found}
+    return dict(sorted(sizes.items()))
+
+
+def hash_file(path: Location) -> str:
+    """Compute the SHA-256 of a file, without holding it in memory.
+
+    Parameters
+    ----------
+    path : Path or upath.UPath
+        The file.
+
+    Returns
+    -------
+    str
+        Hexadecimal digits.
+    """
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
+
+
+def read_record(path: Path) -> dict[str, Any]:
+    """Read a JSON record written by gdiv.
+
+    Parameters
+    ----------
+    path : Path
+        File from `write_json`.
+
+    Returns
+    -------
+    dict
+        Its content; empty if the file is missing or damaged, in which case the recorded work is
+        repeated.
+    """
+    try:
+        content = json.loads(path.read_text(encoding="utf-8"))
+    except (FileNotFoundError, ValueError):
+        return {}
+    return content if isinstance(content, dict) else {}
+
+
+def retry(read: Callable[[], T]) -> T:
+    """Call a function until it succeeds; raise the error of the last attempt.
+
+    Parameters
+    ----------
+    read : callable
+        Function without arguments that reads a remote resource. `OSError` and `RuntimeError` are
+        treated as temporary.
+
+    Returns
+    -------
+    Any
+        The value of `read`.
+    """
+    for attempt in range(ATTEMPTS - 1):
+        try:
+            return read()
+        except (OSError, RuntimeError):
+            time.sleep(PAUSE * 2**attempt)
+    return read()
+
+
+def short_message(error: Exception) -> str:
+    """Shorten an error to one line without links, which may hold a signature or a name.
+
+    Parameters
+    ----------
+    error : Exception
+        Error to report.
+
+    Returns
+    -------
+    str
+        Class of the error and the beginning of its message.
+    """
+    text = re.sub(r"\S*/\S*", "its file", " ".join(str(error).split()))
+    return f"{type(error).__name__}: {text[:MESSAGE_LENGTH]}"
+
+
+def not_writable(folder: Path, error: OSError) -> StudyError:
+    """Error for a workspace without write permission."""
+    return StudyError(
+        f"cannot write to the workspace {folder} ({error.strerror or error}); "
+        f"choose a writable folder: --workspace DIR"
+    )
+
+
+@contextmanager
+def locked(folder: Path, wait: bool = False) -> Iterator[None]:
+    """Lock a workspace, so that only one run uses it at a time.
+
+    The operating system releases the lock when the process ends for any reason, so a killed run
+    leaves no stale lock. On file systems without locks, the run proceeds unprotected.
+
+    Parameters
+    ----------
+    folder : Path
+        Existing workspace.
+    wait : bool, optional
+        Wait until no other run uses the workspace, instead of raising an error.
+
+    Raises
+    ------
+    StudyError
+        If another run uses the workspace; the message gives its process and start time. Also if
+        the workspace belongs to another user.
+    """
+    path = folder / LOCK
+    try:
+        opened = path.open("a+", encoding="utf-8")
+    except OSError as error:
+        raise not_writable(folder, error) from None
+    with opened as file:
+        while not _lock(file):
+            if not wait:
+                raise StudyError(f"{folder} is in use by another run{_holder(path)}")
+            time.sleep(LOCK_PAUSE)
+        _clear(file)
+        since = datetime.now().astimezone().isoformat(sep=" ", timespec="seconds")
+        json.dump({"process": os.getpid(), "host": socket.gethostname(), "since": since}, file)
+        file.flush()
+        try:
+            yield
+        finally:
+            # Do not leave the name of the machine in the file after a run.
+            _clear(file)
+
+
+def _lock(file: TextIO) -> bool:
+    """Lock an open file, unless another process holds it."""
+    try:
+        if sys.platform == "win32":
+            # On Windows, locked bytes cannot be read by others, so lock one beyond the text.
+            file.seek(LOCKED_BYTE)
+            msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)
+        else:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError as error:
+        return error.errno not in LOCK_ERRORS  # the file system has no locks
+    return True
+
+
+def _clear(file: TextIO) -> None:
+    """Remove the content of an open file."""
+    file.seek(0)
+    file.truncate()
+
+
+def _holder(path: Path) -> str:
+    """Describe the process that holds the lock, if it can be read, and the fix."""
+    fix = "; wait for it, stop it, or name another folder: --workspace DIR"
+    try:
+        record = json.loads(path.read_text(encoding="utf-8"))
+        holder = " (process {process} on {host}, since {since})".format(**record)
+    except (OSError, ValueError, KeyError, TypeError):
+        holder = ""
+    return holder + fix

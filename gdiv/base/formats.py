@@ -1,0 +1,60 @@
+"""Version of the format in which gdiv stores runs, datasets, products, weights and catalogs.
+
+Formats 0 and 1 did not record their version. `gdiv.study.stored.run_record` opens their results.
+"""
+
+import numpy as np
+import xarray as xr
+
+from gdiv.base.errors import FixableError
+
+#: Raise it, and add a migration, when a stored name changes its meaning or a new one is required.
+FORMAT = 2
+#: Name of the attribute, tag or key that records the format.
+FORMAT_KEY = "gdiv_format"
+
+
+class FormatError(FixableError, ValueError):
+    """Stored work has a format that this gdiv does not know."""
+
+
+def check_format(recorded: object, name: object) -> None:
+    """Refuse a format that is newer than this gdiv.
+
+    Parameters
+    ----------
+    recorded : int, str or None
+        Value of `FORMAT_KEY`; None for formats 0 and 1.
+    name : str or Path
+        What has this format, for the message.
+
+    Raises
+    ------
+    FormatError
+        If the format is newer, or is not a number.
+    """
+    if recorded is not None and str(recorded) not in map(str, range(FORMAT + 1)):
+        raise FormatError(
+            f"{name} has format {recorded}, but this gdiv reads formats up to {FORMAT}; "
+            "upgrade gdiv"
+        )
+
+
+def with_scene_ids(cube: xr.Dataset) -> xr.Dataset:
+    """Label the scenes of a cube with their ids, which format 0 kept in an attribute.
+
+    Parameters
+    ----------
+    cube : xarray.Dataset
+        Cube of any format.
+
+    Returns
+    -------
+    xarray.Dataset
+        The cube, with the ids as the coordinate ``scene``.
+    """
+    if "scene_ids" not in cube.attrs or cube.scene.dtype.kind not in "iu":
+        return cube
+    # The numbers are positions in the whole cube, so a selection of scenes keeps its ids.
+    ids = np.array(cube.attrs["scene_ids"], np.dtypes.StringDType())
+    return cube.assign_coords(scene=ids[cube.scene.values])

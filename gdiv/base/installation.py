@@ -1,0 +1,103 @@
+"""Version of gdiv.
+
+Locations of data files: gdiv's, in a checkout or in an installed wheel, and those of PROJ.
+"""
+
+import hashlib
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import cache
+from importlib.metadata import PackageNotFoundError, version
+from importlib.util import find_spec
+from pathlib import Path
+
+__version__ = "0.2.0"
+#: Folder of the package.
+PACKAGE = Path(__file__).parents[1]
+#: Packages whose versions results may depend on.
+PACKAGES = ("numpy", "numba", "scipy", "rasterio", "xarray", "torch", "scikit-image")
+#: Files that results may depend on.
+SOURCES = (".py", ".safetensors", ".json")
+#: Folder of the published results in an installed package.
+PUBLISHED = "published"
+
+
+def checkout() -> Path | None:
+    """Return the root of the checkout from which this package is imported.
+
+    Returns
+    -------
+    Path or None
+        Folder with the catalog and the notebooks. It may have any name, since a clone is often
+        called ``gdiv`` itself. None for an installed wheel.
+    """
+    root = PACKAGE.parent
+    is_checkout = (root / "data_catalog.yaml").is_file() and (root / "notebooks").is_dir()
+    return root if is_checkout else None
+
+
+def shipped_path(name: str) -> Path:
+    """Return the path of a file or folder that a wheel includes in the package.
+
+    Parameters
+    ----------
+    name : {"data_catalog.yaml", "notebooks", "published"}
+        Name in the wheel.
+
+    Returns
+    -------
+    Path
+        Path in the checkout, or in the package if gdiv is installed as a wheel.
+    """
+    root = checkout()
+    if root is None:
+        return PACKAGE / name
+    return root / "results" / "published" if name == "published" else root / name
+
+
+def use_own_projections() -> None:
+    """Let rasterio use the PROJ database that its wheel includes, and leave the environment alone.
+
+    Rasterio prefers the database that ``PROJ_DATA`` or ``PROJ_LIB`` names. QGIS, conda and PostGIS
+    name that of their own version of PROJ there, in which rasterio finds no projection. pyproj and
+    pyogrio ignore it.
+    """
+    foreign = {os.environ[name] for name in ("PROJ_DATA", "PROJ_LIB") if name in os.environ}
+    rasterio = find_spec("rasterio") if foreign else None
+    if not (rasterio and rasterio.origin):
+        return
+    own = Path(rasterio.origin).with_name("proj_data")
+    if not own.is_dir():
+        return
+    from rasterio import _env
+
+    # Every `rasterio.Env` passes the variable to this function again, so one call is not enough.
+    set_path = _env.set_proj_data_search_path
+    _env.set_proj_data_search_path = lambda path: set_path(str(own) if path in foreign else path)
+    set_path(str(own))
+
+
+@cache
+def code_hash() -> str:
+    """Hash of gdiv's modules, weights and calibrations, sixteen hexadecimal digits."""
+    digest = hashlib.sha256()
+    paths = (path.relative_to(PACKAGE) for path in PACKAGE.rglob("*") if path.suffix in SOURCES)
+    for path in sorted(path for path in paths if path.parts[0] != PUBLISHED):
+        digest.update(path.as_posix().encode())
+        digest.update((PACKAGE / path).read_bytes())
+    return digest.hexdigest()[:16]
+
+
+def versions() -> str:
+    """List the versions of the installed packages that results may depend on."""
+    import cv2  # listed under different names by conda and pip
+
+    return ", ".join([f"opencv {cv2.__version__}", *_installed_versions()])
+
+
+def _installed_versions() -> Iterator[str]:
+    """Name and version of each installed package."""
+    for name in PACKAGES:
+        with suppress(PackageNotFoundError):
+            yield f"{name} {version(name)}"

@@ -1,0 +1,288 @@
+"""Settings of the threads of OpenMP, BLAS, Numba, OpenCV and Dask.
+
+Run Dask tasks with local threads or on a cluster, and explain the failures of a cluster.
+"""
+
+import ctypes
+import os
+import sys
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from importlib.machinery import PathFinder
+from operator import call
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+from uuid import uuid4
+
+import dask.config
+import dask.system
+from dask.base import compute, get_scheduler, is_dask_collection
+from dask.callbacks import local_callbacks
+from dask.delayed import Delayed, delayed
+from dask.local import SynchronousExecutor, get_sync
+from threadpoolctl import ThreadpoolController
+
+if TYPE_CHECKING:
+    from distributed import Client
+
+#: Environment variables with the threads of a process. PyTorch and BLAS follow the first.
+VARIABLES = ("OMP_NUM_THREADS", "NUMBA_NUM_THREADS", "OPENCV_FOR_THREADS_NUM", "DASK_NUM_WORKERS")
+#: Checks for new work before an idle thread sleeps: some tens of microseconds, enough to bridge the
+#: gap between two operations of PyTorch. Without them, two threads train no faster than one.
+SPINS = 1000
+Item = TypeVar("Item")
+Result = TypeVar("Result")
+#: Maximum number of tasks computed in parallel by the threads of this machine.
+MAX_THREADS = 8
+#: Cause and fix by the name of Dask's error; the kernel of a notebook reports only the name.
+CLUSTER_FAILURES = {
+    "KilledWorker": (
+        "several workers died on the same task, most likely at their memory limit; give them 3 GB "
+        "per thread and repeat the command, which then resumes"
+    ),
+    **dict.fromkeys(
+        ("FutureCancelledError", "FuturesCancelledError", "CommClosedError", "ClosedClientError"),
+        "the cluster has lost its scheduler or all of its workers; start it again and repeat the "
+        "command, which then resumes",
+    ),
+}
+#: Pools that no call is using, by process ID and size. Threads do not survive a fork.
+_IDLE_POOLS: dict[tuple[int, int], ThreadPoolExecutor] = {}
+
+
+def let_idle_threads_sleep() -> None:
+    """Keep idle threads of PyTorch's OpenMP from spinning, unless the environment has a setting.
+
+    GNU's OpenMP reads its settings once, when it is loaded. This function loads it with two
+    variables that are set only for that moment, so it has no effect after PyTorch is imported.
+    """
+    torch = None if "OMP_WAIT_POLICY" in os.environ else PathFinder.find_spec("torch")
+    if not (torch and torch.origin):
+        return
+    folders = (Path(torch.origin).with_name("lib"), Path(sys.prefix, "lib"))  # a wheel, or conda
+    library = next((path for folder in folders for path in folder.glob("libgomp*.so*")), None)
+    if library is None:
+        return
+    settings = {"OMP_WAIT_POLICY": "PASSIVE", "GOMP_SPINCOUNT": str(SPINS)}
+    added = {name: value for name, value in settings.items() if name not in os.environ}
+    os.environ.update(added)
+    try:
+        with suppress(OSError):  # PyTorch reports a broken installation itself
+            ctypes.CDLL(str(library)).omp_get_max_threads()
+    finally:
+        for name in added:
+            del os.environ[name]
+
+
+def count_cores() -> int:
+    """Count the cores that this process may use.
+
+    Returns
+    -------
+    int
+        ``DASK_NUM_WORKERS`` if it is set. Otherwise the cores granted to the process, which in a
+        container or a batch job are often a small part of those of the machine.
+    """
+    return int(dask.config.get("num_workers", None) or dask.system.cpu_count())
+
+
+def share_cores(processes: int) -> dict[str, str]:
+    """Divide the cores between several processes.
+
+    Parameters
+    ----------
+    processes : int
+        Number of processes that run at the same time.
+
+    Returns
+    -------
+    dict of str to str
+        Environment variables for each of them.
+    """
+    return dict.fromkeys(VARIABLES, str(max(1, count_cores() // processes)))
+
+
+def single_blas_thread() -> AbstractContextManager[Any]:
+    """Limit BLAS to one thread while Dask uses all cores, as on the workers of a cluster.
+
+    Returns
+    -------
+    context manager
+        Restores the previous number on exit.
+    """
+    return ThreadpoolController().select(user_api="blas").limit(limits=1)
+
+
+def without_nested_threads() -> AbstractContextManager[Any]:
+    """Limit OpenMP to one thread, unless the caller is the main thread.
+
+    Dask already runs one task per core. The order of sums in PyTorch also depends on the number of
+    threads, so this limit gives a task the same result on a laptop and on a worker of a cluster.
+
+    Returns
+    -------
+    context manager
+        Restores the previous number on exit.
+    """
+    if threading.current_thread() is threading.main_thread():
+        return nullcontext()
+    return ThreadpoolController().select(user_api="openmp").limit(limits=1)
+
+
+def count_threads() -> int:
+    """Count the tasks that can be computed in parallel.
+
+    Returns
+    -------
+    int
+        Threads of the cluster's workers, or the cores of this process, at most eight.
+    """
+    if client := _client():
+        return max(sum(client.nthreads().values()), 1)
+    return 1 if get_scheduler() is get_sync else min(count_cores(), MAX_THREADS)
+
+
+def make_tasks(function: Callable[[Item], Any], items: Sequence[Item], name: str) -> list[Delayed]:
+    """Make one task per item.
+
+    Parameters
+    ----------
+    function : callable
+        Function of one item, sent to each worker once. It may refer to lazy arrays, and must then
+        compute them with `load_in_task`.
+    items : sequence
+        Argument of each call.
+    name : str
+        Name of the tasks in Dask's dashboard and logs.
+
+    Returns
+    -------
+    list of dask.delayed.Delayed
+        The calls, not yet computed.
+    """
+    shared = delayed(lambda: function)()
+    return [delayed(call)(shared, item, dask_key_name=f"{name}-{uuid4().hex}") for item in items]
+
+
+def run_tasks(
+    tasks: Mapping[Item, Delayed],
+    finished: Callable[[Item, Any], object],
+    max_threads: int = MAX_THREADS,
+) -> None:
+    """Compute tasks together, and report each as soon as it is finished.
+
+    Parameters
+    ----------
+    tasks : mapping to dask.delayed.Delayed
+        Tasks by any label. Inputs that several of them share are computed once.
+    finished : callable
+        Called in this thread with the label and the result of each task.
+    max_threads : int, optional
+        Maximum number of threads without a cluster, to limit memory.
+
+    Examples
+    --------
+    >>> run_tasks({"sum": delayed(sum)([1, 2])}, print)
+    sum 3
+    """
+    labels = {task.key: label for label, task in tasks.items()}
+
+    def report(key: Any, result: Any, *_: Any) -> None:
+        if key in labels:
+            finished(labels[key], result)
+
+    if client := _client():
+        from distributed import as_completed
+
+        futures = client.compute(list(tasks.values()))
+        try:
+            for future in as_completed(futures, loop=client.loop):
+                report(future.key, future.result())
+        finally:
+            for future in futures:  # after an error or an interruption, no other may start
+                future.release()
+    else:
+        threads = min(count_threads(), max_threads)
+        with _reused_pool(threads) as pool, local_callbacks() as others:
+            # Dask's hooks in their order: start, start_state, pretask, posttask, finish.
+            hooks = [*others, (None, None, None, report, None)]
+            compute(*tasks.values(), scheduler="threads", pool=pool, callbacks=hooks)
+
+
+def load_in_task(lazy: Result, threads: int = 1) -> Result:
+    """Compute lazy data within a task; waiting for other tasks instead could block all workers.
+
+    Parameters
+    ----------
+    lazy : Dask array or xarray object
+        Data to compute.
+    threads : int, optional
+        Chunks that are read at the same time.
+
+    Returns
+    -------
+    ndarray or xarray object
+        The data in memory.
+    """
+    distributed = sys.modules.get("distributed")
+    if distributed and is_dask_collection(lazy) and distributed.futures_of(lazy):
+        with distributed.worker_client() as client:  # the data are persisted on other workers
+            return compute(lazy, scheduler=client)[0]
+    with ThreadPoolExecutor(threads) if threads > 1 else SynchronousExecutor() as pool:
+        return compute(lazy, scheduler="threads", pool=pool)[0]
+
+
+def map_tasks(
+    function: Callable[[Item], Result],
+    items: Sequence[Item],
+    name: str,
+    max_threads: int = MAX_THREADS,
+) -> list[Result]:
+    """Call a function with each item, in parallel.
+
+    Parameters
+    ----------
+    function : callable
+        As in `make_tasks`.
+    items : sequence
+        Argument of each call.
+    name : str
+        As in `make_tasks`.
+    max_threads : int, optional
+        As in `run_tasks`.
+
+    Returns
+    -------
+    list
+        Results in the order of the items.
+
+    Examples
+    --------
+    >>> map_tasks(abs, [-2, 3], "absolute")
+    [2, 3]
+    """
+    results: dict[int, Result] = {}
+    run_tasks(dict(enumerate(make_tasks(function, items, name))), results.__setitem__, max_threads)
+    return [results[number] for number in sorted(results)]
+
+
+@contextmanager
+def _reused_pool(threads: int) -> Iterator[ThreadPoolExecutor]:
+    """Provide the threads of the previous call, since new ones would not reuse its freed memory."""
+    key = os.getpid(), threads
+    pool = _IDLE_POOLS.pop(key, None) or ThreadPoolExecutor(threads)
+    try:
+        yield pool
+    except BaseException:
+        pool.shutdown()  # waits for running tasks, so that none writes after an error
+        raise
+    _IDLE_POOLS[key] = pool
+
+
+def _client() -> "Client | None":
+    """Client of the cluster on which Dask computes; None for a local scheduler."""
+    distributed = sys.modules.get("distributed")
+    owner = getattr(get_scheduler(), "__self__", None)
+    return owner if distributed and isinstance(owner, distributed.Client) else None

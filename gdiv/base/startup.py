@@ -1,0 +1,69 @@
+"""Reuse of freed memory, where the C library is GNU's. Importing gdiv switches it on.
+
+What importing gdiv changes in the process.
+"""
+
+import ctypes
+import os
+
+from gdiv.base.installation import use_own_projections
+from gdiv.base.parallel import let_idle_threads_sleep
+
+#: Parameters of ``mallopt``, with their values in bytes. By default the library returns freed
+#: blocks above 32 MB to the system, which has to clear them when they are used again.
+#: See https://man7.org/linux/man-pages/man3/mallopt.3.html
+TRIM_THRESHOLD, KEPT_AT_END = -1, 256 * 2**20
+MMAP_THRESHOLD, LARGEST_REUSED = -3, 64 * 2**20
+#: Variables by which a user, or Dask for its workers, makes this choice.
+VARIABLES = ("MALLOC_TRIM_THRESHOLD_", "MALLOC_MMAP_THRESHOLD_")
+#: Environment variable that switches `prepare_process` off, with the value 0.
+SWITCH = "GDIV_PREPARE_PROCESS"
+
+
+def reuse_freed_memory() -> bool:
+    """Let the process reuse freed blocks of up to 64 MB, unless the environment has a setting.
+
+    Returns
+    -------
+    bool
+        True if the setting was made; False on other systems, with versions of the library before
+        2.35, and where the environment has one.
+    """
+    tunables = os.environ.get("GLIBC_TUNABLES", "")
+    if "glibc.malloc" in tunables or any(name in os.environ for name in VARIABLES):
+        return False
+    if os.name != "posix":
+        return False
+    mallopt = getattr(ctypes.CDLL(None), "mallopt", None)
+    # With the second parameter alone, blocks above 128 kB would be returned, so it comes second.
+    return bool(
+        mallopt is not None
+        and mallopt(MMAP_THRESHOLD, LARGEST_REUSED)
+        and mallopt(TRIM_THRESHOLD, KEPT_AT_END)
+    )
+
+
+def return_freed_memory() -> None:
+    """Give freed memory back to the system, so that other threads can use it.
+
+    Each thread keeps what it has freed, and a network needs more than a gigabyte for a large image.
+    """
+    malloc_trim = getattr(ctypes.CDLL(None), "malloc_trim", None) if os.name == "posix" else None
+    if malloc_trim is not None:
+        malloc_trim(0)
+
+
+def prepare_process() -> None:
+    """Adjust three libraries in this process; ``import gdiv`` calls this function.
+
+    - The C library reuses freed memory (`gdiv.base.startup.reuse_freed_memory`).
+    - Idle threads of PyTorch sleep (`gdiv.base.parallel.let_idle_threads_sleep`).
+    - Rasterio uses the projections of its wheel (`gdiv.base.installation.use_own_projections`).
+
+    No environment variable changes, so child processes are not affected. With
+    ``GDIV_PREPARE_PROCESS=0`` in the environment, the function does nothing.
+    """
+    if os.environ.get(SWITCH) != "0":
+        reuse_freed_memory()
+        let_idle_threads_sleep()
+        use_own_projections()

@@ -1,0 +1,357 @@
+"""Arrays of one pyramid level, and one warp with them.
+
+Linear equations of Horn-Schunck and the Jacobi steps that solve them.
+
+Four properties make them fast:
+
+- The compiler vectorises whole rows of float32.
+- The iterations contain no division, branch or allocation.
+- The pixels of the two colours of a chessboard are stored separately. A Jacobi step of one colour
+  reads only the other colour, which halves the work (Golub and Varga 1961,
+  doi:10.1007/BF01386013).
+- Consecutive iterations run down the image one row behind each other, so a row is read from the
+  cache once for all iterations.
+"""
+
+import math
+
+import numpy as np
+
+from gdiv.flow.horn_schunck.pyramid import Level
+from gdiv.flow.horn_schunck.settings import Stencil
+from gdiv.images.compilation import FloatArray, compile_kernel, f32
+from gdiv.images.warping import pad_for_bicubic, warp
+
+#: float32 values in a cache line.
+FLOATS = 16
+_CACHE_LINE = 64  # bytes on x86 and most ARM processors
+_REACH = 3  # pixels that the longest central difference reads on each side
+#: float32 values before and after a row of `u` and `v`: one cache line, so that rows start on one.
+EDGE = 16
+
+
+class Workspace:
+    """Arrays of one pyramid level that its warps share.
+
+    Parameters
+    ----------
+    reference, secondary : Level
+        The two images at this level.
+    mask : ndarray
+        float32 ``(H, W)``, one where a pixel enters the data term, else zero.
+    stencil : tuple of float
+        Weights of the central difference at one, two and three pixels.
+    """
+
+    def __init__(
+        self,
+        reference: Level,
+        secondary: Level,
+        mask: FloatArray,
+        stencil: Stencil,
+    ) -> None:
+        height, width = reference.shape
+        self.reference = reference
+        self.secondary = secondary
+        self.mask = mask
+        self.stencil = np.asarray(stencil, np.float32)
+        self.padded_reference = pad_for_bicubic(reference.image)
+        self.padded_secondary = pad_for_bicubic(secondary.image)
+        (self.a, self.b, self.c), (self.u, self.v) = _allocate_colours(height, width)
+        self.mean = np.empty((height, width + 2 * _REACH), np.float32)
+        self.moved_reference = np.empty(reference.shape, np.float32)
+        self.moved_reference_valid = np.empty(reference.shape, np.float32)
+        self.moved_secondary = np.empty(reference.shape, np.float32)
+        self.moved_secondary_valid = np.empty(reference.shape, np.float32)
+
+    def update_flow(
+        self, u: FloatArray, v: FloatArray, weight: float, omegas: FloatArray, symmetric: bool
+    ) -> None:
+        """Solve the equations linearised at a displacement, in place.
+
+        Parameters
+        ----------
+        u, v : ndarray
+            float32 ``(H, W)``, displacement (pixel) to linearise at, overwritten with the solution.
+        weight : float
+            Weight of the smoothness term.
+        omegas : ndarray
+            Relaxation factor of each Jacobi step.
+        symmetric : bool
+            Warp both images by half of the displacement, not the secondary by all of it.
+        """
+        if symmetric:
+            reference = self.moved_reference
+            reference_valid = self.moved_reference_valid
+            warp(
+                self.padded_reference,
+                self.reference.valid,
+                u,
+                v,
+                f32(-0.5),
+                reference,
+                reference_valid,
+            )
+        else:
+            reference = self.reference.image
+            reference_valid = self.reference.valid
+        warp(
+            self.padded_secondary,
+            self.secondary.valid,
+            u,
+            v,
+            f32(0.5 if symmetric else 1),
+            self.moved_secondary,
+            self.moved_secondary_valid,
+        )
+        linearise(
+            reference,
+            self.moved_secondary,
+            reference_valid,
+            self.moved_secondary_valid,
+            self.mask,
+            u,
+            v,
+            f32(weight),
+            self.stencil,
+            self.mean,
+            self.a,
+            self.b,
+            self.c,
+        )
+        split_colours(u, self.u)
+        split_colours(v, self.v)
+        relax(self.a, self.b, self.c, self.u, self.v, u.shape[1], omegas)
+        merge_colours(self.u, u)
+        merge_colours(self.v, v)
+
+
+def _allocate_colours(height: int, width: int) -> tuple[list[FloatArray], list[FloatArray]]:
+    """Allocate the arrays in which the pixels of each colour of a chessboard are contiguous.
+
+    The first three are for coefficients. The other two, for the displacement, have `EDGE` values of
+    padding at both sides of a row.
+    """
+    half = (width + 1) // 2
+    row = -(-half // FLOATS) * FLOATS
+    # Rows spaced by a power of two would compete for the same cache sets. An odd number of cache
+    # lines per row avoids that.
+    even = row // FLOATS % 2 == 0
+    coefficient_row = row + FLOATS * even
+    flow_row = row + 2 * EDGE + FLOATS * (not even)
+    return (
+        [allocate_aligned(2, height, coefficient_row) for _ in range(3)],
+        [allocate_aligned(2, height, flow_row) for _ in range(2)],
+    )
+
+
+def allocate_aligned(*shape: int) -> FloatArray:
+    """Allocate a float32 array that starts on a cache line.
+
+    Parameters
+    ----------
+    *shape : int
+        Shape of the array.
+
+    Returns
+    -------
+    ndarray
+        float32, uninitialised.
+    """
+    nbytes = 4 * math.prod(shape)
+    memory = np.empty(nbytes + _CACHE_LINE, np.uint8)
+    start = -memory.ctypes.data % _CACHE_LINE
+    return memory[start : start + nbytes].view(np.float32).reshape(shape)
+
+
+@compile_kernel
+def linearise(
+    reference: FloatArray,
+    secondary: FloatArray,
+    reference_valid: FloatArray,
+    secondary_valid: FloatArray,
+    mask: FloatArray,
+    u: FloatArray,
+    v: FloatArray,
+    weight: np.float32,
+    stencil: FloatArray,
+    mean: FloatArray,
+    a: FloatArray,
+    b: FloatArray,
+    c: FloatArray,
+) -> None:
+    """Linearise the data term at a displacement.
+
+    Parameters
+    ----------
+    reference, secondary : ndarray
+        float32 ``(H, W)``, the images, warped.
+    reference_valid, secondary_valid, mask : ndarray
+        float32 ``(H, W)``, one where a pixel enters the data term, zero where it does not.
+    u, v : ndarray
+        float32 ``(H, W)``, displacement (pixel) of the warp.
+    weight : numpy.float32
+        Weight of the smoothness term.
+    stencil : ndarray
+        float32 ``(3,)``, weights of the central difference.
+    mean : ndarray
+        float32 ``(H, W + 6)``, overwritten with the mean of both images, whose rim is repeated.
+        Gradients are taken of the mean.
+    a, b, c : ndarray
+        float32 ``(2, H, half row)``, overwritten with the coefficients of each colour; zero where a
+        pixel does not enter the data term.
+    """
+    height, width = reference.shape
+    k1, k2, k3 = stencil
+    for y in range(height):
+        for x in range(width):
+            mean[y, x + 3] = f32(0.5) * (reference[y, x] + secondary[y, x])
+        mean[y, :3] = mean[y, 3]
+        mean[y, width + 3 :] = mean[y, width + 2]
+    row = np.zeros((3, width + 1), np.float32)
+    for y in range(height):
+        north1 = mean[max(y - 1, 0)]
+        north2 = mean[max(y - 2, 0)]
+        north3 = mean[max(y - 3, 0)]
+        south1 = mean[min(y + 1, height - 1)]
+        south2 = mean[min(y + 2, height - 1)]
+        south3 = mean[min(y + 3, height - 1)]
+        here = mean[y]
+        for x in range(width):
+            ix = (
+                k1 * (here[x + 4] - here[x + 2])
+                + k2 * (here[x + 5] - here[x + 1])
+                + k3 * (here[x + 6] - here[x])
+            )
+            iy = (
+                k1 * (south1[x + 3] - north1[x + 3])
+                + k2 * (south2[x + 3] - north2[x + 3])
+                + k3 * (south3[x + 3] - north3[x + 3])
+            )
+            counts = reference_valid[y, x] * secondary_valid[y, x] * mask[y, x]
+            scale = counts / np.sqrt(weight + ix * ix + iy * iy)
+            row[0, x] = ix * scale
+            row[1, x] = iy * scale
+            row[2, x] = (secondary[y, x] - reference[y, x] - ix * u[y, x] - iy * v[y, x]) * scale
+        for colour in range(2):
+            start = (y + colour) & 1
+            for i in range((width + 1 - start) // 2):
+                a[colour, y, i] = row[0, 2 * i + start]
+                b[colour, y, i] = row[1, 2 * i + start]
+                c[colour, y, i] = row[2, 2 * i + start]
+
+
+@compile_kernel
+def split_colours(field: FloatArray, packed: FloatArray) -> None:
+    """Store the pixels of each colour contiguously, with their mirror images beside the frame.
+
+    Parameters
+    ----------
+    field : ndarray
+        float32 ``(H, W)``.
+    packed : ndarray
+        float32 ``(2, H, half row)``, overwritten.
+    """
+    height, width = field.shape
+    for y in range(height):
+        for colour in range(2):
+            start = (y + colour) & 1
+            for i in range((width - start + 1) // 2):
+                packed[colour, y, EDGE + i] = field[y, 2 * i + start]
+            _mirror(packed, colour, y, start, width)
+
+
+@compile_kernel
+def merge_colours(packed: FloatArray, field: FloatArray) -> None:
+    """Write both colours back to their pixels.
+
+    Parameters
+    ----------
+    packed : ndarray
+        float32 ``(2, H, half row)``, from `split_colours`.
+    field : ndarray
+        float32 ``(H, W)``, overwritten.
+    """
+    height, width = field.shape
+    for y in range(height):
+        for colour in range(2):
+            start = (y + colour) & 1
+            for i in range((width - start + 1) // 2):
+                field[y, 2 * i + start] = packed[colour, y, EDGE + i]
+
+
+@compile_kernel
+def _mirror(packed: FloatArray, colour: int, y: int, start: int, width: int) -> None:
+    """Mirror row `y` of a colour at the sides of the frame, so that there is no flux through them.
+
+    The pixel beyond the frame equals the one before the last pixel of the frame. `start` is the
+    first column of the colour in the row.
+    """
+    if start == 1:
+        packed[colour, y, EDGE - 1] = packed[colour, y, EDGE]
+    if (width - start) % 2 == 0:
+        i = EDGE + (width - start) // 2
+        packed[colour, y, i] = packed[colour, y, max(i - 1, EDGE)]
+
+
+@compile_kernel
+def relax(
+    a: FloatArray,
+    b: FloatArray,
+    c: FloatArray,
+    u: FloatArray,
+    v: FloatArray,
+    width: int,
+    omegas: FloatArray,
+) -> None:
+    """Run Jacobi steps on both colours in turn, in place.
+
+    Parameters
+    ----------
+    a, b, c : ndarray
+        float32 ``(2, H, half row)``, coefficients of the linear equations for each colour.
+    u, v : ndarray
+        float32 ``(2, H, half row)``, displacement (pixel) of each colour, with 16 values of padding
+        at both sides; overwritten.
+    width : int
+        Pixels in a row of the image.
+    omegas : ndarray
+        float32 ``(N,)``, relaxation factor of each step. Step ``k`` updates colour ``k % 2``.
+
+    Notes
+    -----
+    The steps run as a wavefront: step ``k`` updates row ``front - k``. It reads the rows above and
+    below from step ``k - 1``, which the wavefront has already passed.
+    """
+    height = u.shape[1]
+    steps = omegas.size
+    for front in range(height + steps - 1):
+        for k in range(max(0, front - height + 1), min(steps, front + 1)):
+            y = front - k
+            own = k & 1
+            other = 1 - (k & 1)
+            start = (y + own) & 1
+            up = y - 1 if y > 0 else min(1, height - 1)
+            down = y + 1 if y < height - 1 else max(height - 2, 0)
+            omega = omegas[k]
+            here_u = u[own, y, EDGE:]
+            here_v = v[own, y, EDGE:]
+            row_a = a[own, y]
+            row_b = b[own, y]
+            row_c = c[own, y]
+            north_u = u[other, up, EDGE:]
+            south_u = u[other, down, EDGE:]
+            north_v = v[other, up, EDGE:]
+            south_v = v[other, down, EDGE:]
+            west_u = u[other, y, EDGE - 1 + start :]
+            east_u = u[other, y, EDGE + start :]
+            west_v = v[other, y, EDGE - 1 + start :]
+            east_v = v[other, y, EDGE + start :]
+            for i in range((width - start + 1) // 2):
+                mean_u = f32(0.25) * ((north_u[i] + south_u[i]) + (west_u[i] + east_u[i]))
+                mean_v = f32(0.25) * ((north_v[i] + south_v[i]) + (west_v[i] + east_v[i]))
+                residual = row_a[i] * mean_u + row_b[i] * mean_v + row_c[i]
+                here_u[i] += omega * (mean_u - row_a[i] * residual - here_u[i])
+                here_v[i] += omega * (mean_v - row_b[i] * residual - here_v[i])
+            _mirror(u, own, y, start, width)
+            _mirror(v, own, y, start, width)

@@ -1,0 +1,1 @@
+"""Read single files: rasters and their bands, tables and dates."""

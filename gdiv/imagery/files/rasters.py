@@ -1,0 +1,504 @@
+"""Open rasters, restricted to the formats in which scenes are delivered.
+
+Check that an image can be matched, and choose a grid of square pixels in metres for it.
+"""
+
+import math
+import shlex
+import warnings
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
+from dataclasses import replace
+from itertools import product
+from pathlib import Path
+from threading import Lock
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+import rasterio
+from affine import Affine
+from odc.geo.crs import CRS
+from odc.geo.geobox import GeoBox
+from odc.geo.geom import point
+from pyproj import Proj
+from pyproj.exceptions import ProjError
+from rasterio.enums import ColorInterp, MaskFlags, Resampling
+from rasterio.env import getenv, hasenv
+from rasterio.errors import NotGeoreferencedWarning
+from rasterio.io import DatasetReader
+from stackstac.raster_spec import RasterSpec
+from stackstac.rio_env import LayeredEnv
+from stackstac.rio_reader import AutoParallelRioReader
+
+from gdiv.base.errors import FixableError, requires
+from gdiv.base.files import redacted
+from gdiv.imagery.files.locations import gdal_name, stored_file
+from gdiv.imagery.grid import SQUARE_TOLERANCE, grid_crs
+from gdiv.images.arrays import Mask
+
+#: Supported formats. Others, such as VRT, are text files that make GDAL read any file they name.
+DRIVERS = ["GTiff", "JP2OpenJPEG"]
+#: Further formats of local files, by their endings.
+OTHER_DRIVERS = {
+    ".nc": ["netCDF"],
+    ".nc4": ["netCDF"],
+    ".png": ["PNG"],
+    ".jpg": ["JPEG"],
+    ".jpeg": ["JPEG"],
+    ".img": ["HFA", "ENVI"],
+}
+#: GDAL settings: use all netCDF coordinates as they are stored, and write no file beside archives.
+FORMAT_OPTIONS = {
+    "GDAL_NETCDF_IGNORE_XY_AXIS_NAME_CHECKS": "YES",
+    "GDAL_NETCDF_CONVERT_LAT_180": "NO",
+    "CPL_VSIL_GZIP_WRITE_PROPERTIES": "NO",
+}
+#: Values with which programs fill pixels without data, beside zero.
+FILL_VALUES = (-9999, -99999, -32768, -(2**31), float(np.finfo(np.float32).min))
+#: Side of a corner that has one value if the image has a frame without data, pixels.
+CORNER = 16
+#: Maximum position error of resampled pixels, in pixels; GDAL does not accept zero.
+TOLERANCE = 0.001
+#: GDAL settings for remote files: do not look for files beside them, repeat failed requests, and
+#: abandon slow ones.
+ALONE = {"GDAL_DISABLE_READDIR_ON_OPEN": "EMPTY_DIR"}
+REMOTE_OPTIONS = ALONE | {
+    "GDAL_HTTP_MAX_RETRY": "4",
+    "GDAL_HTTP_RETRY_DELAY": "1",  # seconds, doubled each time
+    "GDAL_HTTP_TIMEOUT": "60",  # seconds
+    "GDAL_HTTP_CONNECTTIMEOUT": "20",  # seconds
+}
+#: GDAL settings with credentials.
+AWS_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+#: GDAL settings for local files. A mask, no-data value or position may be in a file beside them.
+LOCAL_OPTIONS = {"GDAL_DISABLE_READDIR_ON_OPEN": "FALSE"}
+#: Guards the filters of warnings, which threads share.
+_FILTERS = Lock()
+#: Maximum scale error of a projection. UTM and polar stereographic CRS stay below it in their area
+#: of use; Web Mercator is 44 % too large in the Alps.
+MAX_SCALE_ERROR = 0.05
+#: Latitudes between which UTM is defined; polar stereographic grids are used beyond them.
+UTM_LATITUDES = (-80, 84)
+
+
+def is_void(values: npt.NDArray[Any], nodata: float) -> Mask:
+    """Mark pixels without data, also in files that do not state their fill value.
+
+    A constant border would otherwise be matched with that of the other image, as ground without
+    motion.
+
+    Parameters
+    ----------
+    values : ndarray
+        Pixels as stored.
+    nodata : float
+        Value for no data that is stated.
+
+    Returns
+    -------
+    ndarray of bool
+        True where the value is the stated one, zero, or one of `FILL_VALUES`.
+    """
+    return np.isin(values, (nodata, 0, *FILL_VALUES))
+
+
+def find_fill(
+    read: Callable[[tuple[slice, slice]], npt.NDArray[Any]], shape: tuple[int, ...]
+) -> float:
+    """Find the value of a frame without data, such as the white one of an orthophoto.
+
+    Two images with the same frame would otherwise seem to be registered, whatever their shift.
+
+    Parameters
+    ----------
+    read : callable
+        Reads the pixels of a window of the image, given by its rows and columns.
+    shape : tuple of int
+        Rows and columns of the image.
+
+    Returns
+    -------
+    float
+        The most common value that fills a corner, but not the centre; zero without one.
+
+    Examples
+    --------
+    >>> image = np.arange(10000, dtype=np.float32).reshape(100, 100)
+    >>> image[:30] = 255
+    >>> find_fill(image.__getitem__, image.shape)
+    255.0
+    """
+    last = [max(side - CORNER, 0) for side in shape]
+    starts = [*product(*((0, end) for end in last)), tuple(end // 2 for end in last)]
+    *corners, centre = (
+        read((slice(row, row + CORNER), slice(column, column + CORNER))) for row, column in starts
+    )
+    values = [float(corner[0, 0]) for corner in corners if (corner == corner[0, 0]).all()]
+    fills = Counter(value for value in values if (centre != value).any())
+    return fills.most_common(1)[0][0] if fills else 0.0
+
+
+def exact_warp(file: DatasetReader, band: int = 1, void: float = 0) -> dict[str, Any]:
+    """Make the options of a warp with exact positions and no-data handling.
+
+    Parameters
+    ----------
+    file : rasterio.io.DatasetReader
+        The open file.
+    band : int, optional
+        Number of the band, from 1.
+    void : float, optional
+        Value for no data if the file does not state one. It is not used for a single band with a
+        mask.
+
+    Returns
+    -------
+    dict
+        Keyword arguments of `rasterio.vrt.WarpedVRT`. By default, GDAL interpolates positions, with
+        errors of up to an eighth of a pixel, and only drops pixels without data in every band.
+    """
+    options = {
+        "tolerance": TOLERANCE,
+        "dtype": "float32",
+        "nodata": float("nan"),
+        "UNIFIED_SRC_NODATA": "NO",
+    }
+    if file.count == 1 and MaskFlags.per_dataset in file.mask_flag_enums[0]:
+        return options  # GDAL would ignore the mask of a single band if a value were passed
+    nodata = file.nodatavals[band - 1]
+    return options | {"src_nodata": void if nodata is None else nodata}
+
+
+@contextmanager
+def open_raster(path: str | Path, any_format: bool = False) -> Iterator[DatasetReader]:
+    """Open a GeoTIFF or JPEG 2000, or a local file with an ending of `OTHER_DRIVERS`.
+
+    Parameters
+    ----------
+    path : str or Path
+        File, member of an archive (``a.zip/b.tif``), variable of a netCDF file (``a.nc/B08``), URL,
+        or GDAL's name of a URL with options.
+    any_format : bool, optional
+        True for a file that the user has named, which may have any format that GDAL reads.
+
+    Yields
+    ------
+    rasterio.io.DatasetReader
+        The open file.
+
+    Raises
+    ------
+    rasterio.errors.RasterioIOError
+        If the file cannot be opened, or has another format.
+    """
+    text = str(path)
+    remote = text.startswith(("https://", "http://", "/vsicurl", "s3://"))
+    # Settings of the caller, or those that another package or a local file left in the thread.
+    settings = getenv() if hasenv() else {}
+    # rasterio adds the user's keys to the settings, but refuses them as arguments.
+    settings = {key: value for key, value in settings.items() if key not in AWS_KEYS}
+    options = REMOTE_OPTIONS | settings | ALONE if remote else LOCAL_OPTIONS | FORMAT_OPTIONS
+    drivers = DRIVERS
+    if not remote:
+        endings = (Path(text).suffix, stored_file(Path(text)).suffix)
+        drivers = DRIVERS + [name for end in endings for name in OTHER_DRIVERS.get(end.lower(), [])]
+        text = gdal_name(text)
+    elif text.startswith("http") and not any_format:
+        text = f"/vsicurl/{text}"
+    with rasterio.Env(**({} if remote and any_format else options)):
+        with _without_position_warning() if "netCDF" in drivers else nullcontext():
+            file = rasterio.open(text) if any_format else DatasetReader(text, drivers, False)
+        with file:
+            yield file
+
+
+@contextmanager
+def _without_position_warning() -> Iterator[None]:
+    """Ignore that a netCDF file has no position; only its images have one."""
+    with _FILTERS, warnings.catch_warnings(action="ignore", category=NotGeoreferencedWarning):
+        yield
+
+
+class GuardedReader(AutoParallelRioReader):
+    """Reader restricted to GeoTIFF and JPEG 2000, whose errors contain no secrets.
+
+    Other formats, such as VRT, are text files that make GDAL read any file they name. The positions
+    of resampled pixels are computed exactly.
+    """
+
+    url: str
+    spec: RasterSpec
+    gdal_env: LayeredEnv
+
+    def _open(self) -> Any:
+        """Open the file after checking its format."""
+        if "://" not in self.url:
+            self.gdal_env = self.gdal_env.updated(always=LOCAL_OPTIONS, open=LOCAL_OPTIONS)
+        try:
+            with self.gdal_env.open, open_raster(self.url) as opened:
+                if self.resampling != Resampling.nearest:
+                    spec: RasterSpec = replace(self.spec)
+                    spec.vrt_params = spec.vrt_params | exact_warp(opened)
+                    self.spec = spec
+            return super()._open()
+        except Exception as error:
+            raise RuntimeError(f"Error opening its file: {redacted(str(error))}") from None
+
+
+class SigningReader(GuardedReader):
+    """Reader that signs a link when its file is opened.
+
+    Graphs and stores therefore never contain signatures, and signatures do not expire before use.
+    """
+
+    def _open(self) -> Any:
+        """Open the file with a signed link and restore the unsigned one."""
+        with requires("study", "this source"):
+            import planetary_computer
+
+        unsigned = self.url
+        self.url = planetary_computer.sign(unsigned)
+        try:
+            return super()._open()
+        finally:
+            self.url = unsigned
+
+
+class PairError(FixableError, ValueError):
+    """Two images cannot be compared; the message names the difference and the fix."""
+
+
+class GridError(PairError):
+    """The pixels of an image cannot be matched; the message names it and the fix."""
+
+
+def check_pixels(grid: GeoBox, name: str) -> None:
+    """Raise an error unless pixels are square and north up in metres of true scale.
+
+    Parameters
+    ----------
+    grid : odc.geo.geobox.GeoBox
+        Grid with a CRS.
+    name : str
+        Name of the image, for the message.
+
+    Raises
+    ------
+    GridError
+        If the pixels are unsuitable; `metric_grid` gives the grid to resample them to.
+
+    Examples
+    --------
+    >>> from affine import Affine
+    >>> degrees = GeoBox((10, 10), Affine(1e-4, 0, 7.0, 0, -1e-4, 46.0), "EPSG:4326")
+    >>> check_pixels(degrees, "a.tif")
+    Traceback (most recent call last):
+    gdiv.imagery.files.rasters.GridError: a.tif is in EPSG:4326, which is not projected; ...
+    """
+    fault = _projection_fault(grid, *_centre(grid, name))
+    if not fault and not (_is_square(grid) and grid.affine.a > 0 > grid.affine.e):
+        fault = "has pixels that are not square and north up"
+    if fault:
+        raise GridError(f"{name} {fault}; gdiv.open_pair resamples such images")
+
+
+def is_metric(grid: GeoBox, name: str = "the image") -> bool:
+    """Check whether pixels are square in metres of true scale, so that they need no resampling.
+
+    Parameters
+    ----------
+    grid : odc.geo.geobox.GeoBox
+        Grid with a CRS; its axes may be reversed or swapped.
+    name : str, optional
+        Name of the image, for the message if it has no position on the Earth.
+
+    Returns
+    -------
+    bool
+        True if they are.
+    """
+    return not _projection_fault(grid, *_centre(grid, name)) and _is_square(_upright(grid))
+
+
+def metric_grid(grid: GeoBox, name: str = "the image") -> GeoBox:
+    """Choose the grid of square, north-up pixels in metres on which an image is matched.
+
+    Parameters
+    ----------
+    grid : odc.geo.geobox.GeoBox
+        Grid of the image, with a CRS.
+    name : str, optional
+        Name of the image, for the message.
+
+    Returns
+    -------
+    odc.geo.geobox.GeoBox
+        The same pixels if they are suitable, north up. Otherwise a grid over the image in its own
+        projection or, if that is not in metres of true scale, in the UTM zone of its centre. The
+        side of its pixels is the shorter one of the image, or the north-south one for degrees,
+        rounded to two digits. Edges lie at multiples of it, so that similar images share one grid.
+
+    Raises
+    ------
+    GridError
+        If the grid has no position on the Earth.
+
+    Examples
+    --------
+    >>> from affine import Affine
+    >>> grid = metric_grid(GeoBox((10, 10), Affine(9e-5, 0, 7.0, 0, -9e-5, 46.0), "EPSG:4326"))
+    >>> crs_name(grid), grid.resolution.x
+    ('EPSG:32632', 10.0)
+    """
+    if is_metric(grid, name):
+        return _upright(grid)
+    longitude, latitude = _centre(grid, name)
+    crs = target = grid_crs(grid)
+    if _projection_fault(grid, longitude, latitude):
+        is_polar = not UTM_LATITUDES[0] <= latitude <= UTM_LATITUDES[1]
+        polar = 3413 if latitude > 0 else 3031
+        target = CRS(polar if is_polar else utm_code(longitude, latitude))
+    row, column = grid.height // 2, grid.width // 2
+    corners = grid[row : row + 1, column : column + 1].extent.to_crs(target).exterior.points
+    sides = [math.dist(corners[n], corners[n + 1]) for n in (0, 1)]
+    side = float(f"{sides[0] if crs.geographic else min(sides):.2g}")
+    footprint = grid.extent.to_crs(target, resolution=grid.extent.boundary.length / 100)
+    if not all(map(math.isfinite, footprint.boundingbox)):
+        raise GridError(f"{name} covers too much of the Earth for one grid; crop it to the glacier")
+    return GeoBox.from_bbox(footprint.boundingbox, resolution=side)
+
+
+def _centre(grid: GeoBox, name: str) -> tuple[float, float]:
+    """Longitude and latitude of the centre of a grid."""
+    centre = point(*grid.affine @ (grid.width / 2, grid.height / 2), grid.crs)
+    with suppress(ProjError):
+        longitude, latitude = centre.to_crs("EPSG:4326").coords[0]
+        if abs(latitude) <= 90 and not grid.affine.is_degenerate:
+            return longitude, latitude
+    raise GridError(
+        f"{name} is in {crs_name(grid)}, where it has no position on the Earth; georeference it "
+        f"first, or correct its CRS"
+    )
+
+
+def _projection_fault(grid: GeoBox, longitude: float, latitude: float) -> str:
+    """Reason why the CRS of a grid is not in metres of true scale at a place; may be empty."""
+    crs = grid_crs(grid)
+    if not crs.projected:
+        return f"is in {crs_name(grid)}, which is not projected"
+    units = {axis.unit_name for axis in crs.proj.axis_info[:2] if axis.unit_conversion_factor != 1}
+    if units:  # files name the metre in many ways
+        return f"is in {crs_name(grid)}, whose unit is {', '.join(units)}"
+    factors = Proj(crs.proj).get_factors(longitude, latitude)
+    scale = max((factors.meridional_scale, factors.parallel_scale), key=lambda part: abs(part - 1))
+    if abs(scale - 1) > MAX_SCALE_ERROR:
+        return f"is in {crs_name(grid)}, where a metre on the ground is {scale:.2f} m on the map"
+    return ""
+
+
+def _upright(grid: GeoBox) -> GeoBox:
+    """The same pixels with x increasing along rows and y decreasing along columns."""
+    if not grid.affine.a and not grid.affine.e:
+        grid = GeoBox(grid.shape.xy, grid.affine @ Affine.permutation(), grid.crs)
+    grid = grid.flipx() if grid.affine.a < 0 else grid
+    return grid.flipy() if grid.affine.e > 0 else grid
+
+
+def _is_square(grid: GeoBox) -> bool:
+    """Check whether pixels are square, with rows along x and columns along y."""
+    width, skew, _, turn, height, _ = grid.affine[:6]
+    return not skew and not turn and math.isclose(abs(width), abs(height), rel_tol=SQUARE_TOLERANCE)
+
+
+def check_control(file: DatasetReader, name: str) -> None:
+    """Raise an error if a file has only ground control points, like radar images as downloaded.
+
+    Parameters
+    ----------
+    file : rasterio.io.DatasetReader
+        Open file.
+    name : str
+        Name of the image, for the message.
+
+    Raises
+    ------
+    GridError
+        If it has; the message contains the command that gives it a grid.
+    """
+    points, crs = file.gcps
+    if file.crs is None and points:
+        epsg = utm_code(*point(points[0].x, points[0].y, crs or 4326).to_crs(4326).coords[0])
+        raise GridError(
+            f"{name} has only ground control points; use a terrain-corrected product, or warp it: "
+            f"rio warp --resampling cubic --dst-crs EPSG:{epsg} {shlex.quote(file.name)} out.tif"
+        )
+
+
+def check_values(file: DatasetReader, band: int, name: str) -> None:
+    """Raise an error unless the values of a band are brightnesses.
+
+    Parameters
+    ----------
+    file : rasterio.io.DatasetReader
+        Open file.
+    band : int
+        Number of the band, from 1.
+    name : str
+        Name of the image, for the message.
+
+    Raises
+    ------
+    GridError
+        If the values are complex, or indices into a colour palette.
+    """
+    if file.colorinterp[band - 1] == ColorInterp.palette:
+        raise GridError(f"{name} has a colour palette; export it with grey values or as RGB")
+    if file.dtypes[band - 1].startswith("complex"):
+        raise GridError(f"{name} has complex numbers; convert it to magnitude")
+
+
+def utm_code(longitude: float, latitude: float) -> int:
+    """Return the EPSG code of the UTM zone at a position.
+
+    Zones are wider in southern Norway and Svalbard. The EPSG registry, and thus pyproj, ignores it.
+
+    Parameters
+    ----------
+    longitude, latitude : float
+        Degrees.
+
+    Returns
+    -------
+    int
+        326 or 327 for north or south, followed by the zone.
+
+    Examples
+    --------
+    >>> utm_code(6.9, 45.9), utm_code(-73.2, -50.5)
+    (32632, 32718)
+    """
+    zone = int((longitude + 180) % 360 // 6) + 1
+    if 56 <= latitude < 64 and 3 <= longitude < 12:
+        zone = 32
+    elif 72 <= latitude < 84 and 0 <= longitude < 42:
+        zone = 31 + 2 * int((longitude + 3) // 12)  # only odd zones, with limits at 9, 21 and 33
+    return (32600 if latitude >= 0 else 32700) + zone
+
+
+def crs_name(grid: GeoBox) -> str:
+    """Return a short name of the CRS of a grid: its EPSG code, or the name in its definition.
+
+    Parameters
+    ----------
+    grid : odc.geo.geobox.GeoBox
+        Grid.
+
+    Returns
+    -------
+    str
+        Name, such as ``"EPSG:32632"``.
+    """
+    crs = grid_crs(grid)
+    return f"EPSG:{crs.epsg}" if crs.epsg else str(crs.proj.name)

@@ -1,0 +1,1 @@
+"""The user's own images: a pair, a folder or a stack."""

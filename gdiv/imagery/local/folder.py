@@ -1,0 +1,358 @@
+"""Describe the scenes in a folder of GeoTIFFs.
+
+Such folders may contain Planet scenes, the user's own crops, or any other scenes that are not
+available from a service.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+from odc.geo.geobox import GeoBox
+
+from gdiv.base.errors import FixableError, check_limit, counted
+from gdiv.imagery.files.bands import FileBand, find_band, landsat_scaling, open_band
+from gdiv.imagery.files.dates import describe_undated
+from gdiv.imagery.files.rasters import GridError, find_fill, is_metric, metric_grid
+from gdiv.imagery.files.reprojection import describe_difference, file_grid
+from gdiv.imagery.files.tables import TableError
+from gdiv.imagery.local.names import (
+    MASK,
+    OTHER_FILE,
+    SCENE_LIST,
+    SUFFIXES,
+    Listed,
+    mask_kind,
+    rank,
+    read_date,
+    read_scene_list,
+    scene_name,
+    sort_files,
+)
+from gdiv.imagery.stac.items import read_orbit
+
+#: Reflectance per digital number if a file does not state it, by type: the convention of
+#: Sentinel-2 and Planet for 16-bit integers, and the full range for 8 bits.
+SCALES = {"uint8": 1 / 255, "uint16": 1e-4, "int16": 1e-4, "uint32": 1e-4, "int32": 1e-4}
+#: Maximum number of faults listed at once.
+MAX_FAULTS = 20
+
+
+class FolderError(FixableError, ValueError):
+    """A folder without scenes, or with unusable files; the message names each and the fix."""
+
+
+@dataclass(frozen=True)
+class SceneFile:
+    """One scene of a folder.
+
+    Attributes
+    ----------
+    name : str
+        Path below the folder; it may lead into an archive, or to a variable of a netCDF file.
+    moment : datetime
+        Time of acquisition in UTC.
+    orbit : int or None
+        Relative orbit, from the table beside the scenes.
+    grid : odc.geo.geobox.GeoBox
+        Grid of the pixels, or the grid in metres to which they are resampled.
+    band : int
+        Number of the band that is matched, from 1.
+    band_name : str
+        Its description; may be empty.
+    dtype : str
+        Type of its numbers.
+    nodata : float or None
+        Value for no data: that of a frame around the image, or the one that the file states. Zero
+        counts as no data as well.
+    scale, offset : float
+        Reflectance is the number times the scale plus the offset.
+    classification : str
+        Path of its scene classification below the folder; empty without one.
+    band_count : int
+        Number of bands in the file, including one of transparency.
+    scale_assumed : bool
+        True if the file states no scale, so that it was chosen by the data type.
+    resampled : str
+        Pixels of the file, if they are not square in metres; otherwise empty.
+    is_near_infrared : bool or None
+        False if the first of several bands stands in for near infrared; None without a choice.
+    """
+
+    name: str
+    moment: datetime
+    orbit: int | None
+    grid: GeoBox
+    band: int
+    band_name: str
+    dtype: str
+    nodata: float | None
+    scale: float
+    offset: float
+    classification: str = ""
+    band_count: int = 1
+    scale_assumed: bool = False
+    resampled: str = ""
+    is_near_infrared: bool | None = None
+
+
+def describe_files(folder: Path, band: str = "") -> list[SceneFile]:
+    """Read the metadata of every image in a folder that a study needs.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of images or of products as downloaded, searched with its subfolders and its zip and
+        tar archives; files named like masks are skipped. Images may have any grid and values of any
+        real type. The date is in the file name, in the time axis of a netCDF file, or in the column
+        ``date`` of a ``scenes.csv`` in the folder, whose column ``file`` names the file; an
+        optional column is ``orbit``.
+    band : str, optional
+        Band to match: its number, or a name such as "red" or "B04"; for single-band files also a
+        part of the name of the file or its folder. By default near infrared, found by name.
+
+    Returns
+    -------
+    list of SceneFile
+        Scenes, oldest first.
+
+    Raises
+    ------
+    FolderError
+        If the folder or its files are missing, or if files cannot be used; the message lists all.
+    """
+    return read_folder(folder, band)[0]
+
+
+def read_folder(folder: Path, band: str = "") -> tuple[list[SceneFile], dict[str, str]]:
+    """Describe the scenes of a folder, and state why each other file is not a scene.
+
+    Parameters
+    ----------
+    folder : Path
+        As for `describe_files`.
+    band : str, optional
+        As for `describe_files`.
+
+    Returns
+    -------
+    scenes : list of SceneFile
+        As from `describe_files`.
+    fates : dict of str to str
+        Use of each other file, or the reason to leave it out, by its path below the folder.
+    """
+    folder = Path(folder)
+    if not folder.is_dir():
+        raise FolderError(f"the folder {folder} does not exist")
+    files = sort_files(folder, band)
+    fates = {path.relative_to(folder).as_posix(): fate for path, fate in files.items()}
+    images = [name for name, fate in fates.items() if not fate]
+    check_limit("scenes", len(images), str(folder))
+    try:
+        table = read_scene_list(folder)
+    except TableError as error:
+        raise FolderError(str(error)) from None
+    has_geotiffs = any(name.lower().endswith(SUFFIXES) for name in images)
+    scenes: list[SceneFile] = []
+    faults: list[str] = []
+    for name in images:
+        try:
+            scenes += _describe(folder, name, table, band, has_geotiffs)
+            del fates[name]
+        except (FolderError, GridError) as fault:
+            fates[name] = f"left out: {fault}"
+            # Archives and other formats often hold something else than scenes.
+            faults += [] if rank(folder / name) else [str(fault)]
+        check_limit("scenes", len(scenes), str(folder))
+    scenes = _with_classifications(_without_copies(scenes, folder, fates), fates)
+    known = {key for name in images for key in _table_keys(name)} | set(fates)
+    faults += [
+        f"{SCENE_LIST} names the file {name}, which does not exist"
+        for name in table
+        if name not in known and not (folder / name).is_file()
+    ]
+    faults += _repeated_scenes(scenes) + _mixed_bands(scenes)
+    if faults:
+        problems, count = counted(len(faults), "problem"), counted(len(images), "file")
+        raise FolderError(f"{problems} with the {count} in {folder}:{_listed(faults)}")
+    if not scenes:
+        endings = ", ".join(f"*{suffix}" for suffix in SUFFIXES)
+        others = [f"{name}: {fate}" for name, fate in fates.items() if fate != OTHER_FILE]
+        raise FolderError(
+            f"{folder} contains no GeoTIFF or JPEG 2000 ({endings}) or other image that can be "
+            f"matched{_listed(others)}"
+        )
+    return sorted(_on_one_scale(scenes), key=lambda scene: (scene.moment, scene.name)), fates
+
+
+def _listed(faults: list[str]) -> str:
+    """The first faults, one per line."""
+    more = [f"and {len(faults) - MAX_FAULTS} more"] if len(faults) > MAX_FAULTS else []
+    return "".join(f"\n  {line}" for line in faults[:MAX_FAULTS] + more)
+
+
+def _describe(
+    folder: Path, name: str, table: dict[str, Listed], band: str, has_geotiffs: bool
+) -> list[SceneFile]:
+    """Description of one file, once for each of its times."""
+    path = folder / name
+    listed = next((table[key] for key in _table_keys(name) if key in table), Listed())
+    orbit = read_orbit(name, {}) if listed.orbit is None else listed.orbit
+    scenes = []
+    with open_band(str(path), name, band) as chosen:
+        is_band = find_band([f"{chosen.description} {path.stem}"], band, name)
+        if has_geotiffs and chosen.file.driver == "netCDF" and not is_band:  # such as weather
+            raise FolderError(f"its variable {chosen.description} is not named like the band")
+        check_limit("scenes", len(chosen.numbers), name)
+        for time, number in chosen.numbers.items():
+            moment = time if len(chosen.numbers) > 1 else listed.date or time or read_date(path)
+            if moment is None:
+                raise FolderError(
+                    f"{name} {describe_undated(path.stem)}; rename it, for example to "
+                    f"scene_20200731.tif, or write a {SCENE_LIST} with the columns file and date; "
+                    f"if it is not a scene, move it away"
+                )
+            scenes.append(_read_metadata(chosen, number, name, moment, orbit))
+    return scenes
+
+
+def _table_keys(name: str) -> list[str]:
+    """Cells by which a table may list a file: its path, its name, or its archive or product."""
+    return [name, Path(name).name, *(parent.as_posix() for parent in Path(name).parents)]
+
+
+def _read_metadata(
+    chosen: FileBand, number: int, name: str, moment: datetime, orbit: int | None
+) -> SceneFile:
+    """Description of one band of an open file."""
+    file = chosen.file
+    dtype = file.dtypes[number - 1]
+    stored = file_grid(file, name)
+    grid = metric_grid(stored, name)
+    difference = describe_difference(stored.crs, stored.affine, grid, any_size=True)
+    nodata = file.nodatavals[number - 1]
+    if file.driver != "JP2OpenJPEG":  # JPEG 2000 is slow to read, and its products use zero
+        fill = find_fill(lambda window: file.read(number, window=window), file.shape)
+        nodata = fill or nodata
+    scale, offset = file.scales[number - 1], file.offsets[number - 1]
+    scale_assumed = (scale, offset) == (1, 0)
+    masks = [each for each in chosen.variables if mask_kind(each)]
+    return SceneFile(
+        name=f"{name}/{chosen.description}" if chosen.variables else name,
+        moment=moment,
+        orbit=orbit,
+        grid=grid,
+        band=number,
+        band_name=chosen.description,
+        dtype=dtype,
+        nodata=nodata,
+        scale=SCALES.get(dtype, 1.0) if scale_assumed else scale,
+        offset=offset,
+        classification=f"{name}/{masks[0]}" if masks else "",
+        band_count=file.count,
+        scale_assumed=scale_assumed,
+        resampled="" if is_metric(stored, name) else difference,
+        is_near_infrared=chosen.is_near_infrared,
+    )
+
+
+def _by_extent(scenes: Sequence[SceneFile]) -> list[list[SceneFile]]:
+    """Groups of scenes with the same time and position."""
+    groups: dict[Any, list[SceneFile]] = {}
+    for scene in scenes:
+        extent = (scene.moment, scene.grid.crs, tuple(round(v, 3) for v in scene.grid.boundingbox))
+        groups.setdefault(extent, []).append(scene)
+    return list(groups.values())
+
+
+def _without_copies(
+    scenes: list[SceneFile], folder: Path, fates: dict[str, str]
+) -> list[SceneFile]:
+    """Scenes without other forms of them, such as the archive beside an unpacked product."""
+
+    def preference(scene: SceneFile) -> tuple[int, bool]:
+        return rank(folder / scene.name), scene.is_near_infrared is False
+
+    kept = []
+    for group in _by_extent(scenes):
+        best = min(group, key=preference)
+        for scene in group:
+            if preference(scene) == preference(best):
+                kept.append(scene)
+            else:
+                fates[scene.name] = f"left out: it has the time and position of {best.name}"
+    return kept
+
+
+def _with_classifications(scenes: list[SceneFile], fates: dict[str, str]) -> list[SceneFile]:
+    """Scenes with the nearest classification of the same name."""
+    masks: dict[str, list[str]] = {}
+    for name, fate in fates.items():
+        path = Path(name)
+        if fate == MASK and path.suffix.lower() in SUFFIXES and mask_kind(name):
+            masks.setdefault(_scene_key(path), []).append(name)
+            fates[name] = "left out: a cloud mask of no scene, or a further one"
+    classified = []
+    for scene in scenes:
+        path = Path(scene.name)
+        # Planet's masks share only the beginning of the name with their scene.
+        beginnings = (f"_{path.stem[:end]}" for end in range(len(path.stem), 0, -1))
+        planet = (
+            name for key in beginnings for name in masks.get(key, []) if "udm2" in name.lower()
+        )
+        found = masks.get(_scene_key(path)) or list(planet)
+        # Of equally near ones, 20 m is sorted before 60 m.
+        nearest = max(found, key=lambda name: _depth_in_common(name, scene.name), default="")
+        if nearest:
+            fates[nearest] = "used as the cloud mask of its scene"
+        classified.append(replace(scene, classification=scene.classification or nearest))
+    return classified
+
+
+def _depth_in_common(one: str, other: str) -> int:
+    """Number of folders that contain both paths."""
+    return len(set(Path(one).parents) & set(Path(other).parents))
+
+
+def _scene_key(path: Path) -> str:
+    """Name of the scene of a file; that of its folder if the name is a band alone."""
+    return scene_name(path.with_name(f"_{path.name}")) or str(path.parent)
+
+
+def _repeated_scenes(scenes: Sequence[SceneFile]) -> list[str]:
+    """One fault for all files with the same time and position, which are usually bands."""
+    repeated = [[scene.name for scene in group] for group in _by_extent(scenes) if len(group) > 1]
+    if not repeated:
+        return []
+    more = len(repeated) - 1
+    others = f", as do the files of {counted(more, 'other scene')}" if more else ""
+    return [
+        f"{', '.join(repeated[0])} have the same time and position{others}; choose a band with "
+        f"--band NAME, or remove all but one"
+    ]
+
+
+def _mixed_bands(scenes: Sequence[SceneFile]) -> list[str]:
+    """Faults of files without a near-infrared band among files that have one."""
+    if not any(scene.is_near_infrared for scene in scenes):
+        return []
+    return [
+        f"{scene.name} has no band described as near infrared, unlike others; choose the band of "
+        f"all: --band NUMBER"
+        for scene in scenes
+        if scene.is_near_infrared is False
+    ]
+
+
+def _on_one_scale(scenes: list[SceneFile]) -> list[SceneFile]:
+    """Scenes with comparable reflectance; the data type alone suffices only if all share it."""
+    if len({(scene.scale, scene.offset) for scene in scenes}) == 1:
+        return scenes
+    scaled = []
+    for scene in scenes:
+        is_open = scene.scale_assumed and scene.dtype == "uint16"
+        known = landsat_scaling(f"{scene.name} {scene.band_name}") if is_open else None
+        scaled.append(replace(scene, scale=known[0], offset=known[1]) if known else scene)
+    return scaled

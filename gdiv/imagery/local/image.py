@@ -1,0 +1,342 @@
+"""One image of a pair, from a file, a product, a DataArray or an array.
+
+Relative orbit of an image of a pair, from a table beside it, its tags or its name.
+"""
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any, NamedTuple, TypeAlias
+
+import numpy as np
+import numpy.typing as npt
+import odc.geo.xr  # noqa: F401  (registers .odc)
+import pandas as pd
+import rioxarray  # noqa: F401  (registers .rio)
+import xarray as xr
+from affine import Affine
+from odc.geo.geobox import GeoBox
+
+from gdiv.base.errors import check_limit
+from gdiv.imagery.files.bands import check_axis, open_band, with_named_axes
+from gdiv.imagery.files.locations import list_members
+from gdiv.imagery.files.rasters import FILL_VALUES, PairError, find_fill, metric_grid
+from gdiv.imagery.files.reprojection import Layer, Window, file_layer, place_image
+from gdiv.imagery.grid import pixel_centres, without_cf_notes
+from gdiv.imagery.local.names import (
+    ARCHIVES,
+    SCENE_LIST,
+    SUFFIXES,
+    find_images,
+    look_up,
+    parse_orbit,
+    rank,
+    read_date,
+)
+from gdiv.imagery.stac.items import orbit_in_path, read_orbit
+from gdiv.images.arrays import as_image
+
+#: Attribute of an image from a file of several bands: whether a description chose the band.
+NEAR_INFRARED = "near_infrared"
+#: Attribute of an image: the relative orbit in its tags, or None.
+ORBIT = "orbit"
+#: Attribute, and tag of a file in capitals, that marks images that were rendered, not acquired.
+SYNTHETIC_MARK = "synthetic"
+#: Maximum number of pixels of a lazy array that is computed whole, which avoids repeated work.
+MAX_EAGER = 4096**2
+#: Types of images that a user may pass.
+Picture: TypeAlias = str | Path | xr.DataArray | npt.NDArray[Any]
+#: Endings of the names of tags that state a relative orbit, and of those that name a product.
+ORBIT_TAGS = ("relative_orbit", "sensing_orbit_number", "wrs_path")
+PRODUCT_TAGS = ("product_uri", "product_id")
+#: Printed where orbits are unknown.
+ORBIT_ADVICE = (
+    f"to check them, list them in a {SCENE_LIST} beside the images (columns file and orbit)"
+)
+
+
+class PairImage(NamedTuple):
+    """Image whose pixels have not been read.
+
+    Attributes
+    ----------
+    name : str
+        Name for messages.
+    layer : gdiv.imagery.files.reprojection.Layer
+        Its pixels.
+    attrs : dict
+        Attributes, as from `open_image`.
+    dated : path or array
+        The form of the image that states its date, if any does.
+    """
+
+    name: str
+    layer: Layer
+    attrs: dict[str, Any]
+    dated: Picture
+
+    def to_xarray(self, grid: GeoBox) -> xr.DataArray:
+        """Read the pixels on a grid.
+
+        Parameters
+        ----------
+        grid : odc.geo.geobox.GeoBox
+            Grid.
+
+        Returns
+        -------
+        xarray.DataArray
+            float32 ``(y, x)`` with the CRS.
+        """
+        check_limit("pixels", grid.width * grid.height, f"the area to match in {self.name}")
+        image = xr.DataArray(self.layer.on_grid(grid), pixel_centres(grid), ("y", "x"))
+        with without_cf_notes():
+            return image.rio.write_crs(str(grid.crs))
+
+
+def open_image(
+    image: Picture | Any, band: int | str | None, nodata: float | None, geobox: GeoBox | None
+) -> xr.DataArray:
+    """Open an image as float32 ``(y, x)`` with its CRS, NaN where there is no data.
+
+    Parameters
+    ----------
+    image : path, xarray.DataArray or array-like
+        Image on any grid, or the folder or archive of a product.
+    band : int, str or None
+        Number of the band of a file, from 1, or its description; None for near infrared if a
+        description says so, otherwise the first.
+    nodata : float or None
+        Value of pixels without data; None for that of the file, usual fill values, and the value
+        of a frame, as in a folder of scenes.
+    geobox : odc.geo.geobox.GeoBox or None
+        Grid of a NumPy array.
+
+    Returns
+    -------
+    xarray.DataArray
+        Image on square, north-up pixels in metres. The attribute ``near_infrared`` is False if a
+        file has several bands and no description chose one, None if there was no choice. The
+        attribute ``synthetic`` is "true" if the image has one; ``orbit`` is its orbit or None.
+
+    Raises
+    ------
+    PairError
+        If the image cannot be read, or its grid cannot be used.
+    """
+    with open_lazily(image, band, nodata, geobox) as opened:
+        grid = metric_grid(opened.layer.grid, opened.name)
+        return opened.to_xarray(grid).assign_attrs(opened.attrs)
+
+
+@contextmanager
+def open_lazily(
+    image: Picture | Any,
+    band: int | str | None,
+    nodata: float | None,
+    geobox: GeoBox | None,
+    date: pd.Timestamp | None = None,
+) -> Iterator[PairImage]:
+    """Open an image without reading its pixels.
+
+    Parameters
+    ----------
+    image, band, nodata, geobox : Any
+        As for `open_image`.
+    date : pandas.Timestamp, optional
+        Date that is chosen from a time axis.
+
+    Yields
+    ------
+    PairImage
+        The image.
+    """
+    if not isinstance(image, str | Path):
+        yield _from_array(image, nodata, geobox, date)
+        return
+    wanted = "" if band is None else str(band)
+    link, name = str(image), Path(image).name
+    is_packed = Path(image).is_file() and Path(image).suffix.lower() in ARCHIVES
+    if is_packed or Path(image).is_dir():
+        path = _file_of_product(Path(image), wanted)
+        link, name = str(path), path.relative_to(Path(image).parent).as_posix()
+    with open_band(link, name, wanted, any_format=True) as chosen:
+        time, number = list(chosen.numbers.items())[_choose_time(list(chosen.numbers), date, name)]
+        layer = file_layer(chosen.file, number, name, [], masked=nodata is None)
+        tags = chosen.file.tags(number) | chosen.file.tags()
+        attrs = _attributes(image, tags) | {NEAR_INFRARED: chosen.is_near_infrared}
+        attrs[ORBIT] = attrs[ORBIT] or find_orbit(link, None)
+        dated = link if is_packed and not read_date(Path(image)) else image
+        timed = dated if time is None else xr.DataArray(0, {"time": time})
+        yield PairImage(Path(name).name, _without_voids(layer, nodata), attrs, timed)
+
+
+def _file_of_product(product: Path, band: str) -> Path:
+    """Image of a band in the folder or archive of a product, such as ``.SAFE``."""
+    if product.is_file():
+        try:
+            list_members(product)
+        except OSError as error:
+            raise PairError(f"{product} cannot be read: {error}; download it again") from None
+    found = find_images(product, band)
+    found = [path for path in found if rank(path) == min(map(rank, found))]
+    if not found:
+        raise PairError(f"{product} contains no GeoTIFF or JPEG 2000 ({', '.join(SUFFIXES)})")
+    if len(found) > 1:
+        raise PairError(
+            f"{product} contains {len(found)} images that may be matched, such as "
+            f"{found[0]} and {found[1]}; pass one of them, or choose a band: --band NAME"
+        )
+    return found[0]
+
+
+def _choose_time(times: Any, date: pd.Timestamp | None, name: str) -> int:
+    """Index of the only time, or of the nearest one on the day of a date."""
+    if len(times) == 1:
+        return 0
+    index = pd.DatetimeIndex(times)
+    if date is None or date.normalize() not in index.normalize():
+        days = ", ".join(index.strftime("%Y-%m-%d")[:10]) + (", ..." if len(index) > 10 else "")
+        raise PairError(
+            f"{name} has {len(index)} times ({days}); choose two of them with dates=(..., ...), or "
+            f"--dates DATE DATE"
+        )
+    on_day = np.flatnonzero(index.normalize() == date.normalize())
+    return int(on_day[np.argmin(abs(index[on_day] - date))])
+
+
+def _attributes(image: Any, tags: dict[Any, Any]) -> dict[str, Any]:
+    """Orbit of an image, and its mark if it is synthetic."""
+    is_synthetic = SYNTHETIC_MARK in tags or SYNTHETIC_MARK.upper() in tags
+    attrs = {NEAR_INFRARED: None, ORBIT: find_orbit(image, orbit_in_tags(tags))}
+    return attrs | ({SYNTHETIC_MARK: "true"} if is_synthetic else {})
+
+
+def _without_voids(layer: Layer, nodata: float | None) -> Layer:
+    """Layer with NaN for the given value, or else for zero, fill values and that of a frame."""
+    voids = [nodata]
+    if nodata is None:
+        voids = [0, *FILL_VALUES, find_fill(layer.read, layer.grid.shape.yx)]
+
+    def read(window: Window) -> npt.NDArray[np.float32]:
+        values = layer.read(window)
+        values[np.isin(values, np.array(voids, np.float32)) | np.isinf(values)] = np.nan
+        return values
+
+    return Layer(layer.grid, read)
+
+
+def _from_array(
+    image: Any, nodata: float | None, geobox: GeoBox | None, date: pd.Timestamp | None
+) -> PairImage:
+    """Image of a DataArray, or of any other array on a GeoBox."""
+    if isinstance(image, xr.Dataset):
+        raise PairError("a Dataset has several variables; choose one, such as dataset['nir']")
+    tags = {}
+    pixels: Any
+    if isinstance(image, xr.DataArray):
+        name = "the DataArray"
+        for axis in [dim for dim in image.dims if image[dim].dtype.kind == "M"]:
+            image = image.isel({axis: _choose_time(image[axis].values, date, name)})
+            image = image.assign_coords(time=image[axis].values)
+        # stackstac keeps properties as coordinates.
+        tags = image.attrs | {key: c.values for key, c in image.coords.items() if c.size == 1}
+        pixels, grid = _placed(image.squeeze(drop=True), name)
+    elif geobox is None:
+        raise PairError("arrays need a grid: open_pair(..., geobox=odc.geo.geobox.GeoBox(...))")
+    else:
+        name = "the array"
+        pixels = image if hasattr(image, "shape") else np.asarray(image)
+        if tuple(pixels.shape) != geobox.shape.yx:
+            raise PairError(f"shape {pixels.shape} of the array must be {geobox.shape.yx} (GeoBox)")
+        grid = place_image(geobox.shape.yx, geobox.crs, geobox.affine, name)
+    if hasattr(pixels, "compute") and pixels.size <= MAX_EAGER:
+        pixels = pixels.compute()
+
+    def read(window: Window) -> npt.NDArray[np.float32]:
+        try:
+            return as_image(pixels[window]).astype(np.float32)
+        except ValueError as error:
+            raise PairError(f"{name} cannot be matched: {error}") from None
+
+    layer = _without_voids(Layer(grid, read), nodata)
+    return PairImage(name, layer, _attributes(None, tags), image)
+
+
+@without_cf_notes()
+def _placed(image: xr.DataArray, name: str) -> tuple[xr.DataArray, GeoBox]:
+    """Image with the dimensions ``(y, x)``, and its grid."""
+    if image.ndim != 2:
+        raise PairError(f"{name} has the dimensions {image.dims}; select one band, (y, x)")
+    image = with_named_axes(image, name)
+    crs = image.rio.crs
+    if crs is not None:
+        image = image.rio.write_crs(crs)
+    geobox = image.odc.geobox
+    if geobox is not None and not isinstance(geobox, GeoBox):
+        raise PairError(f"{name} has only ground control points; warp it: image.rio.reproject(CRS)")
+    transform = None if geobox is None else geobox.affine
+    if "xc" in image.coords and "yc" in image.coords and "x" not in image.coords:
+        transform = _rotated_transform(image)
+    grid = place_image(image.shape, crs, transform, name)
+    if not grid.affine.b and not grid.affine.d:
+        for axis, even in zip(("y", "x"), grid.coordinates.values(), strict=True):
+            if axis in image.coords:
+                check_axis(image[axis], even.values, image[axis].attrs.get("units", ""), crs, name)
+    return image, grid
+
+
+def _rotated_transform(image: xr.DataArray) -> Affine:
+    """Transform from rioxarray's coordinates of rotated pixels; the stored one ignores cropping."""
+    centres = np.stack([image.xc[:2, :2], image.yc[:2, :2]])
+    first = centres[:, 0, 0]
+    matrix = np.column_stack([centres[:, 0, 1] - first, centres[:, 1, 0] - first, first])
+    return Affine(*matrix.ravel()) @ Affine.translation(-0.5, -0.5)
+
+
+def orbit_in_tags(tags: Mapping[Any, Any]) -> int | None:
+    """Find the relative orbit among the tags of a file or the attributes of an array.
+
+    Parameters
+    ----------
+    tags : mapping
+        Values by name.
+
+    Returns
+    -------
+    int or None
+        Relative orbit, or path of Landsat; None if no tag states it.
+
+    Examples
+    --------
+    >>> orbit_in_tags({"RELATIVE_ORBIT": "108"}), orbit_in_tags({"AREA_OR_POINT": "Area"})
+    (108, None)
+    """
+    for key, value in tags.items():
+        name = str(key).lower()
+        with suppress(ValueError):
+            if name.endswith(ORBIT_TAGS) and (number := parse_orbit(value)):
+                return number
+        if name.endswith(PRODUCT_TAGS) and (orbit := read_orbit(str(value), {})):
+            return orbit
+    return None
+
+
+def find_orbit(image: Any, tagged: int | None) -> int | None:
+    """Find the relative orbit of an image.
+
+    Parameters
+    ----------
+    image : path or array
+        The image, as for `gdiv.open_pair`.
+    tagged : int or None
+        Orbit in its tags.
+
+    Returns
+    -------
+    int or None
+        The orbit in a ``scenes.csv`` in the same folder, else in the tags, else in the path.
+    """
+    if not isinstance(image, str | Path):
+        return tagged
+    return look_up(Path(image)).orbit or tagged or orbit_in_path(Path(image))

@@ -1,0 +1,442 @@
+"""Find the images in a folder and the scene classification that belongs to each.
+
+Read the dates and orbits in the table ``scenes.csv`` beside the scenes.
+"""
+
+import os
+import re
+import unicodedata
+import warnings
+from collections.abc import Iterator
+from datetime import datetime
+from pathlib import Path
+from typing import NamedTuple
+
+import pandas as pd
+
+from gdiv.imagery.elevation import TERRAIN_FILE
+from gdiv.imagery.files.bands import band_names, has_name
+from gdiv.imagery.files.dates import date_in_name
+from gdiv.imagery.files.locations import find_companion, list_members, stored_file
+from gdiv.imagery.files.rasters import OTHER_DRIVERS
+from gdiv.imagery.files.tables import TableError, open_table
+
+#: Endings of images: GeoTIFF, and the JPEG 2000 of Sentinel-2 products.
+SUFFIXES = (".tif", ".tiff", ".jp2")
+#: Endings of archives, in which products are downloaded.
+ARCHIVES = (".zip", ".tar", ".gz", ".tgz")
+#: Endings of archives and of rasters that are not read in a folder.
+OTHER_ARCHIVES = (".7z", ".rar", ".bz2", ".xz", ".zst")
+OTHER_RASTERS = (".vrt", ".hdf", ".h5", ".he5", ".ntf", ".ecw", ".sid", ".zarr", ".dat", ".bsq")
+#: Endings of files that GDAL reads together with an image or a shapefile.
+SIDECARS = (".msk", ".ovr", ".tfw", ".j2w", ".pgw", ".jgw", ".wld", ".hdr", ".prj", ".dbf", ".shx")
+#: Store that `gdiv pair` and `gdiv run` write beside the GeoTIFFs of its variables.
+RESULT = "velocity.zarr"
+#: Files that are not images: masks of Planet, Sentinel-2, Landsat and HLS.
+MASK_NAME = re.compile(
+    r"(?:^|[_.-])(udm2?|mask|msk|qa|scl|gm(?=_b\d)|fmask|clouds?(?!.?free)|cldprb)(?:[_.-]|$)", re.I
+)
+#: Names of scenes from which clouds were removed.
+CLEANED = re.compile(
+    r"clouds?.?(masked|removed)|(?<![a-z])(no|without).?clouds?|mask.applied", re.I
+)
+#: Name of the classification of Sentinel-2, Landsat, HLS and Planet in file names.
+CLASSIFICATION = re.compile(r"[_.-](scl|qa_pixel|fmask|udm2)(?:[_.-]|$)", re.I)
+#: Band in a file name, and all that follows.
+BAND_AND_REST = re.compile(
+    r"(?:_sr)?[_.-](scl|qa_pixel|fmask|udm2|nir|red|green|blue|b\d{1,2}a?)(?:[_.-].*)?$", re.I
+)
+#: Size of the pixels in the names of Sentinel-2 files and folders.
+RESOLUTION = re.compile(r"(?<=[_R])[126]0m\b")
+#: Reasons why a file is not matched.
+MASK = "left out, because the name is that of a mask; rename it if it is a scene"
+OTHER_BAND = "left out: not the band that is matched on its date (see --band)"
+OTHER_FILE = (
+    "not read, unless an option names it; beside the scenes, a study reads dem.tif, NOTE.md and "
+    "files named scenes, stakes, stable or unstable"
+)
+#: Usual name of the table.
+SCENE_LIST = "scenes.csv"
+#: Usual headings of its columns.
+COLUMNS = {
+    "file": "file(name|path)?s? (image|scene)(file|name|id)? path datei(name)? fichier name",
+    "date": "date(time|utc) (acq|acquisition|sensing|image|scene)date(time)? date(of)?acqui.* "
+    "(aufnahme)?datum acquired timestamp (acquisition|sensing)time day",
+    "orbit": "(rel|relative)orbit(number|no)? orbit(number|no|nr|e) track wrspath",
+}
+
+
+def sort_files(folder: Path, band: str) -> dict[Path, str]:
+    """Sort all files of a folder into images to match and others.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder or archive, searched with its subfolders and archives.
+    band : str
+        As for `find_images`.
+
+    Returns
+    -------
+    dict of Path to str
+        Reason why each file is not matched, by name; empty for images. The path of a file in an
+        archive is below that of the archive.
+    """
+    fates = dict(sorted(_walk(folder, set()) if folder.is_dir() else _unpack(folder)))
+    moments: dict[tuple[object, ...], list[Path]] = {}
+    for path in [path for path, fate in fates.items() if not fate]:
+        fates[path] = _name_fate(path, folder)
+        if not fates[path]:
+            moments.setdefault((_acquisition(path), rank(path)), []).append(path)
+    for paths in moments.values():
+        fates |= dict.fromkeys(set(paths) - set(_of_band(paths, folder, band)), OTHER_BAND)
+    return fates
+
+
+def rank(path: Path) -> int:
+    """Rank an image among the forms in which a folder may hold the same scene.
+
+    Parameters
+    ----------
+    path : Path
+        Image.
+
+    Returns
+    -------
+    int
+        0 for a plain GeoTIFF or JPEG 2000; more for a cleaned copy, a member of an archive and
+        other formats, in this order.
+    """
+    is_packed = stored_file(path) != path
+    is_cleaned = bool(CLEANED.search(path.stem) and MASK_NAME.search(path.stem))
+    return is_cleaned + 2 * is_packed + 4 * (path.suffix.lower() not in SUFFIXES)
+
+
+def find_images(folder: Path, band: str) -> list[Path]:
+    """Find the images in a folder and its subfolders.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder or archive.
+    band : str
+        Name of a band, or part of the name of a file or of its folder; near infrared if empty. If
+        any image of a moment has such a name, the others are bands that are not needed. Without a
+        date, this applies to files in one folder whose names differ by the band alone.
+
+    Returns
+    -------
+    list of Path
+        Images without masks and terrain, by name.
+    """
+    return [path for path, fate in sort_files(folder, band).items() if not fate]
+
+
+def read_date(path: Path) -> datetime | None:
+    """Read the acquisition date from the name of an image or of its Sentinel-2 product.
+
+    Until 2016, the names of the images in a product contained the date of processing.
+
+    Parameters
+    ----------
+    path : Path
+        File or folder.
+
+    Returns
+    -------
+    datetime or None
+        Date, as from `gdiv.imagery.files.dates.date_in_name`.
+    """
+    products = [parent for parent in path.parents if parent.suffix.upper() == ".SAFE"]
+    return next(filter(None, (date_in_name(each.stem) for each in (*products, path))), None)
+
+
+def _acquisition(path: Path) -> object:
+    """Key that the bands of one acquisition share."""
+    # A name may consist of the band alone, such as B08.jp2.
+    return read_date(path) or (path.parent, BAND_AND_REST.sub("", f"_{path.stem}"))
+
+
+def _of_band(paths: list[Path], folder: Path, band: str) -> list[Path]:
+    """Images of a band among those of one acquisition, at its finest; all if none has its name."""
+    texts = {path: path.relative_to(folder).with_suffix("").as_posix() for path in paths}
+    places = {
+        path: [has_name(text, name) for name in band_names(band, f"{folder.name}/{text}")]
+        for path, text in texts.items()
+    }
+    named = {path: found.index(True) for path, found in places.items() if any(found)}
+    chosen = [path for path, place in named.items() if place == min(named.values())]
+    finest = {RESOLUTION.sub("", texts[path]): path for path in reversed(chosen)}
+    return list(finest.values()) or paths
+
+
+def find_classifications(folder: Path) -> dict[str, str]:
+    """Find the scene classifications in a folder, as supplied with Sentinel-2 and Landsat.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder, searched with its subfolders.
+
+    Returns
+    -------
+    dict of str to str
+        Path below the folder of the file with the smallest pixels, by `scene_name`.
+    """
+    paths = [path for path, fate in sort_files(folder, "").items() if fate == MASK]
+    paths = [path for path in paths if CLASSIFICATION.search(path.stem)]
+    return {  # 20 m is sorted before 60 m
+        scene_name(path): path.relative_to(folder).as_posix() for path in reversed(paths)
+    }
+
+
+def mask_kind(name: str) -> str:
+    """Read the kind of a classification from its name.
+
+    Parameters
+    ----------
+    name : str
+        Path of a file, or name of a variable.
+
+    Returns
+    -------
+    str
+        "scl", "qa_pixel", "fmask" or "udm2"; empty for other names.
+    """
+    found = CLASSIFICATION.search(f"_{Path(name).stem}")
+    return found[1].lower() if found else ""
+
+
+def scene_name(path: Path) -> str:
+    """Return the part of a file name that all bands of a scene share.
+
+    Parameters
+    ----------
+    path : Path
+        File.
+
+    Returns
+    -------
+    str
+        Name without the band and what follows.
+
+    Examples
+    --------
+    >>> scene_name(Path("R10m/T32TLR_20200803T102031_B08_10m.jp2"))
+    'T32TLR_20200803T102031'
+    """
+    return BAND_AND_REST.sub("", path.stem)
+
+
+def names_band(path: Path, band: str) -> bool:
+    """Check whether a part of a path, between separators, is the name of a band.
+
+    Parameters
+    ----------
+    path : Path
+        Path below a folder.
+    band : str
+        Name of a band. A number is that of a band in a file, and never matches.
+
+    Returns
+    -------
+    bool
+        True if it is.
+
+    Examples
+    --------
+    >>> names_band(Path("scene_20200803_NIR.tif"), "nir")
+    True
+    """
+    text = path.with_suffix("").as_posix()
+    return bool(band) and not band.isdigit() and has_name(text, band_names(band)[0])
+
+
+def _walk(folder: Path, visited: set[Path]) -> Iterator[tuple[Path, str]]:
+    """Files below a folder, with the reason if one cannot be read; links are followed once."""
+    visited.add(folder.resolve())
+    for path in sorted(folder.iterdir(), key=lambda each: (each.is_symlink(), each)):
+        if not path.exists():
+            yield path, "left out: a link to a file that does not exist"
+        elif not os.access(path, os.R_OK):
+            yield path, "left out: no permission to read it"
+        elif path.is_dir() and path.suffix != ".zarr":
+            if path.resolve() in visited or path.resolve() in folder.resolve().parents:
+                yield path, "left out: a link to a folder that is searched already, or lies above"
+            else:
+                yield from _walk(path, visited)
+        elif not path.is_file() and not path.is_dir():
+            yield path, OTHER_FILE
+        elif path.suffix.lower() in ARCHIVES and not path.name.startswith("."):
+            yield from _unpack(path)
+        else:
+            yield path, ""
+
+
+def _unpack(archive: Path) -> list[tuple[Path, str]]:
+    """Files in an archive that has images; otherwise the archive, with the reason."""
+    try:
+        members = list_members(archive)
+    except OSError as error:
+        return [(archive, f"left out: {error}; download it again")]
+    endings = (*SUFFIXES, *OTHER_DRIVERS, *ARCHIVES, *OTHER_ARCHIVES, *OTHER_RASTERS)
+    has_images = any(path.suffix.lower() in endings for path in members)
+    return [(path, "") for path in members] if has_images else [(archive, OTHER_FILE)]
+
+
+def _name_fate(path: Path, folder: Path) -> str:
+    """Reason not to match a file that follows from its name; empty if there is none."""
+    suffix = path.suffix.lower()
+    if path.name.startswith("."):  # macOS writes such files to other disks
+        return "left out: hidden file"
+    if path.name == RESULT or (path.parent / RESULT / path.stem).exists():
+        return "left out: result of gdiv"
+    if suffix in ARCHIVES + OTHER_ARCHIVES:
+        return "left out until you unpack it; gdiv reads zip and tar archives, but not nested ones"
+    if suffix in OTHER_RASTERS:
+        return "left out: this format is not read in a folder; convert it: rio convert FILE out.tif"
+    if suffix in SIDECARS or path.name.lower().endswith(".aux.xml"):
+        return "part of the file with the same name"
+    if suffix not in (*SUFFIXES, *OTHER_DRIVERS) or path == folder / TERRAIN_FILE:
+        return OTHER_FILE
+    return MASK if MASK_NAME.search(CLEANED.sub("", path.stem)) else ""
+
+
+class Listed(NamedTuple):
+    """Entry of one scene.
+
+    Attributes
+    ----------
+    date : datetime or None
+        Time of acquisition in UTC.
+    orbit : int or None
+        Relative orbit.
+    """
+
+    date: datetime | None = None
+    orbit: int | None = None
+
+
+def find_scene_list(folder: Path) -> Path | None:
+    """Find the table of scenes in a folder.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of scenes.
+
+    Returns
+    -------
+    Path or None
+        ``scenes.csv``, ``scenes.xlsx`` or the like.
+    """
+    return find_companion(folder, SCENE_LIST)
+
+
+def read_scene_list(folder: Path) -> dict[str, Listed]:
+    """Read the table of scenes in a folder.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of scenes.
+
+    Returns
+    -------
+    dict
+        Entries by path below the folder; empty without a table. A cell may omit the suffix and the
+        folder of a file. If it fits no file, or several, it is returned as it was written.
+
+    Raises
+    ------
+    TableError
+        If the table or a cell cannot be read, or two rows contradict each other.
+    """
+    path = find_scene_list(folder)
+    if path is None:
+        return {}
+    table = open_table(path, COLUMNS)
+    headings = ", ".join(table.headings.values())
+    if "file" not in table.cells:
+        raise TableError(f"{path.name} has no column file; it has {headings}")
+    if not {"date", "orbit"} & set(table.cells):
+        warnings.warn(f"{path.name} has no column date or orbit; it has {headings}", stacklevel=2)
+    table.subject = lambda row: str(table.cells.file[row]) or "the row"
+    dates = table.dates("date") if "date" in table.cells else {}
+    orbits = table.parse("orbit", parse_orbit) if "orbit" in table.cells else {}
+    files = {} if table.cells.empty else _files_by_name(folder)
+    entries: dict[str, Listed] = {}
+    for row, cell in table.cells.file.items():
+        name = str(cell).replace("\\", "/").removeprefix("./")
+        if not name:
+            raise table.fault(row, "file", "is empty; name the file, or remove the row")
+        found = files.get(_key(name)) or files.get(_key(name.rpartition("/")[2]), [])
+        if len(found) == 1 and name not in found:
+            name = found[0]
+        date = dates.get(row, pd.NaT)
+        entry = Listed(None if pd.isna(date) else date.to_pydatetime(), orbits.get(row))
+        if entries.setdefault(name, entry) != entry:
+            raise table.fault(row, "file", "an earlier row lists with other values; remove one")
+    return entries
+
+
+def look_up(image: Path) -> Listed:
+    """Look up one image in the table of its folder, or of the folder above.
+
+    Parameters
+    ----------
+    image : Path
+        File of the image.
+
+    Returns
+    -------
+    Listed
+        Its entry; an empty one if it is not listed, or, with a warning, if the table has a fault.
+    """
+    image = image.absolute()
+    for folder in image.parents[:2]:
+        try:
+            if entry := read_scene_list(folder).get(image.relative_to(folder).as_posix()):
+                return entry
+        except TableError as error:
+            warnings.warn(f"dates and orbits in {folder} are not used: {error}", stacklevel=2)
+    return Listed()
+
+
+def parse_orbit(value: object) -> int:
+    """Read a relative orbit.
+
+    Parameters
+    ----------
+    value : object
+        Such as 65, 65.0 or "R065".
+
+    Returns
+    -------
+    int
+        Its number.
+
+    Raises
+    ------
+    ValueError
+        If it is not an integer.
+    """
+    if match := re.fullmatch(r"[Rr]?(\d{1,9})([.,]0*)?", str(value).strip()):
+        return int(match[1])
+    raise ValueError("is not an integer")
+
+
+def _files_by_name(folder: Path) -> dict[str, list[str]]:
+    """Paths of the images below a folder, by each name that a table may use for them."""
+    files: dict[str, list[str]] = {}
+    for path in folder.rglob("*"):
+        if path.suffix.lower() in SUFFIXES:
+            below = path.relative_to(folder)
+            for name in {below.as_posix(), below.with_suffix("").as_posix(), path.name, path.stem}:
+                files.setdefault(_key(name), []).append(below.as_posix())
+    return files
+
+
+def _key(name: str) -> str:
+    """Name without differences of case, spaces, and the two encodings of accents."""
+    return unicodedata.normalize("NFC", " ".join(name.lower().split()))

@@ -1,0 +1,423 @@
+"""Measure the shift between two scenes from blocks of stable ground.
+
+Register scenes of a glacier without stable ground from the network of their pairs.
+
+The displacement of the whole glacier between two scenes is the sum of the shift between the scenes
+and its motion, which grows with the time between them. Least squares over all pairs separates the
+two, except for a constant shift between seasons, which cannot be distinguished from motion. The
+mean shift of each season is therefore set to zero. Shifts within a season then no longer scatter
+the annual pairs.
+
+A scene from another orbit has no common shift: where the elevation model is wrong, its ground is
+displaced. It is left out if the other scenes agree with each other.
+
+Measure the shift between two scenes on stable ground.
+
+The shift is measured once per pair, before matching, and subtracted from the displacement of every
+matcher; images are not resampled for it. The displacement that remains on stable ground is an error
+of the matcher.
+"""
+
+import itertools
+import math
+import re
+from collections.abc import Iterator
+from functools import partial
+from typing import Any
+
+import cv2
+import numpy as np
+import numpy.typing as npt
+import pandas as pd
+import xarray as xr
+from scipy import ndimage
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.formats import with_scene_ids
+from gdiv.base.parallel import load_in_task, map_tasks
+from gdiv.images.arrays import Image, Mask, as_image
+from gdiv.images.contrast import local_contrast
+from gdiv.images.statistics import nmad, pool_components
+
+#: Side of a block in pixels; blocks overlap by half.
+BLOCK = 64
+#: Minimum fraction of stable ground in a block.
+MIN_GROUND = 0.3
+#: Maximum spread of the blocks in pixels; above it, the ground has no common shift.
+MAX_SPREAD = 0.5
+#: Minimum number of blocks for a shift.
+MIN_BLOCKS = 4
+#: Maximum shift of a block in pixels; larger shifts are false matches.
+MAX_SHIFT = 4.0
+#: Neighbourhood of the local contrast in pixels. Illumination changes slopes over long distances:
+#: on the twin, the seasonal change in illumination causes up to 0.09 pixels of apparent motion with
+#: a neighbourhood of 5 pixels, and at most 0.04 with 2.
+CONTRAST_SIGMA = 2.0
+#: Limits of the ECC iteration, and the side of its Gaussian filter in pixels.
+ECC_ITERATIONS = 50
+ECC_TOLERANCE = 1e-4
+ECC_FILTER = 5
+#: Pixels of all pairs that one machine registers at the same time, to limit memory.
+PARALLEL_PIXELS = 64_000_000
+#: Pixels of a strip. Larger scenes are processed in strips to limit memory, each with its own
+#: floor of the local contrast.
+STRIP_PIXELS = 4_000_000
+#: Rows around a strip that influence its local contrast: four standard deviations.
+STRIP_HALO = 8
+#: Longest time between two scenes of one season, days.
+MAX_DAYS = 70
+#: Spread of the blocks between two scenes that agree, pixels: half of what a pair may have.
+GOOD_SPREAD = 0.25
+#: Weight of a zero-motion prior, in pairs, which matters only if all pairs are short.
+PRIOR_WEIGHT = 0.05
+#: Width of the excluded margin around snow, in pixels, because the edge of the snow moves.
+SNOW_MARGIN = 3
+#: Minimum fraction of the glacier with data in both scenes.
+MIN_COMMON = 0.5
+#: Name of a set of pairs beside training and validation (`gdiv.catalog.glacier.Years.sets`).
+FURTHER_SET = re.compile(r"\d{4}-\d{4}")
+
+
+def measure_shift(reference: Image, secondary: Image, stable: Mask) -> dict[str, float]:
+    """Measure the shift of stable ground from the reference to the secondary image.
+
+    Parameters
+    ----------
+    reference, secondary : ndarray, shape (H, W)
+        Images on any scale of brightness. NaN is no data.
+    stable : ndarray of bool, shape (H, W)
+        Stable ground without snow.
+
+    Returns
+    -------
+    dict
+        ``shift_x``, ``shift_y``: median shift of the blocks in pixels. ``shift_spread``: NMAD of
+        the blocks around it. ``before``: NMAD around zero, the misfit without correction.
+        ``blocks``: number of blocks. With fewer than four blocks the shift is zero and the spreads
+        are NaN.
+
+    Notes
+    -----
+    In each block of 64 pixels, OpenCV finds the translation that maximises the enhanced
+    correlation coefficient over stable ground (Evangelidis and Psarakis 2008,
+    https://doi.org/10.1109/TPAMI.2008.113). This method interpolates the secondary image and
+    excludes masked pixels from the sums. Fourier correlation of windows does neither, and recovered
+    only half to four fifths of a known shift.
+
+    Examples
+    --------
+    >>> from scipy import ndimage
+    >>> texture = ndimage.gaussian_filter(np.random.default_rng(0).normal(size=(160, 161)), 1.5)
+    >>> shift = measure_shift(texture[:, 1:], texture[:, :-1], np.ones((160, 160), bool))
+    >>> round(shift["shift_x"], 1), round(abs(shift["shift_y"]), 1), shift["blocks"]
+    (1.0, 0.0, 16)
+    """
+    strips = _contrast_strips(as_image(reference), as_image(secondary), stable)
+    x, y = np.concatenate([_block_shifts(*strip) for strip in strips]).T
+    if x.size < MIN_BLOCKS:
+        return {
+            "shift_x": 0.0,
+            "shift_y": 0.0,
+            "before": float("nan"),
+            "shift_spread": float("nan"),
+            "blocks": int(x.size),
+        }
+    return {
+        "shift_x": float(np.median(x)),
+        "shift_y": float(np.median(y)),
+        "before": float(pool_components(nmad(x, 0), nmad(y, 0))),
+        "shift_spread": float(pool_components(nmad(x), nmad(y))),
+        "blocks": int(x.size),
+    }
+
+
+def parallel_pairs(pixels: int) -> int:
+    """Count the pairs that one machine can register at the same time.
+
+    Parameters
+    ----------
+    pixels : int
+        Pixels of a scene.
+
+    Returns
+    -------
+    int
+        At least one.
+    """
+    return max(1, PARALLEL_PIXELS // pixels)
+
+
+def _contrast_strips(
+    reference: Image, secondary: Image, stable: Mask
+) -> Iterator[tuple[Image, Image, npt.NDArray[np.uint8]]]:
+    """Local contrast of both images and their stable ground, in strips that overlap like blocks."""
+    height, width = reference.shape
+    rows = BLOCK * math.ceil(STRIP_PIXELS / width / BLOCK)
+    for top in range(0, height, rows):
+        bottom = top + rows + BLOCK // 2
+        outer = slice(max(top - STRIP_HALO, 0), bottom + STRIP_HALO)
+        kept = slice(top - outer.start, bottom - outer.start)
+        first = local_contrast(reference[outer], CONTRAST_SIGMA)[kept]
+        second = local_contrast(secondary[outer], CONTRAST_SIGMA)[kept]
+        ground = stable[top:bottom] & np.isfinite(first) & np.isfinite(second)
+        yield np.nan_to_num(first), np.nan_to_num(second), ground.astype(np.uint8)
+
+
+def _block_shifts(
+    reference: Image, secondary: Image, ground: npt.NDArray[np.uint8]
+) -> npt.NDArray[np.float64]:
+    """Plausible shifts (x, y) of the blocks with enough stable ground, ``(N, 2)``."""
+    shifts = []
+    for row in range(0, ground.shape[0] - BLOCK + 1, BLOCK // 2):
+        for column in range(0, ground.shape[1] - BLOCK + 1, BLOCK // 2):
+            block = (slice(row, row + BLOCK), slice(column, column + BLOCK))
+            if ground[block].mean() < MIN_GROUND:
+                continue
+            shift = _translation(reference[block], secondary[block], ground[block])
+            if np.hypot(*shift) < MAX_SHIFT:
+                shifts.append(shift)
+    return np.array(shifts).reshape(-1, 2)
+
+
+def _translation(
+    reference: Image, secondary: Image, mask: npt.NDArray[np.uint8]
+) -> tuple[float, float]:
+    """ECC translation (x, y) of one block in pixels; infinite where it does not converge."""
+    start = np.eye(2, 3, dtype=np.float32)
+    criteria = (cv2.TERM_CRITERIA_COUNT | cv2.TERM_CRITERIA_EPS, ECC_ITERATIONS, ECC_TOLERANCE)
+    try:
+        _, warp = cv2.findTransformECC(
+            np.ascontiguousarray(reference),  # OpenCV does not accept views
+            np.ascontiguousarray(secondary),
+            start,
+            cv2.MOTION_TRANSLATION,
+            criteria,
+            np.ascontiguousarray(mask),
+            ECC_FILTER,
+        )
+    except cv2.error:
+        return np.inf, np.inf
+    return float(warp[0, 2]), float(warp[1, 2])
+
+
+def network_shifts(cube: xr.Dataset, scenes: list[str], ice: Mask) -> pd.DataFrame:
+    """Estimate the shift of each scene relative to the mean of its season.
+
+    Parameters
+    ----------
+    cube : xarray.Dataset
+        Cube from `gdiv.imagery.cube.load_cube`.
+    scenes : list of str
+        Identifiers of the scenes.
+    ice : ndarray of bool, shape (H, W)
+        Ice.
+
+    Returns
+    -------
+    pandas.DataFrame
+        ``shift_x`` and ``shift_y`` in pixels and ``shift_spread``, the median NMAD of the blocks of
+        all pairs, by scene. Scenes are omitted if they have no pair or disagree with their season.
+        The table is empty if every season has only one scene, since the shift between seasons
+        cannot be distinguished from motion.
+    """
+    chosen = cube.sel(scene=scenes)
+    days = (chosen.time.values - chosen.time.values.min()) / np.timedelta64(1, "D")
+    seasons = chosen.season_year.values
+    count = len(scenes)
+    pairs = [
+        (first, second)
+        for first, second in itertools.combinations(np.argsort(days), 2)
+        if seasons[first] != seasons[second] or days[second] - days[first] <= MAX_DAYS
+    ]
+    measured = _measure_pairs(chosen.reflectance.variable, pairs, ice)
+    outliers = find_outliers(measured, seasons)
+    measured = {pair: shift for pair, shift in measured.items() if not outliers & set(pair)}
+    equations = []
+    for first, second in measured:
+        row = np.zeros(count + 1)  # the last unknown is the motion per year
+        row[[first, second]] = -1, 1
+        row[-1] = (days[second] - days[first]) / DAYS_PER_YEAR
+        equations.append(row)
+    columns = ["shift_x", "shift_y", "shift_spread"]
+    if not equations:
+        return pd.DataFrame(columns=columns, dtype=float)
+    # A scene without a pair would be constrained only by the equation of its season.
+    connected = np.abs(np.array(equations))[:, :-1].sum(0) > 0
+    _, sizes = np.unique(seasons[connected], return_counts=True)
+    if sizes.max() < 2:
+        return pd.DataFrame(columns=columns, dtype=float)
+    means = [
+        np.append((seasons == year) & connected, 0.0) for year in np.unique(seasons[connected])
+    ]
+    prior = PRIOR_WEIGHT * np.append(np.zeros(count), 1)
+    matrix = np.vstack([*equations, *means, prior])
+    shifts = [(shift["shift_x"], shift["shift_y"]) for shift in measured.values()]
+    right = np.vstack([*shifts, np.zeros((len(means) + 1, 2))])
+    solution, *_ = np.linalg.lstsq(matrix, right, rcond=None)
+    table = pd.DataFrame(solution[:-1], index=scenes, columns=columns[:2])
+    spread = np.median([shift["shift_spread"] for shift in measured.values()])
+    return table.assign(shift_spread=float(spread))[connected]
+
+
+def _measure_pairs(
+    images: xr.Variable, pairs: list[tuple[int, int]], ice: Mask
+) -> dict[tuple[int, int], dict[str, float]]:
+    """Shift of the ice in each pair of images that has enough blocks."""
+
+    def measure(pair: tuple[int, int]) -> dict[str, float]:
+        reference, secondary = load_in_task(images.isel(scene=list(pair))).values
+        return measure_shift(reference, secondary, ice)
+
+    shifts = map_tasks(measure, pairs, "register_ice", parallel_pairs(ice.size))
+    measured = zip(pairs, shifts, strict=True)
+    return {pair: shift for pair, shift in measured if shift["blocks"] >= MIN_BLOCKS}
+
+
+def find_outliers(
+    measured: dict[tuple[int, int], dict[str, float]], seasons: npt.NDArray[np.integer]
+) -> set[int]:
+    """Find scenes that agree with no other scene of their season, although the others agree.
+
+    Parameters
+    ----------
+    measured : dict of (int, int) to dict
+        ``shift_spread`` by pair of scenes, in pixels.
+    seasons : ndarray of int
+        Season of each scene.
+
+    Returns
+    -------
+    set of int
+        Numbers of the scenes.
+    """
+    spreads: dict[int, list[float]] = {}
+    for pair, shift in measured.items():
+        if seasons[pair[0]] == seasons[pair[1]]:
+            for scene in pair:
+                spreads.setdefault(scene, []).append(shift["shift_spread"])
+    outliers = set()
+    for season in np.unique(seasons):
+        best = {scene: min(spreads[scene]) for scene in spreads if seasons[scene] == season}
+        typical = np.median(list(best.values())) if best else np.inf
+        if typical <= GOOD_SPREAD:  # otherwise the ice is so fast that it moves within a season
+            limit = max(2 * typical, GOOD_SPREAD)
+            outliers |= {scene for scene, spread in best.items() if spread > limit}
+    return outliers
+
+
+def register_pairs(
+    cube: xr.Dataset, pairs: pd.DataFrame, masks: xr.Dataset, aligned: bool = False
+) -> pd.DataFrame:
+    """Measure the shift of every pair and drop pairs that cannot be registered.
+
+    The images are read from the cube. Pairs without enough stable ground take their shifts from the
+    network of pairs (`gdiv.imagery.registration`).
+
+    Parameters
+    ----------
+    cube : xarray.Dataset
+        Cube from `gdiv.imagery.cube.load_cube`. Snow in either scene, with a margin, is excluded
+        from stable ground.
+    pairs : pandas.DataFrame
+        Pair table from `gdiv.imagery.pairs.choose_pairs`, with or without the column ``set``.
+    masks : xarray.Dataset
+        Masks from `gdiv.imagery.masks.make_masks`.
+    aligned : bool, optional
+        True if the scenes are already co-registered: pairs that cannot be registered are then used
+        with zero shift instead of being dropped.
+
+    Returns
+    -------
+    pandas.DataFrame
+        The pair table with the values of `gdiv.measure_shift`; ``registered_on`` ("stable ground",
+        "pair network" or "nothing", whose shift is zero); ``common``, the fraction of the glacier
+        with data in both scenes; ``verdict`` ("use" or "drop"); and ``reason``.
+
+    Raises
+    ------
+    ValueError
+        If no pair of a set can be used; the message lists the reasons.
+    """
+    cube = with_scene_ids(cube)
+    register = partial(_register_pair, cube, masks.stable.values, masks.glacier.values)
+    scenes = pairs[["reference", "secondary"]].to_numpy().tolist()
+    rows = map_tasks(register, scenes, "register_pair", parallel_pairs(masks.stable.size))
+    table = _register_by_network(pairs.join(pd.DataFrame(rows, index=pairs.index)), cube, masks)
+    if not aligned:
+        table = _drop_unregistered(table)
+    sets = table.get("set", pd.Series("", table.index))
+    for name, part in table.groupby(sets, sort=False):
+        # A further year, whose set is named by its seasons, may be lost without ending the study.
+        if not (part.verdict == "use").any() and not FURTHER_SET.fullmatch(str(name)):
+            reasons = "; ".join(dict.fromkeys(part.reason))
+            kind = f"{name} pairs" if name else "pairs"
+            raise ValueError(f"none of {len(part)} {kind} can be used: {reasons}")
+    return table
+
+
+def _register_by_network(table: pd.DataFrame, cube: xr.Dataset, masks: xr.Dataset) -> pd.DataFrame:
+    """Take the shifts of pairs without stable ground from the network of pairs."""
+    without = table.blocks < MIN_BLOCKS
+    table = table.assign(registered_on=np.where(without, "nothing", "stable ground"))
+    for pairs, scenes in _networks(table[without], cube):
+        names = sorted({*pairs.reference, *pairs.secondary})
+        shifts = network_shifts(cube, names, masks.glacier.values)
+        if shifts.empty and len(scenes) > len(names):  # one paired scene per season is too few
+            shifts = network_shifts(cube, scenes, masks.glacier.values)
+        known = pairs[pairs.reference.isin(shifts.index) & pairs.secondary.isin(shifts.index)]
+        first = shifts.reindex(known.reference).set_axis(known.index)
+        second = shifts.reindex(known.secondary).set_axis(known.index)
+        for column in ("shift_x", "shift_y"):
+            table.loc[known.index, column] = second[column] - first[column]
+        table.loc[known.index, "shift_spread"] = np.hypot(first.shift_spread, second.shift_spread)
+        table.loc[known.index, "registered_on"] = "pair network"
+    return table
+
+
+def _networks(pairs: pd.DataFrame, cube: xr.Dataset) -> list[tuple[pd.DataFrame, list[str]]]:
+    """Pairs and available scenes of each orbit; of all orbits together if a pair mixes them.
+
+    A network sets the mean shift of each season to zero. If seasons had different shares of two
+    orbits, the offset between the orbits would become motion.
+    """
+    orbit = pd.Series(cube.orbit.values if "orbit" in cube.coords else 0, list(cube.scene.values))
+    of_pair = pairs.reference.map(orbit)
+    if (of_pair != pairs.secondary.map(orbit)).any():
+        return [(pairs, list(orbit.index))]
+    return [(part, list(orbit.index[orbit == number])) for number, part in pairs.groupby(of_pair)]
+
+
+def _drop_unregistered(table: pd.DataFrame) -> pd.DataFrame:
+    """Drop pairs that cannot be registered: their shift would count as motion."""
+    is_unregistered = (table.registered_on == "nothing") & (table.verdict == "use")
+    reason = (
+        f"not registered: fewer than {MIN_BLOCKS} blocks of stable ground, and no other scene of "
+        "its season agrees with one of its scenes (add stable ground with a stable.geojson beside "
+        "the scenes, or accept such pairs: --aligned of gdiv run --scenes and gdiv items, or "
+        "aligned: true in the source's entry of the catalog)"
+    )
+    return table.assign(
+        verdict=table.verdict.mask(is_unregistered, "drop"),
+        reason=table.reason.mask(is_unregistered, reason),
+    )
+
+
+def _register_pair(cube: xr.Dataset, stable: Mask, ice: Mask, scenes: list[str]) -> dict[str, Any]:
+    """Shift from the first to the second scene, with the verdict of the pair and its reason."""
+    pair = load_in_task(cube[["reflectance", "snow"]].reset_coords(drop=True).sel(scene=scenes))
+    reference, secondary = pair.reflectance.values
+    snow = pair.snow.any("scene").values
+    ground = stable & ~ndimage.binary_dilation(snow, iterations=SNOW_MARGIN)
+    shift = measure_shift(reference, secondary, ground)
+    in_both = np.isfinite(reference) & np.isfinite(secondary)
+    common = float(in_both[ice].mean())
+    reason = ""
+    if common < MIN_COMMON:
+        reason = f"only {common:.0%} of the glacier has data in both ({MIN_COMMON:.0%} required)"
+    elif shift["shift_spread"] > MAX_SPREAD:
+        reason = (
+            f"the shifts on stable ground have a spread of {shift['shift_spread']:.2f} px "
+            f"(limit {MAX_SPREAD} px)"
+        )
+    verdict = "drop" if reason else "use"
+    return shift | {"common": common, "verdict": verdict, "reason": reason}

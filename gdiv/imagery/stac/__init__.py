@@ -1,0 +1,1 @@
+"""Search archives of scenes, parse their STAC items and load their assets."""

@@ -1,0 +1,352 @@
+"""Classify the pixels of the mask delivered with a scene: clear, snow, water.
+
+Load one asset of scenes lazily, on the grid of the study.
+
+Pixels on the grid are cropped and never resampled; others are resampled once.
+
+Estimate the bytes that are transferred to read a scene: files are read in whole blocks.
+"""
+
+import itertools
+import math
+from collections import defaultdict
+from contextlib import suppress
+from pathlib import Path
+from statistics import mean
+from typing import Any
+from urllib.parse import quote
+
+import numpy as np
+import numpy.typing as npt
+import rasterio
+import stackstac
+import xarray as xr
+from odc.geo.geobox import GeoBox
+from rasterio.enums import Resampling
+from rasterio.errors import RasterBlockError
+from rasterio.warp import transform_bounds
+
+from gdiv.catalog import Source
+from gdiv.imagery.files.locations import access_note, bucket_options, stored_file
+from gdiv.imagery.files.rasters import (
+    OTHER_DRIVERS,
+    REMOTE_OPTIONS,
+    GuardedReader,
+    SigningReader,
+    is_void,
+    open_raster,
+)
+from gdiv.imagery.files.reprojection import CHUNK, load_aligned
+from gdiv.imagery.grid import dictionary, grid_crs, pixel_centres, read_epsg
+from gdiv.imagery.stac.items import OWN_SCALE, RESAMPLED, parts_of, read_scaling
+
+#: Classes of Sentinel-2's scene classification (SCL) that show the ground: shadowed terrain (2),
+#: vegetation, bare ground, water and unclassified (4 to 7), snow and ice (11). No data, saturated,
+#: cloud shadow, cloud and cirrus do not.
+SCL_CLEAR = (2, 4, 5, 6, 7, 11)
+SCL_SNOW = 11
+SCL_SHADE = 2
+SCL_WATER = 6
+#: Bits of hidden ground, of snow and of water. In Landsat's qa_pixel, fill, dilated cloud, cirrus,
+#: cloud and cloud shadow hide the ground; in the Fmask of HLS, cloud, adjacent to cloud, and cloud
+#: shadow. The user guide of HLS 2.0 lists the bits.
+BITS = {"qa_pixel": (0b11111, 1 << 5, 1 << 7), "fmask": (0b1110, 1 << 4, 1 << 5)}
+#: Values for no data in masks, by kind.
+MASK_VOID = {"scl": 0, "qa_pixel": 1, "fmask": 255, "udm2": 0}
+#: Bands of Planet's udm2 that show the ground: clear, and snow, which does not count as clear
+#: there. The number of the band is the class of a pixel.
+UDM2_CLEAR = 1
+UDM2_SNOW = 2
+#: Settings of GDAL while a file is read.
+GDAL_ENVIRONMENT = stackstac.DEFAULT_GDAL_ENV.updated(
+    # Setting an option of AWS also makes GDAL forget that a file could not be opened, without which
+    # no attempt could be repeated.
+    always=dict(REMOTE_OPTIONS, AWS_REQUEST_PAYER="requester"),
+    # Without settings of its own, this step enters the previous environment twice, which leaves the
+    # endpoint of one bucket in the thread for the next.
+    open_vrt={"VSI_CACHE": True},
+)
+#: Side of a block of Sentinel-2 in the archives, pixels.
+BLOCK = 1024
+#: Approximate bytes per pixel of a compressed band, and of its mask.
+BAND_BYTES = 1.5
+MASK_BYTES = 0.05
+#: Files of an asset whose headers are read.
+SAMPLED = 5
+#: Bytes that GDAL reads to open a file.
+HEADER = 2**14
+
+
+def classify(mask: npt.NDArray[Any], kind: str) -> tuple[npt.NDArray[np.bool_], ...]:
+    """Classify the pixels of a mask band.
+
+    Parameters
+    ----------
+    mask : ndarray
+        Values of the mask band.
+    kind : {"scl", "qa_pixel", "fmask", "udm2"}
+        Sentinel-2's scene classification, the quality bits of Landsat or of HLS, or Planet's mask.
+
+    Returns
+    -------
+    clear, snow, water : ndarray of bool
+        Masks of the shape of `mask`: pixels that show the ground, that are snow or ice, and that
+        are water.
+    """
+    if kind == "scl":
+        return np.isin(mask, SCL_CLEAR), mask == SCL_SNOW, mask == SCL_WATER
+    if kind == "udm2":
+        return mask > 0, mask == UDM2_SNOW, np.zeros(mask.shape, bool)
+    hidden, snow, water = BITS[kind]
+    return (mask & hidden) == 0, (mask & snow) != 0, (mask & water) != 0
+
+
+def load_asset(
+    items: list[dict[str, Any]], source: Source, role: str, grid: GeoBox
+) -> xr.DataArray:
+    """Load one asset of several items lazily.
+
+    Parameters
+    ----------
+    items : list of dict
+        STAC items, one per scene, as from `scene_items`, which adds further tiles and marks items
+        whose pixels do not lie on the grid. Other items are read with nearest-neighbour sampling.
+    source : gdiv.catalog.Source
+        Source with the name of the asset, its value for no data and the signing of its links.
+    role : str
+        "image", "mask", or a colour of the source: "red", "green", "blue".
+    grid : odc.geo.geobox.GeoBox
+        Grid that the pixels are cropped to.
+
+    Returns
+    -------
+    xarray.DataArray
+        Digital numbers ``(time, y, x)``, one time step per item: uint16 for a mask, otherwise
+        float32 with NaN where the file, its mask or the source's fill value mark missing data.
+        Where tiles overlap, the first one with data is used.
+
+    Raises
+    ------
+    ValueError
+        If the loaded asset does not match the grid.
+    """
+    tiles = [tile for item in items for tile in parts_of(item)]
+    layers = _load_tiles(tiles, source, role, grid)
+    if len(tiles) == len(items):
+        return layers
+    role_nodata = _nodata_of_role(source, role)
+    scenes = []
+    start = 0
+    for item in items:
+        count = len(parts_of(item))
+        scene = layers[start : start + count]
+        joined = stackstac.mosaic(scene, dim="time", reverse=True, nodata=role_nodata)
+        scenes.append(joined.expand_dims("time"))
+        start += count
+    return xr.concat(scenes, "time", coords="minimal", compat="override")
+
+
+def _load_tiles(
+    tiles: list[dict[str, Any]], source: Source, role: str, grid: GeoBox
+) -> xr.DataArray:
+    """One asset of several tiles, one time step per tile."""
+    loaded = []
+    order: list[int] = []
+    assets: dict[Any, str | None] = {"image": source.image, "mask": source.mask, **source.colour}
+    asset = assets[role] or ""
+    groups = defaultdict(list)
+    for index, tile in enumerate(tiles):
+        options = bucket_options(tile["assets"][asset]["href"])
+        groups[bool(tile.get(RESAMPLED)), *options.items()].append(index)
+    for group in groups.values():
+        alike = _load_alike([tiles[index] for index in group], source, role, asset, grid)
+        if role != "mask":
+            alike = _without_nodata(alike, source.nodata)
+            alike = _on_scale(alike, [tiles[index]["assets"][asset] for index in group], source)
+        # Some readers add times, or round coordinates differently.
+        loaded.append(alike.drop_vars("time", errors="ignore").assign_coords(pixel_centres(grid)))
+        order += group
+    if len(loaded) == 1:
+        return loaded[0]
+    return xr.concat(loaded, "time", coords="minimal", compat="override")[np.argsort(order)]
+
+
+def _load_alike(
+    tiles: list[dict[str, Any]], source: Source, role: str, asset: str, grid: GeoBox
+) -> xr.DataArray:
+    """Digital numbers of tiles that are resampled and accessed in the same way."""
+    box = grid.boundingbox
+    epsg = grid_crs(grid).epsg
+    resampled = tiles[0].get(RESAMPLED)
+    options = bucket_options(tiles[0]["assets"][asset]["href"])
+    dtype: np.dtype = np.dtype(np.uint16 if role == "mask" else np.float32)
+    role_nodata = _nodata_of_role(source, role)
+    # Classes cannot be interpolated.
+    resampling = Resampling.cubic if resampled and role != "mask" else Resampling.nearest
+    is_udm2 = role == "mask" and source.mask_kind == "udm2"
+    if epsg is None or is_udm2 or any(_is_unusual(tile, asset, source) for tile in tiles):
+        files = [tile["assets"][asset]["href"] for tile in tiles]
+        if source.signing == "planetary-computer":  # by GDAL, whenever it opens a file
+            files = [f"/vsicurl?pc_url_signing=yes&url={quote(file, safe='')}" for file in files]
+        bands = [int(tile["assets"][asset].get("gdiv:band", 1)) for tile in tiles]
+        fills = [float(tile["assets"][asset].get("gdiv:nodata", 0)) for tile in tiles]
+        settings = (grid, dtype, role_nodata, resampling, options, fills)
+        return load_udm2(files, *settings) if is_udm2 else load_aligned(files, bands, *settings)
+    stack = stackstac.stack(
+        [_with_grid(tile, asset, grid, epsg) for tile in tiles],
+        assets=[asset],
+        epsg=epsg,
+        resolution=abs(grid.resolution.x),
+        bounds=(box.left, box.bottom, box.right, box.top),
+        snap_bounds=False,  # the grid is pinned already; snapping assumes an origin of zero
+        dtype=dtype,
+        fill_value=dtype.type(role_nodata),
+        rescale=False,
+        resampling=resampling,
+        xy_coords="center",
+        chunksize=CHUNK,
+        sortby_date=False,
+        gdal_env=GDAL_ENVIRONMENT.updated(always=options),
+        reader=SigningReader if source.signing == "planetary-computer" else GuardedReader,
+    )
+    return stack[:, 0].reset_coords(drop=True).drop_attrs()
+
+
+def load_udm2(files: list[str], *settings: Any) -> xr.DataArray:
+    """Load Planet's masks as one band of classes, with the settings of `load_aligned`."""
+    clear, snow = (
+        load_aligned(files, [band] * len(files), *settings) for band in (UDM2_CLEAR, UDM2_SNOW)
+    )
+    return (clear == 1).astype(clear.dtype).where(snow != 1, clear.dtype.type(UDM2_SNOW))
+
+
+def _is_unusual(item: dict[str, Any], asset: str, source: Source) -> bool:
+    """Check whether stackstac cannot read an asset.
+
+    stackstac only supports projections with an EPSG code, plain files of one band and one fill
+    value for all scenes, and it applies string formatting to links.
+    """
+    fields = item["assets"][asset]
+    path = Path(fields["href"])
+    return (
+        read_epsg(item) is None
+        or "gdiv:band" in fields
+        or fields.get("gdiv:nodata", 0) not in (0, source.nodata)
+        or "{" in fields["href"]
+        or path.suffix.lower() in OTHER_DRIVERS
+        or stored_file(path) != path
+    )
+
+
+def _on_scale(numbers: xr.DataArray, assets: list[dict[str, Any]], source: Source) -> xr.DataArray:
+    """Convert the numbers of scenes with a scale of their own to the scale of the source."""
+    if not any(asset.get(OWN_SCALE) for asset in assets):
+        return numbers
+    common = 0 if isinstance(source.offset, str) else source.offset
+    scalings = [read_scaling(asset) for asset in assets]
+    gains = [scale or source.scale for scale, _ in scalings]
+    shifts = [0 if offset is None else offset - common for _, offset in scalings]
+    gain, shift = (np.array([gains, shifts]) / source.scale).astype(np.float32)[..., None, None]
+    return numbers.copy(data=numbers.data * gain + shift)
+
+
+def _without_nodata(numbers: xr.DataArray, nodata: float) -> xr.DataArray:
+    """Replace pixels without data with NaN, in one task per block."""
+
+    def replace(block: Any) -> Any:
+        return np.where(is_void(block, nodata), np.float32(np.nan), block)
+
+    return numbers.copy(data=numbers.data.map_blocks(replace, dtype=np.float32))
+
+
+def _nodata_of_role(source: Source, role: str) -> float:
+    """Value for no data in the output of `load_asset` for a role."""
+    return float(MASK_VOID[source.mask_kind]) if role == "mask" else float("nan")
+
+
+def _with_grid(item: dict[str, Any], asset: str, grid: GeoBox, epsg: int) -> dict[str, Any]:
+    """Copy an item with the extent of the grid as its position.
+
+    stackstac reads the position of pixels from their file. By that of the item, it only skips files
+    outside the grid, but it cannot read a proj:code, or a bbox with heights or across 180 degrees.
+    """
+    position = {"proj:epsg": epsg, "proj:bbox": list(grid.boundingbox)}
+    position |= dict.fromkeys(("proj:transform", "proj:shape"))
+    # Digital numbers are not scaled here, but stackstac rejects an empty list of bands.
+    image = item["assets"][asset] | position | {"raster:bands": None}
+    properties = {"datetime": None} | item["properties"] | position
+    return item | {"properties": properties, "assets": item["assets"] | {asset: image}}
+
+
+def typical_bytes(grid: GeoBox) -> float:
+    """Estimate the bytes of one band of a large scene, for an average position of its blocks.
+
+    Parameters
+    ----------
+    grid : odc.geo.geobox.GeoBox
+        Grid that is read.
+
+    Returns
+    -------
+    float
+        Bytes of the blocks that the grid touches.
+    """
+    return float((grid.width + BLOCK) * (grid.height + BLOCK) * BAND_BYTES)
+
+
+def asset_bytes(
+    items: list[dict[str, Any]], asset: str, source: Source, grid: GeoBox, measure: bool = True
+) -> float:
+    """Estimate the bytes that are transferred to read one asset of one scene.
+
+    Parameters
+    ----------
+    items : list of dict
+        STAC items whose links may be followed.
+    asset : str
+        Name of the asset.
+    source : gdiv.catalog.Source
+        Archive of the scenes.
+    grid : odc.geo.geobox.GeoBox
+        Grid that is read.
+    measure : bool, optional
+        Read the sizes of blocks from the headers of a few files, unless they need credentials or
+        cannot be read. Otherwise typical blocks are assumed.
+
+    Returns
+    -------
+    float
+        Mean bytes per scene; zero if no item has the asset.
+    """
+    assets = (dictionary(item["assets"].get(asset)) for item in items)
+    links = [fields["href"] for fields in assets if isinstance(fields.get("href"), str)]
+    if not links:
+        return 0.0
+    if measure and not any(map(access_note, links)):
+        sample = links[:: max(len(links) // SAMPLED, 1)][:SAMPLED]
+        with suppress(Exception):  # any server or file may fail; JPEG 2000 states no sizes
+            return mean(_measure_blocks(link, source, grid) for link in sample)
+    return typical_bytes(grid) * (MASK_BYTES / BAND_BYTES if asset == source.mask else 1)
+
+
+def _measure_blocks(link: str, source: Source, grid: GeoBox) -> int:
+    """Bytes of the header of a GeoTIFF and of its blocks that a grid touches."""
+    if source.signing == "planetary-computer":
+        import planetary_computer
+
+        link = planetary_computer.sign(link)
+    with rasterio.Env(**bucket_options(link)), open_raster(link) as file:
+        if file.driver != "GTiff":
+            raise RasterBlockError(file.driver)
+        bounds = transform_bounds(grid_crs(grid).to_wkt(), file.crs, *grid.boundingbox)
+        window = file.window(*bounds).crop(*file.shape)
+        blocks = [
+            range(int(start // side), math.ceil(stop / side))
+            for (start, stop), side in zip(window.toranges(), file.block_shapes[0], strict=True)
+        ]
+        # Empty blocks of a sparse file have no size.
+        sizes = (
+            file.get_tag_item(f"BLOCK_SIZE_{column}_{row}", "TIFF", bidx=1) or 0
+            for row, column in itertools.product(*blocks)
+        )
+        return HEADER + sum(map(int, sizes))

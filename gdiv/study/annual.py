@@ -1,0 +1,165 @@
+"""The velocity of every year of a study, and its comparison with the stakes.
+
+The stack of a study: solve it, score it beside the mosaic of pairs, and publish it.
+"""
+
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.imagery.grid import GRID_MAPPING, with_crs
+from gdiv.study.study import SavedResults, Study
+from gdiv.twin.truth import read_truth
+from gdiv.validation.comparison import UNFILTERED, add_errors_to_all
+from gdiv.validation.mosaics import check_mosaic
+from gdiv.validation.stakes import compare_with_stakes, score_stakes
+from gdiv.velocity.flags import PAIR_FLAGS
+from gdiv.velocity.mosaic import combine_displacements, speed
+from gdiv.velocity.stack import STACK
+from gdiv.velocity.stack.product import ENOUGH_SEASONS, annual_velocity, velocity_from_stack
+
+#: Variables of each year; the last are those that a product needs for its flags.
+LAYERS = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
+FLAG_LAYERS = ("spread_x", "spread_y", "sigma_x", "sigma_y", PAIR_FLAGS)
+#: Factor of the catalog's largest speed up to which the search goes.
+SPEED_MARGIN = 1.5
+
+
+def combine_years(study: SavedResults, matcher: str) -> xr.Dataset:
+    """Combine the pairs of a matcher into one mosaic per year.
+
+    The year of the validation pairs is the saved mosaic. The errors of each further year are
+    checked against that year, as measured by another matcher.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study whose notebook 06 has saved its mosaics.
+    matcher : str
+        Name of the matcher.
+
+    Returns
+    -------
+    xarray.Dataset
+        Velocity with errors and ``count`` on ``(year, y, x)``. ``year`` is that of the later
+        season; ``start`` and ``end`` are the mean dates of the references and the secondaries.
+    """
+    mosaics = {study.glacier.years.validation[-1]: study.open(f"mosaic-{matcher}")}
+    if further := _further_mosaics(study, matcher):
+        masks = study.open("masks").load()
+        ice, stable = masks.glacier.values, masks.stable.values
+        checks = {name: study.open(f"mosaic-{name}") for name in ("horn-schunck", "dis")}
+        named = {f"{matcher}, {year}": mosaic for year, mosaic in further.items()}
+        with_errors = (mosaic for _, mosaic in add_errors_to_all(named, checks, ice, stable))
+        mosaics |= dict(zip(further, with_errors, strict=True))
+    return _stack(mosaics)
+
+
+def compare_years_with_stakes(study: SavedResults) -> pd.DataFrame:
+    """Compare every matcher with the stakes of all measured years.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study whose notebook 06 has saved the result of `combine_years` for each matcher.
+
+    Returns
+    -------
+    pandas.DataFrame
+        The tables of `gdiv.compare_with_stakes`, with the column ``matcher``. Each matcher also
+        appears as "NAME, unfiltered", with no vector removed, so that all are scored at the same
+        stakes; so does the baseline "zero".
+    """
+    stakes = study.stakes()
+
+    def compare(name: str, velocity: xr.Dataset) -> pd.DataFrame:
+        return compare_with_stakes(velocity, stakes, crs=study.glacier.crs).assign(matcher=name)
+
+    tables = [compare(name, study.open(f"annual-{name}")) for name in study.profile.matchers]
+    if tables[0].empty:  # no stake is on the map in these years, whatever the matcher
+        return tables[0]
+    for name in ("zero", *study.profile.matchers):
+        validation = combine_displacements(study.open(f"displacement-{name}"), **UNFILTERED)
+        mosaics = _further_mosaics(study, name, **UNFILTERED)
+        mosaics[study.glacier.years.validation[-1]] = validation
+        # Computed together, or each component would combine the pairs again.
+        tables.append(compare(f"{name}, unfiltered", _stack(mosaics)[["vx", "vy"]].compute()))
+    # Without its empty columns, a table does not affect their type.
+    joined = pd.concat([table.dropna(axis=1, how="all") for table in tables], ignore_index=True)
+    return joined.reindex(columns=tables[0].columns)
+
+
+def _further_mosaics(study: SavedResults, matcher: str, **filters: Any) -> dict[int, xr.Dataset]:
+    """Lazy mosaics of the years beside that of the validation pairs."""
+    if study.further_pairs().empty:
+        return {}
+    matched = study.open(f"further-{matcher}")
+    days = pd.DatetimeIndex(matched.secondary_date.values).date
+    years = np.array([study.glacier.season.year_of(day) for day in days])
+    return {
+        int(year): combine_displacements(matched.isel(pair=years == year), **filters)
+        for year in np.unique(years)
+    }
+
+
+def _stack(mosaics: dict[int, xr.Dataset]) -> xr.Dataset:
+    """Stack mosaics along ``year``, with their mean dates as coordinates."""
+    layers = []
+    for year, mosaic in sorted(mosaics.items()):
+        names = [name for name in (*LAYERS, *FLAG_LAYERS) if name in mosaic]
+        layer = mosaic[names].reset_coords(drop=True).drop_encoding().drop_attrs(deep=False)
+        dates = {"start": mosaic.attrs["first_date"], "end": mosaic.attrs["last_date"]}
+        period = {key: ("year", [np.datetime64(day, "ns")]) for key, day in dates.items()}
+        layers.append(layer.assign(v=speed(layer)).expand_dims(year=[year]).assign_coords(period))
+    return xr.concat(layers, "year", join="exact").chunk(year=1, y=1024, x=1024)
+
+
+def solve_stack(study: Study) -> xr.Dataset:
+    """Solve all usable scenes of a study at once; blocks run on its cluster, if it has one."""
+    cube = study.open("cube").assign_attrs(crs=study.glacier.crs)
+    masks = study.open("masks").load()
+    if (elevation := study.elevation_on(study.grid)) is not None:
+        masks["elevation"] = (("y", "x"), elevation)
+    return velocity_from_stack(cube, masks, max_speed=SPEED_MARGIN * study.glacier.speed[1])
+
+
+def stack_product(study: Study) -> xr.Dataset:
+    """Add the provenance of a study to its saved stack."""
+    stack = study.open(STACK).load()
+    scenes = " ".join(study.open("cube").scene.values.tolist())
+    title = f"Surface velocity from the stack: {study.subject}"
+    stack = stack.assign_attrs(study.provenance(), title=title, scenes=scenes)
+    return with_crs(stack.drop_vars(GRID_MAPPING, errors="ignore"), study.glacier.crs)
+
+
+def compare_with_mosaic(study: Study) -> pd.DataFrame:
+    """Score the stack and the mosaic of RAFT hybrid, each against the motion of its own period."""
+    masks = study.open("masks").load()
+    stack = study.open(STACK).load()
+    truth, stakes = read_truth(study.companions, masks), study.stakes()
+    # Both are scored on the ground that the stack covers.
+    ice, stable = masks.glacier.values, masks.stable.values & stack.vx.notnull().values
+    surveys = study.open("surveys").query("matcher == 'raft'")
+    years = study.open("annual-raft").year.values
+    own = compare_with_stakes(annual_velocity(stack), stakes, crs=study.glacier.crs)
+    rows = {}
+    for name, velocity, table in (
+        (STACK, stack, own[own.year.isin(years)]),
+        ("raft", study.open("mosaic-raft").load(), surveys),
+    ):
+        rows[name] = check_mosaic(velocity, truth, ice, stable, table)
+        rows[name]["valid"] = float(velocity.vx.notnull().values[ice].mean())
+        rows[name]["compared"] = score_stakes(table)["compared"]
+    columns = ["rmse", "rmse_low", "rmse_high", "along", "covered", "valid", "nmad"]
+    return pd.DataFrame(rows).T[[*columns, "stakes", "compared"]]
+
+
+def is_better(scores: pd.DataFrame, stack: xr.Dataset) -> bool:
+    """Decide for the stack by the truth, else by the stakes, else by its number of seasons."""
+    for score in ("rmse", "stakes"):
+        own, other = scores[score][[STACK, "raft"]]
+        if np.isfinite(own):
+            return not other <= own
+    return stack.sizes["time"] + 1 >= ENOUGH_SEASONS

@@ -1,0 +1,273 @@
+"""Provenance of results: the code, the versions of packages, the published claims.
+
+Findings as text: those of a run from its claims, and the three main published ones.
+
+The paper in a study: the rows of its method, and its printed numbers.
+
+*Deep Glacier Image Velocimetry* (Tlhomole, Piggott and Hughes, 2023) maps the real Mer de Glace.
+"""
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+
+from gdiv.base.installation import shipped_path
+from gdiv.study.claims import find_claim
+from gdiv.study.stored.workspace import log_access
+
+#: Class of pixels in the benchmark: ice narrower than 16 pixels.
+NARROW = "half-width < 8 px"
+#: Place of a claim in a text: its key and the format of its value.
+PLACEHOLDER = re.compile(r"\{([\w.-]+):([^}]+)\}")
+#: Names under which a study stores and scores the solver and the network of the paper's method.
+CHAIN = ("paper-horn-schunck", "paper-raft")
+#: Printed speed at three stakes from September 2020 to September 2021, m/yr. The paper does not
+#: state their positions.
+STAKES = pd.DataFrame(
+    {
+        "measured": [40.43, 31.46, 31.28],
+        "horn-schunck": [35.93, 31.94, 31.14],
+        "raft": [29.97, 25.09, 25.05],
+    },
+    index=["stake 1", "stake 3", "stake 4"],
+)
+
+
+def load_published(name: str = "claims") -> Any:
+    """Load a published result shipped with gdiv.
+
+    Parameters
+    ----------
+    name : str, optional
+        Name of a JSON file of ``results/published`` without its extension, such as ``"benchmark"``;
+        by default the claims of the demo run.
+
+    Returns
+    -------
+    dict or list
+        Content of the JSON file. Claims have ``value``, ``unit`` and ``meaning``.
+
+    Examples
+    --------
+    >>> load_published()["mosaic.raft.rmse"]["unit"]
+    'm/yr'
+    """
+    folder = shipped_path("published")
+    log_access("read", f"published/{name}")
+    return json.loads((folder / f"{name}.json").read_text(encoding="utf-8"))
+
+
+def published_picture(name: str) -> Path:
+    """Return the path of a published figure shipped with gdiv.
+
+    Parameters
+    ----------
+    name : str
+        Name, such as ``"speed"`` for the RAFT hybrid mosaic of the synthetic Mer de Glace.
+
+    Returns
+    -------
+    Path
+        PNG file.
+    """
+    log_access("read", f"published/{name}.png")
+    return shipped_path("published") / f"{name}.png"
+
+
+def fill_in_claims(text: str, claims: Mapping[str, Any]) -> str:
+    """Write the values of claims into a text, and omit the sentences whose claims are absent.
+
+    Parameters
+    ----------
+    text : str
+        Sentences with placeholders ``{KEY:FORMAT}``.
+    claims : mapping
+        Claims by key. Real scenes have none that need the true motion.
+
+    Returns
+    -------
+    str
+        One paragraph.
+
+    Raises
+    ------
+    StudyError
+        If a key is not declared.
+
+    Examples
+    --------
+    >>> text = "{labels.trusted:.0%} are reliable. The error is {labels.error:.2f} px."
+    >>> fill_in_claims(text, {"labels.trusted": {"value": 0.73}})
+    '73 % are reliable.'
+    """
+
+    def format_value(place: re.Match[str]) -> str:
+        return format(claims[place[1]]["value"], place[2]).replace("%", " %")
+
+    sentences = []
+    for sentence in re.split(r"(?<=\.) ", " ".join(text.split())):
+        absent = [key for key, _ in PLACEHOLDER.findall(sentence) if key not in claims]
+        for key in absent:
+            find_claim(key)  # a misspelt key must not hide a sentence
+        if not absent:
+            sentences.append(PLACEHOLDER.sub(format_value, sentence))
+    return " ".join(sentences)
+
+
+def published_findings() -> str:
+    """Format the findings with their numbers and 95 % intervals.
+
+    Returns
+    -------
+    str
+        A numbered list in Markdown.
+
+    Examples
+    --------
+    >>> published_findings().splitlines()[0][:25]
+    '1. **Accuracy.** The aver'
+    """
+    claims = load_published()
+    rows = {
+        row["matcher"]: row
+        for row in load_published("benchmark")["test"]["rows"]
+        if row["group"] == "ice"
+    }
+    raft, horn_schunck = rows["RAFT hybrid"], rows["horn-schunck, default settings"]
+    zero = claims["mosaic.zero.rmse"]["value"]
+    pairs = claims["pairs.validation"]["value"]
+    raft_rmse = _estimate(claims, "mosaic.raft.rmse")
+    horn_schunck_rmse = _estimate(claims, "mosaic.horn-schunck.rmse")
+    behind = load_published("checks")["difference_from_raft"]["values"]["horn-schunck"]
+    bias = load_published("rhone")["claims"]["stakes.raft.speed_bias"]["value"]
+    gps = load_published("bench-stack")["gps"]["the stack"]
+    stack = [gps[f"vector_misfit{end}"] for end in ("", "_low", "_high")]
+    paper = fill_in_claims(
+        "The paper's method, with a small network, has {mosaic.paper-raft.rmse:.2f} m/yr.", claims
+    )
+    return (
+        f"1. **Accuracy.** The average (*mosaic*) of {pairs:.0f} synthetic pairs has an RMSE of "
+        f"{_rmse(raft_rmse)} for RAFT hybrid and {_rmse(horn_schunck_rmse)} for Horn-Schunck, over "
+        f"{_percent(claims['mosaic.raft.valid']['value'])} and "
+        f"{_percent(claims['mosaic.horn-schunck.valid']['value'])} of the ice. Where "
+        f"both have a velocity, the RMSE of Horn-Schunck is larger by {_rmse(behind)}. Assuming "
+        f"no motion at all gives an RMSE of {zero:.0f} m/yr. {paper}\n"
+        "2. **Uncertainty.** Every velocity has a one-sigma uncertainty, its *stated error*. For "
+        f"RAFT hybrid, {_fraction(_estimate(claims, 'mosaic.raft.covered'))} of the true errors "
+        f"lie within it (ideally 68 %). On the real Rhone Glacier, however, its speeds are "
+        f"{-bias:.0f} % below those from GPS. Only the stack of all scenes comes close there, to "
+        f"{_rmse(stack)}.\n"
+        "3. **Limitation.** In separate tests on warped images, RAFT hybrid underestimates the "
+        f"motion by {_lost_motion(raft)} and Horn-Schunck by {_lost_motion(horn_schunck)} where "
+        "ice is narrower than 16 pixels and moves by more than two pixels."
+    )
+
+
+def published_errors() -> pd.DataFrame:
+    """Tabulate the main errors of the published mosaics, one row per method, best first."""
+    claims = load_published()
+    names = [key.split(".")[1] for key in claims if key.endswith(".rmse_all")]
+    columns = {
+        score: {name: claims[f"mosaic.{name}.{score}"]["value"] for name in names}
+        for score in ("rmse_all", "valid", "rmse", "along", "stakes")
+    }
+    errors = pd.DataFrame(columns).sort_values("rmse_all")
+    return errors.assign(along=errors.along / 100)  # claims state it in per cent
+
+
+def real_ice_finding() -> str:
+    """State how the default matcher compares with GPS on the Rhone Glacier."""
+    claims = load_published("rhone")["claims"]
+    sites, surveys, compared, within, bias = (
+        claims[f"stakes.raft.{name}"]["value"]
+        for name in ("sites", "surveys", "compared", "within", "speed_bias")
+    )
+    return (
+        f"On real Sentinel-2 scenes of the Rhone Glacier, RAFT hybrid has a velocity for "
+        f"{compared:.0f} of {surveys:.0f} GPS surveys at {sites:.0f} sites. These speeds are "
+        f"{abs(bias):.0f} % too {'low' if bias < 0 else 'high'}, and {within:.0f} of "
+        f"{compared:.0f} lie within the stated error."
+    )
+
+
+def stack_finding() -> str:
+    """State how the stack compares with GPS on the Rhone Glacier."""
+    gps = load_published("bench-stack")["gps"]["the stack"]
+    return (
+        f"On real Sentinel-2 scenes of one glacier, the Rhone Glacier, the stack has a velocity "
+        f"for {gps['compared']:.0f} of {gps['surveys']:.0f} GPS surveys at {gps['sites']:.0f} "
+        f"sites. Its vectors differ from them by {gps['vector_misfit']:.1f} m/yr (95 % interval "
+        f"{gps['vector_misfit_low']:.1f} to {gps['vector_misfit_high']:.1f}), and the bias of its "
+        f"speeds is {100 * gps['speed_bias']:+z.0f} %."
+    )
+
+
+def _estimate(claims: Mapping[str, Any], key: str) -> tuple[float, float, float]:
+    """Value of a claim and both ends of its interval."""
+    value, low, high = (claims[key + end]["value"] for end in ("", "_low", "_high"))
+    return value, low, high
+
+
+def _rmse(estimate: Sequence[float]) -> str:
+    """Format an RMSE with its interval."""
+    value, low, high = estimate
+    return f"{value:.2f} m/yr ({low:.2f} to {high:.2f})"
+
+
+def _fraction(estimate: tuple[float, float, float]) -> str:
+    """Format a fraction as a percentage with its interval."""
+    value, low, high = estimate
+    return f"{100 * value:.0f} % ({100 * low:.0f} to {100 * high:.0f})"
+
+
+def _lost_motion(row: Mapping[str, Any]) -> str:
+    """Fraction of the motion that a matcher loses on narrow ice, with its interval."""
+    value, low, high = row["classes"][NARROW]["bias"]
+    return _fraction((-value, -high, -low))
+
+
+def _percent(fraction: float) -> str:
+    """Fraction as a percentage."""
+    return f"{100 * fraction:.0f} %"
+
+
+def paper_stakes() -> pd.DataFrame:
+    """List the speeds of the paper in the form of a study's table ``stakes``.
+
+    Returns
+    -------
+    pandas.DataFrame
+        One row per stake and method: ``name``, ``matcher``, and the ``measured`` and ``estimated``
+        speed in m/yr. ``error`` is NaN, because the paper states none.
+
+    Examples
+    --------
+    >>> paper_stakes().values[-1].tolist()
+    ['stake 4', 31.28, 'RAFT of the paper', 25.05, nan]
+    """
+    labels = {"horn-schunck": "Horn-Schunck of the paper", "raft": "RAFT of the paper"}
+    speeds = STAKES.rename(columns=labels).reset_index(names="name")
+    table = speeds.melt(["name", "measured"], var_name="matcher", value_name="estimated")
+    return table.assign(error=float("nan"))
+
+
+def with_chain_on_all_ice(checks: pd.DataFrame) -> pd.DataFrame:
+    """Give the paper's method its scores on all ice: its own, since it removes no vector.
+
+    Parameters
+    ----------
+    checks : pandas.DataFrame
+        Scores by mosaic, with those of `gdiv.validation.comparison.score_all_ice` for the matchers.
+
+    Returns
+    -------
+    pandas.DataFrame
+        The table with these columns filled for `CHAIN`, if the truth is known.
+    """
+    own = checks.loc[list(CHAIN)]
+    columns = [name for name in checks if "_all" in name]
+    return checks.fillna({name: own[name.replace("_all", "")] for name in columns})

@@ -1,0 +1,312 @@
+"""Plan a region before running it: scenes, pairs, bytes, hours and cost of each glacier.
+
+Make catalog entries for all glaciers of an inventory.
+"""
+
+import math
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import geopandas as gpd
+import pandas as pd
+import pyproj
+import shapely
+from odc.geo.geobox import GeoBox
+from pydantic import ValidationError
+
+from gdiv.base.errors import StudyError, counted
+from gdiv.catalog import Glacier, Profile, load_catalog
+from gdiv.flow.registry import get_matcher
+from gdiv.imagery.files.rasters import utm_code
+from gdiv.imagery.grid import box_polygon, study_grid
+from gdiv.imagery.masks import SURROUNDINGS
+from gdiv.imagery.outlines import RGI_COLUMNS, VectorError, middle_of_years, read_inventory
+from gdiv.imagery.stac.archive import SceneError, UnreachableError
+from gdiv.imagery.stac.assets import typical_bytes
+from gdiv.study.opening import PairingError, resolve_source
+from gdiv.study.own_glacier import key_of
+from gdiv.study.runner.plan import DIS_SECONDS, SCENE_BYTES, Plan, plan_run
+from gdiv.velocity.stack import STACK
+
+#: File of the plan in the folder of a region.
+PLAN = "plan.csv"
+#: Reasons why a glacier cannot run with rendered scenes.
+NO_TWIN = "it has no twin description; for real scenes, use --profile full, or name a --source"
+LACKING_YEARS = "its twin does not render all season years that it compares"
+#: Default prices in US dollars: one core-hour, and storage of one gigabyte for a month. Order of
+#: magnitude of large cloud providers in 2026.
+CORE_HOUR = 0.05
+GIGABYTE_MONTH = 0.023
+#: CPU time in seconds: fixed cost per glacier, and cost per megapixel of each scene that is judged,
+#: loaded and registered. Orders of magnitude, measured on 20 synthetic glaciers.
+GLACIER_SECONDS = 15.0
+SCENE_SECONDS = 3.0
+#: Stored bytes per pixel of a pair, and of the mosaic and the products, compressed.
+PAIR_BYTES = 17.0
+PRODUCT_BYTES = 70.0
+#: Each scene is read to judge it, and again to store it.
+PASSES = 2
+MEGA, GIGA = 1e6, 1e9
+#: Time of a stack per scene and pixel of the box, relative to a pair of DIS.
+STACK_COST = 6.0
+#: Default minimum area of a glacier, km².
+MIN_AREA = 1.0
+#: Columns with the name of a glacier, in lower case.
+NAME_COLUMNS = ("name", "glac_name")
+#: Projections of the polar regions, and the latitudes beyond which they are used.
+ARCTIC, ANTARCTIC = 3413, 3031
+NORTHERN, SOUTHERN = 80.0, -78.0
+#: Snow-free season in the northern and southern hemisphere.
+SEASONS = {True: ("07-15", "09-30"), False: ("01-15", "03-31")}
+#: Expected range of speed, m/yr, which sets the colours of maps.
+SPEED = [0, 200]
+#: Square metres of a square kilometre.
+KM2 = 1e6
+#: Equal-area projection used to measure outlines.
+EQUAL_AREA = 6933
+
+
+def plan_region(glaciers: Sequence[str], profile: str, source: str, matcher: str) -> pd.DataFrame:
+    """Plan a run for several glaciers of the catalog.
+
+    Parameters
+    ----------
+    glaciers : sequence of str
+        Keys of the catalog.
+    profile, source : str
+        As for `gdiv.run_study`.
+    matcher : str
+        Name of a matcher.
+
+    Returns
+    -------
+    pandas.DataFrame
+        One row per glacier: ``glacier``, ``label``, ``box`` (km²), ``megapixels``, ``scenes``,
+        ``pairs``, ``gigabytes_read``, ``core_hours``, ``gigabytes_stored`` and ``reason``, which is
+        set if the glacier cannot run.
+    """
+    chosen: Profile = load_catalog().pick("profiles", profile)
+    is_rendered = resolve_source(source, chosen).kind == "twin"
+    rows = []
+    unreachable = ""  # ask a service that does not respond only once
+    for key in glaciers:
+        entry = load_catalog().pick("glaciers", key)
+        grid = study_grid(entry.bbox, entry.crs)
+        counts = _Counts(grid.width * grid.height, reason=unreachable)
+        try:
+            if is_rendered:
+                counts = _count_rendered(entry, chosen, counts.pixels)
+            elif not unreachable:
+                named = "" if matcher == STACK else matcher
+                counts = _count_found(entry, plan_run(key, profile, source, named, measure=False))
+        except (PairingError, SceneError) as error:
+            counts = counts._replace(reason=str(error))
+            if isinstance(error, UnreachableError):
+                unreachable = str(error)
+        rows.append({"glacier": key, "label": entry.label} | _estimate(counts, grid, matcher))
+    return pd.DataFrame(rows)
+
+
+class _Counts(NamedTuple):
+    """Pixels of a scene, scenes and pairs of one glacier, and the reason if it cannot run."""
+
+    pixels: int
+    scenes: int = 0
+    pairs: int = 0
+    reason: str = ""
+
+
+def _count_rendered(entry: Glacier, profile: Profile, pixels: int) -> _Counts:
+    """Count the scenes and pairs of a twin."""
+    if entry.twin is None:
+        return _Counts(pixels, reason=NO_TWIN)
+    rendered = entry.twin.years
+    if not set(entry.years.seasons) <= set(rendered):
+        return _Counts(pixels, reason=LACKING_YEARS)
+    usable = profile.usable_scenes
+    counts = [usable[min(rendered.index(y), len(usable) - 1)] for y in entry.years.validation]
+    possible = math.comb(counts[0], 2) if len(counts) == 1 else math.prod(counts)
+    return _Counts(pixels, sum(counts), min(profile.max_pairs or possible, possible))
+
+
+def _count_found(entry: Glacier, plan: Plan) -> _Counts:
+    """Count the scenes and pairs that a search has found."""
+    compared = plan.scenes.season_year.isin(entry.years.validation)
+    scenes = int((compared & (plan.scenes.verdict == "use")).sum())
+    pairs = plan.pairs["validation"]
+    if isinstance(pairs, str):
+        return _Counts(plan.pixels, scenes, reason=pairs)
+    return _Counts(plan.pixels, scenes, len(pairs))
+
+
+def _estimate(counts: _Counts, grid: GeoBox, matcher: str) -> dict[str, object]:
+    """Estimate the cost of one glacier: columns of the plan."""
+    pixels, scenes, pairs, reason = counts
+    seconds = 0.0
+    stored = 0.0
+    if pairs:
+        cost = scenes * STACK_COST if matcher == STACK else pairs * get_matcher(matcher).cost
+        matching = DIS_SECONDS * cost
+        seconds = GLACIER_SECONDS + pixels / MEGA * (scenes * SCENE_SECONDS + matching)
+        stored = pixels * (scenes * SCENE_BYTES + pairs * PAIR_BYTES + PRODUCT_BYTES)
+    return {
+        "box": round(grid.width * grid.height * abs(grid.resolution.x) ** 2 / MEGA, 2),
+        "megapixels": round(pixels / MEGA, 3),
+        "scenes": scenes,
+        "pairs": pairs,
+        "gigabytes_read": round(scenes * PASSES * typical_bytes(grid) / GIGA, 3),
+        "core_hours": round(seconds / 3600, 4),
+        "gigabytes_stored": round(stored / GIGA, 3),
+        "reason": reason,
+    }
+
+
+def summarise_plan(
+    plan: pd.DataFrame, core_hour: float = CORE_HOUR, gigabyte_month: float = GIGABYTE_MONTH
+) -> str:
+    """Summarise a plan in a few lines.
+
+    Parameters
+    ----------
+    plan : pandas.DataFrame
+        From `plan_region`.
+    core_hour, gigabyte_month : float, optional
+        Prices in US dollars.
+
+    Returns
+    -------
+    str
+        Totals, and the cost per 1000 km² of the boxes to read.
+    """
+    total = plan[["scenes", "pairs", "gigabytes_read", "core_hours", "gigabytes_stored"]].sum()
+    runnable = plan[plan.reason == ""]
+    cost = total.core_hours * core_hour + total.gigabytes_stored * gigabyte_month
+    area = float(runnable.box.sum())
+    rate = f"{1000 * cost / area:.2f}" if area else "unknown"
+    return (
+        f"{counted(len(plan), 'glacier')}, {len(plan) - len(runnable)} of which cannot run; "
+        f"{total.scenes:.0f} scenes, {counted(total.pairs, 'pair')}\n"
+        f"about {_format(total.gigabytes_read)} GB to read, {_format(total.core_hours)} "
+        f"core-hours, {_format(total.gigabytes_stored)} GB stored\n"
+        f"about {cost:.2f} US dollars at {core_hour:g} per core-hour and {gigabyte_month:g} per "
+        f"GB-month: {rate} per 1000 km² of boxes ({area:.0f} km²)"
+    )
+
+
+def _format(value: float) -> str:
+    """Format a number with two digits, or as an integer."""
+    return f"{value:.0f}" if value >= 10 else f"{value:.2g}"
+
+
+def describe_glaciers(
+    outlines: Path,
+    years: Sequence[int],
+    folder: Path,
+    min_area: float = MIN_AREA,
+    season: tuple[str, str] | None = None,
+) -> dict[str, dict[str, Any]]:
+    """Make catalog entries for all glaciers in a file.
+
+    Parameters
+    ----------
+    outlines : Path
+        Polygons of glaciers, such as a region of the Randolph Glacier Inventory.
+    years : sequence of int
+        The two season years to compare.
+    folder : Path
+        Output folder for the outlines of each glacier and its neighbours.
+    min_area : float, optional
+        Minimum area, km².
+    season : tuple of str, optional
+        First and last day of the season (MM-DD); by default summer of the hemisphere.
+
+    Returns
+    -------
+    dict
+        Entries by key, largest glacier first.
+
+    Raises
+    ------
+    StudyError
+        If the file cannot be read, or has no glacier of that size.
+    """
+    try:
+        ice = read_inventory(outlines, middle_of_years(years)).to_crs(4326)
+    except VectorError as error:
+        raise StudyError(f"the {error}") from None
+    ice = ice.assign(km2=ice.to_crs(EQUAL_AREA).area / KM2).reset_index(drop=True)
+    ice["identifier"] = _identifiers(ice)
+    chosen = ice[ice.km2 >= min_area].sort_values("km2", ascending=False)
+    if chosen.empty:
+        raise StudyError(f"{outlines} has no glacier of at least {min_area:g} km²")
+    print(f"glaciers of at least {min_area:g} km²: {len(chosen)} of {len(ice)}")
+    folder.mkdir(parents=True, exist_ok=True)
+    entries: dict[str, dict[str, Any]] = {}
+    for row in chosen.itertuples():
+        key = key_of(str(row.identifier))
+        if key in entries or key == folder.name:  # identifiers may differ by case or signs alone
+            key += f"-{row.Index + 1}"
+        entry = _entry(row, years, season)
+        _check(key, entry)
+        around = ice[ice.intersects(box_polygon(entry["bbox"]))]
+        file = folder / f"{key}.gpkg"
+        columns = {"RGIId": around.identifier, "geometry": around.geometry}
+        gpd.GeoDataFrame(columns, crs=4326).to_file(file)
+        entries[key] = entry | {"outline": str(file.resolve())}
+    return entries
+
+
+def _identifiers(ice: gpd.GeoDataFrame) -> list[str]:
+    """Identifier of each glacier: that of the inventory, or a number."""
+    for name in ice.columns:
+        if name.lower() in RGI_COLUMNS and ice[name].notna().all():
+            values = ice[name].astype(str)
+            repeated = values.groupby(values).cumcount()
+            return [f"{v}-{n + 1}" if n else v for v, n in zip(values, repeated, strict=True)]
+    return [f"glacier-{number + 1}" for number in range(len(ice))]
+
+
+def _entry(row: Any, years: Sequence[int], season: tuple[str, str] | None) -> dict[str, Any]:
+    """Entry of one glacier."""
+    point = row.geometry.representative_point()
+    epsg = _projection(point.x, point.y)
+    to_metres = pyproj.Transformer.from_crs(4326, epsg, always_xy=True)
+    # Use the shape, not its box, which would span the world across 180 degrees.
+    shape = shapely.transform(row.geometry, to_metres.transform, interleaved=False)
+    west, south, east, north = shapely.box(*shape.bounds).buffer(SURROUNDINGS).bounds
+    box = to_metres.transform_bounds(west, south, east, north, direction="INVERSE")
+    names = [getattr(row, column) for column in row._fields if column.lower() in NAME_COLUMNS]
+    named = next((str(name) for name in names if name and str(name) != "nan"), row.identifier)
+    start, end = season or SEASONS[point.y >= 0]
+    label = re.sub(r"\s+", " ", named)
+    return {
+        "label": label,
+        "country": "",
+        "rgi": str(row.identifier),
+        "bbox": [round(side, 5) for side in box],
+        "epsg": epsg,
+        "season": {"start": start, "end": end},
+        "pairing": {"rule": "annual"},
+        "years": {"train": list(years), "validation": list(years)},
+        "speed": SPEED,
+    }
+
+
+def _check(key: str, entry: dict[str, Any]) -> None:
+    """Raise a StudyError if an entry is not valid in a catalog."""
+    try:
+        Glacier(**entry)
+    except ValidationError as error:
+        reasons = "; ".join(each["msg"] for each in error.errors())
+        raise StudyError(f"glacier {key} is not a valid catalog entry: {reasons}") from None
+
+
+def _projection(longitude: float, latitude: float) -> int:
+    """EPSG code of the projection at a position: its UTM zone, or polar stereographic."""
+    if latitude >= NORTHERN:
+        return ARCTIC
+    if latitude <= SOUTHERN:
+        return ANTARCTIC
+    return utm_code(longitude, latitude)

@@ -1,0 +1,493 @@
+"""Compute the velocity of one glacier without notebooks, step by step.
+
+Each step stores its result in the folder of the study and is skipped if the result exists.
+
+Run the glaciers of a region independently, and combine their results.
+
+Combine the results of a region: a table, a map and a STAC collection.
+"""
+
+import json
+import multiprocessing
+import os
+import threading
+import traceback
+from collections.abc import Callable, Sequence
+from concurrent.futures import ProcessPoolExecutor, as_completed
+from concurrent.futures.process import BrokenProcessPool
+from contextlib import redirect_stderr, redirect_stdout
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from textwrap import shorten
+from typing import Any
+
+import geopandas as gpd
+import matplotlib.pyplot as plt
+import pandas as pd
+import pystac
+import shapely
+import xarray as xr
+from matplotlib.colors import LogNorm, Normalize
+from matplotlib.figure import Figure
+from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
+
+from gdiv.base.errors import counted
+from gdiv.base.escaping import escape_figure, write_csv
+from gdiv.base.files import locked, read_record, write_json
+from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
+from gdiv.catalog import load_catalog
+from gdiv.figures.panels import QUANTITY, SPEED, styled
+from gdiv.flow.plugins import source_hash
+from gdiv.imagery.cube import load_cube
+from gdiv.imagery.grid import box_polygon
+from gdiv.imagery.judging.verdicts import judge_scenes, mark_unreadable, require_enough
+from gdiv.imagery.masks import leave_out_water, make_masks
+from gdiv.imagery.pairs import choose_pairs
+from gdiv.imagery.registration import register_pairs
+from gdiv.imagery.stac.archive import find_items
+from gdiv.study.annual import solve_stack, stack_product
+from gdiv.study.opening import open_study
+from gdiv.study.runner.freshness import VERSIONS, recipe_hash, shared_hash, signatures
+from gdiv.study.stored.cluster import environment
+from gdiv.study.stored.replaced import Replaced, recording_outputs, repair_record
+from gdiv.study.stored.results import find_damage, locate, measure_size, recorded_sizes
+from gdiv.study.stored.run_record import SHARED, choose_storage, read_run, write_run
+from gdiv.study.study import Study
+from gdiv.velocity.displacement import match_pairs
+from gdiv.velocity.export import write_product
+from gdiv.velocity.flags import GCOS_GOAL, GCOS_THRESHOLD, share_within
+from gdiv.velocity.mosaic import combine_displacements
+from gdiv.velocity.stack import STACK
+from gdiv.velocity.standard_errors import add_errors
+
+#: File with the summary of a finished glacier.
+SUMMARY = "summary.json"
+#: File of the outline among the products.
+OUTLINE = "outline.geojson"
+#: Folder of the products.
+PRODUCTS = "products"
+#: Notebooks whose methods the steps use.
+NOTEBOOKS = ("01", "02", "05", "06", "07")
+#: Square metres of a square kilometre.
+KM2 = 1e6
+#: Columns of the summary of a region.
+COLUMNS = (
+    "glacier", "name", "status", "reason", "scenes", "pairs", "area", "covered", "speed", "error",
+    "gcos_goal", "gcos_threshold", "synthetic",
+)  # fmt: skip
+#: Files that `write_summary` may write.
+SUMMARY_FILES = ("summary.csv", "collection.json", "map.gpkg", "map.png")
+#: Minimum speed on the colour scale, m/yr.
+SLOW = 1.0
+#: Number of glaciers up to which their names are drawn.
+MAX_NAMES = 12
+
+
+def compute_glacier(
+    glacier: str, profile: str, source: str, matcher: str, folder: Path, store: str = ""
+) -> dict[str, Any]:
+    """Compute the velocity of one glacier, its products and a summary.
+
+    Parameters
+    ----------
+    glacier, profile, source : str
+        As for `gdiv.open_study`.
+    matcher : str
+        Name of a matcher.
+    folder : Path
+        Folder of the glacier. A call with the same inputs and methods resumes after the last
+        finished step. Results of other inputs are kept in its subfolder ``replaced``.
+    store : str, optional
+        Location of the datasets, as for `gdiv.run_study`; by default in the folder.
+
+    Returns
+    -------
+    dict
+        Summary: number of scenes and pairs, ice area with vectors, median speed and error, and
+        fractions within the limits of GCOS.
+
+    Raises
+    ------
+    StudyError, SceneError, ValueError, OSError
+        If a step fails; results of finished steps are kept.
+    """
+    study = open_study(glacier, profile, source, str(folder))
+    # A twin writes its own outline and scenes, with its own recipe.
+    inputs = {} if study.source.kind == "twin" else signatures(study)
+    is_stack = matcher == STACK
+    versions = [VERSIONS[number] for number in NOTEBOOKS]
+    methods = versions, VERSIONS["11"] if is_stack else source_hash([matcher])
+    recipe = recipe_hash(shared_hash(study), methods, matcher, source, inputs)
+    with locked(study.folder):
+        repair_record(Replaced(study.folder))
+        choose_storage(study.folder, store)
+        steps = _Steps(study, recipe)
+        steps.run("items", lambda: _find(study, is_stack))
+        steps.run("scenes", lambda: _judge(study))
+        steps.run("cube", lambda: _load(study))
+        steps.run("masks", lambda: _mask(study))
+        if is_stack:
+            steps.run(STACK, lambda: study.save(STACK, solve_stack(study)))
+        else:
+            steps.run("pairs", lambda: _pair(study))
+            steps.run(f"displacement-{matcher}", lambda: _match(study, matcher))
+            steps.run(f"mosaic-{matcher}", lambda: _combine(study, matcher))
+        steps.run(PRODUCTS, lambda: _publish(study, matcher))
+        return read_record(study.folder / SUMMARY)
+
+
+class _Steps:
+    """Finished steps of a study, recorded like notebooks, for `gdiv check`."""
+
+    def __init__(self, study: Study, recipe: str) -> None:
+        self.study = study
+        self.replaced = Replaced(study.folder)
+        self.past = read_run(study.folder)
+        self.state: dict[str, Any] = {"recipe": recipe, SHARED: self.past.get(SHARED, {})}
+        self.changed = self.past.get("recipe") != recipe
+        if self.changed and self.replaced.set_aside([*recorded_sizes(study.folder), SUMMARY]):
+            print(f"the inputs or methods have changed; results are kept in {self.replaced.name}")
+        # Before a step is repeated, which makes the record forget those after it.
+        self.damage = (
+            {} if self.changed else find_damage(study.folder, recorded_sizes(study.folder))
+        )
+        self.replaced.set_aside(self.damage)
+
+    def run(self, name: str, step: Callable[[], None]) -> None:
+        """Run a step unless its results exist undamaged and no earlier step was repeated."""
+        folder = self.study.folder
+        recorded = self.past.get(name, {}).get("measures", {})
+        if recorded and self.damage.keys().isdisjoint(recorded) and not self.changed:
+            self.state[name] = self.past[name]
+            return
+        self.changed = True
+        # Forget this step and those after it, so that an interrupted call repeats them.
+        write_run(folder, self.state)
+        (folder / SUMMARY).unlink(missing_ok=True)
+        step()
+        saved = recorded_sizes(folder)  # `Study.save` has hashed them already
+        results = {
+            path: saved.get(path) or measure_size(locate(folder, path))
+            for path in self._results(name)
+        }
+        self.state[name] = {"measures": results}
+        write_run(folder, self.state)
+
+    def _results(self, name: str) -> list[str]:
+        """Results of a step, as paths within the folder of the study."""
+        if name != PRODUCTS:
+            has_twin = name == "items" and (self.study.folder / "twin").exists()
+            return [f"data/{self.study.path(name).name}", *(["twin"] if has_twin else [])]
+        written = sorted((self.study.folder / PRODUCTS).iterdir())
+        # GDAL adds such files when a product is opened.
+        return [SUMMARY, *(f"{PRODUCTS}/{path.name}" for path in written if path.suffix != ".xml")]
+
+
+def _find(study: Study, is_stack: bool) -> None:
+    """Find the scenes of the seasons that are compared; a stack uses all seasons in between."""
+    years = study.glacier.years.spanned if is_stack else study.glacier.years.validation
+    study.save("items", find_items(study.scene_source(), study.glacier, years))
+
+
+def _judge(study: Study) -> None:
+    """Judge the scenes."""
+    masks = _outlined(study)
+    table = judge_scenes(
+        study.open("items"),
+        study.scene_source(),
+        study.glacier,
+        study.grid,
+        masks.glacier.values,
+        masks.stable.values,
+    )
+    require_enough(table, study.glacier, study.glacier.years.validation)
+    study.save("scenes", table)
+
+
+def _load(study: Study) -> None:
+    """Load the usable scenes."""
+    scenes = study.open("scenes")
+    study.save("cube", load_cube(study.open("items"), scenes, study.source, study.grid))
+
+
+def _mask(study: Study) -> None:
+    """Mark ice and stable ground."""
+    study.save("masks", leave_out_water(_outlined(study), study.open("cube")))
+
+
+def _outlined(study: Study) -> xr.Dataset:
+    """Masks from the outlines alone."""
+    grid = study.grid
+    ground, moving = study.stable_ground_on(grid), study.moving_ground_on(grid)
+    return make_masks(study.outline(), grid, ground=ground, moving=moving)
+
+
+def _pair(study: Study) -> None:
+    """Choose and register the pairs."""
+    cube = study.open("cube")
+    judged = mark_unreadable(study.open("scenes"), cube.scene.values)
+    years = study.glacier.years.validation
+    table = choose_pairs(judged, study.glacier, years, study.profile.max_pairs)
+    masks = study.open("masks").load()
+    table = register_pairs(cube, table.assign(set="validation"), masks, study.source.aligned)
+    kept = table[table.verdict == "use"].drop(columns=["verdict", "reason"])
+    study.save("pairs", kept.reset_index(drop=True))
+
+
+def _match(study: Study, matcher: str) -> None:
+    """Match the pairs, with the shipped network if the matcher uses one."""
+    stable = study.open("masks").stable.values
+    matched = match_pairs(study.open("cube"), study.open("pairs"), stable, matcher)
+    study.save(f"displacement-{matcher}", matched)
+
+
+def _combine(study: Study, matcher: str) -> None:
+    """Combine the pairs into a mosaic with errors."""
+    masks = study.open("masks").load()
+    mosaic = combine_displacements(study.open(f"displacement-{matcher}"))
+    mosaic = add_errors(mosaic, masks.glacier.values, masks.stable.values)
+    study.save(f"mosaic-{matcher}", mosaic)
+
+
+def _publish(study: Study, matcher: str) -> None:
+    """Write the products and a summary."""
+    product = stack_product(study) if matcher == STACK else study.product(matcher)
+    folder = study.folder / PRODUCTS
+    write_product(product, folder, f"{study.key}-{matcher}")
+    study.outline().to_crs(4326).dissolve()[["geometry"]].to_file(folder / OUTLINE)
+    ice = study.open("masks").glacier.load()
+    on_ice = product.where(ice)
+    area = study.grid.resolution.x**2 / KM2
+    summary = {
+        "scenes": int((study.open("scenes").verdict == "use").sum()),
+        "pairs": product.attrs.get("pairs") or len(study.open("pairs")),
+        "area": round(float(ice.sum()) * area, 3),
+        "covered": round(float(on_ice.v.notnull().sum() / ice.sum()), 3),
+        "speed": round(float(on_ice.v.median()), 2),
+        "error": round(float(on_ice.v_error.median()), 2),
+        "gcos_goal": round(share_within(on_ice.v_error, GCOS_GOAL), 3),
+        "gcos_threshold": round(share_within(on_ice.v_error, GCOS_THRESHOLD), 3),
+        "synthetic": study.synthetic,
+    }
+    write_json(study.folder / SUMMARY, summary)
+
+
+def run_region(
+    folder: Path,
+    glaciers: Sequence[str],
+    profile: str,
+    source: str = "",
+    matcher: str = "raft",
+    workers: int = 1,
+    refused: dict[str, str] | None = None,
+    store: str = "",
+) -> pd.DataFrame:
+    """Run glaciers of the catalog, each in its own folder.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the region. A call with the same folder resumes: finished glaciers are skipped,
+        and the others continue after their last finished step.
+    glaciers : sequence of str
+        Keys of the catalog.
+    profile, source : str, optional
+        As for `gdiv.run_study`.
+    matcher : str, optional
+        Name of a matcher. RAFT uses the shipped network.
+    workers : int, optional
+        Number of glaciers to run in parallel, each in its own process.
+    refused : dict, optional
+        Reasons, by key, of glaciers that cannot run; they are listed as failed.
+    store : str, optional
+        Location of the datasets, such as ``"s3://bucket/region"``, with a part for each glacier; by
+        default in the folder of each glacier.
+
+    Returns
+    -------
+    pandas.DataFrame
+        One row per glacier with its ``status`` ("done" or "failed"), the ``reason`` of a failure,
+        and its summary. The table is also written to ``summary.csv``, and with the outlines to
+        ``map.gpkg`` and ``map.png``; ``collection.json`` is a STAC collection of the products.
+    """
+    folder.mkdir(parents=True, exist_ok=True)
+    rows = {key: _failure(key, reason) for key, reason in (refused or {}).items()}
+    waiting = [key for key in glaciers if key not in rows]
+    log = folder / "GLACIER" / "log.txt"
+    print(f"computing {counted(len(waiting), 'glacier')}; messages: {log}")
+    with locked(folder), environment(**share_cores(workers)):
+        task = partial(
+            _compute, profile=profile, source=source, matcher=matcher, region=folder, store=store
+        )
+        left = _run_pool(waiting, task, workers, rows, len(glaciers))
+        for key in left:  # after a killed process, run one at a time to isolate the cause
+            if _run_pool([key], task, 1, rows, len(glaciers)):
+                reason = "its process was killed, most likely because it ran out of memory"
+                rows[key] = _failure(key, reason)
+                print(f"{len(rows)}/{len(glaciers)} {_line(rows[key])}", flush=True)
+        named = [{"name": load_catalog().glaciers[key].label} | rows[key] for key in glaciers]
+        table = pd.DataFrame(named, columns=list(COLUMNS))
+        with recording_outputs(folder, SUMMARY_FILES, recipe_hash(table.to_csv())):
+            write_summary(table, folder)
+    return table
+
+
+def _run_pool(
+    keys: Sequence[str],
+    task: Callable[[str], dict[str, Any]],
+    workers: int,
+    rows: dict[str, dict[str, Any]],
+    count: int,
+) -> list[str]:
+    """Run glaciers in parallel and add their rows; return those left when a process is killed."""
+    # Libraries start threads that a forked process would lack.
+    spawn = multiprocessing.get_context("spawn")
+    others = set(multiprocessing.active_children())  # such as the workers of a local cluster
+    with ProcessPoolExecutor(workers, spawn, _end_with_parent) as pool:
+        try:
+            waiting = {pool.submit(task, key): key for key in keys}
+            for future in as_completed(waiting):
+                key = waiting[future]
+                rows[key] = {"glacier": key} | future.result()
+                print(f"{len(rows)}/{count} {_line(rows[key])}", flush=True)
+        except BrokenProcessPool:
+            pass
+        except BaseException:
+            pool.shutdown(wait=False, cancel_futures=True)
+            for process in set(multiprocessing.active_children()) - others:
+                process.terminate()  # it would first finish its glacier, and begin the next
+            raise
+    return [key for key in keys if key not in rows]
+
+
+def _end_with_parent() -> None:
+    """End this process when the command ends, even if the command is killed."""
+    threading.Thread(target=_exit_after_parent, daemon=True).start()
+
+
+def _exit_after_parent() -> None:
+    """Wait for the command, then exit."""
+    if parent := multiprocessing.parent_process():
+        parent.join()
+        os._exit(1)
+
+
+def _failure(key: str, reason: str) -> dict[str, Any]:
+    """Row of a glacier that failed."""
+    return {"glacier": key, "status": "failed", "reason": reason}
+
+
+def _compute(
+    key: str, profile: str, source: str, matcher: str, region: Path, store: str
+) -> dict[str, Any]:
+    """Compute one glacier with messages in a file; return its status and summary."""
+    folder = region / key
+    folder.mkdir(parents=True, exist_ok=True)
+    with (
+        (folder / "log.txt").open("a", encoding="utf-8", buffering=1) as log,
+        redirect_stdout(log),
+        redirect_stderr(log),
+    ):
+        try:
+            own_store = f"{store.rstrip('/')}/{key}" if store else ""
+            summary = compute_glacier(key, profile, source, matcher, folder, own_store)
+            return {"status": "done", "reason": ""} | summary
+        except Exception as error:  # one glacier must not end the region
+            traceback.print_exc()
+            kind = type(error).__name__
+            reason = CLUSTER_FAILURES.get(kind) or " ".join(str(error).split()) or kind
+            return {"status": "failed", "reason": reason}
+
+
+def _line(row: dict[str, Any]) -> str:
+    """One line about a finished glacier."""
+    if row["status"] == "failed":
+        return f"{row['glacier']}: failed: {shorten(row['reason'], 160)}"
+    pairs = counted(row["pairs"], "pair")
+    return f"{row['glacier']}: {pairs}, {row['speed']} ± {row['error']} m/yr"
+
+
+def write_summary(table: pd.DataFrame, folder: Path) -> None:
+    """Write the table, the map and the collection of a region.
+
+    Parameters
+    ----------
+    table : pandas.DataFrame
+        From `gdiv.study.region.running.run_region`.
+    folder : Path
+        Folder of the region, with one folder per glacier.
+    """
+    write_csv(table, folder / "summary.csv")
+    done = {key: folder / key / PRODUCTS for key in table.glacier[table.status == "done"]}
+    if not done:
+        return
+    items = {
+        key: json.loads((products / "item.json").read_text(encoding="utf-8"))
+        for key, products in done.items()
+    }
+    write_json(folder / "collection.json", _collection(items, folder))
+    shapes = [gpd.read_file(products / OUTLINE).geometry.iloc[0] for products in done.values()]
+    places = gpd.GeoDataFrame({"glacier": list(done)}, geometry=shapes, crs=4326)
+    mapped = places.merge(table, on="glacier")
+    mapped.to_file(folder / "map.gpkg", layer="glaciers", driver="GPKG")
+    if mapped.speed.notna().any():
+        figure = _plot(mapped)
+        figure.savefig(folder / "map.png", dpi=150, bbox_inches="tight")
+        plt.close(figure)
+
+
+def _collection(items: dict[str, dict[str, Any]], folder: Path) -> dict[str, Any]:
+    """STAC collection of the products, with relative links."""
+    boxes = [box_polygon(item["bbox"]) for item in items.values()]
+    extent = pystac.Extent(
+        pystac.SpatialExtent([list(shapely.union_all(boxes).bounds)]),
+        pystac.TemporalExtent([_span(items)]),
+    )
+    collection = pystac.Collection(
+        id=folder.resolve().name, description="Glacier velocity from gdiv", extent=extent
+    )
+    content = collection.to_dict(include_self_link=False)
+    content["links"] = [
+        {"rel": "item", "href": f"./{key}/{PRODUCTS}/item.json", "type": "application/geo+json"}
+        for key in items
+    ]
+    return content
+
+
+def _span(items: dict[str, dict[str, Any]]) -> list[datetime | None]:
+    """First and last date of all items."""
+    dates = [
+        datetime.fromisoformat(item["properties"][name]).astimezone(UTC)
+        for item in items.values()
+        for name in ("start_datetime", "end_datetime")
+    ]
+    return [min(dates), max(dates)]
+
+
+@styled()
+def _plot(mapped: gpd.GeoDataFrame) -> Figure:
+    """Map of the median speeds and of their errors."""
+    figure, axes = plt.subplots(1, 2, figsize=(9, 4), sharex=True, sharey=True)
+    points = mapped.geometry.representative_point()
+    synthetic = "synthetic glaciers: " if mapped.synthetic.any() else ""
+    speeds = mapped.speed.clip(lower=SLOW)
+    norms = {
+        "speed": (speeds, LogNorm(speeds.min(), speeds.max() * 1.01), SPEED),
+        "error": (mapped.error, Normalize(0, mapped.error.max()), QUANTITY),
+    }
+    for axis, (quantity, (values, norm, colours)) in zip(axes, norms.items(), strict=True):
+        mapped.assign(value=values).plot("value", ax=axis, cmap=colours, norm=norm)
+        # Small glaciers would not be visible without points.
+        picture = axis.scatter(points.x, points.y, c=values, s=12, cmap=colours, norm=norm)
+        if len(mapped) <= MAX_NAMES:
+            for name, x, y in zip(mapped.name, points.x, points.y, strict=True):
+                axis.annotate(escape_figure(name), (x, y), ha="center", fontsize=7)
+        axis.set_title(f"{synthetic}median {quantity} (m/yr)")
+        axis.set(xlabel="longitude (°E)", ylabel="latitude (°N)" if quantity == "speed" else "")
+        bar = figure.colorbar(picture, ax=axis, shrink=0.8)
+        if quantity == "speed":
+            bar.ax.yaxis.set_major_locator(LogLocator(subs=(1, 2, 5)))
+            bar.ax.yaxis.set_major_formatter(StrMethodFormatter("{x:g}"))
+            bar.ax.yaxis.set_minor_locator(NullLocator())
+    return figure

@@ -1,0 +1,393 @@
+"""Execute one notebook and report each error in one sentence.
+
+Show the progress bars of a running notebook in the terminal or log of ``gdiv run``.
+
+Remove machine-specific paths from executed notebooks.
+
+Prepare an executed notebook for reading in Jupyter: working links, and trusted outputs.
+"""
+
+import errno
+import json
+import logging
+import os
+import re
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+from tqdm import tqdm
+
+from gdiv.base.errors import FixableError
+from gdiv.base.files import redacted, write_json
+from gdiv.base.installation import PACKAGE, checkout
+from gdiv.base.parallel import CLUSTER_FAILURES
+from gdiv.study.stored.cluster import environment
+from gdiv.study.stored.workspace import EMBEDDED_PAGE, JOURNAL, is_full, read_journal, relative
+
+#: Kernel that every notebook runs in.
+KERNEL = "python3"
+#: Maximum length of a kernel's error message, characters.
+REASON_LENGTH = 200
+#: Bytes per gigabyte.
+GIGABYTE = 1e9
+#: State of a bar of tqdm: title and percentage, the drawing, then counts and times.
+BAR = re.compile(r"([^\r\n|]*\d%)\|[^|\r\n]*\|( [^\r\n]*\])")
+#: Seconds between the lines of progress in a log.
+LOG_SECONDS = 60.0
+#: Link from a stored notebook to a page of the repository.
+PAGE_LINK = re.compile(r"\[(?P<text>[^\]]+)\]\(\.\./(?P<page>[^)]+\.md)\)")
+#: Row of a stored notebook that links to its published copy, whose outputs are of another run.
+PUBLISHED_ROW = re.compile(r"^\| with outputs \|.*\n", re.MULTILINE)
+
+
+class RunError(FixableError, RuntimeError):
+    """Failure of a notebook; the message names notebook, cell and error."""
+
+
+def run_notebook(
+    path: Path, folder: Path, parameters: dict[str, Any]
+) -> tuple[float, list[str], list[str]]:
+    """Execute a notebook in a workspace.
+
+    Parameters
+    ----------
+    path : Path
+        Notebook to execute.
+    folder : Path
+        Workspace. The notebook runs in its folder ``notebooks``, and the executed copy is written
+        there.
+    parameters : dict
+        Values of parameters by name.
+
+    Returns
+    -------
+    seconds : float
+        Time taken.
+    reads, writes : list of str
+        Names of the results and files that the notebook has read and written through the study.
+
+    Raises
+    ------
+    RunError
+        If a cell fails, or if the kernel dies or cannot start.
+    """
+    import papermill
+    from jupyter_client.kernelspec import NoSuchKernel
+    from nbclient.exceptions import DeadKernelError
+
+    # papermill logs failures in addition to raising them.
+    logging.getLogger("papermill").setLevel(logging.CRITICAL)
+    output = folder / "notebooks" / path.name
+    journal = (folder / "notebooks" / "journal.part").resolve()
+    start = time.perf_counter()
+    # Cells done and time left on a terminal.
+    bar: Any = {"desc": path.stem, "leave": False} if sys.stderr.isatty() else False
+    journal.write_text("", encoding="utf-8")
+    try:
+        try:
+            journalled = environment(**{JOURNAL: str(journal)})
+            with _kernel_settings(), journalled, relay_progress() as relay:
+                papermill.execute_notebook(
+                    str(path),
+                    str(output),
+                    parameters,
+                    kernel_name=KERNEL,
+                    progress_bar=bar,
+                    stdout_file=relay,
+                    stderr_file=relay,
+                    cwd=str(output.parent),
+                    extra_arguments=["--log-level=CRITICAL"],
+                    coalesce_streams=True,  # keeps only the last state of a progress bar
+                )
+        finally:
+            scrub_notebook(output)  # fails on a full disk, which is reported below
+        seconds = time.perf_counter() - start
+        return seconds, read_journal(journal, "read"), read_journal(journal, "wrote")
+    except papermill.PapermillExecutionError as error:
+        if is_full(folder):
+            raise _full_disk_error(path, folder) from None
+        if error.ename in CLUSTER_FAILURES:
+            raise RunError(f"{path.name}: {CLUSTER_FAILURES[error.ename]}") from None
+        source = error.source.strip().splitlines()[0] if error.source else ""
+        raise RunError(
+            f"{path.name}, cell {error.cell_index} ({source!r}): {error.ename}: "
+            f"{redacted(str(error.evalue))}\n"
+            f"See the executed notebook for details: {output}"
+        ) from None
+    except DeadKernelError:
+        raise RunError(
+            f"{path.name}: its kernel was killed{_describe_last_cell(output)}, most likely because "
+            f"it ran out of memory{_describe_memory()}; free memory, or run a smaller profile. "
+            f"The same command resumes"
+        ) from None
+    except (NoSuchKernel, RuntimeError, OSError) as error:
+        raise _kernel_error(path, output, error) from None
+    finally:
+        journal.unlink(missing_ok=True)
+
+
+@contextmanager
+def _kernel_settings() -> Iterator[None]:
+    """Keep the user's settings out of the kernel, so that they cannot change the notebooks.
+
+    These are the startup files of Python and IPython, the backend and style of Matplotlib, and
+    kernels of other environments. The kernel writes nothing to the home directory, which may be
+    full.
+    """
+    with (
+        tempfile.TemporaryDirectory(prefix="gdiv-kernel-", ignore_cleanup_errors=True) as private,
+        environment(
+            IPYTHONDIR=private,
+            JUPYTER_PATH=None,
+            JUPYTER_PREFER_ENV_PATH="1",
+            MATPLOTLIBRC=os.devnull,
+            MPLBACKEND=None,
+            PYTHONSTARTUP=None,
+            # The kernel starts in another folder, but must import the same gdiv.
+            PYTHONPATH=os.pathsep.join(map(os.path.abspath, sys.path)),
+        ),
+    ):
+        yield
+
+
+def _full_disk_error(path: Path, folder: Path) -> RunError:
+    """Error for a notebook that stopped because the disk of its run is full."""
+    return RunError(
+        f"{path.name} stopped because the disk of {folder} is full; free some space and repeat the "
+        f"command, which then resumes"
+    )
+
+
+def _kernel_error(path: Path, output: Path, error: Exception) -> RunError:
+    """Error for a kernel that could not start or, if any cell was executed, has stopped."""
+    message = " ".join(str(error).split()) or type(error).__name__
+    reason = message[:REASON_LENGTH]
+    if getattr(error, "errno", None) == errno.ENOSPC:
+        return _full_disk_error(path, output.parents[1])
+    if any(cell.get("execution_count") for cell in read_notebook(output)["cells"]):
+        return RunError(f"{path.name} stopped ({reason}); the same command resumes")
+    return RunError(
+        f"{path.name}: the notebooks' kernel {KERNEL} cannot start ({reason}); "
+        f"find its location with: jupyter kernelspec list, and reinstall it with: "
+        f"python -m ipykernel install --sys-prefix"
+    )
+
+
+def _describe_last_cell(output: Path) -> str:
+    """Number and first line of the last cell that papermill had started; empty if none."""
+    cells = read_notebook(output)["cells"]
+    started = [
+        number
+        for number, cell in enumerate(cells)
+        if cell["metadata"].get("papermill", {}).get("start_time")
+    ]
+    if not started:
+        return ""
+    last = started[-1]
+    first_line = "".join(cells[last]["source"]).strip().split("\n")[0]
+    return f" in cell {last} ({first_line!r})"
+
+
+def _describe_memory() -> str:
+    """Size of the machine's memory; empty where it is unavailable, as on Windows."""
+    try:
+        size = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+    except (AttributeError, ValueError, OSError):
+        return ""
+    return f" (this machine has {size / GIGABYTE:.0f} GB)"
+
+
+@contextmanager
+def usable_home() -> Iterator[None]:
+    """Provide a temporary home directory if the user has none, as in many containers.
+
+    Jupyter, Matplotlib and Numba write to the home directory. It may be unset without an entry in
+    the user database, be ``/``, be missing, or be read-only.
+    """
+    try:
+        home = Path.home()
+        usable = home != Path(home.anchor) and home.is_dir() and os.access(home, os.W_OK)
+    except RuntimeError:
+        usable = False
+    if usable:
+        yield
+        return
+    # Without LOGNAME, Python looks up the user database.
+    user = os.environ.get("LOGNAME", "gdiv")
+    with (
+        tempfile.TemporaryDirectory(prefix="gdiv-home-", ignore_cleanup_errors=True) as home_folder,
+        environment(HOME=home_folder, LOGNAME=user),
+    ):
+        yield
+
+
+@contextmanager
+def relay_progress() -> Iterator[SimpleNamespace]:
+    """Provide a file for a kernel's output, whose progress bars are shown on standard error.
+
+    A terminal gets one line that is redrawn, and a log one line per minute.
+
+    Yields
+    ------
+    file
+        Object with ``write`` and ``flush``. Text other than progress bars is ignored.
+    """
+    logged = time.monotonic()
+    is_terminal = sys.stderr.isatty()
+    line = tqdm(
+        bar_format="{desc}", position=1, leave=False, dynamic_ncols=True, disable=not is_terminal
+    )
+
+    def write(text: str) -> None:
+        nonlocal logged
+        states = BAR.findall(text)
+        if not states:
+            return
+        state = "  " + "".join(states[-1])
+        if is_terminal:
+            line.set_description_str(state)
+        elif time.monotonic() - logged >= LOG_SECONDS:
+            print(state, file=sys.stderr, flush=True)
+            logged = time.monotonic()
+
+    with line:
+        yield SimpleNamespace(write=write, flush=lambda: None)
+
+
+def read_notebook(path: Path) -> dict[str, Any]:
+    """Read an executed notebook.
+
+    Parameters
+    ----------
+    path : Path
+        Notebook file.
+
+    Returns
+    -------
+    dict
+        Content of the file; without cells if the file is missing or damaged, as on a full disk.
+    """
+    try:
+        return json.loads(path.read_text(encoding="utf-8"))
+    except (OSError, ValueError):
+        return {"cells": []}
+
+
+def scrub_notebook(path: Path) -> None:
+    """Replace local paths and secrets in URLs in the text of an executed notebook.
+
+    Warnings, tracebacks and papermill's metadata contain paths. Images and embedded pages are not
+    changed.
+
+    Parameters
+    ----------
+    path : Path
+        Notebook in the folder ``notebooks`` of a workspace; overwritten.
+
+    Raises
+    ------
+    OSError
+        If it cannot be written, as on a full disk. The notebook is then deleted.
+    """
+    notebook = read_notebook(path)
+    if not notebook["cells"]:
+        return
+    labels = _folder_labels(workspace=path.parent.parent)
+    for cell in notebook["cells"]:
+        for output in cell.get("outputs", []):
+            if EMBEDDED_PAGE not in output.get("metadata", {}):
+                output.update(_scrub(output, labels))
+    notebook["metadata"] = _scrub(notebook["metadata"], labels)
+    try:
+        write_json(path, notebook)
+    except OSError:
+        path.unlink()  # it would keep paths and secrets
+        raise
+
+
+def _folder_labels(workspace: Path) -> dict[str, str]:
+    """Labels that replace folders of this machine, longest folder first.
+
+    Root folders are excluded, since every path contains them.
+    """
+    labels = {workspace: ".", Path(sys.prefix): "env", checkout() or PACKAGE: "gdiv"}
+    with suppress(RuntimeError):  # no home directory at all
+        labels.setdefault(Path.home(), "~")
+    by_name = {str(path): label for path, label in labels.items() if path != Path(path.anchor)}
+    return dict(sorted(by_name.items(), key=lambda item: -len(item[0])))
+
+
+def _scrub(value: Any, labels: dict[str, str]) -> Any:
+    """Replace folders in all strings of a JSON value except images; keys are left unchanged."""
+    if isinstance(value, dict):
+        return {
+            key: each if key.startswith("image/") else _scrub(each, labels)
+            for key, each in value.items()
+        }
+    if isinstance(value, list):
+        return [_scrub(each, labels) for each in value]
+    if isinstance(value, str):
+        for folder, label in labels.items():
+            value = _replace_folder(value, folder, label)
+        value = redacted(value) if "://" in value else value
+    return value
+
+
+def _replace_folder(text: str, folder: str, label: str) -> str:
+    """Replace a folder in a text, but not inside a longer name.
+
+    A short home such as ``/t`` may be part of other words.
+    """
+    # Terminal colour codes end with a letter, directly before a path.
+    pattern = rf"(?:(?<![\w.~-])|(?<=\[3\dm)|(?<=\[0m)){re.escape(folder)}(?![\w-]|\.\w)"
+    # Use a function, since backslashes in a replacement string would be interpreted.
+    return re.sub(pattern, lambda _: label, text)
+
+
+def prepare_for_jupyter(path: Path) -> None:
+    """Adapt the links of an executed notebook to its folder, and mark it as trusted.
+
+    Jupyter shows interactive outputs only if the user has computed them. papermill does not record
+    this, so the notebook is signed here, as by ``jupyter trust``.
+
+    Parameters
+    ----------
+    path : Path
+        Notebook that this process has just executed; overwritten.
+    """
+    notebook = read_notebook(path)
+    link = _link_template(path.parent.resolve())
+    for cell in notebook["cells"]:
+        if cell["cell_type"] == "markdown":
+            text = PUBLISHED_ROW.sub("", "".join(cell["source"]))
+            cell["source"] = PAGE_LINK.sub(link, text)
+    write_json(path, notebook)
+    # The home directory may be full, or Python may lack SQLite. The results are still complete.
+    with suppress(Exception):
+        _sign(path)
+
+
+def _sign(path: Path) -> None:
+    """Add the signature of a notebook to Jupyter's database of trusted notebooks."""
+    import nbformat
+    from jupyter_core.paths import jupyter_data_dir
+    from nbformat.sign import NotebookNotary
+
+    Path(jupyter_data_dir()).mkdir(mode=0o700, parents=True, exist_ok=True)
+    notary = NotebookNotary(data_dir=jupyter_data_dir())
+    with closing(notary.store):
+        notary.sign(nbformat.read(path, as_version=4))
+
+
+def _link_template(folder: Path) -> str:
+    """Replacement for `PAGE_LINK` in a folder; outside the checkout it only names the page."""
+    root = checkout()
+    if root is None or not folder.is_relative_to(root.resolve()):
+        return r"\g<text> (`\g<page>` in the repository of gdiv)"
+    return rf"[\g<text>]({Path(relative(root.resolve(), folder)).as_posix()}/\g<page>)"

@@ -1,0 +1,321 @@
+"""What identifies the method of each notebook: a declared version, and the code of its cells.
+
+The code of the package is not hashed, so an upgrade keeps every result whose numbers it does not
+change.
+
+Dependencies of each notebook: code, parameters, catalog entries and input files.
+
+A notebook runs again only if one of these has changed. `Study` logs the inputs that a running
+notebook reads; this module computes a signature of each input, which changes with its content.
+"""
+
+import ast
+import glob
+import hashlib
+import json
+from pathlib import Path
+from typing import Any
+
+from gdiv.base.errors import StudyError
+from gdiv.base.files import Location, hash_file
+from gdiv.base.installation import shipped_path
+from gdiv.imagery.elevation import TERRAIN_FILE
+from gdiv.imagery.files.locations import stored_file
+from gdiv.imagery.grid import dictionary
+from gdiv.imagery.outlines import outline_addresses
+from gdiv.imagery.stac.collections import local_path, read_collection
+from gdiv.study.claims import read_claims
+from gdiv.study.stored.results import find_result, locate, measure_size
+from gdiv.study.stored.run_record import State
+from gdiv.study.study import STABLE_FILES, UNSTABLE_FILE, Facts
+from gdiv.twin.acquisitions import VERSION as TWIN_VERSION
+
+#: Version of the method of each notebook. Raise it when a change in the package changes the
+#: notebook's numbers; tests/study/test_steps.py fails until then. Later notebooks follow by
+#: themselves.
+VERSIONS = {
+    "00": "1",
+    "01": f"1.{TWIN_VERSION}",
+    "02": "1",
+    "03": "2",
+    "04": "1",
+    "05": "2",
+    "06": "2",
+    "07": "2",
+    "08": "1",
+    "09": "1",
+    "10": "2",
+    "11": "1",
+}
+#: Optional companion files beside the scenes of a source.
+COMPANIONS = (
+    "outline.geojson", "stakes.geojson", *STABLE_FILES, UNSTABLE_FILE, TERRAIN_FILE, "NOTE.md"
+)  # fmt: skip
+#: Results identified by their content; others are identified by the notebook that made them.
+TEXTS = (".csv", ".json")
+
+
+def outline_code(source: str) -> Any:
+    """Reduce the code of a cell to what it does.
+
+    Parameters
+    ----------
+    source : str
+        Code of a cell.
+
+    Returns
+    -------
+    list or str
+        Its syntax without comments, layout and the locations of gdiv's names, equal in all versions
+        of Python. A cell with commands of IPython is returned unchanged.
+
+    Examples
+    --------
+    >>> outline_code("x = f( 1 )  # one") == outline_code("from gdiv.a import f; x = f(1)")
+    True
+    >>> outline_code("x = f(1)") == outline_code("x = f(2)")
+    False
+    """
+    try:
+        statements = ast.parse(source).body
+    except SyntaxError:
+        return source
+    return [_outline(each) for each in statements if not _imports_gdiv(each)]
+
+
+def _imports_gdiv(statement: ast.stmt) -> bool:
+    """Check whether a statement only imports names of gdiv, without renaming them."""
+    return (
+        isinstance(statement, ast.ImportFrom)
+        and (statement.module or "").partition(".")[0] == "gdiv"
+        and not any(name.asname for name in statement.names)
+    )
+
+
+def _outline(node: Any) -> Any:
+    """Nested lists of a syntax tree, without the empty fields that new versions of Python add."""
+    if isinstance(node, list):
+        return [_outline(each) for each in node]
+    if not isinstance(node, ast.AST):
+        return repr(node)
+    fields = [(name, value) for name, value in ast.iter_fields(node) if value not in (None, [])]
+    return [type(node).__name__, {name: _outline(value) for name, value in fields}]
+
+
+def recipe_hash(*parts: Any) -> str:
+    """Hash values.
+
+    Parameters
+    ----------
+    *parts : Any
+        Values that can be stored as JSON; others are converted to text.
+
+    Returns
+    -------
+    str
+        Sixteen hexadecimal digits.
+    """
+    text = json.dumps(parts, sort_keys=True, default=str)
+    return hashlib.sha256(text.encode()).hexdigest()[:16]
+
+
+def shared_hash(study: Facts) -> str:
+    """Hash the catalog entries on which every notebook of a study depends.
+
+    Other catalog entries are excluded, so that adding a glacier does not cause reruns. Stakes and
+    outlines of real scenes are included in `signatures`, where they are read; references to
+    publications are excluded as well, and so are keys at their defaults, which an upgrade may add.
+
+    Parameters
+    ----------
+    study : Facts
+        The study.
+
+    Returns
+    -------
+    str
+        Sixteen hexadecimal digits.
+    """
+    elsewhere = {"stakes", "outline", "outline_sha256", "dem", "references"}
+    unused = set() if study.source.kind == "twin" else elsewhere
+    return recipe_hash(
+        study.key,
+        study.profile_key,
+        study.glacier.model_dump(mode="json", exclude=unused, exclude_defaults=True),
+        study.profile.model_dump(mode="json", exclude_defaults=True),
+        study.source.model_dump(mode="json", exclude={"path", "label"}, exclude_defaults=True),
+    )
+
+
+def signatures(study: Facts) -> dict[str, str]:
+    """Compute a signature of each external input of a study.
+
+    A companion file is identified by its content, regardless of its location. Images are identified
+    by size and modification time, because hashing them would take as long as using them.
+
+    Parameters
+    ----------
+    study : Facts
+        The study.
+
+    Returns
+    -------
+    dict of str to str
+        Signatures by the name used to log reads.
+    """
+    signed = {name: hash_content(study.companion(name)) for name in COMPANIONS}
+    for name in COMPANIONS:
+        if (file := study.companion(name)).suffix.lower() == ".shp":  # with its .dbf and .prj
+            signed[name] = recipe_hash([hash_content(part) for part in _with_companions(file)])
+    outlines = outline_addresses(study.glacier.outline or [], study.services)
+    elevation = study.glacier.dem or study.services.elevation
+    for name, locations in (("outline.geojson", outlines), (TERRAIN_FILE, [elevation])):
+        local = [Path(each) for each in locations if each and "://" not in each]
+        files = [file for path in local for file in _with_companions(path)]
+        signed[name] += recipe_hash(locations, [[file.name, hash_content(file)] for file in files])
+    signed["outline.geojson"] += study.glacier.outline_sha256 or ""
+    signed["stakes.geojson"] += recipe_hash(
+        hash_content(study.companion("stakes.csv")),
+        study.glacier.model_dump(mode="json")["stakes"],
+    )
+    signed["itslive"] = recipe_hash(study.services.itslive)
+    is_twin = study.source.kind == "twin"
+    items = study.companions / "items.json" if is_twin else Path(study.source.path or "")
+    signed["scenes"] = ""
+    if items.is_file():
+        # A twin follows from its recipe, also if it was copied or rendered again.
+        images = hash_content(items.with_name("recipe.json")) if is_twin else _image_states(items)
+        signed["scenes"] = recipe_hash(hash_content(items), images)
+    return signed
+
+
+def fingerprint(
+    study: Facts, state: State, base: str, reads: list[str], signed: dict[str, str], number: str
+) -> str:
+    """Compute a fingerprint of all dependencies of the results of one notebook.
+
+    Parameters
+    ----------
+    study : Facts
+        The study.
+    state : dict
+        Record of the run, as in ``run.json``.
+    base : str
+        Hash of the notebook and of the dependencies common to all notebooks.
+    reads : list of str
+        Names of the inputs that the notebook has read.
+    signed : dict
+        From `signatures`.
+    number : str
+        Number of the notebook.
+
+    Returns
+    -------
+    str
+        Sixteen hexadecimal digits.
+    """
+    return recipe_hash(base, sign_reads(study, state, reads, signed, number))
+
+
+def sign_reads(
+    study: Facts, state: State, reads: list[str], signed: dict[str, str], number: str
+) -> dict[str, str]:
+    """Compute a signature of each input that a notebook has read.
+
+    Tables, published results and claims of earlier notebooks are identified by their content, so
+    that an unchanged result does not cause reruns. Datasets and weights are identified by the
+    fingerprint of the notebook that made them.
+
+    Parameters
+    ----------
+    study : Facts
+        The study.
+    state : dict
+        Record of the run, as in ``run.json``.
+    reads : list of str
+        Names of the inputs.
+    signed : dict
+        From `signatures`.
+    number : str
+        Number of the notebook.
+
+    Returns
+    -------
+    dict of str to str
+        Signatures by the name of the input.
+    """
+    parts = {}
+    for name in sorted(reads):
+        kind, _, rest = name.partition("/")
+        if name in signed:
+            parts[name] = signed[name]
+        elif kind == "published":
+            file = rest if rest.endswith(".png") else f"{rest}.json"
+            parts[name] = hash_content(shipped_path("published") / file)
+        elif kind == "claims":
+            parts[name] = _claims_hash(study.folder, rest, state, number)
+        else:
+            parts[name] = _result_signature(locate(study.folder, name), state)
+    return parts
+
+
+def _claims_hash(folder: Path, start: str, state: State, number: str) -> str:
+    """Hash of the claims that begin with `start` and were made by earlier notebooks."""
+    earlier = [other for other in state if other.isdigit() and other < number]
+    keys = [key for other in earlier for key in sorted(state[other].get("claims", []))]
+    claims = read_claims(folder)
+    return recipe_hash({key: claims.get(key) for key in keys if key.startswith(start)})
+
+
+def _result_signature(path: Location, state: State) -> str:
+    """Signature of a result by its content, or by the notebook that made it."""
+    if isinstance(path, Path) and path.suffix in TEXTS:
+        return hash_content(path)
+    try:
+        maker = find_result(path.stem).maker
+    except StudyError:  # a result under a name of the user's
+        return recipe_hash(measure_size(path))
+    return recipe_hash(path.exists(), state.get(maker, {}).get("fingerprint", ""))
+
+
+def hash_content(path: Path) -> str:
+    """Hash the content of a file.
+
+    Parameters
+    ----------
+    path : Path
+        The file.
+
+    Returns
+    -------
+    str
+        Sixteen hexadecimal digits; empty if there is no file.
+    """
+    return hash_file(path)[:16] if path.is_file() else ""
+
+
+def _image_states(items: Path) -> list[list[Any]]:
+    """Link, name, size and modification time of the local files of an ItemCollection."""
+    try:
+        features = read_collection(items)["features"]
+        listed = [dictionary(dictionary(item).get("assets")) for item in features]
+    except (OSError, ValueError, TypeError, KeyError, RecursionError):
+        return []  # not a collection; the notebook that reads it raises the error
+    assets = [dictionary(asset) for each in listed for asset in each.values()]
+    links = {str(asset["href"]) for asset in assets if "href" in asset}
+    states = []
+    for link in sorted(links):
+        if "://" in link and not link.startswith("file://"):
+            continue
+        path = stored_file(local_path(link, items.parent))
+        for file in _with_companions(path):
+            state = file.stat()
+            states.append([link, file.name, state.st_size, state.st_mtime_ns])
+    return states
+
+
+def _with_companions(path: Path) -> list[Path]:
+    """A file and the sidecar files that GDAL reads with it: masks, world files, tables."""
+    # A geodatabase is a folder of files.
+    found = path.rglob("*") if path.is_dir() else path.parent.glob(f"{glob.escape(path.stem)}.*")
+    return sorted(file for file in found if file.is_file())

@@ -1,0 +1,345 @@
+"""Run one notebook of a study, unless its results are up to date and undamaged.
+
+State at the top of an executed notebook which scenes it has used, and its finding.
+"""
+
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from gdiv.base.escaping import escape_markdown
+from gdiv.base.files import write_json
+from gdiv.imagery.stac.items import NOTICE
+from gdiv.study import claims
+from gdiv.study.claims import Claims
+from gdiv.study.runner import freshness
+from gdiv.study.runner.execution import prepare_for_jupyter, read_notebook, run_notebook
+from gdiv.study.runner.freshness import VERSIONS, outline_code
+from gdiv.study.runner.plan import TimeLeft
+from gdiv.study.stored.cluster import environment
+from gdiv.study.stored.replaced import Replaced
+from gdiv.study.stored.results import OWN, find_damage, locate, measure_size, stored_results
+from gdiv.study.stored.run_record import UNFINISHED, State, is_earlier, read_run, write_run
+from gdiv.study.stored.writing import ATTEMPT
+from gdiv.study.study import INTACT, Study
+
+#: Folders that notebooks fill as a whole. Rendering and training resume from their content.
+TWIN, CHECKPOINTS = "twin", "checkpoints"
+FOLDERS = {"01": [TWIN], "04": [CHECKPOINTS]}
+#: Notebook that writes the products.
+PUBLISHING = "07"
+#: Name of the input that `VERSIONS` signs.
+METHOD = "the method in gdiv"
+#: Why results of formats 0 and 1 are out of date; their record does not say what they depend on.
+EARLIER = "an earlier release of gdiv made its results"
+#: Glacier whose published results notebook 00 shows, on its synthetic twin.
+DESCRIBED = "mer-de-glace"
+#: Notebook that summarises the demo.
+OVERVIEW = "00"
+#: Notebook that does not depend on the run, and its notice.
+PUBLISHED = "10"
+SYNTHETIC_NOTICE = (
+    "This notebook shows results from synthetic pairs and real scenes. They do not depend on the "
+    "scenes of this run."
+)
+#: Tag of the cell that states the finding of a notebook.
+FINDING = "finding"
+
+
+@dataclass
+class Notebook:
+    """One notebook of a run: its parameters, and the record of its last success in ``run.json``.
+
+    Attributes
+    ----------
+    path : Path
+        Notebook without outputs.
+    study : Study
+        The study.
+    folder : Path
+        Folder of the run.
+    common, own : dict
+        Parameters that all notebooks take, and those of this one.
+    matchers_hash : str
+        Hash of the sources of matchers outside gdiv, if the notebook compares matchers.
+    time_left : TimeLeft
+        Notebooks of the run that are waiting.
+    replaced : Replaced, optional
+        Receives the results that the notebook replaces; by default a new folder.
+    """
+
+    path: Path
+    study: Study
+    folder: Path
+    common: dict[str, str]
+    own: dict[str, Any]
+    matchers_hash: str
+    time_left: TimeLeft
+    replaced: Replaced | None = None
+
+    @property
+    def number(self) -> str:
+        """Number of the notebook, two digits."""
+        return self.path.name[:2]
+
+    @property
+    def _executed(self) -> str:
+        """Path of the executed copy below the folder."""
+        return f"notebooks/{self.path.name}"
+
+    def bring_up_to_date(self, forced: bool) -> None:
+        """Run the notebook unless it is up to date, and print the reason and the time taken.
+
+        Results that are out of date or damaged are kept. If results are only damaged, the others
+        are not computed again.
+
+        Parameters
+        ----------
+        forced : bool
+            Run it even if it is up to date.
+
+        Raises
+        ------
+        RunError
+            At the first cell that fails.
+        """
+        past = read_run(self.folder).get(self.number, {})
+        change = self.describe_change()
+        is_current = "inputs" in past and not change
+        damage = find_damage(self.folder, past["measures"]) if "inputs" in past else {}
+        if is_current and not damage and not forced:
+            print(f"{self.path.stem}: up to date (took {past['seconds']:.0f} s)")
+            self._renew_text(past)
+            self.time_left.skip(self.number)
+            return
+        print(f"{self.path.stem} ...", flush=True)
+        if change:
+            print(f"  out of date: {change}")
+        for name, fault in damage.items():
+            print(f"  {name} is damaged: {fault}; it will be recomputed")
+        names = list(damage) if is_current else [*damage, *self._earlier_results(past, change)]
+        is_repair = is_current and not forced
+        replaced, names = self._begin(past, names, is_repair)
+        intact = [name for name in past["outputs"] if name not in damage] if is_repair else []
+        signed = freshness.signatures(self.study)  # before the notebook reads its inputs
+        attempt = "" if forced else self._attempt(signed)
+        try:
+            with environment(**{ATTEMPT: attempt or None, INTACT: "\n".join(intact) or None}):
+                ran = run_notebook(self.path, self.folder, self.common | self.own)
+        except BaseException:
+            replaced.put_back([] if is_current else names)
+            raise
+        seconds, reads, outputs = ran
+        # These only resembled results of this notebook.
+        replaced.put_back(set(names) - {*past.get("outputs", []), TWIN, CHECKPOINTS})
+        if self.study.source.kind == "twin":  # the first notebook renders the scenes
+            signed = freshness.signatures(self.study)
+        self._finish(past["seconds"] if is_repair else seconds, reads, outputs, signed)
+        left = self.time_left.finish(self.number, seconds)
+        ending = f"; {left}" if left else ""
+        print(f"{self.path.stem}: {seconds:.0f} s{ending}", flush=True)
+
+    def is_stale(self) -> bool:
+        """Check whether the inputs of the notebook have changed since its last success.
+
+        Returns
+        -------
+        bool
+            False if it has never succeeded.
+        """
+        return bool(self.describe_change())
+
+    def describe_change(self) -> str:
+        """Name the inputs of the notebook that have changed since its last success.
+
+        Returns
+        -------
+        str
+            Empty if there are none, or if it has never succeeded.
+        """
+        state = read_run(self.folder)
+        past = state.get(self.number, {})
+        if "inputs" not in past:
+            return EARLIER if is_earlier(past) else ""
+        now = self._inputs(state, past["reads"], freshness.signatures(self.study))
+        changed = [name for name, value in now.items() if past["inputs"].get(name) != value]
+        return f"{', '.join(changed)} changed" if changed else ""
+
+    def _earlier_results(self, past: State, change: str) -> list[str]:
+        """Results that the notebook may replace, also those of a run by hand."""
+        state = read_run(self.folder)
+        found = stored_results(self.folder, self.number)
+        if self.number == PUBLISHING:
+            found += [f"products/{path.name}" for path in (self.folder / "products").glob("*")]
+        if not past and self.number in state.get(UNFINISHED, {}):  # it resumes with its results
+            return [name for name in found if name in state.get(OWN, {}).get("measures", {})]
+        names = {*found, self._executed}
+        if past:
+            names |= {*past["outputs"], *FOLDERS.get(self.number, [])}
+        if change != EARLIER and METHOD not in change:
+            names.discard(CHECKPOINTS)  # training recognises those that still apply
+        return sorted(names)
+
+    def _begin(self, past: State, names: list[str], is_repair: bool) -> tuple[Replaced, list[str]]:
+        """Set results aside and forget the last success; return their place and names."""
+        replaced = self.replaced or Replaced(self.folder)
+        state = read_run(self.folder)
+        names = [name for name in names if locate(self.folder, name).exists()]
+        unfinished = state.setdefault(UNFINISHED, {}).get(self.number)
+        if unfinished and not past and not replaced.overwrite:
+            replaced = replace(replaced, name=unfinished["place"])
+            names = sorted({*names, *unfinished["names"]})
+        if replaced.set_aside(names):
+            print(f"  its earlier results are kept in {self.folder / replaced.name}", flush=True)
+        state[UNFINISHED][self.number] = {"place": replaced.name, "names": names}
+        if not is_repair:
+            state.pop(self.number, None)
+        write_run(self.folder, state)
+        claims.forget_claims(self.folder, past.get("claims", []))
+        return replaced, names
+
+    def _finish(
+        self, seconds: float, reads: list[str], outputs: list[str], signed: dict[str, str]
+    ) -> None:
+        """Complete the executed notebook, and record its success."""
+        folders = [name for name in FOLDERS.get(self.number, []) if (self.folder / name).exists()]
+        outputs = [*outputs, *folders, self._executed]
+        reads = [name for name in reads if name not in outputs]
+        made = claims.adopt_claims(self.folder)
+        self._prepare_for_readers(made)
+        state = read_run(self.folder)
+        inputs = self._inputs(state, reads, signed)
+        state.pop("about", None)
+        if self.study.synthetic:
+            state["about"] = NOTICE
+        state[self.number] = {
+            "fingerprint": freshness.recipe_hash(inputs),
+            "inputs": inputs,
+            "text": self._text_hash(),
+            "seconds": round(seconds, 1),
+            "reads": reads,
+            "outputs": outputs,
+            "measures": {name: measure_size(locate(self.folder, name)) for name in outputs},
+            "claims": made,
+        }
+        del state[UNFINISHED][self.number]
+        for name in outputs:
+            state.get(OWN, {}).get("measures", {}).pop(name, None)
+        write_run(self.folder, state)
+        for name in outputs:
+            (self.folder / name).with_suffix(".journal.json").unlink(missing_ok=True)
+
+    def _prepare_for_readers(self, keys: list[str]) -> None:
+        """Add the notice of the run to the executed notebook, and adapt its links."""
+        recorded = claims.read_claims(self.folder)
+        executed = self.folder / self._executed
+        announce(executed, self.study, {key: recorded[key] for key in keys})
+        prepare_for_jupyter(executed)
+
+    def _renew_text(self, past: State) -> None:
+        """Put changed text and comments around the outputs of the executed notebook."""
+        if past["text"] == self._text_hash():
+            return
+        executed = self.folder / self._executed
+        notebook = read_notebook(executed)
+        ran = iter(cell for cell in notebook["cells"] if cell["cell_type"] == "code")
+        cells = []
+        for cell in self._cells():
+            done = next(ran) if cell["cell_type"] == "code" else cell
+            cells.append(done | {"id": cell["id"], "source": cell["source"]})
+            if "parameters" in cell["metadata"].get("tags", []):
+                cells.append(next(ran))  # papermill's cell with their values
+        write_json(executed, notebook | {"cells": cells})
+        self._prepare_for_readers(past["claims"])
+        past["measures"][self._executed] = measure_size(executed)
+        entry = past | {"text": self._text_hash()}
+        write_run(self.folder, read_run(self.folder) | {self.number: entry})
+
+    def _attempt(self, signed: dict[str, str]) -> str:
+        """Hash of all possible inputs of the notebook, whether or not it reads them."""
+        earlier = {
+            number: entry.get("fingerprint")
+            for number, entry in read_run(self.folder).items()
+            if number < self.number
+        }
+        return freshness.recipe_hash(self._base(), signed, earlier)
+
+    def _inputs(self, state: State, reads: list[str], signed: dict[str, str]) -> dict[str, str]:
+        """Signature of every input of the notebook, by its name."""
+        return self._base() | freshness.sign_reads(self.study, state, reads, signed, self.number)
+
+    def _base(self) -> dict[str, str]:
+        """Signatures of the inputs that every notebook has."""
+        code = ["".join(cell["source"]) for cell in self._cells() if cell["cell_type"] == "code"]
+        return {
+            METHOD: VERSIONS.get(self.number, ""),
+            "the notebook's code": freshness.recipe_hash([outline_code(each) for each in code]),
+            "the catalog": freshness.shared_hash(self.study),
+            "the parameters": freshness.recipe_hash(self.own),
+            "the code of a matcher": self.matchers_hash,
+        }
+
+    def _cells(self) -> list[dict[str, Any]]:
+        """Cells of the notebook without outputs."""
+        return list(read_notebook(self.path)["cells"])
+
+    def _text_hash(self) -> str:
+        """Hash of all cells, as they are written."""
+        return freshness.recipe_hash([cell["source"] for cell in self._cells()])
+
+
+def is_described(glacier: str, synthetic: bool) -> bool:
+    """Check whether a run is for the twin whose results are published.
+
+    Parameters
+    ----------
+    glacier : str
+        Key of the catalog.
+    synthetic : bool
+        True if the scenes are synthetic.
+
+    Returns
+    -------
+    bool
+        True for the synthetic Mer de Glace.
+    """
+    return synthetic and glacier == DESCRIBED
+
+
+def announce(output: Path, study: Study, claims: Claims) -> None:
+    """Insert a notice below the introduction of an executed notebook.
+
+    The notice says whether the scenes are synthetic, and repeats the finding of the notebook.
+
+    Parameters
+    ----------
+    output : Path
+        Executed notebook, whose first cell is the introduction; overwritten.
+    study : Study
+        The study.
+    claims : dict
+        Claims that the notebook recorded.
+    """
+    notebook = read_notebook(output)
+    label = escape_markdown(study.glacier.label)
+    parts = []
+    if output.name.startswith(PUBLISHED):
+        parts.append(f"**{SYNTHETIC_NOTICE}**")
+    elif study.synthetic:
+        parts.append("**The scenes of this run are synthetic images, rendered by gdiv.**")
+    if output.name.startswith(OVERVIEW) and not is_described(study.key, study.synthetic):
+        parts.append(f"The results for {label} are in [notebook 06](06_a_year_of_motion.ipynb).")
+    if claims:
+        subject = escape_markdown(study.subject)
+        parts += [
+            f"**Result for {subject}:** {''.join(each['data']['text/markdown'])}"
+            for cell in notebook["cells"]
+            if FINDING in cell.get("metadata", {}).get("tags", [])
+            for each in cell["outputs"]
+            if each.get("data", {}).get("text/markdown")
+        ]
+    if parts:
+        notice = "\n>\n".join(f"> {part}" for part in parts)
+        cell = {"cell_type": "markdown", "id": "notice", "metadata": {}, "source": notice}
+        notebook["cells"].insert(1, cell)
+        write_json(output, notebook)

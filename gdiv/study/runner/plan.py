@@ -1,0 +1,387 @@
+"""Plan a run without reading pixels or writing files.
+
+Estimate the time of a study's training on a CPU, and refuse a long one unless it is asked for.
+
+Only `training_device` imports PyTorch.
+
+Estimate the time that the remaining notebooks of a run will take.
+"""
+
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+import pandas as pd
+from odc.geo.geobox import GeoBox
+
+from gdiv.base.errors import StudyError, counted, requires
+from gdiv.base.parallel import count_cores
+from gdiv.catalog import CatalogError, Glacier, Source
+from gdiv.catalog.models import Profile
+from gdiv.flow.registry import get_matcher
+from gdiv.imagery.cube import COLOURS, SEPARATOR
+from gdiv.imagery.files.locations import access_note
+from gdiv.imagery.grid import dictionary, grid_of_items
+from gdiv.imagery.judging.verdicts import screen_scenes
+from gdiv.imagery.pairs import choose_pairs, terrain_note
+from gdiv.imagery.stac.archive import SceneError, find_items, suggest_sources
+from gdiv.imagery.stac.assets import asset_bytes
+from gdiv.study.opening import resolve_study
+from gdiv.study.stored.workspace import estimate_size
+
+#: Bytes per pixel of a stored scene, measured on the demo.
+SCENE_BYTES = 3.0
+#: Seconds per megapixel for DIS on one core; the cost of a matcher is a multiple of it.
+DIS_SECONDS = 0.7
+#: Fraction of the cloud-free scenes that pass the inspection of their pixels. If between 40 % and
+#: all of them pass, the bytes read differ from the estimate by at most about 20 %.
+PASSING = 0.7
+#: Seconds of one core per pixel of a sample, by preset; for tiles of 64 px on an AMD EPYC.
+SECONDS_PER_PIXEL = {"small": 8e-6, "gdiv": 11e-6, "paper": 160e-6}
+#: Speed grows with this power of the number of cores: two are 1.6 times as fast as one
+#: (results/networks.md). More cores were not measured, and are counted up to `MAX_CORES`.
+CORE_EXPONENT = 0.7
+MAX_CORES = 16
+#: Longest training that starts on a CPU without being asked for, seconds.
+MAX_CPU_SECONDS = 3600.0
+#: Seconds per notebook, from the demo on two cores; only their ratios are used.
+USUAL_SECONDS = {
+    "00": 5, "01": 60, "02": 22, "03": 109, "04": 150, "05": 325, "06": 155, "07": 30, "08": 20,
+    "09": 9, "10": 13, "11": 45,
+}  # fmt: skip
+#: Seconds assumed for any other notebook.
+OTHER_SECONDS = 10
+#: Usual seconds of finished notebooks below which no time is estimated: most of it is imports.
+MIN_SECONDS = 30
+
+
+class Plan(NamedTuple):
+    """Plan of a run.
+
+    Attributes
+    ----------
+    scenes : pandas.DataFrame
+        Scene table from `gdiv.imagery.judging.verdicts.screen_scenes`.
+    pairs : dict of str to pandas.DataFrame or str
+        Training and validation pairs, or the reason why there are none.
+    pixels : int
+        Pixels of a scene.
+    bytes_read : float
+        Approximate number of bytes of scenes that notebooks 01 and 02 read.
+    bytes_stored : float
+        Approximate number of bytes to be stored.
+    seconds : float
+        Approximate time of matching on one core.
+    notes : list of str
+        Costs and unknowns.
+    training_seconds : float
+        Approximate time of training on one core.
+    """
+
+    scenes: pd.DataFrame
+    pairs: dict[str, pd.DataFrame | str]
+    pixels: int
+    bytes_read: float
+    bytes_stored: float
+    seconds: float
+    notes: list[str]
+    training_seconds: float = 0.0
+
+
+def plan_run(
+    glacier: str, profile: str, source: str = "", matchers: str = "", measure: bool = True
+) -> Plan:
+    """Search the scenes of a study and choose its pairs by their items alone.
+
+    Parameters
+    ----------
+    glacier, profile, source, matchers : str
+        As for `gdiv.run_study`.
+    measure : bool, optional
+        Read the sizes of blocks from the headers of a few files; otherwise assume typical ones.
+
+    Returns
+    -------
+    Plan
+        Plan of the run. Clouds, shadow and snow over the glacier can only be detected in pixels, so
+        the run will use fewer scenes.
+
+    Raises
+    ------
+    CatalogError
+        For an unknown name, or a twin, whose scenes are rendered and not searched.
+    SceneError
+        If the source cannot be read or has no scene in the seasons.
+    """
+    entry, chosen, archive = resolve_study(glacier, profile, source, matchers)
+    if archive.kind == "twin":
+        raise CatalogError(
+            f"profile {profile} renders a twin, so there is nothing to search; choose a source: "
+            f"--source earth-search"
+        )
+    items = find_items(archive, entry, entry.years.seasons)
+    table = screen_scenes(items, archive, entry)
+    try:
+        grid = grid_of_items(items, archive.image, entry)
+    except ValueError as error:
+        raise SceneError(str(error)) from None
+    pixels = grid.width * grid.height
+    pairs = {
+        "training" if name == "train" else name: _pairs_or_reason(
+            table, entry, wanted, chosen.max_pairs
+        )
+        for name, wanted in entry.years.sets.items()
+    }
+    used = int((table.verdict == "use").sum())
+    matched = sum(len(each) for each in pairs.values() if not isinstance(each, str))
+    cost = sum(get_matcher(name).cost for name in chosen.matchers)
+    seconds = matched * pixels / 1e6 * DIS_SECONDS * cost
+    notes = _notes(items, archive)
+    if absent := [year for year in entry.years.seasons if not (table.season_year == year).any()]:
+        notes.append(f"no scene of {absent}; {suggest_sources(entry.years.seasons, archive)}")
+    notes.append(f"training: {describe_training(chosen)}")
+    notes += [
+        f"{name}: {note}"
+        for name, each in pairs.items()
+        if not isinstance(each, str) and (note := terrain_note(each))
+    ]
+    read = _bytes_read(items, table, archive, entry, grid, measure)
+    stored = pixels * used * SCENE_BYTES + estimate_size(pixels, matched, len(chosen.matchers))
+    return Plan(table, pairs, pixels, read, stored, seconds, notes, estimate_training(chosen, 1))
+
+
+def _bytes_read(
+    items: list[dict[str, Any]],
+    table: pd.DataFrame,
+    source: Source,
+    glacier: Glacier,
+    grid: GeoBox,
+    measure: bool,
+) -> float:
+    """Bytes read to judge the scenes, to draw one of them, and to store the usable ones."""
+    used = table.verdict == "use"
+    # Duplicates and scenes without a partner are dropped only after their pixels are read.
+    judged = used | table.reason.str.startswith(("duplicate", "no partner"))
+    chosen = [item for item, is_judged in zip(items, judged, strict=True) if is_judged]
+    if not chosen:
+        return 0.0
+    assets = {source.image, source.mask, *source.colour.values()}
+    size = {name: asset_bytes(chosen, name, source, grid, measure) for name in assets if name}
+    mask = size.get(source.mask or "", 0)
+    cloud = table.cloud_cover.fillna(0)
+    clear = 1 - cloud / 100 if mask else cloud <= glacier.max_cloud
+    tiles = 1 + table.parts.fillna("").map(lambda parts: len(parts and parts.split(SEPARATOR)))
+    passes = (tiles * (judged + PASSING * clear * used)).sum()
+    colours = [size[name] for name in source.colour.values()]
+    picture = sum(colours) if len(colours) == len(COLOURS) and all(colours) else 0
+    return float(passes * (size[source.image] + mask) + picture)
+
+
+def _pairs_or_reason(
+    table: pd.DataFrame, glacier: Glacier, years: list[int], most: int | None
+) -> pd.DataFrame | str:
+    """Pairs of the given seasons, or the reason why there are none."""
+    try:
+        return choose_pairs(table, glacier, years, most)
+    except ValueError as error:
+        return str(error)
+
+
+def _notes(items: list[dict[str, Any]], source: Source) -> list[str]:
+    """Notes on costs and unknowns."""
+    links = [
+        str(dictionary(asset).get("href"))
+        for item in items
+        for name, asset in dictionary(item.get("assets")).items()
+        if name in (source.image, source.mask)
+    ]
+    notes = ["clouds, shadow and snow over the glacier are unknown until pixels are read"]
+    notes += sorted({note for link in links if (note := access_note(link))})
+    if source.is_remote:
+        notes.append("the bytes to read exclude outlines, elevation and ITS_LIVE")
+    if source.signing != "none":
+        notes.append(f"links are signed by {source.signing} when a file is opened")
+    return notes
+
+
+def format_plan(plan: Plan) -> str:
+    """Format a plan as text.
+
+    Parameters
+    ----------
+    plan : Plan
+        From `plan_run`.
+
+    Returns
+    -------
+    str
+        Scenes with their reasons, pairs, bytes and minutes.
+    """
+    table = plan.scenes
+    rows = table.assign(date=table.date.dt.strftime("%Y-%m-%d"))
+    lines = [
+        rows[["date", "id", "orbit", "cloud_cover", "verdict", "reason"]].to_string(index=False)
+    ]
+    used = int((table.verdict == "use").sum())
+    lines.append(
+        f"\n{used} of {len(table)} scenes may be used, of {plan.pixels / 1e6:.2f} Mpx each"
+    )
+    for name, pairs in plan.pairs.items():
+        count = f"0: {pairs}" if isinstance(pairs, str) else str(len(pairs))
+        lines.append(f"{name} pairs: {count}")
+    lines.append(
+        f"about {plan.bytes_read / 1e6:.0f} MB to read and {plan.bytes_stored / 1e6:.0f} MB to "
+        f"store; about {plan.seconds / 60:.0f} min to match on one core"
+    )
+    lines += [f"note: {note}" for note in plan.notes]
+    return "\n".join(lines)
+
+
+def estimate_training(profile: Profile, cores: int | None = None) -> float:
+    """Estimate the time that notebook 04 trains on a CPU.
+
+    Parameters
+    ----------
+    profile : Profile
+        Profile of the study. A small glacier gets smaller tiles, and then takes less time.
+    cores : int, optional
+        Number of cores; by default those of this process.
+
+    Returns
+    -------
+    float
+        Elapsed time in seconds.
+    """
+    pixels = profile.train_steps * profile.batch * profile.tile**2
+    speed: float = min(cores or count_cores(), MAX_CORES) ** CORE_EXPONENT
+    return pixels * SECONDS_PER_PIXEL[profile.chain.network] / speed
+
+
+def describe_training(profile: Profile) -> str:
+    """Describe the length of the training, and its time on this machine's CPU.
+
+    Parameters
+    ----------
+    profile : Profile
+        Profile of the study.
+
+    Returns
+    -------
+    str
+        For example "20,000 steps, about 14 h on the CPU (2 cores)".
+    """
+    minutes = estimate_training(profile) / 60
+    time = f"{max(minutes, 1):.0f} min" if minutes < 120 else f"{minutes / 60:.0f} h"
+    return (
+        f"{profile.train_steps:,} steps, about {time} on the CPU ({counted(count_cores(), 'core')})"
+    )
+
+
+def training_device(profile: Profile, train_on_cpu: bool = False) -> str:
+    """Choose the device that trains the networks of a study.
+
+    Parameters
+    ----------
+    profile : Profile
+        Profile of the study.
+    train_on_cpu : bool, optional
+        Accept the CPU even if it needs more than an hour. A GPU is still used if there is one.
+
+    Returns
+    -------
+    {"cuda", "mps", "cpu"}
+        Device, from `gdiv.flow.training.device.choose_device`.
+
+    Raises
+    ------
+    StudyError
+        If there is no GPU, the training takes more than an hour, and `train_on_cpu` is False.
+    """
+    with requires("train", "training"):
+        from gdiv.flow.training.device import choose_device
+    device = choose_device()
+    if device == "cpu" and not train_on_cpu and estimate_training(profile) > MAX_CPU_SECONDS:
+        raise StudyError(
+            f"PyTorch has no GPU to use, and this profile trains {describe_training(profile)}. "
+            "To accept that, add --train-on-cpu (in notebook 04 or Python: train_on_cpu=True). "
+            "Otherwise use a GPU with a build of PyTorch that supports it, or a profile with "
+            "fewer train_steps"
+        )
+    return device
+
+
+class TimeLeft:
+    """Time spent on the finished notebooks of a run, and left for the others.
+
+    Parameters
+    ----------
+    numbers : iterable of str
+        Numbers of the notebooks to run.
+
+    Examples
+    --------
+    >>> time_left = TimeLeft(["01", "02", "03"])
+    >>> time_left.finish("01", 70.0)
+    'about 3 min left'
+    >>> time_left.finish("02", 20.0), time_left.finish("03", 90.0)
+    ('about 2 min left', '')
+    """
+
+    def __init__(self, numbers: Iterable[str]) -> None:
+        self._waiting = dict.fromkeys(numbers)
+        self._spent: dict[str, float] = {}
+        self._apart: dict[str, float | None] = {}
+
+    def set_apart(self, number: str, seconds: float | None) -> None:
+        """Give a notebook a time of its own, which does not follow the pace of the others.
+
+        Parameters
+        ----------
+        number : str
+            Number of the notebook.
+        seconds : float or None
+            Its estimated time. If None, no time left is stated until it has finished.
+        """
+        self._apart[number] = seconds
+
+    def skip(self, number: str) -> None:
+        """Count a notebook that is up to date as finished.
+
+        Parameters
+        ----------
+        number : str
+            Number of the notebook.
+        """
+        self._waiting.pop(number, None)
+
+    def finish(self, number: str, seconds: float) -> str:
+        """Count a notebook as finished, and estimate the time left.
+
+        Parameters
+        ----------
+        number : str
+            Number of the notebook.
+        seconds : float
+            Seconds it took.
+
+        Returns
+        -------
+        str
+            Time left at the pace of the notebooks so far, in words; empty after the last notebook,
+            and as long as the pace is not known.
+        """
+        self.skip(number)
+        if number not in self._apart:
+            self._spent[number] = seconds
+        own = [time for other, time in self._apart.items() if other in self._waiting]
+        if not self._waiting or None in own or _usual(self._spent) < MIN_SECONDS:
+            return ""
+        pace = sum(self._spent.values()) / _usual(self._spent)
+        left = pace * _usual(self._waiting.keys() - self._apart) + sum(filter(None, own))
+        if left >= 3 * 3600:
+            return f"about {left / 3600:.0f} h left"
+        return "under a minute left" if left < 60 else f"about {left / 60:.0f} min left"
+
+
+def _usual(numbers: Iterable[str]) -> int:
+    """Seconds that some notebooks usually take."""
+    return sum(USUAL_SECONDS.get(number, OTHER_SECONDS) for number in numbers)

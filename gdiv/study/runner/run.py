@@ -1,0 +1,327 @@
+"""Run a study end to end; repeat a notebook only if its inputs have changed.
+
+Numbered notebooks of the study and their parameters.
+"""
+
+import ast
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from gdiv.base.errors import StudyError, require_installed
+from gdiv.base.files import locked
+from gdiv.base.installation import shipped_path
+from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
+from gdiv.flow.plugins import source_hash
+from gdiv.flow.registry import get_matcher, is_installed
+from gdiv.study.opening import open_study, resolve_matchers, resolve_study
+from gdiv.study.runner.execution import RunError, usable_home
+from gdiv.study.runner.notebook import Notebook
+from gdiv.study.runner.plan import (
+    MAX_CPU_SECONDS,
+    TimeLeft,
+    describe_training,
+    estimate_training,
+    training_device,
+)
+from gdiv.study.stored.cluster import environment, use_cluster
+from gdiv.study.stored.replaced import Replaced, repair_record
+from gdiv.study.stored.run_record import choose_storage, dataset_folder, read_run
+from gdiv.study.stored.workspace import describe_space, estimate_size, relative, split_source
+from gdiv.study.study import Study
+
+#: Numbers of the notebooks that choose the pairs and train the networks.
+PAIRING = "02"
+TRAINING = "04"
+#: Parameter that accepts a long training on the CPU. It changes no result, so it causes no rerun.
+ON_CPU = "train_on_cpu"
+NOTEBOOKS = shipped_path("notebooks")
+#: Parameters of every notebook; the command has an option for each.
+COMMON = ("glacier", "profile", "source", "workspace")
+#: Parameter of the notebooks that compare matchers; also an option of the command.
+MATCHERS = "matchers"
+
+
+def run_study(
+    glacier: str,
+    profile: str = "demo",
+    source: str = "",
+    workspace: str | Path = "",
+    only: str = "",
+    parameters: dict[str, Any] | None = None,
+    matchers: str | Sequence[str] = "",
+    cluster: str = "",
+    store: str = "",
+    train_on_cpu: bool = False,
+    overwrite: bool = False,
+) -> Path:
+    """Run the notebooks of a study and return its folder.
+
+    A notebook runs if its results are missing, damaged or out of date. The results that it replaces
+    are kept in the subfolder ``replaced``.
+
+    Parameters
+    ----------
+    glacier : str
+        Key of the catalog.
+    profile : str, optional
+        Profile of the catalog: ``"smoke"``, ``"demo"``, ``"full"`` or ``"paper"``.
+    source : str, optional
+        Source of the scenes, as in `gdiv.open_study`; that of the profile if empty.
+    workspace : path, optional
+        Folder of the run; ``runs/GLACIER-PROFILE`` if empty.
+    only : str, optional
+        Numbers of notebooks to run, separated by commas, even if their inputs have not changed.
+    parameters : dict, optional
+        Parameters of single notebooks, such as ``{"packed": True}``.
+    matchers : str or sequence of str, optional
+        Names of matchers, or one comma-separated string; those of the profile if empty.
+    cluster : str, optional
+        Address of a Dask scheduler, or ``"local:N"`` for N processes on this machine. If empty, the
+        environment variable ``DASK_SCHEDULER_ADDRESS`` is used if set, otherwise local threads.
+    store : str, optional
+        Location of the datasets, such as ``"s3://bucket/run"``, which workers without access to
+        the folder of the run can use; if empty, its subfolder ``data``.
+    train_on_cpu : bool, optional
+        Accept a training of more than an hour if there is no GPU.
+    overwrite : bool, optional
+        Discard the results that are replaced.
+
+    Returns
+    -------
+    Path
+        Folder of the run.
+
+    Raises
+    ------
+    CatalogError, StudyError
+        For an unknown glacier, profile, source, matcher or parameter, or a workspace that is in use
+        or cannot be written to, or a long training without a GPU, before anything runs.
+    MissingPackageError
+        If a package that the notebooks need is not installed.
+    RunError
+        At the first cell that fails.
+    """
+    require_installed("study", "running notebooks", "papermill", "ipykernel", "hvplot", "torch")
+    own = own_catalog()
+    # Use its full path, since kernels start in the workspace.
+    catalog = environment(**{OWN_CATALOG: str(own) if own else None})
+    given = (parameters or {}) | ({ON_CPU: True} if train_on_cpu else {})
+    with usable_home(), use_cluster(cluster), catalog:
+        return _run(glacier, profile, source, workspace, only, given, matchers, store, overwrite)
+
+
+def _run(
+    glacier: str,
+    profile: str,
+    source: str,
+    workspace: str | Path,
+    only: str,
+    parameters: dict[str, Any],
+    matchers: str | Sequence[str],
+    store: str,
+    overwrite: bool,
+) -> Path:
+    """Check all arguments, then bring the notebooks up to date."""
+    chosen = notebooks(only)
+    consent = {name: value for name, value in parameters.items() if name == ON_CPU}
+    consent = check_parameters(consent, notebooks())
+    others = {name: value for name, value in parameters.items() if name != ON_CPU}
+    checked = check_parameters(others, chosen)
+    compared = resolve_matchers(matchers or load_catalog().pick("profiles", profile).matchers)
+    for name in compared:
+        # Fails before a folder is created if a package is missing.
+        if not is_installed(get_matcher(name)):
+            raise StudyError(
+                f"the matcher {name} is registered only in this process, but each notebook runs "
+                f"in its own; provide it through an entry point (docs/howto/add_a_matcher.md)"
+            )
+    study = open_study(glacier, profile, source, workspace)
+    # Results of an earlier release may belong to another entry; new ones follow the catalog.
+    study = replace(study, glacier=resolve_study(glacier, profile, source, "")[0])
+    if checked.get("matcher", compared[0]) not in compared:
+        raise StudyError(
+            f"parameter matcher={checked['matcher']}: this study compares {', '.join(compared)}"
+        )
+    if compared != study.profile.matchers:
+        checked[MATCHERS] = ",".join(compared)
+    if study.caution:
+        print(f"note: {study.caution}")
+    if stakes := study.check_stakes():
+        print(stakes)
+    folder = study.folder.resolve()
+    common = {
+        "glacier": glacier,
+        "profile": profile,
+        "source": _relative_source(study, source),
+        "workspace": "..",  # as seen from its notebooks, so that they also run in JupyterLab
+    }
+    (folder / "notebooks").mkdir(exist_ok=True)
+    time_left = TimeLeft(path.name[:2] for path in chosen)
+    replaced = Replaced(folder, overwrite)
+
+    def prepared(path: Path) -> Notebook:
+        names = notebook_parameters(path)
+        own = {name: value for name, value in checked.items() if name in names}
+        hashed = source_hash(compared) if MATCHERS in names else ""
+        unhashed = (common | consent) if ON_CPU in names else common
+        return Notebook(path, study, folder, unhashed, own, hashed, time_left, replaced)
+
+    with locked(folder):
+        repair_record(replaced)
+        choose_storage(folder, store)
+        if notebooks(TRAINING)[0] in chosen:
+            _plan_training(prepared(notebooks(TRAINING)[0]), forced=bool(only))
+        if only:
+            skipped = [path for path in notebooks() if path < chosen[-1] and path not in chosen]
+            _warn_of_stale(map(prepared, skipped))
+        for path in chosen:
+            prepared(path).bring_up_to_date(forced=bool(only))
+            if path.name.startswith(PAIRING):
+                print(_describe_space(study, compared))
+    return folder
+
+
+def _plan_training(notebook: Notebook, forced: bool) -> None:
+    """Announce a long training that has yet to run, or refuse it before any other work."""
+    profile = notebook.study.profile
+    seconds = estimate_training(profile)
+    if seconds <= MAX_CPU_SECONDS:
+        return
+    if not forced and TRAINING in read_run(notebook.folder) and not notebook.is_stale():
+        return
+    device = training_device(profile, bool(notebook.common.get(ON_CPU)))
+    on_cpu = device == "cpu"
+    print(f"training: {describe_training(profile) if on_cpu else f'on the GPU ({device})'}")
+    notebook.time_left.set_apart(TRAINING, seconds if on_cpu else None)
+
+
+def _describe_space(study: Study, matchers: Sequence[str]) -> str:
+    """Estimate the size of all displacements, now that the pairs are known."""
+    pixels = study.grid.width * study.grid.height
+    needed = estimate_size(pixels, len(study.open("pairs")), len(matchers))
+    return describe_space(needed, dataset_folder(study.folder))
+
+
+def _warn_of_stale(earlier: Iterable[Notebook]) -> None:
+    """Print the notebooks whose stored results would change if they ran again."""
+    changes = {notebook.number: notebook.describe_change() for notebook in earlier}
+    if stale := {number: change for number, change in changes.items() if change}:
+        reasons = "; ".join(dict.fromkeys(stale.values()))
+        print(
+            f"note: results of notebooks {', '.join(stale)} are out of date ({reasons}) and are "
+            f"used as they are; omit --only to update them"
+        )
+
+
+def _relative_source(study: Study, source: str) -> str:
+    """Source relative to the folder where notebooks run, so that no user path is stored."""
+    if study.source.kind != "file" or not study.source.path:
+        return source
+    key, _ = split_source(source)
+    prefix = f"{key}@" if key else ""
+    return prefix + relative(study.source.path, study.folder.resolve() / "notebooks")
+
+
+def notebooks(only: str = "") -> list[Path]:
+    """List the numbered notebooks in order.
+
+    Parameters
+    ----------
+    only : str, optional
+        Numbers of those to list, separated by commas.
+
+    Returns
+    -------
+    list of Path
+        Files of the notebooks.
+
+    Raises
+    ------
+    RunError
+        If no notebook has this number.
+    """
+    numbered = sorted(NOTEBOOKS.glob("[0-9][0-9]_*.ipynb"))
+    numbers = [path.name[:2] for path in numbered]
+    wanted = [number.strip().zfill(2) for number in only.split(",") if number.strip()]
+    if only and not (wanted and set(wanted) <= set(numbers)):
+        raise RunError(f"no notebook {only!r}; choose from: {', '.join(numbers)}")
+    return [path for path in numbered if not only or path.name[:2] in wanted]
+
+
+@cache
+def notebook_parameters(path: Path) -> dict[str, Any]:
+    """Read the parameters of a notebook.
+
+    Parameters
+    ----------
+    path : Path
+        File of the notebook.
+
+    Returns
+    -------
+    dict
+        Output of papermill by parameter, including ``"default"`` as Python source.
+    """
+    import papermill
+
+    return papermill.inspect_notebook(str(path))
+
+
+def check_parameters(parameters: dict[str, Any], chosen: list[Path]) -> dict[str, Any]:
+    """Check parameters of single notebooks and convert them to the type of their default.
+
+    Parameters
+    ----------
+    parameters : dict of str to any
+        Values by name, also as strings.
+    chosen : list of Path
+        Files of the notebooks to run.
+
+    Returns
+    -------
+    dict
+        Values by name.
+
+    Raises
+    ------
+    StudyError
+        If none of the chosen notebooks has a parameter of this name, or if its value has the wrong
+        type. The message lists the parameters.
+    """
+    defaults = {
+        name: each["default"]
+        for path in notebooks()
+        for name, each in notebook_parameters(path).items()
+    }
+    extra = [name for name in defaults if name not in (*COMMON, MATCHERS)]
+    checked: dict[str, Any] = {}
+    for name, text in parameters.items():
+        if name not in extra:
+            raise StudyError(
+                f"no notebook parameter {name!r}; choose from: {', '.join(extra) or 'none'} "
+                f"(or use the options --profile, --source, --workspace, --matchers)"
+            )
+        if not any(name in notebook_parameters(path) for path in chosen):
+            raise StudyError(f"notebook {chosen[0].name[:2]} has no parameter {name!r}")
+        default = ast.literal_eval(defaults[name])
+        try:
+            checked[name] = _converted(str(text), default)
+            if isinstance(checked[name], int) and checked[name] < 0:
+                raise ValueError(text)
+        except ValueError:
+            kinds = {bool: "true or false", int: "a non-negative integer", float: "a number"}
+            kind = kinds[type(default)]
+            raise StudyError(f"parameter {name}={text} must be {kind}") from None
+    return checked
+
+
+def _converted(text: str, default: Any) -> Any:
+    """Convert text to the type of `default`."""
+    if not isinstance(default, bool):
+        return type(default)(text)
+    if text.lower() not in ("true", "false"):
+        raise ValueError(text)
+    return text.lower() == "true"

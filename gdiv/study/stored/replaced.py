@@ -1,0 +1,182 @@
+"""Keep the results that a run replaces, in a dated folder below ``replaced``.
+
+Checksums of files that a command writes outside a run: those of a pair, a region's summary.
+"""
+
+import shutil
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+
+from gdiv.base.files import Location, free_name, publish, read_record, remove, write_json
+from gdiv.study.stored.results import find_damage, locate, measure_size
+from gdiv.study.stored.run_record import (
+    CLAIMS,
+    RECORD,
+    REPLACED,
+    SHARED,
+    STORAGE,
+    UNFINISHED,
+    check_record,
+    read_run,
+    read_sealed,
+    write_run,
+    write_sealed,
+)
+
+#: File of the record. It is not that of a run, because ``gdiv clean`` removes the folder of a run.
+CHECKSUMS = "checksums.json"
+
+
+@dataclass
+class Replaced:
+    """The place of the results that one command replaces. It has the layout of a run.
+
+    Attributes
+    ----------
+    folder : Path
+        Folder of the run.
+    overwrite : bool
+        Remove results instead of keeping them.
+    name : str
+        Path of the place below the folder; by default a new one, named after the time.
+    """
+
+    folder: Path
+    overwrite: bool = False
+    name: str = ""
+
+    def __post_init__(self) -> None:
+        now = f"{datetime.now().astimezone():%Y-%m-%d_%H%M%S}"
+        self.name = self.name or f"{REPLACED}/{free_name(self.folder / REPLACED / now).name}"
+
+    def set_aside(self, names: Iterable[str]) -> bool:
+        """Move results to the place, unless it has an earlier version of them.
+
+        Parameters
+        ----------
+        names : iterable of str
+            Paths below the folder of the run; missing ones are skipped.
+
+        Returns
+        -------
+        bool
+            True if any was kept.
+        """
+        present = [name for name in names if locate(self.folder, name).exists()]
+        if self.overwrite:
+            for name in present:
+                remove(locate(self.folder, name))
+            return False
+        place = self.folder / self.name
+        if present and not place.exists():
+            place.mkdir(parents=True)
+            for name in {RECORD, CLAIMS} - set(present):
+                if (self.folder / name).exists():
+                    shutil.copy2(self.folder / name, place)
+            if url := read_record(self.folder / STORAGE).get("url"):
+                write_json(place / STORAGE, {"url": f"{url.rstrip('/')}/{self.name}"})
+        for name in present:
+            _move(locate(self.folder, name), locate(place, name))
+        return bool(present)
+
+    def put_back(self, names: Iterable[str]) -> None:
+        """Return the results that nothing has replaced after all.
+
+        Parameters
+        ----------
+        names : iterable of str
+            Paths below the folder of the run.
+        """
+        for name in names:
+            _move(locate(self.folder / self.name, name), locate(self.folder, name))
+
+
+def _move(source: Location, target: Location) -> None:
+    """Move a file or store, unless it is missing or its new name is taken."""
+    if source.exists() and not target.exists():
+        if isinstance(target, Path):
+            target.parent.mkdir(parents=True, exist_ok=True)
+        publish(source, target)
+        remove(source)
+
+
+def repair_record(replaced: Replaced) -> None:
+    """Restore the record of a run and the files that its steps share, if they are damaged.
+
+    Parameters
+    ----------
+    replaced : Replaced
+        Receives the damaged files.
+    """
+    folder = replaced.folder
+    faults = {name: fault for name, fault in check_record(folder).items() if fault}
+    state = read_run(folder)
+    if not faults and not state.get(UNFINISHED):  # it may have left some of its claims
+        return
+    shared = state.get(SHARED, {})
+    for name, fault in faults.items():
+        print(f"{name} is damaged: {fault}; {'restored' if state else 'all notebooks run again'}")
+    if STORAGE in faults:  # first, because it locates the datasets
+        write_json(folder / STORAGE, shared[STORAGE])
+    replaced.set_aside(faults.keys() - {STORAGE})
+    for name, content in shared.items():
+        write_json(folder / name, content)
+    write_run(folder, state)
+
+
+@contextmanager
+def recording_outputs(
+    folder: Path, names: Sequence[str], content: str, overwrite: bool = False
+) -> Iterator[None]:
+    """Keep the files that a block replaces, and record those that it writes.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the files.
+    names : sequence of str
+        Names of the files and stores that the block may write.
+    content : str
+        Hash of what they show. Undamaged files with the same content are not kept.
+    overwrite : bool, optional
+        Keep nothing.
+
+    Yields
+    ------
+    None
+        The block writes the files.
+    """
+    past = read_sealed(folder / CHECKSUMS)
+    measures = past.get("measures", {})
+    is_repeated = past.get("content") == content
+    earlier = list(find_damage(folder, measures)) if is_repeated else [*names, *measures]
+    replaced = Replaced(folder, overwrite)
+    if replaced.set_aside(earlier):
+        print(f"earlier results are kept in {folder / replaced.name}")
+    yield
+    measures = {name: measure_size(folder / name) for name in names if (folder / name).exists()}
+    write_sealed(folder / CHECKSUMS, {"content": content, "measures": measures})
+
+
+def check_outputs(folder: Path) -> dict[str, str]:
+    """Check the files that `recording_outputs` has recorded.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the files.
+
+    Returns
+    -------
+    dict of str to str
+        Fault of each file, by its name; empty if there is none.
+    """
+    if not (folder / CHECKSUMS).exists():
+        return {}
+    measures = read_sealed(folder / CHECKSUMS).get("measures")
+    if measures is None:
+        return {CHECKSUMS: "its content has changed"}
+    return dict.fromkeys(measures, "") | find_damage(folder, measures)

@@ -1,0 +1,490 @@
+"""Results of a study: names, contents, and the notebook that makes each.
+
+Detect damaged results by recording the size and hash of each file and checking them on use.
+
+Reading a whole store takes too long when it is opened, or when it is on an object store. Then only
+its metadata and the names and sizes of its files are compared. Each chunk has a checksum of its
+own, so that flipped bits are still detected when it is read.
+"""
+
+import difflib
+import hashlib
+import os
+from contextlib import suppress
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Any, Literal
+
+import geopandas as gpd
+import pandas as pd
+import rasterio
+import xarray as xr
+
+from gdiv.base.errors import StudyError
+from gdiv.base.files import ZARR_ROOT, Location, hash_file, list_files, locked, short_message
+from gdiv.study.stored.run_record import (
+    STORAGE,
+    State,
+    check_record,
+    choose_storage,
+    dataset_folder,
+    read_run,
+    write_run,
+    zarr_target,
+)
+from gdiv.study.stored.workspace import JOURNAL
+
+Kind = Literal["dataset", "items", "table", "weights", "shapes", "json"]
+#: Suffix of the file or store of each kind of result.
+SUFFIXES: dict[Kind, str] = {
+    "dataset": ".zarr",
+    "json": ".json",
+    "items": ".json",
+    "shapes": ".geojson",
+    "table": ".csv",
+    "weights": ".safetensors",
+}
+#: Kind of a stored result by its suffix. Items are JSON too, and are known by their name.
+KINDS: dict[str, Kind] = {suffix: kind for kind, suffix in SUFFIXES.items() if kind != "items"}
+
+_DISPLACEMENT = ("u", "v", "quality", "bias_x", "bias_y", "nmad_x", "nmad_y")
+_MOSAIC = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
+_HISTORY = ("network", "step", "loss", "validation")
+_CHECKS = ("matcher", "rmse", "median", "p95", "along", "valid")
+#: Entry of the record with the results that were saved outside a run.
+OWN = "own"
+#: Files with the metadata of a store, in both formats of Zarr.
+METADATA = (ZARR_ROOT, ".zarray", ".zattrs", ".zgroup", ".zmetadata")
+#: Files that GDAL and file managers add to what they open.
+FOREIGN = (".aux.xml", ".DS_Store", "Thumbs.db")
+#: Length of a record that hashes every file of a store, and of one that hashes its metadata.
+WHOLE, BRIEF = 4, 3
+#: Stands for the record of a store in which an unreadable chunk was found.
+UNREADABLE = "unreadable"
+
+
+@dataclass(frozen=True)
+class Result:
+    """One result of a study, or one per matcher if the name ends in ``*``.
+
+    Attributes
+    ----------
+    name : str
+        Name used by notebooks to save and open it.
+    kind : Kind
+        ``"dataset"`` (xarray), ``"table"`` (pandas), ``"items"`` (STAC) or ``"weights"``.
+    maker : str
+        Number of the notebook that makes it.
+    content : tuple of str
+        Required variables of a dataset, or columns of a table.
+    """
+
+    name: str
+    kind: Kind
+    maker: str
+    content: tuple[str, ...] = ()
+
+
+RESULTS = (
+    Result("items", "items", "01"),
+    Result("scenes", "table", "01", ("id", "date", "season_year", "verdict", "reason", "offset")),
+    Result("cube", "dataset", "02", ("reflectance", "snow", "water")),
+    Result("masks", "dataset", "02", ("glacier", "stable")),
+    Result(
+        "pairs", "table", "02", ("reference", "secondary", "years", "set", "shift_x", "shift_y")
+    ),
+    Result("paper-labels", "dataset", "03", _DISPLACEMENT),
+    Result("labels", "dataset", "03", (*_DISPLACEMENT, "residual")),
+    Result("tiles", "table", "04", ("pair", "row", "column", "turns", "set")),
+    Result("history", "table", "04", _HISTORY),
+    Result("training", "table", "04", ("network", "labels", "truth")),
+    Result("weights", "weights", "04"),
+    Result("displacement-*", "dataset", "05", _DISPLACEMENT),
+    Result("further-*", "dataset", "05", _DISPLACEMENT),
+    Result("scores", "table", "05", ("matcher", "error", "along", "bias", "nmad", "closure")),
+    Result("mosaic-*", "dataset", "06", _MOSAIC),
+    Result("stakes", "table", "06", ("name", "measured", "estimated", "difference", "matcher")),
+    Result("annual-*", "dataset", "06", _MOSAIC),
+    Result("surveys", "table", "06", ("name", "measured", "estimated", "difference", "matcher")),
+    Result("validation", "table", "06", (*_CHECKS, "stakes", "nmad")),
+    Result("reliability", "table", "06", ("matcher", "speed", "stated", "found")),
+    Result("blocks", "table", "06", ("side", "blocks", "ratio")),
+    Result("series-*", "dataset", "06", ("vx", "vy", "error", "closure")),
+    Result("fewer-pairs", "table", "08", ("pairs", "mosaic", "rmse")),
+    Result("choices", "table", "08", ("variant", "rmse", "median", "p95", "along", "valid")),
+    Result("stack", "dataset", "11", (*_MOSAIC, "flags", "annual_vx", "annual_vy")),
+)
+
+
+def find_result(name: str) -> Result:
+    """Look up the declaration of a result.
+
+    Parameters
+    ----------
+    name : str
+        Name of a result.
+
+    Returns
+    -------
+    Result
+        Its declaration.
+
+    Raises
+    ------
+    StudyError
+        If no result has this name.
+
+    Examples
+    --------
+    >>> find_result("displacement-dis").maker
+    '05'
+    """
+    for result in RESULTS:
+        if fnmatchcase(name, result.name):
+            return result
+    names = [result.name for result in RESULTS]
+    close = difflib.get_close_matches(name, names, n=1)
+    hint = f"did you mean {close[0]!r}?" if close else f"choose from: {', '.join(names)}"
+    raise StudyError(f"a study has no result {name!r}; {hint}")
+
+
+def result_path(folder: Path, name: str, kind: Kind | None = None) -> Location:
+    """Return the path of a result, which need not exist yet.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+    name : str
+        Name of a declared result, or of one of the user's.
+    kind : Kind, optional
+        Kind of the result. By default that of the stored one, or else the declared one.
+
+    Returns
+    -------
+    Path or upath.UPath
+        File or store.
+    """
+    declared = [result.kind for result in RESULTS if fnmatchcase(name, result.name)]
+    # Beside a result with a fixed name, a file of another kind is an input, such as stakes.geojson.
+    others = [] if name in (result.name for result in RESULTS) else list(SUFFIXES)
+    kinds = [kind] if kind else [*declared, *others]
+    paths = [locate(folder, f"data/{name}{SUFFIXES[each]}") for each in kinds]
+    return next((path for path in paths if path.exists()), paths[0])
+
+
+def kind_of(name: str, value: Any) -> Kind:
+    """Choose how a value is stored, and check it if the name is declared.
+
+    Parameters
+    ----------
+    name : str
+        Name of a declared result, or of one of the user's.
+    value : Any
+        Value to be written under this name.
+
+    Returns
+    -------
+    Kind
+        The declared kind, or else the one that suits the value.
+
+    Raises
+    ------
+    StudyError
+        If the name is a path, or as in `check_content`.
+    """
+    if not name or Path(name).name != name:
+        raise StudyError(f"the name of a result, {name!r}, must be that of a file without a folder")
+    kind = kind_of_value(value)
+    for result in RESULTS:
+        if name == result.name or (fnmatchcase(name, result.name) and kind == result.kind):
+            check_content(name, value)
+            return result.kind
+    return kind
+
+
+def kind_of_value(value: Any) -> Kind:
+    """Choose how a value is stored if no declaration says so.
+
+    Parameters
+    ----------
+    value : Any
+        Value to be written.
+
+    Returns
+    -------
+    Kind
+        The kind that suits its type.
+    """
+    classes: dict[Kind, type] = {
+        "dataset": xr.Dataset,
+        "shapes": gpd.GeoDataFrame,
+        "table": pd.DataFrame,
+    }
+    other: Kind = "weights" if hasattr(value, "state_dict") else "json"
+    return next((kind for kind, each in classes.items() if isinstance(value, each)), other)
+
+
+def stored_results(folder: Path, maker: str) -> list[str]:
+    """List the stored results whose names are declared for one notebook.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+    maker : str
+        Number of the notebook.
+
+    Returns
+    -------
+    list of str
+        Names as for `locate`.
+    """
+    patterns = [result.name + SUFFIXES[result.kind] for result in RESULTS if result.maker == maker]
+    names = {
+        path.name for root in {folder / "data", dataset_folder(folder)} for path in root.glob("*")
+    }
+    return sorted(
+        f"data/{name}" for name in names if any(fnmatchcase(name, each) for each in patterns)
+    )
+
+
+def locate(folder: Path, name: str) -> Location:
+    """Return the path of an output of a run, whose datasets may be stored elsewhere.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+    name : str
+        Name of the output, such as ``data/cube.zarr``, as in the record of the run.
+
+    Returns
+    -------
+    Path or upath.UPath
+        File or store.
+    """
+    if name.startswith("data/") and name.endswith(SUFFIXES["dataset"]):
+        return dataset_folder(folder) / name.removeprefix("data/")
+    return folder / name
+
+
+def check_content(name: str, value: Any) -> None:
+    """Check that a value matches the declaration of its name before it is written.
+
+    Parameters
+    ----------
+    name : str
+        Name of a result.
+    value : Any
+        Value to be written under this name.
+
+    Raises
+    ------
+    StudyError
+        If the value is of another kind, or lacks variables or columns; the message names them.
+    """
+    result = find_result(name)
+    classes: dict[Kind, type] = {"dataset": xr.Dataset, "table": pd.DataFrame, "items": list}
+    expected: type[Any] = classes.get(result.kind, object)
+    if not isinstance(value, expected):
+        raise StudyError(
+            f"the result {name!r} must be a {expected.__name__}, not a {type(value).__name__}"
+        )
+    missing = [each for each in result.content if each not in value]
+    if missing:
+        raise StudyError(f"the result {name!r} lacks {', '.join(missing)}")
+
+
+def measure_size(path: Location) -> list[Any]:
+    """Record the size and hash of a file or a store.
+
+    Parameters
+    ----------
+    path : Path or upath.UPath
+        File, folder or store.
+
+    Returns
+    -------
+    list
+        For a file: 1, bytes, and a hash. For a store: number of files, bytes, a hash of its
+        metadata and, if it is local, a hash of all its files.
+    """
+    return _measure(path, WHOLE)
+
+
+def _measure(path: Location, length: int) -> list[Any]:
+    """The record of a file or store; a whole store is read only if `length` asks for that."""
+    if isinstance(path, Path) and path.is_file():
+        return [1, path.stat().st_size, hash_file(path)[:16]]
+    sizes = {name: size for name, size in list_files(path).items() if not name.endswith(FOREIGN)}
+    hashed = [[name for name in sizes if name.endswith(METADATA)]]
+    if length >= WHOLE and isinstance(path, Path):
+        hashed.append(list(sizes))
+    texts = (repr([sizes, [hash_file(path / name)[:16] for name in names]]) for names in hashed)
+    digests = [hashlib.sha256(text.encode()).hexdigest()[:16] for text in texts]
+    return [len(sizes), sum(sizes.values()), *digests]
+
+
+def describe_damage(path: Location, recorded: list[Any]) -> str:
+    """Describe the difference between a result and its record.
+
+    Parameters
+    ----------
+    path : Path or upath.UPath
+        File or store.
+    recorded : list
+        From `measure_size`, or the beginning of such a list, which is checked faster.
+
+    Returns
+    -------
+    str
+        The difference; empty if there is none.
+    """
+    if not path.exists():
+        return "it is missing"
+    if recorded == [UNREADABLE]:
+        return "a chunk cannot be read"
+    found = _measure(path, len(recorded))
+    if found[: len(recorded)] == recorded:
+        return ""
+    if found[0] != recorded[0]:
+        return f"it has {found[0]} files instead of {recorded[0]}"
+    if found[1] != recorded[1]:
+        return f"it has {found[1]} bytes instead of {recorded[1]}"
+    return "its content has changed"
+
+
+def find_damage(folder: Path, measures: dict[str, list[Any]]) -> dict[str, str]:
+    """Compare results with their records.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+    measures : dict of str to list
+        From `measure_size`, by the path of the result below the folder.
+
+    Returns
+    -------
+    dict of str to str
+        Fault of each damaged result.
+    """
+    faults = {name: describe_damage(locate(folder, name), each) for name, each in measures.items()}
+    return {name: fault for name, fault in faults.items() if fault}
+
+
+def check_run(folder: Path) -> dict[str, str]:
+    """Check every file that a run has recorded.
+
+    Results without a hash of their content, on an object store or of an earlier format, are read.
+    An unreadable one is marked in the record, so that the next run computes it again.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+
+    Returns
+    -------
+    dict of str to str
+        Fault of each result, by its path; empty if there is none.
+    """
+    found = check_record(folder)
+    if found.get(STORAGE):  # the datasets cannot be found
+        return found
+    choose_storage(folder)
+    own = read_run(folder).get(OWN, {}).get("measures", {})
+    for name, recorded in (_unmeasured(folder) | recorded_sizes(folder)).items():
+        path = locate(folder, name)
+        if name in own and not path.exists():
+            continue  # only its owner can have removed it
+        found[name] = describe_damage(path, recorded)
+        if not found[name] and len(recorded) < (WHOLE if path.suffix == ".zarr" else BRIEF):
+            found[name] = _unreadable(path)
+            if found[name]:
+                with suppress(StudyError), locked(folder):  # unless read-only, or in use
+                    _replace_measure(folder, name, [UNREADABLE])
+        if found[name] and name in own:
+            found[name] += "; no notebook made it, so save it again"
+    return found
+
+
+def _unmeasured(folder: Path) -> dict[str, list[Any]]:
+    """Empty records for the results, and the remaining products, of formats 0 and 1."""
+    names = [name for entry in _entries(read_run(folder)) for name in entry.get("outputs", [])]
+    return {
+        name: []
+        for name in names
+        if name.startswith("data/") or (name.startswith("products/") and (folder / name).exists())
+    }
+
+
+def _unreadable(path: Location) -> str:
+    """Reason why a store or a GeoTIFF cannot be read; empty if it can, and for other files."""
+    try:
+        if path.suffix == ".tif":
+            with rasterio.open(path) as image:
+                image.read()
+        elif path.suffix == ".zarr":
+            with xr.open_zarr(**zarr_target(path), consolidated=False, chunks={}) as data:
+                for variable in data.variables.values():
+                    if variable.chunks is not None:
+                        for block in variable.data.blocks.ravel():  # one at a time, for the memory
+                            block.compute()
+    except Exception as error:  # any codec may fail
+        return f"a chunk cannot be read ({short_message(error)})"
+    return ""
+
+
+def recorded_sizes(folder: Path) -> dict[str, list[Any]]:
+    """Read the records of all results of a run.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+
+    Returns
+    -------
+    dict of str to list
+        From `measure_size`, by the path of the result below the folder.
+    """
+    return {
+        name: recorded
+        for entry in _entries(read_run(folder))
+        for name, recorded in entry.get("measures", {}).items()
+    }
+
+
+def update_size(folder: Path, name: str) -> None:
+    """Update the record of a result, for example after a notebook was run by hand.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the run.
+    name : str
+        Path of the result below the folder.
+    """
+    if name in recorded_sizes(folder) or JOURNAL not in os.environ:  # a run records at its end
+        _replace_measure(folder, name, measure_size(locate(folder, name)))
+
+
+def _replace_measure(folder: Path, name: str, measure: list[Any]) -> None:
+    """Write the measure of a result into the entry of the step that made it, or into `OWN`."""
+    state = read_run(folder)
+    makers = [
+        entry
+        for entry in _entries(state)
+        if name in entry.get("measures", {}) or name in entry.get("outputs", [])
+    ]
+    for entry in makers or [state.setdefault(OWN, {})]:
+        entry.setdefault("measures", {})[name] = measure
+    write_run(folder, state)
+
+
+def _entries(state: State) -> list[dict[str, Any]]:
+    """Entries of the steps; other content of the record has neither outputs nor measures."""
+    return [entry for entry in state.values() if isinstance(entry, dict)]

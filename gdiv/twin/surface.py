@@ -1,0 +1,390 @@
+"""Bands, classes, surfaces and clouds of the twin.
+
+Random fields come from a ``numpy.random.Generator``, so the order of the calls matters.
+
+Scene classification of the twin, with the errors of a real one.
+
+Relief of the twin's valley walls, and the light on them.
+
+Random fields come from a ``numpy.random.Generator``, so the order of the calls matters.
+"""
+
+from typing import NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+from scipy import ndimage
+
+from gdiv.images.arrays import Image, Mask
+from gdiv.images.textures import fractal_texture, smooth_field
+
+#: Bands of a scene, in this order.
+BANDS = ("blue", "green", "red", "nir")
+#: Surface reflectance in the order of `BANDS`, rounded from Sentinel-2 scenes of Alpine tongues
+#: in July.
+SPECTRA = {
+    "ice": (0.36, 0.36, 0.34, 0.29),
+    "debris": (0.13, 0.145, 0.155, 0.185),
+    "rock": (0.12, 0.135, 0.15, 0.19),
+    "plants": (0.035, 0.06, 0.045, 0.30),
+    "snow": (0.88, 0.87, 0.85, 0.76),
+    "cloud": (0.66, 0.65, 0.64, 0.66),
+    "water": (0.06, 0.05, 0.03, 0.015),
+}
+#: Classes of the scene classification of Sentinel-2's level 2A (ESA, Sen2Cor).
+SCL = {
+    "nodata": 0,
+    "shadow": 2,
+    "cloud_shadow": 3,
+    "plants": 4,
+    "ground": 5,
+    "cloud": 9,
+    "cirrus": 10,
+    "snow": 11,
+}
+#: Rows and columns of a periodic texture.
+TEXTURE_SIZE = 512
+# Clouds. All numbers were chosen by eye on the twin of the Mer de Glace.
+CLOUD_LENGTH = 2000  # m, correlation length of the largest clouds
+CLOUD_OCTAVES = 6
+MIN_CLOUD_LENGTH = 2  # pixels
+MAX_COVER = 0.999  # fraction of a scene
+CLOUD_EDGE = 0.35  # of the cloud field's spread, from clear to opaque
+SHADOW_OFFSET = 700  # m from a cloud to its shadow: a base of about 1 km under a July sun
+# Thresholds of the classification.
+PLANTS_MIN = 0.5  # fraction of plants
+ICE_MIN = 0.5  # fraction of ice
+CLEAN_DEBRIS_MAX = 0.45  # fraction of debris on ice that is classed as snow
+SNOW_MIN = 0.4  # fraction of snow
+SHADOW_MIN = 0.5  # fraction of the pixel in shadow
+CLOUD_SHADOW_MIN = 0.25  # opacity
+CIRRUS_MIN = 0.06  # opacity
+CLOUD_MIN = 0.3  # opacity
+# Misclassifications most often reported for Sen2Cor, and the length of their patches in pixels of
+# 20 m.
+CONFUSIONS = {"snow": "cloud", "ground": "shadow", "cloud": "snow", "cirrus": "snow"}
+CONFUSION_LENGTH = 6
+# All numbers were chosen by eye on the twin of the Mer de Glace.
+# Relief; factors are relative to the height of the walls.
+WALL_SCALE = 0.9  # distance over which a wall rises by 1 - 1/e of its height
+WALL_LEVEL = 0.85  # height of the walls
+BROAD_AMPLITUDE = 0.25  # of broad shoulders
+BROAD_LENGTH = 1500  # m, correlation length of the shoulders
+RIDGE_AMPLITUDE = 0.42  # of ridges and gullies
+RIDGE_LENGTH = 700  # m, correlation length of the largest ridges
+RIDGE_OCTAVES = 5
+RIDGE_LEVEL = 0.8  # approximate mean of the absolute value of unit Gaussian noise
+ROUGHNESS = 18  # m, of the smallest relief
+ROUGHNESS_SLOPE = 1.7  # of its spectrum
+# Light.
+SHADOW_REACH = 60  # pixels, the farthest ridge that casts a shadow
+SHADOW_STEP = 2  # pixels between the distances searched for ridges
+# Fraction of the light from the sky: the same for all bands, or for blue, green, red and near
+# infrared, since air scatters blue light most.
+SKY_LIGHT = (0.16, 0.16, 0.16, 0.16)
+BAND_SKY_LIGHT = (0.28, 0.20, 0.14, 0.08)
+PENUMBRA = 0.6  # pixels, sigma
+MAX_LIGHT = 1.9  # relative to flat ground
+
+
+class Clouds(NamedTuple):
+    """Clouds over one scene."""
+
+    opacity: Image  # 0 to 1
+    shadow: Image  # 0 to 1, where not hidden by a cloud
+
+
+def draw_texture(
+    shape: tuple[int, int],
+    slope: float,
+    rng: np.random.Generator,
+    anisotropy: float = 1.0,
+    angle: float = 0.0,
+) -> Image:
+    """Draw a fractal texture, which is repeated every 512 pixels.
+
+    Parameters
+    ----------
+    shape : tuple of int
+        ``(H, W)``.
+    slope : float
+        Exponent of the amplitude spectrum.
+    rng : numpy.random.Generator
+        Source of the texture.
+    anisotropy, angle : float, optional
+        Stretch and its direction, as for `gdiv.images.textures.fractal_texture`.
+
+    Returns
+    -------
+    ndarray, shape (H, W)
+        Texture of about zero mean and unit spread.
+    """
+    texture = fractal_texture(TEXTURE_SIZE, slope, rng, anisotropy, angle)
+    rows, columns = (np.arange(size) % TEXTURE_SIZE for size in shape)
+    return texture[np.ix_(rows, columns)]
+
+
+def spectrum(name: str) -> Image:
+    """Return the reflectance of a surface in each band.
+
+    Parameters
+    ----------
+    name : str
+        A surface, such as "ice" or "cloud".
+
+    Returns
+    -------
+    ndarray, shape (4, 1, 1)
+        Reflectance in the order of `BANDS`, to multiply with an image.
+    """
+    return np.asarray(SPECTRA[name], np.float32)[:, None, None]
+
+
+def mix(fractions: dict[str, Image]) -> Image:
+    """Mix the reflectance of surfaces that share a pixel.
+
+    Parameters
+    ----------
+    fractions : dict of ndarray, shape (H, W)
+        Area of each surface. The sum over the surfaces may differ from 1.
+
+    Returns
+    -------
+    ndarray, shape (4, H, W)
+        Reflectance in the order of `BANDS`.
+    """
+    total = np.sum(list(fractions.values()), axis=0)
+    parts = [spectrum(name) * (part / total) for name, part in fractions.items()]
+    return np.sum(parts, axis=0)
+
+
+def draw_clouds(
+    shape: tuple[int, int],
+    cover: float,
+    spacing: float,
+    sun_azimuth: float,
+    rng: np.random.Generator,
+) -> Clouds:
+    """Draw a fractal field of clouds and its shadow.
+
+    Parameters
+    ----------
+    shape : tuple of int
+        ``(H, W)``.
+    cover : float
+        Approximate cloud cover of the scene, as a fraction. If zero, nothing is drawn from `rng`.
+    spacing : float
+        Size of a pixel in metres.
+    sun_azimuth : float
+        Direction of the sun in degrees, clockwise from north.
+    rng : numpy.random.Generator
+        Source of the random fields.
+
+    Returns
+    -------
+    Clouds
+        Opacity of the clouds and of their shadow.
+    """
+    if cover <= 0:
+        return Clouds(np.zeros(shape, np.float32), np.zeros(shape, np.float32))
+    field: Image = np.zeros(shape, np.float32)
+    for octave in range(CLOUD_OCTAVES):
+        length = max(CLOUD_LENGTH / spacing / 2**octave, MIN_CLOUD_LENGTH)
+        field = field + 2.0**-octave * smooth_field(shape, length, rng)
+    threshold = np.quantile(field, 1 - min(cover, MAX_COVER))
+    opacity = np.clip((field - threshold) / CLOUD_EDGE, 0, 1)
+    azimuth = np.radians(sun_azimuth)
+    distance = SHADOW_OFFSET / spacing
+    # Direction away from the sun, as (row, column).
+    offset = (distance * np.cos(azimuth), -distance * np.sin(azimuth))
+    shadow = ndimage.shift(opacity, offset, order=1)
+    return Clouds(opacity.astype(np.float32), (shadow * (1 - opacity)).astype(np.float32))
+
+
+class Surface(NamedTuple):
+    """Fractions of each pixel ``(H, W)``, 0 to 1."""
+
+    plants: Image
+    ice: Image
+    debris: Image  # of the ice
+    snow: Image
+    shadow: Image
+
+
+def classify_surface(surface: Surface, clouds: Clouds) -> npt.NDArray[np.uint8]:
+    """Classify every second pixel of every second row; later classes replace earlier ones.
+
+    Parameters
+    ----------
+    surface : Surface
+        Surface fractions of each pixel.
+    clouds : Clouds
+        Clouds and their shadow.
+
+    Returns
+    -------
+    ndarray of uint8, shape (H/2, W/2)
+        Classes of Sentinel-2's scene classification.
+    """
+    classes = np.where(surface.plants > PLANTS_MIN, SCL["plants"], SCL["ground"])
+    clean_ice = (surface.ice > ICE_MIN) & (surface.debris < CLEAN_DEBRIS_MAX)
+    # Sentinel-2's classification has no class for ice: clean ice is classed as snow.
+    classes = np.where(clean_ice | (surface.snow > SNOW_MIN), SCL["snow"], classes)
+    classes = np.where(surface.shadow > SHADOW_MIN, SCL["shadow"], classes)
+    classes = np.where(clouds.shadow > CLOUD_SHADOW_MIN, SCL["cloud_shadow"], classes)
+    classes = np.where(clouds.opacity > CIRRUS_MIN, SCL["cirrus"], classes)
+    classes = np.where(clouds.opacity > CLOUD_MIN, SCL["cloud"], classes)
+    return classes[::2, ::2].astype(np.uint8)
+
+
+def confuse_classes(
+    classes: npt.NDArray[np.uint8], fraction: float, rng: np.random.Generator
+) -> npt.NDArray[np.uint8]:
+    """Misclassify patches of pixels, for example bright ice as cloud.
+
+    Parameters
+    ----------
+    classes : ndarray of uint8, shape (H, W)
+        Correct classes.
+    fraction : float
+        Fraction of the scene in patches; if zero, nothing is drawn from `rng`.
+    rng : numpy.random.Generator
+        Source of the patches.
+
+    Returns
+    -------
+    ndarray of uint8, shape (H, W)
+        Classes, some of them wrong.
+    """
+    if not fraction:
+        return classes
+    height, width = classes.shape
+    patches = smooth_field((height, width), CONFUSION_LENGTH, rng)
+    wrong = patches > np.quantile(patches, 1 - fraction)
+    table = np.arange(max(SCL.values()) + 1, dtype=np.uint8)
+    for own, other in CONFUSIONS.items():
+        table[SCL[own]] = SCL[other]
+    return np.where(wrong, table[classes], classes)
+
+
+class Illumination(NamedTuple):
+    """Light on the ground under one position of the sun."""
+
+    light: Image  # (4, H, W), of each band, relative to flat ground
+    shadow: Mask  # True where a ridge casts its shadow
+
+
+def draw_relief(
+    distance: Image,
+    ice_elevation: Image,
+    height: float,
+    spacing: float,
+    rng: np.random.Generator,
+) -> Image:
+    """Generate valley walls with ridges and gullies beside the ice.
+
+    Parameters
+    ----------
+    distance : ndarray, shape (H, W)
+        Distance to the ice in metres.
+    ice_elevation : ndarray, shape (H, W)
+        Elevation of the ice surface in metres, extended beyond the ice.
+    height : float
+        Height of the walls above the ice in metres.
+    spacing : float
+        Size of a pixel in metres.
+    rng : numpy.random.Generator
+        Source of the random fields.
+
+    Returns
+    -------
+    ndarray, shape (H, W)
+        Elevation in metres.
+    """
+    shape = distance.shape
+    wall = 1 - np.exp(-np.maximum(distance, 0) / (WALL_SCALE * height))
+    broad = smooth_field(shape, BROAD_LENGTH / spacing, rng)
+    ridges = _ridged_noise(shape, RIDGE_LENGTH / spacing, rng)
+    rough = draw_texture(shape, ROUGHNESS_SLOPE, rng)
+    return (
+        ice_elevation
+        + height * wall * (WALL_LEVEL + BROAD_AMPLITUDE * broad)
+        + RIDGE_AMPLITUDE * height * wall * ridges
+        + ROUGHNESS * np.sqrt(wall) * rough
+    )
+
+
+def _ridged_noise(shape: tuple[int, int], length: float, rng: np.random.Generator) -> Image:
+    """Fractal noise with erosion-like creases: the absolute value of smooth noise."""
+    total: Image = np.zeros(shape, np.float32)
+    for octave in range(RIDGE_OCTAVES):
+        scale = 2.0**-octave
+        field = smooth_field(shape, length / 2**octave, rng)
+        total = total + scale * (RIDGE_LEVEL - np.abs(field))
+    return total
+
+
+def illuminate(
+    elevation: Image,
+    spacing: float,
+    sun_azimuth: float,
+    sun_elevation: float,
+    band_light: bool = False,
+) -> Illumination:
+    """Illuminate each slope by sun and sky, and cast the shadows of ridges.
+
+    Parameters
+    ----------
+    elevation : ndarray, shape (H, W)
+        Elevation in metres.
+    spacing : float
+        Size of a pixel in metres.
+    sun_azimuth : float
+        Direction of the sun in degrees, clockwise from north.
+    sun_elevation : float
+        Height of the sun above the horizon in degrees.
+    band_light : bool, optional
+        True if each band has its own sky light.
+
+    Returns
+    -------
+    Illumination
+        Light relative to flat ground, and shadows cast by ridges.
+    """
+    azimuth = np.radians(sun_azimuth)
+    height = np.radians(sun_elevation)
+    # Horizontal direction towards the sun, as (column, row).
+    direction = (np.sin(azimuth), -np.cos(azimuth))
+    slope_south, slope_east = np.gradient(elevation, spacing)
+    # Cosine of the angle between the sun and the normal of the slope.
+    rise = direction[0] * slope_east + direction[1] * slope_south
+    normal = np.sqrt(1 + slope_east**2 + slope_south**2)
+    cosine = (np.sin(height) - np.cos(height) * rise) / normal
+    shadow = _cast_shadow(elevation, spacing, direction, height)
+    direct = np.where(shadow, 0, np.maximum(cosine, 0)) / np.sin(height)
+    sun = ndimage.gaussian_filter(direct, PENUMBRA)
+    sky = np.array(BAND_SKY_LIGHT if band_light else SKY_LIGHT, np.float32)[:, None, None]
+    light = sky + (1 - sky) * sun
+    return Illumination(light.clip(0, MAX_LIGHT), shadow)
+
+
+def _cast_shadow(
+    elevation: Image, spacing: float, direction: tuple[float, float], height: float
+) -> Mask:
+    """Find the ground that a ridge shades from a sun at `height` (radian) in a direction."""
+    shadow = np.zeros(elevation.shape, bool)
+    padded = np.pad(elevation, SHADOW_REACH, mode="edge")
+    for step in range(SHADOW_STEP, SHADOW_REACH, SHADOW_STEP):
+        # The ground `step` pixels towards the sun from each pixel.
+        column, row = (SHADOW_REACH + step * part for part in direction)
+        ridge = _interpolate_rows(padded, row, elevation.shape[0])
+        ridge = _interpolate_rows(ridge.T, column, elevation.shape[1]).T
+        shadow |= ridge - elevation > step * spacing * np.tan(height)
+    return shadow
+
+
+def _interpolate_rows(field: Image, first: float, count: int) -> Image:
+    """Rows of a field from a position between two rows, by linear interpolation."""
+    whole = int(first)
+    part = first - whole
+    return (1 - part) * field[whole : whole + count] + part * field[whole + 1 : whole + 1 + count]

@@ -1,0 +1,1 @@
+"""Compare velocities with the truth, stakes and ITS_LIVE, and benchmark matchers."""

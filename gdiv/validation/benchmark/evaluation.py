@@ -1,0 +1,285 @@
+"""Match every case with a matcher and store its scores, so that a benchmark can resume."""
+
+import hashlib
+import json
+import time
+import traceback
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+from tqdm import tqdm
+
+from gdiv.base.errors import counted
+from gdiv.base.files import replacing, write_json
+from gdiv.base.installation import PACKAGE
+from gdiv.flow.matching import Match, check_components
+from gdiv.images.arrays import Flow, Image
+from gdiv.validation.benchmark.cases import BenchmarkError, Case, Pair
+from gdiv.validation.benchmark.real_scenes import SITES, RealScenes, Site, needed_pairs, score_site
+from gdiv.validation.benchmark.scores import BlockScores, score_blocks, sparsification
+from gdiv.validation.benchmark.suite import load_case
+from gdiv.validation.benchmark.textures import MissingSceneError
+
+#: Side of the window that each matcher matches first, which loads packages and compiled kernels.
+WARM_UP = 128
+
+
+class Contestant(NamedTuple):
+    """A matcher of the benchmark.
+
+    Attributes
+    ----------
+    name : str
+        Name in tables, unique.
+    match : callable
+        Function of the reference and the secondary ``(H, W)``; returns a `Match`, or u and v, and
+        optionally their stated errors, in pixels; NaN where there is none.
+    identity : str
+        Settings and code that determine its results. Stored scores are reused only if it is equal.
+    trained_on : tuple of str
+        Prefixes of the names of the cases whose texture or glacier it was trained on.
+    """
+
+    name: str
+    match: Callable[[Image, Image], Any]
+    identity: str = ""
+    trained_on: tuple[str, ...] = ()
+
+
+class CaseScores(NamedTuple):
+    """Scores of one matcher on one case."""
+
+    blocks: BlockScores
+    seconds_per_megapixel: float
+    ause: float  # NaN without stated errors
+
+
+def evaluate(
+    contestants: Sequence[Contestant],
+    cases: Sequence[Case],
+    store: Path,
+    scenes: Path | None = None,
+) -> tuple[dict[str, dict[str, CaseScores]], dict[str, str]]:
+    """Score matchers on cases with an exact truth.
+
+    All matchers run on one case before the next, so that drifts in machine speed affect them
+    equally.
+
+    Parameters
+    ----------
+    contestants : sequence of Contestant
+        The matchers.
+    cases : sequence of Case
+        The cases.
+    store : Path
+        Folder of scores and rendered twins. Stored scores are reused.
+    scenes : Path, optional
+        Folder with one subfolder per site of real scenes.
+
+    Returns
+    -------
+    scores : dict of dict
+        Scores by matcher and case.
+    skipped : dict of str
+        Reason by case.
+    """
+    scores: dict[str, dict[str, CaseScores]] = {each.name: {} for each in contestants}
+    skipped = {}
+    warm = set()
+    reused: Counter[str] = Counter()
+    for case in tqdm(cases, desc="benchmark", unit="case"):
+        try:
+            pair = load_case(case, scenes, store / "twins")
+        except MissingSceneError as error:
+            skipped[case.name] = str(error)
+            continue
+        content = hash_arrays(pair)
+        for contestant in contestants:
+            file = _score_file(store, contestant, f"{case.name}-{content}.npz")
+            if file.is_file():
+                reused[contestant.name] += 1
+            else:
+                if contestant.name not in warm:
+                    warm.add(contestant.name)
+                    match_contestant(contestant, *(image[:WARM_UP, :WARM_UP] for image in pair[:2]))
+                try:
+                    _write(file, _score(contestant, pair))
+                except Exception as error:
+                    raise BenchmarkError(
+                        f"{contestant.name} failed on case {case.name}: "
+                        f"{describe_failure(error)}; the same command resumes with this case"
+                    ) from error
+            scores[contestant.name][case.name] = _read(file)
+    if reused:
+        listed = ", ".join(f"{name} ({counted(count, 'case')})" for name, count in reused.items())
+        print(f"scores reused: {listed}; to compute them again, remove {store / 'scores'}")
+    return scores, skipped
+
+
+def describe_failure(error: Exception) -> str:
+    """Describe the error of a matcher, with the last line of its author's code.
+
+    Parameters
+    ----------
+    error : Exception
+        A caught error.
+
+    Returns
+    -------
+    str
+        Type and message, with file and line unless all frames are in gdiv or installed packages.
+    """
+    message = traceback.format_exception_only(error)[-1].strip()
+    for frame in reversed(traceback.extract_tb(error.__traceback__)):
+        file = Path(frame.filename)
+        if not file.is_relative_to(PACKAGE) and "site-packages" not in file.parts:
+            return f"{message} ({file.name}, line {frame.lineno})"
+    return message
+
+
+def hash_arrays(arrays: Iterable[npt.NDArray[Any]]) -> str:
+    """Hash the content of arrays.
+
+    Parameters
+    ----------
+    arrays : iterable of ndarray
+        Arrays.
+
+    Returns
+    -------
+    str
+        Eight hexadecimal digits.
+    """
+    digest = hashlib.sha256()
+    for array in arrays:
+        digest.update(np.ascontiguousarray(array, np.float32).tobytes())
+    return digest.hexdigest()[:8]
+
+
+def _score_file(store: Path, contestant: Contestant, name: str) -> Path:
+    """File of the scores of a matcher."""
+    identity = hashlib.sha256(f"{contestant.name} {contestant.identity}".encode()).hexdigest()[:12]
+    return store / "scores" / identity / name
+
+
+def match_contestant(
+    contestant: Contestant, reference: Image, secondary: Image
+) -> tuple[Flow, Flow | None]:
+    """Match two images with a matcher of the benchmark.
+
+    Parameters
+    ----------
+    contestant : Contestant
+        The matcher.
+    reference, secondary : ndarray, shape (H, W)
+        The images. The matcher gets copies, which it may change.
+
+    Returns
+    -------
+    flow : ndarray, shape (2, H, W)
+        Displacement, pixels.
+    sigma : ndarray, shape (2, H, W), or None
+        Stated errors of both components, pixels.
+
+    Raises
+    ------
+    ValueError
+        If the matcher returns something else.
+    """
+    found = contestant.match(reference.copy(), secondary.copy())
+    if isinstance(found, Match):
+        found = found.u, found.v, found.sigma_u, found.sigma_v
+    return check_components(contestant.name, found, reference.shape)
+
+
+def _score(contestant: Contestant, pair: Pair) -> CaseScores:
+    """Match a pair and score it."""
+    start = time.perf_counter()
+    flow, sigma = match_contestant(contestant, pair.reference, pair.secondary)
+    seconds = time.perf_counter() - start
+    ause = float("nan") if sigma is None else sparsification(pair, flow, sigma)
+    megapixels = pair.reference.size / 1e6
+    return CaseScores(score_blocks(pair, flow, sigma), seconds / megapixels, ause)
+
+
+def _write(file: Path, scores: CaseScores) -> None:
+    """Store scores."""
+    file.parent.mkdir(parents=True, exist_ok=True)
+    blocks = {key: value.astype(np.float32) for key, value in scores.blocks._asdict().items()}
+    with replacing(file) as partial, partial.open("wb") as stream:
+        np.savez_compressed(
+            stream, seconds=scores.seconds_per_megapixel, ause=scores.ause, **blocks
+        )
+
+
+def _read(file: Path) -> CaseScores:
+    """Read stored scores."""
+    with np.load(file) as stored:
+        blocks = {key: stored[key].astype(np.float64) for key in BlockScores._fields}
+        return CaseScores(BlockScores(**blocks), float(stored["seconds"]), float(stored["ause"]))
+
+
+def evaluate_real(
+    contestants: Sequence[Contestant],
+    store: Path,
+    scenes: Path | None = None,
+    sites: Sequence[Site] = SITES,
+) -> tuple[dict[str, dict[str, Any]], dict[str, str]]:
+    """Score matchers on real pairs, which have no exact truth.
+
+    Parameters
+    ----------
+    contestants : sequence of Contestant
+        The matchers.
+    store : Path
+        Folder in which scores are stored.
+    scenes : Path, optional
+        Folder with one subfolder per site of real scenes.
+    sites : sequence of Site, optional
+        Sites to score; by default all.
+
+    Returns
+    -------
+    results : dict of dict
+        By site: ``scores`` by matcher, None where there is none, ``caveat`` and ``block_grid``.
+    skipped : dict of str
+        Reason by site.
+    """
+    results: dict[str, dict[str, Any]] = {}
+    skipped = {}
+    for place in tqdm(sites, desc="real pairs", unit="place"):
+        try:
+            real = RealScenes(scenes, place)
+        except MissingSceneError as error:
+            skipped[place.folder] = str(error)
+            continue
+        content = hash_arrays([*real.images.values(), real.ice, real.stable])
+        by_matcher = {}
+        for contestant in contestants:
+            file = _score_file(store, contestant, f"real-{place.folder}-{content}.json")
+            if not file.is_file():
+                file.parent.mkdir(parents=True, exist_ok=True)
+                write_json(file, _score_real(contestant, real), indent=None)
+            # Scores that are missing are stored as NaN, which is not valid JSON.
+            by_matcher[contestant.name] = json.loads(
+                file.read_text(encoding="utf-8"), parse_constant=lambda _: None
+            )
+        results[place.folder] = {
+            "scores": by_matcher,
+            "caveat": real.caveat,
+            "block_grid": real.block_grid,
+        }
+    return results, skipped
+
+
+def _score_real(contestant: Contestant, real: RealScenes) -> dict[str, Any]:
+    """Match all pairs of a site and score them."""
+    flows = {
+        (first, second): match_contestant(contestant, real.images[first], real.images[second])[0]
+        for first, second in needed_pairs(real.site)
+    }
+    return {name: list(estimate) for name, estimate in score_site(real, flows).items()}

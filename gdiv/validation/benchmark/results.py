@@ -1,0 +1,344 @@
+"""Results of the benchmark: rows with intervals, ranks of the matchers, and a printed table.
+
+Rows of the published benchmark sorted by error, one per matcher.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+
+from gdiv.flow.registry import matcher_label
+from gdiv.validation.benchmark.cases import KINDS, Case, split_hash
+from gdiv.validation.benchmark.evaluation import CaseScores, Contestant
+from gdiv.validation.benchmark.scores import CLASSES, Resampling, estimate, summarise
+
+#: Matcher whose error is the unit of relative errors: OpenCV's DIS at its finest scale, on local
+#: contrast. Of the dense matchers available in libraries, it is the best on real scenes.
+UNIT = "dis"
+#: Row that duplicates the unit.
+REPEATED = ("dis",)
+#: End of the name of a row with settings chosen on the dev split.
+TUNED = ", tuned"
+
+
+def summarise_benchmark(
+    contestants: Sequence[Contestant],
+    cases: Sequence[Case],
+    scores: Mapping[str, Mapping[str, CaseScores]],
+    skipped: Mapping[str, str],
+) -> dict[str, Any]:
+    """Summarise the scores of all matchers.
+
+    Parameters
+    ----------
+    contestants : sequence of Contestant
+        The matchers.
+    cases : sequence of Case
+        The requested cases.
+    scores : mapping
+        Scores by matcher and case, as `gdiv.validation.benchmark.evaluation.evaluate` returns them.
+    skipped : mapping
+        Reason for each skipped case.
+
+    Returns
+    -------
+    dict
+        ``split``, ``hash`` of the recipes of the cases, ``cases`` (their number by kind),
+        ``skipped``, and ``rows``: one per matcher and kind, and one for all but the smooth cases
+        ("ice"). A row has the scores of each class as ``[value, low, high]``, and in ``behind`` the
+        matchers whose error on ice is smaller in the same resamples.
+    """
+    scored = [case for case in cases if case.name not in skipped]
+    rows = []
+    groups = {"ice": [case for case in scored if case.kind != "smooth"]}
+    groups |= {kind: [case for case in scored if case.kind == kind] for kind in KINDS}
+    for group, members in groups.items():
+        if not members:
+            continue
+        names = [case.name for case in members]
+        blocks = {name: len(scores[contestants[0].name][name].blocks.pixels) for name in names}
+        resampling = Resampling(blocks)
+        errors = {name: _log_errors(each, resampling) for name, each in scores.items()}
+        for contestant in contestants:
+            own = {name: scores[contestant.name][name] for name in names}
+            ratios = {
+                name: _relative_error(errors[contestant.name], error, resampling)
+                for name, error in errors.items()
+            }
+            row = _row(contestant, group, own, resampling)
+            row["relative"] = ratios[UNIT]
+            lower_ends = {name: ratio["ice"][1] for name, ratio in ratios.items() if "ice" in ratio}
+            row["behind"] = [name for name, low in lower_ends.items() if low and low > 1]
+            rows.append(row)
+    return {
+        "split": cases[0].split,
+        "hash": split_hash(cases),
+        "cases": {group: len(members) for group, members in groups.items() if members},
+        "skipped": dict(skipped),
+        "rows": rows,
+    }
+
+
+def _row(
+    contestant: Contestant,
+    group: str,
+    scores: Mapping[str, CaseScores],
+    resampling: Resampling,
+) -> dict[str, Any]:
+    """Scores of one matcher in one group of cases."""
+    blocks = {name: each.blocks for name, each in scores.items()}
+    ause = [each.ause for each in scores.values() if np.isfinite(each.ause)]
+    return {
+        "matcher": contestant.name,
+        "group": group,
+        "classes": {
+            name: {key: _rounded(each) for key, each in values.items()}
+            for name, values in summarise(blocks, resampling).items()
+        },
+        "seconds_per_megapixel": _round(
+            np.median([e.seconds_per_megapixel for e in scores.values()])
+        ),
+        "ause": _round(np.mean(ause)) if ause else None,
+        "trained_on": sum(name.startswith(contestant.trained_on) for name in scores),
+    }
+
+
+def _log_errors(
+    scores: Mapping[str, CaseScores], resampling: Resampling
+) -> npt.NDArray[np.float64]:
+    """Logarithm of the mean error ``(replicates, cases, classes)``; not finite where undefined.
+
+    Missing vectors count as no motion, so that leaving out difficult pixels gains nothing.
+    """
+    errors = []
+    for name in resampling.names:
+        blocks, weights = scores[name].blocks, resampling.blocks[name]
+        with np.errstate(divide="ignore", invalid="ignore"):
+            mean = (weights @ blocks.filled) / (weights @ (blocks.pixels + blocks.missing))
+            errors.append(np.log(mean))
+    return np.stack(errors, axis=1)
+
+
+def _relative_error(
+    own: npt.NDArray[np.float64], other: npt.NDArray[np.float64], resampling: Resampling
+) -> dict[str, list[float | None]]:
+    """Error of a matcher relative to that of another, ``[value, low, high]`` of each class.
+
+    It is a geometric mean, so every case has the same weight, however far its ice moves. Both
+    errors are from the same resamples, so that differences between cases cancel.
+    """
+    with np.errstate(invalid="ignore"):
+        ratio = own - other
+        weights = resampling.cases[..., None] * np.isfinite(ratio)
+        total = (weights * np.nan_to_num(ratio, posinf=0, neginf=0)).sum(axis=1)
+        mean = np.exp(total / weights.sum(axis=1))
+    return {
+        name: _rounded(estimate(mean[:, number]))
+        for number, name in enumerate(CLASSES)
+        if np.isfinite(mean[0, number])
+    }
+
+
+def _round(value: Any) -> float | None:
+    """Round to four significant digits; None if not finite, as JSON requires."""
+    return float(f"{value:.4g}") if np.isfinite(value) else None
+
+
+def _rounded(values: Sequence[float]) -> list[float | None]:
+    """Rounded value, low and high."""
+    return [_round(value) for value in values]
+
+
+def format_results(results: Mapping[str, Any], group: str = "ice") -> str:
+    """Format the error of each matcher as a table, the smallest relative error first.
+
+    Parameters
+    ----------
+    results : mapping
+        Results of `summarise_benchmark`.
+    group : str, optional
+        Kind of cases, or "ice" for all but the smooth ones.
+
+    Returns
+    -------
+    str
+        One line per matcher. A matcher shares a rank unless the first matcher of the rank has a
+        smaller error in the same resamples. *missing* is the fraction of the ice without a
+        vector, which counts as no motion in the relative error and is left out of the others.
+        *in 1 sigma* is the coverage of the stated errors, 0.68 if well calibrated. An asterisk
+        marks a matcher that was trained on the texture or the glacier of some cases.
+    """
+    rows = [row for row in results["rows"] if row["group"] == group]
+    rows = [row for row in rows if "ice" in row["relative"]]
+    if not rows:
+        return f"no scores for the group {group!r}"
+    rows.sort(key=lambda row: row["relative"]["ice"][0])
+    names = [row["matcher"] + (" *" if row["trained_on"] else "") for row in rows]
+    width = max(map(len, names))
+    lines = [
+        f"{'':3} {'':{width}}  {'error on ice rel. to ' + UNIT:>27}  {'on ice, px':>10}  "
+        f"{'margin, px':>10}  {'bias, >2 px':>11}  {'missing':>7}  {'in 1 sigma':>10}  "
+        f"{'s/Mpx':>6}"
+    ]
+    for rank, name, row in zip(shared_ranks(rows), names, rows, strict=True):
+        value, low, high = row["relative"]["ice"]
+        error = _format_score(row, "ice", "error", "{:.3f}")
+        margin = _format_score(row, "margin", "error", "{:.3f}")
+        bias = _format_score(row, "ice", "bias", "{:+.1%}").replace("%", " %")
+        missing = _format_score(row, "ice", "missing", "{:.0%}").replace("%", " %")
+        if "ice" not in row["classes"]:  # classes without any vector have no scores
+            missing = "100 %"
+        coverage = _format_score(row, "ice", "coverage", "{:.2f}")
+        lines.append(
+            f"{rank:3} {name:{width}}  {value:12.2f} ({low:.2f} to {high:.2f})  {error:>10}  "
+            f"{margin:>10}  {bias:>11}  {missing:>7}  {coverage:>10}  "
+            f"{row['seconds_per_megapixel']:6.2f}"
+        )
+    count = max(row["trained_on"] for row in rows)
+    if count:
+        total = results["cases"][group]
+        lines.append(f"* trained on the texture or the glacier of {count} of the {total} cases")
+    return "\n".join(lines)
+
+
+def _format_score(row: Mapping[str, Any], pixels: str, score: str, template: str) -> str:
+    """One score of a class of pixels as text; a dash if there is none."""
+    value = row["classes"].get(pixels, {}).get(score, [None])[0]
+    return "-" if value is None else template.format(value)
+
+
+def shared_ranks(rows: Sequence[Mapping[str, Any]]) -> list[int]:
+    """Rank rows; a matcher shares a rank unless the first matcher of the rank is better.
+
+    Parameters
+    ----------
+    rows : sequence of mapping
+        Rows of `summarise_benchmark`, sorted by relative error.
+
+    Returns
+    -------
+    list of int
+        Rank of each row. A new rank begins where the 95 % interval of the ratio of its error to
+        that of the first row of the current rank lies above 1.
+
+    Examples
+    --------
+    >>> rows = [
+    ...     {"matcher": "a", "behind": []},
+    ...     {"matcher": "b", "behind": []},
+    ...     {"matcher": "c", "behind": ["a"]},
+    ...     {"matcher": "d", "behind": ["a", "b"]},
+    ... ]
+    >>> shared_ranks(rows)
+    [1, 1, 3, 3]
+    """
+    ranks: list[int] = []
+    first = ""
+    for number, row in enumerate(rows):
+        if not ranks or first in row["behind"]:
+            ranks.append(number + 1)
+            first = row["matcher"]
+        else:
+            ranks.append(ranks[-1])
+    return ranks
+
+
+def format_real(results: Mapping[str, Any]) -> str:
+    """Format the scores on real pairs as tables.
+
+    Parameters
+    ----------
+    results : mapping
+        Results of `gdiv.validation.benchmark.evaluation.evaluate_real`.
+
+    Returns
+    -------
+    str
+        One table per site, with its caveat; empty if there are no results.
+    """
+    lines = []
+    for place, result in results.items():
+        scores = result["scores"]
+        names = list(next(iter(scores.values())))
+        width = max(map(len, scores))
+        lines += ["", f"{place}: {result['caveat']}"]
+        lines += [f"{'':{width}}  " + "  ".join(f"{name:>22}" for name in names)]
+        for matcher, row in scores.items():
+            cells = [
+                "-" if None in row[name] else "{:.3f} ({:.3f}-{:.3f})".format(*row[name])
+                for name in names
+            ]
+            lines.append(f"{matcher:{width}}  " + "  ".join(f"{cell:>22}" for cell in cells))
+    return "\n".join(lines)
+
+
+def best_rows(results: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Select the rows of all cases with glacier-like motion, with one row per matcher.
+
+    Parameters
+    ----------
+    results : dict
+        Published results, from ``gdiv.load_published("benchmark")``.
+
+    Returns
+    -------
+    list of dict
+        Rows, the smallest relative error first; that with tuned settings if a matcher has two.
+
+    Examples
+    --------
+    >>> from gdiv import load_published
+    >>> rows = best_rows(load_published("benchmark"))
+    >>> label_row(rows[0]["matcher"])
+    'Learned solver'
+    """
+    rows = sorted_rows(results, "ice")
+    names = {row["matcher"] for row in rows}
+    return [row for row in rows if row["matcher"] + TUNED not in names]
+
+
+def label_row(name: str) -> str:
+    """Label the only row of a matcher.
+
+    Parameters
+    ----------
+    name : str
+        Name of the row.
+
+    Returns
+    -------
+    str
+        Name without a remark on the settings.
+    """
+    plain = name.removesuffix(TUNED).removesuffix(", default settings")
+    plain = plain.removesuffix(", finest scale 0")  # the default of the matcher "dis"
+    return matcher_label(plain)
+
+
+def sorted_rows(results: Mapping[str, Any], group: str) -> list[Mapping[str, Any]]:
+    """Sort the rows of a group of cases by their relative error, without duplicates.
+
+    Parameters
+    ----------
+    results : dict
+        Published results.
+    group : str
+        Group of cases, such as ``"ice"`` for all with glacier-like motion.
+
+    Returns
+    -------
+    list of dict
+        Rows. Tuned rows whose settings are the default ones are left out.
+    """
+    settings = {name: facts["settings"] for name, facts in results["rows"].items()}
+
+    def is_repeated(name: str) -> bool:
+        default = name.removesuffix(TUNED)
+        kept_default = default != name and settings[default] == settings[name]
+        return name in REPEATED or kept_default
+
+    chosen = [row for row in results["test"]["rows"] if row["group"] == group]
+    chosen = [row for row in chosen if not is_repeated(row["matcher"])]
+    return sorted(chosen, key=lambda row: row["relative"]["ice"][0])

@@ -1,0 +1,428 @@
+"""Compare mosaics and time series with stakes surveyed on the ice.
+
+Compare a velocity with surveyed stakes: as vectors, over each survey's interval and path.
+
+A vector of an image pair is stored where the ice was in the first image, but it is the mean
+velocity over the whole separation ``T``. The velocity at a place ``p`` is therefore stored at
+``p - v T / 2``. These values are averaged along the surveyed path, each from the year in which the
+stake passed there.
+
+Score a velocity by its comparison with stakes, with gaps counted.
+"""
+
+from pathlib import Path
+from typing import Any
+
+import geopandas as gpd
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.catalog import Glacier
+from gdiv.imagery.files.locations import find_companion
+from gdiv.imagery.grid import require_crs
+from gdiv.images.arrays import Series
+from gdiv.images.sampling import sample_at
+from gdiv.validation.stake_files import (
+    StakeError,
+    has_vectors,
+    read_stake_file,
+    standardise_surveys,
+    surveyed_ends,
+)
+
+#: Usual name of the file of stakes.
+STAKES = "stakes.geojson"
+#: Samples along a path, and the fraction of them that needs a vector.
+SAMPLES = 24
+MIN_VALID = 0.5
+#: Minimum time that survey and images share, as a fraction of the shorter of the two.
+MIN_OVERLAP = 0.5
+#: Attributes with the period of a mosaic, and with that of a pair.
+PERIODS = (("first_date", "last_date"), ("date_start", "date_end"))
+#: Variables that are averaged along a path.
+SAMPLED = ("vx", "vy", "vx_error", "vy_error", "v_error")
+EPOCH = pd.Timestamp("2000-01-01")
+#: Resamples of the bootstrap, and the minimum number of sites for an interval.
+RESAMPLES = 2000
+MIN_SITES = 5
+
+
+def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:
+    """Read the stakes of a source, or those of the catalog if the source has none.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the source, whose table or vector file named ``stakes`` is read if present; or
+        the file itself.
+    glacier : gdiv.catalog.Glacier
+        Entry of the catalog.
+
+    Returns
+    -------
+    geopandas.GeoDataFrame
+        One row per stake and year: ``name``, ``year`` of the second survey, ``speed`` (m/yr) and
+        the position of the first survey. Stakes with dates and a direction have the further
+        columns of `gdiv.validation.stake_files.standardise_surveys`.
+
+    Raises
+    ------
+    ValueError
+        If the file of the source lacks a column or a position, a value is not a number, or no stake
+        is on the study's map.
+    """
+    if Path(folder).is_file():
+        return read_stake_file(Path(folder), glacier.bbox, glacier.crs)
+    if path := find_companion(Path(folder), STAKES):
+        return read_stake_file(path, glacier.bbox, glacier.crs)
+    rows = [
+        (stake.name, year, value, stake.lon, stake.lat)
+        for stake in glacier.stakes
+        for year, value in stake.speed.items()
+    ]
+    table = pd.DataFrame(rows, columns=["name", "year", "speed", "lon", "lat"])
+    return gpd.GeoDataFrame(table, geometry=gpd.points_from_xy(table.lon, table.lat), crs=4326)
+
+
+def compare_with_stakes(
+    velocity: xr.Dataset,
+    stakes: gpd.GeoDataFrame | str | Path,
+    year: int | None = None,
+    crs: int | str | None = None,
+) -> pd.DataFrame:
+    """Compare a velocity field with stakes.
+
+    Stakes with dates and a direction are compared as vectors: the velocity is averaged along the
+    path of each stake, over its own interval. For stakes with only a speed, the velocity is
+    interpolated at the first position, where the displacement of a pixel is stored too.
+
+    Parameters
+    ----------
+    velocity : xarray.Dataset
+        ``vx``, ``vy`` (m/yr) with dimensions ``(y, x)`` and coordinates in metres; optionally
+        their errors. Several years have the dimension ``year`` and the coordinates ``start`` and
+        ``end``, as in a study's ``annual.zarr``.
+    stakes : geopandas.GeoDataFrame or path
+        Points, or a CSV, xlsx or vector file, with ``name`` and the position of the first survey in
+        any CRS. Also the dates ``start`` and ``end``, and one of:
+
+        - the end position: ``end_lon`` and ``end_lat``, or ``end_x`` and ``end_y`` in that CRS;
+        - ``v_east`` and ``v_north``, towards true east and north (m/yr);
+        - ``vx`` and ``vy`` (m/yr), or ``dx`` and ``dy`` (m), along the axes of that CRS. For
+          positions in degrees, the axes are those of a column ``crs``, or else of the velocity.
+
+        Or only ``speed`` (m/yr), with ``year`` if the stakes cover several years.
+    year : int, optional
+        Year of the second survey; by default all stakes are compared.
+    crs : int or str, optional
+        CRS of the velocity, if the dataset has none.
+
+    Returns
+    -------
+    pandas.DataFrame
+        ``name``, ``measured``, ``estimated`` and ``difference`` (estimated - measured), m/yr, and
+        ``error``, that of the estimated speed (1 sigma, m/yr), if the velocity has errors. Stakes
+        on pixels without data have NaN. Stakes with only a speed are omitted outside the map.
+
+        Surveys with dates always have a row. It also has ``measured_vx``, ``measured_vy``, ``vx``
+        and ``vy`` along the axes of the map, and the length of their ``vector_difference``;
+        ``overlap``, the fraction of the survey within the period of the images; and ``status``:
+        "compared", "no vector", "outside the map", "other period" or "not measured".
+
+    Raises
+    ------
+    ValueError
+        If the stakes lack a column or a CRS, or the velocity has no CRS.
+
+    Examples
+    --------
+    >>> coordinates = {"y": [5086000.0, 5085990.0], "x": [340000.0, 340010.0]}
+    >>> east = ("y", "x"), [[10.0, 20.0], [10.0, 20.0]]
+    >>> north = ("y", "x"), [[0.0, 0.0], [0.0, 0.0]]
+    >>> velocity = xr.Dataset({"vx": east, "vy": north}, coordinates)
+    >>> stakes = gpd.GeoDataFrame(
+    ...     {"name": ["A"], "speed": [14.0]},
+    ...     geometry=gpd.points_from_xy([340005.0], [5085995.0]),
+    ...     crs=32632,
+    ... )
+    >>> compare_with_stakes(velocity.rio.write_crs(32632), stakes)
+      name  measured  estimated  difference
+    0    A      14.0       15.0         1.0
+    """
+    if isinstance(stakes, str | Path):
+        crs = require_crs(velocity).rio.crs if crs is None else crs
+        box = velocity.rio.write_crs(crs).rio.transform_bounds(4326)
+        stakes = read_stake_file(Path(stakes), box, crs)
+    needed = ["name", "speed"] if year is None else ["name", "speed", "year"]
+    missing = [column for column in needed if column not in stakes]
+    if missing and not has_vectors(stakes):
+        raise StakeError(
+            f"the stakes have no column {', '.join(missing)}; rename yours: "
+            f'stakes.rename(columns={{"...": "{missing[0]}"}})'
+        )
+    if not isinstance(stakes, gpd.GeoDataFrame) or stakes.crs is None:
+        raise StakeError(
+            "the stakes have no CRS; pass points with one: "
+            "geopandas.GeoDataFrame(table, geometry=points, crs=4326)"
+        )
+    map_crs = require_crs(velocity).rio.crs if crs is None else crs
+    if has_vectors(stakes):
+        stakes = standardise_surveys(stakes, map_crs)
+    chosen = stakes if year is None else stakes[stakes.year == year]
+    velocity = velocity.transpose(..., "y", "x")
+    if has_vectors(chosen):
+        return compare_along_paths(velocity, chosen, map_crs)
+    if "year" not in velocity.dims:
+        return _compare_speeds(velocity, chosen, map_crs)
+    if "year" not in chosen:
+        raise StakeError("the velocity has several years; add the column year to the stakes")
+    tables = [
+        _compare_speeds(velocity.sel(year=each), chosen[chosen.year == each], map_crs).assign(
+            year=each
+        )
+        for each in velocity.year.values
+    ]
+    return pd.concat([table for table in tables if len(table)] or tables, ignore_index=True)
+
+
+def _compare_speeds(velocity: xr.Dataset, chosen: gpd.GeoDataFrame, crs: int | str) -> pd.DataFrame:
+    """Compare one map with the speeds of the stakes inside it, at their first positions."""
+    points = chosen.to_crs(crs).geometry
+    pixels, inside = to_pixels(velocity, points.x.to_numpy(), points.y.to_numpy())
+    positions = pixels[:, inside]
+    vx, vy = (sample_at(velocity[name].values, positions) for name in ("vx", "vy"))
+    table = pd.DataFrame(
+        {
+            "name": chosen.name.to_numpy()[inside],
+            "measured": chosen.speed.to_numpy()[inside],
+            "estimated": np.hypot(vx, vy),
+        }
+    )
+    if "v_error" in velocity:
+        table["error"] = sample_at(velocity.v_error.values, positions)
+    return table.assign(difference=table.estimated - table.measured)
+
+
+def sample_series(series: xr.Dataset, stakes: gpd.GeoDataFrame, crs: int | str) -> pd.DataFrame:
+    """Sample the time series of speed at the pixel nearest to each stake.
+
+    Parameters
+    ----------
+    series : xarray.Dataset
+        ``vx``, ``vy``, ``error`` (m/yr) with dimensions ``(interval, y, x)`` and the coordinates
+        ``start`` and ``end``, from `gdiv.velocity.time_series.invert_network`.
+    stakes : geopandas.GeoDataFrame
+        ``name`` and position, from `read_stakes`. Stakes outside the series are omitted.
+    crs : int or str
+        CRS of the series.
+
+    Returns
+    -------
+    pandas.DataFrame
+        One row per stake and interval: ``name``, ``start``, ``end``, ``speed`` and ``error``
+        (m/yr).
+    """
+    points = stakes.drop_duplicates("name").set_index("name").to_crs(crs).geometry
+    x, y = points.x.to_xarray(), points.y.to_xarray()
+    half = abs(float(series.x[1] - series.x[0])) / 2
+    nearest = series[["vx", "vy", "error"]].sel(x=x, y=y, method="nearest")
+    inside = (abs(nearest.x - x) <= half) & (abs(nearest.y - y) <= half)
+    sampled = nearest.assign(speed=np.hypot(nearest.vx, nearest.vy)).isel(name=inside)
+    table = sampled.to_dataframe(dim_order=["name", "interval"]).reset_index()
+    columns = table[["name", "start", "end", "speed", "error"]]
+    return columns.astype({"speed": float, "error": float})
+
+
+def compare_along_paths(velocity: xr.Dataset, surveys: gpd.GeoDataFrame, crs: Any) -> pd.DataFrame:
+    """Compare a velocity with every survey.
+
+    Parameters
+    ----------
+    velocity : xarray.Dataset
+        As for `gdiv.compare_with_stakes`.
+    surveys : geopandas.GeoDataFrame
+        From `gdiv.validation.stake_files.standardise_surveys`.
+    crs : int, str or CRS
+        CRS of the velocity.
+
+    Returns
+    -------
+    pandas.DataFrame
+        One row per survey, as described in `gdiv.compare_with_stakes`.
+    """
+    points = surveys.geometry.to_crs(crs)
+    origin = np.stack([points.x, points.y])
+    travel = np.stack(surveyed_ends(surveys, crs)) - origin
+    travel = np.where(np.isfinite(travel), travel, 0)
+    start = _to_days(surveys.start)
+    days = _to_days(surveys.end) - start
+    layers, first, last = _split_layers(velocity)
+    fractions = (np.arange(SAMPLES) + 0.5) / SAMPLES
+    # The following arrays have the shape (survey, sample).
+    times = start[:, None] + days[:, None] * fractions
+    layer_of = np.nan_to_num(abs(times[..., None] - (first + last) / 2)).argmin(-1)
+    separation = np.nan_to_num(last - first)
+    if "travel_years" in velocity.attrs:  # a stack follows the ice for less than its whole time
+        separation[:] = velocity.attrs["travel_years"] * DAYS_PER_YEAR
+    lead = separation[layer_of] / 2 / days[:, None]
+    pixels, inside = to_pixels(
+        velocity, *(origin[..., None] + travel[..., None] * (fractions - lead))
+    )
+    samples = {name: np.full(times.shape, np.nan) for name in SAMPLED}
+    for number, layer in enumerate(layers):
+        chosen = inside & (layer_of == number)
+        for name in set(SAMPLED) & set(layer) if chosen.any() else ():
+            samples[name][chosen] = sample_at(layer[name].values, pixels[:, chosen])
+    valid = np.isfinite(samples["vx"] + samples["vy"])
+    shared = np.minimum((start + days)[:, None], last) - np.maximum(start[:, None], first)
+    overlap = np.minimum(shared.clip(0).sum(1) / days, 1)
+    faults = {
+        "not measured": surveys.speed.isna().to_numpy(),
+        "other period": overlap < MIN_OVERLAP * np.minimum((last - first).sum() / days, 1),
+        "outside the map": inside.mean(1) < MIN_VALID,
+        "no vector": valid.mean(1) < MIN_VALID,
+    }
+    status = np.select(list(faults.values()), list(faults), "compared")
+    valid &= (status == "compared")[:, None]
+    # Errors are averaged like the values, because neighbouring pixels share them.
+    means = {
+        name: pd.DataFrame(values).where(valid).mean(axis=1) for name, values in samples.items()
+    }
+    table = pd.DataFrame(surveys[["name", "year", "start", "end"]]).reset_index(drop=True)
+    table["measured"] = surveys.speed.to_numpy()
+    table["estimated"] = np.hypot(means["vx"], means["vy"])
+    table["error"] = means.pop("v_error")
+    table["difference"] = table.estimated - table.measured
+    # The direction is that on the map and the length that on the ground, as for the velocity.
+    direction = np.arctan2(travel[1], travel[0])
+    table["measured_vx"] = table.measured * np.cos(direction)
+    table["measured_vy"] = table.measured * np.sin(direction)
+    table = table.assign(**means)
+    table["vector_difference"] = np.hypot(
+        table.vx - table.measured_vx, table.vy - table.measured_vy
+    )
+    return table.assign(overlap=overlap, status=status)
+
+
+def to_pixels(velocity: xr.Dataset, x: Series, y: Series) -> tuple[Series, Any]:
+    """Convert map coordinates to fractional pixels.
+
+    Parameters
+    ----------
+    velocity : xarray.Dataset
+        Dataset with the coordinates ``x`` and ``y``.
+    x, y : ndarray
+        Positions in its CRS.
+
+    Returns
+    -------
+    pixels : ndarray, shape (2, ...)
+        Column and row.
+    inside : ndarray of bool
+        True for positions between the centres of the outermost pixels.
+    """
+    column, row = (
+        (positions - float(axis[0])) / float(axis[1] - axis[0])
+        for positions, axis in ((x, velocity.x), (y, velocity.y))
+    )
+    inside = (column >= 0) & (column <= velocity.sizes["x"] - 1)
+    inside &= (row >= 0) & (row <= velocity.sizes["y"] - 1)
+    return np.stack([column, row]), inside
+
+
+def _split_layers(velocity: xr.Dataset) -> tuple[list[xr.Dataset], Series, Series]:
+    """Maps of each year, or the only map, with their first and last days; NaN if unknown."""
+    if "year" in velocity.dims:
+        layers = [velocity.isel(year=number) for number in range(velocity.sizes["year"])]
+        return layers, _to_days(velocity.start.values), _to_days(velocity.end.values)
+    for first, last in PERIODS:
+        if first in velocity.attrs and last in velocity.attrs:
+            return [velocity], _to_days([velocity.attrs[first]]), _to_days([velocity.attrs[last]])
+    return [velocity], np.array([np.nan]), np.array([np.nan])
+
+
+def _to_days(dates: Any) -> Series:
+    """Days since `EPOCH`."""
+    moments = pd.to_datetime(list(dates), utc=True).tz_localize(None)
+    return ((moments - EPOCH) / pd.Timedelta(days=1)).to_numpy()
+
+
+def score_stakes(table: pd.DataFrame) -> dict[str, float]:
+    """Summarise the comparison of one velocity with stakes.
+
+    Parameters
+    ----------
+    table : pandas.DataFrame
+        From `gdiv.compare_with_stakes`.
+
+    Returns
+    -------
+    dict
+        ``sites`` and ``surveys`` that were measured in the period of the velocity, and the number
+        of surveys with an estimate, ``compared``. For the latter: the mean absolute difference of
+        the speeds, ``misfit``, and of the vectors, ``vector_misfit`` (m/yr); ``speed_bias``, the
+        sum of the differences relative to that of the measured speeds; and ``within``, the number
+        of differences within one stated sigma, NaN if none is stated. With five or more sites, the
+        misfits and the bias have 95 % intervals (``_low``, ``_high``) from a bootstrap over sites,
+        since the surveys of one site share their errors.
+
+    Examples
+    --------
+    >>> table = pd.DataFrame({"name": ["A", "B"], "measured": 40.0, "difference": [-10, None]})
+    >>> scores = score_stakes(table)
+    >>> scores["compared"], scores["surveys"], scores["speed_bias"]
+    (1, 2, -0.25)
+    """
+    optional = [name for name in ("error", "vector_difference", "status") if name not in table]
+    table = table.assign(**dict.fromkeys(optional, np.nan))
+    counted = table[table.measured.notna() & (table.status != "other period")]
+    compared = counted[counted.difference.notna()].assign(one=1)
+    compared = compared.assign(absolute=compared.difference.abs())
+    scores: dict[str, float] = {
+        "sites": counted.name.nunique(),
+        "surveys": len(counted),
+        "compared": len(compared),
+        "within": int((compared.absolute <= compared.error).sum()),
+    }
+    if len(compared) and compared.error.isna().all():  # the map states no errors
+        scores["within"] = np.nan
+    ratios = {
+        "misfit": ["absolute", "one"],
+        "vector_misfit": ["vector_difference", "one"],
+        "speed_bias": ["difference", "measured"],
+    }
+    for name, columns in ratios.items():
+        sums = compared.groupby("name")[columns].sum(min_count=1).to_numpy(float)
+        value, low, high = _ratio_with_interval(sums)
+        scores |= {name: value, f"{name}_low": low, f"{name}_high": high}
+    return scores
+
+
+def score_matchers(table: pd.DataFrame) -> pd.DataFrame:
+    """Apply `score_stakes` to the rows of each matcher.
+
+    Parameters
+    ----------
+    table : pandas.DataFrame
+        Comparisons with stakes, with the column ``matcher``.
+
+    Returns
+    -------
+    pandas.DataFrame
+        One row of scores per matcher; empty without stakes.
+    """
+    scores = {name: score_stakes(rows) for name, rows in table.groupby("matcher", sort=False)}
+    return pd.DataFrame.from_dict(scores, orient="index")
+
+
+def _ratio_with_interval(sums: np.ndarray) -> tuple[float, float, float]:
+    """Ratio of the totals of two columns with one row per site, and its 95 % interval."""
+    numerator, denominator = sums.sum(0)
+    value = float(numerator / denominator) if denominator else np.nan
+    if len(sums) < MIN_SITES or not (sums[:, 1] > 0).all():
+        return value, np.nan, np.nan
+    drawn = np.random.default_rng(0).choice(sums, (RESAMPLES, len(sums))).sum(1)
+    low, high = np.percentile(drawn[:, 0] / drawn[:, 1], [2.5, 97.5])
+    return value, float(low), float(high)

@@ -1,0 +1,502 @@
+"""Convert displacement to velocity, and combine many pairs into one mosaic.
+
+Weights of the vectors of many pairs at one pixel, and their median.
+
+Stack the velocities of single pairs, so that they can be combined.
+"""
+
+import warnings
+from collections.abc import Sequence
+from typing import Any, Literal, TypeAlias, get_args
+
+import numpy as np
+import numpy.typing as npt
+import rioxarray  # noqa: F401  (registers .rio)
+import xarray as xr
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.flow.calibration import FAILED
+from gdiv.imagery.grid import GRID_TOLERANCE
+from gdiv.images.statistics import NORMAL_CONSISTENCY
+from gdiv.velocity.filters import MaxError, error_limit
+from gdiv.velocity.flags import FLAGS, PAIR_DOUBTS, PAIR_FLAGS, has_flag
+
+MosaicMethod: TypeAlias = Literal["robust", "median", "mean"]
+MOSAIC_METHODS: tuple[MosaicMethod, ...] = get_args(MosaicMethod)
+#: Minimum quality of a vector. Chosen by eye on the twin.
+MIN_QUALITY = 0.3
+#: Rows of a stored chunk of one pair, and maximum number of rows combined at once.
+ROWS = 128
+#: Minimum number of rows combined at once; the overhead of smaller blocks exceeds their benefit.
+MIN_ROWS = 16
+#: Number of values of one variable combined at once, to limit memory.
+MAX_VALUES = 2**22
+#: Values along the pairs, ``(H, W, pair)``.
+PairValues: TypeAlias = npt.NDArray[np.floating]
+#: Iterations of reweighting. Chosen by eye on the twin; more hardly change the mosaic.
+ROUNDS = 4
+#: Minimum quality in the prior weight, so that no vector is lost where all pairs match poorly.
+MIN_PRIOR_QUALITY = np.float32(1e-3)
+#: Residual at which the robust weight is one quarter, in robust standard deviations.
+CUTOFF = 3
+#: Minimum robust standard deviation of a pixel's residuals, m/yr, for a prior weight of 1.
+MIN_DEVIATION = 0.1
+#: Minimum sum of weights, to avoid division by zero.
+MIN_TOTAL_WEIGHT = 1e-9
+#: Variables of a single pair, with their names in a dataset of several pairs.
+NAMES = {"vx": "vx", "vy": "vy", "quality": "quality", "vx_error": "sigma_x", "vy_error": "sigma_y"}
+
+
+def to_velocity(
+    displacement: xr.Dataset, min_quality: float = MIN_QUALITY, max_error: MaxError = "auto"
+) -> xr.Dataset:
+    """Convert displacement in pixels to velocity in metres per year.
+
+    Parameters
+    ----------
+    displacement : xarray.Dataset
+        ``u``, ``v`` (pixel) and ``quality`` (0 to 1) with dimensions ``(pair, y, x)``, the
+        coordinate ``years`` per pair and the attribute ``spacing`` (m), from `gdiv.match_pairs`. A
+        coordinate ``map_scale`` (map distance per ground distance) is corrected for.
+        Computation stays lazy if the variables are Dask arrays.
+    min_quality : float, optional
+        Vectors with a lower local correlation become NaN. A larger value trades coverage for fewer
+        outliers.
+    max_error : float, None or "auto", optional
+        Vectors whose ``match_error`` exceeds this number of pixels become NaN; None or infinity
+        sets no limit. The default is 0.5, except that ``min_quality=0`` alone keeps every vector.
+
+    Returns
+    -------
+    xarray.Dataset
+        ``vx`` and ``vy`` (m/yr on the ground, float32, positive towards grid east and grid north)
+        and ``quality``, with the coordinates and attributes of `displacement`; ``sigma_x`` and
+        ``sigma_y``, the standard error of each vector (m/yr), and ``large_error``, True above
+        `max_error`, if the displacement has errors.
+
+    Examples
+    --------
+    Two pixels right and one down within half a year, at 10 m per pixel:
+
+    >>> axes = ("pair", "y", "x")
+    >>> displacement = xr.Dataset(
+    ...     {"u": (axes, [[[2.0]]]), "v": (axes, [[[1.0]]]), "quality": (axes, [[[0.9]]])},
+    ...     coords={"years": ("pair", [0.5])},
+    ...     attrs={"spacing": 10.0},
+    ... )
+    >>> velocity = to_velocity(displacement)
+    >>> velocity.vx.item(), velocity.vy.item()
+    (40.0, -20.0)
+    """
+    factor = displacement.attrs["spacing"] / displacement.years
+    if "map_scale" in displacement.coords:
+        # Without coordinates, which xarray would compare in each operation, and with the chunks of
+        # the displacement, which those of the stored scale would cut.
+        scale, chunks = displacement.map_scale.variable, displacement.u.variable.chunksizes
+        if chunks:
+            scale = scale.chunk({name: chunks[name] for name in scale.dims})
+        factor = factor / scale
+    reliable = displacement.quality >= min_quality
+    limit = error_limit(min_quality, max_error)
+    if "match_error" not in displacement and limit != error_limit(min_quality, "auto"):
+        warnings.warn(
+            f"max_error has no effect: this displacement has no match_error. If an earlier version "
+            f"stored it, its quality is 0 where the error exceeds {FAILED} px. Match the pairs "
+            "again, or pass min_quality=0 to keep every vector",
+            stacklevel=2,
+        )
+    velocity = displacement[["quality"]]
+    if "match_error" in displacement:
+        velocity["large_error"] = displacement.match_error > limit
+        reliable = reliable & ~velocity.large_error
+    velocity = velocity.assign(
+        vx=(displacement.u * factor).where(reliable),
+        vy=(-displacement.v * factor).where(reliable),
+    )
+    for name, direction in (("vx", "east"), ("vy", "north")):
+        velocity[name] = (
+            velocity[name]
+            .astype(np.float32)
+            .assign_attrs(units="meter/year", long_name=f"velocity, {direction}")
+        )
+    if "sigma_u" in displacement:
+        for component, axis in (("u", "x"), ("v", "y")):
+            sigma = (displacement[f"sigma_{component}"] * factor).astype(np.float32)
+            attributes = {"units": "meter/year", "long_name": f"standard error of v{axis}"}
+            velocity[f"sigma_{axis}"] = sigma.assign_attrs(attributes)
+    return velocity.assign_attrs(displacement.attrs)
+
+
+def rows_at_once(width: int, values: int) -> int:
+    """Compute the number of rows to combine at once, to limit memory.
+
+    Parameters
+    ----------
+    width : int
+        Pixels per row.
+    values : int
+        Values held per pixel.
+
+    Returns
+    -------
+    int
+        Number of rows.
+    """
+    return int(np.clip(MAX_VALUES // (width * values), MIN_ROWS, ROWS))
+
+
+def combine_pairs(
+    velocity: xr.Dataset | Sequence[xr.Dataset], method: MosaicMethod = "robust"
+) -> xr.Dataset:
+    """Combine velocities from many image pairs into one mosaic.
+
+    The east and north components are combined separately. Averaging speeds instead would bias the
+    result high, because the length of a noisy vector is positive on average.
+
+    Parameters
+    ----------
+    velocity : xarray.Dataset or sequence of xarray.Dataset
+        ``vx``, ``vy`` (m/yr) and ``quality`` (0 to 1) with dimensions ``(pair, y, x)`` and the
+        coordinate ``years``, from `to_velocity`. Computation stays lazy if the variables are Dask
+        arrays. Or one dataset per pair, from `gdiv.velocity_from_pair`.
+    method : {"robust", "median", "mean"}, optional
+        "robust" starts from the median and averages with the weights of `prior_weight`, reweighted
+        four times with `robust_weight`, so that outliers lose influence, and with them a season of
+        fast flow if the pairs are short. "median" is the median of each component. "mean" is the
+        unweighted mean, which reproduces the paper.
+
+    Returns
+    -------
+    xarray.Dataset
+        ``vx``, ``vy`` and the speed ``v`` (m/yr, float32), ``spread_x``, ``spread_y`` (NMAD over
+        the pairs, m/yr) and ``count`` (number of pairs) with dimensions ``(y, x)``; ``sigma_x`` and
+        ``sigma_y``, the root mean square of the standard errors of the pairs (m/yr), if they have
+        them. The attribute ``mosaic`` is the method, ``longest_years`` the longest time
+        separation, and ``first_date`` and ``last_date`` are the mean dates of references and
+        secondaries. ``pair_flags`` passes the flags of the pairs on to `gdiv.add_errors`.
+
+    Raises
+    ------
+    ValueError
+        If the method is unknown or there is no pair.
+
+    See Also
+    --------
+    gdiv.add_errors : Add errors and flags to the mosaic.
+
+    Examples
+    --------
+    The last of four pairs is wrong:
+
+    >>> axes = ("pair", "y", "x")
+    >>> east = np.array([10.0, 11.0, 12.0, 90.0]).reshape(4, 1, 1)
+    >>> velocity = xr.Dataset(
+    ...     {"vx": (axes, east), "vy": (axes, 0 * east), "quality": (axes, np.ones((4, 1, 1)))},
+    ...     coords={"years": ("pair", [1.0, 1.0, 1.0, 1.0])},
+    ... )
+    >>> [combine_pairs(velocity, method).vx.values.round(2).item() for method in MOSAIC_METHODS]
+    [11.0, 11.5, 30.75]
+    """
+    if method not in MOSAIC_METHODS:
+        raise ValueError(f"no mosaic method {method!r}; choose from: {', '.join(MOSAIC_METHODS)}")
+    velocity = stack_pairs(velocity)
+    if velocity.sizes["pair"] == 0:
+        raise ValueError("a mosaic needs at least one pair, got none")
+    sigmas = [name for name in ("sigma_x", "sigma_y") if name in velocity]
+    removed = ["large_error"] if "large_error" in velocity else []
+    components = velocity[["vx", "vy", *sigmas, *removed]].assign(prior=prior_weight(velocity))
+    components = components.unify_chunks()
+    if components.chunks:
+        rows = rows_at_once(components.sizes["x"], components.sizes["pair"])
+        components = components.chunk(pair=-1, y=rows, x=-1)
+    inputs = ["vx", "vy", "prior", *sigmas]
+    outputs = ["vx", "vy", "spread_x", "spread_y", *sigmas, "count"]
+    parts = xr.apply_ufunc(
+        _combine,
+        *(components[name] for name in inputs),
+        kwargs={"method": method},
+        input_core_dims=[["pair"]] * len(inputs),
+        output_core_dims=[[]] * len(outputs),
+        dask="parallelized",
+        output_dtypes=[np.float32] * (len(outputs) - 1) + [np.int16],
+    )
+    mosaic = xr.Dataset(dict(zip(outputs, parts, strict=True)))
+    for axis, direction in (("x", "east"), ("y", "north")):
+        mosaic[f"v{axis}"].attrs = {"units": "meter/year", "long_name": f"velocity, {direction}"}
+        mosaic[f"spread_{axis}"].attrs = {
+            "units": "meter/year",
+            "long_name": f"spread (NMAD) of v{axis} over the pairs",
+        }
+        if sigmas:
+            mosaic[f"sigma_{axis}"].attrs = {
+                "units": "meter/year",
+                "long_name": f"standard error of v{axis} of one pair",
+            }
+    mosaic["count"].attrs = {"units": "1", "long_name": "number of pairs"}
+    mosaic["v"] = speed(mosaic)
+    if removed or set(PAIR_DOUBTS) & set(components.coords):
+        mosaic[PAIR_FLAGS] = _inherit_flags(components)
+    longest = float(velocity.years.max())
+    period = _mean_period(velocity)
+    return mosaic.assign_attrs(
+        {**velocity.attrs, "mosaic": method, "longest_years": longest, **period}
+    )
+
+
+def _inherit_flags(pairs: xr.Dataset) -> xr.DataArray:
+    """Doubts about any pair that contributes to a pixel, and gaps caused by ``max_error``."""
+    used = pairs.prior > 0
+    conditions = {name: (used & pairs[name]).any("pair") for name in PAIR_DOUBTS if name in pairs}
+    if "large_error" in pairs:  # a float, once the pairs have been masked
+        conditions["large_error"] = (pairs.large_error == 1).any("pair") & ~used.any("pair")
+    flags = sum(FLAGS[name] * where.astype(np.int16) for name, where in conditions.items())
+    return xr.DataArray(flags, attrs={"long_name": "flags inherited from the pairs"})
+
+
+def _mean_period(velocity: xr.Dataset) -> dict[str, str]:
+    """Mean dates of the references and of the secondaries, if the pairs have dates."""
+    period = {}
+    for name, key in (("first_date", "reference_date"), ("last_date", "secondary_date")):
+        if key in velocity.coords:
+            minutes = velocity[key].values.astype("datetime64[m]").astype(np.int64)
+            period[name] = str(np.datetime64(int(minutes.mean()), "m"))
+    return period
+
+
+def combine_displacements(
+    displacement: xr.Dataset,
+    method: MosaicMethod = "robust",
+    *,
+    min_quality: float = MIN_QUALITY,
+    max_error: MaxError = "auto",
+) -> xr.Dataset:
+    """Convert the displacement of pairs to velocity and combine it.
+
+    Parameters
+    ----------
+    displacement : xarray.Dataset
+        Displacement from `gdiv.match_pairs`.
+    method : {"robust", "median", "mean"}, optional
+        As in `combine_pairs`.
+    min_quality, max_error : optional
+        As in `to_velocity`. With ``min_quality=0, max_error=None``, no vector is removed.
+
+    Returns
+    -------
+    xarray.Dataset
+        Mosaic, lazy if the displacement is.
+    """
+    return combine_pairs(to_velocity(displacement, min_quality, max_error), method)
+
+
+def _combine(
+    vx: PairValues, vy: PairValues, prior: PairValues, *sigmas: PairValues, method: MosaicMethod
+) -> tuple[npt.NDArray[Any], ...]:
+    """Combine vectors ``(H, W, pair)`` and their standard errors, if there are any.
+
+    Returns the components, their spreads, the root mean squares of the standard errors, and the
+    number of pairs.
+    """
+    count = sum_pairs(prior > 0).astype(np.int16)
+    any_pair = count > 0
+    # Only pixels with a vector, and with their pairs side by side in memory.
+    vx, vy, prior, *errors = (each[any_pair] for each in (vx, vy, prior, *sigmas))
+    valid = prior > 0
+    values = np.where(valid, np.stack([vx, vy]), 0)
+    median = np.stack([valid_median(component, valid) for component in values])
+    estimate = median
+    if method == "mean":
+        estimate = sum_pairs(values) / count[any_pair]
+    elif method == "robust":
+        for _ in range(ROUNDS):
+            east, north = values - estimate[..., None]
+            weights = robust_weight(np.sqrt(east * east + north * north), prior)
+            estimate = sum_pairs(weights * values) / np.maximum(
+                sum_pairs(weights), MIN_TOTAL_WEIGHT
+            )
+    deviations = np.abs(values - median[..., None])
+    spread = NORMAL_CONSISTENCY * np.stack([valid_median(part, valid) for part in deviations])
+    shares = valid if method == "mean" else prior
+    total = np.maximum(sum_pairs(shares), MIN_TOTAL_WEIGHT)
+    stated = [np.sqrt(sum_pairs(shares * np.where(valid, s, 0) ** 2) / total) for s in errors]
+    maps = np.full((4 + len(stated), *count.shape), np.nan, np.float32)
+    maps[:, any_pair] = [*estimate, *spread, *stated]
+    return *maps, count
+
+
+def speed(velocity: xr.Dataset) -> xr.DataArray:
+    """Compute the length of the velocity vector.
+
+    Parameters
+    ----------
+    velocity : xarray.Dataset
+        ``vx`` and ``vy`` in m/yr.
+
+    Returns
+    -------
+    xarray.DataArray
+        Speed in m/yr.
+    """
+    return np.hypot(velocity.vx, velocity.vy).assign_attrs(units="meter/year", long_name="speed")
+
+
+def prior_weight(velocity: xr.Dataset) -> xr.DataArray:
+    """Compute the prior weight of each vector: match quality times squared time separation.
+
+    The error of a match in pixels does not depend on the time between the scenes. In m/yr, the
+    error of a pair with half the separation is twice as large, so its weight is a quarter.
+
+    Parameters
+    ----------
+    velocity : xarray.Dataset
+        ``vx``, ``vy`` and ``quality`` with dimensions ``(pair, y, x)`` and the coordinate
+        ``years``, from `to_velocity`.
+
+    Returns
+    -------
+    xarray.DataArray
+        Weights ``(pair, y, x)``, 0 to 1. Missing vectors weigh zero.
+    """
+    separation = (velocity.years / velocity.years.max()).astype(np.float32)
+    weight = np.maximum(velocity.quality, MIN_PRIOR_QUALITY) * separation**2
+    return weight.where(velocity.vx.notnull() & velocity.vy.notnull(), 0)
+
+
+def robust_weight(residuals: PairValues, prior: PairValues) -> PairValues:
+    """Compute the robust weight of each vector: large residuals reduce the prior weight.
+
+    Parameters
+    ----------
+    residuals : ndarray, shape (..., pair)
+        Distance of each vector from the common estimate of the pairs, m/yr.
+    prior : ndarray, shape (..., pair)
+        Prior weights. Vectors of weight zero are ignored.
+
+    Returns
+    -------
+    ndarray, shape (..., pair)
+        Weights, at most `prior`.
+
+    Notes
+    -----
+    The weight function is that of Geman and McClure (1987), Bulletin of the International
+    Statistical Institute 52(4), 5-21. Residuals are scaled by the root of the prior weight, which
+    makes those of long and short pairs comparable, and by their robust standard deviation at the
+    pixel.
+    """
+    scaled = residuals * np.sqrt(prior)
+    deviation = NORMAL_CONSISTENCY * valid_median(scaled, prior > 0)[..., None]
+    cutoff = CUTOFF * np.maximum(deviation, MIN_DEVIATION)
+    return prior / (1 + (scaled / cutoff) ** 2) ** 2
+
+
+def sum_pairs(values: npt.NDArray[Any]) -> npt.NDArray[Any]:
+    """Sum along the last axis; for a few pairs, several times faster than ``values.sum(-1)``."""
+    total: npt.NDArray[Any] = np.einsum("...i->...", values, dtype=np.result_type(values, "i2"))
+    return total
+
+
+def valid_median(values: PairValues, valid: npt.NDArray[np.bool_]) -> PairValues:
+    """Compute the median of the valid values along the last axis.
+
+    Parameters
+    ----------
+    values : ndarray, shape (..., pair)
+        Values; those that are not valid may be anything.
+    valid : ndarray of bool, shape (..., pair)
+        Values to use.
+
+    Returns
+    -------
+    ndarray, shape (...)
+        Medians, 0 where no value is valid. Four times faster than `numpy.ma.median`.
+
+    Examples
+    --------
+    >>> values = np.array([[1.0, 2.0, 9.0, 50.0]])
+    >>> valid_median(values, values < 10).tolist()
+    [2.0]
+    """
+    ranked = np.sort(np.where(valid, values, np.inf), axis=-1)
+    count = sum_pairs(valid)[..., None]
+    lower = np.take_along_axis(ranked, np.maximum(count - 1, 0) // 2, axis=-1)
+    upper = np.take_along_axis(ranked, count // 2, axis=-1)
+    return np.where(count > 0, (lower + upper) / 2, 0)[..., 0]
+
+
+def stack_pairs(velocity: xr.Dataset | Sequence[xr.Dataset]) -> xr.Dataset:
+    """Stack the velocities of single pairs.
+
+    Parameters
+    ----------
+    velocity : xarray.Dataset or sequence of xarray.Dataset
+        One dataset per pair, from `gdiv.velocity_from_pair`, all on one grid; they are cropped to
+        their common area. A dataset with the dimension ``pair`` is returned unchanged.
+
+    Returns
+    -------
+    xarray.Dataset
+        ``vx``, ``vy``, ``sigma_x``, ``sigma_y`` (m/yr) and ``quality`` with dimensions ``(pair, y,
+        x)``, and the coordinates ``reference_date``, ``secondary_date`` and ``years`` per pair, as
+        from `gdiv.to_velocity`.
+
+    Raises
+    ------
+    ValueError
+        If there is no pair, the pairs have different CRSs or no pixel in common, or a dataset is
+        not that of a pair.
+    """
+    if isinstance(velocity, xr.Dataset):
+        if "years" in velocity.coords:
+            return velocity
+        velocity = [velocity]
+    velocity = list(velocity)
+    if not velocity:
+        raise ValueError("at least one pair is needed, got none")
+    for single in velocity:
+        if (
+            "pair" in single.dims
+            or "date_start" not in single.attrs
+            or not set(NAMES) <= set(single)
+        ):
+            raise ValueError(
+                "only velocities of pairs can be combined, not mosaics; pass a list of datasets "
+                "from gdiv.velocity_from_pair"
+            )
+    if any(single.rio.crs != velocity[0].rio.crs for single in velocity):
+        raise ValueError("the pairs have different CRSs; open all images on one grid")
+    layers = [_on_coordinates_of(velocity[0], _select_layers(single)) for single in velocity]
+    stacked = xr.concat(
+        layers, "pair", coords=list(PAIR_DOUBTS), join="inner", combine_attrs="drop_conflicts"
+    )
+    if not stacked.vx.size:
+        raise ValueError("the pairs have no pixels in common; open all images on one grid")
+    start, end = (
+        np.array([single.attrs[name] for single in velocity], "datetime64[ns]")
+        for name in ("date_start", "date_end")
+    )
+    years = (end - start) / np.timedelta64(1, "D") / DAYS_PER_YEAR
+    dates = {"reference_date": start, "secondary_date": end, "years": years}
+    return stacked.assign_coords({name: ("pair", values) for name, values in dates.items()})
+
+
+def _select_layers(single: xr.Dataset) -> xr.Dataset:
+    """Layers and doubts of one pair, with their names in a dataset of several pairs."""
+    flags = single.get("flags", xr.zeros_like(single.vx))
+    layers = single[list(NAMES)].rename(NAMES).assign(large_error=has_flag(flags, "large_error"))
+    return layers.assign_coords({name: bool(has_flag(flags, name).any()) for name in PAIR_DOUBTS})
+
+
+def _on_coordinates_of(first: xr.Dataset, single: xr.Dataset) -> xr.Dataset:
+    """Replace coordinates that differ from those of the first pair by rounding only.
+
+    `xarray.concat` would otherwise drop their rows and columns.
+    """
+    tolerance = GRID_TOLERANCE * abs(float(first.x[1] - first.x[0]))
+    coordinates = {}
+    for axis in ("y", "x"):
+        values = first[axis].values
+        nearest = first.get_index(axis).get_indexer(single[axis], "nearest", tolerance=tolerance)
+        equal = np.where(nearest >= 0, values[nearest], single[axis])
+        coordinates[axis] = (axis, equal, single[axis].attrs)
+    return single.assign_coords(coordinates)

@@ -1,0 +1,73 @@
+"""Plan a region before running it."""
+
+import yaml
+
+from gdiv.catalog import CATALOG_FILE, load_catalog
+from gdiv.imagery.stac.archive import UnreachableError
+from gdiv.study.region import plan
+from gdiv.study.region.plan import plan_region, summarise_plan
+
+
+def test_a_plan_counts_scenes_pairs_hours_and_cost():
+    keys = ["mer-de-glace", "argentiere"]
+    plan = plan_region(keys, "smoke", "", "dis").set_index("glacier")
+    profile = load_catalog().profiles["smoke"]
+    assert (plan.pairs == profile.max_pairs).all() and (plan.reason == "").all()
+    assert (plan.scenes == sum(profile.usable_scenes[:2])).all(), "of the two seasons compared"
+    assert 0.004 < plan.core_hours.min() < 0.02, "15 seconds or more"
+    slow = plan_region(keys, "smoke", "", "raft").set_index("glacier")
+    assert (slow.core_hours > plan.core_hours).all()
+    text = summarise_plan(plan.reset_index(), core_hour=1.0, gigabyte_month=0.0)
+    assert text.startswith("2 glaciers, 0 of which cannot run") and "per 1000 km²" in text
+    assert f"{plan.core_hours.sum():.2f} US dollars at 1 per core-hour" in text
+    assert f"{1000 * plan.core_hours.sum() / plan.box.sum():.2f} per 1000 km²" in text
+
+
+def test_pairs_within_a_season_are_counted_once():
+    planned = plan_region(["perito-moreno"], "smoke", "", "dis").iloc[0]
+    assert (planned.scenes, planned.pairs) == (2, 1)
+
+
+def test_a_twin_without_the_years_that_are_compared_cannot_run(tmp_path, monkeypatch):
+    entry = yaml.safe_load(CATALOG_FILE.read_text(encoding="utf-8"))["glaciers"]["mer-de-glace"]
+    entry["years"] = {"train": [2017, 2018], "validation": [2017, 2018]}
+    own = tmp_path / "own.yaml"
+    own.write_text(yaml.safe_dump({"glaciers": {"mine": entry}}), encoding="utf-8")
+    monkeypatch.setenv("GDIV_CATALOG", str(own))
+    planned = plan_region(["mine", "mer-de-glace"], "smoke", "", "dis")
+    assert planned.pairs[0] == 0 and "does not render" in planned.reason[0]
+    assert planned.reason[1] == ""
+
+
+def test_a_glacier_without_scenes_is_listed_with_a_reason(twin_folder):
+    source = str(twin_folder / "items.json")
+    plan = plan_region(["mer-de-glace", "aletsch"], "full", source, "dis")
+    reasons = plan.set_index("glacier").reason
+    assert reasons["mer-de-glace"] == "" and "none within" in reasons["aletsch"]
+    assert "1 of which cannot run" in summarise_plan(plan)
+    assert plan.pairs.max() >= 1 and plan.gigabytes_read.max() >= 0
+
+
+def test_a_glacier_that_the_profile_cannot_pair_is_listed_with_a_reason(twin_folder):
+    source = str(twin_folder / "items.json")
+    planned = plan_region(["mer-de-glace", "perito-moreno"], "paper", source, "dis")
+    assert planned.reason[0] == "" and "within one season" in planned.reason[1]
+
+
+def test_an_unreachable_archive_is_queried_once(monkeypatch):
+    asked = []
+
+    def search(key, *_, **__):
+        asked.append(key)
+        raise UnreachableError("the archive cannot be reached")
+
+    monkeypatch.setattr(plan, "plan_run", search)
+    planned = plan_region(["mer-de-glace", "aletsch", "tasman"], "full", "earth-search", "dis")
+    assert asked == ["mer-de-glace"]
+    assert (planned.reason == "the archive cannot be reached").all()
+
+
+def test_an_empty_plan_has_no_rate(twin_folder):
+    source = str(twin_folder / "items.json")
+    plan = plan_region(["aletsch"], "full", source, "dis")
+    assert "unknown per 1000 km²" in summarise_plan(plan)

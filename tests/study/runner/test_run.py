@@ -1,0 +1,247 @@
+"""Runs of the study, end to end."""
+
+import itertools
+import json
+import shutil
+import subprocess
+import sys
+
+import numpy as np
+import pytest
+from damage import DAMAGES, one_of_each_kind
+from flavours import write_flavour
+from places import MATCHERS, ROOT
+from stac_server import StacServer
+
+import gdiv
+from gdiv.base.files import read_record
+from gdiv.command import main
+from gdiv.flow.registry import matcher_label
+from gdiv.study.opening import open_study
+from gdiv.study.runner.run import notebooks
+
+
+def test_a_damaged_record_of_a_run_is_ignored(tmp_path):
+    (tmp_path / "run.json").write_text('{"01": {"fing', encoding="utf-8")
+    assert read_record(tmp_path / "run.json") == {}
+
+
+@pytest.mark.parametrize("flavour", ["earth-search", "planetary-computer"])
+@pytest.mark.timeout(3600)
+def test_scenes_and_pairs_of_a_service_equal_those_of_a_file(flavour, smoke, tmp_path, monkeypatch):
+    """Notebooks 01 and 02 read a STAC API and store no signature."""
+    scenes = write_flavour(smoke / "twin", tmp_path / "scenes", flavour)
+    study = tmp_path / "study"
+    study.mkdir()
+    shutil.copy(smoke / "twin" / "outline.geojson", study)
+    with StacServer(scenes, signed=flavour == "planetary-computer") as server:
+        monkeypatch.setenv("GDAL_HTTP_PROXY", server.url)
+        monkeypatch.setenv("PC_SDK_SAS_URL", f"{server.url}/token")
+        source = ["--source", f"{flavour}@{server.url}", "--workspace", str(study)]
+        for number in ("01", "02"):
+            assert (
+                main(["run", "mer-de-glace", "--profile", "smoke", "--only", number, *source]) == 0
+            )
+        assert server.refused == 0
+    ours, theirs = (
+        open_study("mer-de-glace", "smoke", workspace=str(folder)) for folder in (smoke, study)
+    )
+    reasons, expected = (
+        study.open("scenes")
+        .reason.str.replace("B08", "nir")
+        .str.replace(r"(?<=duplicate of )\S+", "one,", regex=True)
+        for study in (theirs, ours)
+    )
+    assert reasons.tolist() == expected.tolist()
+    assert theirs.open("pairs").shift_x.to_numpy() == pytest.approx(
+        ours.open("pairs").shift_x.to_numpy(), abs=1e-4
+    )
+    theirs, ours = (study.open("cube").reflectance.values for study in (theirs, ours))
+    assert np.allclose(theirs, ours, rtol=0, atol=1e-6, equal_nan=True)
+    assert not [
+        path for path in study.rglob("*") if path.is_file() and b"secret-" in path.read_bytes()
+    ]
+
+
+@pytest.mark.timeout(3600)
+def test_user_scenes_need_no_cloud_mask(smoke, tmp_path):
+    """Notebook 02 shows the clearest pair, also if it is unknown how clear the scenes are."""
+    scenes = tmp_path / "scenes"
+    scenes.mkdir()
+    for day in ("20200823", "20210729"):
+        shutil.copy(smoke / "twin" / f"synthetic-{day}" / "nir.tif", scenes / f"{day}.tif")
+    outline = str(smoke / "twin" / "outline.geojson")
+    study = ["--scenes", str(scenes), "--outline", outline, "--workspace", str(tmp_path / "run")]
+    for number in ("01", "02"):
+        assert main(["run", "--profile", "smoke", "--only", number, *study]) == 0
+
+
+@pytest.mark.timeout(3600)
+def test_the_study_runs_end_to_end(smoke):
+    claims = json.loads((smoke / "claims.json").read_text())
+    for key in (
+        "scenes.used",
+        "pairs.train",
+        "labels.stable_ground",
+        "training.on-labels-from-random-weights.labels",
+        "mosaic.paper-raft.rmse",
+        "mosaic.horn-schunck.rmse",
+        "product.pairs",
+    ):
+        assert key in claims
+    assert claims["mosaic.horn-schunck.rmse"]["value"] < 0.4 * claims["mosaic.zero.rmse"]["value"]
+    assert claims["mosaic.zero.along"]["value"] < -85
+    assert abs(claims["mosaic.horn-schunck.along"]["value"]) < 10
+    assert claims["labels.stable_ground"]["value"] < 0.5
+    paper = {
+        key: claims[f"mosaic.paper-horn-schunck.{key}"]["value"] for key in ("rmse", "rmse_all")
+    }
+    assert paper["rmse_all"] == paper["rmse"] < 0.5 * claims["mosaic.zero.rmse"]["value"]
+    for name in (
+        "site",
+        "timeline",
+        "motion",
+        "sobel",
+        "label",
+        "schedule",
+        "hvplot",
+        "learning",
+        "tiles",
+        "matchers",
+        "figure-3",
+        "mosaic",
+        "differences",
+        "stakes",
+        "speed",
+        "pairs",
+        "reliability",
+        "profile",
+        "series",
+    ):
+        for suffix in ("png", "svg"):
+            assert (smoke / "figures" / f"{name}.{suffix}").stat().st_size > 5000
+    for name in (
+        "velocity.zarr",
+        "pairs.zarr",
+        "v.tif",
+        "vx.tif",
+        "vy.tif",
+        "v_error.tif",
+        "item.json",
+        "stakes-and-profile.gpkg",
+        "map.html",
+    ):
+        assert (smoke / "products" / name).exists()
+
+
+@pytest.mark.parametrize("name", ["farneback", "phase-correlation"])
+def test_additional_matchers_run_in_the_whole_study(smoke, name):
+    """One matcher of gdiv that is in no profile, and one of a package independent of gdiv."""
+    claims = json.loads((smoke / "claims.json").read_text(encoding="utf-8"))
+    assert claims[f"pairs.{name}.error"]["value"] < claims["pairs.zero.error"]["value"]
+    assert f"mosaic.{name}.rmse" in claims
+    for result in (f"displacement-{name}.zarr", f"mosaic-{name}.zarr"):
+        assert (smoke / "data" / result).is_dir()
+    page = (smoke / "products" / "map.html").read_text(encoding="utf-8")
+    assert json.dumps(matcher_label(name))[1:-1] in page
+
+
+def test_published_claims_agree_with_the_run(smoke):
+    made = json.loads((smoke / "claims.json").read_text(encoding="utf-8"))
+    published = gdiv.load_published("glaciers")["mer-de-glace"]
+    assert len(published) > 20
+    for key, claim in published.items():
+        assert made[key]["value"] == pytest.approx(claim["value"], rel=0.05, abs=0.05), key
+
+
+def test_figures_are_shown_in_the_notebook_that_saves_them(smoke):
+    state = json.loads((smoke / "run.json").read_text(encoding="utf-8"))
+    for path in sorted((smoke / "notebooks").glob("*.ipynb")):
+        outputs = [
+            o
+            for c in json.loads(path.read_text(encoding="utf-8"))["cells"]
+            for o in c.get("outputs", [])
+        ]
+        shown = sum("image/png" in output.get("data", {}) for output in outputs)
+        record = state[path.name[:2]]
+        figures = [n for n in (*record["outputs"], *record["reads"]) if n.endswith(".png")]
+        assert shown == len(figures), f"{path.name} shows {shown} of {len(figures)} figures"
+
+
+def test_a_second_run_only_recreates_lost_results(smoke, capsys):
+    command = ["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(smoke)]
+    command += ["--matchers", MATCHERS]
+    assert main(command) == 0
+    assert capsys.readouterr().out.count("up to date (took") == len(notebooks())
+    shutil.rmtree(smoke / "products" / "velocity.zarr")
+    assert main(command) == 0
+    assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 1
+    assert (smoke / "products" / "velocity.zarr").exists()
+
+
+@pytest.mark.timeout(3600)
+def test_what_the_check_finds_the_next_run_repairs(smoke, tmp_path, capsys):
+    """In a copy, whose files have other times; with the two notebooks that take the least time."""
+    run = shutil.copytree(smoke, tmp_path / "run", copy_function=shutil.copy)
+    masks = [path for path in (run / "data" / "masks.zarr").rglob("*") if path.is_file()]
+    products = [path for path in (run / "products").rglob("*") if path.is_file()]
+    products = [path for path in products if "stack" not in path.relative_to(run).parts]
+    others = ["claims.json", "run.json", "data/pairs.csv", "figures/pairs.png"]
+    files = one_of_each_kind(masks + products, run) + [run / name for name in others]
+    for path, damage in zip(files, itertools.cycle(DAMAGES)):
+        damage(path)
+    assert main(["check", str(run)]) == 1
+    cube = (run / "data" / "cube.zarr" / "zarr.json").read_bytes()
+    command = ["run", "mer-de-glace", "--profile", "smoke", "--matchers", MATCHERS]
+    assert main([*command, "--workspace", str(run)]) == 0
+    assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 2
+    assert main(["check", str(run)]) == 0
+    for name in ("claims.json", "data/pairs.csv", "products/v.tif"):
+        assert (run / name).read_bytes() == (smoke / name).read_bytes()
+    assert (run / "data" / "cube.zarr" / "zarr.json").read_bytes() == cube, "it was undamaged"
+
+
+@pytest.mark.timeout(3600)
+def test_a_study_stays_up_to_date_if_comments_change_and_modules_move(smoke, tmp_path):
+    run = shutil.copytree(smoke, tmp_path / "run")
+    for name in ("gdiv", "notebooks", "results/published"):
+        shutil.copytree(ROOT / name, tmp_path / name)
+    shutil.copy(ROOT / "data_catalog.yaml", tmp_path)
+    package = tmp_path / "gdiv"
+    (package / "velocity" / "annual.py").rename(package / "velocity" / "yearly.py")
+    for path in [*package.rglob("*.py"), *tmp_path.glob("notebooks/*.ipynb")]:
+        text = path.read_text(encoding="utf-8").replace("velocity.annual ", "velocity.yearly ")
+        path.write_text(text + ("# A comment.\n" if path.suffix == ".py" else ""), encoding="utf-8")
+    command = [sys.executable, "-m", "gdiv", "run", "mer-de-glace", "--profile", "smoke"]
+    command += ["--matchers", MATCHERS, "--workspace", str(run)]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert done.stdout.count("up to date (took") == len(notebooks())
+    assert f"(in {ROOT})" not in done.stdout, "the changed copy has run"
+
+
+@pytest.mark.timeout(3600)
+def test_equal_seeds_give_equal_claims(smoke, tmp_path):
+    """Training and notebook 08 draw random numbers; so does the twin, which has its own test."""
+    repeated = tmp_path / "repeated"
+    shutil.copytree(smoke, repeated)
+    for number in ("04", "08"):
+        command = ["run", "mer-de-glace", "--profile", "smoke", "--only", number]
+        assert main([*command, "--workspace", str(repeated)]) == 0
+    assert (repeated / "claims.json").read_text() == (smoke / "claims.json").read_text()
+
+
+def test_a_failing_notebook_is_reported_with_its_cell(smoke, tmp_path, capsys):
+    workspace = tmp_path / "broken"
+    shutil.copytree(smoke, workspace)
+    shutil.rmtree(workspace / "data" / "cube.zarr")
+    command = ["run", "mer-de-glace", "--profile", "smoke", "--only", "03"]
+    assert main([*command, "--workspace", str(workspace)]) == 1
+    message = capsys.readouterr().err
+    assert (
+        "03_horn_schunck_labels.ipynb, cell" in message
+        and "no 'cube' yet; run notebook 02 first" in message
+    )
+
+
+def test_several_notebooks_are_chosen_in_their_order():
+    assert [path.name[:2] for path in notebooks("06, 5")] == ["05", "06"]

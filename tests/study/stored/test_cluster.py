@@ -1,0 +1,177 @@
+"""Compute on the workers of a cluster."""
+
+import os
+from collections import Counter
+from contextlib import suppress
+from pathlib import Path
+
+import numpy as np
+import pytest
+import xarray as xr
+from dask.utils import key_split
+from distributed import Client, LocalCluster, default_client, get_task_stream
+from local_archive import judge
+from places import file_source
+
+import gdiv
+from gdiv.base.errors import StudyError
+from gdiv.base.parallel import CLUSTER_FAILURES, count_threads, map_tasks
+from gdiv.command import main
+from gdiv.imagery.grid import study_grid
+from gdiv.imagery.outlines import read_outline
+from gdiv.study import published
+from gdiv.study.opening import open_study
+from gdiv.study.stored import cluster
+from gdiv.study.stored.cluster import ADDRESS, connect, use_cluster
+from gdiv.study.stored.writing import read_result, write_dataset
+from gdiv.twin.scenes import render_twin
+
+pytestmark = [pytest.mark.enable_socket, pytest.mark.timeout(600)]
+
+
+@pytest.fixture
+def workers(monkeypatch):
+    """Two worker processes, named by the environment."""
+    with LocalCluster(n_workers=2, threads_per_worker=1, dashboard_address=":0") as started:
+        monkeypatch.setenv(ADDRESS, started.scheduler_address)
+        yield started
+        with suppress(ValueError):  # there is none
+            default_client().close()
+
+
+def compute_small_study(glacier, folder):
+    """Render a twin, and store its cube, two matched pairs, their mosaic and their time series."""
+
+    def store(name, dataset):
+        write_dataset(dataset, folder / f"{name}.zarr", glacier.epsg)
+        return read_result(folder / f"{name}.zarr", "dataset")
+
+    grid = study_grid(glacier.bbox, glacier.epsg)
+    source = file_source(render_twin(glacier, grid, [1, 2, 1], folder).absolute())
+    items = gdiv.find_items(source, glacier, [2020, 2021])
+    masks = gdiv.make_masks(read_outline(folder / "outline.geojson", glacier, grid), grid)
+    table = judge(items, source, glacier, {"grid": grid, "masks": masks})
+    cube = store("cube", gdiv.load_cube(items, table, source, grid))
+    pairs = gdiv.register_pairs(cube, gdiv.choose_pairs(table, glacier, [2020, 2021], 2), masks)
+    matched = store("raft", gdiv.match_pairs(cube, pairs, masks.stable.values, "raft"))
+    velocity = gdiv.to_velocity(matched)
+    mosaic = store("mosaic", gdiv.combine_pairs(velocity))
+    return cube, matched, mosaic, store("series", gdiv.invert_network(velocity))
+
+
+@pytest.mark.run
+def test_every_step_runs_on_the_workers_and_equals_that_of_threads(
+    workers, glacier, tmp_path, monkeypatch
+):
+    monkeypatch.chdir(tmp_path)  # the workers stay in another folder
+    with connect() as client, get_task_stream(client) as stream:
+        on_workers = compute_small_study(glacier, Path("cluster"))
+    counts = Counter(key_split(task["key"]) for task in stream.data)
+    assert counts["render_scene"] == len(list(Path("cluster").glob("synthetic-*")))
+    assert counts["store_scene"] == on_workers[0].sizes["scene"]
+    assert counts["register_pair"] == counts["match_one"] == counts["store_block"] == 2
+    assert all(any(step in name for name in counts) for step in ("combine", "solve"))
+    assert len({task["worker"] for task in stream.data}) == 2
+    monkeypatch.delenv(ADDRESS)
+    in_threads = compute_small_study(glacier, Path("threads"))
+    for first, second in zip(on_workers, in_threads, strict=True):
+        xr.testing.assert_equal(first, second)
+
+
+def test_a_cube_that_is_persisted_on_the_workers_can_be_stored(workers, tmp_path):
+    values = np.arange(48.0).reshape(3, 4, 4)
+    cube = xr.Dataset({"nir": (("scene", "y", "x"), values)}, {"y": range(4), "x": range(4)})
+    connect()
+    write_dataset((cube.chunk(scene=1) + 1).persist(), tmp_path / "cube.zarr", 32632)
+    assert np.array_equal(read_result(tmp_path / "cube.zarr", "dataset").nir, values + 1)
+
+
+def test_the_task_of_a_dead_worker_is_repeated_by_another(workers, tmp_path):
+    def die_once(number):
+        if number == 1 and not (tmp_path / "died").exists():
+            (tmp_path / "died").touch()
+            os._exit(1)
+        return number
+
+    connect()
+    assert map_tasks(die_once, range(4), "die_once") == [0, 1, 2, 3]
+    assert (tmp_path / "died").exists()
+
+
+def test_a_task_that_kills_its_workers_is_explained(workers):
+    workers.scheduler.allowed_failures = 0
+    connect()
+    with pytest.raises(Exception, match="exit") as raised:
+        map_tasks(os._exit, [1], "exit")
+    assert "memory limit" in CLUSTER_FAILURES[raised.typename]
+
+
+def test_workers_with_another_gdiv_are_refused(workers, monkeypatch):
+    monkeypatch.setattr(published, "code_hash", lambda: "edited")
+    with pytest.raises(StudyError, match=r"same versions .* has gdiv \w{16}; here: gdiv edited"):
+        connect()
+
+
+def test_a_study_connects_when_it_opens(workers, tmp_path, capsys):
+    open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
+    assert f"computing on 2 threads of {workers.scheduler_address}" in capsys.readouterr().out
+    assert connect() is connect()
+
+
+def test_an_unreachable_scheduler_gives_one_message(monkeypatch, tmp_path, capsys):
+    monkeypatch.setattr(cluster, "PATIENCE", 1.0)
+    address = "tcp://127.0.0.1:9"
+    arguments = ["run", "mer-de-glace", "--workspace", str(tmp_path / "run"), "--cluster", address]
+    assert main(arguments) == 1
+    error = capsys.readouterr().err
+    assert f"the scheduler {address} cannot be reached" in error and "omit both" in error
+    assert not (tmp_path / "run").exists()
+
+
+def test_a_cluster_without_workers_gives_one_message(monkeypatch):
+    monkeypatch.setattr(cluster, "PATIENCE", 1.0)
+    with LocalCluster(n_workers=0, dashboard_address=":0") as empty:
+        monkeypatch.setenv(ADDRESS, empty.scheduler_address)
+        with pytest.raises(StudyError, match="has no worker; start one"):
+            connect()
+
+
+def test_the_loss_of_all_workers_is_reported_and_aborts(workers, monkeypatch, capsys):
+    monkeypatch.setattr(cluster, "REMINDER", 0.5)
+    monkeypatch.setattr(cluster, "ABORT_AFTER", 1.0)
+    client = Client(workers.scheduler_address)
+    workers.scale(0)
+    cluster._watch(client, "tcp://scheduler")
+    out = capsys.readouterr().out
+    assert "tcp://scheduler has no worker; waiting for one for" in out
+    assert "aborted: tcp://scheduler has had no worker for" in out
+    assert client.status == "closed"
+
+
+def test_a_local_cluster_is_started_and_closed_even_after_an_error():
+    with pytest.raises(StudyError), use_cluster("local:1"):
+        client = connect()
+        assert count_threads() == 1
+        raise StudyError("a notebook failed")
+    assert client.status == "closed"
+
+
+def test_a_user_client_stays_open(workers, monkeypatch):
+    monkeypatch.delenv(ADDRESS)
+    with Client(workers.scheduler_address) as client:
+        with use_cluster(""):
+            pass
+        assert client.status == "running"
+
+
+def test_without_a_cluster_local_threads_are_used(monkeypatch):
+    monkeypatch.delenv(ADDRESS, raising=False)
+    with use_cluster(""):
+        assert connect() is None
+        assert 1 <= count_threads() <= 8
+
+
+@pytest.mark.parametrize("named", ["local", "local:", "local:many", "local:0"])
+def test_a_local_cluster_needs_its_number_of_workers(named):
+    with pytest.raises(StudyError, match="local:N"), use_cluster(named):
+        pass

@@ -1,0 +1,126 @@
+"""Compare mosaics with stakes."""
+
+import geopandas as gpd
+import numpy as np
+import pandas as pd
+import pytest
+import shapely
+import xarray as xr
+
+from gdiv.catalog import load_catalog
+from gdiv.validation import stakes
+
+
+def test_mosaics_are_interpolated_at_stakes_inside_the_map():
+    size, epsg = 20, 32632
+    x, y = 340000 + 10.0 * np.arange(size), 5086000 - 10.0 * np.arange(size)
+    ramp = np.tile(np.arange(size, dtype=float), (size, 1))
+    data = xr.Dataset(
+        {"vx": (("y", "x"), ramp), "vy": (("y", "x"), 0 * ramp)}, coords={"x": x, "y": y}
+    )
+    surveyed = gpd.GeoDataFrame(
+        {"name": ["in", "out", "other year"], "year": [2021, 2021, 2020], "speed": [7.0, 1.0, 1.0]},
+        geometry=gpd.points_from_xy([340045, 341000, 340050], [5085950, 5085950, 5085950]),
+        crs=epsg,
+    ).to_crs(4326)
+    table = stakes.compare_with_stakes(data, surveyed, 2021, epsg)
+    assert table.name.tolist() == ["in"]
+    assert table.estimated[0] == pytest.approx(4.5, abs=1e-3) and table.difference[
+        0
+    ] == pytest.approx(-2.5, abs=1e-3)
+    for turned in (data.transpose("x", "y"), data.sortby("y")):
+        pd.testing.assert_frame_equal(
+            stakes.compare_with_stakes(turned, surveyed, 2021, epsg), table
+        )
+    everything = stakes.compare_with_stakes(data.rio.write_crs(epsg), surveyed)
+    assert everything.name.tolist() == ["in", "other year"]
+    with pytest.raises(ValueError, match="no column speed"):
+        stakes.compare_with_stakes(data, surveyed.rename(columns={"speed": "V"}), crs=epsg)
+    with pytest.raises(ValueError, match="no CRS; pass points with one"):
+        stakes.compare_with_stakes(data, pd.DataFrame(surveyed.drop(columns="geometry")), crs=epsg)
+
+
+def test_stakes_outside_the_map_have_no_series():
+    dates = np.array(["2020-08-01", "2020-09-01"], "datetime64[ns]")
+    ramp = np.tile(np.arange(20.0), (1, 20, 1))
+    axes = ("interval", "y", "x")
+    series = xr.Dataset(
+        {"vx": (axes, ramp), "vy": (axes, 0 * ramp), "error": (axes, 0 * ramp + 2)},
+        {
+            "x": 340000 + 10.0 * np.arange(20),
+            "y": 5086000 - 10.0 * np.arange(20),
+            "start": ("interval", dates[:1]),
+            "end": ("interval", dates[1:]),
+        },
+    )
+    points = gpd.points_from_xy([340044, 339980, 340044], [5085950, 5085950, 5086020])
+    surveyed = gpd.GeoDataFrame({"name": ["in", "west", "north"]}, geometry=points, crs=32632)
+    table = stakes.sample_series(series, surveyed, 32632)
+    assert table[["name", "speed", "error"]].to_numpy().tolist() == [["in", 4, 2]]
+
+
+def test_stakes_of_the_catalog_replace_missing_ones(tmp_path):
+    surveyed = stakes.read_stakes(tmp_path, load_catalog().glaciers["mer-de-glace"])
+    assert (
+        set(surveyed.name) == {"Tacul", "Trélaporte", "Échelets"} and surveyed.crs.to_epsg() == 4326
+    )
+
+
+def write_stakes(folder, **columns):
+    """Write stakes at one point; columns that are None are omitted."""
+    values = {"name": ["A"], "year": [2021], "speed": [10.0]} | columns
+    geometry = values.pop("geometry", [shapely.Point(6.94, 45.9)])
+    kept = {name: value for name, value in values.items() if value is not None}
+    table = gpd.GeoDataFrame(kept, geometry=geometry, crs=4326)
+    table.to_file(folder / "stakes.geojson")
+
+
+@pytest.mark.parametrize(
+    ("columns", "message"),
+    [
+        ({"speed": None}, "lacks the column speed; each stake needs name, year, speed"),
+        ({"name": None, "year": None}, "lacks the column name, year"),
+        ({"speed": ["fast"]}, "the speed 'fast', which is not a number"),
+        ({"speed": [-3.0]}, "negative speed"),
+        ({"geometry": [shapely.box(6, 45, 7, 46)]}, "has Polygon but no points"),
+        ({"geometry": [shapely.Point(45.9, 6.94)]}, "no stake within the study's box .* swapped"),
+    ],
+)
+def test_invalid_stakes_are_rejected_by_name(columns, message, tmp_path, glacier):
+    write_stakes(tmp_path, **columns)
+    with pytest.raises(ValueError, match=message):
+        stakes.read_stakes(tmp_path, glacier)
+
+
+def test_stakes_are_read_from_a_table(tmp_path, glacier):
+    path = tmp_path / "stakes.csv"
+    path.write_text("Name;Lon;Lat;Year;Speed\n12;6,94;45,9;2021;10,5\n", encoding="cp1252")
+    (stake,) = stakes.read_stakes(tmp_path, glacier).itertuples()
+    assert (stake.name, stake.year, stake.speed) == ("12", 2021, 10.5)
+    assert (stake.geometry.x, stake.geometry.y) == (6.94, 45.9)
+
+
+@pytest.mark.parametrize(
+    ("table", "message"),
+    [
+        ("name,year,speed\nA,2021,10\n", "columns lon and lat; its column names are: name, year"),
+        ("Survey 2021\n", "its column names are: Survey 2021"),
+        ("name,year,speed,lon,lat\nA,2021,10,,\n", "cell D2: the stake A has the lon ''"),
+        (
+            "name,year,speed,lon,lat\nA,2021,10,east,45.9\n",
+            "cell D2: the stake A has the lon 'east'",
+        ),
+    ],
+)
+def test_stakes_need_a_position(table, message, tmp_path, glacier):
+    (tmp_path / "stakes.csv").write_text(table, encoding="utf-8")
+    with pytest.raises(ValueError, match=message):
+        stakes.read_stakes(tmp_path, glacier)
+
+
+def test_years_and_speeds_may_be_text_or_dates(tmp_path, glacier):
+    write_stakes(tmp_path, year=["2021"], speed=None, Speed=["10.5"])
+    table = stakes.read_stakes(tmp_path, glacier)
+    assert (table.year[0], table.speed[0]) == (2021, 10.5)
+    write_stakes(tmp_path, year=[pd.Timestamp("2021-09-30")])
+    assert stakes.read_stakes(tmp_path, glacier).year[0] == 2021

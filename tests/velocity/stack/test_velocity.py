@@ -1,0 +1,160 @@
+"""The velocity of a stack: motion under a stationary pattern, errors, flags, years and blocks."""
+
+import numpy as np
+import pandas as pd
+import pytest
+import xarray as xr
+from two_layers import DATES, MIDDLE, make_cube
+
+import gdiv
+from gdiv.images.contrast import merge_bands
+from gdiv.validation.benchmark.stacks import make_stack, pair_speed, stack_cases
+from gdiv.velocity.flags import has_flag
+from gdiv.velocity.stack import blocks
+from gdiv.velocity.stack.product import StackError
+from gdiv.velocity.stack.scenes import choose_pairs
+
+
+def solve(cube, max_speed=80, **options):
+    return gdiv.velocity_from_stack(cube, max_speed=max_speed, **options)
+
+
+def middle_error(velocity, speed=40):
+    middle = velocity.isel(MIDDLE)
+    return float(np.hypot(middle.vx - speed, middle.vy).mean(skipna=False))
+
+
+@pytest.fixture(scope="module")
+def cube():
+    return make_cube()
+
+
+@pytest.fixture(scope="module")
+def velocity(cube):
+    return solve(cube)
+
+
+def test_motion_is_found_under_a_stronger_stationary_pattern(cube, velocity):
+    assert middle_error(velocity) < 2
+    assert middle_error(solve(cube, stationary=False)) > 30
+    assert velocity.vx.notnull().equals(cube.glacier.assign_coords(velocity.vx.coords))
+    assert not velocity["flags"].isel(MIDDLE).any()
+
+
+def test_the_stated_errors_are_small_and_cover_the_true_ones(velocity):
+    middle = velocity.isel(MIDDLE)
+    assert float(middle.vx_error.median()) < 4
+    assert float((abs(middle.vx - 40) < 2 * middle.vx_error).mean()) > 0.9
+
+
+def test_a_pair_reads_the_same_ice_as_still_and_says_so(cube):
+    images = cube.reflectance.drop_vars(["time", "orbit"])
+    pair = xr.Dataset({"reference": images[0], "secondary": images[3], "glacier": cube.glacier})
+    pair = pair.assign_coords(map_scale=1.0).assign_attrs(
+        cube.attrs, reference_date=str(DATES[0]), secondary_date=str(DATES[3])
+    )
+    with pytest.warns(UserWarning, match="not registered"):
+        found = gdiv.velocity_from_pair(pair, "dis", min_quality=0).isel(MIDDLE)
+    still = has_flag(found["flags"], "stationary")
+    assert float(still.mean()) > 0.5 and float(found.v_error.where(still).min()) >= 7
+
+
+def test_still_ice_and_rock_get_no_motion_but_the_ice_gets_a_flag():
+    cube = make_cube(speed=0, masked=False)
+    velocity = solve(cube)
+    assert float(velocity.v.where(cube.glacier).mean()) < 1
+    assert float(velocity.v.where(cube.stable & (velocity["count"] > 20)).mean()) < 1.3
+    assert has_flag(velocity["flags"], "stationary").values[cube.glacier].all()
+    assert float(velocity.v_error.isel(MIDDLE).median()) > 3
+
+
+def test_a_faster_year_is_found_along_the_time_axis():
+    annual = gdiv.annual_velocity(solve(make_cube(later=1.2, masked=False))).isel(MIDDLE)
+    assert annual.year.values.tolist() == [2021, 2022]
+    assert annual.vx.mean(("y", "x")).values == pytest.approx([40, 48], abs=2.5)
+
+
+def test_ice_under_a_lasting_cloud_is_filled_and_can_be_left_out():
+    cube = make_cube(width=160)
+    images = cube.reflectance.copy()
+    noise = np.random.default_rng(1).normal(size=(9, 72, 90))
+    images[:, 12:84, 35:125] = 0.4 * np.exp(0.1 * noise)
+    patch = {"y": slice(40, 56), "x": slice(74, 86)}
+    filled, left_out = (solve(cube.assign(reflectance=images), fill=each) for each in (True, False))
+    flagged = has_flag(filled["flags"], "filled")
+    assert float(flagged.isel(patch).mean()) > 0.5 and left_out.vx.where(flagged).isnull().all()
+    inside = filled.isel(patch)
+    assert float((abs(inside.vx - 40) < 2.5 * inside.vx_error).mean()) > 0.8
+
+
+def test_order_names_and_direction_of_the_axes_do_not_matter(cube, velocity):
+    other = cube.isel(scene=slice(None, None, -1), y=slice(None, None, -1)).swap_dims(scene="time")
+    turned = solve(other.transpose("x", "time", "y").chunk())
+    assert float(abs(turned.vx - velocity.vx).mean()) < 1.5
+    southwards = cube.rename(x="y", y="x").assign_coords(x=cube.x.values[:96], y=-cube.x.values)
+    assert float(solve(southwards).vy[30:-30, 36:60].mean()) == pytest.approx(-40, abs=2)
+
+
+def test_blocks_agree_with_the_whole_and_leave_no_seam(monkeypatch):
+    monkeypatch.setattr(blocks, "WHOLE", 100)
+    monkeypatch.setattr(blocks, "BLOCK", 100)
+    monkeypatch.setattr(blocks, "HALO", 24)
+    velocity = solve(make_cube(width=200).chunk(x=64))
+    assert middle_error(velocity) < 2
+    assert float(abs(velocity.vx.isel(MIDDLE).diff("x")).max()) < 1
+
+
+def test_fast_ice_is_solved_from_the_scenes_of_one_summer():
+    dates = pd.date_range("2020-06-01", periods=8, freq="10D")
+    velocity = solve(make_cube(speed=700, dates=dates, standing=0.5), max_speed=1500)
+    assert middle_error(velocity, 700) < 35 and velocity.year.values.tolist() == [2020]
+
+
+def test_small_pixels_are_enlarged_if_the_ice_moves_beyond_the_search():
+    velocity = solve(make_cube(speed=15, pixel=3, standing=0), max_speed=120)
+    assert middle_error(velocity, 15) < 3
+
+
+def test_a_limit_near_the_speed_of_the_ice_gives_a_warning(cube):
+    with pytest.warns(UserWarning, match="raise it: max_speed=, or --max-speed"):
+        solve(cube, max_speed=40)
+
+
+def test_the_number_of_pairs_grows_in_proportion_to_the_scenes():
+    seasons = [np.add.outer(np.arange(4), np.linspace(0, 0.3, n)).ravel() for n in (6, 12, 24)]
+    counts = [len(choose_pairs(times)) for times in seasons]
+    assert counts[1] < 2.3 * counts[0] and counts[2] < 2.3 * counts[1]
+
+
+def test_noise_and_enlarged_bands_get_no_weight(cube):
+    image = cube.reflectance.values
+    noise = np.random.default_rng(2).uniform(0.3, 0.5, image.shape)
+    enlarged = image[:, ::2, ::2].repeat(2, 1).repeat(2, 2)
+    merged, weights = merge_bands(np.stack([noise, image, enlarged], 1))
+    assert weights[1] > 0.98 and weights[2] == 0
+    assert np.corrcoef(merged[0, 20:70].ravel(), image[0, 20:70].ravel())[0, 1] > 0.99
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        (lambda cube: cube.rename(reflectance="nir"), "gdiv.open_stack"),
+        (lambda cube: cube.isel(scene=[0]), "two different dates"),
+        (lambda cube: cube.isel(x=slice(8)), "at least 16 pixels"),
+        (lambda cube: cube.isel(x=slice(None, None, 2)), "square"),
+        (lambda cube: cube.drop_vars(["x", "y"]), "coordinates in metres"),
+        (lambda cube: cube.assign(glacier=cube.glacier & False), "contains no pixel"),
+        (lambda cube: cube.assign(reflectance=cube.reflectance * np.nan), "no two scenes"),
+    ],
+)
+def test_an_unusable_cube_raises_an_error_with_the_fix(cube, change, message):
+    with pytest.raises(StackError, match=message):
+        solve(change(cube))
+
+
+def test_on_the_twin_with_firn_a_pair_fails_and_the_stack_does_not():
+    assert not {c.family for c in stack_cases("dev")} & {c.family for c in stack_cases("test")}
+    cube, truth = make_stack(stack_cases("dev")[0], side=128)
+    true = float(np.hypot(truth.vx, truth.vy).where(cube.glacier).mean())
+    assert float(pair_speed(cube, "dis").where(cube.glacier).mean()) < 0.6 * true
+    assert float(solve(cube).v.mean()) == pytest.approx(true, rel=0.1)
