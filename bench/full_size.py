@@ -22,6 +22,7 @@ and `results/published/bench-full-size.json` is written after each validation.
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import product
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -35,7 +36,7 @@ from gdiv.flow.raft.checkpoints import save_weights
 from gdiv.flow.raft.network import PRESETS, Raft
 from gdiv.flow.training.loop import Draw, Training, sequence_loss, valid_pixels
 from gdiv.flow.training.recipe import training_config
-from gdiv.flow.training.scores import score_network, score_zero_motion
+from gdiv.flow.training.scores import Sample, score_network, score_zero_motion
 from gdiv.images.tensors import local_contrast, pixel_grid, sample
 
 
@@ -52,13 +53,15 @@ TARGET = ROOT / "results" / "published" / "bench-full-size.json"
 STAGES = (
     Stage(600, 2e-3, 8, 64),
     Stage(900, 1e-3, 8, 64),
-    Stage(900, 6e-4, 3, 128),
-    Stage(1500, 4e-4, 3, 128),
+    Stage(1500, 6e-4, 3, 128),
+    Stage(900, 2e-4, 3, 128),
     Stage(10000, 4e-4, 3, 128),
 )
 #: Distance from the labels at which the training ends, pixels: under twice the small RAFT's.
 GOAL = 0.55
 VALIDATE_EVERY = 300
+#: The curve is measured on one in this many windows, and the end of a stage on all.
+THINNED = 5
 #: Refinements that a step trains, and how many come before them in consecutive steps.
 TRAINED = 3
 SKIPPED = (0, 3, 0, 6, 0, 1, 0, 13)
@@ -138,6 +141,20 @@ def cost_loss(features: torch.Tensor, flow: torch.Tensor, valid: torch.Tensor) -
     return -(at_label * weight.flatten()).sum() / weight.sum().clamp(min=1)
 
 
+def cut_windows(tiles: Sequence[Sample], size: int) -> list[Sample]:
+    """Cut tiles into overlapping windows of the training size; each keeps its middle's labels."""
+    edge = size // 4
+    windows = []
+    for pair, flow in tiles:
+        starts = range(edge, pair.shape[-1] - size + 1, 2 * edge)
+        for row, column in product(starts, starts):
+            window = np.s_[:, row : row + size, column : column + size]
+            inner = flow[window][:, edge:-edge, edge:-edge]
+            label = np.pad(inner, [(0, 0), (edge, edge), (edge, edge)], constant_values=np.nan)
+            windows.append((pair[window], label))
+    return [(pair, label) for pair, label in windows if np.isfinite(label).any()]
+
+
 def _train_stage(network: Raft, training: Training, only_features: bool) -> None:
     """Run the remaining steps of a stage."""
     latest: dict[str, torch.Tensor] = {}
@@ -175,7 +192,10 @@ def main() -> None:
     twin = open_twin(arguments.twin, arguments.folder)
     steps = Chain(split="space", network="paper")
     sets = twin.tiles(steps, 0, [twin.pairs.year.max()])
-    validation, test = (sets[name].spread(12) for name in ("validation", "test"))
+    validation, test = (
+        cut_windows(sets[name].spread(12), STAGES[-1].size // ZOOM)
+        for name in ("validation", "test")
+    )
     torch.manual_seed(0)
     network = Enlarging(PRESETS["paper"])
     curve: list[dict[str, float]] = []
@@ -194,14 +214,17 @@ def main() -> None:
         draw = partial(draw_crops, sets["train"].draw, stage.size)
         path = arguments.folder / f"full-size-{number}.safetensors"
         title = f"stage {number + 1} of {len(STAGES)}"
-        training = Training(network, draw, validation, config, path, title=title)
+        training = Training(network, draw, validation[::THINNED], config, path, title=title)
         training.report = lambda _, history=training.history: publish(history)
         _train_stage(network, training, only_features=not number)
         curve += publish(training.history)
-        if curve[-1]["validation"] <= GOAL:
-            break
-    save_weights(network, arguments.folder / "full-size.safetensors", **curve[-1])
-    results["test"] = score_network(network, test)
+        if stage.size == STAGES[-1].size:
+            save_weights(network, arguments.folder / "full-size.safetensors", **curve[-1])
+            results["final"] = curve[-1] | {"validation": score_network(network, validation)}
+            publish([])
+            if results["final"]["validation"] <= GOAL:
+                break
+    results["final"]["test"] = score_network(network, test)
     publish([])
     print(f"wrote {TARGET.relative_to(ROOT)}; run python results/render.py to update the page")
 

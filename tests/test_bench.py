@@ -151,6 +151,13 @@ def test_rows_of_a_later_run_join_the_leaderboard_on_its_scale_of_time():
     assert rows["close"]["behind"] == [] and set(rows["far"]["behind"]) == {"close", dis, "new"}
 
 
+def test_windows_hold_each_label_of_a_tile_once():
+    labels = np.arange(2.0 * 64 * 64).reshape(2, 64, 64)
+    padded = np.pad(labels, [(0, 0), (16, 16), (16, 16)], constant_values=np.nan)
+    parts = np.array([flow for _, flow in full_size.cut_windows([(padded, padded)], 32)])
+    assert np.array_equal(np.sort(parts[np.isfinite(parts)]), labels.ravel())
+
+
 def test_the_enlarging_network_answers_in_pixels_of_its_images(monkeypatch):
     def eight_pixels(network, reference, secondary, iterations):
         return [torch.full((1, 2, *reference.shape[-2:]), 8.0)]
