@@ -143,7 +143,7 @@ def collect(case: Case, scenes: Path, matchers: Sequence[str] = MATCHERS) -> lis
         If the scene of the case is absent: without it, the calibration would rest on other cases.
     """
     set_threads(1)
-    store = STORE / "errors" / code_hash("benchmark")
+    store = STORE / "errors" / code_hash("validation/benchmark")
     return [_measure(case, name, scenes, store) for name in matchers]
 
 

@@ -60,7 +60,7 @@ def peer_contestant(name: str, settings: PeerSettings, label: str) -> Contestant
     """Make a contestant from a peer with given settings."""
     trained_on = TRAINED_ON["raft"] if name in NETWORKS else ()
     trained_on = TRAINED_ON["learned-solver"] if name == LEARNED else trained_on
-    identity = json.dumps([name, settings, code_hash("benchmark")], sort_keys=True)
+    identity = json.dumps([name, settings, code_hash("validation/benchmark")], sort_keys=True)
     return Contestant(label, PEERS[name].make(**settings), identity, trained_on)
 
 
@@ -70,7 +70,7 @@ def code_hash(*names: str) -> str:
     Parameters
     ----------
     *names : str
-        Further subpackages of gdiv.
+        Further subpackages, as paths within gdiv.
 
     Returns
     -------

@@ -113,7 +113,7 @@ def compare_all_with_stakes(
 def check_all(
     mosaics: Mosaics, truth: xr.Dataset | None, ice: Mask, stable: Mask, stakes: pd.DataFrame
 ) -> pd.DataFrame:
-    """Validate each mosaic.
+    """Validate each mosaic with every available reference.
 
     Parameters
     ----------
@@ -129,7 +129,10 @@ def check_all(
     Returns
     -------
     pandas.DataFrame
-        One row per mosaic with the values of `check_mosaic`.
+        One row per mosaic, NaN where the reference is absent. Scores of `gdiv.compare_with_truth`
+        and ``covered``, the fraction of true errors on ice within one sigma; 95 % intervals
+        (``_low``, ``_high``) of ``rmse``, ``along`` and ``covered``; scores of stable ground, with
+        ``glaft`` (m/yr); and ``stakes``, the mean absolute difference from the stakes (m/yr).
     """
     rows = {}
     for name, mosaic in mosaics.items():
@@ -186,15 +189,16 @@ def compare_all_with_itslive(
     pairs : pandas.DataFrame
         Pairs of the mosaics, which define the time interval.
     ice : ndarray of bool, shape (H, W)
-        Ice.
+        Pixels to compare.
     **addresses : str
         ``catalog`` and ``stac``, as for `gdiv.validation.itslive.find_cube`.
 
     Returns
     -------
     pandas.DataFrame
-        One row per mosaic with the values of `gdiv.validation.itslive.compare_velocities`; without
-        columns if ITS_LIVE cannot be reached or has no velocities there.
+        One row per mosaic, with statistics of its difference from ITS_LIVE (m/yr): ``itslive``, the
+        median length; ``itslive_bias``, the length of the median vector; ``itslive_nmad``, the NMAD
+        of both components. No columns if ITS_LIVE cannot be reached or has no velocities there.
     """
     theirs = itslive.load_velocity(glacier, pairs, **addresses)
     if theirs is None:
@@ -212,16 +216,15 @@ def summarise_mosaic(mosaic: xr.Dataset) -> dict[str, float]:
     Parameters
     ----------
     mosaic : xarray.Dataset
-        Mosaic of the ice with errors, from `gdiv.add_errors`, and with its speed ``v`` (m/yr); NaN
-        elsewhere.
+        Mosaic with errors, from `gdiv.add_errors`, and with its speed ``v`` (m/yr); NaN off ice.
 
     Returns
     -------
     dict
         Median ``speed`` (m/yr), also as ``px_per_day``; ``correlation_length`` of the errors (m);
         ``mean_error`` and its systematic part ``mean_error_systematic`` (m/yr), from
-        `gdiv.velocity.standard_errors.error_of_mean`; and ``season_change`` in percent, NaN without a
-        second season pair.
+        `gdiv.velocity.standard_errors.error_of_mean`; and ``season_change`` in percent, NaN
+        without a second season pair.
     """
     spacing = abs(float(mosaic.x[1] - mosaic.x[0]))
     median = float(mosaic.v.median())

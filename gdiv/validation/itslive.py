@@ -33,23 +33,10 @@ CUBE_NAME = re.compile(r"^https?://(?!.*composite).*\.zarr/?$")
 def load_velocity(
     glacier: Glacier, pairs: pd.DataFrame, catalog: str | None = None, stac: str | None = None
 ) -> xr.Dataset | None:
-    """Load ITS_LIVE's median velocity over a glacier, from pairs of the same period.
+    """Load ITS_LIVE's median velocity over a glacier, for the period of a study's pairs.
 
-    Parameters
-    ----------
-    glacier : gdiv.catalog.Glacier
-        Entry of the catalog.
-    pairs : pandas.DataFrame
-        Pairs of the study: ``reference_date``, ``secondary_date`` and ``days``. ITS_LIVE pairs are
-        used if their time separation is between half of the shortest and twice the longest.
-    catalog, stac : str, optional
-        As for `find_cube`.
-
-    Returns
-    -------
-    xarray.Dataset or None
-        Velocity from `read_map`. None if ITS_LIVE has no such pair or cannot be read; the reason is
-        printed.
+    Its pairs may be half as long as the shortest of `pairs`, or twice as long as the longest.
+    Returns None, and prints the reason, if ITS_LIVE has no such pair or cannot be read.
     """
     url = find_cube(*glacier.centre, catalog, stac)
     if url is None:
@@ -67,23 +54,11 @@ def load_velocity(
 def find_cube(
     lon: float, lat: float, catalog: str | None = None, stac: str | None = None
 ) -> str | None:
-    """Look up the URL of the cube that contains a position.
+    """Look up the URL of the cube at a position; without one, print the reason and return None.
 
-    Parameters
-    ----------
-    lon, lat : float
-        Position in degrees.
-    catalog : str, optional
-        URL of ITS_LIVE's older catalog of cubes, a GeoJSON of several megabytes. It is used if the
-        STAC service does not respond or has no cube there.
-    stac : str, optional
-        Landing page of ITS_LIVE's STAC service. Both addresses default to those under
-        ``services`` in gdiv's catalog; an empty one is not contacted.
-
-    Returns
-    -------
-    str or None
-        URL; None if there is no cube or neither source can be read; the reason is printed.
+    `stac` is the landing page of the STAC service. `catalog`, the older GeoJSON of several
+    megabytes, is read only if that service fails or has no cube. Both default to the addresses
+    under ``services`` in gdiv's catalog; an empty one is not contacted.
     """
     addresses = load_catalog().services.itslive or ItsLive.model_construct()
     stac = addresses.stac if stac is None else stac
@@ -142,30 +117,10 @@ def read_map(
     dates: tuple[pd.Timestamp, pd.Timestamp],
     days: tuple[float, float],
 ) -> xr.Dataset:
-    """Read the median velocity of a cube, each component separately.
+    """Read the median ``vx``, ``vy`` (m/yr on the cube's map) and ``count`` in a box in degrees.
 
-    Parameters
-    ----------
-    url : str
-        URL of the cube.
-    box : tuple of float
-        West, south, east, north in degrees; only this part is read.
-    dates : tuple of pandas.Timestamp
-        First and last date. A pair is used if its mid-date lies between them.
-    days : tuple of float
-        Minimum and maximum time separation. Shorter pairs have larger errors in m/yr, longer pairs
-        include other seasons.
-
-    Returns
-    -------
-    xarray.Dataset
-        ``vx``, ``vy`` (m/yr on the map) along the axes of the cube's CRS, and ``count`` (number of
-        pairs), with dimensions ``(y, x)``.
-
-    Raises
-    ------
-    ValueError
-        If no pair of the cube qualifies.
+    A pair is used if its mid-date lies within `dates` and its separation within `days`: shorter
+    pairs have larger errors in m/yr, and longer pairs include other seasons.
     """
     cube = xr.open_zarr(url, decode_timedelta=False)
     crs = pyproj.CRS.from_wkt(cube.mapping.attrs["crs_wkt"])
@@ -196,29 +151,11 @@ def _choose_pairs(
 def compare_velocities(
     ours: xr.Dataset, theirs: xr.Dataset, crs: int | str, ice: Mask
 ) -> dict[str, float]:
-    """Compare a velocity with that of ITS_LIVE, on pixels as large as those of ITS_LIVE.
+    """Compute statistics of ours - theirs on ice (m/yr), on pixels as large as ITS_LIVE's.
 
-    Our velocities are lengths on the ground. Those of ITS_LIVE are lengths on its map
+    Our velocities, in `crs`, are lengths on the ground. Those of ITS_LIVE are lengths on its map
     (https://github.com/nasa-jpl/autoRIFT/pull/67), so they are divided by the scale of its
     projection, which exceeds 1.03 in Alaska.
-
-    Parameters
-    ----------
-    ours : xarray.Dataset
-        ``vx``, ``vy`` (m/yr) with dimensions ``(y, x)``.
-    theirs : xarray.Dataset
-        Velocity of ITS_LIVE, from `read_map`.
-    crs : int or str
-        EPSG code or WKT of the CRS of `ours`.
-    ice : ndarray of bool, shape (H, W)
-        Pixels of `ours` to compare.
-
-    Returns
-    -------
-    dict
-        Statistics of the difference ours - theirs (m/yr): ``itslive``, its median length;
-        ``itslive_bias``, the length of its median vector; ``itslive_nmad``, its NMAD with both
-        components pooled. NaN if no pixel can be compared.
     """
     on_ice = with_crs(ours[["vx", "vy"]].where(xr.DataArray(ice, dims=("y", "x"))), crs)
     size = float(theirs.x[1] - theirs.x[0])

@@ -1,9 +1,7 @@
 """Validate a mosaic against the truth of the twin, stable ground and its own uncertainty.
 
-Confidence intervals of the scores of a mosaic against the truth, by block bootstrap.
-
-Errors are correlated over a few hundred metres, so blocks of one kilometre are resampled instead of
-pixels.
+Errors are correlated over a few hundred metres, so confidence intervals come from resampling blocks
+of one kilometre instead of pixels.
 """
 
 import contextlib
@@ -40,34 +38,9 @@ SEED = 20261126
 
 
 def check_mosaic(
-    mosaic: xr.Dataset,
-    truth: xr.Dataset | None,
-    ice: Mask,
-    stable: Mask,
-    stakes: pd.DataFrame,
+    mosaic: xr.Dataset, truth: xr.Dataset | None, ice: Mask, stable: Mask, stakes: pd.DataFrame
 ) -> dict[str, float]:
-    """Validate one mosaic with every available reference.
-
-    Parameters
-    ----------
-    mosaic : xarray.Dataset
-        ``vx``, ``vy`` and their uncertainty ``vx_error``, ``vy_error`` (m/yr), from
-        `gdiv.velocity.standard_errors.add_errors`.
-    truth : xarray.Dataset or None
-        Truth of the twin on the grid of the mosaic, from `gdiv.twin.truth.read_truth`.
-    ice, stable : ndarray of bool, shape (H, W)
-        Ice and stable ground.
-    stakes : pandas.DataFrame
-        Table of `gdiv.validation.stakes.compare_with_stakes`.
-
-    Returns
-    -------
-    dict
-        Scores of `compare_with_truth`, with ``covered``, the fraction of true errors on ice within
-        one sigma, and the intervals of `gdiv.validation.mosaics.score_intervals`; NaN without
-        truth. Scores of `stable_ground_velocity`, and ``glaft`` from `glaft_metric`. ``stakes``,
-        the mean absolute difference from the stakes (m/yr); NaN without stakes.
-    """
+    """Compute one row of `gdiv.validation.comparison.check_all` for a mosaic with errors."""
     scores = dict.fromkeys((*TRUTH_SCORES, "covered", *INTERVALS), float("nan"))
     if truth is not None:
         reference = true_mosaic(mosaic, truth)
@@ -96,8 +69,7 @@ def true_mosaic(mosaic: xr.Dataset, truth: xr.Dataset) -> xr.Dataset:
     Returns
     -------
     xarray.Dataset
-        ``vx``, ``vy`` (m/yr), over a year, or over the longest pair of the mosaic if that is
-        shorter.
+        ``vx``, ``vy`` (m/yr), over a year, or over the mosaic's longest pair if that is shorter.
     """
     if "travel_years" in mosaic.attrs:  # a stack
         span = (mosaic.attrs["date_start"], mosaic.attrs["date_end"])
@@ -136,10 +108,8 @@ def compare_with_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Mask) -> di
     --------
     A mosaic that underestimates the motion by 10 %:
 
-    >>> axes = ("y", "x")
-    >>> truth = xr.Dataset(
-    ...     {"vx": (axes, np.full((2, 2), 30.0)), "vy": (axes, np.full((2, 2), -40.0))}
-    ... )
+    >>> ones = xr.DataArray(np.ones((2, 2)), dims=("y", "x"))
+    >>> truth = xr.Dataset({"vx": 30 * ones, "vy": -40 * ones})
     >>> scores = compare_with_truth(0.9 * truth, truth, ice=np.ones((2, 2), bool))
     >>> {name: round(scores[name], 2) for name in ("rmse", "along", "valid")}
     {'rmse': 5.0, 'along': -0.1, 'valid': 1.0}
@@ -164,26 +134,11 @@ def compare_with_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Mask) -> di
 
 
 def glaft_metric(velocity: xr.Dataset, stable: Mask) -> float:
-    """Compute the static terrain metric of GLAFT, both components pooled.
+    """Compute the static terrain metric of GLAFT (m/yr), both components pooled.
 
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        ``vx``, ``vy`` (m/yr) with dimensions ``(y, x)``.
-    stable : ndarray of bool, shape (H, W)
-        Stable ground.
-
-    Returns
-    -------
-    float
-        Half the width, m/yr, of the area in which the density of vectors is at least that of a
-        normal distribution at two sigma. Unlike the NMAD, it increases with outliers, because they
-        affect the bandwidth of its density estimate. 0 if all vectors are zero; NaN if they are
-        equal otherwise, or fewer than two.
-
-    Notes
-    -----
-    From Zheng et al. (2023), https://doi.org/10.5194/tc-17-4063-2023.
+    It is half the width of the area in which the density of vectors is at least that of a normal
+    distribution at two sigma (Zheng et al. 2023, doi:10.5194/tc-17-4063-2023). Unlike the NMAD, it
+    increases with outliers, because they affect the bandwidth of the density estimate.
     """
     x, y = vectors_on(velocity, stable)
     if x.size < 2:
@@ -211,24 +166,7 @@ def glaft_metric(velocity: xr.Dataset, stable: Mask) -> float:
 
 
 def score_intervals(mosaic: xr.Dataset, truth: xr.Dataset, ice: Mask) -> dict[str, float]:
-    """Compute 95 % intervals of RMSE, bias along flow and coverage of one sigma.
-
-    Parameters
-    ----------
-    mosaic : xarray.Dataset
-        ``vx``, ``vy`` (m/yr), optionally with ``vx_error`` and ``vy_error``, and the coordinates
-        of the grid.
-    truth : xarray.Dataset
-        ``vx``, ``vy`` (m/yr) on the same grid.
-    ice : ndarray of bool, shape (H, W)
-        Pixels to compare.
-
-    Returns
-    -------
-    dict
-        ``rmse_low``, ``rmse_high`` (m/yr), ``along_low``, ``along_high`` (fraction of the true
-        speed) and ``covered_low``, ``covered_high``; NaN if there is no pixel, or no stated error.
-    """
+    """Compute the 95 % `INTERVALS` of RMSE (m/yr), bias along flow and coverage of one sigma."""
     estimate = np.stack([mosaic.vx.values, mosaic.vy.values])
     reference = np.stack([truth.vx.values, truth.vy.values])
     difference = estimate - reference
@@ -290,7 +228,6 @@ def compare_errors(
 
 
 def _block_numbers(mosaic: xr.Dataset) -> npt.NDArray[np.intp]:
-    """Number of the block of each pixel."""
     y, x = mosaic.y.values, mosaic.x.values
     rows = ((y.max() - y) // BLOCK).astype(int)
     columns = ((x - x.min()) // BLOCK).astype(int)

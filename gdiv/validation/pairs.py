@@ -29,9 +29,7 @@ def score_pairs(
     Parameters
     ----------
     displacements : xarray.Dataset
-        ``u``, ``v`` (pixel) and ``quality`` with dimensions ``(pair, y, x)``; ``bias_x``,
-        ``bias_y``, ``nmad_x``, ``nmad_y`` (pixel) per pair; the coordinates ``years``,
-        ``reference`` and ``secondary``; the attribute ``spacing`` (m). From `gdiv.match_pairs`.
+        Displacement (pixel) with dimensions ``(pair, y, x)``, from `gdiv.match_pairs`.
     motions : list of tuple of ndarray, or None
         True ``u`` and ``v`` of each pair (pixel), shape (H, W), from `gdiv.twin.truth.true_pairs`.
         None without truth.
@@ -56,12 +54,8 @@ def score_pairs(
     >>> full = np.ones((1, 2, 2))
     >>> displacements = xr.Dataset(
     ...     {"u": (axes, 1.8 * full), "v": (axes, 0 * full), "quality": (axes, full)},
-    ...     coords={
-    ...         "years": ("pair", [1.0]),
-    ...         "reference": ("pair", ["a"]),
-    ...         "secondary": ("pair", ["b"]),
-    ...     },
-    ...     attrs={"spacing": 10.0},
+    ...     {"years": ("pair", [1.0]), "reference": ("pair", ["a"]), "secondary": ("pair", ["b"])},
+    ...     {"spacing": 10.0},
     ... )
     >>> for name in ("bias_x", "bias_y", "nmad_x", "nmad_y"):
     ...     displacements[name] = ("pair", [0.1])
@@ -117,63 +111,13 @@ def _score_pair(
 
 
 def _distance(flow: Flow, truth: Flow) -> Component:
-    """Length of the difference of two flows."""
     return np.hypot(flow[0] - truth[0], flow[1] - truth[1])
 
 
-def error_by_displacement(
-    displacements: xr.Dataset, motions: list[Motion], ice: Mask, classes: int = 8
-) -> pd.DataFrame:
-    """Compute the mean error of single pairs as a function of the true displacement.
-
-    Parameters
-    ----------
-    displacements : xarray.Dataset
-        ``u``, ``v`` (pixel) with dimensions ``(pair, y, x)``.
-    motions : list of tuple of ndarray
-        True ``u`` and ``v`` of each pair (pixel), shape (H, W).
-    ice : ndarray of bool, shape (H, W)
-        Pixels to use.
-    classes : int, optional
-        Classes of true displacement, each with the same number of pixels.
-
-    Returns
-    -------
-    pandas.DataFrame
-        One row per class: ``displacement`` (mean true displacement) and ``error`` (mean distance
-        to the truth), both in pixels.
-    """
-    lengths = []
-    errors = []
-    for index, motion in enumerate(motions):
-        pair = displacements[["u", "v"]].isel(pair=index).load()
-        flow = np.stack([pair.u.values, pair.v.values])
-        truth = np.stack(motion)
-        valid = ice & np.isfinite(truth[0]) & np.isfinite(flow[0])
-        lengths.append(np.hypot(*truth)[valid])
-        errors.append(_distance(flow, truth)[valid])
-    table = pd.DataFrame({"displacement": np.concatenate(lengths), "error": np.concatenate(errors)})
-    labels = pd.qcut(table.displacement, classes, labels=False, duplicates="drop")
-    return table.groupby(labels).mean()
-
-
 def triplet_closure(displacements: xr.Dataset, ice: Mask) -> float:
-    """Compute the median closure error over all triplets of scenes.
+    """Compute the median distance (pixel) between motion a to c and a to b composed with b to c.
 
-    Parameters
-    ----------
-    displacements : xarray.Dataset
-        ``u``, ``v`` (pixel) with dimensions ``(pair, y, x)`` and the scene ids ``reference`` and
-        ``secondary`` per pair.
-    ice : ndarray of bool, shape (H, W)
-        Pixels to use.
-
-    Returns
-    -------
-    float
-        Median distance in pixels between the displacement from a to c and the composition of those
-        from a to b and from b to c; NaN if no three pairs form a triplet. Errors of individual
-        scenes cancel.
+    Errors of individual scenes cancel. NaN if no three pairs form a triplet.
     """
     references = displacements.reference.values.tolist()
     secondaries = displacements.secondary.values.tolist()
@@ -196,11 +140,7 @@ def _closure_error(displacements: xr.Dataset, legs: tuple[int, int, int]) -> Com
 
 
 def subsample_pairs(
-    velocity: xr.Dataset,
-    reference: xr.Dataset,
-    ice: Mask,
-    counts: list[int],
-    seed: int = 0,
+    velocity: xr.Dataset, reference: xr.Dataset, ice: Mask, counts: list[int], seed: int = 0
 ) -> pd.DataFrame:
     """Compute the error of mosaics of fewer pairs, for each mosaic method.
 

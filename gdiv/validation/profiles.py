@@ -110,8 +110,7 @@ def stakes_along(stakes: gpd.GeoDataFrame, centre: gpd.GeoSeries, year: int) -> 
     Parameters
     ----------
     stakes : geopandas.GeoDataFrame
-        ``name``, ``year``, ``speed`` (m/yr) and position, from
-        `gdiv.validation.stakes.read_stakes`.
+        Stakes from `gdiv.validation.stakes.read_stakes`.
     centre : geopandas.GeoSeries
         One line in a CRS in metres.
     year : int

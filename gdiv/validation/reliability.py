@@ -32,25 +32,7 @@ COLUMNS = ("speed", "pixels", "stated", "found")
 
 
 def observed_coverage(mosaic: xr.Dataset, truth: xr.Dataset | None, ice: Mask) -> pd.DataFrame:
-    """Compare the observed with the nominal coverage of the errors of a mosaic.
-
-    Parameters
-    ----------
-    mosaic : xarray.Dataset
-        ``vx``, ``vy``, ``vx_error``, ``vy_error`` (m/yr) and the attribute ``longest_years``.
-    truth : xarray.Dataset or None
-        Truth of the twin on the grid of the mosaic, from `gdiv.twin.truth.read_truth`.
-    ice : ndarray of bool, shape (H, W)
-        Pixels to compare.
-
-    Returns
-    -------
-    pandas.DataFrame
-        ``speed`` (class of true speed, m/yr), ``pixels`` (number), ``stated`` (nominal coverage)
-        and ``found`` (observed coverage: the fraction of true errors within the multiple of sigma
-        that corresponds to the nominal coverage for a normal distribution). The two are equal if
-        the uncertainty is well calibrated. Empty without truth.
-    """
+    """Compute the table of `coverage_of_pairs` for the stated errors of one mosaic."""
     if truth is None:
         return pd.DataFrame(columns=list(COLUMNS))
     reference = true_mosaic(mosaic, truth)
@@ -65,21 +47,21 @@ def observed_coverage(mosaic: xr.Dataset, truth: xr.Dataset | None, ice: Mask) -
 def coverage_of_all(
     mosaics: Mapping[str, xr.Dataset], truth: xr.Dataset | None, ice: Mask
 ) -> pd.DataFrame:
-    """Compute the observed coverage of each mosaic, using `observed_coverage`.
+    """Compare the observed with the nominal coverage of the errors of each mosaic.
 
     Parameters
     ----------
     mosaics : mapping of str to xarray.Dataset
         Mosaics with errors, by matcher.
     truth : xarray.Dataset or None
-        Truth of a twin.
+        Truth of a twin on the grid of the mosaics.
     ice : ndarray of bool, shape (H, W)
-        Ice.
+        Pixels to compare.
 
     Returns
     -------
     pandas.DataFrame
-        One table for all mosaics, with the column ``matcher``.
+        The columns of `coverage_of_pairs`, and ``matcher``.
     """
     tables = [
         observed_coverage(mosaic, truth, ice).assign(matcher=name)
@@ -93,11 +75,12 @@ def coverage_of_pairs(
 ) -> pd.DataFrame:
     """Compare the observed with the nominal coverage of the errors of single pairs.
 
+    Vectors without correlation or with a stated error above 0.5 pixels are excluded.
+
     Parameters
     ----------
     displacement : xarray.Dataset
-        ``u``, ``v``, ``sigma_u``, ``sigma_v`` (pixel) of each pair, from `gdiv.match_pairs`, with
-        the attribute ``spacing`` (m).
+        ``u``, ``v``, ``sigma_u``, ``sigma_v`` (pixel) of each pair, from `gdiv.match_pairs`.
     truth : xarray.Dataset or None
         Truth of the twin, from `gdiv.twin.truth.read_truth`.
     ice : ndarray of bool, shape (H, W)
@@ -106,8 +89,10 @@ def coverage_of_pairs(
     Returns
     -------
     pandas.DataFrame
-        As from `observed_coverage`, for all pairs together. Vectors without correlation or with a
-        stated error above 0.5 pixels are excluded.
+        For all pairs together: ``speed`` (class of true speed, m/yr), ``pixels`` (number),
+        ``stated`` (nominal coverage) and ``found``, the fraction of true errors within the multiple
+        of sigma that has this coverage in a normal distribution. The two are equal if the
+        uncertainty is well calibrated. Empty without truth.
     """
     motions = true_pairs(truth, displacement)
     if motions is None:
@@ -146,7 +131,6 @@ def _coverage_table(
 
 
 def _class_label(low: float, high: float) -> str:
-    """Label of a class of speed."""
     if np.isfinite(high):
         return f"{low:g} to {high:g}"
     return f"{low:g} and above" if low else "all"

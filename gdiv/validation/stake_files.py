@@ -1,12 +1,8 @@
-"""Convert stakes as they are surveyed, with two dates and a vector, to one common form.
+"""Read files of stakes as they were kept in the field, check each row, and standardise surveys.
 
 A survey has a ``name``, the dates ``start`` and ``end``, the position at the start, and its motion
-in one of the forms of `MOTIONS`. The common form states the motion towards true east and north,
-which stays valid when the table is converted to another CRS.
-
-Usual headings of tables of stakes, and their cells: years, degrees and units.
-
-Read a file of stakes as it was kept in the field, and check each row.
+in one of the forms of `MOTIONS`. The standard form states the motion towards true east and north,
+which stays valid when the table is converted to another CRS. See docs/howto/stakes.md.
 """
 
 import re
@@ -61,7 +57,7 @@ AXES = {
 }
 FIRST = "(start|begin|first|from|initial|von|debut|1)"
 SECOND = "(ende?|second|to|final|bis|fin|2)"  # codespell:ignore
-#: Patterns of the usual headings of each column, best first, for `gdiv.imagery.files.tables.open_table`.
+#: Patterns of the usual headings of each column, best first, for `open_table`.
 COLUMNS = {
     "name": f"{STAKE}name {STAKE} {STAKE}(id|no|nr|number|nummer) nom(e|bre)? id label",
     "year": "jahr annee ann?o yr (survey|end)year year(end|2)",
@@ -100,295 +96,10 @@ class StakeError(FixableError, ValueError):
     """Raised for a table of stakes that cannot be used; the message names the stake and the fix."""
 
 
-def has_vectors(stakes: pd.DataFrame) -> bool:
-    """Check whether stakes have dates and a direction, rather than only a speed.
-
-    Parameters
-    ----------
-    stakes : pandas.DataFrame
-        Table of stakes.
-
-    Returns
-    -------
-    bool
-        True if it has ``start``, ``end`` and one pair of columns of `MOTIONS`.
-    """
-    return any({"start", "end", *columns} <= set(stakes) for columns in MOTIONS)
-
-
-def read_crs(stakes: pd.DataFrame) -> pyproj.CRS | None:
-    """Read the CRS that a table names in its column ``crs`` or ``epsg``.
-
-    Parameters
-    ----------
-    stakes : pandas.DataFrame
-        Table of stakes.
-
-    Returns
-    -------
-    pyproj.CRS or None
-        None if there is no such column, or it is empty.
-
-    Raises
-    ------
-    StakeError
-        If the column has several values, or one that is not a CRS.
-    """
-    column = stakes.get("crs", stakes.get("epsg", pd.Series())).dropna()
-    names = sorted({re.sub(r"[.,]0$", "", str(value)) for value in column} - {""})
-    if len(names) > 1:
-        raise StakeError(f"the stakes have several CRS, {', '.join(names)}; convert them to one")
-    if not names:
-        return None
-    code = re.sub(r"(?i)^epsg\W*", "", names[0])
-    code = CRS_NAMES.get(code.lower().replace(" ", "").rpartition("/")[2], code)
-    if CRS_FORM.fullmatch(code):
-        with suppress(pyproj.exceptions.CRSError):
-            crs = pyproj.CRS.from_user_input(code)
-            if crs.is_projected or crs.is_geographic:
-                return crs
-    raise StakeError(
-        f"the crs '{names[0]}' of the stakes is unknown; write a code such as EPSG:2056"
-    )
-
-
-def standardise_surveys(stakes: gpd.GeoDataFrame, map_crs: Any) -> gpd.GeoDataFrame:
-    """Convert surveys to the common form.
-
-    Parameters
-    ----------
-    stakes : geopandas.GeoDataFrame
-        Surveys, for which `has_vectors` is true. Their CRS is that of a column ``crs``, or else
-        that of the points.
-    map_crs : int, str or CRS
-        CRS of the velocity. Components refer to its axes if the stakes are in degrees.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        The points with ``name``, ``start``, ``end``, ``year`` of the end, and ``v_east``,
-        ``v_north`` and ``speed`` in m/yr on the ground; NaN where the motion is empty.
-
-    Raises
-    ------
-    StakeError
-        If a date or a number cannot be read, a survey ends before it starts, or a stake is
-        impossibly fast.
-    """
-    if "name" not in stakes:
-        raise StakeError("the stakes have no column name; add one")
-    columns = next(columns for columns in MOTIONS if set(columns) <= set(stakes))
-    table = table_of_frame(stakes[["name", "start", "end", *columns]], "the stakes", {})
-    table.subject = lambda row: f"the stake {table.cells.name[row]}"
-    try:
-        start, end = (table.dates(name).set_axis(stakes.index) for name in ("start", "end"))
-        first, second = (table.numbers(column).to_numpy() for column in columns)
-    except TableError as error:
-        raise StakeError(str(error)) from None
-    _reject(stakes, ~(end > start), "does not end after it starts; check start and end")
-    years = ((end - start) / pd.Timedelta(days=DAYS_PER_YEAR)).to_numpy()
-    own_crs = read_crs(stakes) or stakes.crs
-    if columns[0] == "v_east":
-        azimuth = np.degrees(np.arctan2(first, second))
-        speed = np.hypot(first, second)
-    elif columns[0].startswith("end_"):
-        end_crs = 4326 if columns[0] == "end_lon" else own_crs
-        azimuth, distance = _course(stakes, first, second, end_crs)
-        speed = distance / years
-    else:
-        axes = own_crs if own_crs.is_projected else map_crs
-        points = stakes.geometry.to_crs(axes)
-        direction = np.arctan2(second, first)
-        ahead = points.x + STEP * np.cos(direction), points.y + STEP * np.sin(direction)
-        azimuth, _ = _course(stakes, *ahead, axes)
-        speed = np.hypot(first, second) / (years if columns[0] == "dx" else 1)
-    impossible = np.isfinite(first + second) & ~(speed <= MAX_SPEED)
-    fault = f"moves more than {MAX_SPEED:,} m/yr; check the unit and CRS of {' and '.join(columns)}"
-    _reject(stakes, impossible, fault)
-    replaced = {"crs", "epsg", *(column for pair in MOTIONS for column in pair)}
-    return stakes.drop(columns=list(replaced & set(stakes))).assign(
-        start=start,
-        end=end,
-        year=end.dt.year,
-        v_east=speed * np.sin(np.radians(azimuth)),
-        v_north=speed * np.cos(np.radians(azimuth)),
-        speed=speed,
-    )
-
-
-def surveyed_ends(surveys: gpd.GeoDataFrame, crs: Any) -> tuple[Series, Series]:
-    """Compute the position of each stake at the end of its survey.
-
-    Parameters
-    ----------
-    surveys : geopandas.GeoDataFrame
-        From `standardise_surveys`.
-    crs : int, str or CRS
-        CRS of the result.
-
-    Returns
-    -------
-    x, y : ndarray
-        Coordinates; not finite where the motion is unknown.
-    """
-    points = surveys.geometry.to_crs(4326)
-    years = (surveys.end - surveys.start) / pd.Timedelta(days=DAYS_PER_YEAR)
-    azimuth = np.degrees(np.arctan2(surveys.v_east, surveys.v_north))
-    values = points.x, points.y, azimuth, surveys.speed * years
-    lon, lat, _ = EARTH.fwd(*(each.tolist() for each in values))
-    x, y = pyproj.Transformer.from_crs(4326, crs, always_xy=True).transform(lon, lat)
-    return np.array(x), np.array(y)
-
-
-def _course(stakes: gpd.GeoDataFrame, x: Series, y: Series, crs: Any) -> tuple[Series, Series]:
-    """Azimuth (degrees) and ground distance (m) from each stake to a position in a CRS."""
-    points = stakes.geometry.to_crs(4326)
-    to_degrees = pyproj.Transformer.from_crs(crs, 4326, always_xy=True)
-    lon, lat = to_degrees.transform(x.tolist(), y.tolist())
-    azimuth, _, distance = EARTH.inv(points.x.tolist(), points.y.tolist(), lon, lat)
-    return np.array(azimuth), np.array(distance)
-
-
-def _reject(stakes: pd.DataFrame, wrong: Any, fault: str) -> None:
-    """Raise a StakeError that names the first stake with a fault."""
-    if wrong.any():
-        first = stakes[np.asarray(wrong)].iloc[0]
-        raise StakeError(f"the stake {first['name']}, surveyed from {first.start}, {fault}")
-
-
-def parse_year(cell: object) -> int:
-    """Read the year of the second survey.
-
-    Parameters
-    ----------
-    cell : object
-        A year, a date, or two years such as 2020/21 or 2020-2021.
-
-    Returns
-    -------
-    int
-        The year; of two, the second.
-
-    Raises
-    ------
-    ValueError
-        If the cell has no certain year.
-    """
-    text = re.sub(r"[.,]0$", "", str(cell))
-    if match := re.fullmatch(r"((?:1[89]|20)\d\d)(?: ?[-–/] ?(\d\d|\d{4}))?", text):
-        year = int(match[1])
-        if not match[2]:
-            return year
-        if int(match[2]) in (year + 1, (year + 1) % 100) and int(match[2]) > 12:  # not a month
-            return year + 1
-    try:
-        return parse_date(text, day_first=True).year  # either order gives the same year
-    except DateError:
-        raise ValueError("is not a year; write that of the second survey, such as 2021") from None
-
-
-def parse_degrees(cell: object) -> float:
-    """Read a longitude or a latitude.
-
-    Parameters
-    ----------
-    cell : object
-        Such as -6.94, "6,94° W" or "45°54'12.5\\" N".
-
-    Returns
-    -------
-    float
-        Degrees east or north, up to 180.
-
-    Raises
-    ------
-    ValueError
-        If the cell is not an angle.
-    """
-    match = ANGLE.fullmatch(_plain(str(cell)).replace(",", "."))
-    if match:
-        degrees, minutes, seconds = (float(part or 0) for part in match.groups()[1:4])
-        angle = degrees + minutes / 60 + seconds / 3600
-        if angle <= 360 and max(minutes, seconds) < 60:
-            is_negative = bool(set("-sw") & {match[1], match[5]})
-            return -angle if is_negative else angle - 360 * (angle > 180)
-    raise ValueError("is not in degrees; write it as 6.94, or name columns in metres x and y")
-
-
-def speed_factor(unit: str) -> float:
-    """Find the factor that converts a speed to m/yr.
-
-    Parameters
-    ----------
-    unit : str
-        Such as "m/a", "m yr-1" or "cm per day"; empty for m/yr.
-
-    Returns
-    -------
-    float
-        The factor.
-
-    Raises
-    ------
-    ValueError
-        If the unit is unknown.
-    """
-    for time, years in TIMES.items():
-        pattern = rf"([ckm]?m)(?:et[er]{{2}}s?)?[\W_]*(?:per|pro|par)?[\W_]*(?:{time})(?:\^?-1)?"
-        if match := re.fullmatch(pattern, _plain(unit or "m/yr")):
-            return LENGTHS[match[1]] / years
-    raise ValueError(f"has the unknown unit '{unit}'; write a number in m/yr")
-
-
-def length_factor(unit: str) -> float:
-    """Find the factor that converts a length to metres.
-
-    Parameters
-    ----------
-    unit : str
-        Such as "cm"; empty for metres.
-
-    Returns
-    -------
-    float
-        The factor.
-
-    Raises
-    ------
-    ValueError
-        If the unit is unknown.
-    """
-    if unit and unit not in LENGTHS:
-        raise ValueError(f"has the unknown unit '{unit}'; write a number in metres")
-    return LENGTHS[unit or "m"]
-
-
-def _plain(text: str) -> str:
-    """Text in lower case, with plain digits and minus signs."""
-    return re.sub("[−–]", "-", unicodedata.normalize("NFKC", text).lower())
-
-
 def read_stake_file(path: Path, box: Box, map_crs: Any) -> gpd.GeoDataFrame:
     """Read stakes from a table or a vector file; warnings name the rows that are left out.
 
-    Parameters
-    ----------
-    path : Path
-        File with the columns that docs/howto/stakes.md lists.
-    box : tuple of float
-        West, south, east and north of the map in degrees.
-    map_crs : int, str or CRS
-        CRS of the map.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        As from `gdiv.validation.stakes.read_stakes`.
-
-    Raises
-    ------
-    StakeError
-        If a column is missing, a cell cannot be read, or no stake is in the box.
+    `box` is the map in degrees; at least one stake must lie in it.
     """
     try:
         table, points = _open(path)
@@ -586,3 +297,150 @@ def _warn(stakes: pd.DataFrame, file: str, fate: str) -> None:
     if len(stakes):
         rows = listed(f"{name} (row {row})" for row, name in stakes.name.fillna("").items())
         warnings.warn(f"{file}: {fate}: {rows}", stacklevel=2)
+
+
+def has_vectors(stakes: pd.DataFrame) -> bool:
+    """Check whether stakes have dates and a direction, rather than only a speed."""
+    return any({"start", "end", *columns} <= set(stakes) for columns in MOTIONS)
+
+
+def read_crs(stakes: pd.DataFrame) -> pyproj.CRS | None:
+    """Read the one CRS that a table names in its column ``crs`` or ``epsg``, if any."""
+    column = stakes.get("crs", stakes.get("epsg", pd.Series())).dropna()
+    names = sorted({re.sub(r"[.,]0$", "", str(value)) for value in column} - {""})
+    if len(names) > 1:
+        raise StakeError(f"the stakes have several CRS, {', '.join(names)}; convert them to one")
+    if not names:
+        return None
+    code = re.sub(r"(?i)^epsg\W*", "", names[0])
+    code = CRS_NAMES.get(code.lower().replace(" ", "").rpartition("/")[2], code)
+    if CRS_FORM.fullmatch(code):
+        with suppress(pyproj.exceptions.CRSError):
+            crs = pyproj.CRS.from_user_input(code)
+            if crs.is_projected or crs.is_geographic:
+                return crs
+    raise StakeError(
+        f"the crs '{names[0]}' of the stakes is unknown; write a code such as EPSG:2056"
+    )
+
+
+def standardise_surveys(stakes: gpd.GeoDataFrame, map_crs: Any) -> gpd.GeoDataFrame:
+    """Convert surveys to ``v_east``, ``v_north`` and ``speed`` (m/yr on the ground, or NaN).
+
+    Their CRS is that of a column ``crs``, or else that of the points. If it is in degrees,
+    components refer to the axes of `map_crs`. ``year`` is that of the end.
+    """
+    if "name" not in stakes:
+        raise StakeError("the stakes have no column name; add one")
+    columns = next(columns for columns in MOTIONS if set(columns) <= set(stakes))
+    table = table_of_frame(stakes[["name", "start", "end", *columns]], "the stakes", {})
+    table.subject = lambda row: f"the stake {table.cells.name[row]}"
+    try:
+        start, end = (table.dates(name).set_axis(stakes.index) for name in ("start", "end"))
+        first, second = (table.numbers(column).to_numpy() for column in columns)
+    except TableError as error:
+        raise StakeError(str(error)) from None
+    _reject(stakes, ~(end > start), "does not end after it starts; check start and end")
+    years = ((end - start) / pd.Timedelta(days=DAYS_PER_YEAR)).to_numpy()
+    own_crs = read_crs(stakes) or stakes.crs
+    if columns[0] == "v_east":
+        azimuth = np.degrees(np.arctan2(first, second))
+        speed = np.hypot(first, second)
+    elif columns[0].startswith("end_"):
+        end_crs = 4326 if columns[0] == "end_lon" else own_crs
+        azimuth, distance = _course(stakes, first, second, end_crs)
+        speed = distance / years
+    else:
+        axes = own_crs if own_crs.is_projected else map_crs
+        points = stakes.geometry.to_crs(axes)
+        direction = np.arctan2(second, first)
+        ahead = points.x + STEP * np.cos(direction), points.y + STEP * np.sin(direction)
+        azimuth, _ = _course(stakes, *ahead, axes)
+        speed = np.hypot(first, second) / (years if columns[0] == "dx" else 1)
+    impossible = np.isfinite(first + second) & ~(speed <= MAX_SPEED)
+    fault = f"moves more than {MAX_SPEED:,} m/yr; check the unit and CRS of {' and '.join(columns)}"
+    _reject(stakes, impossible, fault)
+    replaced = {"crs", "epsg", *(column for pair in MOTIONS for column in pair)}
+    return stakes.drop(columns=list(replaced & set(stakes))).assign(
+        start=start,
+        end=end,
+        year=end.dt.year,
+        v_east=speed * np.sin(np.radians(azimuth)),
+        v_north=speed * np.cos(np.radians(azimuth)),
+        speed=speed,
+    )
+
+
+def surveyed_ends(surveys: gpd.GeoDataFrame, crs: Any) -> tuple[Series, Series]:
+    """Compute x and y in `crs` at the end of standardised surveys; not finite without a motion."""
+    points = surveys.geometry.to_crs(4326)
+    years = (surveys.end - surveys.start) / pd.Timedelta(days=DAYS_PER_YEAR)
+    azimuth = np.degrees(np.arctan2(surveys.v_east, surveys.v_north))
+    values = points.x, points.y, azimuth, surveys.speed * years
+    lon, lat, _ = EARTH.fwd(*(each.tolist() for each in values))
+    x, y = pyproj.Transformer.from_crs(4326, crs, always_xy=True).transform(lon, lat)
+    return np.array(x), np.array(y)
+
+
+def _course(stakes: gpd.GeoDataFrame, x: Series, y: Series, crs: Any) -> tuple[Series, Series]:
+    """Azimuth (degrees) and ground distance (m) from each stake to a position in a CRS."""
+    points = stakes.geometry.to_crs(4326)
+    to_degrees = pyproj.Transformer.from_crs(crs, 4326, always_xy=True)
+    lon, lat = to_degrees.transform(x.tolist(), y.tolist())
+    azimuth, _, distance = EARTH.inv(points.x.tolist(), points.y.tolist(), lon, lat)
+    return np.array(azimuth), np.array(distance)
+
+
+def _reject(stakes: pd.DataFrame, wrong: Any, fault: str) -> None:
+    """Raise a StakeError that names the first stake with a fault."""
+    if wrong.any():
+        first = stakes[np.asarray(wrong)].iloc[0]
+        raise StakeError(f"the stake {first['name']}, surveyed from {first.start}, {fault}")
+
+
+def parse_year(cell: object) -> int:
+    """Read the year of the second survey from a year, a date, or two years such as 2020/21."""
+    text = re.sub(r"[.,]0$", "", str(cell))
+    if match := re.fullmatch(r"((?:1[89]|20)\d\d)(?: ?[-–/] ?(\d\d|\d{4}))?", text):
+        year = int(match[1])
+        if not match[2]:
+            return year
+        if int(match[2]) in (year + 1, (year + 1) % 100) and int(match[2]) > 12:  # not a month
+            return year + 1
+    try:
+        return parse_date(text, day_first=True).year  # either order gives the same year
+    except DateError:
+        raise ValueError("is not a year; write that of the second survey, such as 2021") from None
+
+
+def parse_degrees(cell: object) -> float:
+    """Read degrees east or north, up to 180, from a cell such as -6.94, 6,94° W or 45°54'12" N."""
+    match = ANGLE.fullmatch(_plain(str(cell)).replace(",", "."))
+    if match:
+        degrees, minutes, seconds = (float(part or 0) for part in match.groups()[1:4])
+        angle = degrees + minutes / 60 + seconds / 3600
+        if angle <= 360 and max(minutes, seconds) < 60:
+            is_negative = bool(set("-sw") & {match[1], match[5]})
+            return -angle if is_negative else angle - 360 * (angle > 180)
+    raise ValueError("is not in degrees; write it as 6.94, or name columns in metres x and y")
+
+
+def speed_factor(unit: str) -> float:
+    """Find the factor to m/yr of a unit such as "m/a", "m yr-1" or "cm per day"; 1 if empty."""
+    for time, years in TIMES.items():
+        pattern = rf"([ckm]?m)(?:et[er]{{2}}s?)?[\W_]*(?:per|pro|par)?[\W_]*(?:{time})(?:\^?-1)?"
+        if match := re.fullmatch(pattern, _plain(unit or "m/yr")):
+            return LENGTHS[match[1]] / years
+    raise ValueError(f"has the unknown unit '{unit}'; write a number in m/yr")
+
+
+def length_factor(unit: str) -> float:
+    """Find the factor to metres of a unit such as "cm"; 1 if empty."""
+    if unit and unit not in LENGTHS:
+        raise ValueError(f"has the unknown unit '{unit}'; write a number in metres")
+    return LENGTHS[unit or "m"]
+
+
+def _plain(text: str) -> str:
+    """Text in lower case, with plain digits and minus signs."""
+    return re.sub("[−–]", "-", unicodedata.normalize("NFKC", text).lower())

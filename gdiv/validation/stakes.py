@@ -1,13 +1,9 @@
-"""Compare mosaics and time series with stakes surveyed on the ice.
-
-Compare a velocity with surveyed stakes: as vectors, over each survey's interval and path.
+"""Compare mosaics and time series with stakes surveyed on the ice, and score the differences.
 
 A vector of an image pair is stored where the ice was in the first image, but it is the mean
 velocity over the whole separation ``T``. The velocity at a place ``p`` is therefore stored at
-``p - v T / 2``. These values are averaged along the surveyed path, each from the year in which the
-stake passed there.
-
-Score a velocity by its comparison with stakes, with gaps counted.
+``p - v T / 2``. For surveys with dates and a direction, these values are averaged along the
+surveyed path, each from the year in which the stake passed there.
 """
 
 from pathlib import Path
@@ -64,14 +60,14 @@ def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:
     -------
     geopandas.GeoDataFrame
         One row per stake and year: ``name``, ``year`` of the second survey, ``speed`` (m/yr) and
-        the position of the first survey. Stakes with dates and a direction have the further
-        columns of `gdiv.validation.stake_files.standardise_surveys`.
+        the position of the first survey. Stakes with dates and a direction also have ``start``,
+        ``end``, ``v_east`` and ``v_north`` (m/yr).
 
     Raises
     ------
     ValueError
-        If the file of the source lacks a column or a position, a value is not a number, or no stake
-        is on the study's map.
+        If the file lacks a column or a position, a value is not a number, or no stake is on the
+        study's map.
     """
     if Path(folder).is_file():
         return read_stake_file(Path(folder), glacier.bbox, glacier.crs)
@@ -142,11 +138,8 @@ def compare_with_stakes(
     >>> east = ("y", "x"), [[10.0, 20.0], [10.0, 20.0]]
     >>> north = ("y", "x"), [[0.0, 0.0], [0.0, 0.0]]
     >>> velocity = xr.Dataset({"vx": east, "vy": north}, coordinates)
-    >>> stakes = gpd.GeoDataFrame(
-    ...     {"name": ["A"], "speed": [14.0]},
-    ...     geometry=gpd.points_from_xy([340005.0], [5085995.0]),
-    ...     crs=32632,
-    ... )
+    >>> points = gpd.points_from_xy([340005.0], [5085995.0], crs=32632)
+    >>> stakes = gpd.GeoDataFrame({"name": ["A"], "speed": [14.0]}, geometry=points)
     >>> compare_with_stakes(velocity.rio.write_crs(32632), stakes)
       name  measured  estimated  difference
     0    A      14.0       15.0         1.0
@@ -205,53 +198,8 @@ def _compare_speeds(velocity: xr.Dataset, chosen: gpd.GeoDataFrame, crs: int | s
     return table.assign(difference=table.estimated - table.measured)
 
 
-def sample_series(series: xr.Dataset, stakes: gpd.GeoDataFrame, crs: int | str) -> pd.DataFrame:
-    """Sample the time series of speed at the pixel nearest to each stake.
-
-    Parameters
-    ----------
-    series : xarray.Dataset
-        ``vx``, ``vy``, ``error`` (m/yr) with dimensions ``(interval, y, x)`` and the coordinates
-        ``start`` and ``end``, from `gdiv.velocity.time_series.invert_network`.
-    stakes : geopandas.GeoDataFrame
-        ``name`` and position, from `read_stakes`. Stakes outside the series are omitted.
-    crs : int or str
-        CRS of the series.
-
-    Returns
-    -------
-    pandas.DataFrame
-        One row per stake and interval: ``name``, ``start``, ``end``, ``speed`` and ``error``
-        (m/yr).
-    """
-    points = stakes.drop_duplicates("name").set_index("name").to_crs(crs).geometry
-    x, y = points.x.to_xarray(), points.y.to_xarray()
-    half = abs(float(series.x[1] - series.x[0])) / 2
-    nearest = series[["vx", "vy", "error"]].sel(x=x, y=y, method="nearest")
-    inside = (abs(nearest.x - x) <= half) & (abs(nearest.y - y) <= half)
-    sampled = nearest.assign(speed=np.hypot(nearest.vx, nearest.vy)).isel(name=inside)
-    table = sampled.to_dataframe(dim_order=["name", "interval"]).reset_index()
-    columns = table[["name", "start", "end", "speed", "error"]]
-    return columns.astype({"speed": float, "error": float})
-
-
 def compare_along_paths(velocity: xr.Dataset, surveys: gpd.GeoDataFrame, crs: Any) -> pd.DataFrame:
-    """Compare a velocity with every survey.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        As for `gdiv.compare_with_stakes`.
-    surveys : geopandas.GeoDataFrame
-        From `gdiv.validation.stake_files.standardise_surveys`.
-    crs : int, str or CRS
-        CRS of the velocity.
-
-    Returns
-    -------
-    pandas.DataFrame
-        One row per survey, as described in `gdiv.compare_with_stakes`.
-    """
+    """Compare a velocity in `crs` with every survey of `standardise_surveys`, one row each."""
     points = surveys.geometry.to_crs(crs)
     origin = np.stack([points.x, points.y])
     travel = np.stack(surveyed_ends(surveys, crs)) - origin
@@ -307,21 +255,9 @@ def compare_along_paths(velocity: xr.Dataset, surveys: gpd.GeoDataFrame, crs: An
 
 
 def to_pixels(velocity: xr.Dataset, x: Series, y: Series) -> tuple[Series, Any]:
-    """Convert map coordinates to fractional pixels.
+    """Convert map coordinates to fractional pixels ``(2, ...)``, column first.
 
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        Dataset with the coordinates ``x`` and ``y``.
-    x, y : ndarray
-        Positions in its CRS.
-
-    Returns
-    -------
-    pixels : ndarray, shape (2, ...)
-        Column and row.
-    inside : ndarray of bool
-        True for positions between the centres of the outermost pixels.
+    The mask is True for positions between the centres of the outermost pixels.
     """
     column, row = (
         (positions - float(axis[0])) / float(axis[1] - axis[0])
@@ -344,37 +280,65 @@ def _split_layers(velocity: xr.Dataset) -> tuple[list[xr.Dataset], Series, Serie
 
 
 def _to_days(dates: Any) -> Series:
-    """Days since `EPOCH`."""
     moments = pd.to_datetime(list(dates), utc=True).tz_localize(None)
     return ((moments - EPOCH) / pd.Timedelta(days=1)).to_numpy()
 
 
-def score_stakes(table: pd.DataFrame) -> dict[str, float]:
-    """Summarise the comparison of one velocity with stakes.
+def sample_series(series: xr.Dataset, stakes: gpd.GeoDataFrame, crs: int | str) -> pd.DataFrame:
+    """Sample the time series of speed at the pixel nearest to each stake.
+
+    Parameters
+    ----------
+    series : xarray.Dataset
+        ``vx``, ``vy``, ``error`` (m/yr) with dimensions ``(interval, y, x)`` and the coordinates
+        ``start`` and ``end``, from `gdiv.velocity.time_series.invert_network`.
+    stakes : geopandas.GeoDataFrame
+        ``name`` and position, from `read_stakes`. Stakes outside the series are omitted.
+    crs : int or str
+        CRS of the series.
+
+    Returns
+    -------
+    pandas.DataFrame
+        One row per stake and interval: ``name``, ``start``, ``end``, ``speed`` and ``error``
+        (m/yr).
+    """
+    points = stakes.drop_duplicates("name").set_index("name").to_crs(crs).geometry
+    x, y = points.x.to_xarray(), points.y.to_xarray()
+    half = abs(float(series.x[1] - series.x[0])) / 2
+    nearest = series[["vx", "vy", "error"]].sel(x=x, y=y, method="nearest")
+    inside = (abs(nearest.x - x) <= half) & (abs(nearest.y - y) <= half)
+    sampled = nearest.assign(speed=np.hypot(nearest.vx, nearest.vy)).isel(name=inside)
+    table = sampled.to_dataframe(dim_order=["name", "interval"]).reset_index()
+    columns = table[["name", "start", "end", "speed", "error"]]
+    return columns.astype({"speed": float, "error": float})
+
+
+def score_matchers(table: pd.DataFrame) -> pd.DataFrame:
+    """Summarise the comparison of each matcher with stakes, with gaps counted.
 
     Parameters
     ----------
     table : pandas.DataFrame
-        From `gdiv.compare_with_stakes`.
+        Tables of `compare_with_stakes`, with the column ``matcher``.
 
     Returns
     -------
-    dict
-        ``sites`` and ``surveys`` that were measured in the period of the velocity, and the number
-        of surveys with an estimate, ``compared``. For the latter: the mean absolute difference of
-        the speeds, ``misfit``, and of the vectors, ``vector_misfit`` (m/yr); ``speed_bias``, the
-        sum of the differences relative to that of the measured speeds; and ``within``, the number
-        of differences within one stated sigma, NaN if none is stated. With five or more sites, the
-        misfits and the bias have 95 % intervals (``_low``, ``_high``) from a bootstrap over sites,
-        since the surveys of one site share their errors.
-
-    Examples
-    --------
-    >>> table = pd.DataFrame({"name": ["A", "B"], "measured": 40.0, "difference": [-10, None]})
-    >>> scores = score_stakes(table)
-    >>> scores["compared"], scores["surveys"], scores["speed_bias"]
-    (1, 2, -0.25)
+    pandas.DataFrame
+        One row per matcher; empty without stakes. ``sites`` and ``surveys`` that were measured in
+        the period of the velocity, and the number of surveys with an estimate, ``compared``. For
+        the latter: the mean absolute difference of the speeds, ``misfit``, and of the vectors,
+        ``vector_misfit`` (m/yr); ``speed_bias``, the sum of the differences relative to that of the
+        measured speeds; and ``within``, the number of differences within one stated sigma, NaN if
+        none is stated. With five or more sites, the misfits and the bias have 95 % intervals
+        (``_low``, ``_high``) from a bootstrap over sites, whose surveys share their errors.
     """
+    scores = {name: score_stakes(rows) for name, rows in table.groupby("matcher", sort=False)}
+    return pd.DataFrame.from_dict(scores, orient="index")
+
+
+def score_stakes(table: pd.DataFrame) -> dict[str, float]:
+    """Compute the scores that `score_matchers` describes from a table of `compare_with_stakes`."""
     optional = [name for name in ("error", "vector_difference", "status") if name not in table]
     table = table.assign(**dict.fromkeys(optional, np.nan))
     counted = table[table.measured.notna() & (table.status != "other period")]
@@ -398,23 +362,6 @@ def score_stakes(table: pd.DataFrame) -> dict[str, float]:
         value, low, high = _ratio_with_interval(sums)
         scores |= {name: value, f"{name}_low": low, f"{name}_high": high}
     return scores
-
-
-def score_matchers(table: pd.DataFrame) -> pd.DataFrame:
-    """Apply `score_stakes` to the rows of each matcher.
-
-    Parameters
-    ----------
-    table : pandas.DataFrame
-        Comparisons with stakes, with the column ``matcher``.
-
-    Returns
-    -------
-    pandas.DataFrame
-        One row of scores per matcher; empty without stakes.
-    """
-    scores = {name: score_stakes(rows) for name, rows in table.groupby("matcher", sort=False)}
-    return pd.DataFrame.from_dict(scores, orient="index")
 
 
 def _ratio_with_interval(sums: np.ndarray) -> tuple[float, float, float]:

@@ -1,6 +1,4 @@
-"""Kinds of benchmark cases, and the errors raised for an invalid choice.
-
-Cases of the benchmark and their image pairs.
+"""Cases of the benchmark, and the pairs in which a drawn field moves a texture.
 
 Cases of kind "moved" and "drawn" follow one recipe. A field is drawn and rounded to 1/2000 px. The
 reference is the texture sampled once at ``x + flow(x)`` with a fifth-order spline; the secondary is
@@ -85,75 +83,32 @@ class BenchmarkError(FixableError, ValueError):
 
 
 class Pair(NamedTuple):
-    """Two images and the displacement between them.
-
-    Attributes
-    ----------
-    reference, secondary : ndarray of float32, shape (H, W)
-        Images; NaN is no data.
-    flow : ndarray of float32, shape (2, H, W)
-        True displacement in pixels; NaN where unknown.
-    ice : ndarray of bool, shape (H, W)
-        Moving area.
-    counted : ndarray of bool, shape (H, W)
-        Pixels that are scored: those whose counterpart is inside the secondary.
-    """
+    """Two images ``(H, W)``, in which NaN is no data, and the displacement between them."""
 
     reference: Image
     secondary: Image
-    flow: Flow
-    ice: Mask
-    counted: Mask
+    flow: Flow  # truth (2, H, W), pixels; NaN where unknown
+    ice: Mask  # moving area
+    counted: Mask  # scored pixels: those whose counterpart is inside the secondary
 
 
 @dataclass(frozen=True)
 class Case:
-    """One case of the benchmark.
+    """One case of the benchmark."""
 
-    Attributes
-    ----------
-    name : str
-        Name, such as ``"test-moved-bend-03"``.
-    kind : str
-        How it is made; see `gdiv.validation.benchmark.cases.KINDS`.
-    split : {"dev", "test"}
-        Split.
-    family : str
-        Family of the field, or the glacier.
-    texture : Texture or None
-        Scene of the texture; None if it is drawn.
-    half_width, reach : float
-        Requested half-width and longest displacement in pixels; 0 if the case defines its own.
-    condition : str
-        One of `gdiv.validation.benchmark.textures.CONDITIONS`.
-    seed : int
-        Seed of the case.
-    """
-
-    name: str
-    kind: str
+    name: str  # such as "test-moved-bend-03"
+    kind: str  # one of KINDS
     split: Split
-    family: str
-    texture: Texture | None = None
-    half_width: float = 0.0
-    reach: float = 0.0
-    condition: str = "none"
+    family: str  # of the field, or the glacier
+    texture: Texture | None = None  # None if it is drawn
+    half_width: float = 0.0  # requested, pixels; 0 if the case defines its own
+    reach: float = 0.0  # longest displacement, likewise
+    condition: str = "none"  # one of CONDITIONS
     seed: int = 0
 
 
 def moved_cases(split: Split) -> Iterator[Case]:
-    """List the cases in which glacier-like fields move a texture.
-
-    Parameters
-    ----------
-    split : {"dev", "test"}
-        Split.
-
-    Yields
-    ------
-    Case
-        Cases that alternate between kind "drawn" (synthetic texture) and "moved" (real texture).
-    """
+    """List the cases in which glacier-like fields move a "drawn" or a real ("moved") texture."""
     conditions = list(CONDITIONS)
     number = 0
     for turn in range(ROUNDS[split]):
@@ -190,25 +145,7 @@ def _choose_texture(split: Split, reach: float, number: int) -> Texture:
 
 
 def make_moved(case: Case, scenes: Path | None) -> Pair:
-    """Make the pair of a case of kind "drawn" or "moved".
-
-    Parameters
-    ----------
-    case : Case
-        The case.
-    scenes : Path or None
-        Folder with one subfolder per site of real scenes.
-
-    Returns
-    -------
-    Pair
-        Images and truth.
-
-    Raises
-    ------
-    MissingSceneError
-        If the scene of the texture is absent.
-    """
+    """Make the pair of a case of kind "drawn", or of kind "moved" from a folder of real scenes."""
     rng = np.random.default_rng([case.seed, 1])
     field = draw_field(case.family, SIDE, case.half_width, case.reach, rng)
     flow = np.round(field.flow * STEPS) / STEPS
@@ -237,33 +174,11 @@ def _texture(case: Case, side: int, scenes: Path | None, rng: np.random.Generato
 
 
 def scored_pixels(flow: Flow) -> Mask:
-    """Mark pixels inside the scored frame whose counterpart in the secondary is inside it as well.
-
-    Parameters
-    ----------
-    flow : ndarray, shape (2, H, W)
-        Displacement in pixels.
-
-    Returns
-    -------
-    ndarray of bool, shape (H, W)
-        True where a pixel and its counterpart are inside.
-    """
+    """Mark pixels inside the scored frame whose counterpart in the secondary is inside it too."""
     return stays_inside(np.zeros_like(flow), RIM) & stays_inside(flow, RIM)
 
 
 def split_hash(cases: Sequence[Case]) -> str:
-    """Hash the recipes of cases, so that a changed case changes the hash.
-
-    Parameters
-    ----------
-    cases : sequence of Case
-        Cases.
-
-    Returns
-    -------
-    str
-        SHA-256.
-    """
+    """Hash the recipes of cases, so that a changed case changes the hash."""
     text = json.dumps([asdict(case) for case in cases], sort_keys=True)
     return hashlib.sha256(text.encode()).hexdigest()

@@ -31,23 +31,14 @@ WARM_UP = 128
 class Contestant(NamedTuple):
     """A matcher of the benchmark.
 
-    Attributes
-    ----------
-    name : str
-        Name in tables, unique.
-    match : callable
-        Function of the reference and the secondary ``(H, W)``; returns a `Match`, or u and v, and
-        optionally their stated errors, in pixels; NaN where there is none.
-    identity : str
-        Settings and code that determine its results. Stored scores are reused only if it is equal.
-    trained_on : tuple of str
-        Prefixes of the names of the cases whose texture or glacier it was trained on.
+    `match` takes the reference and the secondary ``(H, W)``. It returns a `Match`, or u and v, and
+    optionally their stated errors, in pixels; NaN where there is none.
     """
 
-    name: str
+    name: str  # unique
     match: Callable[[Image, Image], Any]
-    identity: str = ""
-    trained_on: tuple[str, ...] = ()
+    identity: str = ""  # settings and code; stored scores are reused only if it is equal
+    trained_on: tuple[str, ...] = ()  # prefixes of cases whose texture or glacier it was trained on
 
 
 class CaseScores(NamedTuple):
@@ -64,28 +55,10 @@ def evaluate(
     store: Path,
     scenes: Path | None = None,
 ) -> tuple[dict[str, dict[str, CaseScores]], dict[str, str]]:
-    """Score matchers on cases with an exact truth.
+    """Return scores by matcher and case, reused from `store`, and the reason of each skipped case.
 
     All matchers run on one case before the next, so that drifts in machine speed affect them
     equally.
-
-    Parameters
-    ----------
-    contestants : sequence of Contestant
-        The matchers.
-    cases : sequence of Case
-        The cases.
-    store : Path
-        Folder of scores and rendered twins. Stored scores are reused.
-    scenes : Path, optional
-        Folder with one subfolder per site of real scenes.
-
-    Returns
-    -------
-    scores : dict of dict
-        Scores by matcher and case.
-    skipped : dict of str
-        Reason by case.
     """
     scores: dict[str, dict[str, CaseScores]] = {each.name: {} for each in contestants}
     skipped = {}
@@ -121,18 +94,7 @@ def evaluate(
 
 
 def describe_failure(error: Exception) -> str:
-    """Describe the error of a matcher, with the last line of its author's code.
-
-    Parameters
-    ----------
-    error : Exception
-        A caught error.
-
-    Returns
-    -------
-    str
-        Type and message, with file and line unless all frames are in gdiv or installed packages.
-    """
+    """Describe the error of a matcher, with the last line outside gdiv and installed packages."""
     message = traceback.format_exception_only(error)[-1].strip()
     for frame in reversed(traceback.extract_tb(error.__traceback__)):
         file = Path(frame.filename)
@@ -142,18 +104,7 @@ def describe_failure(error: Exception) -> str:
 
 
 def hash_arrays(arrays: Iterable[npt.NDArray[Any]]) -> str:
-    """Hash the content of arrays.
-
-    Parameters
-    ----------
-    arrays : iterable of ndarray
-        Arrays.
-
-    Returns
-    -------
-    str
-        Eight hexadecimal digits.
-    """
+    """Hash the content of arrays to eight hexadecimal digits."""
     digest = hashlib.sha256()
     for array in arrays:
         digest.update(np.ascontiguousarray(array, np.float32).tobytes())
@@ -161,7 +112,6 @@ def hash_arrays(arrays: Iterable[npt.NDArray[Any]]) -> str:
 
 
 def _score_file(store: Path, contestant: Contestant, name: str) -> Path:
-    """File of the scores of a matcher."""
     identity = hashlib.sha256(f"{contestant.name} {contestant.identity}".encode()).hexdigest()[:12]
     return store / "scores" / identity / name
 
@@ -169,26 +119,9 @@ def _score_file(store: Path, contestant: Contestant, name: str) -> Path:
 def match_contestant(
     contestant: Contestant, reference: Image, secondary: Image
 ) -> tuple[Flow, Flow | None]:
-    """Match two images with a matcher of the benchmark.
+    """Return the flow and the stated errors ``(2, H, W)``, in pixels, that a matcher finds.
 
-    Parameters
-    ----------
-    contestant : Contestant
-        The matcher.
-    reference, secondary : ndarray, shape (H, W)
-        The images. The matcher gets copies, which it may change.
-
-    Returns
-    -------
-    flow : ndarray, shape (2, H, W)
-        Displacement, pixels.
-    sigma : ndarray, shape (2, H, W), or None
-        Stated errors of both components, pixels.
-
-    Raises
-    ------
-    ValueError
-        If the matcher returns something else.
+    The matcher gets copies of the images, which it may change.
     """
     found = contestant.match(reference.copy(), secondary.copy())
     if isinstance(found, Match):
@@ -197,7 +130,6 @@ def match_contestant(
 
 
 def _score(contestant: Contestant, pair: Pair) -> CaseScores:
-    """Match a pair and score it."""
     start = time.perf_counter()
     flow, sigma = match_contestant(contestant, pair.reference, pair.secondary)
     seconds = time.perf_counter() - start
@@ -207,7 +139,6 @@ def _score(contestant: Contestant, pair: Pair) -> CaseScores:
 
 
 def _write(file: Path, scores: CaseScores) -> None:
-    """Store scores."""
     file.parent.mkdir(parents=True, exist_ok=True)
     blocks = {key: value.astype(np.float32) for key, value in scores.blocks._asdict().items()}
     with replacing(file) as partial, partial.open("wb") as stream:
@@ -217,7 +148,6 @@ def _write(file: Path, scores: CaseScores) -> None:
 
 
 def _read(file: Path) -> CaseScores:
-    """Read stored scores."""
     with np.load(file) as stored:
         blocks = {key: stored[key].astype(np.float64) for key in BlockScores._fields}
         return CaseScores(BlockScores(**blocks), float(stored["seconds"]), float(stored["ause"]))
@@ -229,25 +159,9 @@ def evaluate_real(
     scenes: Path | None = None,
     sites: Sequence[Site] = SITES,
 ) -> tuple[dict[str, dict[str, Any]], dict[str, str]]:
-    """Score matchers on real pairs, which have no exact truth.
+    """Score matchers on real pairs; return results by site, and the reason of each skipped site.
 
-    Parameters
-    ----------
-    contestants : sequence of Contestant
-        The matchers.
-    store : Path
-        Folder in which scores are stored.
-    scenes : Path, optional
-        Folder with one subfolder per site of real scenes.
-    sites : sequence of Site, optional
-        Sites to score; by default all.
-
-    Returns
-    -------
-    results : dict of dict
-        By site: ``scores`` by matcher, None where there is none, ``caveat`` and ``block_grid``.
-    skipped : dict of str
-        Reason by site.
+    A result has ``scores`` by matcher, and the ``caveat`` and ``block_grid`` of `RealScenes`.
     """
     results: dict[str, dict[str, Any]] = {}
     skipped = {}

@@ -47,18 +47,10 @@ STAGNANT_WIDTH = 0.6  # width of stagnant ice at a margin, half-widths
 
 
 class Field(NamedTuple):
-    """A displacement and the ice that it moves.
+    """A displacement and the ice that it moves."""
 
-    Attributes
-    ----------
-    flow : ndarray of float32, shape (2, H, W)
-        Displacement in pixels, right and down; nearly 0 outside the ice.
-    ice : ndarray of bool, shape (H, W)
-        Ice, slow and stagnant ice included.
-    """
-
-    flow: Flow
-    ice: Mask
+    flow: Flow  # pixels, right and down; nearly 0 outside the ice
+    ice: Mask  # slow and stagnant ice included
 
 
 class _Tongue(NamedTuple):
@@ -73,31 +65,9 @@ class _Tongue(NamedTuple):
 def draw_field(
     family: str, side: int, half_width: float, reach: float, rng: np.random.Generator
 ) -> Field:
-    """Draw a field of one family.
+    """Draw a field of one of `FAMILIES`; all lengths are in pixels.
 
-    Parameters
-    ----------
-    family : str
-        One of `FAMILIES`.
-    side : int
-        Side of the frame in pixels.
-    half_width : float
-        Half-width of the widest tongue in pixels.
-    reach : float
-        Longest displacement in pixels, before ice that would fold is smoothed.
-    rng : numpy.random.Generator
-        Source of the shape.
-
-    Returns
-    -------
-    Field
-        Displacement and ice.
-
-    Examples
-    --------
-    >>> field = draw_field("tongue", 96, 12, 3.0, np.random.default_rng(0))
-    >>> field.flow.shape, round(float(np.hypot(*field.flow).max()), 1)
-    ((2, 96, 96), 3.0)
+    `half_width` is that of the widest tongue, `reach` the longest displacement before `unfold`.
     """
     field = FAMILIES[family](side, half_width, rng)
     fastest = np.hypot(*field.flow).max()
@@ -107,19 +77,7 @@ def draw_field(
 
 
 def unfold(flow: Flow) -> Flow:
-    """Smooth a displacement where the map that it defines would fold.
-
-    Parameters
-    ----------
-    flow : ndarray, shape (2, H, W)
-        Displacement in pixels.
-
-    Returns
-    -------
-    ndarray of float32, shape (2, H, W)
-        Displacement whose determinant ``det(1 + grad flow)`` exceeds `MIN_DETERMINANT`, unless the
-        maximum number of iterations was reached first.
-    """
+    """Smooth a displacement where ``det(1 + grad flow)`` is below `MIN_DETERMINANT`."""
     for _ in range(UNFOLDING_ROUNDS):
         folded = _determinant(flow) < MIN_DETERMINANT
         if not folded.any():
@@ -214,7 +172,6 @@ def _tongue(
     slips: tuple[float, float] = SLIPS,
     fall: bool = False,
 ) -> Field:
-    """One tongue."""
     line = _draw_centreline(side, sideways, rng)
     return _join([_draw_tongue(line, side, half_width, slips, rng, fall)])
 

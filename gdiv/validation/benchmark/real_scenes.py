@@ -1,10 +1,4 @@
-"""Real scenes and the pairs that are matched; there is no exact truth.
-
-`gdiv.validation.benchmark.real_scenes` scores them.
-
-Chips of real images that correlation matches reliably, as a reference for other matchers.
-
-Scores of the displacement between real scenes, which have no exact truth.
+"""Real pairs, which have no exact truth: their sites, reliable chips and scores.
 
 Read the scores together, since each alone can be gamed: zero motion is best on stable ground, in a
 null pair and in closure.
@@ -33,7 +27,7 @@ from gdiv.flow.matchers.correlation import match_chip
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.sampling import compose_flows
 from gdiv.images.statistics import nmad, pool_components, resample_blocks
-from gdiv.validation.benchmark.scores import Estimate, block_numbers, estimate
+from gdiv.validation.benchmark.scores import SEED, Estimate, block_numbers, estimate
 from gdiv.validation.benchmark.textures import (
     MissingSceneError,
     read_band,
@@ -41,13 +35,15 @@ from gdiv.validation.benchmark.textures import (
     require_folder,
 )
 
+Dates: TypeAlias = tuple[str, str]
+#: Vectors ``(2, N)`` in pixels, and the number of the block of each.
+Residuals: TypeAlias = tuple[npt.NDArray[np.float64], npt.NDArray[np.intp]]
 #: Distance of stable ground from the ice, at a site without rock outlines, pixels.
 STABLE_DISTANCE = 16
 #: Side of a JPEG block, pixels.
 JPEG_BLOCK = 8
 #: Band of a stack that is matched: the near infrared of Sentinel-2.
 STACK_BAND = "B08"
-Dates: TypeAlias = tuple[str, str]
 # Chips that are matched reliably; chosen by eye on these scenes.
 #: Side of a chip, longest displacement and distance between chips, pixels.
 CHIP = 48
@@ -56,50 +52,26 @@ CHIP_STEP = 16
 #: Minimum correlation, and maximum forward-backward error in pixels.
 MIN_CORRELATION = 0.7
 MAX_CHIP_ERROR = 0.3
-#: Vectors ``(2, N)`` in pixels, and the number of the block of each.
-Residuals: TypeAlias = tuple[npt.NDArray[np.float64], npt.NDArray[np.intp]]
 #: Shortest vector of a published field that is compared, pixels.
 MIN_FIELD = 1.0
 REPLICATES = 200
-SEED = 20261126
 
 
 class Site(NamedTuple):
     """Real scenes of one site, and the pairs that are scored.
 
-    Attributes
-    ----------
-    folder : str
-        Folder of the scenes.
-    band : str
-        Asset that is matched.
-    pairs : tuple of (str, str)
-        Dates of the pairs that are compared with reliable chips.
-    null : tuple of (str, str)
-        Dates between which ice has hardly moved.
-    triplet : tuple of str
-        Three dates of a closure; empty without one.
-    stable : str
-        File of stable ground; "around" for all ground far from the ice, "" for none.
-    field : str
-        GeoTIFF of a published velocity, m/day east and north; "" without one.
-    chip : int
-        Side of the chips in pixels; each chip must lie entirely on ice.
-    caveat : str
-        Caveat to consider when reading the scores.
-    stack : str
-        Folder of Sentinel-2 files ``DATE.tif`` with a band named B08, inside or beside the folder
-        of all sites. If it exists, it is read instead of `folder` and `band`.
+    `stack` is a folder of Sentinel-2 files ``DATE.tif`` with a band named B08, inside or beside the
+    folder of all sites. If it exists, it is read instead of the asset `band` in `folder`.
     """
 
     folder: str
     band: str
-    pairs: tuple[Dates, ...]
-    null: tuple[Dates, ...] = ()
-    triplet: tuple[str, ...] = ()
-    stable: str = ""
-    field: str = ""
-    chip: int = 48
+    pairs: tuple[Dates, ...]  # compared with reliable chips
+    null: tuple[Dates, ...] = ()  # dates between which ice has hardly moved
+    triplet: tuple[str, ...] = ()  # dates of a closure
+    stable: str = ""  # file of stable ground, or "around" for all ground far from the ice
+    field: str = ""  # GeoTIFF of a published velocity, m/day east and north
+    chip: int = CHIP  # pixels
     caveat: str = ""
     stack: str = ""
 
@@ -141,18 +113,7 @@ SITES = (
 
 
 def needed_pairs(site: Site) -> list[Dates]:
-    """List the dates of all pairs of a site that have to be matched.
-
-    Parameters
-    ----------
-    site : Site
-        A site.
-
-    Returns
-    -------
-    list of (str, str)
-        Dates of each pair, without repetition.
-    """
+    """List the dates of all pairs of a site that have to be matched, without repetition."""
     pairs = [*site.pairs, *site.null]
     if site.triplet:
         first, middle, last = site.triplet
@@ -161,32 +122,9 @@ def needed_pairs(site: Site) -> list[Dates]:
 
 
 class RealScenes:
-    """Images and masks of a site.
+    """Images of a site by date (NaN is no data), and its masks ``ice`` and ``stable``.
 
-    Parameters
-    ----------
-    scenes : Path or None
-        Folder with one subfolder per site of real scenes.
-    site : Site
-        The site.
-
-    Attributes
-    ----------
-    images : dict of str to ndarray
-        Image of each date; NaN is no data.
-    ice : ndarray of bool, shape (H, W)
-        Ice inside the outline in the folder.
-    stable : ndarray of bool, shape (H, W)
-        Stable ground; False everywhere if the site has none.
-    block_grid : float
-        Mean over the images of the larger ratio of `block_edge_ratios`; well above 1 for JPEG.
-    caveat : str
-        Caveat of the site; if its stack is absent, a note that other scenes were read.
-
-    Raises
-    ------
-    MissingSceneError
-        If the scenes are absent.
+    ``block_grid`` is the mean of the larger of `block_edge_ratios`, well above 1 for JPEG.
     """
 
     def __init__(self, scenes: Path | None, site: Site) -> None:
@@ -232,7 +170,6 @@ class RealScenes:
         return geometry_mask(polygons, self._shape, self._transform, invert=True)
 
     def _stable_ground(self) -> Mask:
-        """Stable ground of the site."""
         if self.site.stable == "around":
             return ndimage.distance_transform_edt(~self.ice) > STABLE_DISTANCE
         if self.site.stable:
@@ -240,19 +177,7 @@ class RealScenes:
         return np.zeros(self._shape, bool)
 
     def published_field(self, pair: Dates) -> Flow:
-        """Convert the published velocity to the displacement of a pair in pixels.
-
-        Parameters
-        ----------
-        pair : (str, str)
-            Dates.
-
-        Returns
-        -------
-        ndarray, shape (2, H, W)
-            Displacement in pixels, right and down, relative to the median on stable ground; NaN
-            where the field has no value.
-        """
+        """Convert the published velocity to a pair's flow in pixels, relative to stable ground."""
         days = (np.datetime64(pair[1]) - np.datetime64(pair[0])).astype(int)
         with rasterio.open(self.folder / self.site.field) as file:
             east, north = file.read().astype(np.float32)
@@ -288,20 +213,7 @@ def _read_stacked(path: Path) -> Image:
 
 
 def relative_to(flow: Flow, stable: Mask) -> Flow:
-    """Subtract the median displacement of stable ground, if there is any.
-
-    Parameters
-    ----------
-    flow : ndarray, shape (2, H, W)
-        Displacement in pixels.
-    stable : ndarray of bool, shape (H, W)
-        Stable ground.
-
-    Returns
-    -------
-    ndarray, shape (2, H, W)
-        Displacement relative to stable ground.
-    """
+    """Subtract the median displacement of stable ground, if there is any."""
     if not stable.any():
         return flow
     return flow - np.nanmedian(flow[:, stable], axis=1)[:, None, None]
@@ -310,15 +222,7 @@ def relative_to(flow: Flow, stable: Mask) -> Flow:
 def block_edge_ratios(image: Image) -> list[float]:
     """Compute how much larger brightness steps are at the edges of JPEG blocks than on average.
 
-    Parameters
-    ----------
-    image : ndarray, shape (H, W)
-        Image; NaN is no data.
-
-    Returns
-    -------
-    list of float
-        Ratio along rows and along columns; close to 1 without compression.
+    The ratios, along rows and along columns, are close to 1 without compression.
     """
     ratios = []
     for rows in (image, image.T):
@@ -331,22 +235,10 @@ def block_edge_ratios(image: Image) -> list[float]:
 def match_chips(
     reference: Image, secondary: Image, ice: Mask, side: int = CHIP
 ) -> npt.NDArray[np.float64]:
-    """Match chips on ice by correlation, and keep those that agree in both directions.
+    """Match chips that lie entirely on ice, and keep those that agree in both directions.
 
-    Parameters
-    ----------
-    reference, secondary : ndarray, shape (H, W)
-        Images; NaN is no data.
-    ice : ndarray of bool, shape (H, W)
-        Ice; only chips that lie entirely on ice are used.
-    side : int, optional
-        Side of a chip in pixels. Smaller ones fit onto narrower ice and are less reliable.
-
-    Returns
-    -------
-    ndarray, shape (N, 4)
-        Row and column of the centre of each chip, and its displacement (u, v) in pixels. The chips
-        are matched by correlation, so they favour the matcher "correlation".
+    Returns ``(N, 4)``: row and column of each centre, u and v (pixel). Smaller chips fit narrower
+    ice and are less reliable. As a reference, chips favour the matcher "correlation".
     """
     half = side // 2
     margin = half + CHIP_REACH
@@ -371,26 +263,11 @@ def match_chips(
 def chip_error(
     reference: Image, secondary: Image, chips: npt.NDArray[np.float64], side: int = CHIP
 ) -> tuple[float, float]:
-    """Estimate the random error of chips, from the disagreement of two halves of each.
+    """Estimate the random error of u and v of chips (NMAD, pixel) from two halves of each.
 
     The halves are the two colours of a chessboard of 4 x 4 squares, so both show the same mean
     motion. Each has half of the pixels, hence twice the variance of the chip, and their difference
     four times. Errors that both halves share, such as a shift of the images, are not included.
-
-    Parameters
-    ----------
-    reference, secondary : ndarray, shape (H, W)
-        Images; NaN is no data.
-    chips : ndarray, shape (N, 4)
-        Chips from `match_chips`.
-    side : int, optional
-        Side of a chip in pixels, as in `match_chips`.
-
-    Returns
-    -------
-    tuple of float
-        Robust standard deviation of the errors along columns and along rows, in pixels; NaN without
-        chips.
     """
     reference = np.nan_to_num(reference)
     secondary = np.nan_to_num(secondary)
@@ -423,21 +300,10 @@ def _match_around(
 
 
 def score_site(scenes: RealScenes, flows: Mapping[Dates, Flow]) -> dict[str, Estimate]:
-    """Score the displacement of all pairs of a site.
+    """Compute each score that a site allows from the flows of its `needed_pairs`, in pixels.
 
-    Parameters
-    ----------
-    scenes : RealScenes
-        Images and masks.
-    flows : mapping of (str, str) to ndarray, shape (2, H, W)
-        Displacement of each of `gdiv.validation.benchmark.real_scenes.needed_pairs`, in pixels.
-
-    Returns
-    -------
-    dict of str to Estimate
-        Each score that the site allows, in pixels, with its 95 % interval from blocks of 64 px:
-        medians, and the NMAD on stable ground. ``missing`` is the fraction of the ice without a
-        vector.
+    Scores are medians, or the NMAD on stable ground, with 95 % intervals from blocks of 64 px.
+    ``missing`` is the fraction of the ice without a vector.
     """
     place = scenes.site
     blocks = block_numbers(scenes.ice.shape)
@@ -493,7 +359,6 @@ def _from_chips(
 
 
 def _median_length(vectors: npt.NDArray[np.float64]) -> float:
-    """Median length of vectors ``(2, N)``."""
     return float(np.median(np.hypot(*vectors)))
 
 

@@ -1,7 +1,4 @@
-"""Results of the benchmark: rows with intervals, ranks of the matchers, and a printed table.
-
-Rows of the published benchmark sorted by error, one per matcher.
-"""
+"""Results of the benchmark: rows with intervals, ranks of the matchers, and printed tables."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -29,27 +26,7 @@ def summarise_benchmark(
     scores: Mapping[str, Mapping[str, CaseScores]],
     skipped: Mapping[str, str],
 ) -> dict[str, Any]:
-    """Summarise the scores of all matchers.
-
-    Parameters
-    ----------
-    contestants : sequence of Contestant
-        The matchers.
-    cases : sequence of Case
-        The requested cases.
-    scores : mapping
-        Scores by matcher and case, as `gdiv.validation.benchmark.evaluation.evaluate` returns them.
-    skipped : mapping
-        Reason for each skipped case.
-
-    Returns
-    -------
-    dict
-        ``split``, ``hash`` of the recipes of the cases, ``cases`` (their number by kind),
-        ``skipped``, and ``rows``: one per matcher and kind, and one for all but the smooth cases
-        ("ice"). A row has the scores of each class as ``[value, low, high]``, and in ``behind`` the
-        matchers whose error on ice is smaller in the same resamples.
-    """
+    """Summarise the scores of `evaluate` as the results that `gdiv.run_benchmark` describes."""
     scored = [case for case in cases if case.name not in skipped]
     rows = []
     groups = {"ice": [case for case in scored if case.kind != "smooth"]}
@@ -82,10 +59,7 @@ def summarise_benchmark(
 
 
 def _row(
-    contestant: Contestant,
-    group: str,
-    scores: Mapping[str, CaseScores],
-    resampling: Resampling,
+    contestant: Contestant, group: str, scores: Mapping[str, CaseScores], resampling: Resampling
 ) -> dict[str, Any]:
     """Scores of one matcher in one group of cases."""
     blocks = {name: each.blocks for name, each in scores.items()}
@@ -147,28 +121,14 @@ def _round(value: Any) -> float | None:
 
 
 def _rounded(values: Sequence[float]) -> list[float | None]:
-    """Rounded value, low and high."""
     return [_round(value) for value in values]
 
 
 def format_results(results: Mapping[str, Any], group: str = "ice") -> str:
-    """Format the error of each matcher as a table, the smallest relative error first.
+    """Format one group of cases as a table, the smallest relative error first.
 
-    Parameters
-    ----------
-    results : mapping
-        Results of `summarise_benchmark`.
-    group : str, optional
-        Kind of cases, or "ice" for all but the smooth ones.
-
-    Returns
-    -------
-    str
-        One line per matcher. A matcher shares a rank unless the first matcher of the rank has a
-        smaller error in the same resamples. *missing* is the fraction of the ice without a
-        vector, which counts as no motion in the relative error and is left out of the others.
-        *in 1 sigma* is the coverage of the stated errors, 0.68 if well calibrated. An asterisk
-        marks a matcher that was trained on the texture or the glacier of some cases.
+    *missing* is the fraction of the ice without a vector, which counts as no motion in the relative
+    error and is left out of the others. *in 1 sigma* is the coverage, 0.68 if well calibrated.
     """
     rows = [row for row in results["rows"] if row["group"] == group]
     rows = [row for row in rows if "ice" in row["relative"]]
@@ -210,29 +170,9 @@ def _format_score(row: Mapping[str, Any], pixels: str, score: str, template: str
 
 
 def shared_ranks(rows: Sequence[Mapping[str, Any]]) -> list[int]:
-    """Rank rows; a matcher shares a rank unless the first matcher of the rank is better.
+    """Rank sorted rows; a matcher shares a rank unless the first matcher of the rank is better.
 
-    Parameters
-    ----------
-    rows : sequence of mapping
-        Rows of `summarise_benchmark`, sorted by relative error.
-
-    Returns
-    -------
-    list of int
-        Rank of each row. A new rank begins where the 95 % interval of the ratio of its error to
-        that of the first row of the current rank lies above 1.
-
-    Examples
-    --------
-    >>> rows = [
-    ...     {"matcher": "a", "behind": []},
-    ...     {"matcher": "b", "behind": []},
-    ...     {"matcher": "c", "behind": ["a"]},
-    ...     {"matcher": "d", "behind": ["a", "b"]},
-    ... ]
-    >>> shared_ranks(rows)
-    [1, 1, 3, 3]
+    That is so if the 95 % interval of the ratio of their errors lies above 1.
     """
     ranks: list[int] = []
     first = ""
@@ -246,18 +186,7 @@ def shared_ranks(rows: Sequence[Mapping[str, Any]]) -> list[int]:
 
 
 def format_real(results: Mapping[str, Any]) -> str:
-    """Format the scores on real pairs as tables.
-
-    Parameters
-    ----------
-    results : mapping
-        Results of `gdiv.validation.benchmark.evaluation.evaluate_real`.
-
-    Returns
-    -------
-    str
-        One table per site, with its caveat; empty if there are no results.
-    """
+    """Format the results of `evaluate_real` as one table per site, with its caveat."""
     lines = []
     for place, result in results.items():
         scores = result["scores"]
@@ -299,6 +228,20 @@ def best_rows(results: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     return [row for row in rows if row["matcher"] + TUNED not in names]
 
 
+def sorted_rows(results: Mapping[str, Any], group: str) -> list[Mapping[str, Any]]:
+    """Sort a group's published rows by relative error, without tuned rows of default settings."""
+    settings = {name: facts["settings"] for name, facts in results["rows"].items()}
+
+    def is_repeated(name: str) -> bool:
+        default = name.removesuffix(TUNED)
+        kept_default = default != name and settings[default] == settings[name]
+        return name in REPEATED or kept_default
+
+    chosen = [row for row in results["test"]["rows"] if row["group"] == group]
+    chosen = [row for row in chosen if not is_repeated(row["matcher"])]
+    return sorted(chosen, key=lambda row: row["relative"]["ice"][0])
+
+
 def label_row(name: str) -> str:
     """Label the only row of a matcher.
 
@@ -315,30 +258,3 @@ def label_row(name: str) -> str:
     plain = name.removesuffix(TUNED).removesuffix(", default settings")
     plain = plain.removesuffix(", finest scale 0")  # the default of the matcher "dis"
     return matcher_label(plain)
-
-
-def sorted_rows(results: Mapping[str, Any], group: str) -> list[Mapping[str, Any]]:
-    """Sort the rows of a group of cases by their relative error, without duplicates.
-
-    Parameters
-    ----------
-    results : dict
-        Published results.
-    group : str
-        Group of cases, such as ``"ice"`` for all with glacier-like motion.
-
-    Returns
-    -------
-    list of dict
-        Rows. Tuned rows whose settings are the default ones are left out.
-    """
-    settings = {name: facts["settings"] for name, facts in results["rows"].items()}
-
-    def is_repeated(name: str) -> bool:
-        default = name.removesuffix(TUNED)
-        kept_default = default != name and settings[default] == settings[name]
-        return name in REPEATED or kept_default
-
-    chosen = [row for row in results["test"]["rows"] if row["group"] == group]
-    chosen = [row for row in chosen if not is_repeated(row["matcher"])]
-    return sorted(chosen, key=lambda row: row["relative"]["ice"][0])

@@ -13,13 +13,7 @@ from dask.base import tokenize
 from gdiv.base.installation import code_hash
 from gdiv.flow import plugins
 from gdiv.flow.matching import match_images
-from gdiv.flow.plugins import (
-    FunctionMatcher,
-    MatcherLike,
-    as_matcher,
-    neighbouring_modules,
-    source_files,
-)
+from gdiv.flow.plugins import MatcherLike
 from gdiv.validation.benchmark.cases import BenchmarkError, Split
 from gdiv.validation.benchmark.evaluation import (
     Contestant,
@@ -42,29 +36,10 @@ LARGE_SHIFT = (16, -12)
 
 
 def contestant(matcher: MatcherLike) -> Contestant:
-    """Make a contestant from a registered matcher or a function.
-
-    Parameters
-    ----------
-    matcher : str, Matcher or callable
-        Matcher, as in `run_benchmark`. A function takes the reference and the secondary ``(H, W)``
-        and returns u and v, or u, v and their standard errors, in pixels.
-
-    Returns
-    -------
-    Contestant
-        The matcher, ready for the benchmark.
-
-    Raises
-    ------
-    BenchmarkError
-        If the matcher fails on a small pair.
-    UnknownMatcherError, MatcherImportError
-        If no matcher has this name.
-    """
-    chosen = as_matcher(matcher)
+    """Make a contestant from a matcher as in `run_benchmark`; one outside gdiv is tried first."""
+    chosen = plugins.as_matcher(matcher)
     name = matcher if isinstance(matcher, str) else chosen.name
-    if isinstance(chosen, FunctionMatcher):
+    if isinstance(chosen, plugins.FunctionMatcher):
         function = chosen.match  # without gdiv's estimate of errors, to time the function alone
     else:
         function = partial(match_images, matcher=chosen)
@@ -75,7 +50,7 @@ def contestant(matcher: MatcherLike) -> Contestant:
     entry = Contestant(name, function)
     identity = code_hash() + _try_matcher(entry)
     # After the trial, which loads the modules that the matcher imports only when it is called.
-    files = sorted({*source_files(package), *neighbouring_modules(package)})
+    files = sorted({*plugins.source_files(package), *plugins.neighbouring_modules(package)})
     identity += hashlib.sha256(b"".join(path.read_bytes() for path in files)).hexdigest()[:16]
     if not isinstance(matcher, str):
         identity += tokenize(matcher)  # its settings, which no file contains
@@ -113,8 +88,9 @@ def run_benchmark(
     Parameters
     ----------
     matchers : str, Matcher, callable, or a sequence of these
-        Names of registered matchers, matcher objects, functions of two images, or either of the
-        last two as ``package.module:object``. DIS, the unit of relative errors, is always added.
+        Names of registered matchers, matcher objects, functions, or either of the last two as
+        ``package.module:object``. A function takes two images ``(H, W)`` and returns u and v, and
+        optionally their standard errors, in pixels. DIS, the unit of relative errors, is added.
     split : {"dev", "test"}, optional
         Choose methods and settings on "dev", and score once on "test".
     cases : str or sequence of str, optional
@@ -128,8 +104,11 @@ def run_benchmark(
     Returns
     -------
     dict
-        Results of `gdiv.validation.benchmark.results.summarise_benchmark`, and ``real``: those of
-        `gdiv.validation.benchmark.evaluation.evaluate_real`.
+        ``split``, ``hash`` of the recipes of the cases, ``cases`` (their number by kind),
+        ``skipped``, the scores of ``real`` pairs by site, and ``rows``: one per matcher and kind,
+        and one for all but the smooth cases ("ice"). A row has the scores of each class of pixels
+        as ``[value, low, high]``, and in ``behind`` the matchers whose error on ice is smaller in
+        the same resamples.
 
     Raises
     ------

@@ -1,10 +1,8 @@
-"""Scores of a displacement against the truth, by class of pixels and in blocks.
+"""Scores of a displacement against the truth by class of pixels, with bootstrap intervals.
 
-Errors are correlated over some tens of pixels, so the interval of a mean comes from resampling
-blocks of `BLOCK` pixels, not pixels. `score_blocks` keeps the sums of each block; `gdiv.validation.benchmark.
-intervals` resamples them.
-
-Means and quantiles of scores over cases, with intervals from resampled cases and blocks.
+Errors are correlated over some tens of pixels, so intervals come from resampling cases and blocks
+of `BLOCK` pixels, not pixels. `score_blocks` keeps the sums of each block; `summarise` resamples
+them.
 """
 
 from collections.abc import Mapping
@@ -46,54 +44,24 @@ SEED = 20261126
 
 
 class BlockScores(NamedTuple):
-    """Sums over the pixels of each class in each block.
+    """Sums ``(blocks, classes)`` over the pixels of each class in each block.
 
-    Attributes
-    ----------
-    pixels : ndarray, shape (blocks, classes)
-        Pixels with a vector.
-    missing : ndarray, shape (blocks, classes)
-        Pixels without a vector.
-    error : ndarray, shape (blocks, classes)
-        Sum of the end-point error in pixels.
-    filled : ndarray, shape (blocks, classes)
-        The same, but a missing vector counts as zero motion; its error is the true length.
-    large : ndarray, shape (blocks, classes)
-        Vectors with an error of more than two pixels.
-    along, length : ndarray, shape (blocks, classes)
-        Sums of the component along the true vector, and of the true length, where it is longer
-        than `FAST` or, in a class of displacement, everywhere.
-    covered : ndarray, shape (blocks, classes)
-        Number of components within one stated sigma, each counted as one half; NaN without
-        stated errors.
-    histogram : ndarray, shape (blocks, classes, bins)
-        Histogram of the error.
+    `along` and `length` include the vectors longer than `FAST` or, in a class of displacement, all.
     """
 
-    pixels: npt.NDArray[np.float64]
-    missing: npt.NDArray[np.float64]
-    error: npt.NDArray[np.float64]
-    filled: npt.NDArray[np.float64]
-    large: npt.NDArray[np.float64]
-    along: npt.NDArray[np.float64]
-    length: npt.NDArray[np.float64]
-    covered: npt.NDArray[np.float64]
-    histogram: npt.NDArray[np.float64]
+    pixels: npt.NDArray[np.float64]  # pixels with a vector
+    missing: npt.NDArray[np.float64]  # pixels without a vector
+    error: npt.NDArray[np.float64]  # end-point error, pixels
+    filled: npt.NDArray[np.float64]  # the same, with missing vectors as zero motion
+    large: npt.NDArray[np.float64]  # vectors with an error above two pixels
+    along: npt.NDArray[np.float64]  # component along the true vector
+    length: npt.NDArray[np.float64]  # true length
+    covered: npt.NDArray[np.float64]  # components within one stated sigma, one half each; or NaN
+    histogram: npt.NDArray[np.float64]  # of the error, (blocks, classes, bins)
 
 
 def pixel_classes(pair: Pair) -> dict[str, Mask]:
-    """Select the pixels of each class.
-
-    Parameters
-    ----------
-    pair : Pair
-        A pair.
-
-    Returns
-    -------
-    dict
-        Mask of each of `CLASSES`. Without stable ground there is no margin and no half-width.
-    """
+    """Select the pixels of each of `CLASSES`; margin and half-widths need stable ground."""
     ice = pair.ice & pair.counted
     speed = np.hypot(*np.nan_to_num(pair.flow))
     classes = {"ice": ice, "fast": ice & (speed > FAST), "stable": pair.counted & ~pair.ice}
@@ -135,22 +103,7 @@ def _most_sheared(flow: Flow, ice: Mask) -> Mask:
 
 
 def score_blocks(pair: Pair, flow: Flow, sigma: Flow | None = None) -> BlockScores:
-    """Score a displacement in blocks.
-
-    Parameters
-    ----------
-    pair : Pair
-        The pair.
-    flow : ndarray, shape (2, H, W)
-        Estimated displacement in pixels; NaN where there is none.
-    sigma : ndarray, shape (2, H, W), optional
-        Stated standard error of each component, pixels.
-
-    Returns
-    -------
-    BlockScores
-        Sums for each block of `BLOCK` pixels and each of `CLASSES`.
-    """
+    """Score a flow (NaN without a vector) and its stated errors, both ``(2, H, W)`` in pixels."""
     error = np.hypot(*(flow - pair.flow))
     length = np.hypot(*pair.flow)
     along = (flow * pair.flow).sum(0) / np.maximum(length, 1e-6)
@@ -184,18 +137,7 @@ def score_blocks(pair: Pair, flow: Flow, sigma: Flow | None = None) -> BlockScor
 
 
 def block_numbers(shape: tuple[int, ...]) -> npt.NDArray[np.intp]:
-    """Number the blocks of an image.
-
-    Parameters
-    ----------
-    shape : tuple of int
-        ``(H, W)``.
-
-    Returns
-    -------
-    ndarray of int, shape (H, W)
-        Number of the block of `BLOCK` pixels that each pixel is in.
-    """
+    """Number of the block of `BLOCK` pixels that each pixel is in, ``(H, W)``."""
     rows, columns = np.indices(shape) // BLOCK
     return rows * (columns.max() + 1) + columns
 
@@ -209,25 +151,11 @@ def _sum(
 
 
 def sparsification(pair: Pair, flow: Flow, sigma: Flow) -> float:
-    """Compute the area under the sparsification error (AUSE) on ice, relative to the mean error.
+    """Compute the area under the sparsification error (AUSE) on ice; zero is best.
 
     Pixels are removed in descending order of stated error. The mean error of the remaining pixels
     is compared with that after removing the largest true errors first (Ilg et al. 2018,
     doi:10.1007/978-3-030-01234-2_40).
-
-    Parameters
-    ----------
-    pair : Pair
-        The pair.
-    flow : ndarray, shape (2, H, W)
-        Displacement in pixels.
-    sigma : ndarray, shape (2, H, W)
-        Stated standard error of each component, pixels.
-
-    Returns
-    -------
-    float
-        The area; zero is best. NaN without a pixel.
     """
     mask = pair.ice & pair.counted & np.isfinite(flow).all(0) & np.isfinite(sigma).all(0)
     error = np.hypot(*(flow - pair.flow))[mask]
@@ -237,23 +165,7 @@ def sparsification(pair: Pair, flow: Flow, sigma: Flow) -> float:
 
 
 def sparsification_area(error: Series, stated: Series) -> float:
-    """Compute the area of `sparsification` from the errors of pixels.
-
-    Parameters
-    ----------
-    error, stated : ndarray, shape (N,)
-        True and stated error of each pixel.
-
-    Returns
-    -------
-    float
-        The area, relative to the mean error; zero is best.
-
-    Examples
-    --------
-    >>> sparsification_area(np.array([1.0, 2.0, 3.0]), np.array([0.1, 0.2, 0.3]))
-    0.0
-    """
+    """Compute the AUSE, relative to the mean error, from true and stated errors ``(N,)``."""
     kept = np.arange(1, error.size + 1)
     by_stated = np.cumsum(error[np.argsort(stated, kind="stable")]) / kept
     by_error = np.cumsum(np.sort(error)) / kept
@@ -277,10 +189,7 @@ def _bootstrap_weights(count: int, rng: np.random.Generator) -> npt.NDArray[np.f
 class Resampling:
     """Bootstrap weights of cases and blocks, shared by all matchers so that ratios are paired.
 
-    Parameters
-    ----------
-    blocks : mapping of str to int
-        Number of blocks of each case.
+    `blocks` is the number of blocks of each case.
     """
 
     def __init__(self, blocks: Mapping[str, int]) -> None:
@@ -294,17 +203,9 @@ class Resampling:
         above: Mapping[str, npt.NDArray[np.float64]],
         below: Mapping[str, npt.NDArray[np.float64]],
     ) -> npt.NDArray[np.float64]:
-        """Average a ratio of sums over blocks over the cases, for each replicate.
+        """Average over cases the ratio of two sums ``(blocks, ...)``, giving ``(replicates, ...)``.
 
-        Parameters
-        ----------
-        above, below : mapping of str to ndarray, shape (blocks, ...)
-            Sums of each block, by case.
-
-        Returns
-        -------
-        ndarray, shape (replicates, ...)
-            The means; cases whose denominator is zero are left out.
+        Cases whose denominator is zero are left out.
         """
         total: npt.NDArray[np.float64] | float = 0.0
         weight: npt.NDArray[np.float64] | float = 0.0
@@ -323,18 +224,7 @@ class Resampling:
 
 
 def estimate(values: npt.NDArray[np.float64]) -> Estimate:
-    """Estimate a value from the sample and its interval from the replicates.
-
-    Parameters
-    ----------
-    values : ndarray, shape (replicates,)
-        The sample first, then the replicates.
-
-    Returns
-    -------
-    Estimate
-        Value and interval; NaN if the sample has no value.
-    """
+    """Take the value from the sample, which comes first, and its interval from the replicates."""
     tail = 50 * (1 - LEVEL)
     if not np.isfinite(values[0]):
         return Estimate(float("nan"), float("nan"), float("nan"))
@@ -345,22 +235,10 @@ def estimate(values: npt.NDArray[np.float64]) -> Estimate:
 def summarise(
     scores: Mapping[str, BlockScores], resampling: Resampling
 ) -> dict[str, dict[str, Estimate]]:
-    """Summarise the scores of one matcher in each class, with intervals.
+    """Average the scores of one matcher over cases, by class and score, with intervals.
 
-    Parameters
-    ----------
-    scores : mapping of str to BlockScores
-        Scores by case.
-    resampling : Resampling
-        Weights of the replicates.
-
-    Returns
-    -------
-    dict
-        By class and score: ``error``, ``median``, ``p95`` (pixels), ``bias`` along flow (fraction),
-        ``large`` (fraction with error > 2 pixels), ``missing`` (fraction) and ``coverage`` of
-        one stated sigma. Each is the mean over cases; median and percentile are those of the
-        pixels, with each case of equal weight.
+    ``error``, ``median`` and ``p95`` are in pixels, the others are fractions. Median and percentile
+    are those of the pixels, with each case of equal weight.
     """
     samples = _replicates(scores, resampling)
     return {

@@ -58,18 +58,7 @@ FIRST_SEEDS: dict[Split, int] = {"dev": 1000, "test": 0}
 
 
 def smooth_cases(split: Split) -> list[Case]:
-    """List the cases of smooth flows: `PAIRS` pairs of each of `SYNTHETIC`.
-
-    Parameters
-    ----------
-    split : {"dev", "test"}
-        Split.
-
-    Returns
-    -------
-    list of Case
-        The cases.
-    """
+    """List the cases of smooth flows: `PAIRS` pairs of each of `SYNTHETIC`."""
     return [
         Case(
             f"{split}-smooth-{name}-{number}",
@@ -113,7 +102,6 @@ def _degrade(
 
 
 def _add_noise(image: Image, level: float, rng: np.random.Generator) -> Image:
-    """Image with white noise of a given spread, float32."""
     return (image + level * rng.normal(size=image.shape)).astype(np.float32)
 
 
@@ -123,26 +111,10 @@ def _cast_shadow(shape: tuple[int, int], rng: np.random.Generator) -> Image:
 
 
 def synthetic(case: str, size: int, seed: int, reach: float = 10.0) -> Pair:
-    """Make a pair of a band-limited texture and a smooth flow.
+    """Make a pair of one of `SYNTHETIC`; a seed gives the same texture and flow in every case.
 
     The texture is sampled twice as finely as the pixels. The secondary samples it at the positions
     where the flow originates, so that nothing is interpolated from the reference.
-
-    Parameters
-    ----------
-    case : str
-        One of `SYNTHETIC`.
-    size : int
-        Side of the images, pixels.
-    seed : int
-        Seed of the pair. Texture and flow are the same in every case.
-    reach : float, optional
-        Longest possible displacement, pixels.
-
-    Returns
-    -------
-    Pair
-        Images and truth.
     """
     rng = np.random.default_rng([size, seed])
     shape = (size, size)
@@ -154,10 +126,9 @@ def synthetic(case: str, size: int, seed: int, reach: float = 10.0) -> Pair:
     reference, secondary = _degrade(
         reference, secondary, case, rng, lambda: _sample_texture(_draw_texture(size, rng), grid)
     )
-    everywhere: Mask = np.ones(shape, bool)
     counted: Mask = np.zeros(shape, bool)
     counted[RIM:-RIM, RIM:-RIM] = True
-    return Pair(reference, secondary, flow, everywhere, counted)
+    return Pair(reference, secondary, flow, np.ones(shape, bool), counted)
 
 
 def _draw_flow(shape: tuple[int, int], reach: float, rng: np.random.Generator) -> Flow:

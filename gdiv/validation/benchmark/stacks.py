@@ -59,7 +59,18 @@ class Stack(NamedTuple):
 
 
 def stack_cases(split: Split) -> list[Case]:
-    """List the stacks of a split: each of its glaciers in each family."""
+    """List the stacks of a split.
+
+    Parameters
+    ----------
+    split : {"dev", "test"}
+        Choose methods and settings on "dev", and score once on "test".
+
+    Returns
+    -------
+    list of Case
+        Each glacier of the split in each family.
+    """
     return [
         Case(f"{split}-stack-{name}-{family}", "stack", split, name, condition=family)
         for name in GLACIERS[split]
@@ -68,7 +79,20 @@ def stack_cases(split: Split) -> list[Case]:
 
 
 def make_stack(case: Case, side: int | None = None) -> Stack:
-    """Render a case in memory; a smaller `side` in pixels renders only its middle."""
+    """Render a stack in memory.
+
+    Parameters
+    ----------
+    case : Case
+        One of `stack_cases`.
+    side : int, optional
+        Side in pixels; less than the default of 320 renders only the middle of the case.
+
+    Returns
+    -------
+    Stack
+        The ``cube`` of scenes, and the ``truth``: ``vx``, ``vy`` (m/yr) on ``(y, x)``.
+    """
     seed = SEEDS[case.split]
     glacier = load_catalog().glaciers[case.family]
     grid = middle_grid(glacier, side) if side else middle_grid(glacier)
@@ -121,7 +145,20 @@ def make_stack(case: Case, side: int | None = None) -> Stack:
 
 
 def pair_speed(cube: xr.Dataset, matcher: str) -> xr.DataArray:
-    """Match the two clearest scenes of one orbit that are a year apart; return the speed, m/yr."""
+    """Match the two clearest scenes of one orbit that are a year apart.
+
+    Parameters
+    ----------
+    cube : xarray.Dataset
+        Scenes of `make_stack`.
+    matcher : str
+        Name of a matcher.
+
+    Returns
+    -------
+    xarray.DataArray
+        Speed (m/yr) with dimensions ``(y, x)``.
+    """
     images = cube.reflectance.sel(band="nir").values
     years = (cube.time - cube.time[0]).values / np.timedelta64(1, "D") / DAYS_PER_YEAR
     dark = np.nanmean(np.where(cube.glacier, images, np.nan), (1, 2))  # snow and cloud are bright

@@ -1,15 +1,13 @@
 """List the benchmark cases by split and kind, and load their pairs.
 
-Pairs of real texture moved by published velocity fields, from files outside the package.
+A case of kind "published" is real texture moved by a published velocity field, and is never used
+for tuning or training. It is a file ``*.npz`` outside the package, with the arrays ``reference``
+and ``secondary`` (uint16, 0 is no data), ``u`` and ``v`` (int16, 1/q pixels), ``q``, and ``ice``
+(packed bits of ``shape``).
 
-Each file ``*.npz`` of a folder is one pair, with the arrays ``reference`` and ``secondary``
-(uint16, 0 is no data), ``u`` and ``v`` (int16, 1/q pixels), ``q``, and ``ice`` (packed bits of
-``shape``). They are never used for tuning or training.
-
-Pairs of the synthetic twins of the catalog's glaciers.
-
-A case is the central part of a twin. Its dates are a year or some days apart, according to the
-pairing rule of the glacier. Twins on which a network was trained are only in the dev split.
+A case of kind "twin" is the central part of the synthetic twin of a glacier of the catalog. Its
+dates are a year or some days apart, according to the pairing rule of the glacier. Twins on which a
+network was trained are only in the dev split.
 """
 
 import itertools
@@ -167,23 +165,7 @@ def load_case(
 
 
 def cache_folder() -> Path:
-    """Return the default folder for scores and rendered twins.
-
-    Returns
-    -------
-    Path
-        ``gdiv/benchmark`` in ``$XDG_CACHE_HOME``, or in ``~/.cache`` if that is not set.
-
-    Raises
-    ------
-    OSError
-        If the user has no home directory.
-
-    Examples
-    --------
-    >>> cache_folder().parts[-2:]
-    ('gdiv', 'benchmark')
-    """
+    """Return the default folder for scores and rendered twins, in the user's cache."""
     caches = os.environ.get("XDG_CACHE_HOME")
     try:
         return Path(caches or Path.home() / ".cache") / "gdiv" / "benchmark"
@@ -193,13 +175,7 @@ def cache_folder() -> Path:
 
 
 def published_cases() -> list[Case]:
-    """List the cases of published fields; all belong to the test split.
-
-    Returns
-    -------
-    list of Case
-        The cases.
-    """
+    """List the cases of published fields; all belong to the test split."""
     return [
         Case(name=f"test-published-{name}", kind="published", split="test", family=name)
         for name in PUBLISHED
@@ -207,25 +183,7 @@ def published_cases() -> list[Case]:
 
 
 def make_published(case: Case, scenes: Path | None) -> Pair:
-    """Read the pair of a case.
-
-    Parameters
-    ----------
-    case : Case
-        Case of kind "published".
-    scenes : Path or None
-        Folder with one subfolder per site of real scenes.
-
-    Returns
-    -------
-    Pair
-        Images and truth.
-
-    Raises
-    ------
-    MissingSceneError
-        If the file is absent.
-    """
+    """Read the pair of a case of kind "published" from the folder of real scenes."""
     file = require_folder(scenes) / FOLDER / f"{case.family}.npz"
     if not file.is_file():
         raise MissingSceneError(f"{FOLDER}/{file.name} is missing from the folder of real scenes")
@@ -243,18 +201,7 @@ def make_published(case: Case, scenes: Path | None) -> Pair:
 
 
 def twin_cases(split: Split) -> list[Case]:
-    """List the cases of twins: `PAIRS` pairs of each glacier of a split.
-
-    Parameters
-    ----------
-    split : {"dev", "test"}
-        Split.
-
-    Returns
-    -------
-    list of Case
-        The cases.
-    """
+    """List the cases of twins: `PAIRS` pairs of each glacier of a split."""
     return [
         Case(f"{split}-twin-{glacier}-{number}", "twin", split, glacier, seed=number)
         for glacier in GLACIERS[split]
@@ -263,20 +210,7 @@ def twin_cases(split: Split) -> list[Case]:
 
 
 def make_twin(case: Case, cache: Path) -> Pair:
-    """Make the pair of a case of kind "twin".
-
-    Parameters
-    ----------
-    case : Case
-        The case.
-    cache : Path
-        Folder in which rendered twins are stored.
-
-    Returns
-    -------
-    Pair
-        Near-infrared images and the displacement of the ice and of the scenes.
-    """
+    """Render a twin's near-infrared pair in `cache`; its flow includes the shift of the scenes."""
     glacier = load_catalog().glaciers[case.family]
     folder = cache / case.split / case.family
     seed = SEEDS[case.split]
@@ -285,8 +219,7 @@ def make_twin(case: Case, cache: Path) -> Pair:
         render_twin(glacier, middle_grid(glacier), USABLE, folder, seed)
     truth = read_truth(folder)
     assert truth is not None, "the twin was rendered above together with its truth"
-    pair_number = case.seed
-    reference, secondary = _choose_pairs(glacier, seed)[pair_number]
+    reference, secondary = _choose_pairs(glacier, seed)[case.seed]  # the number of the pair
     flow = np.stack(true_displacement(truth, reference, secondary)).astype(np.float32)
     ice = np.hypot(truth.vx, truth.vy).values > 0
     images = [_read_image(folder / name / "nir.tif") for name in (reference, secondary)]

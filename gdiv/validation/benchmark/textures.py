@@ -1,12 +1,10 @@
-"""Textures to be moved by fields: drawn ones, and windows of real scenes in a folder.
+"""Textures of the benchmark's pairs, drawn or cut from real scenes, and their change with time.
 
 A folder of scenes holds an ItemCollection ``items.json`` and GeoTIFFs. No scene is part of gdiv; a
 case whose scene is absent is skipped, with the reason.
 
-Differences between the two dates of a pair whose displacement is known exactly.
-
 Every pair has partly new texture, different light and noise; `CONDITIONS` are added on top.
-Images have no unit; all amplitudes are relative to `brightness_range`, the 1 to 99 % range.
+Images have no unit; all amplitudes are relative to `brightness_range`.
 """
 
 import json
@@ -63,23 +61,7 @@ class MissingSceneError(FileNotFoundError):
 
 
 def require_folder(scenes: Path | None) -> Path:
-    """Return the folder of scenes.
-
-    Parameters
-    ----------
-    scenes : Path or None
-        Folder given by the user.
-
-    Returns
-    -------
-    Path
-        The folder.
-
-    Raises
-    ------
-    MissingSceneError
-        If no folder is given.
-    """
+    """Return the folder of real scenes, or raise a MissingSceneError if none is given."""
     if scenes is None:
         raise MissingSceneError(
             "real scenes are needed; give their folder with --scenes (in Python: scenes), or "
@@ -98,23 +80,7 @@ class Texture(NamedTuple):
 
 
 def read_items(folder: Path) -> list[dict[str, Any]]:
-    """Read the items of the ItemCollection in a folder.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of one site.
-
-    Returns
-    -------
-    list of dict
-        STAC items.
-
-    Raises
-    ------
-    MissingSceneError
-        If there is no ``items.json``.
-    """
+    """Read the STAC items in the folder of one site."""
     file = folder / "items.json"
     if not file.is_file():
         raise MissingSceneError(f"{folder.name}/items.json is missing")
@@ -122,27 +88,7 @@ def read_items(folder: Path) -> list[dict[str, Any]]:
 
 
 def read_band(folder: Path, band: str, date: str) -> Image:
-    """Read one band of the scene acquired on a date.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of one site.
-    band : str
-        Asset of the items.
-    date : str
-        Date such as ``"2020-07-18"``.
-
-    Returns
-    -------
-    ndarray of float32, shape (H, W)
-        Digital numbers; NaN where there is no data.
-
-    Raises
-    ------
-    MissingSceneError
-        If there is no scene of this date, or it lacks the band.
-    """
+    """Read the digital numbers of an asset on a date such as "2020-07-18"; NaN is no data."""
     for item in read_items(folder):
         asset = item["assets"].get(band)
         if item["properties"]["datetime"].startswith(date) and asset:
@@ -153,29 +99,7 @@ def read_band(folder: Path, band: str, date: str) -> Image:
 
 
 def read_window(folder: Path, texture: Texture, side: int, rng: np.random.Generator) -> Image:
-    """Draw a textured window without gaps from a scene.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder with one subfolder per site.
-    texture : Texture
-        Scene and band.
-    side : int
-        Side of the window in pixels.
-    rng : numpy.random.Generator
-        Source of its position.
-
-    Returns
-    -------
-    ndarray of float32, shape (side, side)
-        Digital numbers. Of `WINDOW_DRAWS` windows, the one with the largest median local spread.
-
-    Raises
-    ------
-    MissingSceneError
-        If the scene is absent or has no such window.
-    """
+    """Draw `WINDOW_DRAWS` windows without gaps from a scene, and return the most textured one."""
     scene = read_band(folder / texture.folder, texture.band, texture.date)
     height, width = scene.shape
     windows: list[Image] = []
@@ -200,60 +124,20 @@ def _local_spread(image: Image) -> float:
 
 
 def draw_texture(side: int, rng: np.random.Generator) -> Image:
-    """Draw a band-limited fractal texture, stretched at random.
-
-    Parameters
-    ----------
-    side : int
-        Side in pixels.
-    rng : numpy.random.Generator
-        Source of the texture.
-
-    Returns
-    -------
-    ndarray of float32, shape (side, side)
-        Texture of zero mean and unit spread.
-    """
+    """Draw a band-limited fractal texture of zero mean and unit spread, stretched at random."""
     slope = rng.uniform(*SLOPES)
     stretch = rng.uniform(*STRETCHES)
     return fractal_texture(side, slope, rng, stretch, rng.uniform(0, np.pi))
 
 
 def brightness_range(image: Image) -> float:
-    """Compute the range from the 1 % to the 99 % quantile of the pixels with data.
-
-    Parameters
-    ----------
-    image : ndarray, shape (H, W)
-        Image; NaN is no data.
-
-    Returns
-    -------
-    float
-        The range, in the unit of the image.
-    """
+    """Compute the range from the 1 % to the 99 % quantile of the pixels with data."""
     low, high = np.nanpercentile(image, [1, 99])
     return float(high - low)
 
 
 def renew_texture(image: Image, ice: Mask, other: Image) -> Image:
-    """Replace part of the fine texture on ice with that of another image.
-
-    Parameters
-    ----------
-    image : ndarray, shape (H, W)
-        Image.
-    ice : ndarray of bool, shape (H, W)
-        Pixels to change.
-    other : ndarray, shape (H, W)
-        Another scene or texture.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        Image with the same amount of fine texture; a fraction `RENEWED_FRACTION` of its power is
-        new.
-    """
+    """Replace part of the fine texture on ice with that of another image, at constant power."""
     fine = _fine(image)
     new = _fine(other)
     new = new * (fine[ice].std() / max(new[ice].std(), 1e-9)) if ice.any() else new
@@ -270,20 +154,7 @@ def _fine(image: Image) -> Image:
 def change_light(
     reference: Image, secondary: Image, rng: np.random.Generator
 ) -> tuple[Image, Image]:
-    """Change gain, offset and noise between two images.
-
-    Parameters
-    ----------
-    reference, secondary : ndarray, shape (H, W)
-        Images.
-    rng : numpy.random.Generator
-        Source of the changes.
-
-    Returns
-    -------
-    reference, secondary : ndarray of float32, shape (H, W)
-        The changed images; the reference changes only by noise.
-    """
+    """Change gain and offset of the secondary, and add noise to both images."""
     scale = brightness_range(reference)
     gain = 1 + GAIN_SPREAD * smooth_field(secondary.shape, GAIN_LENGTH, rng)
     secondary = secondary * gain * GAIN + OFFSET * scale
@@ -293,7 +164,6 @@ def change_light(
 
 
 def _none(reference: Image, secondary: Image, rng: np.random.Generator) -> tuple[Image, Image]:
-    """Return the images unchanged."""
     return reference, secondary
 
 

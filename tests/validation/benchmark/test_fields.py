@@ -35,3 +35,9 @@ def test_a_sliding_tongue_moves_at_its_margin():
         margin = field.ice & ~ndimage.binary_erosion(field.ice, border_value=1)
         margins[family] = np.median(np.hypot(*field.flow)[margin])
     assert margins["sliding"] > 1.5 * margins["tongue"]
+
+
+def test_a_field_without_folds_has_the_requested_size_and_reach():
+    flow = fields.draw_field("tongue", 96, 12, 3.0, np.random.default_rng(0)).flow
+    assert flow.shape == (2, 96, 96)
+    assert np.hypot(*flow).max() == pytest.approx(3.0, abs=0.05)

@@ -28,3 +28,9 @@ def test_a_matcher_that_is_always_worse_has_a_lower_rank():
     assert UNIT in rows["worse"]["behind"]
     assert rows[UNIT]["behind"] == []
     assert shared_ranks([rows[UNIT], rows["equal"], rows["worse"]]) == [1, 1, 3]
+
+
+def test_a_rank_is_shared_until_its_first_matcher_is_better():
+    behind = {"a": [], "b": [], "c": ["a"], "d": ["a", "b"]}
+    rows = [{"matcher": name, "behind": better} for name, better in behind.items()]
+    assert shared_ranks(rows) == [1, 1, 3, 3]

@@ -1,7 +1,8 @@
-"""Scores reproduce known errors."""
+"""Scores reproduce known errors, and intervals contain the mean with their nominal frequency."""
 
 import numpy as np
 import pytest
+from block_scores import make_scores
 
 from gdiv.validation.benchmark import scores
 from gdiv.validation.benchmark.cases import Pair
@@ -59,3 +60,35 @@ def test_stated_errors_are_checked(pair):
     good = scores.sparsification(pair, flow, sigma)
     bad = scores.sparsification(pair, flow, rng.permuted(sigma, axis=1))
     assert good < 0.5 * bad
+
+
+def test_the_mean_over_cases_weights_each_case_equally():
+    by_case = {"a": make_scores([1.0] * 10), "b": make_scores([3.0])}
+    resampling = scores.Resampling({name: len(each.pixels) for name, each in by_case.items()})
+    summary = scores.summarise(by_case, resampling)["ice"]
+    assert summary["error"].value == pytest.approx(2.0)
+    assert summary["error"].low == pytest.approx(1.0)
+    assert summary["error"].high == pytest.approx(3.0)
+    assert 1.0 <= summary["median"].value <= 3.1
+
+
+def test_quantiles_are_those_of_the_pixels():
+    by_case = {"a": make_scores(np.linspace(0.01, 10, 1000))}
+    summary = scores.summarise(by_case, scores.Resampling({"a": 1000}))["ice"]
+    assert summary["median"].value == pytest.approx(5, rel=0.03)
+    assert summary["p95"].value == pytest.approx(9.5, rel=0.03)
+
+
+def test_intervals_cover_the_true_mean():
+    rng = np.random.default_rng(0)
+    inside = 0
+    for _ in range(40):
+        by_case = {f"{i}": make_scores(rng.exponential(1.0, 16) + 0.01) for i in range(20)}
+        resampling = scores.Resampling(dict.fromkeys(by_case, 16))
+        error = scores.summarise(by_case, resampling)["ice"]["error"]
+        inside += error.low <= 1.01 <= error.high
+    assert inside >= 34
+
+
+def test_stated_errors_in_the_true_order_have_no_sparsification_error():
+    assert scores.sparsification_area(np.array([1.0, 2.0, 3.0]), np.array([0.1, 0.2, 0.3])) == 0

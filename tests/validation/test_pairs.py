@@ -5,6 +5,7 @@ import pytest
 import xarray as xr
 from velocity_fields import add_scene_ids, make_displacement
 
+from gdiv.old_names.retired_validation import error_by_displacement
 from gdiv.validation import pairs
 from gdiv.velocity import mosaic
 
@@ -27,7 +28,7 @@ def test_the_error_is_tabulated_by_true_displacement():
     columns = np.tile(np.arange(40.0), (40, 1))
     motions = [(columns, np.zeros((40, 40)))] * 2
     data.u[:] = 0.9 * columns
-    table = pairs.error_by_displacement(data, motions, np.ones((40, 40), bool), classes=4)
+    table = error_by_displacement(data, motions, np.ones((40, 40), bool), classes=4)
     assert len(table) == 4
     assert table.error.to_numpy() == pytest.approx(0.1 * table.displacement.to_numpy(), rel=1e-4)
 
