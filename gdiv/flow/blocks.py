@@ -1,12 +1,10 @@
 """Windows of an image that is too large to be matched whole.
 
-An image is cut into blocks. Each block is matched with a halo of surrounding pixels, and only the
-displacement of the block itself is kept. A pixel influences its surroundings: in Horn-Schunck
-through the smoothness term, farthest on the coarsest pyramid level, and in RAFT through the
-receptive field of the network. The influence decays with distance. With a deep enough halo, a block
-has the same displacement as it has in the image matched whole.
-
-RAFT for images that are too large to be matched whole.
+Each block is matched with a halo of surrounding pixels, and only the displacement of the block is
+kept. A pixel influences its surroundings: in Horn-Schunck through the smoothness term, farthest on
+the coarsest pyramid level, and in RAFT through the receptive field. The influence decays with
+distance, so a deeper halo brings the result closer to that of the whole image. It costs memory and
+time.
 """
 
 from collections.abc import Callable, Iterator
@@ -19,44 +17,17 @@ from gdiv.images.arrays import Image, Layers
 
 
 class BlockWindow(NamedTuple):
-    """Slices of one block, each a pair for rows and columns.
+    """Slices of one block, each a pair for rows and columns."""
 
-    Attributes
-    ----------
-    inner : tuple of slice
-        The block in the image.
-    outer : tuple of slice
-        The block and its halo in the image, cut at the frame.
-    kept : tuple of slice
-        The block in the window `outer`.
-    """
-
-    inner: tuple[slice, ...]
-    outer: tuple[slice, ...]
-    kept: tuple[slice, ...]
+    inner: tuple[slice, ...]  # the block in the image
+    outer: tuple[slice, ...]  # the block and its halo in the image, cut at the frame
+    kept: tuple[slice, ...]  # the block in the window `outer`
 
 
 def block_windows(
     shape: tuple[int, ...], block: int | tuple[int, int], halo: int
 ) -> Iterator[BlockWindow]:
-    """Cut an image into blocks, each with a halo.
-
-    Parameters
-    ----------
-    shape : tuple of int
-        ``(H, W)`` of the image.
-    block : int or tuple of int
-        Side of a block, or its rows and columns (pixel). The last block along a side is 0.5 to 1.5
-        times as long.
-    halo : int
-        Pixels around each block. A larger halo brings the result closer to that of the whole image
-        and costs memory and time.
-
-    Yields
-    ------
-    BlockWindow
-        Slices of one block, row by row. The inner windows cover each pixel exactly once.
-    """
+    """Cut an image into blocks that cover each pixel once, row by row; lengths are in pixels."""
     spans_by_side = map(block_spans, shape, block if isinstance(block, tuple) else (block, block))
     for spans in product(*spans_by_side):
         inner = tuple(slice(start, stop) for start, stop in spans)
@@ -72,20 +43,7 @@ def block_windows(
 
 
 def block_spans(side: int, block: int) -> list[tuple[int, int]]:
-    """Cut one side of an image into spans of `block` pixels.
-
-    Parameters
-    ----------
-    side : int
-        Length of the side (pixel).
-    block : int
-        Length of a span (pixel).
-
-    Returns
-    -------
-    list of (int, int)
-        Start and stop of each span. A remainder shorter than half a block extends the last span.
-    """
+    """Start and stop of each block along a side; a remainder below half a block joins the last."""
     starts = list(range(0, side, block))
     if len(starts) > 1 and side - starts[-1] < block / 2:
         starts.pop()
@@ -100,33 +58,11 @@ def predict_in_blocks(
     block: int = 1024,
     halo: int = 128,
 ) -> Layers:
-    """Predict the flow of a large image pair block by block.
+    """Predict float32 ``(C, H, W)`` block by block, from images with or without an axis of bands.
 
-    Parameters
-    ----------
-    predict : callable
-        Predicts ``(C, H, W)`` from the windows of both images, such as
-        `gdiv.flow.raft.hybrid.predict_hybrid`.
-    reference, secondary : ndarray
-        ``(H, W)`` or ``(C, H, W)``, the earlier and the later image on any brightness scale; NaN is
-        no data.
-    block : int
-        Side of a block (pixel), a multiple of 8. Larger blocks take more memory.
-    halo : int
-        Pixels around each block, a multiple of 8. A larger halo brings the flow closer to that of
-        the whole image.
-
-    Returns
-    -------
-    ndarray, shape (C, H, W)
-        float32, the prediction for each pixel.
-
-    Notes
-    -----
-    Multiples of 8 pixels give the blocks the same cells as the whole image. The network scales some
-    quantities by its whole input: the floor of the local contrast and the mean of the features.
-    Here it scales them by the block, which changes the flow of the ``gdiv`` preset by hundredths of
-    a pixel.
+    `block` and `halo` are multiples of 8 pixels, so that blocks have the cells of the whole image.
+    RAFT takes the floor of the local contrast and the mean of the features from each block, which
+    changes the flow of the ``gdiv`` preset by hundredths of a pixel.
     """
     shape = reference.shape[-2:]
     whole: Layers | None = None

@@ -1,6 +1,6 @@
-"""Image-based error of each vector after the match.
+"""Calibrated standard error of each vector.
 
-The error of a vector is predicted from three quantities:
+The image-based error is a product of the powers of three quantities:
 
 - the error in the position of the surrounding texture due to noise: the residual of the match
   divided by the image gradients (Lucas and Kanade 1981; the Cramér-Rao bound of a shift, Robinson
@@ -8,21 +8,14 @@ The error of a vector is predicted from three quantities:
 - the local correlation after the match,
 - the local change of the displacement, since matches fail at margins and discontinuities.
 
-The image-based error is the product of their powers. Scale and exponents come from a quantile
-regression (Koenker and Bassett 1978, doi:10.2307/1913643) of the true errors of Horn-Schunck on the
-dev split of the benchmark and on further cases of its kinds. `gdiv.flow.calibration`
-converts it to the standard error of each matcher.
+The standard error of a matcher is ``scale * image_error**a * second**b``. The second predictor is
+the error stated by the matcher itself, or otherwise the forward-backward error, if there is one.
 
-Calibrated standard errors, from an image-based error and a second predictor.
-
-A stated error is a product of powers, ``scale * image_error**a * second**b``. ``image_error`` is
-the image-based error after the match (`gdiv.flow.calibration`). The second predictor is the
-error stated by the matcher itself, or otherwise the forward-backward error, if there is one. Scale
-and powers of each matcher come from a quantile regression (Koenker and Bassett 1978,
-doi:10.2307/1913643) of true errors, at the fraction of a normal distribution within one standard
-deviation. ``python bench/calibration.py`` fits them to the dev split of the benchmark and further
-cases of its kinds. They ship in ``calibration.json``; ``results/errors.md`` gives their coverage on
-the test split.
+Scales and powers come from quantile regressions (Koenker and Bassett 1978, doi:10.2307/1913643) of
+true errors on the dev split of the benchmark and further cases of its kinds. The image-based error
+is fitted to Horn-Schunck. ``python bench/calibration.py`` fits each matcher, at the fraction of a
+normal distribution within one standard deviation, and writes ``matchers/calibration.json``.
+``results/errors.md`` gives the coverage on the test split.
 """
 
 import json
@@ -36,7 +29,7 @@ import numpy as np
 from gdiv.images.arrays import Component, Image, Layers, Mask
 from gdiv.images.contrast import Neighbourhoods
 
-# Scale, and powers of the three parts.
+# Scale of the image-based error, and powers of its three parts.
 _SCALE = 1.10
 _POWERS = (0.52, 0.12, 0.71)
 # Added to the parts, so that none of them is zero: pixels, 1, pixels per pixel.
@@ -45,7 +38,7 @@ _OFFSETS = (0.001, 0.02, 0.01)
 _SIGMA = 3.0
 _FLOW_SIGMA = 1.0
 _MIN_DETERMINANT = 1e-8
-#: File of the calibrations in this package.
+#: File of the calibrations in `gdiv.flow.matchers`.
 CALIBRATIONS = "calibration.json"
 #: Stated error in pixels above which a match has failed; `results/errors.md` gives the fraction of
 #: the remaining vectors whose error exceeds 2 px.
@@ -61,35 +54,21 @@ IMAGES_ALONE = "images alone"
 WITH_SECOND = "with second predictor"
 
 
+class Calibration(NamedTuple):
+    """Scale and powers of a stated error."""
+
+    scale: float
+    image_error: float  # power of the image-based error
+    second: float  # power of the second predictor; 0 if there is none
+    least: float  # error of the best match in pixels, added in quadrature
+
+
 def estimate_errors(
     first: Image, moved: Image, counts: Mask, u: Component, v: Component, correlation: Image
 ) -> tuple[Image, Image]:
-    """Estimate the error of both components of a displacement.
+    """Estimate the image-based error of both components in pixels, float32 ``(H, W)`` each.
 
-    Parameters
-    ----------
-    first, moved : ndarray, shape (H, W)
-        Local contrast of the reference, and of the secondary resampled along the displacement.
-    counts : ndarray of bool, shape (H, W)
-        Mask of pixels with data in both.
-    u, v : ndarray, shape (H, W)
-        Displacement in pixels.
-    correlation : ndarray, shape (H, W)
-        Local correlation after the match, 0 to 1.
-
-    Returns
-    -------
-    sigma_u, sigma_v : ndarray, shape (H, W)
-        float32, error of each component, in pixels.
-
-    Examples
-    --------
-    >>> from gdiv.images.textures import fractal_texture
-    >>> texture = fractal_texture(64, 1.3, seed=0)
-    >>> zero, one = np.zeros((2, 64, 64), np.float32), np.ones((64, 64), np.float32)
-    >>> sigma_u, _ = estimate_errors(texture, texture, one > 0, *zero, one)
-    >>> bool(sigma_u.max() < 0.01)
-    True
+    `first` and `moved` are local contrast after the match; `counts` marks data in both.
     """
     reference = np.nan_to_num(first)
     residual = moved - reference
@@ -123,27 +102,6 @@ def _slope(u: Component, v: Component) -> Image:
     return np.sqrt(sum(gradient**2 for part in smooth for gradient in np.gradient(part)))
 
 
-class Calibration(NamedTuple):
-    """Scale and powers of a stated error.
-
-    Attributes
-    ----------
-    scale : float
-        Factor.
-    image_error : float
-        Power of the image-based error.
-    second : float
-        Power of the second predictor; 0 if there is none.
-    least : float
-        Error of the best match, pixels, added in quadrature.
-    """
-
-    scale: float
-    image_error: float
-    second: float
-    least: float
-
-
 @cache
 def _read_calibrations() -> dict[str, dict[str, Calibration]]:
     """Calibrations by matcher, with and without a second predictor."""
@@ -155,52 +113,16 @@ def _read_calibrations() -> dict[str, dict[str, Calibration]]:
 
 
 def is_calibrated(matcher: str) -> bool:
-    """Check whether a matcher has its own calibration.
-
-    Parameters
-    ----------
-    matcher : str
-        Name of the matcher.
-
-    Returns
-    -------
-    bool
-        True for all matchers of gdiv except the baseline.
-    """
+    """Check whether a matcher has its own calibration, as gdiv's have except the baseline."""
     return matcher in _read_calibrations()
 
 
 def calibrated_errors(
     matcher: str, image_error: Layers, stated: Layers | None = None, residual: Image | None = None
 ) -> Layers:
-    """Compute the calibrated standard error of both components.
+    """Compute the standard error of both components in pixels, float32 ``(2, H, W)``.
 
-    Parameters
-    ----------
-    matcher : str
-        Name of the matcher. Without its own calibration, its stated errors are used unchanged or,
-        if it states none, the pooled calibration of all matchers.
-    image_error : ndarray, shape (2, H, W)
-        Image-based errors, in pixels.
-    stated : ndarray, shape (2, H, W), optional
-        Errors stated by the matcher, in pixels.
-    residual : ndarray, shape (H, W), optional
-        Forward-backward error in pixels, used if the matcher states no errors; NaN where unknown.
-
-    Returns
-    -------
-    ndarray, shape (2, H, W)
-        float32, one standard error of each component in pixels.
-
-    Examples
-    --------
-    A zero forward-backward error lowers the stated error:
-
-    >>> image_error = np.full((2, 8, 8), 0.1, np.float32)
-    >>> alone = calibrated_errors("dis", image_error)
-    >>> agreeing = calibrated_errors("dis", image_error, residual=np.zeros((8, 8), np.float32))
-    >>> bool((agreeing < alone).all())
-    True
+    A matcher without a calibration keeps its `stated` errors, or else gets the pooled calibration.
     """
     calibrations = _read_calibrations()
     if stated is not None and not is_calibrated(matcher):
@@ -211,48 +133,14 @@ def calibrated_errors(
 
 
 def second_predictor(stated: Layers | None, residual: Image | None) -> Layers | None:
-    """Choose the second predictor of an error.
-
-    Parameters
-    ----------
-    stated : ndarray, shape (2, H, W), or None
-        Errors that the matcher states, in pixels.
-    residual : ndarray, shape (H, W), or None
-        Forward-backward error in pixels; NaN where it is unknown.
-
-    Returns
-    -------
-    ndarray, shape (2, H, W) or (H, W), or None
-        The stated error of the matcher, else the local forward-backward error; None without both.
-    """
+    """Choose the stated errors, else the local forward-backward error; None without both."""
     if stated is not None or residual is None:
         return stated
     return local_rms(residual)
 
 
 def calibrate(image_error: Layers, second: Layers | None, calibration: Calibration) -> Layers:
-    """Apply a calibration.
-
-    Parameters
-    ----------
-    image_error : ndarray, shape (2, ...)
-        Image-based errors, in pixels.
-    second : ndarray, shape (2, ...) or (...), or None
-        The second predictor, in pixels.
-    calibration : Calibration
-        Scale and powers.
-
-    Returns
-    -------
-    ndarray, shape (2, ...)
-        float32, one standard error of each component in pixels.
-
-    Examples
-    --------
-    >>> calibration = Calibration(scale=2.0, image_error=1.0, second=0.0, least=0.0)
-    >>> calibrate(np.array([0.25, 0.5]), None, calibration).tolist()
-    [0.5, 1.0]
-    """
+    """Apply a calibration to errors ``(2, ...)`` in pixels; `second` may lack the first axis."""
     sigma = calibration.scale * image_error**calibration.image_error
     if second is not None:
         sigma = sigma * (second + MIN_SECOND) ** calibration.second
@@ -262,15 +150,7 @@ def calibrate(image_error: Layers, second: Layers | None, calibration: Calibrati
 def local_rms(residual: Image) -> Image:
     """Local RMS of a forward-backward error, which may be zero by chance at a single pixel.
 
-    Parameters
-    ----------
-    residual : ndarray, shape (H, W)
-        Forward-backward error in pixels; NaN where it is unknown.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        float32; the maximum of the image where the whole neighbourhood is unknown.
+    Where the whole neighbourhood is NaN, the result is the maximum of the image.
     """
     is_valid = np.isfinite(residual)
     weight = cv2.GaussianBlur(is_valid.astype(np.float32), (0, 0), NEIGHBOURHOOD)

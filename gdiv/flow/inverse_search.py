@@ -16,18 +16,7 @@ MIDDLE_LEVEL = 128
 
 
 def to_bytes(contrast: Image) -> npt.NDArray[np.uint8]:
-    """Convert local contrast to the 8-bit images that OpenCV's optical flow expects.
-
-    Parameters
-    ----------
-    contrast : ndarray, shape (H, W)
-        Local contrast; NaN becomes the middle level.
-
-    Returns
-    -------
-    ndarray of uint8, shape (H, W)
-        Levels from 0 to 255.
-    """
+    """Convert local contrast to the 8-bit images that OpenCV's optical flow expects."""
     levels = np.nan_to_num(contrast) * LEVELS_PER_SPREAD + MIDDLE_LEVEL
     return np.clip(levels, 0, 255).astype(np.uint8)
 
@@ -38,22 +27,10 @@ def search_patches(
     start: tuple[Component, Component] | None = None,
     patch: tuple[int, int] = (8, 3),
 ) -> tuple[Component, Component]:
-    """Search patches by gradient descent on a pyramid, down to the finest scale.
+    """Match patches of local contrast by gradient descent on a pyramid; ``u, v`` in pixels.
 
-    Parameters
-    ----------
-    first, second : ndarray, shape (H, W)
-        Local contrast of the reference and the secondary; NaN is no data.
-    start : tuple of ndarray, optional
-        Initial displacement, each ``(H, W)`` in pixels; none by default.
-    patch : tuple of int, optional
-        Side of the patches and distance between them, in pixels. Smaller patches follow narrower
-        ice and are noisier. The default is that of OpenCV.
-
-    Returns
-    -------
-    u, v : ndarray, shape (H, W)
-        float32, displacement along columns and along rows, in pixels.
+    `patch` is their side and spacing in pixels, by default OpenCV's. Smaller patches follow
+    narrower ice and are noisier.
     """
     search = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
     search.setFinestScale(0)

@@ -1,7 +1,4 @@
-"""Match two images with any registered matcher; compute quality and consistency.
-
-Measure a displacement with a matcher, together with predictors of its error.
-"""
+"""Match two images with any matcher, and give each vector a quality and an error."""
 
 import logging
 import warnings
@@ -32,10 +29,8 @@ class Match(NamedTuple):
 
     Attributes
     ----------
-    u : ndarray
-        Displacement along columns, in pixels; NaN where either image has no data.
-    v : ndarray
-        Displacement along rows, likewise.
+    u, v : ndarray
+        Displacement along columns and along rows, in pixels; NaN where either image has no data.
     quality : ndarray
         Local correlation after the match, 0 to 1; 0 without a vector.
     residual : ndarray
@@ -72,6 +67,21 @@ class RatedMatch(NamedTuple):
     sigma_u: Image
     sigma_v: Image
     match_error: Image
+
+
+class Measurement(NamedTuple):
+    """Displacement of a matcher and the predictors of its error; lengths are in pixels."""
+
+    flow: Flow
+    correlation: Image  # after the match, 0 to 1
+    residual: Image | None  # forward-backward error
+    image_error: Layers  # (2, H, W), or ones (2, 1, 1) if the matcher ``knows_its_errors``
+    stated: Layers | None  # (2, H, W), the matcher's own errors
+    valid: Mask  # pixels with a vector
+
+
+class MatcherResultError(FixableError, ValueError):
+    """A matcher returned something other than displacements and their errors."""
 
 
 def match_images(
@@ -112,11 +122,9 @@ def match_images(
 
     Raises
     ------
-    UnknownMatcherError
-        If no matcher has this name.
     ValueError
-        If the images are not two-dimensional and of equal shape, or the matcher does not accept an
-        option.
+        If no matcher has this name (`UnknownMatcherError`), the images are not two-dimensional and
+        of equal shape, or the matcher does not accept an option.
     MissingPackageError
         If the matcher needs a package that is not installed.
 
@@ -158,22 +166,7 @@ def match_images(
 def rate_match(
     reference: Image, secondary: Image, matcher: MatcherLike, **options: Any
 ) -> RatedMatch:
-    """Match two images, and keep the error that decides whether a match has failed.
-
-    Parameters
-    ----------
-    reference, secondary : ndarray, shape (H, W)
-        The images.
-    matcher : str, Matcher or callable
-        As in `match_images`.
-    **options
-        The other arguments of `match_images`.
-
-    Returns
-    -------
-    RatedMatch
-        The match and its ``match_error``.
-    """
+    """Match as `match_images` does, and keep the error that decides whether a match has failed."""
     chosen = as_matcher(matcher)
     measured = measure_displacement(chosen, reference, secondary, **options)
     sigma = calibrated_errors(chosen.name, measured.image_error, measured.stated, measured.residual)
@@ -197,38 +190,6 @@ def rate_match(
     return RatedMatch(u, v, quality, residual, sigma_u, sigma_v, match_error)
 
 
-class MatcherResultError(FixableError, ValueError):
-    """A matcher returned something other than displacements and their errors."""
-
-
-class Measurement(NamedTuple):
-    """Displacement of a matcher and the predictors of its error.
-
-    Attributes
-    ----------
-    flow : ndarray, shape (2, H, W)
-        Displacement in pixels.
-    correlation : ndarray, shape (H, W)
-        Local correlation after the match, 0 to 1.
-    residual : ndarray, shape (H, W), or None
-        Forward-backward error in pixels.
-    image_error : ndarray, shape (2, H, W)
-        Image-based error of each component, in pixels; ones ``(2, 1, 1)`` if the matcher has the
-        attribute ``knows_its_errors``.
-    stated : ndarray, shape (2, H, W), or None
-        Error of each component stated by the matcher, in pixels.
-    valid : ndarray of bool, shape (H, W)
-        Mask of pixels with a vector.
-    """
-
-    flow: Flow
-    correlation: Image
-    residual: Image | None
-    image_error: Layers
-    stated: Layers | None
-    valid: Mask
-
-
 def measure_displacement(
     matcher: Matcher,
     reference: Image,
@@ -238,31 +199,7 @@ def measure_displacement(
     prewarp: MatcherLike | None = None,
     **options: Any,
 ) -> Measurement:
-    """Measure the displacement between two images and the predictors of its error.
-
-    Parameters
-    ----------
-    matcher : Matcher
-        A matcher.
-    reference, secondary : ndarray, shape (H, W)
-        As in `gdiv.match_images`.
-    check_consistency : bool, optional
-        As in `gdiv.match_images`.
-    prewarp : str or Matcher, optional
-        As in `gdiv.match_images`.
-    **options
-        As in `gdiv.match_images`.
-
-    Returns
-    -------
-    Measurement
-        Displacement and predictors of its error.
-
-    Raises
-    ------
-    ValueError
-        As in `gdiv.match_images`.
-    """
+    """Measure a displacement and the predictors of its error; arguments as in `match_images`."""
     before = None if prewarp is None else as_matcher(prewarp)
     axes = getattr(reference, "dims", ())
     if axes and getattr(secondary, "dims", ()) == axes[::-1]:  # DataArrays in opposite orders
@@ -327,29 +264,7 @@ def _run_matcher(
 def check_components(
     name: str, components: Iterable[Component], shape: tuple[int, ...]
 ) -> tuple[Flow, Flow | None]:
-    """Check what a matcher returned, and convert it to arrays.
-
-    Parameters
-    ----------
-    name : str
-        Name of the matcher, for messages.
-    components : iterable of array-like, shape (H, W)
-        ``u`` and ``v``, optionally followed by their standard errors.
-    shape : tuple of int
-        Shape of the images.
-
-    Returns
-    -------
-    flow : ndarray, shape (2, H, W)
-        float32, displacement in pixels.
-    sigma : ndarray, shape (2, H, W), or None
-        float32, standard errors in pixels.
-
-    Raises
-    ------
-    MatcherResultError
-        If the arrays have other shapes, or a vector has no valid error.
-    """
+    """Check a matcher's result; return flow and errors (or None), float32 ``(2, H, W)``, pixels."""
     advice = f"return u and v of shape {shape}, optionally followed by sigma_u and sigma_v"
     try:
         found = np.stack([np.asarray(component, np.float32) for component in components])
@@ -371,20 +286,7 @@ def check_components(
 
 
 def check_options(matcher: Matcher, options: Mapping[str, Any]) -> None:
-    """Check that a matcher accepts the given options.
-
-    Parameters
-    ----------
-    matcher : Matcher
-        A matcher.
-    options : mapping of str to Any
-        Options by name.
-
-    Raises
-    ------
-    ValueError
-        If the matcher does not accept an option; the message names the matchers that do.
-    """
+    """Raise `ValueError` for an option that a matcher lacks, and name the matchers that take it."""
     accepted = matcher_options(matcher)
     for option in options:
         if accepted is not None and option not in accepted:
@@ -396,22 +298,9 @@ def check_options(matcher: Matcher, options: Mapping[str, Any]) -> None:
 
 
 def local_correlation(first: Image, moved: Image, inside: Mask) -> tuple[Image, Mask]:
-    """Correlate an image with another that was resampled along a displacement.
+    """Correlate two local contrasts, 0 to 1, and mark the pixels with data in both.
 
-    Parameters
-    ----------
-    first : ndarray, shape (H, W)
-        Local contrast of the reference; NaN is no data.
-    moved, inside : ndarray, shape (H, W)
-        Local contrast of the secondary, resampled by `gdiv.images.warping.warp_back`,
-        and its mask of valid pixels.
-
-    Returns
-    -------
-    correlation : ndarray, shape (H, W)
-        0 to 1; negative correlation and images without texture give zero.
-    valid : ndarray of bool, shape (H, W)
-        Mask of pixels with data in both images.
+    `moved` and `inside` come from `warp_back`. Negative correlation and no texture give zero.
     """
     known = np.isfinite(first)
     valid = inside & known

@@ -1,8 +1,7 @@
-"""Matchers that are not registered: plain functions, and objects named as ``module:object``.
+"""Matchers that users bring: plain functions, and objects named as ``module:object``.
 
-Try a user's matcher on a small pair with a known shift, to reveal common mistakes.
-
-Source code of the matchers of other packages, on which stored results depend.
+A trial on a small pair with a known shift reveals common mistakes. Stored results depend on the
+source code of such matchers.
 """
 
 import hashlib
@@ -31,7 +30,7 @@ DEFAULT = "learned-solver"
 MatchFunction: TypeAlias = Callable[..., tuple[Component, ...]]
 #: A matcher, or a name or function that `as_matcher` converts to one.
 MatcherLike: TypeAlias = str | Matcher | MatchFunction
-#: Side of the pair and its displacement (u, v), in pixels.
+#: Side of the trial pair and its displacement (u, v), in pixels.
 SIDE = 128
 SHIFT = (2, 1)
 #: Largest angle in degrees between a displacement and the true one that counts as parallel.
@@ -45,13 +44,7 @@ class MatcherImportError(FixableError, ValueError):
 
 
 class FunctionMatcher:
-    """Matcher made from a function of two images.
-
-    Parameters
-    ----------
-    match : callable
-        Function with the arguments and results of `gdiv.Matcher.match`.
-    """
+    """Matcher made from a function of two images."""
 
     colour = GREY
     cost = 1.0  # unknown; only studies, which need registered matchers, estimate their time
@@ -81,35 +74,7 @@ def choose_matcher(matcher: MatcherLike | None, options: Mapping[str, Any]) -> M
 
 
 def as_matcher(matcher: object) -> Matcher:
-    """Convert a name or a function to a matcher.
-
-    Parameters
-    ----------
-    matcher : str, Matcher or callable
-        Name of a registered matcher, a matcher, a function of two images, or either of the last
-        two as ``package.module:object``. The module may be in the current folder.
-
-    Returns
-    -------
-    Matcher
-        The matcher.
-
-    Raises
-    ------
-    UnknownMatcherError
-        If no matcher has this name.
-    MatcherImportError
-        If the object cannot be imported, or is neither a matcher nor a function.
-    TypeError
-        If `matcher` is of another type.
-
-    Examples
-    --------
-    >>> def static(reference, secondary):
-    ...     return 0 * reference, 0 * reference
-    >>> as_matcher("dis").label, as_matcher(static).label
-    ('DIS', 'static')
-    """
+    """Convert a registered name, a function, or ``package.module:object`` to a matcher."""
     if isinstance(matcher, str):
         return _import_matcher(matcher) if ":" in matcher else get_matcher(matcher)
     if isinstance(matcher, type):
@@ -147,32 +112,13 @@ def _import_matcher(name: str) -> Matcher:
 
 
 def make_trial_pair(shift: tuple[int, int] = SHIFT) -> tuple[Image, Image]:
-    """Make a random texture and a shifted copy of it.
-
-    Parameters
-    ----------
-    shift : tuple of int, optional
-        Displacement along columns and along rows, in pixels.
-
-    Returns
-    -------
-    reference, secondary : ndarray, shape (SIDE, SIDE)
-        The images.
-    """
+    """Make a random texture ``(SIDE, SIDE)`` and a copy that is shifted by ``(u, v)`` pixels."""
     reference = fractal_texture(SIDE, 1.3, seed=0).astype(np.float32)
     return reference, np.roll(reference, shift, axis=(1, 0))
 
 
 def warn_of_mistakes(name: str, flow: Flow) -> None:
-    """Warn if a matcher finds no vector, or `SHIFT` with the wrong sign, order or scale.
-
-    Parameters
-    ----------
-    name : str
-        Name of the matcher.
-    flow : ndarray, shape (2, SIDE, SIDE)
-        Its displacement for the trial pair, in pixels.
-    """
+    """Warn if the trial pair's flow is all NaN, or `SHIFT` with the wrong sign, order or scale."""
     if mistake := _describe_mistake(flow):
         # From this line, so that Python shows it once even if the matcher is tried twice.
         warnings.warn(f"{name} {mistake}", stacklevel=1)
@@ -202,18 +148,9 @@ def _describe_mistake(flow: Flow) -> str:
 
 
 def source_hash(names: Iterable[str]) -> str:
-    """Hash the source files of matchers outside gdiv, so that results depend on them.
+    """Hash the source files of matchers, so that results depend on them.
 
-    Parameters
-    ----------
-    names : iterable of str
-        Names of matchers. Those of gdiv are skipped, since each notebook declares the version of
-        its method.
-
-    Returns
-    -------
-    str
-        Sixteen hexadecimal digits.
+    Those of gdiv are skipped, since each notebook declares the version of its method.
     """
     digest = hashlib.sha256()
     for name in sorted(names):
@@ -228,18 +165,7 @@ def source_hash(names: Iterable[str]) -> str:
 
 
 def source_files(package: str) -> list[Path]:
-    """List the files of an imported package or module: its code, weights and other data.
-
-    Parameters
-    ----------
-    package : str
-        Name of the package or module.
-
-    Returns
-    -------
-    list of Path
-        Files in order; empty for objects defined interactively.
-    """
+    """List the code, weights and data of an imported package or module; none for a notebook's."""
     spec = find_spec(package) if package in sys.modules and package != "__main__" else None
     if spec is None:
         return []
@@ -252,19 +178,7 @@ def source_files(package: str) -> list[Path]:
 
 
 def neighbouring_modules(package: str) -> list[Path]:
-    """List the imported modules that are in the same folder as a user's module.
-
-    Parameters
-    ----------
-    package : str
-        Name of the user's module or package. Code in a notebook counts as in the current folder.
-
-    Returns
-    -------
-    list of Path
-        Source files of the imported modules in that folder and below it, except those of gdiv and
-        of installed packages.
-    """
+    """List a user's imported files in and below a module's folder; a notebook's is the current."""
     module = sys.modules.get(package)
     location = next(iter(getattr(module, "__path__", [])), getattr(module, "__file__", None))
     folder = Path(location).parent if location else Path.cwd()

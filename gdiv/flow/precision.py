@@ -13,7 +13,7 @@ from gdiv.images.arrays import Image, as_image
 #: Range of contrast whose squares and products stay well within float32.
 MIN_CONTRAST, MAX_CONTRAST = 1e-10, 1e10
 #: Maximum ratio of brightness to contrast; float32 has seven digits.
-MAX_BRIGHTNESS = 1e5
+MAX_RATIO = 1e5
 #: Number of pixels from which the contrast is estimated.
 SAMPLE = 10_000
 #: PyTorch's default type as each running match found it. The default is shared by all threads.
@@ -22,25 +22,14 @@ _lock = Lock()
 
 
 def matchable_image(values: Any) -> Image:
-    """Convert an image to real numbers, and rescale it if its scale is extreme.
-
-    Parameters
-    ----------
-    values : array-like, shape (H, W)
-        As for `gdiv.images.arrays.as_image`.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        Image; unchanged for all scales that sensors deliver.
-    """
+    """Convert values to an image, and rescale it only if its scale is beyond that of any sensor."""
     image = as_image(values)
     sample = image.flat[:: image.size // SAMPLE + 1].astype(float)
     if not np.isfinite(sample).any():
         return image
     dark, bright = np.percentile(sample[np.isfinite(sample)], (1, 99))
     contrast = bright - dark
-    is_usual = MIN_CONTRAST < contrast < MAX_CONTRAST and abs(dark) < MAX_BRIGHTNESS * contrast
+    is_usual = MIN_CONTRAST < contrast < MAX_CONTRAST and abs(dark) < MAX_RATIO * contrast
     return image if is_usual or not contrast else as_image((image - dark) / contrast)
 
 

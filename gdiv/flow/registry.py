@@ -1,10 +1,7 @@
-"""The interface of a matcher.
+"""The interface of a matcher, and the registry of matchers by name.
 
-Registry of matchers: those of gdiv, of installed packages, and those registered at run time.
-
-A matcher is an object with the attributes of `gdiv.Matcher`. Each module of this package that
-defines ``MATCHER`` provides one. Other packages provide matchers through the entry point group
-``gdiv.matchers``:
+Each module of `gdiv.flow.matchers` that defines ``MATCHER`` provides one. Other packages provide
+matchers through the entry point group ``gdiv.matchers``:
 
 .. code-block:: toml
 
@@ -47,6 +44,9 @@ CHAIN_RESULTS = {
     "paper-horn-schunck": ("Horn-Schunck, paper's method", "#44AA99"),
     "stack": ("Stack", "#117733"),
 }
+#: Matchers by name, and those of them that every process finds.
+_registered: dict[str, "Matcher"] = {}
+_installed: dict[str, "Matcher"] = {}
 _loading = threading.RLock()
 _loaded = False
 
@@ -103,67 +103,8 @@ class Matcher(Protocol):
         ...
 
 
-def matcher_options(matcher: Matcher) -> set[str] | None:
-    """List the options of a matcher, apart from the two images.
-
-    Parameters
-    ----------
-    matcher : Matcher
-        A matcher.
-
-    Returns
-    -------
-    set of str or None
-        Names of the arguments of `match` after the two images; None if it accepts any.
-    """
-    parameters = list(inspect.signature(matcher.match).parameters.values())[2:]
-    if any(each.kind == each.VAR_KEYWORD for each in parameters):
-        return None
-    return {each.name for each in parameters}
-
-
-def check_matcher(matcher: Any) -> None:
-    """Check that an object is a matcher.
-
-    Parameters
-    ----------
-    matcher : Any
-        Object to check.
-
-    Raises
-    ------
-    TypeError
-        If an attribute is missing or has the wrong type.
-    ValueError
-        If its name cannot be used.
-    """
-    needed = [*Matcher.__annotations__, "match"]
-    missing = [name for name in needed if not hasattr(matcher, name)]
-    if missing:
-        raise TypeError(f"a matcher needs the attributes {', '.join(missing)}; see gdiv.Matcher")
-    if isinstance(matcher, type):
-        raise TypeError(f"{matcher.__name__} is a class; register an object: {matcher.__name__}()")
-    if not isinstance(matcher.needs, tuple):
-        raise TypeError(f"needs must be a tuple such as ('torch',), got {matcher.needs!r}")
-    if not isinstance(matcher.cost, int | float):
-        raise TypeError(f"cost must be a number, got {matcher.cost!r}")
-    if not COLOUR.fullmatch(str(matcher.colour)):
-        raise ValueError(f"colour must have the form '#RRGGBB', got {matcher.colour!r}")
-    if not NAME.fullmatch(str(matcher.name)) or matcher.name in RESERVED:
-        raise ValueError(
-            f"{matcher.name!r} cannot be the name of a matcher; use lower case, digits and single "
-            f"hyphens, such as 'my-matcher'"
-        )
-
-
 class UnknownMatcherError(FixableError, ValueError):
-    """No matcher has this name; the message lists those that exist.
-
-    Parameters
-    ----------
-    name : str
-        The unknown name.
-    """
+    """No matcher has this name; the message lists those that exist."""
 
     def __init__(self, name: str) -> None:
         close = difflib.get_close_matches(name.lower(), list_matchers(), n=1)
@@ -177,48 +118,6 @@ class UnknownMatcherError(FixableError, ValueError):
             hint = " Name your own matcher with a colon, as module:object."
         existing = ", ".join(list_matchers())
         super().__init__(f"no matcher {name!r}; choose from: {existing}.{hint}")
-
-
-#: Matchers by name, those of them that every process finds, and a flag that is True once the latter
-#: are loaded.
-_registered: dict[str, Matcher] = {}
-_installed: dict[str, Matcher] = {}
-
-
-def _matchers() -> dict[str, Matcher]:
-    """Matchers by name: first those of gdiv, then those of installed packages."""
-    global _loaded
-    with _loading:
-        if not _loaded:
-            _loaded = True  # set first: a package may register a matcher while it is imported
-            _load_own()
-            _load_installed()
-            _installed.update(_registered)
-    return _registered
-
-
-def _load_own() -> None:
-    """Register the matchers of gdiv, one per module of this package."""
-    for module in pkgutil.iter_modules(gdiv.flow.matchers.__path__):
-        loaded = importlib.import_module(f"gdiv.flow.matchers.{module.name}")
-        if hasattr(loaded, "MATCHER"):
-            _registered[loaded.MATCHER.name] = loaded.MATCHER
-
-
-def _load_installed() -> None:
-    """Register the matchers of other packages; a broken one must not stop studies without it."""
-    for entry in entry_points(group=ENTRY_POINTS):
-        try:
-            matcher = entry.load()
-            check_matcher(matcher)
-            if matcher.name in _registered and _registered[matcher.name] is not matcher:
-                raise ValueError(f"the name {matcher.name!r} is taken")
-        except Exception as error:
-            warnings.warn(
-                f"skipping the matcher {entry.name!r} of {entry.value}: {error}", stacklevel=4
-            )
-        else:
-            _registered[matcher.name] = matcher
 
 
 def register_matcher(matcher: Matcher, replace: bool = False) -> None:
@@ -237,10 +136,6 @@ def register_matcher(matcher: Matcher, replace: bool = False) -> None:
         If an attribute is missing or has the wrong type; the message names it.
     ValueError
         If the name is not valid or is taken.
-
-    See Also
-    --------
-    gdiv.match_images : Match two images with a registered matcher.
 
     Notes
     -----
@@ -266,23 +161,6 @@ def register_matcher(matcher: Matcher, replace: bool = False) -> None:
     _matchers()[matcher.name] = matcher
 
 
-def is_installed(matcher: Matcher) -> bool:
-    """Check whether other processes find a matcher, too.
-
-    Parameters
-    ----------
-    matcher : Matcher
-        A registered matcher.
-
-    Returns
-    -------
-    bool
-        True for the matchers of gdiv and of installed packages, False for those registered in this
-        process alone.
-    """
-    return _installed.get(matcher.name) is matcher
-
-
 def list_matchers() -> tuple[str, ...]:
     """List the names of all matchers.
 
@@ -300,25 +178,7 @@ def list_matchers() -> tuple[str, ...]:
 
 
 def get_matcher(name: str) -> Matcher:
-    """Look up a matcher and check that the packages it needs are installed.
-
-    Parameters
-    ----------
-    name : str
-        Name of a registered matcher.
-
-    Returns
-    -------
-    Matcher
-        The matcher.
-
-    Raises
-    ------
-    UnknownMatcherError
-        If no matcher has this name.
-    MissingPackageError
-        If a package it needs is missing.
-    """
+    """Look up a matcher and check that the packages it needs are installed."""
     matchers = _matchers()
     if name not in matchers:
         raise UnknownMatcherError(name)
@@ -328,40 +188,83 @@ def get_matcher(name: str) -> Matcher:
     return matcher
 
 
+def is_installed(matcher: Matcher) -> bool:
+    """Check whether other processes find a matcher too: it is gdiv's or has an entry point."""
+    return _installed.get(matcher.name) is matcher
+
+
+def matcher_options(matcher: Matcher) -> set[str] | None:
+    """Name the arguments of `match` after the two images; None if it accepts any."""
+    parameters = list(inspect.signature(matcher.match).parameters.values())[2:]
+    if any(each.kind == each.VAR_KEYWORD for each in parameters):
+        return None
+    return {each.name for each in parameters}
+
+
+def check_matcher(matcher: Any) -> None:
+    """Raise `TypeError` or `ValueError` unless an object is a matcher with a usable name."""
+    needed = [*Matcher.__annotations__, "match"]
+    missing = [name for name in needed if not hasattr(matcher, name)]
+    if missing:
+        raise TypeError(f"a matcher needs the attributes {', '.join(missing)}; see gdiv.Matcher")
+    if isinstance(matcher, type):
+        raise TypeError(f"{matcher.__name__} is a class; register an object: {matcher.__name__}()")
+    if not isinstance(matcher.needs, tuple):
+        raise TypeError(f"needs must be a tuple such as ('torch',), got {matcher.needs!r}")
+    if not isinstance(matcher.cost, int | float):
+        raise TypeError(f"cost must be a number, got {matcher.cost!r}")
+    if not COLOUR.fullmatch(str(matcher.colour)):
+        raise ValueError(f"colour must have the form '#RRGGBB', got {matcher.colour!r}")
+    if not NAME.fullmatch(str(matcher.name)) or matcher.name in RESERVED:
+        raise ValueError(
+            f"{matcher.name!r} cannot be the name of a matcher; use lower case, digits and single "
+            f"hyphens, such as 'my-matcher'"
+        )
+
+
+def _matchers() -> dict[str, Matcher]:
+    """Matchers by name: first those of gdiv, then those of installed packages."""
+    global _loaded
+    with _loading:
+        if not _loaded:
+            _loaded = True  # set first: a package may register a matcher while it is imported
+            _load_own()
+            _load_installed()
+            _installed.update(_registered)
+    return _registered
+
+
+def _load_own() -> None:
+    """Register the matchers of gdiv, one per module of `gdiv.flow.matchers`."""
+    for module in pkgutil.iter_modules(gdiv.flow.matchers.__path__):
+        loaded = importlib.import_module(f"gdiv.flow.matchers.{module.name}")
+        if hasattr(loaded, "MATCHER"):
+            _registered[loaded.MATCHER.name] = loaded.MATCHER
+
+
+def _load_installed() -> None:
+    """Register the matchers of other packages; a broken one must not stop studies without it."""
+    for entry in entry_points(group=ENTRY_POINTS):
+        try:
+            matcher = entry.load()
+            check_matcher(matcher)
+            if matcher.name in _registered and _registered[matcher.name] is not matcher:
+                raise ValueError(f"the name {matcher.name!r} is taken")
+        except Exception as error:
+            warnings.warn(
+                f"skipping the matcher {entry.name!r} of {entry.value}: {error}", stacklevel=4
+            )
+        else:
+            _registered[matcher.name] = matcher
+
+
 def matchers_with_option(option: str) -> list[str]:
-    """List the matchers that take an option.
-
-    Parameters
-    ----------
-    option : str
-        Name of the option.
-
-    Returns
-    -------
-    list of str
-        Names of the matchers.
-    """
+    """List the names of the matchers that take an option."""
     return [name for name, each in _matchers().items() if option in (matcher_options(each) or ())]
 
 
 def matcher_label(name: str) -> str:
-    """Label of a matcher for figures and tables.
-
-    Parameters
-    ----------
-    name : str
-        Name of a matcher, which a comma and a remark may follow.
-
-    Returns
-    -------
-    str
-        The label with the remark; `name` itself for an unknown matcher.
-
-    Examples
-    --------
-    >>> matcher_label("raft, mean")
-    'RAFT hybrid, mean'
-    """
+    """Label for figures and tables; a remark after a comma is kept, as is an unknown name."""
     known, comma, remark = name.partition(",")
     if known in CHAIN_RESULTS:
         return CHAIN_RESULTS[known][0] + comma + remark
@@ -370,18 +273,7 @@ def matcher_label(name: str) -> str:
 
 
 def matcher_colour(name: str) -> str:
-    """Colour of a matcher for figures.
-
-    Parameters
-    ----------
-    name : str
-        Name of a matcher.
-
-    Returns
-    -------
-    str
-        Hexadecimal colour; grey for an unknown matcher.
-    """
+    """Colour for figures, as ``"#RRGGBB"``; grey for an unknown name."""
     if name in CHAIN_RESULTS:
         return CHAIN_RESULTS[name][1]
     matcher = _matchers().get(name)

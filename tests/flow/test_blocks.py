@@ -1,9 +1,11 @@
-"""Cut images into blocks with a halo."""
+"""Cut images into blocks with a halo, and predict block by block."""
 
 import numpy as np
 import pytest
 
 from gdiv.flow.blocks import block_spans, block_windows
+from gdiv.flow.raft import checkpoints, network as raft
+from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 
 
 @pytest.mark.parametrize("shape", [(64, 64), (100, 65), (30, 200)])
@@ -30,3 +32,15 @@ def test_short_remainders_extend_the_last_block():
     assert block_spans(70, 32) == [(0, 32), (32, 70)]
     assert block_spans(90, 32) == [(0, 32), (32, 64), (64, 90)]
     assert block_spans(10, 32) == [(0, 10)]
+
+
+def test_blocks_agree_with_the_whole_image(monkeypatch):
+    # Use a pair that can be matched; otherwise every result would depend on all pixels.
+    renderer = PairRenderer(fractal_textures(4, 5, 1024), 512, 5, seed=5, difficulty=0.3)
+    pair, flow = renderer.samples(2)[1]
+    network, _ = checkpoints.load_weights()
+    whole = raft.predict_flow(network, *pair[:, :500])
+    assert np.nanmedian(np.hypot(*(whole - flow[:, :500]))) < 0.1
+    monkeypatch.setattr(raft, "BLOCK", 192)
+    difference = np.hypot(*(whole - raft.predict_flow(network, *pair[:, :500])))
+    assert np.median(difference) < 0.001 and np.percentile(difference, 99) < 0.01

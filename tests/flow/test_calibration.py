@@ -1,13 +1,24 @@
-"""Every matcher has a shipped calibration, and user matchers keep their stated errors."""
+"""Stated errors: calibrated for every matcher, larger for worse matches, kept for a user's."""
 
 import numpy as np
 import pytest
+from scipy import ndimage
 
 import gdiv
-from gdiv.flow.calibration import calibrated_errors, local_rms
-from gdiv.flow.matching import match_images, rate_match
+from gdiv.flow.calibration import (
+    FAILED,
+    Calibration,
+    calibrate,
+    calibrated_errors,
+    estimate_errors,
+    local_rms,
+)
+from gdiv.flow.matching import local_correlation, match_images, rate_match
+from gdiv.images.contrast import quick_contrast
 from gdiv.images.textures import fractal_texture
+from gdiv.images.warping import warp_back
 from gdiv.validation.benchmark.scores import sparsification
+from gdiv.velocity.filters import is_reliable
 
 SHOWN = np.full((2, 16, 16), 0.1, np.float32)
 
@@ -93,3 +104,42 @@ def test_impossible_errors_are_rejected(error):
     texture = fractal_texture(64, 1.3, seed=0)
     with pytest.raises(ValueError, match="'stating' returned negative or missing errors"):
         match_images(texture, texture, Wrong())
+
+
+def test_motion_along_stripes_is_uncertain():
+    """The brightness varies ten times as fast along rows as along columns."""
+    rng = np.random.default_rng(0)
+    stripes = ndimage.gaussian_filter(rng.normal(size=(128, 128)), (15, 1.5))
+    images = stripes / stripes.std() + 0.05 * rng.normal(size=(2, 128, 128))
+    match = gdiv.match_images(*images, "dis")
+    assert np.nanmedian(match.sigma_u) < 0.5 * np.nanmedian(match.sigma_v)
+
+
+def test_quality_is_the_local_correlation_even_where_the_match_has_failed():
+    first, second = (fractal_texture(128, 1.3, seed) for seed in (1, 2))
+    match = gdiv.match_images(first, second, "dis")
+    moved, inside = warp_back(quick_contrast(second), match.u, match.v)
+    correlation, _ = local_correlation(quick_contrast(first), moved, inside)
+    inner = np.s_[40:-40, 40:-40]  # vectors that leave the image are NaN
+    np.testing.assert_allclose(match.quality[inner], correlation[inner], atol=1e-3)
+    assert (match.quality[match.match_error > FAILED] > 0.3).any()
+    assert is_reliable(match).mean() < 0.1
+    same = gdiv.match_images(first, first, "dis")
+    assert same.quality.min() > 0.9 and np.nanmax(same.sigma_u) < np.nanmedian(match.sigma_u)
+
+
+def test_equal_images_have_almost_no_error():
+    texture = fractal_texture(64, 1.3, seed=0)
+    zero, one = np.zeros((2, 64, 64), np.float32), np.ones((64, 64), np.float32)
+    sigma_u, _ = estimate_errors(texture, texture, one > 0, *zero, one)
+    assert sigma_u.max() < 0.01
+
+
+def test_a_calibration_scales_the_error():
+    calibration = Calibration(scale=2.0, image_error=1.0, second=0.0, least=0.0)
+    assert calibrate(np.array([0.25, 0.5]), None, calibration).tolist() == [0.5, 1.0]
+
+
+def test_a_zero_forward_backward_error_lowers_the_stated_error():
+    agreeing = calibrated_errors("dis", SHOWN, residual=np.zeros_like(SHOWN[0]))
+    assert (agreeing < calibrated_errors("dis", SHOWN)).all()

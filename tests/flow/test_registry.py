@@ -148,3 +148,7 @@ def test_a_class_and_needs_as_text_are_rejected():
 def test_a_study_rejects_a_matcher_registered_only_in_this_process(shifted, tmp_path):
     with pytest.raises(StudyError, match="registered only in this process"):
         gdiv.run_study("mer-de-glace", "smoke", workspace=str(tmp_path), matchers="shifted")
+
+
+def test_a_label_keeps_a_remark():
+    assert matcher_label("raft, mean") == "RAFT hybrid, mean"

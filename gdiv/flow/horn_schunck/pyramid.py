@@ -1,8 +1,7 @@
-"""Pyramid of one image: its levels, and displacements between them.
+"""Pyramid of both images, and the feature that Horn-Schunck compares at each level.
 
-Features of an image that Horn-Schunck compares instead of brightness.
-
-Pyramid of both images, and the feature compared at each level.
+Images are float32 ``(H, W)``, and masks are float32 ones and zeros. A feature is valid where all
+neighbours of a pixel are.
 """
 
 import math
@@ -18,8 +17,7 @@ from gdiv.flow.horn_schunck.settings import Settings
 from gdiv.images.arrays import Image, Mask
 from gdiv.images.compilation import FloatArray, compile_kernel, f32
 
-#: Minimum sum of Gaussian weights on valid pixels, to avoid division by zero where no pixel is
-#: valid.
+#: Minimum sum of Gaussian weights on valid pixels, to avoid division by zero in a void.
 MIN_WEIGHT = 1e-3
 #: Deviation from the mean up to which an image counts as uniform, in rounding errors of the mean.
 #: For exact sums, 1 would suffice; the rest is a margin chosen by hand.
@@ -32,21 +30,11 @@ TINY = 1e-30
 
 
 class Level(NamedTuple):
-    """One level of the pyramid.
+    """One level of the pyramid."""
 
-    Attributes
-    ----------
-    image : ndarray
-        float32 ``(H, W)``, brightness or a feature of it, finite everywhere.
-    valid : ndarray
-        float32 ``(H, W)``, one where the image has data, else zero.
-    full : bool
-        True if every pixel is valid, which halves the work of a local mean.
-    """
-
-    image: FloatArray
+    image: FloatArray  # brightness or a feature of it, finite everywhere
     valid: FloatArray
-    full: bool
+    full: bool  # every pixel is valid, which halves the work of a local mean
 
     @property
     def shape(self) -> tuple[int, int]:
@@ -55,23 +43,57 @@ class Level(NamedTuple):
         return height, width
 
 
+def prepare_levels(
+    reference: Image,
+    secondary: Image,
+    settings: Settings,
+    mask: Mask | None = None,
+    grain: Sequence[float] | None = None,
+) -> tuple[list[tuple[Level, Level, FloatArray]], list[float] | None]:
+    """Build reference, secondary and mask of each level, the finest first, and the two floors.
+
+    The floors belong to the local contrast. They are None for the other features, which are
+    computed here, from the finest level, and scaled by the whole image.
+    """
+    height, width = reference.shape
+    counts = np.ones((height, width), bool) if mask is None else mask > 0
+    levels = settings.count_levels((height, width))
+    multiple = 2 ** (levels - 1)
+    pair = [finest_level(image, multiple) for image in (reference, secondary)]
+    level_mask = pad_mask(counts, pair[0])
+    floors = None
+    if settings.feature == "contrast":
+        if grain is None:
+            grain = [measure_grain(level.image, level.valid) for level in pair]
+        floors = [settings.floor * image_grain for image_grain in grain]
+    else:
+        if settings.feature == "sobel":
+            pair = [sobel_magnitude(level) for level in pair]
+        pair = [standardise(level) for level in pair]
+    pyramid = [(pair[0], pair[1], level_mask)]
+    for _ in range(levels - 1):
+        first, second, level_mask = pyramid[-1]
+        pyramid.append((halve(first), halve(second), halve_mask(level_mask)))
+    return pyramid, floors
+
+
+def compare_level(
+    pair: tuple[Level, Level], floors: Sequence[float] | None, settings: Settings
+) -> tuple[Level, Level]:
+    """Compute the local contrast of a level's pair; without floors, the pair holds the feature."""
+    if floors is None:
+        return pair
+    first, second = (
+        level_contrast(level, settings.sigma, floor)
+        for level, floor in zip(pair, floors, strict=True)
+    )
+    return first, second
+
+
 def finest_level(image: Image, multiple: int) -> Level:
-    """Turn an image into the finest level of its pyramid.
+    """Centre an image, and pad it below and on the right to a multiple, with invalid pixels.
 
-    The mean is subtracted, so that squares of weak contrast at high brightness keep their
-    precision. The image is padded at the bottom and at the right.
-
-    Parameters
-    ----------
-    image : ndarray
-        ``(H, W)`` of any real type. NaN, infinity and fill values count as no data.
-    multiple : int
-        Both sides are padded to a multiple of this many pixels.
-
-    Returns
-    -------
-    Level
-        The centred image. Padding and pixels without data are invalid.
+    Without the mean, squares of weak contrast at high brightness keep their precision.
     """
     image = np.asarray(image)
     finite = np.abs(image) < MAX_BRIGHTNESS
@@ -93,53 +115,18 @@ def finest_level(image: Image, multiple: int) -> Level:
 
 
 def pad_mask(mask: Mask, level: Level) -> FloatArray:
-    """Pad a mask with zeros to the shape of a level.
-
-    Parameters
-    ----------
-    mask : ndarray
-        Boolean ``(h, w)``, not larger than the level.
-    level : Level
-        Finest level of the pyramid.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(H, W)``, one where the mask is True, else zero.
-    """
+    """Pad a boolean mask with zeros to the shape of a level."""
     below, right = (large - small for large, small in zip(level.shape, mask.shape, strict=True))
     return _pad(np.asarray(mask, np.float32), below, right, cv2.BORDER_CONSTANT)
 
 
 def halve_mask(mask: FloatArray) -> FloatArray:
-    """Halve the resolution of a mask of ones and zeros.
-
-    Parameters
-    ----------
-    mask : ndarray
-        float32 ``(H, W)``.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(H / 2, W / 2)``, one where more than half of the area is one, else zero.
-    """
+    """Halve the resolution of a mask: one where more than half of the area is one."""
     return (_halve_image(mask) > 0.5).astype(np.float32)
 
 
 def halve(level: Level) -> Level:
-    """Blur a level and sample it at half the resolution.
-
-    Parameters
-    ----------
-    level : Level
-        A level with even sides.
-
-    Returns
-    -------
-    Level
-        The next coarser level, valid where more than half of the area is.
-    """
+    """Blur a level with even sides, and sample it at half the resolution."""
     # A standard deviation of one pixel removes most frequencies that half the resolution aliases.
     image = _halve_image(local_mean(level.image, level, gaussian(1.0)))
     if level.full:
@@ -149,18 +136,7 @@ def halve(level: Level) -> Level:
 
 
 def double(component: FloatArray) -> FloatArray:
-    """Resample a component of the displacement to the next finer level.
-
-    Parameters
-    ----------
-    component : ndarray
-        float32 ``(H, W)``, in pixels of the coarser level.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(2 H, 2 W)``, in pixels of the finer level.
-    """
+    """Resample a component of the displacement to the next finer level, in pixels of that level."""
     size = (component.shape[1] * 2, component.shape[0] * 2)
     resized = cv2.resize(component, size, interpolation=cv2.INTER_LINEAR)
     return np.asarray(resized, np.float32) * f32(2)
@@ -168,40 +144,14 @@ def double(component: FloatArray) -> FloatArray:
 
 @cache
 def gaussian(sigma: float) -> FloatArray:
-    """Compute the weights of a Gaussian, cut at three standard deviations.
-
-    Parameters
-    ----------
-    sigma : float
-        Standard deviation (pixel).
-
-    Returns
-    -------
-    ndarray
-        float32 ``(2 ceil(3 sigma) + 1,)``, with a sum of one.
-    """
+    """Compute the weights of a Gaussian, cut at three `sigma` pixels, with a sum of one."""
     reach = math.ceil(3 * sigma)
     weights = np.exp(-0.5 * (np.arange(-reach, reach + 1) / sigma) ** 2)
     return (weights / weights.sum()).astype(np.float32)
 
 
 def local_mean(image: FloatArray, level: Level, kernel: FloatArray) -> FloatArray:
-    """Average an image under a kernel, over valid pixels in the frame.
-
-    Parameters
-    ----------
-    image : ndarray
-        float32 ``(H, W)``.
-    level : Level
-        Level of the same shape whose valid pixels are averaged.
-    kernel : ndarray
-        float32 ``(N,)``, the weights along one axis.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(H, W)``, weighted mean around each pixel.
-    """
+    """Average an image under a kernel along both axes, over the valid pixels of a level."""
     if level.full:
         # The weights in the frame are the product of those along rows and along columns.
         reach = kernel.size // 2
@@ -235,20 +185,7 @@ def _pad(image: FloatArray, below: int, right: int, border: int) -> FloatArray:
 
 
 def blur(image: FloatArray, kernel: FloatArray) -> FloatArray:
-    """Weighted sum under a kernel along both axes, with zeros beyond the frame.
-
-    Parameters
-    ----------
-    image : ndarray
-        float32 ``(H, W)``.
-    kernel : ndarray
-        float32 ``(N,)``, the weights along one axis.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(H, W)``.
-    """
+    """Weighted sum under a kernel along both axes, with zeros beyond the frame."""
     blurred = cv2.sepFilter2D(image, -1, kernel, kernel, borderType=cv2.BORDER_CONSTANT)
     return np.asarray(blurred, np.float32)
 
@@ -261,18 +198,7 @@ def _halve_image(image: FloatArray) -> FloatArray:
 
 @compile_kernel
 def measure_grain(image: FloatArray, valid: FloatArray) -> float:
-    """Mean absolute difference of horizontal neighbours: the strength of the finest texture.
-
-    Parameters
-    ----------
-    image, valid : ndarray
-        The finest level of the pyramid.
-
-    Returns
-    -------
-    float
-        Grain in units of the brightness; 0 if no two neighbours are valid.
-    """
+    """Mean absolute difference of valid horizontal neighbours, or 0: the finest texture."""
     total = 0.0
     count = 0.0
     for y in range(image.shape[0]):
@@ -284,22 +210,9 @@ def measure_grain(image: FloatArray, valid: FloatArray) -> float:
 
 
 def level_contrast(level: Level, sigma: float, floor: float) -> Level:
-    """Local contrast of a level: local mean removed, divided by the local spread.
+    """Remove the local mean, and divide by the local spread plus `floor`, a brightness.
 
-    Parameters
-    ----------
-    level : Level
-        A level of brightness.
-    sigma : float
-        Standard deviation (pixel of the level) of the Gaussian neighbourhood.
-    floor : float
-        Added to the local spread, in units of the brightness. A larger floor suppresses weak
-        texture more.
-
-    Returns
-    -------
-    Level
-        Local contrast, clipped at plus and minus three. Valid where all neighbours are.
+    `sigma` is in pixels of the level. A larger floor suppresses weak texture more.
     """
     kernel = gaussian(sigma)
     mean = local_mean(level.image, level, kernel)
@@ -333,18 +246,7 @@ def _scale(centred: FloatArray, variance: FloatArray, floor: np.float32) -> Floa
 
 
 def standardise(level: Level) -> Level:
-    """Remove the mean of a level and divide by the standard deviation.
-
-    Parameters
-    ----------
-    level : Level
-        A level of brightness or of gradient magnitude.
-
-    Returns
-    -------
-    Level
-        Image of zero mean and unit spread. Valid where all neighbours are.
-    """
+    """Remove the mean of a level and divide by the standard deviation."""
     count = max(float(level.valid.sum(dtype=np.float64)), 1)
     mean = float((level.image * level.valid).sum(dtype=np.float64)) / count
     centred = (level.image - f32(mean)) * level.valid
@@ -353,18 +255,7 @@ def standardise(level: Level) -> Level:
 
 
 def sobel_magnitude(level: Level) -> Level:
-    """Magnitude of the Sobel gradient.
-
-    Parameters
-    ----------
-    level : Level
-        A level of brightness.
-
-    Returns
-    -------
-    Level
-        Gradient magnitude in brightness per pixel. Valid where all neighbours are.
-    """
+    """Magnitude of the Sobel gradient, in brightness per pixel."""
     # The weights of Sobel's kernel sum to eight per pixel of distance.
     across = cv2.Sobel(level.image, cv2.CV_32F, 1, 0, scale=1 / 8)
     down = cv2.Sobel(level.image, cv2.CV_32F, 0, 1, scale=1 / 8)
@@ -379,81 +270,3 @@ def _replace_image(level: Level, image: FloatArray) -> Level:
     neighbours = np.ones((3, 3), np.uint8)
     valid = cv2.erode(level.valid, neighbours, borderValue=1)
     return Level(image, np.asarray(valid, np.float32), False)
-
-
-def prepare_levels(
-    reference: Image,
-    secondary: Image,
-    settings: Settings,
-    mask: Mask | None = None,
-    grain: Sequence[float] | None = None,
-) -> tuple[list[tuple[Level, Level, FloatArray]], list[float] | None]:
-    """Build the pyramid of both images and the mask.
-
-    Parameters
-    ----------
-    reference, secondary : ndarray
-        Both images, as in `gdiv.flow.horn_schunck.solver.solve_horn_schunck`.
-    settings : Settings
-        Settings of the solver.
-    mask : ndarray, optional
-        Pixels that enter the data term; all by default.
-    grain : sequence, optional
-        Grain of both images; measured by default.
-
-    Returns
-    -------
-    pyramid : list of tuple
-        Reference, secondary and mask of each level, the finest first.
-    floors : list or None
-        Floor of the local spread of each image. None for the other features, which are computed
-        here, from the finest level, and scaled by the whole image.
-    """
-    height, width = reference.shape
-    counts = np.ones((height, width), bool) if mask is None else mask > 0
-    levels = settings.count_levels((height, width))
-    multiple = 2 ** (levels - 1)
-    pair = [finest_level(image, multiple) for image in (reference, secondary)]
-    level_mask = pad_mask(counts, pair[0])
-    floors = None
-    if settings.feature == "contrast":
-        if grain is None:
-            grain = [measure_grain(level.image, level.valid) for level in pair]
-        floors = [settings.floor * image_grain for image_grain in grain]
-    else:
-        if settings.feature == "sobel":
-            pair = [sobel_magnitude(level) for level in pair]
-        pair = [standardise(level) for level in pair]
-    pyramid = [(pair[0], pair[1], level_mask)]
-    for _ in range(levels - 1):
-        first, second, level_mask = pyramid[-1]
-        pyramid.append((halve(first), halve(second), halve_mask(level_mask)))
-    return pyramid, floors
-
-
-def compare_level(
-    pair: tuple[Level, Level], floors: Sequence[float] | None, settings: Settings
-) -> tuple[Level, Level]:
-    """Compute the feature that is compared at a level.
-
-    Parameters
-    ----------
-    pair : tuple of Level
-        Both images at the level.
-    floors : list or None
-        Floors from `prepare_levels`.
-    settings : Settings
-        Settings of the solver.
-
-    Returns
-    -------
-    first, second : Level
-        Local contrast of both, or the pair itself if it holds the feature.
-    """
-    if floors is None:
-        return pair
-    first, second = (
-        level_contrast(level, settings.sigma, floor)
-        for level, floor in zip(pair, floors, strict=True)
-    )
-    return first, second

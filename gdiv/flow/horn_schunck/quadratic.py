@@ -1,14 +1,12 @@
-"""Arrays of one pyramid level, and one warp with them.
-
-Linear equations of Horn-Schunck and the Jacobi steps that solve them.
+"""Equations of Horn-Schunck with quadratic penalties, and the Jacobi steps that solve them.
 
 Four properties make them fast:
 
 - The compiler vectorises whole rows of float32.
 - The iterations contain no division, branch or allocation.
-- The pixels of the two colours of a chessboard are stored separately. A Jacobi step of one colour
-  reads only the other colour, which halves the work (Golub and Varga 1961,
-  doi:10.1007/BF01386013).
+- The pixels of the two colours of a chessboard are stored separately, ``(2, H, half row)``. A
+  Jacobi step of one colour reads only the other colour, which halves the work (Golub and Varga
+  1961, doi:10.1007/BF01386013).
 - Consecutive iterations run down the image one row behind each other, so a row is read from the
   cache once for all iterations.
 """
@@ -25,30 +23,17 @@ from gdiv.images.warping import pad_for_bicubic, warp
 #: float32 values in a cache line.
 FLOATS = 16
 _CACHE_LINE = 64  # bytes on x86 and most ARM processors
-_REACH = 3  # pixels that the longest central difference reads on each side
+#: Pixels that the longest central difference reads on each side.
+STENCIL_REACH = 3
 #: float32 values before and after a row of `u` and `v`: one cache line, so that rows start on one.
-EDGE = 16
+EDGE = FLOATS
 
 
 class Workspace:
-    """Arrays of one pyramid level that its warps share.
-
-    Parameters
-    ----------
-    reference, secondary : Level
-        The two images at this level.
-    mask : ndarray
-        float32 ``(H, W)``, one where a pixel enters the data term, else zero.
-    stencil : tuple of float
-        Weights of the central difference at one, two and three pixels.
-    """
+    """Arrays of one pyramid level that its warps share; `mask` is one where the data term acts."""
 
     def __init__(
-        self,
-        reference: Level,
-        secondary: Level,
-        mask: FloatArray,
-        stencil: Stencil,
+        self, reference: Level, secondary: Level, mask: FloatArray, stencil: Stencil
     ) -> None:
         height, width = reference.shape
         self.reference = reference
@@ -58,57 +43,30 @@ class Workspace:
         self.padded_reference = pad_for_bicubic(reference.image)
         self.padded_secondary = pad_for_bicubic(secondary.image)
         (self.a, self.b, self.c), (self.u, self.v) = _allocate_colours(height, width)
-        self.mean = np.empty((height, width + 2 * _REACH), np.float32)
-        self.moved_reference = np.empty(reference.shape, np.float32)
-        self.moved_reference_valid = np.empty(reference.shape, np.float32)
-        self.moved_secondary = np.empty(reference.shape, np.float32)
-        self.moved_secondary_valid = np.empty(reference.shape, np.float32)
+        self.mean = np.empty((height, width + 2 * STENCIL_REACH), np.float32)
+        # Each warped image, and its valid pixels.
+        self.moved_reference = [np.empty(reference.shape, np.float32) for _ in range(2)]
+        self.moved_secondary = [np.empty(reference.shape, np.float32) for _ in range(2)]
 
     def update_flow(
         self, u: FloatArray, v: FloatArray, weight: float, omegas: FloatArray, symmetric: bool
     ) -> None:
-        """Solve the equations linearised at a displacement, in place.
+        """Linearise at a displacement ``(H, W)`` in pixels, and overwrite it with the solution.
 
-        Parameters
-        ----------
-        u, v : ndarray
-            float32 ``(H, W)``, displacement (pixel) to linearise at, overwritten with the solution.
-        weight : float
-            Weight of the smoothness term.
-        omegas : ndarray
-            Relaxation factor of each Jacobi step.
-        symmetric : bool
-            Warp both images by half of the displacement, not the secondary by all of it.
+        `omegas` are the relaxation factors of the Jacobi steps; `Settings` explains the others.
         """
+        first, first_valid = self.reference.image, self.reference.valid
         if symmetric:
-            reference = self.moved_reference
-            reference_valid = self.moved_reference_valid
-            warp(
-                self.padded_reference,
-                self.reference.valid,
-                u,
-                v,
-                f32(-0.5),
-                reference,
-                reference_valid,
-            )
-        else:
-            reference = self.reference.image
-            reference_valid = self.reference.valid
-        warp(
-            self.padded_secondary,
-            self.secondary.valid,
-            u,
-            v,
-            f32(0.5 if symmetric else 1),
-            self.moved_secondary,
-            self.moved_secondary_valid,
-        )
+            first, first_valid = self.moved_reference
+            warp(self.padded_reference, self.reference.valid, u, v, f32(-0.5), first, first_valid)
+        second, second_valid = self.moved_secondary
+        fraction = f32(0.5 if symmetric else 1)
+        warp(self.padded_secondary, self.secondary.valid, u, v, fraction, second, second_valid)
         linearise(
-            reference,
-            self.moved_secondary,
-            reference_valid,
-            self.moved_secondary_valid,
+            first,
+            second,
+            first_valid,
+            second_valid,
             self.mask,
             u,
             v,
@@ -146,18 +104,7 @@ def _allocate_colours(height: int, width: int) -> tuple[list[FloatArray], list[F
 
 
 def allocate_aligned(*shape: int) -> FloatArray:
-    """Allocate a float32 array that starts on a cache line.
-
-    Parameters
-    ----------
-    *shape : int
-        Shape of the array.
-
-    Returns
-    -------
-    ndarray
-        float32, uninitialised.
-    """
+    """Allocate an uninitialised float32 array that starts on a cache line."""
     nbytes = 4 * math.prod(shape)
     memory = np.empty(nbytes + _CACHE_LINE, np.uint8)
     start = -memory.ctypes.data % _CACHE_LINE
@@ -180,26 +127,9 @@ def linearise(
     b: FloatArray,
     c: FloatArray,
 ) -> None:
-    """Linearise the data term at a displacement.
+    """Write `a`, `b` and `c` of each colour from the warped images; zero without a data term.
 
-    Parameters
-    ----------
-    reference, secondary : ndarray
-        float32 ``(H, W)``, the images, warped.
-    reference_valid, secondary_valid, mask : ndarray
-        float32 ``(H, W)``, one where a pixel enters the data term, zero where it does not.
-    u, v : ndarray
-        float32 ``(H, W)``, displacement (pixel) of the warp.
-    weight : numpy.float32
-        Weight of the smoothness term.
-    stencil : ndarray
-        float32 ``(3,)``, weights of the central difference.
-    mean : ndarray
-        float32 ``(H, W + 6)``, overwritten with the mean of both images, whose rim is repeated.
-        Gradients are taken of the mean.
-    a, b, c : ndarray
-        float32 ``(2, H, half row)``, overwritten with the coefficients of each colour; zero where a
-        pixel does not enter the data term.
+    `mean` ``(H, W + 6)`` takes the mean of both images with a repeated rim, for the gradients.
     """
     height, width = reference.shape
     k1, k2, k3 = stencil
@@ -243,15 +173,7 @@ def linearise(
 
 @compile_kernel
 def split_colours(field: FloatArray, packed: FloatArray) -> None:
-    """Store the pixels of each colour contiguously, with their mirror images beside the frame.
-
-    Parameters
-    ----------
-    field : ndarray
-        float32 ``(H, W)``.
-    packed : ndarray
-        float32 ``(2, H, half row)``, overwritten.
-    """
+    """Store the pixels of each colour contiguously, with their mirror images beside the frame."""
     height, width = field.shape
     for y in range(height):
         for colour in range(2):
@@ -263,15 +185,7 @@ def split_colours(field: FloatArray, packed: FloatArray) -> None:
 
 @compile_kernel
 def merge_colours(packed: FloatArray, field: FloatArray) -> None:
-    """Write both colours back to their pixels.
-
-    Parameters
-    ----------
-    packed : ndarray
-        float32 ``(2, H, half row)``, from `split_colours`.
-    field : ndarray
-        float32 ``(H, W)``, overwritten.
-    """
+    """Write both colours back to their pixels."""
     height, width = field.shape
     for y in range(height):
         for colour in range(2):
@@ -304,22 +218,8 @@ def relax(
     width: int,
     omegas: FloatArray,
 ) -> None:
-    """Run Jacobi steps on both colours in turn, in place.
+    """Run Jacobi steps in place; step ``k`` updates colour ``k % 2`` with ``omegas[k]``.
 
-    Parameters
-    ----------
-    a, b, c : ndarray
-        float32 ``(2, H, half row)``, coefficients of the linear equations for each colour.
-    u, v : ndarray
-        float32 ``(2, H, half row)``, displacement (pixel) of each colour, with 16 values of padding
-        at both sides; overwritten.
-    width : int
-        Pixels in a row of the image.
-    omegas : ndarray
-        float32 ``(N,)``, relaxation factor of each step. Step ``k`` updates colour ``k % 2``.
-
-    Notes
-    -----
     The steps run as a wavefront: step ``k`` updates row ``front - k``. It reads the rows above and
     below from step ``k - 1``, which the wavefront has already passed.
     """

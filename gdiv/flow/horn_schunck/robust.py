@@ -1,25 +1,21 @@
-"""Equations of Horn-Schunck with robust penalties.
+"""Equations of Horn-Schunck with robust penalties, and the Jacobi steps that solve them.
 
 The penalties depend on the displacement, so they are recomputed at each warp and fixed while the
 linear equations are solved (lagged diffusivity, Vogel and Oman 1996, doi:10.1137/0917016).
-
-Fields whose even and odd columns are stored separately, so that the compiler vectorises steps.
-
-A Jacobi step updates the even columns of a row first and then the odd ones.
-
-Smoothness term that preserves margins, and the Jacobi steps that solve the equations.
 
 At a margin, the displacement changes across it but hardly along it. The smoothness term therefore
 has a direction: it is weak across a margin and strong along it, where it still averages noise
 (Nagel and Enkelmann 1986, doi:10.1109/TPAMI.1986.4767833; driven by the displacement instead of the
 image: Weickert and Schnörr 2001, doi:10.1023/A:1013614317973). Each pixel is linked to its eight
 neighbours. The links to the diagonal ones represent directions between rows and columns.
+
+Even and odd columns are stored separately, so that the compiler vectorises the steps.
 """
 
 import numpy as np
 
 from gdiv.flow.horn_schunck.pyramid import Level, blur, gaussian
-from gdiv.flow.horn_schunck.quadratic import FLOATS, allocate_aligned
+from gdiv.flow.horn_schunck.quadratic import FLOATS, STENCIL_REACH, allocate_aligned
 from gdiv.flow.horn_schunck.settings import Stencil
 from gdiv.images.compilation import FloatArray, compile_kernel, f32
 from gdiv.images.warping import pad_for_bicubic, warp
@@ -37,7 +33,6 @@ _NOISE_FLOOR = 0.6
 _USUAL_VARIANCE = 0.3
 _MIN_SCALE = 0.5
 _MAX_SCALE = 2.0
-_REACH = 3  # pixels that the longest central difference reads on each side
 _MIN_FRACTION = f32(1e-3)  # minimum fraction of a neighbourhood with data
 #: Standard deviation (pixel) of the neighbourhood in which the direction of a margin is measured.
 MARGIN_SIGMA = 1.0
@@ -48,17 +43,7 @@ MAX_ANISOTROPY = 5.8
 
 
 class RobustWorkspace:
-    """Arrays of one pyramid level that its warps share.
-
-    Parameters
-    ----------
-    reference, secondary : Level
-        The two images at this level.
-    mask : ndarray
-        float32 ``(H, W)``, one where a pixel enters the data term, else zero.
-    stencil : tuple of float
-        Weights of the central difference at one, two and three pixels.
-    """
+    """Arrays of one pyramid level that its warps share; `mask` is one where the data term acts."""
 
     def __init__(
         self, reference: Level, secondary: Level, mask: FloatArray, stencil: Stencil
@@ -74,34 +59,19 @@ class RobustWorkspace:
         self.flow = allocate_columns(2, height, width)
         self.moved = np.empty(reference.shape, np.float32)
         self.moved_valid = np.empty(reference.shape, np.float32)
-        self.mean = np.empty((height, width + 2 * _REACH), np.float32)
+        self.mean = np.empty((height, width + 2 * STENCIL_REACH), np.float32)
         self.products = np.empty((5, height, width), np.float32)
         self.squares = np.empty(reference.shape, np.float32)
 
     def update_flow(
         self, u: FloatArray, v: FloatArray, weight: float, omegas: FloatArray, slope: float
     ) -> None:
-        """Solve the equations linearised at a displacement, in place.
+        """Linearise at a displacement ``(H, W)`` in pixels, and overwrite it with the solution.
 
-        Parameters
-        ----------
-        u, v : ndarray
-            float32 ``(H, W)``, displacement (pixel) to linearise at, overwritten with the solution.
-        weight : float
-            Weight of the smoothness term.
-        omegas : ndarray
-            Relaxation factor of each Jacobi step.
-        slope : float
-            Change of the displacement between neighbouring pixels at which a margin begins.
+        `omegas` are the relaxation factors of the Jacobi steps; `Settings` explains the others.
         """
         warp(
-            self.padded_secondary,
-            self.secondary.valid,
-            u,
-            v,
-            f32(1),
-            self.moved,
-            self.moved_valid,
+            self.padded_secondary, self.secondary.valid, u, v, f32(1), self.moved, self.moved_valid
         )
         _multiply(
             self.reference.image,
@@ -192,20 +162,9 @@ def _multiply(
 
 
 def allocate_columns(count: int, height: int, width: int) -> FloatArray:
-    """Allocate fields whose even and odd columns are contiguous.
+    """Allocate zeros ``(count, 2, H + 2, half row)`` for the even and odd columns of fields.
 
-    Parameters
-    ----------
-    count : int
-        Number of fields.
-    height, width : int
-        Sides of the image.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(count, 2, H + 2, half row)``, zero. The first and the last row lie outside the
-        frame, as do `FLOATS` values at the beginning of each row.
+    The first and the last row lie outside the frame, as do the first `FLOATS` values of each row.
     """
     half = (width + 1) // 2
     # An odd number of cache lines per row: rows spaced by a power of two compete for cache sets.
@@ -217,15 +176,7 @@ def allocate_columns(count: int, height: int, width: int) -> FloatArray:
 
 @compile_kernel
 def split_columns(field: FloatArray, packed: FloatArray) -> None:
-    """Store even and odd columns contiguously.
-
-    Parameters
-    ----------
-    field : ndarray
-        float32 ``(H, W)``.
-    packed : ndarray
-        float32 ``(2, H + 2, half row)``, from `allocate_columns`; overwritten inside the frame.
-    """
+    """Store the even and odd columns of ``(H, W)`` in a field of `allocate_columns`."""
     height, width = field.shape
     for y in range(height):
         for parity in range(2):
@@ -235,15 +186,7 @@ def split_columns(field: FloatArray, packed: FloatArray) -> None:
 
 @compile_kernel
 def merge_columns(packed: FloatArray, field: FloatArray) -> None:
-    """Write even and odd columns back to their pixels.
-
-    Parameters
-    ----------
-    packed : ndarray
-        float32 ``(2, H + 2, half row)``, from `split_columns`.
-    field : ndarray
-        float32 ``(H, W)``, overwritten.
-    """
+    """Write even and odd columns back to their pixels."""
     height, width = field.shape
     for y in range(height):
         for parity in range(2):
@@ -254,23 +197,9 @@ def merge_columns(packed: FloatArray, field: FloatArray) -> None:
 def smooth_along_margins(
     u: FloatArray, v: FloatArray, weight: np.float32, slopes: FloatArray
 ) -> FloatArray:
-    """Weight of the smoothness term at each pixel in four directions.
+    """Weight of the smoothness term ``(4, H, W)``: to the right, down, down right and down left.
 
-    Parameters
-    ----------
-    u, v : ndarray
-        float32 ``(H, W)``, displacement in pixels.
-    weight : numpy.float32
-        Weight where the displacement is constant.
-    slopes : ndarray
-        float32 ``(H, W)``, change of the displacement between neighbouring pixels at which a margin
-        begins.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(4, H, W)``: along the row, along the column, along the diagonal to the lower
-        right, and along that to the lower left.
+    `weight` holds for constant displacement. A margin begins at `slopes`, in pixels per pixel.
     """
     changes = np.empty((3, *u.shape), np.float32)
     _multiply_changes(u, v, changes)
@@ -335,20 +264,10 @@ def _direct(
 def combine(
     products: FloatArray, smoothness: FloatArray, links: FloatArray, system: FloatArray
 ) -> None:
-    """Compute the coefficients of a Jacobi step: links of pixels, and the inverse of each system.
+    """Write the coefficients of a Jacobi step to fields of `allocate_columns`.
 
-    Parameters
-    ----------
-    products : ndarray
-        float32 ``(5, H, W)``, products of the gradients and the temporal difference.
-    smoothness : ndarray
-        float32 ``(4, H, W)``, from `smooth_along_margins`.
-    links : ndarray
-        float32 ``(4, 2, H + 2, half row)``, stored as in `gdiv.flow.horn_schunck.robust`;
-        overwritten with the weights of the right, lower, lower right and lower left neighbour. No
-        link leaves the frame.
-    system : ndarray
-        float32 ``(5, 2, H + 2, half row)``, overwritten with the inverse and the constants.
+    `links` takes the weights of the neighbours in the four directions of `smoothness`; none leaves
+    the frame. `system` takes the inverse of each pixel's 2 x 2 system, and two constants.
     """
     _, height, width = products.shape
     half = f32(0.5)
@@ -395,23 +314,9 @@ def combine(
 def relax(
     links: FloatArray, system: FloatArray, flow: FloatArray, width: int, omegas: FloatArray
 ) -> None:
-    """Run Jacobi steps on the displacement, in place.
+    """Run Jacobi steps on `flow` in place, as a wavefront like `quadratic.relax`.
 
-    Parameters
-    ----------
-    links, system : ndarray
-        Coefficients from `combine`.
-    flow : ndarray
-        float32 ``(2, 2, H + 2, half row)``, both components of the displacement (pixel).
-    width : int
-        Pixels in a row of the image.
-    omegas : ndarray
-        float32 ``(N,)``, relaxation factor of each step. Step ``k`` updates every second row,
-        beginning with row ``k % 2``: first its even columns, then the odd ones.
-
-    Notes
-    -----
-    The steps run as a wavefront, as in `gdiv.flow.horn_schunck.quadratic.relax`.
+    Step ``k`` updates every second row from row ``k % 2``: first its even columns, then the odd.
     """
     height = flow.shape[2] - 2
     steps = omegas.size

@@ -7,14 +7,11 @@ at image resolution, and stores a cost of ``1 - correlation`` for each. Costs ar
 along straight paths through the image, where a change of the displacement by one pixel has a small
 penalty and a larger change a large one (semi-global matching, Hirschmüller 2008,
 doi:10.1109/TPAMI.2007.1166). The displacement of minimum total cost wins and is refined to a
-fraction of a pixel (`gdiv.flow.horn_schunck.search`).
-
-Costs of displacements, added up along straight paths through the image.
+fraction of a pixel.
 
 The costs of a node are a flat array of bytes: one row of displacements after the other, each
 followed by `MARGIN` values of `OUTSIDE`, with a row of such values above the first and below the
-last. Loops over displacements then need neither branches nor bounds checks (semi-global matching,
-Hirschmüller 2008, doi:10.1109/TPAMI.2007.1166).
+last. Loops over displacements then need neither branches nor bounds checks.
 """
 
 from typing import TypeAlias
@@ -49,30 +46,12 @@ MARGIN = 3
 
 
 def search_lattice(
-    first: Level,
-    second: Level,
-    radius: int,
-    penalties: tuple[float, float],
+    first: Level, second: Level, radius: int, penalties: tuple[float, float]
 ) -> tuple[FloatArray, FloatArray]:
-    """Search all displacements up to a radius on a lattice of nodes.
+    """Search local contrast up to `radius` pixels; ``u, v`` of nodes that are `STEP` pixels apart.
 
-    A chip has ``2 STEP`` pixels on each side and a node in its middle, where four pixels meet.
-
-    Parameters
-    ----------
-    first, second : Level
-        Local contrast of the reference and the secondary, ``(H, W)``. Pixels of the first that are
-        not valid are not compared.
-    radius : int
-        Longest displacement along columns and along rows, in pixels. Time grows with its square.
-    penalties : tuple of float
-        Cost of a change of the displacement by one pixel and by more, between neighbouring nodes.
-
-    Returns
-    -------
-    u, v : ndarray
-        float32 ``(ceil(H / STEP), ceil(W / STEP))``, the displacement of each node (pixel). Node
-        ``i`` of a column lies between the pixels ``STEP i - 1`` and ``STEP i``.
+    Node ``i`` lies between the pixels ``STEP i - 1`` and ``STEP i``, in the middle of its chip.
+    Invalid pixels of `first` are not compared. Time grows with the square of the radius.
     """
     u, v, _ = search_nodes(first, second, radius, penalties)
     return u, v
@@ -108,19 +87,9 @@ def search_nodes(
 
 
 def chip_correlation(first: FloatArray, moved: FloatArray, side: int) -> FloatArray:
-    """Correlation of the chips around each pixel of two images.
+    """Correlate local contrast in chips of an odd `side` around each pixel, -1 to 1.
 
-    Parameters
-    ----------
-    first, moved : ndarray
-        float32 ``(H, W)``, local contrast; zero is no data.
-    side : int
-        Side of a chip in pixels, odd.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(H, W)``, -1 to 1; near zero where the texture is weak.
+    Zero is no data. The result is near zero where the texture is weak.
     """
     return _chip_sum(first * moved, side) * _inverse_norm(first, side) * _inverse_norm(moved, side)
 

@@ -89,7 +89,7 @@ class Settings:
         Apply the median filter after every warp instead of once at the end.
     thorough : bool
         Start the robust solver from three inverse searches instead of one: 2 % less error, mostly
-        on narrow ice, in about 1.6 times the time.
+        on narrow ice. The two further searches take more time.
     """
 
     penalty: Penalty = "robust"
@@ -148,31 +148,12 @@ class Settings:
         return _STENCILS[self.taps]
 
     def count_levels(self, shape: tuple[int, int]) -> int:
-        """Count the pyramid levels of an image.
-
-        Parameters
-        ----------
-        shape : tuple of int
-            ``(H, W)`` of the image.
-
-        Returns
-        -------
-        int
-            `levels`, or the largest number that leaves 16 pixels per side of the coarsest level.
-        """
+        """Count the pyramid levels: `levels`, or as many as leave `MIN_SIDE` pixels per side."""
         halvings = int(math.log2(min(shape) / MIN_SIDE))
         return min(self.levels, 1 + max(halvings, 0))
 
     def relaxation_factors(self) -> npt.NDArray[np.float32]:
-        """Relaxation factor of each Jacobi step.
-
-        Returns
-        -------
-        ndarray
-            float32 ``(iterations,)``, the factors of the Chebyshev semi-iterative method for a
-            Jacobi step of one colour of a chessboard (Golub and Varga 1961,
-            doi:10.1007/BF01386013).
-        """
+        """Chebyshev factor of each Jacobi step (Golub and Varga 1961, doi:10.1007/BF01386013)."""
         omegas = np.ones(self.iterations, np.float32)
         for k in range(1, self.iterations):
             previous = 0.5 if k == 1 else omegas[k - 1] / 4

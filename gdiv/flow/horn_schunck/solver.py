@@ -52,26 +52,14 @@ and only the smoothness term acts.
 
 References
 ----------
-Aitken, A. C. (1936), doi:10.1017/S0370164600014346: weighted least squares.
-
-Black, M. J. and Anandan, P. (1996), doi:10.1006/cviu.1996.0006: robust penalties of both terms.
-
-Bruhn, A., Weickert, J. and Schnörr, C. (2005), doi:10.1023/B:VISI.0000045324.43199.43: combined
-local and global data term.
-
-Charbonnier, P., Blanc-Féraud, L., Aubert, G. and Barlaud, M. (1997), doi:10.1109/83.551699:
-penalty that grows linearly.
-
-Golub, G. H. and Varga, R. S. (1961), doi:10.1007/BF01386013: Chebyshev semi-iterative methods.
-
-Horn, B. K. P. and Schunck, B. G. (1981), doi:10.1016/0004-3702(81)90024-2: energy and equations.
-
-Keys, R. G. (1981), doi:10.1109/TASSP.1981.1163711: bicubic interpolation.
-
-Meinhardt-Llopis, E., Sanchez Perez, J. and Kondermann, D. (2013), doi:10.5201/ipol.2013.20: pyramid
-and warps.
-
-Horn-Schunck for images that are too large to be solved whole.
+- Aitken (1936), doi:10.1017/S0370164600014346
+- Black and Anandan (1996), doi:10.1006/cviu.1996.0006
+- Bruhn, Weickert and Schnörr (2005), doi:10.1023/B:VISI.0000045324.43199.43
+- Charbonnier, Blanc-Féraud, Aubert and Barlaud (1997), doi:10.1109/83.551699
+- Golub and Varga (1961), doi:10.1007/BF01386013
+- Horn and Schunck (1981), doi:10.1016/0004-3702(81)90024-2
+- Keys (1981), doi:10.1109/TASSP.1981.1163711
+- Meinhardt-Llopis, Sanchez Perez and Kondermann (2013), doi:10.5201/ipol.2013.20
 """
 
 from collections.abc import Iterator, Sequence
@@ -130,20 +118,16 @@ def solve_horn_schunck(
 
     See Also
     --------
-    gdiv.flow.horn_schunck.solver.solve_in_blocks : Solve a large pair block by block.
+    solve_in_blocks : Solve a large pair block by block.
 
     Examples
     --------
     Shift a smooth random texture by one pixel to the right and estimate the displacement.
 
-    >>> import numpy as np
     >>> from scipy import ndimage
-    >>> from gdiv.flow.horn_schunck.solver import solve_horn_schunck
     >>> noise = np.random.default_rng(0).normal(size=(64, 65))
     >>> texture = ndimage.gaussian_filter(noise, sigma=1.5)
-    >>> reference = texture[:, 1:]
-    >>> secondary = texture[:, :-1]
-    >>> u, v = solve_horn_schunck(reference, secondary)
+    >>> u, v = solve_horn_schunck(texture[:, 1:], texture[:, :-1])
     >>> u.shape
     (64, 64)
     >>> print(f"{np.median(u):.1f} pixel right, {abs(np.median(v)):.1f} pixel down")
@@ -170,28 +154,16 @@ def coarse_to_fine(
 
     Parameters
     ----------
-    reference, secondary : ndarray
-        Both images, as in `solve_horn_schunck`.
-    settings : Settings, optional
-        Settings of the solver.
-    mask : ndarray, optional
-        Pixels that enter the data term, as in `solve_horn_schunck`.
-    grain : sequence, optional
-        Grain of both images, as in `solve_horn_schunck`.
+    reference, secondary, settings, mask, grain : various
+        As in `solve_horn_schunck`, which also lists the errors.
 
     Yields
     ------
     image : ndarray
-        float32, the reference at this level: the feature that is compared. The bottom and the right
-        may be padded.
+        float32 ``(h, w)``, the compared feature of the reference at this level. The bottom and the
+        right may be padded.
     u, v : ndarray
-        float32 of the same shape, displacement in pixels of the level, before the final median
-        filter.
-
-    Raises
-    ------
-    ValueError
-        As in `solve_horn_schunck`.
+        float32 ``(h, w)``, displacement in pixels of the level, before the final median filter.
     """
     reference, secondary = _without_mask(reference), _without_mask(secondary)
     _check_shapes(reference, secondary, mask)
@@ -229,7 +201,6 @@ def _quadratic_levels(
 
 
 def _without_mask(image: Image) -> Image:
-    """Image with NaN in place of masked elements."""
     if isinstance(image, np.ma.MaskedArray):
         return np.ma.filled(image.astype(np.float32), np.nan)
     return image
@@ -264,45 +235,17 @@ def solve_in_blocks(
     halo: int = 128,
     workers: int = 1,
 ) -> tuple[Component, Component]:
-    """Estimate the displacement of a large image pair block by block.
+    """Solve a large pair as `solve_horn_schunck` does, block by block in `workers` threads.
 
-    Parameters
-    ----------
-    reference, secondary : ndarray
-        ``(H, W)``, the earlier and the later image on any brightness scale; NaN is no data.
-    settings : Settings
-        Settings of the solver. The feature must be "contrast", because the other features are
-        scaled by the whole image.
-    mask : ndarray, optional
-        Boolean ``(H, W)``, True where a pixel enters the data term, as in
-        `gdiv.flow.horn_schunck.solver.solve_horn_schunck`. By default all pixels do.
-    block : int
-        Side of a block (pixel). Larger blocks take more memory.
-    halo : int
-        Pixels around each block. A larger halo brings the displacement closer to that of the whole
-        image. Both `block` and `halo` are multiples of the pixel size of the coarsest level (16
-        pixels for five levels), so that all blocks share one pyramid.
-    workers : int
-        Number of threads, each with one block at a time. The result does not depend on it.
+    `block` and `halo` are multiples of the pixel of the coarsest level (16 pixels for five levels),
+    so that all blocks share one pyramid. A worker takes about 0.5 GB; their number does not change
+    the result.
 
-    Returns
-    -------
-    u, v : ndarray
-        float32 ``(H, W)``, displacement in pixels along columns and along rows, finite everywhere.
-
-    Raises
-    ------
-    ValueError
-        If the shapes differ, if `block` or `halo` is not such a multiple, if a block is too small
-        for the pyramid, or if the feature is not "contrast".
-
-    Notes
-    -----
     With quadratic penalties the result agrees with that of the whole image to 0.001 pixel, or to
     the resolution of the median filter where the displacements span more than 16 pixels. At the rim
     of a void or of the mask it agrees to a few hundredths of a pixel. With robust penalties, the
     search may choose another displacement in a block: 99 in 100 pixels agree to 0.01 pixel, nearly
-    all to 0.1 pixel. A worker takes about 0.5 GB of memory.
+    all to 0.1 pixel.
     """
     shape = reference.shape
     if secondary.shape != shape:  # the windows of a larger image would fit
@@ -334,11 +277,7 @@ def solve_in_blocks(
 def _settings_for_blocks(
     settings: Settings, shape: tuple[int, ...], block: int, halo: int
 ) -> Settings:
-    """Fix the number of levels to that of the whole image.
-
-    A block alone is smaller and could have fewer. Raise `ValueError` if the blocks are too small or
-    do not fit the pyramid.
-    """
+    """Check the blocks, and fix the levels to those of the whole image; a block may have fewer."""
     if settings.feature != "contrast":
         raise ValueError(
             f"blocks need feature 'contrast'; {settings.feature} is scaled by the whole image"
@@ -360,7 +299,7 @@ def _settings_for_blocks(
 
 
 def _measure_grain(image: Image, row_spans: list[tuple[int, int]]) -> float:
-    """Grain of a whole image as in `features.measure_grain`, read a few rows at a time."""
+    """Grain of a whole image as in `pyramid.measure_grain`, read a few rows at a time."""
     total = 0.0
     count = 0.0
     for top, bottom in row_spans:

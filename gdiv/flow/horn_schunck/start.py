@@ -1,21 +1,17 @@
 """Start of the robust solution: the best of several proposals at each pixel.
 
-The robust energy has many minima, and the solver converges to the one nearest to the start. The
-proposals are
+The robust energy has many minima, and the solver converges to the one nearest to the start. No
+single start suits all ice, so there are several proposals:
 
 - the flow of a pyramid, reliable on wide, slow or weakly textured ice,
 - a search at full resolution, for narrow ice,
 - searches at half and quarter resolution, for fast ice,
 - zero motion, correct outside the ice.
 
-`gdiv.flow.horn_schunck.start` chooses between them. Dense inverse search begins at the choice, and
-its patches follow fast, deforming ice. A second fusion chooses between the two. A thorough
-start has a further inverse search among the proposals, and two that begin at the choice.
+`fuse` chooses between them. Dense inverse search begins at the choice, and its patches follow fast,
+deforming ice. A second fusion chooses between the two. A thorough start has a further inverse
+search among the proposals, and two that begin at the choice.
 
-Choice of the best of several proposed displacements at each pixel.
-
-No single start suits all ice: a pyramid works for wide, slow ice, a search at full resolution for
-narrow ice, and one at half resolution for fast ice. All of them are proposals, as is zero motion.
 The cost of a proposal depends on the correlation ``r`` of the two chips that it connects as
 ``log(1 - r^2)``. For Gaussian noise, half of this value is minus the log-likelihood per pixel that
 both chips show the same signal (Anderson 2003, An Introduction to Multivariate Statistical
@@ -24,9 +20,7 @@ As in `gdiv.flow.horn_schunck.search`, costs are added up along paths; a change 
 displacement costs `SLOPE` per pixel of difference, but no more than `LARGE_STEP` (fusion of
 proposals, Lempitsky et al. 2008, doi:10.1109/CVPR.2008.4587751).
 
-Finest level alone: choose between displacements, and solve starting from one of them.
-
-Other matchers use these two steps of Horn-Schunck without its pyramid and its searches.
+Displacements are in pixels, float32 and finite everywhere.
 """
 
 import math
@@ -68,7 +62,7 @@ MEDIAN = 5
 #: the pyramid. These levels only propose a start.
 PYRAMID_SLOPE = 0.2
 PYRAMID_WARPS = 3
-#: Side of the chips in pixels.
+#: Side of the chips that `fuse` correlates, in pixels.
 SIDE = 7
 #: Weight of ``log(1 - r^2)`` in the cost, and the correlation beyond which it is constant.
 EVIDENCE = 0.8
@@ -76,6 +70,32 @@ MAX_CORRELATION = 0.97
 #: Cost of a change between neighbouring pixels: per pixel of difference, and its maximum.
 SLOPE = 0.15
 LARGE_STEP = 5.0
+
+
+def search_start(
+    pyramid: list[tuple[Level, Level, FloatArray]], floors: list[float], settings: Settings
+) -> Iterator[tuple[tuple[Level, Level], FloatArray, FloatArray]]:
+    """Yield local contrast and displacement of each coarse level, then the start of the finest."""
+    omegas = settings.relaxation_factors()
+    u, v = np.zeros((2, *pyramid[-1][0].shape), np.float32)
+    compared: list[tuple[Level, Level]] = []
+    for number in reversed(range(len(pyramid))):
+        first, second, level_mask = pyramid[number]
+        if number < len(pyramid) - 1:
+            u = double(u)
+            v = double(v)
+        first, second = compare_level((first, second), floors, settings)
+        masked_first = Level(first.image, first.valid * level_mask, False)
+        compared.insert(0, (masked_first, second))
+        if number == 0:
+            brightness = pyramid[0][:2]
+            levels = compared[:SEARCHED_LEVELS]
+            u, v = find_start(brightness, floors, levels, (u, v), settings.reach, settings.thorough)
+        else:
+            workspace = RobustWorkspace(first, second, level_mask, settings.stencil)
+            for _ in range(PYRAMID_WARPS):
+                workspace.update_flow(u, v, settings.weight, omegas, PYRAMID_SLOPE)
+        yield (first, second), u, v
 
 
 def find_start(
@@ -86,28 +106,10 @@ def find_start(
     reach: float,
     thorough: bool = False,
 ) -> tuple[FloatArray, FloatArray]:
-    """Find the displacement from which the finest level is solved.
+    """Find the start of the finest level, given the `flow` of the pyramid at full resolution.
 
-    Parameters
-    ----------
-    brightness : tuple of Level
-        The reference and the secondary, ``(H, W)``.
-    floors : sequence of float
-        Floor of the local spread of each of the two, in units of its brightness.
-    levels : sequence of tuple of Level
-        Local contrast of the reference and the secondary, the finest level ``(H, W)`` first. Pixels
-        of the first that are not valid are not compared.
-    flow : tuple of ndarray
-        Flow of the pyramid at full resolution, each float32 ``(H, W)``, in pixels.
-    reach : float
-        Longest displacement of the search, in pixels.
-    thorough : bool
-        See `gdiv.flow.horn_schunck.settings.Settings`.
-
-    Returns
-    -------
-    u, v : ndarray
-        float32 ``(H, W)``, the start.
+    `brightness` holds both images, and `levels` their local contrast, the finest first. Pixels of
+    the reference that are not valid are not compared.
     """
     full = levels[0]
     zero = np.zeros(full[0].shape, np.float32)
@@ -138,75 +140,12 @@ def find_start(
 
 
 def repeat_nodes(field: FloatArray, step: int, shape: tuple[int, int]) -> FloatArray:
-    """Give each pixel the value of its nearest node.
-
-    Parameters
-    ----------
-    field : ndarray
-        Values of the nodes, which lie at multiples of a step.
-    step : int
-        Pixels between nodes.
-    shape : tuple of int
-        Shape of the result.
-
-    Returns
-    -------
-    ndarray
-        Values ``(H, W)``.
-    """
+    """Give each pixel the value of its nearest node; nodes lie at multiples of `step` pixels."""
     rows, columns = (
         np.minimum((np.arange(side) + step // 2) // step, count - 1)
         for side, count in zip(shape, field.shape, strict=True)
     )
     return np.ascontiguousarray(field[np.ix_(rows, columns)])
-
-
-def search_start(
-    pyramid: list[tuple[Level, Level, FloatArray]], floors: list[float], settings: Settings
-) -> Iterator[tuple[tuple[Level, Level], FloatArray, FloatArray]]:
-    """Yield the displacement at each coarse level of a pair, then the start of the finest level.
-
-    Parameters
-    ----------
-    pyramid : list of tuple
-        Reference, secondary and mask of each level, the finest first.
-    floors : list of float
-        Floor of the local spread of each image.
-    settings : Settings
-        Settings of the solver.
-
-    Yields
-    ------
-    pair : tuple of Level
-        Local contrast of both images at the level.
-    u, v : ndarray
-        float32 of the same shape, displacement in pixels of the level.
-    """
-    omegas = settings.relaxation_factors()
-    u, v = np.zeros((2, *pyramid[-1][0].shape), np.float32)
-    compared: list[tuple[Level, Level]] = []
-    for number in reversed(range(len(pyramid))):
-        first, second, level_mask = pyramid[number]
-        if number < len(pyramid) - 1:
-            u = double(u)
-            v = double(v)
-        first, second = compare_level((first, second), floors, settings)
-        masked_first = Level(first.image, first.valid * level_mask, False)
-        compared.insert(0, (masked_first, second))
-        if number == 0:
-            u, v = find_start(
-                pyramid[0][:2],
-                floors,
-                compared[:SEARCHED_LEVELS],
-                (u, v),
-                settings.reach,
-                settings.thorough,
-            )
-        else:
-            workspace = RobustWorkspace(first, second, level_mask, settings.stencil)
-            for _ in range(PYRAMID_WARPS):
-                workspace.update_flow(u, v, settings.weight, omegas, PYRAMID_SLOPE)
-        yield (first, second), u, v
 
 
 def fuse(
@@ -215,22 +154,7 @@ def fuse(
     proposals: Sequence[tuple[FloatArray, FloatArray]],
     handicaps: Sequence[float] | None = None,
 ) -> tuple[FloatArray, FloatArray]:
-    """Choose the best of several proposed displacements at each pixel.
-
-    Parameters
-    ----------
-    first, second : Level
-        Local contrast of the reference and the secondary, ``(H, W)``.
-    proposals : sequence of tuple of ndarray
-        Displacements ``(u, v)`` in pixels, each float32 ``(H, W)``.
-    handicaps : sequence of float, optional
-        Added to the cost of each proposal at every pixel; none by default.
-
-    Returns
-    -------
-    u, v : ndarray
-        float32 ``(H, W)``, displacement of the chosen proposal.
-    """
+    """Choose the best proposal ``(u, v)`` at each pixel; `handicaps` are added to their costs."""
     padded = pad_for_bicubic(second.image)
     costs = np.stack([_cost(first, second, padded, u, v) for u, v in proposals])
     if handicaps is not None:
@@ -365,13 +289,7 @@ def _subtract_lowest(paths: FloatArray, minima: FloatArray, relative: FloatArray
 
 
 class FinestLevel:
-    """Local contrast of both images.
-
-    Parameters
-    ----------
-    reference, secondary : ndarray, shape (H, W)
-        The earlier and the later image; NaN is no data.
-    """
+    """Steps of Horn-Schunck without its pyramid, for other matchers; flows are ``(2, H, W)``."""
 
     def __init__(self, reference: Image, secondary: Image) -> None:
         self.shape = reference.shape
@@ -381,54 +299,17 @@ class FinestLevel:
         self.mask = pyramid[0][2]
 
     def choose(self, proposals: Sequence[Flow], handicaps: Sequence[float]) -> Flow:
-        """Choose the best of several displacements at each pixel.
-
-        Parameters
-        ----------
-        proposals : sequence of ndarray, shape (2, H, W)
-            Displacements in pixels, finite everywhere.
-        handicaps : sequence of float
-            Cost of each proposal beyond that of its correlation.
-
-        Returns
-        -------
-        ndarray, shape (2, H, W)
-            float32, the displacement of the proposal chosen.
-        """
+        """Choose the best proposal at each pixel, as `fuse` does."""
         padded = [self._pad(flow) for flow in proposals]
         return self._crop(*fuse(self.first, self.second, padded, handicaps))
 
     def search(self, radius: int) -> Flow:
-        """Search for whole-pixel displacements, made consistent along paths.
-
-        Parameters
-        ----------
-        radius : int
-            Longest displacement along columns and along rows, in pixels.
-
-        Returns
-        -------
-        ndarray, shape (2, H, W)
-            float32, displacement in pixels.
-        """
+        """Search up to `radius` pixels along columns and rows, as `search_lattice` does."""
         nodes = search_lattice(self.first, self.second, radius, PENALTIES)
         return self._crop(*(repeat_nodes(part, STEP, self.first.shape) for part in nodes))
 
     def solve(self, start: Flow, warps: int) -> Flow:
-        """Solve the robust equations from an initial displacement.
-
-        Parameters
-        ----------
-        start : ndarray, shape (2, H, W)
-            Displacement in pixels, finite everywhere.
-        warps : int
-            Number of linearisations.
-
-        Returns
-        -------
-        ndarray, shape (2, H, W)
-            float32, displacement in pixels.
-        """
+        """Solve the robust equations from a start, with `warps` linearisations."""
         workspace = RobustWorkspace(self.first, self.second, self.mask, DEFAULT.stencil)
         omegas = DEFAULT.relaxation_factors()
         u, v = self._pad(start)

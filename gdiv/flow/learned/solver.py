@@ -62,6 +62,13 @@ class Solution(NamedTuple):
     errors: Any
 
 
+def predict(steps: Steps, reference: Image, secondary: Image) -> list[FloatArray]:
+    """Match two images whole; return both components and their mean absolute errors, in pixels."""
+    _, _, flows, errors = find_flows([Evidence(reference, secondary)], steps)
+    height, width = reference.shape
+    return [enlarge(each)[:height, :width] for each in (*flows[-1][0], *errors[0])]
+
+
 def find_flows(pairs: Sequence[Evidence], steps: Steps) -> Solution:
     """Run all steps on pairs of one size."""
 
@@ -180,10 +187,3 @@ def open_networks(folder: Path = SHIPPED) -> Steps:
         return lambda features, state: session.run(None, {"features": features, "state": state})
 
     return Steps(load(FILES[0]), load(FILES[1]), solve_equations)
-
-
-def predict(steps: Steps, reference: Image, secondary: Image) -> list[FloatArray]:
-    """Match two images whole; return both components and their mean absolute errors, in pixels."""
-    _, _, flows, errors = find_flows([Evidence(reference, secondary)], steps)
-    height, width = reference.shape
-    return [enlarge(each)[:height, :width] for each in (*flows[-1][0], *errors[0])]

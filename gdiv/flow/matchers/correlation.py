@@ -26,21 +26,10 @@ MAX_DEVIATION = 1.0
 def correlate_chips(
     first: Image, second: Image, window: int = WINDOW
 ) -> tuple[Component, Component]:
-    """Match chips of one image in another and interpolate between their centres.
+    """Match chips of `window` pixels a side, and interpolate ``u, v`` between their centres.
 
-    Parameters
-    ----------
-    first, second : ndarray, shape (H, W)
-        Images, usually local contrast; NaN is no data.
-    window : int, optional
-        Side of a chip in pixels. A chip averages the motion of its whole area, which underestimates
-        the speed of glaciers narrower than the window. A larger window matches weaker texture.
-
-    Returns
-    -------
-    u, v : ndarray, shape (H, W)
-        Displacement in pixels. Unreliable chips are replaced by their nearest neighbour; zero if no
-        chip matches.
+    A larger window matches weaker texture, but underestimates the speed of narrower glaciers.
+    Unreliable chips take the vector of their nearest neighbour; zero if no chip matches.
     """
     field = _match_on_lattice(first, second, window)
     deviation = np.max([np.abs(part - median_filter(part, 5)) for part in field], axis=0)
@@ -82,31 +71,11 @@ def _match_on_lattice(first: Image, second: Image, window: int) -> Flow:
 
 
 def match_chip(
-    chip: MatLike,
-    search: MatLike,
-    reach: int,
-    min_peak: float,
-    weights: MatLike | None = None,
+    chip: MatLike, search: MatLike, reach: int, min_peak: float, weights: MatLike | None = None
 ) -> tuple[float, float] | None:
-    """Find the displacement of one chip to a fraction of a pixel.
+    """Find ``(u, v)`` of one chip to a fraction of a pixel; None without a clear match.
 
-    Parameters
-    ----------
-    chip : ndarray, shape (H, W)
-        Window of the reference, finite everywhere.
-    search : ndarray, shape (H + 2 reach, W + 2 reach)
-        Window of the secondary around the same pixel, finite everywhere.
-    reach : int
-        Longest displacement along each axis, in pixels.
-    min_peak : float
-        Correlation that the best match must exceed.
-    weights : ndarray, shape (H, W), optional
-        float32 weights of the pixels of the chip; equal by default.
-
-    Returns
-    -------
-    tuple of float, or None
-        Displacement along columns and along rows in pixels; None without a clear match.
+    `search` is `reach` pixels larger on every side. Both are finite; `weights` are float32.
     """
     # The surface is float32; OpenCV's stubs leave its type open.
     surface: Image = cv2.matchTemplate(  # type: ignore[assignment]
@@ -122,23 +91,7 @@ def match_chip(
 
 
 def parabola_vertex(values: Series) -> float:
-    """Find the maximum of a parabola through three equally spaced values.
-
-    Parameters
-    ----------
-    values : ndarray, shape (3,)
-        Values at -1, 0 and 1.
-
-    Returns
-    -------
-    float
-        Position of the maximum; 0 if the parabola has none.
-
-    Examples
-    --------
-    >>> parabola_vertex(np.array([0.0, 1.0, 0.5]))
-    0.16666666666666666
-    """
+    """Find the maximum of a parabola through values at -1, 0 and 1; 0 if it has none."""
     left, middle, right = (float(value) for value in values)
     curvature = left - 2 * middle + right
     return 0.5 * (left - right) / curvature if curvature < 0 else 0.0
@@ -154,18 +107,7 @@ class Correlation:
     needs = ()
 
     def match(self, reference: Image, secondary: Image) -> tuple[Component, Component]:
-        """Correlate chips of local contrast.
-
-        Parameters
-        ----------
-        reference, secondary : ndarray, shape (H, W)
-            The earlier and the later image; NaN is no data.
-
-        Returns
-        -------
-        u, v : ndarray, shape (H, W)
-            Displacement along columns and along rows, in pixels.
-        """
+        """Correlate chips of local contrast."""
         return correlate_chips(local_contrast(reference), local_contrast(secondary))
 
 

@@ -6,12 +6,7 @@ from gdiv.images.contrast import local_contrast
 
 
 class Dis:
-    """Dense inverse search (Kroeger et al. 2016), refined to the finest scale.
-
-    Notes
-    -----
-    https://doi.org/10.1007/978-3-319-46493-0_29
-    """
+    """Dense inverse search (Kroeger et al. 2016, doi:10.1007/978-3-319-46493-0_29)."""
 
     name = "dis"
     label = "DIS"
@@ -20,18 +15,7 @@ class Dis:
     needs = ()
 
     def match(self, reference: Image, secondary: Image) -> tuple[Component, Component]:
-        """Search patches by gradient descent on a pyramid of local contrast.
-
-        Parameters
-        ----------
-        reference, secondary : ndarray, shape (H, W)
-            The earlier and the later image; NaN is no data.
-
-        Returns
-        -------
-        u, v : ndarray, shape (H, W)
-            Displacement along columns and along rows, in pixels.
-        """
+        """Search patches by gradient descent on all levels of a pyramid of local contrast."""
         return search_patches(local_contrast(reference), local_contrast(secondary))
 
 

@@ -18,12 +18,7 @@ NEIGHBOURHOOD_SIGMA = 1.5
 
 
 class Farneback:
-    """Displacement of polynomials fitted around each pixel (Farnebäck 2003).
-
-    Notes
-    -----
-    https://doi.org/10.1007/3-540-45103-X_50
-    """
+    """Polynomials fitted around each pixel (Farnebäck 2003, doi:10.1007/3-540-45103-X_50)."""
 
     name = "farneback"
     label = "Farnebäck"
@@ -32,18 +27,7 @@ class Farneback:
     needs = ()
 
     def match(self, reference: Image, secondary: Image) -> tuple[Component, Component]:
-        """Fit polynomials to local contrast and solve for their displacement.
-
-        Parameters
-        ----------
-        reference, secondary : ndarray, shape (H, W)
-            The earlier and the later image; NaN is no data.
-
-        Returns
-        -------
-        u, v : ndarray, shape (H, W)
-            Displacement along columns and along rows, in pixels.
-        """
+        """Fit polynomials to local contrast and solve for their displacement."""
         # OpenCV's stubs forbid None, with which the binding allocates the flow itself.
         flow = cv2.calcOpticalFlowFarneback(  # type: ignore[call-overload]
             to_bytes(local_contrast(reference)),

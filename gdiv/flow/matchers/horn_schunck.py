@@ -31,20 +31,8 @@ class HornSchunck:
     ) -> tuple[Component, Component]:
         """Solve for the displacement.
 
-        Parameters
-        ----------
-        reference, secondary : ndarray, shape (H, W)
-            The earlier and the later image; NaN is no data.
-        settings : Settings, optional
-            Settings of the solver; `gdiv.flow.horn_schunck.settings.DEFAULT` by default.
-        regions : ndarray of bool, shape (H, W), optional
-            Pixels inside and outside are matched independently, so that smoothing does not mix the
-            motion of ice and stable ground.
-
-        Returns
-        -------
-        u, v : ndarray, shape (H, W)
-            Displacement along columns and along rows, in pixels.
+        Pixels inside and outside the mask `regions` are matched independently, so that smoothing
+        does not mix the motion of ice and stable ground.
         """
         settings = settings or DEFAULT
 
@@ -54,10 +42,8 @@ class HornSchunck:
                 return solve_horn_schunck(reference, secondary, settings, mask)
             return solve_in_blocks(reference, secondary, settings, mask, workers=WORKERS)
 
-        if regions is None:
-            return solve(None)
-        inside = regions > 0
-        if inside.all() or not inside.any():
+        inside = None if regions is None else regions > 0
+        if inside is None or inside.all() or not inside.any():
             return solve(None)
         inner = solve(inside)
         outer = solve(~inside)

@@ -1,4 +1,4 @@
-"""Iterative Lucas-Kanade, using scikit-image."""
+"""Iterative Lucas-Kanade with Gaussian windows, using scikit-image."""
 
 import numpy as np
 
@@ -10,12 +10,7 @@ RADIUS = 12
 
 
 class Ilk:
-    """Iterative Lucas-Kanade with Gaussian windows (Le Besnerais and Champagnat 2005).
-
-    Notes
-    -----
-    https://doi.org/10.1109/ICIP.2005.1529706
-    """
+    """Iterative Lucas-Kanade (Le Besnerais and Champagnat 2005, doi:10.1109/ICIP.2005.1529706)."""
 
     name = "ilk"
     label = "ILK"
@@ -24,18 +19,7 @@ class Ilk:
     needs = ()
 
     def match(self, reference: Image, secondary: Image) -> tuple[Component, Component]:
-        """Solve for one displacement per window of local contrast.
-
-        Parameters
-        ----------
-        reference, secondary : ndarray, shape (H, W)
-            The earlier and the later image; NaN is no data.
-
-        Returns
-        -------
-        u, v : ndarray, shape (H, W)
-            Displacement along columns and along rows, in pixels.
-        """
+        """Solve for one displacement per window of local contrast."""
         from skimage.registration import optical_flow_ilk
 
         first = np.nan_to_num(local_contrast(reference))

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from gdiv.base.errors import requires
+from gdiv.flow.blocks import predict_in_blocks
 from gdiv.images.arrays import Component, Image
 
 if TYPE_CHECKING:
@@ -16,23 +17,7 @@ MAX_WHOLE = 1536**2
 
 @cache
 def shipped_network(preset: str = "gdiv") -> "Raft":
-    """Load a network that ships with gdiv, in evaluation mode.
-
-    Parameters
-    ----------
-    preset : {"gdiv", "refinement"}, optional
-        The network that matches alone, or the one that refines a start.
-
-    Returns
-    -------
-    Raft
-        The network; loaded once per process.
-
-    Raises
-    ------
-    MissingPackageError
-        If PyTorch is not installed.
-    """
+    """Load "gdiv", which matches alone, or "refinement", which refines a start; for evaluation."""
     with requires("train", "RAFT"):
         from gdiv.flow.raft.checkpoints import SHIPPED, load_weights
     return load_weights(SHIPPED.with_stem(preset))[0]
@@ -52,24 +37,10 @@ class RaftMatcher:
     ) -> tuple[Component, Component, Image, Image]:
         """Predict the displacement and its error.
 
-        Parameters
-        ----------
-        reference, secondary : ndarray, shape (H, W)
-            The earlier and the later image; NaN is no data.
-        network : Raft or path, optional
-            Network that proposes a displacement in addition to Horn-Schunck, or a file written by
-            `gdiv.save_weights`; by default the one shipped with gdiv. `gdiv.predict_flow` returns
-            the displacement of a network alone.
-
-        Returns
-        -------
-        u, v : ndarray, shape (H, W)
-            Displacement along columns and along rows, in pixels.
-        sigma_u, sigma_v : ndarray, shape (H, W)
-            Their standard errors, in pixels.
+        `network`, or a file of `gdiv.save_weights`, replaces the shipped network that proposes a
+        displacement in addition to Horn-Schunck.
         """
         with requires("train", "RAFT"):
-            from gdiv.flow.blocks import predict_in_blocks
             from gdiv.flow.raft.checkpoints import load_weights
             from gdiv.flow.raft.hybrid import predict_hybrid
         if isinstance(network, str | Path):

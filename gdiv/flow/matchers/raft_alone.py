@@ -28,22 +28,9 @@ class RaftAlone:
         network: "Raft | str | Path | None" = None,
         tile: int | None = None,
     ) -> tuple[Component, Component]:
-        """Predict the displacement.
+        """Predict as `gdiv.predict_flow` does, with a network or a file of `gdiv.save_weights`.
 
-        Parameters
-        ----------
-        reference, secondary : ndarray, shape (H, W)
-            The earlier and the later image; NaN is no data.
-        network : Raft or path, optional
-            Network, or a file written by `gdiv.save_weights`; by default the one shipped with gdiv,
-            for which the stated errors are calibrated.
-        tile : int, optional
-            As in `gdiv.predict_flow`.
-
-        Returns
-        -------
-        u, v : ndarray, shape (H, W)
-            Displacement along columns and along rows, in pixels.
+        The stated errors are calibrated for the default, the shipped network.
         """
         with requires("train", "RAFT"):
             from gdiv.flow.raft.checkpoints import load_weights

@@ -10,12 +10,7 @@ ATTACHMENT = 5
 
 
 class TvL1:
-    """Duality-based TV-L1 optical flow (Zach et al. 2007).
-
-    Notes
-    -----
-    https://doi.org/10.1007/978-3-540-74936-3_22
-    """
+    """Duality-based TV-L1 optical flow (Zach et al. 2007, doi:10.1007/978-3-540-74936-3_22)."""
 
     name = "tv-l1"
     label = "TV-L1"
@@ -24,18 +19,7 @@ class TvL1:
     needs = ()
 
     def match(self, reference: Image, secondary: Image) -> tuple[Component, Component]:
-        """Minimise total variation and the absolute difference of local contrast.
-
-        Parameters
-        ----------
-        reference, secondary : ndarray, shape (H, W)
-            The earlier and the later image; NaN is no data.
-
-        Returns
-        -------
-        u, v : ndarray, shape (H, W)
-            Displacement along columns and along rows, in pixels.
-        """
+        """Minimise total variation and the absolute difference of local contrast."""
         from skimage.registration import optical_flow_tvl1
 
         first = np.nan_to_num(local_contrast(reference))

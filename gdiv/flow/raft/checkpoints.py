@@ -22,7 +22,7 @@ from gdiv.flow.raft.network import Raft, RaftConfig
 
 #: The weights shipped with gdiv; those of the other presets are in the same folder.
 SHIPPED = Path(__file__).parent / "weights" / "gdiv.safetensors"
-#: Hexadecimal digits of a fingerprint.
+#: Hexadecimal digits of a fingerprint of weights or samples.
 FINGERPRINT_DIGITS = 16
 #: Moments in the state of AdamW.
 MOMENTS = ("exp_avg", "exp_avg_sq")
@@ -92,25 +92,6 @@ def load_weights(path: str | Path | None = None) -> tuple[Raft, dict[str, Any]]:
     return network.eval(), json.loads(metadata.get("card", "{}"))
 
 
-def transfer(source: Raft, target: Raft) -> None:
-    """Copy the weights that fit from one network to another.
-
-    Parameters
-    ----------
-    source : Raft
-        Network to copy from.
-    target : Raft
-        Network that receives every tensor of the same name and shape; it keeps its other tensors.
-    """
-    own = target.state_dict()
-    fitting = {
-        key: value
-        for key, value in source.state_dict().items()
-        if key in own and own[key].shape == value.shape
-    }
-    target.load_state_dict(own | fitting)
-
-
 def _read_config(text: str) -> RaftConfig:
     """Read the sizes of a network from JSON, which has lists in place of tuples."""
     values: dict[str, Any] = json.loads(text)
@@ -120,19 +101,19 @@ def _read_config(text: str) -> RaftConfig:
     return RaftConfig(**values)
 
 
+def transfer(source: Raft, target: Raft) -> None:
+    """Copy every tensor that has the same name and shape in both networks."""
+    own = target.state_dict()
+    fitting = {
+        key: value
+        for key, value in source.state_dict().items()
+        if key in own and own[key].shape == value.shape
+    }
+    target.load_state_dict(own | fitting)
+
+
 def fingerprint(network: torch.nn.Module) -> str:
-    """Compute a fingerprint that changes with any weight.
-
-    Parameters
-    ----------
-    network : Raft
-        A network.
-
-    Returns
-    -------
-    str
-        Sixteen hexadecimal digits.
-    """
+    """Compute a hash that changes with any weight."""
     digest = hashlib.sha256()
     for tensor in network.state_dict().values():
         digest.update(tensor.detach().cpu().contiguous().numpy().tobytes())
@@ -149,26 +130,10 @@ def save_state(
     losses: Sequence[float] = (),
     seconds: float = 0.0,
 ) -> None:
-    """Write the state of a training run from which `resume` continues it.
+    """Write the state from which `resume` continues a run; `run` is its identity.
 
-    Parameters
-    ----------
-    network : Raft
-        Network in training.
-    optimiser : torch.optim.Optimizer
-        Its optimiser.
-    run : str
-        Identity of the run: its settings, first weights and samples.
-    history : list of dict
-        One row per validation, with its `step`.
-    path : Path
-        File to write, completely or not at all. Its folder is created.
-    compact : bool, optional
-        Write the moments in bfloat16, for which `round_moments` must have rounded them.
-    losses : sequence of float, optional
-        Loss of each step since the last validation.
-    seconds : float, optional
-        CPU time of the run so far.
+    `losses` are those since the last validation, and `seconds` is the CPU time so far. `compact`
+    writes the moments in bfloat16, for which `round_moments` must have rounded them.
     """
     tensors = {f"network.{key}": value.contiguous() for key, value in network.state_dict().items()}
     for index, state in optimiser.state_dict()["state"].items():
@@ -181,49 +146,19 @@ def save_state(
 
 
 def read_seconds(path: Path) -> float:
-    """Read the CPU time of a run so far.
-
-    Parameters
-    ----------
-    path : Path
-        File that `save_state` wrote.
-
-    Returns
-    -------
-    float
-        Seconds.
-    """
+    """Read the CPU time of a run so far from its state."""
     with safe_open(path, "pt") as file:
         return float(file.metadata().get("seconds", 0))
 
 
 def read_losses(path: Path) -> list[float]:
-    """Read the losses of the steps since the last validation.
-
-    Parameters
-    ----------
-    path : Path
-        File that `save_state` wrote.
-
-    Returns
-    -------
-    list of float
-        One loss per step; empty if the file was written at a validation.
-    """
+    """Read the loss of each step since the last validation from a state."""
     with safe_open(path, "pt") as file:
         return list(json.loads(file.metadata().get("losses", "[]")))
 
 
 def round_moments(optimiser: torch.optim.Optimizer) -> None:
-    """Round the moments of an optimiser to bfloat16, in place.
-
-    An uninterrupted run and one that is resumed from a compact state then have the same moments.
-
-    Parameters
-    ----------
-    optimiser : torch.optim.Optimizer
-        AdamW with its state.
-    """
+    """Round AdamW's moments to bfloat16 in place, so that a compact state resumes exactly."""
     for state in optimiser.state.values():
         for key in state.keys() & MOMENTS:
             state[key].copy_(state[key].bfloat16())
@@ -232,34 +167,9 @@ def round_moments(optimiser: torch.optim.Optimizer) -> None:
 def resume(
     network: torch.nn.Module, optimiser: torch.optim.Optimizer, run: str, path: Path, device: str
 ) -> tuple[int, list[dict[str, float]]]:
-    """Load the state of an interrupted run into a network and its optimiser.
+    """Load the state of a run; return the steps done and the history, 0 and empty without one.
 
     The state of another run is kept under another name, with a warning.
-
-    Parameters
-    ----------
-    network : Raft
-        Network that receives the weights.
-    optimiser : torch.optim.Optimizer
-        Optimiser that receives the state.
-    run : str
-        Identity of the run, as given to `save_state`.
-    path : Path
-        File that `save_state` wrote; it may be missing.
-    device : str
-        Device of the network.
-
-    Returns
-    -------
-    step : int
-        Number of steps done; 0 if there is nothing to resume.
-    history : list of dict
-        One row per validation.
-
-    Raises
-    ------
-    ValueError
-        If the path is not a file that `save_state` wrote, such as a folder or saved weights.
     """
     if not path.exists():
         return 0, []

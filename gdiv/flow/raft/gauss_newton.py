@@ -1,5 +1,9 @@
 """Gauss-Newton steps that reduce the difference of learned features.
 
+After Lucas and Kanade (1981) and Baker and Matthews (2004, doi:10.1023/B:VISI.0000011205.11775.fd).
+The weight of a pixel decreases with its difference, relative to a learned scale (Geman and
+McClure), so that snow, shadow and a changed surface have little influence.
+
 Shapes: B batch, C channels, H x W pixels, h x w cells. Flows and positions are (column, row).
 """
 
@@ -20,26 +24,7 @@ RIDGE = 1e-4
 
 
 class GaussNewton(nn.Module):
-    """Gauss-Newton steps, solved in windows of several widths around each cell.
-
-    The weight of a pixel decreases with its difference, relative to a learned scale (Geman and
-    McClure), so that snow, shadow and a changed surface have little influence.
-
-    Parameters
-    ----------
-    inputs : int
-        Channels of an image's local contrast.
-    channels : int
-        Channels of the features of every pixel.
-    stride : int
-        Pixels per side of a cell.
-    windows : tuple of int
-        Sides of the windows, in cells; each averages the result of the previous one.
-
-    References
-    ----------
-    Lucas and Kanade (1981); Baker and Matthews (2004), doi:10.1023/B:VISI.0000011205.11775.fd.
-    """
+    """Steps solved in windows of several widths around each cell; `RaftConfig` has the sizes."""
 
     def __init__(self, inputs: int, channels: int, stride: int, windows: tuple[int, ...]):
         super().__init__()
@@ -56,20 +41,10 @@ class GaussNewton(nn.Module):
         reference_valid: torch.Tensor,
         secondary_valid: torch.Tensor,
     ) -> Callable[[torch.Tensor], torch.Tensor]:
-        """Compute the terms shared by all refinements of a pair.
+        """Compute the terms that all refinements share, from local contrast and its valid pixels.
 
-        Parameters
-        ----------
-        reference, secondary : torch.Tensor, shape (B, C, H, W)
-            Local contrast.
-        reference_valid, secondary_valid : torch.Tensor, shape (B, 1, H, W)
-            One where an image has data and zero elsewhere.
-
-        Returns
-        -------
-        callable
-            Maps a flow ``(B, 2, h, w)`` in cells to ``(B, 4 windows, h, w)``: the steps of all
-            windows in cells, two channels each, and then their texture and misfit.
+        The result maps a flow ``(B, 2, h, w)`` in cells to ``(B, 4 windows, h, w)``: the steps of
+        all windows in cells, two channels each, and then their texture and misfit.
         """
         first, second = self.features(torch.cat([reference, secondary])).float().chunk(2)
         second = torch.cat([second, secondary_valid], dim=1)

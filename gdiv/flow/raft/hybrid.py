@@ -1,7 +1,7 @@
 """A network that refines the better of two displacements: Horn-Schunck's and another network's.
 
 1. At each pixel, the better of the two proposals is the start (`gdiv.flow.horn_schunck.start`).
-2. The motion of fast ice is extended into ice whose motion both missed (`gdiv.flow.raft.hybrid`).
+2. The motion of fast ice is extended into ice whose motion both missed.
 3. The secondary is warped back by the start. The refining network, whose cells are half as wide,
    measures the residual displacement and predicts its error. A network alone loses narrow ice that
    moves fast between its cells; after a good start, little motion remains.
@@ -9,22 +9,22 @@
    mean of the two. Their errors are partly independent, because one relies on learned motion of ice
    and the other only on the images.
 
-Related work: MicroFlow (Bertrand et al. 2025, arXiv:2504.13452) and WAFT (Wang and Deng 2025,
-arXiv:2506.21526) warp at each refinement and have no cost volume.
+Step 2 is needed because ice that moves far also deforms. Rigid patches of it match poorly, and a
+search often finds its motion on only parts of a glacier. From there it is extended, as in region
+growing (Otto and Chau 1989, Image and Vision Computing 7, 83-94). Each round makes two proposals
+and keeps them where they improve the correlation of the images:
 
-Extend the motion of fast ice into ice whose motion was missed.
-
-Ice that moves far also deforms, so rigid patches of it match poorly, and a search often finds its
-motion on only parts of a glacier. From there it is extended, as in region growing (Otto and Chau
-1989, Image and Vision Computing 7, 83-94). Each round makes two proposals and keeps them where they
-improve the correlation of the images:
-
-1. The mean motion of fast ice nearby, and the residual that a search finds after removing it.
-2. The displacement of a neighbouring area, extrapolated with its gradient.
+- the mean motion of fast ice nearby, and the residual that a search finds after removing it,
+- the displacement of a neighbouring area, extrapolated with its gradient.
 
 A displacement that varies enough from pixel to pixel can give a high correlation by chance. Such a
 field would compress and stretch the ice, which real motion hardly does: a change of the area of a
 pixel reveals it. After each round, new vectors are therefore kept or dropped by whole regions.
+
+Related work: MicroFlow (Bertrand et al. 2025, arXiv:2504.13452) and WAFT (Wang and Deng 2025,
+arXiv:2506.21526) warp at each refinement and have no cost volume.
+
+Images are ``(H, W)``, NaN no data. Flows are float32 ``(2, H, W)`` in pixels, finite everywhere.
 """
 
 import math
@@ -57,8 +57,8 @@ WEIGHT = 2 / 3
 SIGMA_PER_SCALE = -math.log(1 - 0.683)
 #: Error of the mean relative to the network's; chosen on the dev split and further such cases.
 ERROR_OF_MEAN = 0.8
-#: Displacement beyond which ice is fast, pixels. Slower ice is rarely missed. This and the other
-#: settings were chosen on the dev split and further cases of its kinds.
+#: Displacement beyond which ice is fast, pixels. Slower ice is rarely missed. This and the
+#: following settings were chosen on the dev split and further cases of its kinds.
 FAST = 8
 ROUNDS = 4
 #: Linearisations of each solution that follows a proposal.
@@ -95,23 +95,7 @@ Contrasts: TypeAlias = tuple[Image, Image]
 
 
 def predict_hybrid(network: Raft, refining: Raft, reference: Image, secondary: Image) -> Layers:
-    """Predict the displacement between two images and its error.
-
-    Parameters
-    ----------
-    network : Raft
-        Network that proposes a displacement in addition to Horn-Schunck.
-    refining : Raft
-        Network that refines the choice, and predicts errors.
-    reference, secondary : ndarray, shape (H, W)
-        The earlier and the later image; NaN is no data.
-
-    Returns
-    -------
-    ndarray, shape (4, H, W)
-        float32: displacement along columns and along rows, and the standard error of each, all in
-        pixels. Finite everywhere, and arbitrary where an image has no data.
-    """
+    """Predict ``u, v, sigma_u, sigma_v`` in pixels, ``(4, H, W)``; arbitrary without data."""
     reference, secondary = (image.astype(np.float32) for image in (reference, secondary))
     level = FinestLevel(reference, secondary)
     start = _choose_start(level, network, reference, secondary)
@@ -122,24 +106,7 @@ def predict_hybrid(network: Raft, refining: Raft, reference: Image, secondary: I
 def complete_start(
     refining: Raft, level: FinestLevel, reference: Image, secondary: Image, start: Flow
 ) -> Layers:
-    """Refine a start with a network, and average the result with a solution that starts from it.
-
-    Parameters
-    ----------
-    refining : Raft
-        Network that refines the start, and predicts errors.
-    level : FinestLevel
-        Local contrast of both images.
-    reference, secondary : ndarray, shape (H, W)
-        float32, the earlier and the later image; NaN is no data.
-    start : ndarray, shape (2, H, W)
-        Displacement in pixels, finite everywhere.
-
-    Returns
-    -------
-    ndarray, shape (4, H, W)
-        float32, as from `predict_hybrid`.
-    """
+    """Refine a start with a network, and average it with a solution from there (steps 3 and 4)."""
     refined = refine_start(refining, reference, secondary, start)
     solved = level.solve(refined[:2], WARPS)
     sigma = ERROR_OF_MEAN * SIGMA_PER_SCALE * np.exp(refined[2:])
@@ -148,20 +115,7 @@ def complete_start(
 
 
 def find_start(network: Raft, reference: Image, secondary: Image) -> Flow:
-    """Find the displacement that a refining network starts from.
-
-    Parameters
-    ----------
-    network : Raft
-        Network that proposes a displacement in addition to Horn-Schunck.
-    reference, secondary : ndarray, shape (H, W)
-        The earlier and the later image; NaN is no data.
-
-    Returns
-    -------
-    ndarray, shape (2, H, W)
-        float32, the start in pixels, finite everywhere.
-    """
+    """Find the displacement that a refining network starts from (step 1)."""
     reference, secondary = (image.astype(np.float32) for image in (reference, secondary))
     return _choose_start(FinestLevel(reference, secondary), network, reference, secondary)
 
@@ -175,45 +129,14 @@ def _choose_start(level: FinestLevel, network: Raft, reference: Image, secondary
 
 
 def refine_start(refining: Raft, reference: Image, secondary: Image, start: Flow) -> Layers:
-    """Refine a displacement with a network whose input is the secondary warped back by it.
-
-    Parameters
-    ----------
-    refining : Raft
-        Network that measures the residual displacement.
-    reference, secondary : ndarray, shape (H, W)
-        float32, the earlier and the later image; NaN is no data.
-    start : ndarray, shape (2, H, W)
-        Displacement in pixels, finite everywhere.
-
-    Returns
-    -------
-    ndarray, shape (2 or 4, H, W)
-        float32: displacement in pixels, and the logarithms of the scales of its errors if the
-        network predicts them.
-    """
+    """Refine a start (step 3); logarithms of error scales follow, if the network predicts them."""
     residual_flow = predict_flow(refining, reference, remove_motion(start, secondary))
     flow = compose_flows(residual_flow[:2], start)
     return np.concatenate([flow, residual_flow[2:]]).astype(np.float32)
 
 
 def extend_fast_ice(level: FinestLevel, reference: Image, secondary: Image, start: Flow) -> Flow:
-    """Extend the motion of fast ice into its surroundings, where the images support it.
-
-    Parameters
-    ----------
-    level : FinestLevel
-        Local contrast of both images.
-    reference, secondary : ndarray, shape (H, W)
-        float32, the earlier and the later image; NaN is no data.
-    start : ndarray, shape (2, H, W)
-        float32, displacement in pixels, finite everywhere.
-
-    Returns
-    -------
-    ndarray, shape (2, H, W)
-        float32, the start, with other vectors in regions of fast ice.
-    """
+    """Extend the motion of fast ice into its surroundings, where the images support it (step 2)."""
     if np.hypot(*start).max() <= FAST:
         return start
     contrasts = (local_contrast(reference), local_contrast(secondary))
@@ -300,23 +223,9 @@ def _area_change(flow: Flow, sigma: float) -> Component:
 
 
 def smooth_flow(flow: Flow, sigma: float) -> Flow:
-    """Smooth both components of a displacement with a Gaussian.
-
-    Parameters
-    ----------
-    flow : ndarray, shape (2, H, W)
-        Displacement, finite everywhere.
-    sigma : float
-        Standard deviation of the Gaussian, in pixels.
-
-    Returns
-    -------
-    ndarray, shape (2, H, W)
-        float32, in the unit of `flow`.
-    """
+    """Smooth both components of a finite displacement with a Gaussian of `sigma` pixels."""
     return np.stack([_smooth(part, sigma) for part in flow])
 
 
 def _smooth(field: Component, sigma: float) -> Component:
-    """A field smoothed by a Gaussian."""
     return np.asarray(cv2.GaussianBlur(field, (0, 0), sigma), np.float32)

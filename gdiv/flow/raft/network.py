@@ -1,18 +1,4 @@
-"""Sizes of the networks: presets and derived quantities.
-
-Convolutional encoders of images.
-
-Shapes: B batch, C channels, H x W pixels.
-
-Costs of displacements: similarity between cells of the reference and of the secondary.
-
-Shapes: B batch, C channels, h x w cells. Flows and positions are (column, row).
-
-The recurrent update of a flow, and its upsampling from cells to pixels.
-
-Shapes: B batch, H x W pixels, h x w cells. Flows are (column, row).
-
-RAFT for glacier images: recurrent refinement of a flow from a cost volume.
+"""RAFT for glacier images: recurrent refinement of a flow from a cost volume.
 
 The network has five parts: an encoder of matching features, an encoder of context, a cost volume,
 a recurrent update and a convex upsampling (Teed and Deng 2020,
@@ -54,11 +40,11 @@ from gdiv.images.tensors import box_mean, local_contrast, pixel_grid, sample
 MIN_PADDED_SIDE = 8
 #: Side of the chip over which one of the planes of costs is averaged, in cells.
 CHIP = 5
-#: Cells of a row that are compared in one matrix product.
-RUN = 16
 #: The same side for costs in half steps, and their factor, which keeps the GRU from saturating.
 HALF_STEP_CHIP = 3
 HALF_STEP_SCALE = 0.3
+#: Cells of a row that are compared in one matrix product.
+RUN = 16
 #: Channels of the motion features that hold the flow itself.
 FLOW_CHANNELS = 2
 #: Factor of the upsampling's weights before the softmax, which balances their gradients (Teed and
@@ -82,73 +68,30 @@ TILE_HALO = 16
 
 @dataclass(frozen=True)
 class RaftConfig:
-    """Sizes of the network. The defaults are the ``gdiv`` preset of `PRESETS`.
+    """Sizes of the network. The defaults are the ``gdiv`` preset of `PRESETS`."""
 
-    Attributes
-    ----------
-    channels : int
-        Bands of an image.
-    contrast : tuple of float
-        Widths of the neighbourhoods of the local contrast, in pixels.
-    stride : {2, 4, 8}
-        Pixels per side of a cell. Features, costs and refinements have one value per cell.
-    narrow : int
-        Channels of the first layer of both encoders.
-    features : int
-        Channels of the matching features.
-    hidden : int
-        Channels of the recurrent state, and of the context.
-    fine : int
-        Channels of the features of every pixel; 0 for no Gauss-Newton step.
-    windows : tuple of int
-        Sides of the windows over which the sums of a Gauss-Newton step are averaged, in cells. Each
-        window averages the result of the previous one.
-    blocks : int
-        Residual blocks per resolution of the encoders.
-    norm : bool
-        Use instance normalisation in both encoders, as RAFT-PIV does.
-    cost_layers : tuple of int
-        Channels of the two layers that process the costs in each refinement.
-    flow_layers : tuple of int
-        Channels of the one or two layers that process the flow in each refinement.
-    separable : bool
-        Use a recurrence of one row and then one column instead of one square.
-    reach : int
-        Extent of the cost volume around zero displacement, in cells; 0 compares all pairs of cells.
-    levels : int
-        Pyramid levels of the cost volume.
-    radius : int
-        Cells looked up around the current flow.
-    first_flow : bool
-        Start from the expected flow instead of zero.
-    iterations : int
-        Number of refinements. Many more than in training degrade the flow.
-    errors : bool
-        Also predict the scale of the error of each component.
-    half_steps : bool
-        Compute matching features and costs in steps of half a cell, which a network learns from
-        much sooner. `reach` and `radius` then count these steps. Needs a stride of 4.
-    """
-
-    channels: int = 1
-    contrast: tuple[float, ...] = (3.0, 12.0)
-    stride: int = 4
-    narrow: int = 24
-    features: int = 32
-    hidden: int = 32
-    fine: int = 8
+    channels: int = 1  # bands of an image
+    contrast: tuple[float, ...] = (3.0, 12.0)  # neighbourhoods of the local contrast, in pixels
+    stride: int = 4  # pixels per side of a cell: 2, 4 or 8
+    narrow: int = 24  # channels of the first layer of both encoders
+    features: int = 32  # channels of the matching features
+    hidden: int = 32  # channels of the recurrent state, and of the context
+    fine: int = 8  # channels of the features of every pixel; 0 for no Gauss-Newton step
+    #: Sides of the windows of the Gauss-Newton steps, in cells; each averages the previous one.
     windows: tuple[int, ...] = (3, 5, 9)
-    blocks: int = 1
-    norm: bool = False
-    cost_layers: tuple[int, int] = (32, 32)
-    flow_layers: tuple[int, ...] = (16,)
-    separable: bool = False
-    reach: int = 4
-    levels: int = 1
-    radius: int = 3
-    first_flow: bool = True
-    iterations: int = 4
-    errors: bool = False
+    blocks: int = 1  # residual blocks per resolution of the encoders
+    norm: bool = False  # instance normalisation in both encoders, as in RAFT-PIV
+    cost_layers: tuple[int, int] = (32, 32)  # channels of the layers that process the costs
+    flow_layers: tuple[int, ...] = (16,)  # channels of the one or two that process the flow
+    separable: bool = False  # a recurrence of one row and then one column instead of one square
+    reach: int = 4  # extent of the costs around zero displacement, in cells; 0 for all pairs
+    levels: int = 1  # pyramid levels of the cost volume
+    radius: int = 3  # cells looked up around the current flow
+    first_flow: bool = True  # start from the expected flow instead of zero
+    iterations: int = 4  # refinements; many more than in training degrade the flow
+    errors: bool = False  # also predict the scale of the error of each component
+    #: Compute matching features and costs in steps of half a cell, which a network learns from
+    #: much sooner. `reach` and `radius` then count these steps. Needs a stride of 4.
     half_steps: bool = False
 
     @property
@@ -207,23 +150,127 @@ PRESETS = {
 }
 
 
-class Encoder(nn.Sequential):
-    """Residual blocks from ``(B, C, H, W)`` to ``(B, outputs, H / stride, W / stride)``.
+class Raft(nn.Module):
+    """Network that predicts the flow between two images."""
 
-    Parameters
-    ----------
-    inputs, outputs : int
-        Channels of the image and of the features.
-    narrow : int
-        Channels of the first layer. Later resolutions have 1.5 and 2 times as many.
-    stride : {2, 4, 8}
-        Pixels per side of a cell.
-    blocks : int
-        Residual blocks per resolution.
-    norm : bool
-        Normalise each channel of each image after every convolution.
-    shallow : bool, optional
-        Keep only the blocks of the first resolution; for a stride of 2.
+    def __init__(self, config: RaftConfig = PRESETS["gdiv"]):
+        super().__init__()
+        if config.stride not in (2, 4, 8):
+            raise ValueError(f"stride must be 2, 4 or 8, got {config.stride}")
+        if config.reach and config.levels > 1:
+            raise ValueError(
+                "costs near zero displacement need one level; set levels=1 or reach=0, "
+                f"got reach {config.reach} and {config.levels} levels"
+            )
+        if config.half_steps and (config.stride != 4 or not config.reach):
+            raise ValueError(
+                "half_steps needs stride=4 and a reach above 0, "
+                f"got stride {config.stride} and reach {config.reach}"
+            )
+        self.config = config
+        inputs = config.inputs
+        sizes = (config.narrow, config.stride, config.blocks, config.norm)
+        fine_sizes = (config.narrow, config.stride // 2, config.blocks, config.norm, True)
+        self.matching = Encoder(
+            inputs, config.features, *fine_sizes if config.half_steps else sizes
+        )
+        self.context = Encoder(inputs, 2 * config.hidden, *sizes)
+        sharpness = torch.tensor(FIRST_SHARPNESS)
+        self.sharpness = nn.Parameter(sharpness) if config.reach else None
+        self.newton = (
+            GaussNewton(inputs, config.fine, config.stride, config.windows) if config.fine else None
+        )
+        self.update = Update(config)
+        self.upsampling = Upsampling(config)
+        self.errors = _error_layers(config.hidden) if config.errors else None
+        # This is three times faster for few channels.
+        self.to(memory_format=torch.channels_last)  # type: ignore[call-overload]
+
+    def forward(
+        self, reference: torch.Tensor, secondary: torch.Tensor, iterations: int | None = None
+    ) -> list[torch.Tensor]:
+        """Predict flows ``(B, 2, H, W)`` in pixels from float32 ``(B, C, H, W)``; NaN is no data.
+
+        Training returns the first flow and one per refinement, evaluation only the last. With
+        ``config.errors`` the last has two more channels: the logarithm of the scale of each
+        component's error in pixels, for a Laplace distribution.
+        """
+        config = self.config
+        shape = reference.shape[-2:]
+        reference, secondary, compute_steps = self._compare_pixels(reference, secondary)
+        costs = self._match(reference, secondary)
+        state, context = self.context(reference).split(config.hidden, dim=1)
+        state = torch.tanh(state)
+        context = self.update.prepare(torch.relu(context))
+        flow = costs.expected_flow() if config.first_flow else costs.no_flow()
+        flows = []
+        if self.training and config.first_flow:
+            # Without its own loss, the first flow would train the features only through lookups.
+            flows.append(self._upsample(flow, state, shape))
+        refinements = iterations or config.iterations
+        for refinement in range(refinements):
+            # As in the original, gradients reach earlier refinements through the state only.
+            flow = flow.detach()
+            steps = compute_steps(flow) if compute_steps else flow[:, :0]
+            state, flow = self.update(state, context, costs.lookup(flow), steps, flow)
+            if self.training or refinement == refinements - 1:
+                flows.append(self._upsample(flow, state, shape))
+        if self.errors is not None:
+            scale = self.upsampling(self.errors(state).float(), state)
+            height, width = shape
+            flows[-1] = torch.cat([flows[-1], scale[..., :height, :width]], dim=1)
+        return flows
+
+    def _compare_pixels(
+        self, reference: torch.Tensor, secondary: torch.Tensor
+    ) -> tuple[torch.Tensor, torch.Tensor, Callable[[torch.Tensor], torch.Tensor] | None]:
+        """Local contrast of both images, padded, and the function that gives Gauss-Newton steps."""
+        reference = self._pad(reference)
+        secondary = self._pad(secondary)
+        reference_valid = reference.isfinite().all(1, keepdim=True).float()
+        secondary_valid = secondary.isfinite().all(1, keepdim=True).float()
+        # Contrast is a difference of large numbers, and the steps resolve a hundredth of a pixel:
+        # bfloat16 suffices for neither.
+        with torch.autocast(reference.device.type, enabled=False):
+            reference = local_contrast(reference, self.config.contrast)
+            secondary = local_contrast(secondary, self.config.contrast)
+            if self.newton is None:
+                return reference, secondary, None
+            compute_steps = self.newton.prepare(
+                reference, secondary, reference_valid, secondary_valid
+            )
+        return reference, secondary, compute_steps
+
+    def _match(self, reference: torch.Tensor, secondary: torch.Tensor) -> "CostVolume":
+        """Costs between the cells of two images."""
+        config = self.config
+        first, second = self.matching(torch.cat([reference, secondary])).chunk(2)
+        volume = HalfStepCosts if config.half_steps else CostVolume
+        return volume(first, second, config.reach, config.radius, config.levels, self.sharpness)
+
+    def _upsample(self, flow: torch.Tensor, state: torch.Tensor, shape: torch.Size) -> torch.Tensor:
+        """Flow in pixels, ``(B, 2, H, W)``, without the padding."""
+        height, width = shape
+        return self.upsampling(self.config.stride * flow.float(), state)[..., :height, :width]
+
+    def _pad(self, image: torch.Tensor) -> torch.Tensor:
+        """Pad an image with NaN at its right and bottom edges to whole cells."""
+        height, width = image.shape[-2:]
+        side = self.config.padded_side
+        return F.pad(image, (0, -width % side, 0, -height % side), value=float("nan"))
+
+
+def _error_layers(hidden: int) -> nn.Sequential:
+    """Layers that predict the scale of the error from the state."""
+    last = nn.Conv2d(hidden, 2, 3, padding=1)
+    nn.init.constant_(last.get_parameter("bias"), FIRST_ERROR)
+    return nn.Sequential(nn.Conv2d(hidden, hidden, 3, padding=1), nn.ReLU(inplace=True), last)
+
+
+class Encoder(nn.Sequential):
+    """Residual blocks from ``(B, inputs, H, W)`` to ``(B, outputs, H / stride, W / stride)``.
+
+    `RaftConfig` has the sizes. `shallow` keeps only the first resolution, for a stride of 2.
     """
 
     def __init__(
@@ -275,33 +322,19 @@ class _Residual(nn.Module):
         self.skip = nn.Identity() if same else nn.Conv2d(inputs, outputs, 1, stride)
 
     def forward(self, x: torch.Tensor) -> torch.Tensor:
-        """Features ``(B, outputs, H / stride, W / stride)``."""
         return torch.relu(self.skip(x) + self.body(x))
 
 
 class CostVolume:
-    """Similarity of each cell of the reference with cells of the secondary.
+    """Similarity of each cell of the reference with cells of the secondary, from their features.
 
-    With ``reach`` above zero, each cell has two planes with the similarities of displacements of
-    up to `reach` cells. Similarity is the cosine of the mean-free features times the sharpness:
+    With `reach` above zero, each cell has two planes with the similarities of displacements of up
+    to `reach` cells. Similarity is the cosine of the mean-free features times ``exp(sharpness)``:
     like the correlation of image chips, but with learned features. The first plane is its mean
     over 5 x 5 cells, similar to a chip, and the second the similarity of the cell alone.
 
     With ``reach = 0``, each cell has planes of the dot products with all cells, and their means
     over 2 x 2, 4 x 4, ... cells, as in the original RAFT.
-
-    Parameters
-    ----------
-    first, second : torch.Tensor, shape (B, C, h, w)
-        Matching features of the reference and the secondary.
-    reach : int
-        Extent of a plane around zero displacement, in cells; 0 for all pairs of cells.
-    radius : int
-        Cells looked up around a flow.
-    levels : int
-        Pyramid levels with all pairs of cells.
-    sharpness : torch.Tensor or None
-        Logarithm of the factor of the similarities; not used with all pairs.
     """
 
     #: Steps of displacement, and features, per side of a cell.
@@ -351,18 +384,7 @@ class CostVolume:
         return mean.view(batch, h, w, 2).permute(0, 3, 1, 2) - self._origin()
 
     def lookup(self, flow: torch.Tensor) -> torch.Tensor:
-        """Read the costs in a window around a flow.
-
-        Parameters
-        ----------
-        flow : torch.Tensor, shape (B, 2, h, w)
-            Displacement in cells.
-
-        Returns
-        -------
-        torch.Tensor, shape (B, planes (2 radius + 1)^2, h, w)
-            Costs; zero outside a plane.
-        """
+        """Read ``(B, planes (2 radius + 1)^2, h, w)`` around a flow in cells; zero off a plane."""
         batch, rows, columns = self.shape
         center = (flow.float() + self._origin()).permute(0, 2, 3, 1).reshape(-1, 2, 1, 1)
         side = 2 * self.radius + 1
@@ -391,18 +413,7 @@ class HalfStepCosts(CostVolume):
         return super().expected_flow() / self.steps
 
     def lookup(self, flow: torch.Tensor) -> torch.Tensor:
-        """Read the costs in a window around a flow.
-
-        Parameters
-        ----------
-        flow : torch.Tensor, shape (B, 2, h, w)
-            Displacement in cells.
-
-        Returns
-        -------
-        torch.Tensor, shape (B, 2 (2 radius + 1)^2, h, w)
-            Costs; zero outside a plane.
-        """
+        """Read the costs around a flow in cells, in steps of half a cell."""
         return HALF_STEP_SCALE * super().lookup(self.steps * flow)
 
 
@@ -463,13 +474,7 @@ def _compare_all_pairs(
 
 
 class Update(nn.Module):
-    """A convolutional GRU that updates a flow from costs and Gauss-Newton steps.
-
-    Parameters
-    ----------
-    config : RaftConfig
-        Sizes of the network.
-    """
+    """A convolutional GRU that updates a flow from costs and Gauss-Newton steps."""
 
     def __init__(self, config: RaftConfig):
         super().__init__()
@@ -508,18 +513,7 @@ class Update(nn.Module):
             nn.init.zeros_(parameter)
 
     def prepare(self, context: torch.Tensor) -> list[torch.Tensor]:
-        """Compute the context's part of the gates.
-
-        Parameters
-        ----------
-        context : torch.Tensor, shape (B, hidden, h, w)
-            Features of the context.
-
-        Returns
-        -------
-        list of torch.Tensor
-            One ``(B, 3 hidden, h, w)`` for each kernel.
-        """
+        """Compute the context's part of the gates, ``(B, 3 hidden, h, w)`` for each kernel."""
         return [given(context) for given in self.given]
 
     def forward(
@@ -530,25 +524,9 @@ class Update(nn.Module):
         steps: torch.Tensor,
         flow: torch.Tensor,
     ) -> tuple[torch.Tensor, torch.Tensor]:
-        """Refine a flow once.
+        """Refine the state ``(B, hidden, h, w)`` and the flow ``(B, 2, h, w)``, in cells, once.
 
-        Parameters
-        ----------
-        state : torch.Tensor, shape (B, hidden, h, w)
-            Recurrent state.
-        context : list of torch.Tensor
-            The context's part of the gates, from `prepare`.
-        costs : torch.Tensor, shape (B, planes (2 radius + 1)^2, h, w)
-            Costs around the flow.
-        steps : torch.Tensor, shape (B, 4 windows, h, w)
-            Gauss-Newton steps and their certainty; no channel where the network has none.
-        flow : torch.Tensor, shape (B, 2, h, w)
-            Displacement in cells.
-
-        Returns
-        -------
-        state : torch.Tensor, shape (B, hidden, h, w)
-        flow : torch.Tensor, shape (B, 2, h, w)
+        `context` is from `prepare`. `steps` is from `GaussNewton`, or else has no channel.
         """
         # bfloat16 resolves a flow of a few cells only to a few hundredths of a cell.
         with torch.autocast(flow.device.type, enabled=False):
@@ -596,15 +574,7 @@ def _flow_layers(config: RaftConfig) -> nn.Sequential:
 
 
 class Upsampling(nn.Module):
-    """Value of each pixel as a learned convex combination of its 3 x 3 nearest cells.
-
-    The combination is bilinear before training.
-
-    Parameters
-    ----------
-    config : RaftConfig
-        Sizes of the network.
-    """
+    """Each pixel as a learned convex combination of 3 x 3 cells; bilinear before training."""
 
     def __init__(self, config: RaftConfig):
         super().__init__()
@@ -621,20 +591,7 @@ class Upsampling(nn.Module):
             last.get_parameter("bias").copy_(bilinear.log().flatten() / MASK_SCALE)
 
     def forward(self, coarse: torch.Tensor, state: torch.Tensor) -> torch.Tensor:
-        """Interpolate values from cells to pixels.
-
-        Parameters
-        ----------
-        coarse : torch.Tensor, shape (B, C, h, w)
-            Values of the cells.
-        state : torch.Tensor, shape (B, hidden, h, w)
-            Recurrent state.
-
-        Returns
-        -------
-        torch.Tensor, shape (B, C, H, W)
-            Values of the pixels.
-        """
+        """Interpolate values from cells ``(B, C, h, w)`` to pixels ``(B, C, H, W)``."""
         batch, _, rows, columns = coarse.shape
         logits = (MASK_SCALE * self.weights(state)).float()
         weights = logits.view(batch, 9, self.stride**2, rows, columns).softmax(dim=1)
@@ -646,146 +603,6 @@ class Upsampling(nn.Module):
         for weight, cell in zip(weights.unbind(1), neighbours, strict=True):
             fine = fine + weight[:, None] * cell  # (B, C, stride^2, h, w)
         return F.pixel_shuffle(fine.flatten(1, 2), self.stride)
-
-
-class Raft(nn.Module):
-    """Network that predicts the flow between two images.
-
-    Parameters
-    ----------
-    config : RaftConfig, optional
-        Sizes of the network.
-
-    Raises
-    ------
-    ValueError
-        If the stride is not 2, 4 or 8, if costs near zero displacement have more than one
-        pyramid level, or if `half_steps` does not fit the other sizes.
-    """
-
-    def __init__(self, config: RaftConfig = PRESETS["gdiv"]):
-        super().__init__()
-        if config.stride not in (2, 4, 8):
-            raise ValueError(f"stride must be 2, 4 or 8, got {config.stride}")
-        if config.reach and config.levels > 1:
-            raise ValueError(
-                "costs near zero displacement need one level; set levels=1 or reach=0, "
-                f"got reach {config.reach} and {config.levels} levels"
-            )
-        if config.half_steps and (config.stride != 4 or not config.reach):
-            raise ValueError(
-                "half_steps needs stride=4 and a reach above 0, "
-                f"got stride {config.stride} and reach {config.reach}"
-            )
-        self.config = config
-        inputs = config.inputs
-        sizes = (config.narrow, config.stride, config.blocks, config.norm)
-        fine_sizes = (config.narrow, config.stride // 2, config.blocks, config.norm, True)
-        self.matching = Encoder(
-            inputs, config.features, *fine_sizes if config.half_steps else sizes
-        )
-        self.context = Encoder(inputs, 2 * config.hidden, *sizes)
-        sharpness = torch.tensor(FIRST_SHARPNESS)
-        self.sharpness = nn.Parameter(sharpness) if config.reach else None
-        self.newton = (
-            GaussNewton(inputs, config.fine, config.stride, config.windows) if config.fine else None
-        )
-        self.update = Update(config)
-        self.upsampling = Upsampling(config)
-        self.errors = _error_layers(config.hidden) if config.errors else None
-        # This is three times faster for few channels.
-        self.to(memory_format=torch.channels_last)  # type: ignore[call-overload]
-
-    def forward(
-        self, reference: torch.Tensor, secondary: torch.Tensor, iterations: int | None = None
-    ) -> list[torch.Tensor]:
-        """Predict the flow from the reference to the secondary.
-
-        Parameters
-        ----------
-        reference, secondary : torch.Tensor, shape (B, C, H, W)
-            Brightness on any scale, float32; NaN is no data.
-        iterations : int, optional
-            Number of refinements; by default that of the configuration.
-
-        Returns
-        -------
-        list of torch.Tensor, shape (B, 2, H, W)
-            Flows in pixels: in training the first flow and one per refinement, the best one last;
-            in evaluation only the last one. With ``config.errors`` the last flow has two more
-            channels: for each component, the logarithm of the scale of its error in pixels, for a
-            Laplace distribution.
-        """
-        config = self.config
-        shape = reference.shape[-2:]
-        reference, secondary, compute_steps = self._compare_pixels(reference, secondary)
-        costs = self._match(reference, secondary)
-        state, context = self.context(reference).split(config.hidden, dim=1)
-        state = torch.tanh(state)
-        context = self.update.prepare(torch.relu(context))
-        flow = costs.expected_flow() if config.first_flow else costs.no_flow()
-        flows = []
-        if self.training and config.first_flow:
-            # Without its own loss, the first flow would train the features only through lookups.
-            flows.append(self._upsample(flow, state, shape))
-        refinements = iterations or config.iterations
-        for refinement in range(refinements):
-            # As in the original, gradients reach earlier refinements through the state only.
-            flow = flow.detach()
-            steps = compute_steps(flow) if compute_steps else flow[:, :0]
-            state, flow = self.update(state, context, costs.lookup(flow), steps, flow)
-            if self.training or refinement == refinements - 1:
-                flows.append(self._upsample(flow, state, shape))
-        if self.errors is not None:
-            scale = self.upsampling(self.errors(state).float(), state)
-            height, width = shape
-            flows[-1] = torch.cat([flows[-1], scale[..., :height, :width]], dim=1)
-        return flows
-
-    def _compare_pixels(
-        self, reference: torch.Tensor, secondary: torch.Tensor
-    ) -> tuple[torch.Tensor, torch.Tensor, Callable[[torch.Tensor], torch.Tensor] | None]:
-        """Local contrast of both images, padded, and the function that gives Gauss-Newton steps."""
-        reference = self._pad(reference)
-        secondary = self._pad(secondary)
-        reference_valid = reference.isfinite().all(1, keepdim=True).float()
-        secondary_valid = secondary.isfinite().all(1, keepdim=True).float()
-        # Contrast is a difference of large numbers, and the steps resolve a hundredth of a pixel:
-        # bfloat16 suffices for neither.
-        with torch.autocast(reference.device.type, enabled=False):
-            reference = local_contrast(reference, self.config.contrast)
-            secondary = local_contrast(secondary, self.config.contrast)
-            if self.newton is None:
-                return reference, secondary, None
-            compute_steps = self.newton.prepare(
-                reference, secondary, reference_valid, secondary_valid
-            )
-        return reference, secondary, compute_steps
-
-    def _match(self, reference: torch.Tensor, secondary: torch.Tensor) -> CostVolume:
-        """Costs between the cells of two images."""
-        config = self.config
-        first, second = self.matching(torch.cat([reference, secondary])).chunk(2)
-        volume = HalfStepCosts if config.half_steps else CostVolume
-        return volume(first, second, config.reach, config.radius, config.levels, self.sharpness)
-
-    def _upsample(self, flow: torch.Tensor, state: torch.Tensor, shape: torch.Size) -> torch.Tensor:
-        """Flow in pixels, ``(B, 2, H, W)``, without the padding."""
-        height, width = shape
-        return self.upsampling(self.config.stride * flow.float(), state)[..., :height, :width]
-
-    def _pad(self, image: torch.Tensor) -> torch.Tensor:
-        """Pad an image with NaN at its right and bottom edges to whole cells."""
-        height, width = image.shape[-2:]
-        side = self.config.padded_side
-        return F.pad(image, (0, -width % side, 0, -height % side), value=float("nan"))
-
-
-def _error_layers(hidden: int) -> nn.Sequential:
-    """Layers that predict the scale of the error from the state."""
-    last = nn.Conv2d(hidden, 2, 3, padding=1)
-    nn.init.constant_(last.get_parameter("bias"), FIRST_ERROR)
-    return nn.Sequential(nn.Conv2d(hidden, hidden, 3, padding=1), nn.ReLU(inplace=True), last)
 
 
 @torch.inference_mode()
@@ -824,14 +641,11 @@ def predict_flow(
     --------
     A texture that moves three pixels to the right and two up:
 
-    >>> import numpy as np
     >>> from gdiv.flow.raft.checkpoints import load_weights
     >>> from gdiv.images.textures import fractal_texture
     >>> texture = fractal_texture(256, slope=1.3, seed=3)
-    >>> reference = texture[40:136, 40:136]
-    >>> secondary = texture[42:138, 37:133]
     >>> network, card = load_weights()
-    >>> flow = predict_flow(network, reference, secondary)
+    >>> flow = predict_flow(network, texture[40:136, 40:136], texture[42:138, 37:133])
     >>> flow.shape
     (2, 96, 96)
     >>> [round(float(np.median(component))) for component in flow]

@@ -71,16 +71,6 @@ def supports_bfloat16(device: str | torch.device) -> bool:
 
     NVIDIA cards below compute capability 8, such as the T4 and V100, only emulate bfloat16. Most
     CPUs are ten times slower in it, and on MPS it depends on the release of macOS.
-
-    Parameters
-    ----------
-    device : str or torch.device
-        Device, such as ``"cuda:1"``.
-
-    Returns
-    -------
-    bool
-        True for a CUDA device with native bfloat16.
     """
     if torch.device(device).type != "cuda":
         return False
@@ -89,27 +79,10 @@ def supports_bfloat16(device: str | torch.device) -> bool:
 
 
 def synchronise(device: str) -> None:
-    """Wait until a GPU has finished its queued work.
-
-    Parameters
-    ----------
-    device : {"cuda", "mps", "cpu"}
-        Device.
-    """
+    """Wait until "cuda", "mps" or "cpu" has finished its queued work."""
     getattr(torch, device).synchronize()
 
 
 def device_name(device: str) -> str:
-    """Name a device for a model card or a table.
-
-    Parameters
-    ----------
-    device : {"cuda", "mps", "cpu"}
-        Device.
-
-    Returns
-    -------
-    str
-        Name of the NVIDIA card, ``"MPS"`` or ``"CPU"``.
-    """
+    """Name a device for a model card or a table: the NVIDIA card, "MPS" or "CPU"."""
     return torch.cuda.get_device_name() if device == "cuda" else device.upper()

@@ -1,14 +1,12 @@
-"""Random numbers, smooth fields and noise for a batch of drawn pairs.
+"""Random motion of drawn pairs, and the differences between their dates that are not motion.
 
-Narrow tongues of ice between stable ground: random shapes and speeds.
+Ice is wide and of any shape, or a narrow tongue that follows a wavy centreline across the frame.
+The speed of a tongue falls from the centreline to the margins as
+``slip + (1 - slip) (1 - |across|^n)``, from a parabola to a plug (Cuffey and Paterson 2010, The
+Physics of Glaciers, section 8.5), and to zero over a few pixels at the margins. The dates differ by
+sun, shadow, snow, cloud, noise and voids.
 
-A tongue follows a wavy centreline across the frame. Its speed falls from the centreline to the
-margins as ``slip + (1 - slip) (1 - |across|^n)``, from a parabola to a plug (Cuffey and Paterson
-2010, The Physics of Glaciers, section 8.5), and to zero over a few pixels at the margins.
-
-Random motion of drawn pairs: wide ice of any shape, and narrow tongues.
-
-Differences between dates that are not motion: sun, shadow, snow, cloud, noise and voids.
+`size` is the side of the frame and `reach` the longest displacement, both in pixels.
 """
 
 import math
@@ -29,7 +27,8 @@ FIELD_MARGIN = 5
 FIELD_SPREAD = 0.45
 #: Largest seed of torch's generators.
 MAX_SEED = 2**62
-# Ranges of the draws. Lengths are fractions of the frame's side unless a unit is given.
+
+# Narrow tongues. Lengths are fractions of the frame's side unless a unit is given.
 #: Half-width, pixels.
 HALF_WIDTHS = (4.0, 60.0)
 #: Largest distance of a tongue from the middle of the frame.
@@ -62,8 +61,8 @@ ROUGHNESS = 0.12
 #: Maximum roughness in pixels; larger values would fold the surface.
 MAX_ROUGHNESS = 0.3
 ROUGH_STEPS = (3, 6)
-# Ranges of the draws, chosen by eye. Lengths are fractions of the frame's side unless a unit is
-# given.
+
+# Wide ice, chosen by eye. Lengths are fractions of the frame's side unless a unit is given.
 #: Spread of the direction within a pair, radians.
 DIRECTION_SPREAD = 0.5
 #: Width of the bumps of direction and speed.
@@ -86,6 +85,21 @@ SLIDING = 0.5
 MISREGISTRATION = 0.25
 #: Probability of narrow tongues instead of wide ice.
 NARROW = 0.6
+
+
+class Patch(NamedTuple):
+    """Patches that cover at most about a sixth of the frame if they occur."""
+
+    probability: float  # at full difficulty
+    min_length: float
+    max_length: float
+
+
+# Differences between dates, chosen by eye. The scene has about unit spread; lengths are pixels.
+SHADOW = Patch(0.5, 20, 60)
+SNOW = Patch(0.4, 8, 30)
+CLOUD = Patch(0.3, 20, 60)
+VOID = Patch(0.15, 20, 60)
 #: Threshold of a smooth field above which a patch lies.
 PATCH_LEVELS = (0.8, 2.0)
 #: Spread of the logarithm of the illumination, and the width of its bumps.
@@ -112,18 +126,7 @@ GAINS = (0.2, 5)
 
 
 class RandomDraws:
-    """Random draws for each pair of a batch, from the pair's own generator.
-
-    A pair therefore does not depend on the others of its batch. Numbers are ``(B, C, 1, 1)``,
-    fields and noise ``(B, 1, H, W)``.
-
-    Parameters
-    ----------
-    generators : sequence of numpy.random.Generator
-        One generator per pair.
-    device : torch.device or str
-        Device of the results.
-    """
+    """Random draws for each pair from its own generator, independent of the rest of its batch."""
 
     def __init__(self, generators: Sequence[np.random.Generator], device: torch.device | str):
         self.generators = generators
@@ -138,89 +141,26 @@ class RandomDraws:
         return torch.from_numpy(values).to(self.device)
 
     def uniform(self, low: float, high: float, count: int = 1) -> torch.Tensor:
-        """Draw uniform numbers.
-
-        Parameters
-        ----------
-        low, high : float
-            Range of the numbers.
-        count : int, optional
-            Numbers per pair.
-
-        Returns
-        -------
-        torch.Tensor, shape (B, count, 1, 1)
-            The numbers, float32.
-        """
+        """Draw uniform numbers, ``(B, count, 1, 1)``."""
         return self._draw_each(lambda rng: rng.uniform(low, high, (count, 1, 1)))
 
     def normal(self, mean: float, spread: float, count: int = 1) -> torch.Tensor:
-        """Draw normal numbers.
-
-        Parameters
-        ----------
-        mean, spread : float
-            Mean and standard deviation.
-        count : int, optional
-            Numbers per pair.
-
-        Returns
-        -------
-        torch.Tensor, shape (B, count, 1, 1)
-            The numbers, float32.
-        """
+        """Draw normal numbers with the standard deviation `spread`, ``(B, count, 1, 1)``."""
         return self._draw_each(lambda rng: rng.normal(mean, spread, (count, 1, 1)))
 
     def likely(self, probability: float | torch.Tensor) -> torch.Tensor:
-        """Draw True with a given probability.
-
-        Parameters
-        ----------
-        probability : float or torch.Tensor, shape (B, 1, 1, 1)
-            Probability of True.
-
-        Returns
-        -------
-        torch.Tensor of bool, shape (B, 1, 1, 1)
-            One value per pair.
-        """
+        """Draw True with a given probability, ``(B, 1, 1, 1)``."""
         return self.uniform(0, 1) < probability
 
     def choice(self, options: int, count: int) -> torch.Tensor:
-        """Draw distinct integers.
-
-        Parameters
-        ----------
-        options : int
-            Upper bound of the integers, exclusive.
-        count : int
-            Integers per pair.
-
-        Returns
-        -------
-        torch.Tensor of int, shape (count, B)
-            The integers.
-        """
+        """Draw distinct integers below `options`, ``(count, B)``."""
         choices = [rng.choice(options, count, replace=False) for rng in self.generators]
         return torch.from_numpy(np.stack(choices, axis=1)).to(self.device)
 
     def field(self, size: int, length: float | torch.Tensor) -> torch.Tensor:
-        """Draw smooth noise of unit spread.
+        """Draw a random cubic B-spline of unit spread, ``(B, 1, size, size)``.
 
-        The noise is a cubic B-spline with random coefficients.
-
-        Parameters
-        ----------
-        size : int
-            Side of the frame, in pixels.
-        length : float or torch.Tensor, shape (B, 1, 1, 1)
-            Distance between coefficients, about the width of a bump, in pixels; at least an
-            eleventh of `size`.
-
-        Returns
-        -------
-        torch.Tensor, shape (B, 1, size, size)
-            The noise.
+        Its bumps are about `length` pixels wide, but at least an eleventh of `size`.
         """
         coefficients = self._draw_each(
             lambda rng: rng.normal(0, 1 / FIELD_SPREAD, (FIELD_SIDE, FIELD_SIDE))
@@ -237,23 +177,47 @@ class RandomDraws:
         return (basis @ coefficients @ basis.mT)[:, None]
 
     def noise(self, size: int) -> torch.Tensor:
-        """Draw white noise of unit spread.
-
-        Parameters
-        ----------
-        size : int
-            Side of the frame, in pixels.
-
-        Returns
-        -------
-        torch.Tensor, shape (B, 1, size, size)
-            The noise.
-        """
+        """Draw white noise of unit spread, ``(B, 1, size, size)``."""
         choices = [
             torch.randn(1, size, size, generator=generator, device=self.device)
             for generator in self._noise_generators
         ]
         return torch.stack(choices)
+
+
+def draw_motion(size: int, reach: float, draws: RandomDraws) -> torch.Tensor:
+    """Draw motion of the whole frame, of wide ice or of tongues; ``(B, 2, size, size)`` in pixels.
+
+    Half of the wide ice slides along its margins, which may be sharp because the ice neither opens
+    gaps nor overruns the ground. The other half moves in any direction, and is not invertible where
+    it meets stable ground too abruptly. A mis-registration is added, and may exceed `reach`.
+    """
+    angle = draws.uniform(0, 2 * math.pi)
+    angle = angle + DIRECTION_SPREAD * draws.field(size, draws.uniform(*MOTION_LENGTHS) * size)
+    speed = reach * draws.uniform(0, 1) ** SPEED_EXPONENT
+    variation = draws.field(size, draws.uniform(*MOTION_LENGTHS) * size)
+    varied_speed = (speed * (1 + SPEED_SPREAD * variation)).clamp(0, reach)
+    length = draws.uniform(*TONGUE_LENGTHS) * size
+    level = draws.field(size, length) - draws.normal(*TONGUE_LEVEL)
+    inside = torch.sigmoid(2 * level * length / draws.uniform(*MARGIN_WIDTHS))
+    tongue = draws.likely(STABLE_GROUND)
+    direction = torch.cat([angle.cos(), angle.sin()], dim=1)
+    free = torch.where(tongue, inside, 1) * varied_speed * direction
+    sliding = _slide_along_contours(level, inside, speed)
+    wide = torch.where(tongue & draws.likely(SLIDING), sliding, free)
+    motion = torch.where(draws.likely(NARROW), draw_tongues(size, reach, draws), wide)
+    return motion + draws.normal(0, MISREGISTRATION, 2)
+
+
+def _slide_along_contours(
+    level: torch.Tensor, inside: torch.Tensor, speed: torch.Tensor
+) -> torch.Tensor:
+    """Motion along the contours of a field within a tongue, `speed` where it is fastest."""
+    down, along = torch.gradient(level, dim=(2, 3))
+    contour = torch.cat([down, -along], dim=1)
+    square = (inside * contour).square().sum(1, keepdim=True)
+    fastest = square.amax((2, 3), keepdim=True).sqrt().clamp(min=1e-6)
+    return speed * inside * contour / fastest
 
 
 class Tongue(NamedTuple):
@@ -264,21 +228,9 @@ class Tongue(NamedTuple):
 
 
 def draw_tongues(size: int, reach: float, draws: RandomDraws) -> torch.Tensor:
-    """Draw a narrow tongue of ice, or two that join, surrounded by stable ground.
+    """Draw a narrow tongue, or two that join, in stable ground; ``(B, 2, size, size)`` in pixels.
 
-    Parameters
-    ----------
-    size : int
-        Side of the frame, in pixels.
-    reach : float
-        Longest displacement, in pixels, without the roughness.
-    draws : RandomDraws
-        Random draws of each pair.
-
-    Returns
-    -------
-    torch.Tensor, shape (B, 2, size, size)
-        Displacement in pixels. In half of the pairs, it is below about one pixel.
+    In half of the pairs, the displacement is below about one pixel. Roughness may exceed `reach`.
     """
     half_width = _draw_log_uniform(*HALF_WIDTHS, draws)
     fastest = (REACH_PER_WIDTH * half_width).clamp(max=reach)
@@ -334,7 +286,6 @@ def _draw_wave(along: torch.Tensor, draws: RandomDraws) -> torch.Tensor:
 
 
 def _draw_log_uniform(low: float, high: float, draws: RandomDraws) -> torch.Tensor:
-    """Draw numbers whose logarithm is uniform."""
     return torch.exp(draws.uniform(math.log(low), math.log(high)))
 
 
@@ -349,97 +300,10 @@ def _draw_roughness(size: int, draws: RandomDraws) -> torch.Tensor:
     return weight * parts[0] + (1 - weight) * parts[1]
 
 
-def draw_motion(size: int, reach: float, draws: RandomDraws) -> torch.Tensor:
-    """Draw smooth motion of the whole frame, of wide ice, or of narrow tongues.
-
-    Half of the wide ice slides along its margins. These margins may be sharp, because the ice
-    neither opens gaps nor overruns the ground. The other half moves in any direction, and its
-    motion is not invertible where it meets stable ground too abruptly. Every pair is shifted by a
-    mis-registration.
-
-    Parameters
-    ----------
-    size : int
-        Side of the frame, in pixels.
-    reach : float
-        Largest displacement, in pixels, without the mis-registration.
-    draws : RandomDraws
-        Random draws of each pair.
-
-    Returns
-    -------
-    torch.Tensor, shape (B, 2, size, size)
-        Displacement in pixels.
-    """
-    angle = draws.uniform(0, 2 * math.pi)
-    angle = angle + DIRECTION_SPREAD * draws.field(size, draws.uniform(*MOTION_LENGTHS) * size)
-    speed = reach * draws.uniform(0, 1) ** SPEED_EXPONENT
-    variation = draws.field(size, draws.uniform(*MOTION_LENGTHS) * size)
-    varied_speed = (speed * (1 + SPEED_SPREAD * variation)).clamp(0, reach)
-    length = draws.uniform(*TONGUE_LENGTHS) * size
-    level = draws.field(size, length) - draws.normal(*TONGUE_LEVEL)
-    inside = torch.sigmoid(2 * level * length / draws.uniform(*MARGIN_WIDTHS))
-    tongue = draws.likely(STABLE_GROUND)
-    direction = torch.cat([angle.cos(), angle.sin()], dim=1)
-    free = torch.where(tongue, inside, 1) * varied_speed * direction
-    sliding = _slide_along_contours(level, inside, speed)
-    wide = torch.where(tongue & draws.likely(SLIDING), sliding, free)
-    motion = torch.where(draws.likely(NARROW), draw_tongues(size, reach, draws), wide)
-    return motion + draws.normal(0, MISREGISTRATION, 2)
-
-
-def _slide_along_contours(
-    level: torch.Tensor, inside: torch.Tensor, speed: torch.Tensor
-) -> torch.Tensor:
-    """Motion along the contours of a field within a tongue, `speed` where it is fastest."""
-    down, along = torch.gradient(level, dim=(2, 3))
-    contour = torch.cat([down, -along], dim=1)
-    square = (inside * contour).square().sum(1, keepdim=True)
-    fastest = square.amax((2, 3), keepdim=True).sqrt().clamp(min=1e-6)
-    return speed * inside * contour / fastest
-
-
-class Patch(NamedTuple):
-    """Patches that cover at most about a sixth of the frame if they occur.
-
-    Attributes
-    ----------
-    probability : float
-        Probability of their occurrence at full difficulty.
-    min_length : float
-        Smallest width of the patches, in pixels.
-    max_length : float
-        Largest width of the patches, in pixels.
-    """
-
-    probability: float
-    min_length: float
-    max_length: float
-
-
-# Ranges of the draws, chosen by eye. The scene has about unit spread; lengths are pixels.
-SHADOW = Patch(0.5, 20, 60)
-SNOW = Patch(0.4, 8, 30)
-CLOUD = Patch(0.3, 20, 60)
-VOID = Patch(0.15, 20, 60)
-
-
 def degrade(scene: torch.Tensor, difficulty: torch.Tensor, draws: RandomDraws) -> torch.Tensor:
-    """Add the effects of one date to a scene.
+    """Add the effects of one date to square scenes ``(B, 1, H, H)``; NaN in voids.
 
-    Parameters
-    ----------
-    scene : torch.Tensor, shape (B, 1, H, H)
-        Brightness of the surface.
-    difficulty : torch.Tensor, shape (B, 1, 1, 1)
-        Strength of the effects: 0 for gain and minimum noise alone, 1 for the maximum.
-    draws : RandomDraws
-        Random draws of each pair.
-
-    Returns
-    -------
-    torch.Tensor, shape (B, 1, H, H)
-        The image of that date, NaN in voids.
+    `difficulty` ``(B, 1, 1, 1)`` is 0 for gain and minimum noise alone, and 1 for the maximum.
     """
     size = scene.shape[-1]
     sun = draws.field(size, draws.uniform(*SUN_LENGTHS))

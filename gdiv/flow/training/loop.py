@@ -3,18 +3,7 @@
 Samples are drawn by their numbers with ``draw(numbers)``, which returns images ``(B, 2 C, H, W)``
 (the bands of the reference and then of the secondary, NaN no data) and flows ``(B, 2, H, W)``, NaN
 where unknown. `gdiv.flow.training.samples` cuts them from scenes, `gdiv.flow.training.renderer`
-draws them.
-
-Losses of predicted flows.
-
-Shapes: B batch, H x W pixels.
-
-Check samples before training, which may take hours.
-
-Muon for convolutions: momentum that is orthogonalised before each update (Jordan et al. 2024).
-
-``torch.optim.Muon`` takes only matrices, needs a second optimiser for the other weights, and always
-computes in bfloat16, which is slow on most CPUs.
+draws them. Samples are checked before the training, which may take hours.
 """
 
 import hashlib
@@ -35,6 +24,7 @@ from tqdm import tqdm
 
 from gdiv.flow.learned.network import SolverConfig
 from gdiv.flow.raft.checkpoints import (
+    FINGERPRINT_DIGITS,
     fingerprint,
     read_losses,
     read_seconds,
@@ -59,8 +49,7 @@ Draw: TypeAlias = Callable[[Sequence[int]], tuple[torch.Tensor, torch.Tensor]]
 ERROR_WEIGHT = 0.2
 #: Range of the logarithm of their scale in pixels.
 LOG_SCALES = (-4.5, 2.5)
-#: Hexadecimal digits of the hash of a batch.
-HASH_DIGITS = 16
+#: Momentum of Muon.
 MOMENTUM = 0.9
 #: Root mean square of an update, in learning rates; twice that of AdamW (Liu et al. 2025,
 #: arXiv:2502.16982). Chosen on the twin of Argentière.
@@ -84,14 +73,13 @@ class TrainConfig:
     batch : int
         Samples per step, of all processes together.
     rate : float
-        Largest learning rate; see `learning_rate`.
+        Largest learning rate, between a linear warm-up and a cosine decay to zero.
     decay : float
         Weight decay of AdamW.
     clip : float
         Maximum norm of the gradient; larger gradients are clipped.
     gamma : float
-        Weight of a refinement relative to the next, for
-        `gdiv.flow.training.loop.sequence_loss`.
+        Weight of a refinement relative to the next, for `sequence_loss`.
     seed : int
         Seed of the samples; different seeds give different samples.
     validate_every : int
@@ -103,7 +91,7 @@ class TrainConfig:
         Round the moments of AdamW to bfloat16 at every validation, so that its checkpoint takes
         8 instead of 12 bytes per weight.
     muon : bool
-        Update the hidden convolutions with `gdiv.flow.training.loop.Muon` instead of AdamW.
+        Update the hidden convolutions with `Muon` instead of AdamW.
     """
 
     steps: int = 200
@@ -362,40 +350,19 @@ def _steps(start: int, end: int, title: str) -> Iterable[int]:
 
 
 def learning_rate(step: int, config: TrainConfig) -> float:
-    """Learning rate of a step: linear warm-up, then cosine decay to zero.
-
-    Parameters
-    ----------
-    step : int
-        Number of the step, from 0.
-    config : TrainConfig
-        Settings; `rate` is the largest learning rate.
-
-    Returns
-    -------
-    float
-        Learning rate.
-
-    Examples
-    --------
-    >>> config = TrainConfig(steps=100, rate=1.0)
-    >>> [round(learning_rate(step, config), 2) for step in (0, 4, 50, 99)]
-    [0.2, 1.0, 0.5, 0.0]
-    """
+    """Learning rate of a step, counted from 0: linear warm-up, then cosine decay to zero."""
     warm_up = (step + 1) / max(1, config.steps // WARM_UP)
     cosine = 0.5 + 0.5 * math.cos(math.pi * step / config.steps)
     return config.rate * min(warm_up, cosine)
 
 
 def _sum_over_processes(value: torch.Tensor) -> torch.Tensor:
-    """The sum of a value over all processes."""
     if _process_count() > 1:
         dist.all_reduce(value)
     return value
 
 
 def _process_count() -> int:
-    """Number of processes that train together."""
     return dist.get_world_size() if dist.is_initialized() else 1
 
 
@@ -468,39 +435,6 @@ def sequence_loss(
     return loss
 
 
-def as_samples(samples: Sequence[Sample], bands: int) -> list[Sample]:
-    """Convert validation samples to float32 arrays.
-
-    Parameters
-    ----------
-    samples : sequence of (pair, flow)
-        Images and displacements, as arrays or tensors.
-    bands : int
-        Bands of both images together.
-
-    Returns
-    -------
-    list of (pair, flow)
-        Arrays ``(bands, H, W)`` and ``(2, H, W)``.
-
-    Raises
-    ------
-    ValueError
-        If a sample has another form, or samples differ in size.
-    """
-    arrays = [
-        (np.asarray(pair, np.float32), np.asarray(flow, np.float32)) for pair, flow in samples
-    ]
-    for pair, flow in arrays:
-        size = arrays[0][0].shape[1:]
-        if pair.shape != (bands, *size) or flow.shape != (2, *size):
-            raise ValueError(
-                f"validation must have images ({bands}, H, W) and displacements (2, H, W) of one "
-                f"size, got {pair.shape} and {flow.shape}"
-            )
-    return arrays
-
-
 def valid_pixels(pair: torch.Tensor, flow: torch.Tensor) -> torch.Tensor:
     """Mark the pixels that a network can learn from.
 
@@ -519,28 +453,23 @@ def valid_pixels(pair: torch.Tensor, flow: torch.Tensor) -> torch.Tensor:
     return stays_inside(flow) & pair.isfinite().all(1)
 
 
+def as_samples(samples: Sequence[Sample], bands: int) -> list[Sample]:
+    """Check validation samples and convert them to float32; `bands` counts those of both images."""
+    arrays = [
+        (np.asarray(pair, np.float32), np.asarray(flow, np.float32)) for pair, flow in samples
+    ]
+    for pair, flow in arrays:
+        size = arrays[0][0].shape[1:]
+        if pair.shape != (bands, *size) or flow.shape != (2, *size):
+            raise ValueError(
+                f"validation must have images ({bands}, H, W) and displacements (2, H, W) of one "
+                f"size, got {pair.shape} and {flow.shape}"
+            )
+    return arrays
+
+
 def hash_batch(batch: Sequence[torch.Tensor], count: int, bands: int) -> str:
-    """Check a batch and hash it, so that a changed source of samples is noticed.
-
-    Parameters
-    ----------
-    batch : (pairs, flows)
-        Images ``(count, bands, H, W)`` and displacements ``(count, 2, H, W)``.
-    count : int
-        Number of samples.
-    bands : int
-        Bands of both images together.
-
-    Returns
-    -------
-    str
-        Sixteen hexadecimal digits.
-
-    Raises
-    ------
-    ValueError
-        If the batch has another form, or no valid pixel.
-    """
+    """Check a batch and hash it, so that a changed source of samples is noticed."""
     shapes = [tuple(part.shape) for part in batch]
     size = shapes[0][2:]
     alike = shapes == [(count, bands, *size), (count, 2, *size)]
@@ -556,20 +485,14 @@ def hash_batch(batch: Sequence[torch.Tensor], count: int, bands: int) -> str:
             "that stays inside the frame"
         )
     content = b"".join(part.cpu().numpy().tobytes() for part in batch)
-    return hashlib.sha256(content).hexdigest()[:HASH_DIGITS]
+    return hashlib.sha256(content).hexdigest()[:FINGERPRINT_DIGITS]
 
 
 class Muon(torch.optim.AdamW):
-    """Muon for the hidden convolutions of a network, and AdamW for its other weights.
+    """Muon (Jordan et al. 2024) for hidden convolutions, and AdamW for the other weights.
 
-    Parameters
-    ----------
-    params : iterable of torch.Tensor
-        All weights of the network.
-    lr : float
-        Learning rate of AdamW.
-    weight_decay : float
-        Decoupled weight decay.
+    Muon orthogonalises the momentum before each update. ``torch.optim.Muon`` takes only matrices,
+    needs a second optimiser, and always computes in bfloat16, which is slow on most CPUs.
     """
 
     def __init__(self, params: Iterable[torch.Tensor], lr: float, weight_decay: float):
@@ -577,18 +500,7 @@ class Muon(torch.optim.AdamW):
 
     @torch.no_grad()
     def step(self, closure: Any = None) -> Any:
-        """Update all weights that have a gradient.
-
-        Parameters
-        ----------
-        closure : None
-            Not supported.
-
-        Returns
-        -------
-        None
-            As AdamW without a closure.
-        """
+        """Update all weights that have a gradient; a closure is not supported."""
         for group in self.param_groups:
             for weight in filter(_is_hidden, group["params"]):
                 state = self.state[weight]

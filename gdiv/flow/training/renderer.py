@@ -5,8 +5,6 @@ no interpolation error. The flow is defined on the grid of the reference, which 
 displaced positions; the secondary is sampled in place. Differences between real dates (sun, shadow,
 snow, cloud, ageing, noise, voids) are added on purpose: without them a network learns brightness
 constancy and fails on real scenes.
-
-Textures as cubic B-splines, which are read at any position without interpolation error.
 """
 
 import math
@@ -42,22 +40,7 @@ TEXTURES_PER_PAIR = 4
 
 
 def fractal_textures(count: int, seed: int, side: int = 512) -> npt.NDArray[np.float32]:
-    """Draw spline coefficients of random textures, rough to smooth, some of them stretched.
-
-    Parameters
-    ----------
-    count : int
-        Number of textures.
-    seed : int
-        Seed of the textures. A different `count` gives different textures.
-    side : int, optional
-        Side in pixels.
-
-    Returns
-    -------
-    ndarray, shape (count, side, side)
-        float32.
-    """
+    """Draw spline coefficients ``(count, side, side)``; another `count` gives other textures."""
     rng = np.random.default_rng([seed, count])
     textures = []
     for _ in range(count):
@@ -70,28 +53,10 @@ def fractal_textures(count: int, seed: int, side: int = 512) -> npt.NDArray[np.f
 
 
 class PairRenderer:
-    """Pairs of drawn images; a pair is a pure function of its number.
+    """Pairs drawn from spline coefficients; a pair is a pure function of its number and the seed.
 
-    Parameters
-    ----------
-    textures : ndarray, shape (count, side, side)
-        Spline coefficients, as from `fractal_textures`; at least four.
-    size : int
-        Side of the images, in pixels.
-    reach : float
-        Largest displacement, in pixels.
-    seed : int, optional
-        Seed of the pairs.
-    difficulty : float, optional
-        Largest difference between the dates: 0 for two equal dates, 1 for that of real dates. The
-        difference of each pair is drawn up to it.
-    device : str, optional
-        Device of the images and flows.
-
-    Raises
-    ------
-    ValueError
-        If there are fewer than four textures, or if they are too small to be rotated.
+    `size` is their side and `reach` their longest displacement, in pixels. The difference between
+    the dates of each pair is drawn up to `difficulty`: 0 for equal dates, 1 for real ones.
     """
 
     def __init__(
@@ -116,21 +81,7 @@ class PairRenderer:
         self.difficulty = difficulty
 
     def draw(self, numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
-        """Draw pairs by their numbers.
-
-        Parameters
-        ----------
-        numbers : sequence of int
-            Numbers of the pairs.
-
-        Returns
-        -------
-        pairs : torch.Tensor, shape (B, 2, size, size)
-            Reference and secondary, NaN no data.
-        flows : torch.Tensor, shape (B, 2, size, size)
-            Displacement in pixels; NaN where the surface would fold, as where fast ice overruns
-            stable ground.
-        """
+        """Draw images and flows ``(B, 2, size, size)``; flows are NaN where the surface folds."""
         device = self.textures.device
         generators = [np.random.default_rng([self.seed, number]) for number in numbers]
         draws = RandomDraws(generators, device)
@@ -144,18 +95,7 @@ class PairRenderer:
         return torch.cat([reference, secondary], dim=1), known_flow
 
     def samples(self, count: int) -> list[Sample]:
-        """Draw the first pairs as arrays.
-
-        Parameters
-        ----------
-        count : int
-            Number of pairs.
-
-        Returns
-        -------
-        list of (pair, flow)
-            Images and displacement in pixels, each ``(2, size, size)``.
-        """
+        """Draw the first pairs as arrays."""
         pairs, flows = self.draw(range(count))
         return list(zip(pairs.cpu().numpy(), flows.cpu().numpy(), strict=True))
 
@@ -228,41 +168,16 @@ def _draw_transform(draws: RandomDraws) -> torch.Tensor:
 
 
 def spline_coefficients(texture: Image) -> npt.NDArray[np.float32]:
-    """Cubic B-spline coefficients of a texture, scaled to zero mean and unit spread.
-
-    Parameters
-    ----------
-    texture : ndarray, shape (H, W)
-        Finite brightness on any scale.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        float32.
-    """
+    """Cubic B-spline coefficients of a finite texture, scaled to zero mean and unit spread."""
     texture = (texture - texture.mean()) / texture.std()
     return ndimage.spline_filter(texture.astype(np.float64), mode="mirror").astype(np.float32)
 
 
 def read_spline(coefficients: torch.Tensor, points: torch.Tensor) -> torch.Tensor:
-    """Evaluate a cubic B-spline.
+    """Evaluate a cubic B-spline ``(B, C, h, w)`` at (column, row) points ``(B, 2, H, W)``.
 
-    Parameters
-    ----------
-    coefficients : torch.Tensor, shape (B, C, h, w)
-        Coefficients, from `spline_coefficients`.
-    points : torch.Tensor, shape (B, 2, H, W)
-        Positions as (column, row) in cells of the coefficients. Coefficients at the edge are
-        repeated outside.
-
-    Returns
-    -------
-    torch.Tensor, shape (B, C, H, W)
-        Values of the spline at the points.
-
-    Notes
-    -----
-    Four bilinear reads replace sixteen taps (Sigg and Hadwiger 2005, GPU Gems 2, chapter 20).
+    Coefficients at the edge are repeated outside. Four bilinear reads replace sixteen taps (Sigg
+    and Hadwiger 2005, GPU Gems 2, chapter 20).
     """
     value = torch.zeros((), device=points.device)
     reads = _bilinear_reads(points)

@@ -1,11 +1,8 @@
-"""Training samples cut on demand from images in memory or on the GPU, and mixtures of sources.
+"""Training samples: cut on demand from scenes, mixed from several sources, or warped by a start.
 
-Tiles are never stored. When the images are rotated or mirrored, the vectors are as well.
-
-Training samples whose secondary has been warped back by an initial displacement (the start).
-
-A network that refines another displacement learns the residual motion; see
-`gdiv.flow.raft.hybrid`.
+Tiles are never stored. When the images are rotated or mirrored, the vectors are as well. A network
+that refines a start (`gdiv.flow.raft.hybrid`) learns the residual motion from warped samples.
+Batches have the form that `gdiv.flow.training.loop` describes.
 """
 
 from collections.abc import Callable, Sequence
@@ -21,7 +18,7 @@ from torch.utils.data import default_collate
 
 from gdiv.flow.training.loop import Draw
 from gdiv.flow.training.scores import Sample
-from gdiv.flow.training.tiles import SETS, Tile
+from gdiv.flow.training.tiles import Tile
 from gdiv.images.arrays import Flow, Image
 from gdiv.images.sampling import compose_flows, stays_inside
 from gdiv.images.warping import remove_motion
@@ -38,27 +35,11 @@ MAX_ERROR = 0.05
 
 
 class Samples:
-    """Tiles as pairs and flows, for `gdiv.flow.training.loop.train_network`.
+    """Tiles of `size` pixels a side as pairs and flows, stored and cut on `device`.
 
-    Parameters
-    ----------
-    images : ndarray, shape (scene, H, W) or (scene, C, H, W)
-        Brightness on any scale, float32; NaN is no data.
-    scenes : sequence of (int, int)
-        Numbers of the reference and the secondary scene of each pair.
-    labels : ndarray, shape (pair, 2, H, W)
-        Displacement in pixels; NaN where it is unknown or should not be learned.
-    tiles : list of Tile
-        Tiles to cut, from `gdiv.flow.training.tiles.list_tiles`.
-    size : int
-        Side of a tile, in pixels.
-    seed : int, optional
-        Seed of the order in which tiles are drawn.
-    device : str, optional
-        Device on which images and labels are stored and samples are cut.
-    margin : int, optional
-        Pixels of the images that are added around each tile, without labels. Ice that leaves the
-        tile can then still be matched.
+    `images` are float32 ``(scene, H, W)`` or ``(scene, C, H, W)``, and `scenes` numbers the two of
+    each pair. `labels` are ``(pair, 2, H, W)`` in pixels, NaN where nothing should be learned. A
+    `margin` of pixels without labels lets a network match ice that leaves the tile.
     """
 
     def __init__(
@@ -81,7 +62,6 @@ class Samples:
         self.margin = margin
 
     def __len__(self) -> int:
-        """Number of tiles."""
         return len(self.tiles)
 
     def __getitem__(self, index: int) -> Sample:
@@ -90,34 +70,12 @@ class Samples:
         return pair.cpu().numpy(), flow.cpu().numpy()
 
     def spread(self, count: int) -> list[Sample]:
-        """Cut tiles that are evenly spaced in the list.
-
-        Parameters
-        ----------
-        count : int
-            Approximate number of tiles.
-
-        Returns
-        -------
-        list of (pair, flow)
-            One sample per tile.
-        """
+        """Cut about `count` tiles that are evenly spaced in the list."""
         step = max(1, len(self) // count)
         return [self[index] for index in range(0, len(self), step)]
 
     def with_labels(self, labels: npt.NDArray[np.float32]) -> "Samples":
-        """Replace the labels, and keep the images and tiles.
-
-        Parameters
-        ----------
-        labels : ndarray, shape (pair, 2, H, W)
-            New displacement in pixels.
-
-        Returns
-        -------
-        Samples
-            New samples of the same tiles.
-        """
+        """Make samples of the same images and tiles with other labels."""
         samples = copy(self)
         samples.labels = torch.from_numpy(labels).to(self.labels.device)
         return samples
@@ -139,20 +97,7 @@ class Samples:
         return F.pad(layers, (*sides, margin - tile.row, tile.row + end - height), value=torch.nan)
 
     def draw(self, numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
-        """Draw samples of an endless shuffled sequence, of which half are mirrored.
-
-        Parameters
-        ----------
-        numbers : sequence of int
-            Numbers of the samples; the result depends only on them and the seed.
-
-        Returns
-        -------
-        pairs : torch.Tensor, shape (B, 2 C, size, size)
-            Reference and secondary of each sample.
-        flows : torch.Tensor, shape (B, 2, size, size)
-            Displacement in pixels.
-        """
+        """Draw a batch from an endless sequence, shuffled by the seed; half of it is mirrored."""
         samples = []
         for number in numbers:
             epoch, position = divmod(number, len(self.tiles))
@@ -166,14 +111,8 @@ class Samples:
 class MovingSamples(Samples):
     """Samples that are drawn in proportion to their motion, from which a network learns most.
 
-    Parameters
-    ----------
-    *arguments
-        As for `Samples`.
-    reliable : ndarray of bool, shape (pair, H, W)
-        Labels whose length counts; failed matches are long, too. All labels are learned.
-    mirror : bool, optional
-        Mirror half of the samples.
+    Only the length of `reliable` labels ``(pair, H, W)`` counts, because failed matches are long
+    too. All labels are learned.
     """
 
     def __init__(self, *arguments: Any, reliable: npt.NDArray[np.bool_], mirror: bool = True):
@@ -189,18 +128,7 @@ class MovingSamples(Samples):
         self._cumulative_weights = np.cumsum([weigh(*tile[:3]) for tile in self.tiles])
 
     def draw(self, numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
-        """Draw samples at random.
-
-        Parameters
-        ----------
-        numbers : sequence of int
-            Numbers of the samples; the result depends only on them and the seed.
-
-        Returns
-        -------
-        pairs, flows : torch.Tensor
-            As in `Samples.draw`.
-        """
+        """Draw a batch at random; it depends only on the numbers and the seed."""
         weights = self._cumulative_weights
         samples = []
         for number in numbers:
@@ -210,53 +138,8 @@ class MovingSamples(Samples):
         return tuple(default_collate(samples))
 
 
-def split_samples(
-    images: npt.NDArray[np.float32],
-    scenes: Sequence[tuple[int, int]],
-    labels: npt.NDArray[np.float32],
-    tiles: Sequence[Tile],
-    size: int,
-    seed: int = 0,
-) -> dict[str, Samples]:
-    """Make samples from the tiles of each set.
-
-    Parameters
-    ----------
-    images : ndarray, shape (scene, H, W) or (scene, C, H, W)
-        Brightness, as for `Samples`.
-    scenes : sequence of (int, int)
-        Numbers of the reference and the secondary scene of each pair.
-    labels : ndarray, shape (pair, 2, H, W)
-        Displacement in pixels.
-    tiles : sequence of Tile
-        Tiles, from `gdiv.flow.training.tiles.list_tiles`.
-    size : int
-        Side of a tile, in pixels.
-    seed : int, optional
-        Seed of the order in which tiles are drawn.
-
-    Returns
-    -------
-    dict of str to Samples
-        Samples by set: ``"train"``, ``"validation"``, ``"test"``.
-    """
-    return {
-        name: Samples(
-            images, scenes, labels, [tile for tile in tiles if tile.set == name], size, seed
-        )
-        for name in SETS
-    }
-
-
 class Mixture:
-    """Samples from several sources, each with a fixed number of samples per batch.
-
-    Parameters
-    ----------
-    sources : list of (callable, int)
-        Functions that draw samples by number, and the number of samples per batch from each. Each
-        function is called with its own consecutive numbers.
-    """
+    """Samples from several sources, each with a count per batch and its own sequence of numbers."""
 
     def __init__(self, sources: list[tuple[Draw, int]]):
         self.sources = sources
@@ -267,18 +150,7 @@ class Mixture:
         ]
 
     def __call__(self, numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
-        """Draw samples by number; the number determines the source.
-
-        Parameters
-        ----------
-        numbers : sequence of int
-            Numbers of the samples.
-
-        Returns
-        -------
-        pairs : torch.Tensor, shape (B, 2 C, H, W)
-        flows : torch.Tensor, shape (B, 2, H, W)
-        """
+        """Draw samples by number; the number determines the source."""
         # For each source: the numbers to draw, and their positions in the requested batch.
         requests: dict[int, dict[int, int]] = {}
         for index, number in enumerate(numbers):
@@ -298,25 +170,9 @@ class Mixture:
 def rotate(
     pair: torch.Tensor, flow: torch.Tensor, turns: int, mirrored: bool = False
 ) -> tuple[torch.Tensor, torch.Tensor]:
-    """Mirror images and their flow left to right, then rotate them counter-clockwise.
+    """Mirror ``(C, H, W)`` and its flow left to right, then rotate by quarter turns.
 
-    Parameters
-    ----------
-    pair : torch.Tensor, shape (C, H, W)
-        Images.
-    flow : torch.Tensor, shape (2, H, W)
-        Displacement in pixels.
-    turns : int
-        Quarter turns. One turn rotates a displacement to the right into an upward one.
-    mirrored : bool, optional
-        Mirror before rotating.
-
-    Returns
-    -------
-    pair : torch.Tensor, shape (C, H, W) or (C, W, H)
-        The rotated images.
-    flow : torch.Tensor, shape (2, H, W) or (2, W, H)
-        The rotated displacement; its components are rotated as well.
+    Turns are counter-clockwise: one rotates a displacement to the right into an upward one.
     """
     if mirrored:
         pair = pair.flip(-1)
@@ -331,25 +187,7 @@ def rotate(
 def draw_prewarped(
     draw: Draw, find_start: FindStart, numbers: Sequence[int]
 ) -> tuple[torch.Tensor, torch.Tensor]:
-    """Draw samples from another source, and warp them back by a start.
-
-    Parameters
-    ----------
-    draw : callable
-        Returns samples of one band by number, as for `gdiv.flow.training.loop.train_network`.
-    find_start : callable
-        Returns the displacement by which the secondary of a sample is warped back.
-    numbers : sequence of int
-        Numbers of the samples.
-
-    Returns
-    -------
-    pairs : torch.Tensor, shape (B, 2, H, W)
-        Reference and moved secondary, NaN no data.
-    flows : torch.Tensor, shape (B, 2, H, W)
-        Residual displacement in pixels; NaN where the start folds, and where the ice leaves the
-        frame.
-    """
+    """Draw a batch of one band from another source, and `prewarp` each sample."""
     pairs, flows = draw(numbers)
     samples = zip(pairs.cpu().numpy(), flows.cpu().numpy(), strict=True)
     moved_pairs, residual_flows = default_collate([prewarp(each, find_start) for each in samples])
@@ -357,22 +195,7 @@ def draw_prewarped(
 
 
 def prewarp(sample: Sample, find_start: FindStart) -> Sample:
-    """Warp the secondary of a sample back by a start.
-
-    Parameters
-    ----------
-    sample : (pair, flow)
-        Images ``(2, H, W)``, NaN no data, and displacement ``(2, H, W)`` in pixels.
-    find_start : callable
-        Returns the displacement by which the secondary is warped back.
-
-    Returns
-    -------
-    pair : ndarray, shape (2, H, W)
-        Reference and warped secondary.
-    rest : ndarray, shape (2, H, W)
-        Residual displacement; NaN where the start folds, and where the ice leaves the frame.
-    """
+    """Warp the secondary back by a start; the residual flow is NaN where ice leaves the frame."""
     (reference, secondary), flow = sample
     start = find_start(reference, secondary)
     pair = np.stack([reference, remove_motion(start, secondary)])
@@ -381,31 +204,10 @@ def prewarp(sample: Sample, find_start: FindStart) -> Sample:
 
 
 def remaining_flow(flow: Flow, start: Flow) -> Flow:
-    """Compute the residual displacement after removing a start.
-
-    Parameters
-    ----------
-    flow : ndarray, shape (2, H, W)
-        Displacement in pixels; NaN where it is unknown.
-    start : ndarray, shape (2, H, W)
-        Displacement by which the secondary is warped back.
-
-    Returns
-    -------
-    ndarray, shape (2, H, W)
-        float32, the residual ``r`` that solves ``r(x) + start(x + r(x)) = flow(x)``; NaN where
-        `flow` is NaN, and where the start varies too strongly for a solution.
-
-    Examples
-    --------
-    >>> start = np.ones((2, 8, 8), np.float32)
-    >>> float(remaining_flow(1.5 * start, start)[0, 4, 4])
-    0.5
-    """
+    """Solve ``r(x) + start(x + r(x)) = flow(x)`` for ``r``; NaN where the start folds."""
     residual_flow = flow - start
     for _ in range(STEPS):
         residual_flow = residual_flow + STEP_FRACTION * (flow - compose_flows(residual_flow, start))
     residual_error = np.abs(flow - compose_flows(residual_flow, start)).max(axis=0)
-    return np.where(residual_error < MAX_ERROR, residual_flow, np.float32(np.nan)).astype(
-        np.float32
-    )
+    solved = np.where(residual_error < MAX_ERROR, residual_flow, np.float32(np.nan))
+    return solved.astype(np.float32)

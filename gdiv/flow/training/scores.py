@@ -21,23 +21,7 @@ Sample: TypeAlias = tuple[Image, Flow]
 
 @torch.no_grad()
 def predict_samples(network: Network, samples: Sequence[Sample], device: str = "cpu") -> list[Flow]:
-    """Predict the flow of each sample.
-
-    Parameters
-    ----------
-    network : Raft
-        Network on `device`. It is evaluated and then returned to its previous mode.
-    samples : sequence of (pair, flow)
-        Pairs ``(2 C, H, W)`` of one shape, the bands of the reference and then of the secondary,
-        NaN no data. The flows are not used.
-    device : str, optional
-        Device of the network.
-
-    Returns
-    -------
-    list of ndarray, shape (2, H, W)
-        Predicted flows in pixels.
-    """
+    """Predict the flow ``(2, H, W)`` of samples of one shape; the network keeps its mode."""
     training = network.training
     network.eval()
     flows: list[Flow] = []
@@ -50,28 +34,7 @@ def predict_samples(network: Network, samples: Sequence[Sample], device: str = "
 
 
 def score_flows(flows: Sequence[Flow], samples: Sequence[Sample]) -> float:
-    """Mean end-point error of predicted flows over samples.
-
-    Parameters
-    ----------
-    flows : sequence of ndarray, shape (2, H, W)
-        Predicted flow of each sample, in pixels.
-    samples : sequence of (pair, flow)
-        Pairs ``(2 C, H, W)``, NaN no data, and flows ``(2, H, W)`` in pixels, NaN where unknown.
-
-    Returns
-    -------
-    float
-        Mean of the samples' mean errors, in pixels. Samples without a valid pixel are ignored; NaN
-        if there are no others.
-
-    Examples
-    --------
-    >>> pair = np.zeros((2, 1, 2))
-    >>> truth = np.array([[[3.0, np.nan]], [[4.0, np.nan]]])
-    >>> score_flows([np.zeros((2, 1, 2))], [(pair, truth)])
-    5.0
-    """
+    """Mean of the samples' mean end-point errors in pixels; NaN if none has a valid pixel."""
     errors = []
     for flow, (pair, truth) in zip(flows, samples, strict=True):
         valid = np.isfinite(truth).all(0) & np.isfinite(pair).all(0)
@@ -81,22 +44,7 @@ def score_flows(flows: Sequence[Flow], samples: Sequence[Sample]) -> float:
 
 
 def score_network(network: Network, samples: Sequence[Sample], device: str = "cpu") -> float:
-    """Mean end-point error of a network over samples.
-
-    Parameters
-    ----------
-    network : Raft
-        Network on `device`. It is evaluated and then returned to its previous mode.
-    samples : sequence of (pair, flow)
-        Samples, as for `score_flows`.
-    device : str, optional
-        Device of the network.
-
-    Returns
-    -------
-    float
-        Mean of the samples' mean errors, in pixels.
-    """
+    """Mean end-point error of a network on `device` over samples, in pixels."""
     return score_flows(predict_samples(network, samples, device), samples)
 
 

@@ -1,7 +1,12 @@
 """Lists of training tiles, and their division into training, validation and test.
 
-A tile is an index and never stored: a pair, a window and a number of quarter turns.
-`gdiv.flow.training.samples` cuts its pixels.
+A tile is an index and never stored; `gdiv.flow.training.samples` cuts its pixels. Three splits:
+
+- "random" assigns any tile to any set, so that tiles of different sets show the same ice. The paper
+  does not state its split.
+- "space" holds out one window rich in ice for test and one for validation, and drops every window
+  that overlaps either, so that no pixel is in two sets.
+- "date" assigns scenes to sets and drops pairs of two sets, so that no scene is in two sets.
 """
 
 import itertools
@@ -39,21 +44,7 @@ Window: TypeAlias = tuple[int, int]
 
 
 class Tile(NamedTuple):
-    """Index of one sample.
-
-    Attributes
-    ----------
-    pair : int
-        Number of the pair.
-    row : int
-        Row of the upper left corner of the window.
-    column : int
-        Column of the upper left corner.
-    turns : int
-        Quarter turns, counter-clockwise.
-    set : {"train", "validation", "test"}
-        Set that the sample belongs to.
-    """
+    """Pair, upper left corner, counter-clockwise quarter turns and set (of `SETS`) of a sample."""
 
     pair: int
     row: int
@@ -63,53 +54,12 @@ class Tile(NamedTuple):
 
 
 def list_tiles(
-    scenes: Sequence[tuple[int, int]],
-    glacier: Mask,
-    size: int,
-    split: str,
-    seed: int = 0,
+    scenes: Sequence[tuple[int, int]], glacier: Mask, size: int, split: str, seed: int = 0
 ) -> list[Tile]:
-    """List the tiles of all pairs that are at least 5 % glacier.
+    """List the tiles of `size` pixels that are at least 5 % glacier, for pairs of scene numbers.
 
-    Windows are spaced by 5/16 of their side, and each is used in four rotations. For windows of 256
-    pixels and the outline of the twin of Mer de Glace, this gives 108 tiles per pair and 18,360 for
-    170 pairs, as in the paper.
-
-    Parameters
-    ----------
-    scenes : sequence of (int, int)
-        Numbers of the reference and the secondary scene of each pair.
-    glacier : ndarray of bool, shape (H, W)
-        True on the glacier.
-    size : int
-        Side of a tile, in pixels.
-    split : {"random", "space", "date"}
-        Method of dividing tiles into sets. "random" assigns any tile to any set, so that tiles of
-        different sets show the same ice; the paper does not state its split. "space" holds out one
-        window rich in ice for test and one for validation, and drops every window that overlaps
-        either, so that no pixel is in two sets. "date" assigns scenes to sets and drops pairs
-        whose scenes are of two sets, so that no scene is in two sets.
-    seed : int, optional
-        Seed of the random choices.
-
-    Returns
-    -------
-    list of Tile
-        All tiles with their sets.
-
-    Raises
-    ------
-    ValueError
-        For an unknown split, a tile larger than the image, or a set that would be empty.
-
-    Examples
-    --------
-    >>> glacier = np.ones((200, 200), bool)
-    >>> tiles = list_tiles([(0, 1)], glacier, 64, "space")
-    >>> tiles[0]
-    Tile(pair=0, row=0, column=0, turns=0, set='validation')
-    >>> {name: sum(tile.set == name for tile in tiles) for name in SETS}
-    {'train': 128, 'validation': 4, 'test': 4}
+    Each window is used in four rotations. For 256 pixels and the outline of the twin of Mer de
+    Glace, this gives 108 tiles per pair and 18,360 for 170 pairs, as in the paper.
     """
     height, width = glacier.shape
     if size > min(height, width):
@@ -148,30 +98,9 @@ def list_tiles(
 def largest_tile_size(
     scenes: Sequence[tuple[int, int]], glacier: Mask, size: int, split: str = "space"
 ) -> int:
-    """Find the largest tile size for which a split leaves no set empty.
+    """Find the largest side up to `size` pixels for which a split leaves no set empty.
 
     Images with coarse pixels, such as Landsat's, are small and need smaller tiles.
-
-    Parameters
-    ----------
-    scenes : sequence of (int, int)
-        Numbers of the reference and the secondary scene of each pair.
-    glacier : ndarray of bool, shape (H, W)
-        True on the glacier.
-    size : int
-        Largest side to try, in pixels; it is reduced in steps of 8.
-    split : {"space", "random", "date"}, optional
-        As in `list_tiles`.
-
-    Returns
-    -------
-    int
-        Pixels.
-
-    Raises
-    ------
-    ValueError
-        If even tiles of 48 pixels leave a set empty.
     """
     for side in range(size, MIN_TILE_SIZE, -TILE_SIZE_STEP):
         try:

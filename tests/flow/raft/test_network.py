@@ -1,4 +1,4 @@
-"""The network: sizes, bands, missing data, precision."""
+"""The network and its parts: sizes, bands, missing data, precision."""
 
 from dataclasses import replace
 
@@ -8,6 +8,7 @@ import torch
 from small_networks import TINY, make_network, make_renderer
 
 from gdiv.flow.raft import checkpoints, network as raft
+from gdiv.flow.raft.network import CostVolume, Encoder, Update, Upsampling
 from gdiv.flow.training import tiles
 from gdiv.flow.training.loop import sequence_loss
 from gdiv.flow.training.samples import Samples
@@ -135,3 +136,51 @@ def test_gradients_reach_all_parameters():
         ]
         # A bias before an instance norm has no effect, by construction.
         assert not [name for name in idle if not (config.norm and name.endswith("bias"))]
+
+
+def test_a_cost_volume_of_limited_reach_has_one_level():
+    with pytest.raises(ValueError, match="reach 4 and 2 levels"):
+        raft.Raft(raft.RaftConfig(levels=2))
+
+
+@pytest.mark.parametrize("stride", [4, 8])
+@pytest.mark.parametrize("norm", [False, True])
+def test_features_have_one_value_per_cell(stride, norm):
+    encoder = Encoder(2, 12, narrow=8, stride=stride, blocks=1, norm=norm)
+    features = encoder(torch.randn(3, 2, 64, 96))
+    assert features.shape == (3, 12, 64 // stride, 96 // stride)
+    assert features.isfinite().all()
+
+
+def test_local_and_full_cost_volumes_have_the_same_maximum():
+    torch.manual_seed(1)
+    second = torch.randn(1, 16, 12, 14)
+    # 1 row down, 2 columns left: first(x) = second(x + flow).
+    first = torch.roll(second, (-1, 2), dims=(2, 3))
+    for reach in (3, 0):
+        costs = CostVolume(first, second, reach, 3, 1, torch.tensor(2.7))
+        plane = costs.lookup(torch.zeros(1, 2, 12, 14))[0, -49:, 5, 6]
+        row, column = divmod(int(plane.argmax()), 7)
+        assert (column - 3, row - 3) == (-2, 1)
+
+
+def test_an_untrained_update_predicts_no_change():
+    update = Update(TINY)
+    for parameter in update.head[-1].parameters():
+        assert not parameter.any()
+
+
+def test_upsampling_keeps_uniform_values():
+    upsampling = Upsampling(TINY)
+    flow = torch.ones(1, 2, 6, 7) * torch.tensor([1.5, -0.5]).view(1, 2, 1, 1)
+    pixels = upsampling(flow, torch.zeros(1, TINY.hidden, 6, 7))
+    assert pixels.shape == (1, 2, 6 * TINY.stride, 7 * TINY.stride)
+    expected = torch.tensor([1.5, -0.5])
+    assert (pixels - expected.view(1, 2, 1, 1)).abs().max() < 1e-4
+
+
+def test_untrained_upsampling_is_approximately_bilinear():
+    cells = TINY.stride * torch.arange(8.0).expand(1, 2, 8, 8)
+    pixels = Upsampling(TINY)(cells, torch.zeros(1, TINY.hidden, 8, 8))
+    inner = pixels[0, 0, 16, 8:-8]
+    assert inner.detach().diff().numpy() == pytest.approx(1, abs=0.15)

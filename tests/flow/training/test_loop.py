@@ -1,4 +1,4 @@
-"""The training loop: learning, resuming, distribution."""
+"""The training loop: learning, resuming, distribution, losses."""
 
 import json
 import os
@@ -17,6 +17,7 @@ from small_networks import TINY, make_network, make_renderer
 
 from gdiv.flow.raft import network as raft
 from gdiv.flow.training import loop as train
+from gdiv.flow.training.loop import sequence_loss
 from gdiv.flow.training.samples import Mixture
 
 
@@ -264,3 +265,13 @@ def test_a_checkpoint_without_the_newer_settings_resumes(tmp_path):
     save_file(load_file(path), path, {"run": run, "history": history})
     resumed = train.train_network(make_network(), draw, [], config, path)
     assert [row["step"] for row in resumed] == [1, 2] and resumed[0]["loss"] == 77
+
+
+def test_the_loss_ignores_pixels_without_a_label():
+    truth = torch.zeros(1, 2, 4, 4)
+    truth[..., 0] = float("nan")
+    valid = truth.isfinite().all(1)
+    flow = torch.ones(1, 2, 4, 4)
+    assert float(sequence_loss([flow], truth, valid)) == pytest.approx(2)
+    assert float(sequence_loss([flow, flow], truth, valid, gamma=0.5)) == pytest.approx(3)
+    assert float(sequence_loss([flow], truth, valid, count=torch.tensor(24))) == pytest.approx(1)

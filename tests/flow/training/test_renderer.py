@@ -1,4 +1,4 @@
-"""Draw training pairs with exact motion."""
+"""Draw training pairs with exact motion from splines."""
 
 import numpy as np
 import pytest
@@ -6,7 +6,7 @@ import torch
 from scipy import ndimage
 from small_networks import TEXTURES, make_renderer
 
-from gdiv.flow.training.renderer import PairRenderer
+from gdiv.flow.training.renderer import PairRenderer, read_spline
 
 
 def test_drawn_pairs_are_exact_and_repeatable():
@@ -30,3 +30,12 @@ def test_too_few_or_small_textures_raise_an_error():
         PairRenderer(TEXTURES[:2], 64, 3)
     with pytest.raises(ValueError, match="too small for rotated pairs of 400"):
         PairRenderer(TEXTURES, 400, 3)
+
+
+def test_read_spline_agrees_with_scipy():
+    points = torch.rand(1, 2, 20, 20) * 400 + 50
+    ours = read_spline(torch.from_numpy(TEXTURES[:1])[:, None], points)[0, 0].numpy()
+    theirs = ndimage.map_coordinates(
+        TEXTURES[0].astype(float), points[0].numpy()[::-1], order=3, prefilter=False
+    )
+    assert np.abs(ours - theirs).max() < 1e-4

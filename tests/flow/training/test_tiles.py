@@ -73,3 +73,9 @@ def test_tiles_that_do_not_fit_raise_an_error():
         tiles.list_tiles(list_scene_pairs(1), np.ones((100, 150), bool), 96, "date")
     with pytest.raises(ValueError, match="random, space, date"):
         tiles.list_tiles(list_scene_pairs(1), np.ones((200, 200), bool), 96, "time")
+
+
+def test_the_split_in_space_holds_out_one_window_for_each_set():
+    listed = tiles.list_tiles([(0, 1)], np.ones((200, 200), bool), 64, "space")
+    assert listed[0] == tiles.Tile(pair=0, row=0, column=0, turns=0, set="validation")
+    assert [sum(tile.set == name for tile in listed) for name in tiles.SETS] == [128, 4, 4]

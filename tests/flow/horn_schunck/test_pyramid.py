@@ -1,10 +1,40 @@
-"""Features of a level."""
+"""Levels of the pyramid and their features."""
 
 import numpy as np
 import pytest
 
 from gdiv.flow.horn_schunck import pyramid
 from gdiv.images.textures import fractal_texture
+
+
+@pytest.fixture
+def image():
+    image = fractal_texture(128, 1.3, 3)[:70, :90] + 100
+    image[10:20, 30:50] = np.nan
+    return image
+
+
+def test_the_finest_level_is_centred_and_padded(image):
+    level = pyramid.finest_level(image, 16)
+    assert level.shape == (80, 96)
+    assert not level.full
+    assert level.image[level.valid > 0].mean() == pytest.approx(0, abs=1e-4)
+    assert not level.valid[70:].any()
+    assert not level.valid[10:20, 30:50].any()
+
+
+def test_halving_keeps_the_gap(image):
+    level = pyramid.halve(pyramid.finest_level(image, 16))
+    assert level.shape == (40, 48)
+    assert not level.valid[5:10, 15:25].any()
+    assert level.valid[:5, :45].all()
+
+
+def test_masks_are_halved_by_majority():
+    mask = np.zeros((4, 4), np.float32)
+    mask[:2, :2] = 1
+    mask[2:, 2] = 1
+    assert pyramid.halve_mask(mask).tolist() == [[1, 0], [0, 0]]
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""Train variants of a network on the same tiles and score them."""
+"""Released code that gdiv no longer uses: variants of a network, and sets of samples."""
 
 import copy
 
@@ -9,7 +9,7 @@ from small_networks import make_network, make_renderer
 from gdiv.flow.training.loop import TrainConfig
 from gdiv.flow.training.samples import Samples
 from gdiv.flow.training.tiles import Tile
-from gdiv.flow.training.variants import Variant, score_variants, train_variants
+from gdiv.old_names.retired_flow import Variant, score_variants, split_samples, train_variants
 
 SIDE = 64
 
@@ -55,3 +55,10 @@ def test_repeating_a_study_replaces_its_checkpoints_without_a_warning(samples, t
         rows = train_variants([variant], samples["validation"], config, lambda _: path)
         assert [row["step"] for row in rows] == [steps]
     assert not recwarn.list
+
+
+def test_samples_are_split_by_the_sets_of_their_tiles(samples):
+    whole = samples["all"]
+    sets = split_samples(whole.images.numpy(), [(0, 1)], whole.labels.numpy(), whole.tiles, SIDE)
+    assert list(sets) == ["train", "validation", "test"]
+    assert all(sets[name].tiles == samples[name].tiles for name in sets)

@@ -1,4 +1,4 @@
-"""Train variants of a network on the same tiles and score them on held-out tiles."""
+"""Released code of `gdiv.flow` that gdiv no longer uses: variants of a network, sets of samples."""
 
 import warnings
 from collections.abc import Callable, Sequence
@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
+import numpy.typing as npt
 
 from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.loop import Draw, TrainConfig, train_network
@@ -16,6 +17,7 @@ from gdiv.flow.training.scores import (
     predict_samples,
     score_flows,
 )
+from gdiv.flow.training.tiles import SETS, Tile
 from gdiv.images.arrays import Flow
 
 #: Peak learning rate of fine-tuning.
@@ -27,19 +29,7 @@ TEST_TILES = 24
 
 @dataclass
 class Variant:
-    """A network and its training samples.
-
-    Attributes
-    ----------
-    title : str
-        Name in figures and tables.
-    network : Raft
-        Network, trained in place.
-    draw : callable
-        Samples to learn from, by number; see `gdiv.train_network`.
-    rate : float
-        Peak learning rate.
-    """
+    """A network to train in place, with its title, samples and peak learning rate."""
 
     title: str
     network: Raft
@@ -48,17 +38,7 @@ class Variant:
 
 
 class HeldOutScores(NamedTuple):
-    """Mean end-point errors in pixels.
-
-    Attributes
-    ----------
-    labels : float
-        Distance to the labels.
-    truth : float
-        Distance to the true motion, on the same tiles.
-    truth_low, truth_high : float
-        Lowest and highest distance of one tile to the true motion.
-    """
+    """Mean end-point errors in pixels: to the labels, to the truth, and the range of its tiles."""
 
     labels: float
     truth: float
@@ -73,26 +53,7 @@ def train_variants(
     checkpoint: Callable[[str], Path],
     device: str = "cpu",
 ) -> list[dict[str, Any]]:
-    """Train each variant in place, with a progress bar, resuming from its checkpoint.
-
-    Parameters
-    ----------
-    variants : sequence of Variant
-        Networks to train.
-    validation : Samples
-        Tiles on which the networks are scored during the training.
-    config : TrainConfig
-        Settings shared by all variants, except for the learning rate.
-    checkpoint : callable
-        Path of the checkpoint of a name.
-    device : str, optional
-        Device to train on. The networks are moved to the CPU afterwards.
-
-    Returns
-    -------
-    list of dict
-        Rows of the history of each variant, with its title as ``network``.
-    """
+    """Train or resume each variant in place; return the histories, with titles as ``network``."""
     scored = validation.spread(VALIDATION_TILES)
     rows: list[dict[str, Any]] = []
     for number, variant in enumerate(variants):
@@ -116,24 +77,7 @@ def train_variants(
 def score_variants(
     variants: Sequence[Variant], shipped: Raft, labelled: Samples, exact: Samples
 ) -> dict[str, HeldOutScores]:
-    """Score the variants, the shipped weights, zero motion and the labels themselves.
-
-    Parameters
-    ----------
-    variants : sequence of Variant
-        Trained networks.
-    shipped : Raft
-        Network with the shipped weights.
-    labelled : Samples
-        Test tiles with labels.
-    exact : Samples
-        The same tiles with the true motion instead of labels.
-
-    Returns
-    -------
-    dict of str to HeldOutScores
-        Scores by title.
-    """
+    """Score variants, shipped weights, zero motion and labels; `exact` holds the true motion."""
     labels, truth = labelled.spread(TEST_TILES), exact.spread(TEST_TILES)
     flows = {"zero motion": [np.zeros_like(label) for _, label in labels]}
     networks = {"as shipped": shipped} | {one.title: one.network for one in variants}
@@ -152,3 +96,20 @@ def _score_tiles(flows: Sequence[Flow], samples: Sequence[Sample]) -> tuple[floa
     errors = [score_flows([flow], [sample]) for flow, sample in zip(flows, samples, strict=True)]
     valid = [error for error in errors if np.isfinite(error)] or [np.nan]
     return float(np.mean(valid)), min(valid), max(valid)
+
+
+def split_samples(
+    images: npt.NDArray[np.float32],
+    scenes: Sequence[tuple[int, int]],
+    labels: npt.NDArray[np.float32],
+    tiles: Sequence[Tile],
+    size: int,
+    seed: int = 0,
+) -> dict[str, Samples]:
+    """Make samples from the tiles of each set: "train", "validation" and "test"."""
+    return {
+        name: Samples(
+            images, scenes, labels, [tile for tile in tiles if tile.set == name], size, seed
+        )
+        for name in SETS
+    }
