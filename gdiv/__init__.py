@@ -1,7 +1,7 @@
 """Glacier velocity from satellite image pairs.
 
-`gdiv.base.conventions` states signs, axes and units. Names are imported when they are first used, so
-that ``import gdiv`` loads neither PyTorch nor Matplotlib.
+`gdiv.base.conventions` states signs, axes and units. Names are imported when they are first used,
+so that ``import gdiv`` loads neither PyTorch nor Matplotlib.
 
 Examples
 --------

@@ -155,7 +155,6 @@ class GdivAccessor:
         return self._draw(plot_speed_map, max_speed, image)
 
     def _draw(self, plot: Any, max_speed: float | None, image: Any) -> Any:
-        """Draw a figure below the title of the dataset."""
         import matplotlib.pyplot as plt
 
         dataset = self._require_map("vx", "vy", "v_error")

@@ -1,1 +1,1 @@
-"""What every room needs: conventions, errors, files, threads and the installation."""
+"""Foundations of all packages: conventions, errors, files, threads and the installation."""

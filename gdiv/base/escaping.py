@@ -22,32 +22,14 @@ MAX_NAME = 120
 
 
 def write_csv(table: pd.DataFrame, path: Path) -> None:
-    """Write a table, with an apostrophe before text that a spreadsheet would run as a formula.
-
-    Parameters
-    ----------
-    table : pandas.DataFrame
-        Table; its index is not written.
-    path : Path
-        File to write.
-    """
+    """Write a table without its index; text that a spreadsheet would run gets an apostrophe."""
     _replace_in_text(table, FORMULA.format(""), "'").to_csv(path, index=False)
 
 
 def read_csv(path: Path, text_columns: Sequence[str] = ()) -> pd.DataFrame:
     """Read a table from `write_csv`. Only empty cells are missing, so that NA can be a name.
 
-    Parameters
-    ----------
-    path : Path
-        File to read.
-    text_columns : sequence of str, optional
-        Columns that are kept as text even if they contain only numbers.
-
-    Returns
-    -------
-    pandas.DataFrame
-        The table as it was before it was written.
+    `text_columns` stay text even if they contain only numbers.
     """
     types = dict.fromkeys(text_columns, str)
     table = pd.read_csv(path, dtype=types, keep_default_na=False, na_values=[""])
@@ -88,39 +70,14 @@ def escape_markdown(text: str) -> str:
 
 
 def escape_figure(text: object) -> str:
-    """Escape text for Matplotlib, which reads text between dollar signs as mathematics.
-
-    Parameters
-    ----------
-    text : object
-        Any text, or a number.
-
-    Returns
-    -------
-    str
-        One line that is drawn as it is written.
-    """
+    """Escape text to one line for Matplotlib, which reads mathematics between dollar signs."""
     return CONTROLS.sub(" ", str(text)).replace("$", r"\$")
 
 
 def escape_file_name(text: str) -> str:
-    """Turn text into a name that every file system accepts.
+    """Reduce text to lower-case letters, digits and hyphens, which every file system accepts.
 
-    Parameters
-    ----------
-    text : str
-        Any text.
-
-    Returns
-    -------
-    str
-        Lower-case letters, digits and hyphens; empty if the text has no letter or digit. A long or
-        reserved name ends with a hash of the text.
-
-    Examples
-    --------
-    >>> escape_file_name("../Mont Miné: 2020")
-    'mont-miné-2020'
+    A long or reserved name ends with a hash. Text without letters or digits gives an empty name.
     """
     name = re.sub(r"\W+", "-", text.lower()).strip("-")
     encoded = name.encode()

@@ -1,4 +1,4 @@
-"""Read, replace and move files safely.
+"""Read, replace, move and lock files safely.
 
 Text files may have any encoding, network reads may fail temporarily, and a killed process must
 never leave a partial file. Stores may also be on an object store, such as S3.
@@ -57,25 +57,9 @@ LOCK_PAUSE = 0.2
 
 
 def read_text(path: str | Path) -> str:
-    """Read a text file, whatever its encoding.
+    """Read a regular file as UTF-16 (with a byte order mark), UTF-8 or else Windows-1252.
 
-    UTF-8 is tried first. A byte order mark is dropped. A file that is not UTF-8 is read as
-    Windows-1252, the superset of Latin-1 that Western editors write.
-
-    Parameters
-    ----------
-    path : str or Path
-        File to read.
-
-    Returns
-    -------
-    str
-        Its text.
-
-    Raises
-    ------
-    OSError
-        If it cannot be read, or is not a regular file.
+    Windows-1252 is the superset of Latin-1 that Western editors write.
     """
     if Path(path).exists() and not Path(path).is_file():
         raise OSError(f"{path} is not a regular file")  # reading a pipe would block forever
@@ -89,49 +73,15 @@ def read_text(path: str | Path) -> str:
 
 
 def redacted(text: str) -> str:
-    """Take user names, passwords and queries out of the URLs in a text.
-
-    Parameters
-    ----------
-    text : str
-        Any text.
-
-    Returns
-    -------
-    str
-        The text without possible secrets.
-
-    Examples
-    --------
-    >>> redacted("http://me:secret@host/a.tif?sig=key could not be read")
-    'http://host/a.tif could not be read'
-    """
+    """Take user names, passwords and queries out of the URLs in a text."""
     return QUERY.sub(r"\1", USER_INFO.sub("", text))
 
 
 @contextmanager
 def replacing(path: Path) -> Iterator[Path]:
-    """Write a file or folder under a temporary name and rename it once it is complete.
+    """Yield a temporary path for a file or folder, which replaces `path` unless the block raises.
 
-    Parameters
-    ----------
-    path : Path
-        Final name. An existing file or folder is replaced.
-
-    Yields
-    ------
-    Path
-        Temporary path to write to. It has the same suffix, for drivers that choose a format by the
-        suffix. If the block raises, it is removed and `path` is left unchanged.
-
-    Examples
-    --------
-    >>> import tempfile
-    >>> target = Path(tempfile.mkdtemp()) / "claims.json"
-    >>> with replacing(target) as partial:
-    ...     _ = partial.write_text("{}")
-    >>> target.read_text()
-    '{}'
+    It has the same suffix, for drivers that choose a format by the suffix.
     """
     path = Path(path)
     # The name is unique, so that several processes or threads can write the same file.
@@ -154,13 +104,7 @@ def replacing(path: Path) -> Iterator[Path]:
 
 
 def remove(path: Location) -> None:
-    """Remove a file, folder or store if it exists.
-
-    Parameters
-    ----------
-    path : Path or upath.UPath
-        Path to remove.
-    """
+    """Remove a file, folder or store if it exists."""
     if not isinstance(path, Path):
         if (path / ZARR_ROOT).exists():  # a partly removed store must not be opened
             path.fs.rm_file(f"{path.path}/{ZARR_ROOT}")
@@ -173,14 +117,10 @@ def remove(path: Location) -> None:
 
 
 def publish(source: Location, target: Location) -> None:
-    """Make a finished store available under its final name, replacing another one.
+    """Give a finished store its final name on the same file system, replacing another one.
 
-    Parameters
-    ----------
-    source, target : Path or upath.UPath
-        Present and final path, on the same file system. A local store is renamed. On an object
-        store, every object is copied, first the chunks and last the root of the store, which cannot
-        be opened before it is complete; `source` is left.
+    On an object store, `source` is copied and stays. The root is copied last, so that the store
+    cannot be opened before it is complete.
     """
     remove(target)
     if isinstance(source, Path):
@@ -193,68 +133,34 @@ def publish(source: Location, target: Location) -> None:
 
 
 def free_name(path: Path) -> Path:
-    """Number a path, if it is taken.
-
-    Parameters
-    ----------
-    path : Path
-        Preferred name.
-
-    Returns
-    -------
-    Path
-        `path`, or the first free one of ``NAME-2.SUFFIX``, ``NAME-3.SUFFIX`` and so on.
-    """
+    """Return `path`, or if it is taken the first free one of ``NAME-2.SUFFIX``, ``NAME-3``, etc."""
     numbered = (path.with_stem(f"{path.stem}-{number}") for number in itertools.count(2))
     return next(each for each in itertools.chain([path], numbered) if not each.exists())
 
 
 def write_json(path: Path, content: Any, indent: int | None = 1) -> None:
-    """Write a JSON file completely or not at all.
-
-    Parameters
-    ----------
-    path : Path
-        File to write.
-    content : Any
-        Value that can be stored as JSON.
-    indent : int or None, optional
-        Spaces per level; None for one line.
-    """
+    """Write a JSON file completely or not at all; on one line if `indent` is None."""
     with replacing(path) as partial:
         text = json.dumps(content, indent=indent, ensure_ascii=False)
         partial.write_text(text, encoding="utf-8")
 
 
+def read_record(path: Path) -> dict[str, Any]:
+    """Read a file of `write_json`; empty if missing or damaged, so that its work is repeated."""
+    try:
+        content = json.loads(path.read_text(encoding="utf-8"))
+    except (FileNotFoundError, ValueError):
+        return {}
+    return content if isinstance(content, dict) else {}
+
+
 def file_sizes(path: Location) -> list[int]:
-    """List the sizes of a file, or of all files of a store.
-
-    Parameters
-    ----------
-    path : Path or upath.UPath
-        File, folder or store.
-
-    Returns
-    -------
-    list of int
-        Bytes of each file; empty if the path does not exist.
-    """
+    """List the bytes of a file, or of each file of a store; empty if the path does not exist."""
     return list(list_files(path).values())
 
 
 def list_files(path: Location) -> dict[str, int]:
-    """List the files of a store.
-
-    Parameters
-    ----------
-    path : Path or upath.UPath
-        File, folder or store.
-
-    Returns
-    -------
-    dict of str to int
-        Bytes of each file by its path below `path`, in order.
-    """
+    """List the bytes of each file of a store by its path below `path`, in order."""
     if isinstance(path, Path):
         files = (file for file in (path, *path.rglob("*")) if file.is_file())
         sizes = {file.relative_to(path).as_posix(): file.stat().st_size for file in files}
@@ -266,57 +172,13 @@ def list_files(path: Location) -> dict[str, int]:
 
 
 def hash_file(path: Location) -> str:
-    """Compute the SHA-256 of a file, without holding it in memory.
-
-    Parameters
-    ----------
-    path : Path or upath.UPath
-        The file.
-
-    Returns
-    -------
-    str
-        Hexadecimal digits.
-    """
+    """Compute the hexadecimal SHA-256 of a file, without holding it in memory."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
 
 
-def read_record(path: Path) -> dict[str, Any]:
-    """Read a JSON record written by gdiv.
-
-    Parameters
-    ----------
-    path : Path
-        File from `write_json`.
-
-    Returns
-    -------
-    dict
-        Its content; empty if the file is missing or damaged, in which case the recorded work is
-        repeated.
-    """
-    try:
-        content = json.loads(path.read_text(encoding="utf-8"))
-    except (FileNotFoundError, ValueError):
-        return {}
-    return content if isinstance(content, dict) else {}
-
-
 def retry(read: Callable[[], T]) -> T:
-    """Call a function until it succeeds; raise the error of the last attempt.
-
-    Parameters
-    ----------
-    read : callable
-        Function without arguments that reads a remote resource. `OSError` and `RuntimeError` are
-        treated as temporary.
-
-    Returns
-    -------
-    Any
-        The value of `read`.
-    """
+    """Repeat a remote read after an `OSError` or `RuntimeError`; raise the last attempt's error."""
     for attempt in range(ATTEMPTS - 1):
         try:
             return read()
@@ -326,18 +188,7 @@ def retry(read: Callable[[], T]) -> T:
 
 
 def short_message(error: Exception) -> str:
-    """Shorten an error to one line without links, which may hold a signature or a name.
-
-    Parameters
-    ----------
-    error : Exception
-        Error to report.
-
-    Returns
-    -------
-    str
-        Class of the error and the beginning of its message.
-    """
+    """Shorten an error to one line without links, which may hold a signature or a name."""
     text = re.sub(r"\S*/\S*", "its file", " ".join(str(error).split()))
     return f"{type(error).__name__}: {text[:MESSAGE_LENGTH]}"
 
@@ -352,23 +203,10 @@ def not_writable(folder: Path, error: OSError) -> StudyError:
 
 @contextmanager
 def locked(folder: Path, wait: bool = False) -> Iterator[None]:
-    """Lock a workspace, so that only one run uses it at a time.
+    """Lock an existing workspace; if another run uses it, `wait` or raise a `StudyError`.
 
     The operating system releases the lock when the process ends for any reason, so a killed run
     leaves no stale lock. On file systems without locks, the run proceeds unprotected.
-
-    Parameters
-    ----------
-    folder : Path
-        Existing workspace.
-    wait : bool, optional
-        Wait until no other run uses the workspace, instead of raising an error.
-
-    Raises
-    ------
-    StudyError
-        If another run uses the workspace; the message gives its process and start time. Also if
-        the workspace belongs to another user.
     """
     path = folder / LOCK
     try:
@@ -406,7 +244,6 @@ def _lock(file: TextIO) -> bool:
 
 
 def _clear(file: TextIO) -> None:
-    """Remove the content of an open file."""
     file.seek(0)
     file.truncate()
 

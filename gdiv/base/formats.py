@@ -19,20 +19,7 @@ class FormatError(FixableError, ValueError):
 
 
 def check_format(recorded: object, name: object) -> None:
-    """Refuse a format that is newer than this gdiv.
-
-    Parameters
-    ----------
-    recorded : int, str or None
-        Value of `FORMAT_KEY`; None for formats 0 and 1.
-    name : str or Path
-        What has this format, for the message.
-
-    Raises
-    ------
-    FormatError
-        If the format is newer, or is not a number.
-    """
+    """Refuse a value of `FORMAT_KEY` that is too new or no number; formats 0 and 1 have None."""
     if recorded is not None and str(recorded) not in map(str, range(FORMAT + 1)):
         raise FormatError(
             f"{name} has format {recorded}, but this gdiv reads formats up to {FORMAT}; "
@@ -41,18 +28,7 @@ def check_format(recorded: object, name: object) -> None:
 
 
 def with_scene_ids(cube: xr.Dataset) -> xr.Dataset:
-    """Label the scenes of a cube with their ids, which format 0 kept in an attribute.
-
-    Parameters
-    ----------
-    cube : xarray.Dataset
-        Cube of any format.
-
-    Returns
-    -------
-    xarray.Dataset
-        The cube, with the ids as the coordinate ``scene``.
-    """
+    """Label the scenes of a cube with their ids, which format 0 kept in an attribute."""
     if "scene_ids" not in cube.attrs or cube.scene.dtype.kind not in "iu":
         return cube
     # The numbers are positions in the whole cube, so a selection of scenes keeps its ids.

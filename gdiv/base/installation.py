@@ -1,11 +1,7 @@
-"""Version of gdiv.
-
-Locations of data files: gdiv's, in a checkout or in an installed wheel, and those of PROJ.
-"""
+"""The installed gdiv: its version, its data files and the packages that results depend on."""
 
 import hashlib
 import os
-from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache
 from importlib.metadata import PackageNotFoundError, version
@@ -38,18 +34,7 @@ def checkout() -> Path | None:
 
 
 def shipped_path(name: str) -> Path:
-    """Return the path of a file or folder that a wheel includes in the package.
-
-    Parameters
-    ----------
-    name : {"data_catalog.yaml", "notebooks", "published"}
-        Name in the wheel.
-
-    Returns
-    -------
-    Path
-        Path in the checkout, or in the package if gdiv is installed as a wheel.
-    """
+    """Locate "data_catalog.yaml", "notebooks" or "published" in the checkout or in the wheel."""
     root = checkout()
     if root is None:
         return PACKAGE / name
@@ -93,11 +78,8 @@ def versions() -> str:
     """List the versions of the installed packages that results may depend on."""
     import cv2  # listed under different names by conda and pip
 
-    return ", ".join([f"opencv {cv2.__version__}", *_installed_versions()])
-
-
-def _installed_versions() -> Iterator[str]:
-    """Name and version of each installed package."""
+    installed = [f"opencv {cv2.__version__}"]
     for name in PACKAGES:
         with suppress(PackageNotFoundError):
-            yield f"{name} {version(name)}"
+            installed.append(f"{name} {version(name)}")
+    return ", ".join(installed)

@@ -1,7 +1,4 @@
-"""Settings of the threads of OpenMP, BLAS, Numba, OpenCV and Dask.
-
-Run Dask tasks with local threads or on a cluster, and explain the failures of a cluster.
-"""
+"""Parallel work: Dask tasks on local threads or a cluster, and the threads of libraries."""
 
 import ctypes
 import os
@@ -77,41 +74,20 @@ def let_idle_threads_sleep() -> None:
 
 
 def count_cores() -> int:
-    """Count the cores that this process may use.
+    """Return ``DASK_NUM_WORKERS``, or else the number of cores granted to this process.
 
-    Returns
-    -------
-    int
-        ``DASK_NUM_WORKERS`` if it is set. Otherwise the cores granted to the process, which in a
-        container or a batch job are often a small part of those of the machine.
+    In a container or a batch job, these are often a small part of the cores of the machine.
     """
     return int(dask.config.get("num_workers", None) or dask.system.cpu_count())
 
 
 def share_cores(processes: int) -> dict[str, str]:
-    """Divide the cores between several processes.
-
-    Parameters
-    ----------
-    processes : int
-        Number of processes that run at the same time.
-
-    Returns
-    -------
-    dict of str to str
-        Environment variables for each of them.
-    """
+    """Environment variables that divide the cores between processes that run at the same time."""
     return dict.fromkeys(VARIABLES, str(max(1, count_cores() // processes)))
 
 
 def single_blas_thread() -> AbstractContextManager[Any]:
-    """Limit BLAS to one thread while Dask uses all cores, as on the workers of a cluster.
-
-    Returns
-    -------
-    context manager
-        Restores the previous number on exit.
-    """
+    """Limit BLAS to one thread while Dask uses all cores, as on the workers of a cluster."""
     return ThreadpoolController().select(user_api="blas").limit(limits=1)
 
 
@@ -120,11 +96,6 @@ def without_nested_threads() -> AbstractContextManager[Any]:
 
     Dask already runs one task per core. The order of sums in PyTorch also depends on the number of
     threads, so this limit gives a task the same result on a laptop and on a worker of a cluster.
-
-    Returns
-    -------
-    context manager
-        Restores the previous number on exit.
     """
     if threading.current_thread() is threading.main_thread():
         return nullcontext()
@@ -132,35 +103,28 @@ def without_nested_threads() -> AbstractContextManager[Any]:
 
 
 def count_threads() -> int:
-    """Count the tasks that can be computed in parallel.
-
-    Returns
-    -------
-    int
-        Threads of the cluster's workers, or the cores of this process, at most eight.
-    """
+    """Count the threads of the cluster's workers, or else the cores, at most `MAX_THREADS`."""
     if client := _client():
         return max(sum(client.nthreads().values()), 1)
     return 1 if get_scheduler() is get_sync else min(count_cores(), MAX_THREADS)
 
 
+def map_tasks(
+    function: Callable[[Item], Result],
+    items: Sequence[Item],
+    name: str,
+    max_threads: int = MAX_THREADS,
+) -> list[Result]:
+    """Call a function with each item in parallel (see `make_tasks`); results keep their order."""
+    results: dict[int, Result] = {}
+    run_tasks(dict(enumerate(make_tasks(function, items, name))), results.__setitem__, max_threads)
+    return [results[number] for number in sorted(results)]
+
+
 def make_tasks(function: Callable[[Item], Any], items: Sequence[Item], name: str) -> list[Delayed]:
-    """Make one task per item.
+    """Make one task per item; `name` appears in Dask's dashboard and logs.
 
-    Parameters
-    ----------
-    function : callable
-        Function of one item, sent to each worker once. It may refer to lazy arrays, and must then
-        compute them with `load_in_task`.
-    items : sequence
-        Argument of each call.
-    name : str
-        Name of the tasks in Dask's dashboard and logs.
-
-    Returns
-    -------
-    list of dask.delayed.Delayed
-        The calls, not yet computed.
+    The function is sent to each worker once. It must compute lazy arrays with `load_in_task`.
     """
     shared = delayed(lambda: function)()
     return [delayed(call)(shared, item, dask_key_name=f"{name}-{uuid4().hex}") for item in items]
@@ -171,21 +135,10 @@ def run_tasks(
     finished: Callable[[Item, Any], object],
     max_threads: int = MAX_THREADS,
 ) -> None:
-    """Compute tasks together, and report each as soon as it is finished.
+    """Compute tasks together, so that shared inputs are computed once.
 
-    Parameters
-    ----------
-    tasks : mapping to dask.delayed.Delayed
-        Tasks by any label. Inputs that several of them share are computed once.
-    finished : callable
-        Called in this thread with the label and the result of each task.
-    max_threads : int, optional
-        Maximum number of threads without a cluster, to limit memory.
-
-    Examples
-    --------
-    >>> run_tasks({"sum": delayed(sum)([1, 2])}, print)
-    sum 3
+    `finished` is called in this thread with the label and the result of each task as soon as it
+    ends. `max_threads` limits the memory without a cluster.
     """
     labels = {task.key: label for label, task in tasks.items()}
 
@@ -212,60 +165,13 @@ def run_tasks(
 
 
 def load_in_task(lazy: Result, threads: int = 1) -> Result:
-    """Compute lazy data within a task; waiting for other tasks instead could block all workers.
-
-    Parameters
-    ----------
-    lazy : Dask array or xarray object
-        Data to compute.
-    threads : int, optional
-        Chunks that are read at the same time.
-
-    Returns
-    -------
-    ndarray or xarray object
-        The data in memory.
-    """
+    """Compute lazy data within a task; waiting for other tasks instead could block all workers."""
     distributed = sys.modules.get("distributed")
     if distributed and is_dask_collection(lazy) and distributed.futures_of(lazy):
         with distributed.worker_client() as client:  # the data are persisted on other workers
             return compute(lazy, scheduler=client)[0]
     with ThreadPoolExecutor(threads) if threads > 1 else SynchronousExecutor() as pool:
         return compute(lazy, scheduler="threads", pool=pool)[0]
-
-
-def map_tasks(
-    function: Callable[[Item], Result],
-    items: Sequence[Item],
-    name: str,
-    max_threads: int = MAX_THREADS,
-) -> list[Result]:
-    """Call a function with each item, in parallel.
-
-    Parameters
-    ----------
-    function : callable
-        As in `make_tasks`.
-    items : sequence
-        Argument of each call.
-    name : str
-        As in `make_tasks`.
-    max_threads : int, optional
-        As in `run_tasks`.
-
-    Returns
-    -------
-    list
-        Results in the order of the items.
-
-    Examples
-    --------
-    >>> map_tasks(abs, [-2, 3], "absolute")
-    [2, 3]
-    """
-    results: dict[int, Result] = {}
-    run_tasks(dict(enumerate(make_tasks(function, items, name))), results.__setitem__, max_threads)
-    return [results[number] for number in sorted(results)]
 
 
 @contextmanager

@@ -1,7 +1,4 @@
-"""Reuse of freed memory, where the C library is GNU's. Importing gdiv switches it on.
-
-What importing gdiv changes in the process.
-"""
+"""Changes that importing gdiv makes to the process, and the handling of freed memory."""
 
 import ctypes
 import os
@@ -20,14 +17,26 @@ VARIABLES = ("MALLOC_TRIM_THRESHOLD_", "MALLOC_MMAP_THRESHOLD_")
 SWITCH = "GDIV_PREPARE_PROCESS"
 
 
-def reuse_freed_memory() -> bool:
-    """Let the process reuse freed blocks of up to 64 MB, unless the environment has a setting.
+def prepare_process() -> None:
+    """Adjust three libraries in this process; ``import gdiv`` calls this function.
 
-    Returns
-    -------
-    bool
-        True if the setting was made; False on other systems, with versions of the library before
-        2.35, and where the environment has one.
+    - The C library reuses freed memory (`gdiv.base.startup.reuse_freed_memory`).
+    - Idle threads of PyTorch sleep (`gdiv.base.parallel.let_idle_threads_sleep`).
+    - Rasterio uses the projections of its wheel (`gdiv.base.installation.use_own_projections`).
+
+    No environment variable changes, so child processes are not affected. With
+    ``GDIV_PREPARE_PROCESS=0`` in the environment, the function does nothing.
+    """
+    if os.environ.get(SWITCH) != "0":
+        reuse_freed_memory()
+        let_idle_threads_sleep()
+        use_own_projections()
+
+
+def reuse_freed_memory() -> bool:
+    """Let GNU's C library reuse freed blocks of up to 64 MB; return True if it now does.
+
+    Nothing changes on other systems, before version 2.35, or if the environment has a setting.
     """
     tunables = os.environ.get("GLIBC_TUNABLES", "")
     if "glibc.malloc" in tunables or any(name in os.environ for name in VARIABLES):
@@ -51,19 +60,3 @@ def return_freed_memory() -> None:
     malloc_trim = getattr(ctypes.CDLL(None), "malloc_trim", None) if os.name == "posix" else None
     if malloc_trim is not None:
         malloc_trim(0)
-
-
-def prepare_process() -> None:
-    """Adjust three libraries in this process; ``import gdiv`` calls this function.
-
-    - The C library reuses freed memory (`gdiv.base.startup.reuse_freed_memory`).
-    - Idle threads of PyTorch sleep (`gdiv.base.parallel.let_idle_threads_sleep`).
-    - Rasterio uses the projections of its wheel (`gdiv.base.installation.use_own_projections`).
-
-    No environment variable changes, so child processes are not affected. With
-    ``GDIV_PREPARE_PROCESS=0`` in the environment, the function does nothing.
-    """
-    if os.environ.get(SWITCH) != "0":
-        reuse_freed_memory()
-        let_idle_threads_sleep()
-        use_own_projections()

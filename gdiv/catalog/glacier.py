@@ -1,7 +1,4 @@
-"""Base of all entries of the catalog, and the rules for seasons and for pairs of scenes.
-
-Glaciers of the catalog: position, season years and synthetic twins.
-"""
+"""A glacier of the catalog: position, seasons, pairing rule, stakes and synthetic twin."""
 
 import math
 from datetime import date
@@ -19,9 +16,8 @@ COMMON_YEAR = 2001
 SHORTEST_SEASON = 7
 Longitude = Annotated[float, Field(ge=-180, le=180, description="degrees east")]
 Latitude = Annotated[float, Field(ge=-90, le=90, description="degrees north")]
-MonthDay = Annotated[
-    str, Field(pattern=r"^(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])$", description="MM-DD")
-]
+MONTH_DAY = r"^(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])$"
+MonthDay = Annotated[str, Field(pattern=MONTH_DAY, description="MM-DD")]
 Year = Annotated[int, Field(ge=1972, le=2100, description="season year; Landsat began in 1972")]
 #: Length of a degree of latitude, and minimum and maximum side of a study's box, kilometres.
 KM_PER_DEGREE = 111.2
@@ -110,18 +106,7 @@ class Season(Entry):
         return first, last
 
     def year_of(self, day: date) -> int | None:
-        """Return the season year of a day.
-
-        Parameters
-        ----------
-        day : datetime.date
-            Any day.
-
-        Returns
-        -------
-        int or None
-            Year in which the season of this day ends; None outside the season.
-        """
+        """Return the year in which the season of a day ends; None outside the season."""
         for year in (day.year, day.year + 1):
             first, last = self.dates(year)
             if first <= day <= last:
@@ -130,7 +115,6 @@ class Season(Entry):
 
 
 def _to_date(year: int, month_day: str) -> date:
-    """Date of a day MM-DD in a year."""
     month, day = map(int, month_day.split("-"))
     return date(year, month, day)
 
@@ -397,7 +381,6 @@ class Glacier(Entry):
 
     @property
     def _projection_name(self) -> str:
-        """Name of the projection in messages."""
         return "wkt" if self.epsg is None else f"epsg {self.epsg}"
 
     @property
@@ -460,7 +443,6 @@ class Glacier(Entry):
 
     @model_validator(mode="after")
     def _check_speed(self) -> Self:
-        """Check that the speed range is in order."""
         if self.speed[0] >= self.speed[1]:
             raise ValueError(f"speed must be [min, max] with min < max, got {list(self.speed)}")
         return self

@@ -29,77 +29,6 @@ OWN_CATALOG = "GDIV_CATALOG"
 MERGE_TAG = "tag:yaml.org,2002:merge"
 
 
-class _UniqueKeys(yaml.SafeLoader):
-    """Loader that raises an error on duplicate keys; PyYAML silently keeps the last one."""
-
-    def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
-        """Construct a mapping after checking that its keys are scalar and unique."""
-        names = set()
-        for key, _ in node.value:
-            if key.tag == MERGE_TAG:
-                continue
-            name = self.construct_object(key, deep=True)
-            line = key.start_mark.line + 1
-            if not isinstance(name, str | int):
-                raise CatalogError(f"line {line}: {name!r} is not a valid key; use a string")
-            if name in names:
-                raise CatalogError(f"line {line}: duplicate key {name!r}")
-            names.add(name)
-        return super().construct_mapping(node, deep)
-
-
-def _parse(text: str, name: str) -> Any:
-    """Parse the YAML text of the file `name`."""
-    try:
-        return yaml.load(text, _UniqueKeys)
-    except CatalogError as error:
-        raise CatalogError(f"{name}, {error}") from None
-    except RecursionError:
-        raise CatalogError(f"{name} is nested too deeply; remove levels") from None
-    except yaml.YAMLError as error:
-        raise CatalogError(f"{name} is not YAML: {error}") from None
-
-
-def _validate(content: Any, name: str) -> Catalog:
-    """Check the parsed content of the file `name`."""
-    try:
-        return Catalog.model_validate(content)
-    except ValidationError as error:
-        # Pydantic may report a fault once for each member of a union; drop duplicates.
-        lines = dict.fromkeys(_describe_fault(fault) for fault in error.errors())
-        raise CatalogError(f"{name} is not valid:\n  " + "\n  ".join(lines)) from None
-
-
-def _describe_fault(fault: ErrorDetails) -> str:
-    """Describe a fault in one line: key, message, and value unless it is a whole entry."""
-    key = ".".join(str(part) for part in fault["loc"]) or "the catalog"
-    message = fault["msg"].removeprefix("Value error, ")
-    value = "" if isinstance(fault["input"], dict) else f" (value: {reprlib.repr(fault['input'])})"
-    return f"{key}: {message}{value}"
-
-
-def own_catalog() -> Path | None:
-    """Return the path of the user's own catalog.
-
-    Returns
-    -------
-    Path or None
-        Absolute path; None unless the environment variable ``GDIV_CATALOG`` is set.
-
-    Raises
-    ------
-    CatalogError
-        If the path begins with ``~`` and there is no home directory.
-    """
-    name = os.environ.get(OWN_CATALOG)
-    if not name:
-        return None
-    try:
-        return Path(name).expanduser().resolve()
-    except RuntimeError as error:
-        raise CatalogError(f"the catalog {name} cannot be found: {error}") from None
-
-
 def load_catalog() -> Catalog:
     """Load the built-in catalog, merged with the user's own catalog if there is one.
 
@@ -133,6 +62,28 @@ def built_in_catalog() -> Catalog:
         Catalog without the user's entries.
     """
     return _load_merged(None, 0)
+
+
+def own_catalog() -> Path | None:
+    """Return the path of the user's own catalog.
+
+    Returns
+    -------
+    Path or None
+        Absolute path; None unless the environment variable ``GDIV_CATALOG`` is set.
+
+    Raises
+    ------
+    CatalogError
+        If the path begins with ``~`` and there is no home directory.
+    """
+    name = os.environ.get(OWN_CATALOG)
+    if not name:
+        return None
+    try:
+        return Path(name).expanduser().resolve()
+    except RuntimeError as error:
+        raise CatalogError(f"the catalog {name} cannot be found: {error}") from None
 
 
 def services_of(glacier: str, source: Source) -> Services:
@@ -203,3 +154,50 @@ def _read_own(own: Path) -> dict[str, dict[str, Any]]:
         kinds = ", ".join(kind for kind in Catalog.model_fields if kind != FORMAT_KEY)
         raise CatalogError(f"{own.name} must contain mappings of entries under any of: {kinds}")
     return content
+
+
+class _UniqueKeys(yaml.SafeLoader):
+    """Loader that raises an error on duplicate keys; PyYAML silently keeps the last one."""
+
+    def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
+        """Construct a mapping after checking that its keys are scalar and unique."""
+        names = set()
+        for key, _ in node.value:
+            if key.tag == MERGE_TAG:
+                continue
+            name = self.construct_object(key, deep=True)
+            line = key.start_mark.line + 1
+            if not isinstance(name, str | int):
+                raise CatalogError(f"line {line}: {name!r} is not a valid key; use a string")
+            if name in names:
+                raise CatalogError(f"line {line}: duplicate key {name!r}")
+            names.add(name)
+        return super().construct_mapping(node, deep)
+
+
+def _parse(text: str, name: str) -> Any:
+    try:
+        return yaml.load(text, _UniqueKeys)
+    except CatalogError as error:
+        raise CatalogError(f"{name}, {error}") from None
+    except RecursionError:
+        raise CatalogError(f"{name} is nested too deeply; remove levels") from None
+    except yaml.YAMLError as error:
+        raise CatalogError(f"{name} is not YAML: {error}") from None
+
+
+def _validate(content: Any, name: str) -> Catalog:
+    try:
+        return Catalog.model_validate(content)
+    except ValidationError as error:
+        # Pydantic may report a fault once for each member of a union; drop duplicates.
+        lines = dict.fromkeys(_describe_fault(fault) for fault in error.errors())
+        raise CatalogError(f"{name} is not valid:\n  " + "\n  ".join(lines)) from None
+
+
+def _describe_fault(fault: ErrorDetails) -> str:
+    """Describe a fault in one line: key, message, and value unless it is a whole entry."""
+    key = ".".join(str(part) for part in fault["loc"]) or "the catalog"
+    message = fault["msg"].removeprefix("Value error, ")
+    value = "" if isinstance(fault["input"], dict) else f" (value: {reprlib.repr(fault['input'])})"
+    return f"{key}: {message}{value}"

@@ -1,11 +1,4 @@
-"""Addresses of the data that a study reads besides its scenes, and access to buckets.
-
-Sources of scenes: archives, files and the synthetic twin.
-
-The steps by which a network learns from labels and then maps a year alone.
-
-The whole catalog: glaciers, sources of scenes, and profiles of the study.
-"""
+"""The whole catalog: its glaciers, and its sources of scenes, services and profiles."""
 
 import difflib
 from typing import Annotated, Any, Literal, Self
@@ -68,9 +61,7 @@ class Source(Entry):
     kind: Literal["twin", "stac", "file"] = Field(
         description="twin: rendered; stac: STAC API; file: ItemCollection"
     )
-    url: Annotated[str, Field(pattern=r"^https?://")] | None = Field(
-        None, description="landing page of the STAC API"
-    )
+    url: _Url | None = Field(None, description="landing page of the STAC API")
     path: str | None = Field(None, description="ItemCollection file")
     collection: str = Field(description="identifier of the collection")
     image: str = Field(description="asset that is matched (near infrared)")
@@ -118,7 +109,6 @@ class Source(Entry):
 
     @model_validator(mode="after")
     def _check_url(self) -> Self:
-        """Check that a STAC API has a URL."""
         if self.kind == "stac" and not self.url:
             raise ValueError("kind stac needs url: the landing page of the STAC API")
         return self
@@ -199,7 +189,6 @@ class Profile(Entry):
 
     @model_validator(mode="after")
     def _check_matchers(self) -> Self:
-        """Check that the required matchers are compared."""
         missing = set(REQUIRED_MATCHERS) - set(self.matchers)
         if missing:
             raise ValueError(
@@ -228,7 +217,6 @@ class Catalog(Entry):
 
     @model_validator(mode="after")
     def _check_sources_of_profiles(self) -> Self:
-        """Check that the source of each profile exists."""
         for name, profile in self.profiles.items():
             for field in ("source", "early_source"):
                 key = getattr(profile, field)
@@ -243,25 +231,7 @@ class Catalog(Entry):
         return [(name, list(getattr(self, name))) for name in ("glaciers", "sources", "profiles")]
 
     def pick(self, kind: Literal["glaciers", "sources", "profiles"], name: str) -> Any:
-        """Select an entry by its key.
-
-        Parameters
-        ----------
-        kind : {"glaciers", "sources", "profiles"}
-            Section of the catalog that contains the entry.
-        name : str
-            Key of the entry.
-
-        Returns
-        -------
-        Glacier, Source or Profile
-            The entry.
-
-        Raises
-        ------
-        CatalogError
-            If there is no such entry; the message lists those that exist.
-        """
+        """Select an entry by its key, or raise a `CatalogError` that lists the keys."""
         entries = getattr(self, kind)
         if name not in entries:
             similar = difflib.get_close_matches(name, entries, n=1)

@@ -1,7 +1,4 @@
-"""Commands that list glaciers, matchers, sources and catalogs, and run the benchmark.
-
-Run the ``gdiv`` command; errors that the user can fix are printed without a traceback.
-"""
+"""Entry of the ``gdiv`` command, with the subcommands that only print lists and scores."""
 
 import argparse
 import errno
@@ -118,18 +115,7 @@ COMMANDS = {
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the command.
-
-    Parameters
-    ----------
-    argv : list of str, optional
-        Arguments; by default those of the command line.
-
-    Returns
-    -------
-    int
-        Exit status: 0 on success, 1 after an error, 130 if interrupted.
-    """
+    """Run the command and return its exit status; a `FixableError` prints no traceback."""
     for stream in (sys.stdout, sys.stderr):
         if hasattr(stream, "reconfigure"):  # not every terminal can display accented names
             stream.reconfigure(errors="replace")

@@ -1,9 +1,4 @@
-"""Parser of the ``gdiv`` command.
-
-Options of the commands that run a study, or the studies of a region.
-
-Options of ``gdiv pair`` and ``gdiv stack``.
-"""
+"""Subcommands, options and help of the ``gdiv`` command."""
 
 import argparse
 
@@ -145,7 +140,6 @@ def make_parser() -> argparse.ArgumentParser:
 
 
 def _add_bench_options(command: argparse.ArgumentParser) -> None:
-    """Add the options of the benchmark."""
     command.add_argument(
         "--matchers",  # also --matcher, as in version 0.2.0, because argparse accepts abbreviations
         default="horn-schunck,correlation",
@@ -182,7 +176,6 @@ def _add_bench_options(command: argparse.ArgumentParser) -> None:
 
 
 def _add_catalog_option(command: argparse.ArgumentParser, default: str | None) -> None:
-    """Add the option that names the user's own catalog."""
     command.add_argument(
         "--catalog",
         default=default,

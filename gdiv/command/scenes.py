@@ -62,7 +62,6 @@ def compute_pair(arguments: argparse.Namespace) -> None:
 
 
 def _compute_pair(arguments: argparse.Namespace) -> None:
-    """Open, match and write a pair."""
     # Imported here, so that other commands start fast.
     import gdiv
     from gdiv.command.step_reports import show_progress
@@ -114,9 +113,9 @@ def _compute_pair(arguments: argparse.Namespace) -> None:
         report("writing files and maps")
         overwrite = getattr(arguments, "overwrite", False)
         with recording_outputs(folder, PAIR_FILES, tokenize(velocity), overwrite):
-            names = _write_pair(velocity, images.reference.values, summary, folder)
+            written = _write_pair(velocity, images.reference.values, summary, folder)
     print(format_summary(summary))
-    print(f"\nwrote to {folder}: {', '.join(names)}\nstart with: {folder / 'map.png'}")
+    print(written)
 
 
 def compute_stack(arguments: argparse.Namespace) -> None:
@@ -152,13 +151,12 @@ def compute_stack(arguments: argparse.Namespace) -> None:
         level = ice.mean(("y", "x")).where(seen >= 0.9 * seen.max()).values
         image = cube.reflectance[int(np.nanargmin(level)), 0].values
         with recording_outputs(folder, PAIR_FILES, tokenize(velocity), arguments.overwrite):
-            names = _write_pair(velocity, image, summary, folder)
+            written = _write_pair(velocity, image, summary, folder)
     print(format_stack(summary))
-    print(f"\nwrote to {folder}: {', '.join(names)}\nstart with: {folder / 'map.png'}")
+    print(written)
 
 
 def _make_folder(name: str) -> Path:
-    """Folder of the results."""
     folder = Path(name)
     try:
         folder.mkdir(parents=True, exist_ok=True)
@@ -167,10 +165,8 @@ def _make_folder(name: str) -> Path:
     return folder
 
 
-def _write_pair(
-    velocity: xr.Dataset, image: Image, summary: dict[str, Any], folder: Path
-) -> list[str]:
-    """Write the results, and return the names of the files other than the map."""
+def _write_pair(velocity: xr.Dataset, image: Image, summary: dict[str, Any], folder: Path) -> str:
+    """Write the results, and return the message that names their files."""
     try:
         written = velocity.gdiv.to_geotiff(folder)
         velocity.gdiv.to_zarr(folder / "velocity.zarr")
@@ -182,4 +178,5 @@ def _write_pair(
             message = f"the disk of {folder} is full; free some space and repeat the command"
             raise PairError(message) from None
         raise
-    return [*(path.name for path in written), "velocity.zarr", "summary.json", "errors.png"]
+    names = [*(path.name for path in written), "velocity.zarr", "summary.json", "errors.png"]
+    return f"\nwrote to {folder}: {', '.join(names)}\nstart with: {folder / 'map.png'}"

@@ -23,12 +23,10 @@ class _Printer(logging.Handler, event.Listener):
         self.has_compiled = False
 
     def report(self, step: str) -> None:
-        """Print a step."""
         self.last = time.monotonic()
         print(f"{self.last - self.start:5.0f} s  {step}", file=sys.stderr, flush=True)
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Print a log message."""
         self.report(record.getMessage())
 
     def on_start(self, _: event.Event) -> None:
@@ -43,17 +41,9 @@ class _Printer(logging.Handler, event.Listener):
 
 @contextmanager
 def show_progress(has_bar: bool) -> Iterator[Callable[[str], None]]:
-    """Print the steps of the work inside the block.
+    """Print the steps of the work inside the block; yield a function that prints a further one.
 
-    Parameters
-    ----------
-    has_bar : bool
-        True if the work draws its own progress bar, which repeated lines would break.
-
-    Yields
-    ------
-    callable
-        Function that prints a further step.
+    Log messages are left out if the work draws a progress bar, which repeated lines would break.
     """
     printer = _Printer()
     finished = threading.Event()

@@ -1,7 +1,4 @@
-"""Commands of a study: run, search, check or remove it.
-
-Command for many glaciers: plan a region, and run it.
-"""
+"""Commands that plan, run, check or remove the study of a glacier or of a region."""
 
 import argparse
 import hashlib
@@ -19,6 +16,7 @@ from gdiv.base.files import locked, read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.installation import checkout
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
+from gdiv.catalog.glacier import MONTH_DAY
 from gdiv.imagery.local.folder import read_folder
 from gdiv.imagery.local.folder_items import format_fates, format_files, write_items
 from gdiv.study.claims import read_claims
@@ -48,7 +46,7 @@ CONTENTS = {
 #: File extensions of catalogs, which are run unchanged.
 CATALOGS = (".yaml", ".yml")
 #: Month and day.
-DAY = re.compile(r"(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])")
+DAY = re.compile(MONTH_DAY)
 
 
 def run_named(arguments: argparse.Namespace) -> None:
@@ -75,7 +73,6 @@ def run_named(arguments: argparse.Namespace) -> None:
 
 
 def _run(arguments: argparse.Namespace) -> Path:
-    """Run the study that the arguments name."""
     return run_study(
         arguments.glacier,
         arguments.profile,
@@ -131,7 +128,7 @@ def _report(folder: Path, glacier: str) -> None:
     claims = read_claims(folder)
     if summary := summarise_run(claims):
         print(f"\n{summary}")
-    results = _relative_if_below(folder)
+    results = _relative_if_below(folder, Path.cwd())
     print(f"\nresults: {results}")
     for name, content in CONTENTS.items():
         if (results / name).exists():
@@ -142,13 +139,12 @@ def _report(folder: Path, glacier: str) -> None:
     first = next((path for path in executed if path.name.startswith(number)), executed[-1])
     print(f"start with: {first}")
     if root := checkout():
-        study = folder.relative_to(root) if folder.is_relative_to(root) else folder
+        study = _relative_if_below(folder, root)
         where = "" if root == Path.cwd() else f" (in {root})"
         print(f"open the notebooks: make lab STUDY={shlex.quote(study.as_posix())}{where}")
 
 
 def _split_parameters(texts: list[str]) -> dict[str, str]:
-    """Split NAME=VALUE into parameters of notebooks."""
     parameters = {}
     for text in texts:
         name, equals, value = text.partition("=")
@@ -158,10 +154,8 @@ def _split_parameters(texts: list[str]) -> dict[str, str]:
     return parameters
 
 
-def _relative_if_below(folder: Path) -> Path:
-    """Make a folder relative to the current one if it is inside it."""
-    here = Path.cwd()
-    return folder.relative_to(here) if folder.is_relative_to(here) else folder
+def _relative_if_below(folder: Path, base: Path) -> Path:
+    return folder.relative_to(base) if folder.is_relative_to(base) else folder
 
 
 def search_scenes(arguments: argparse.Namespace) -> None:
@@ -171,13 +165,7 @@ def search_scenes(arguments: argparse.Namespace) -> None:
 
 
 def check(arguments: argparse.Namespace) -> None:
-    """Check the stored results of a run, a region or a pair.
-
-    Raises
-    ------
-    StudyError
-        If a result is damaged; the message lists all.
-    """
+    """Check the stored results of a run, a region or a pair; the error lists all damaged ones."""
     folder = Path(arguments.glacier).resolve()
     if arguments.glacier in load_catalog().glaciers or not (folder / CHECKSUMS).exists():
         folder = _folder_of_run(arguments)
@@ -243,7 +231,6 @@ def _runs_in(folder: Path) -> list[Path]:
 
 
 def _is_run(folder: Path) -> bool:
-    """Check whether a folder has the record of a run."""
     return (folder / RECORD).exists() or (folder / SPARE).exists()
 
 
@@ -348,7 +335,6 @@ def _write_catalog(arguments: argparse.Namespace, outlines: Path, folder: Path) 
 
 
 def _keys(catalog: Path) -> list[str]:
-    """Keys of the glaciers of a catalog."""
     load_catalog()  # checks the file and every entry
     glaciers = yaml.safe_load(read_text(catalog)).get("glaciers")
     if not glaciers:

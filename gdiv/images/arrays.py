@@ -27,28 +27,9 @@ Series: TypeAlias = npt.NDArray[np.floating[Any]]
 
 
 def as_image(values: Any) -> Image:
-    """Convert an image of any type to real numbers with NaN for no data.
+    """Convert a 2-D array of real numbers to float32, or float64 if it has that precision.
 
-    Parameters
-    ----------
-    values : array-like, shape (H, W)
-        Numbers. Masked elements of a masked array, and elements of a DataArray that equal its
-        attribute ``_FillValue`` or ``nodata``, are no data.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        float64 if the input has that precision, otherwise float32.
-
-    Raises
-    ------
-    ValueError
-        If the values are not real numbers, or do not have two dimensions.
-
-    Examples
-    --------
-    >>> as_image(np.ma.masked_equal([[1, 0], [3, 4]], 0)).tolist()
-    [[1.0, nan], [3.0, 4.0]]
+    Masked elements, and those equal to the attribute ``_FillValue`` or ``nodata``, become NaN.
     """
     if hasattr(values, "compute"):  # a Dask array would lose its mask
         values = values.compute()

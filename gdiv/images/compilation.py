@@ -25,20 +25,8 @@ OPTIONS: dict[str, Any] = {
 def compile_kernel(function: Kernel) -> Kernel:
     """Compile a kernel at its first call and cache the machine code on disk.
 
-    Parameters
-    ----------
-    function : callable
-        Function of NumPy arrays and scalars that Numba can compile.
-
-    Returns
-    -------
-    callable
-        The kernel, with the signature of `function`.
-
-    Notes
-    -----
-    Numba looks for a writable cache folder next to the code and in the user's home, and raises if
-    there is none, as in a read-only container. In that case each process compiles the kernel.
+    Numba raises without a writable cache folder next to the code or in the user's home, as in a
+    read-only container. Each process then compiles the kernel.
     """
     try:
         return njit(cache=True, **OPTIONS)(function)
@@ -47,24 +35,10 @@ def compile_kernel(function: Kernel) -> Kernel:
 
 
 def inline_kernel(function: Kernel) -> Kernel:
-    """Mark a function for inlining into every kernel that calls it.
+    """Inline a floating-point function into every kernel that calls it.
 
-    Parameters
-    ----------
-    function : callable
-        Function of NumPy arrays and scalars that Numba can compile.
-
-    Returns
-    -------
-    callable
-        The function, with its signature.
-
-    Notes
-    -----
-    Without inlining, a process has two versions of a function that calculates in floating point:
-    one compiled alone, one within the kernel that calls it, and each rounds in its own way. Which
-    of them runs depends on what was loaded from the cache, so that the process that compiles a
-    kernel would get another displacement than the next one. Functions that only copy or count need
-    not be inlined.
+    Otherwise it is compiled alone and within its caller, and the two versions round differently.
+    The cache decides which one runs, so the process that compiles would get another displacement
+    than the next one. Functions that only copy or count need not be inlined.
     """
     return njit(inline="always", **OPTIONS)(function)

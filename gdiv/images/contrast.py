@@ -1,10 +1,8 @@
-"""Local contrast and gradients of an image.
+"""Bring out the texture of images: local contrast, gradients and merged bands.
 
 Illumination, snow and haze change between dates, so the assumption of constant brightness behind
 optical flow fails on real scenes. Local contrast removes the local mean and divides by the local
 spread. It keeps the texture that moves with the ice and removes most of the effect of illumination.
-
-Merge the bands of several scenes into one, each weighted by what it shows.
 """
 
 from collections.abc import Iterable

@@ -18,28 +18,11 @@ _MIN_STEP = 1e-30
 
 
 def median_filter(field: Component, size: int) -> FloatArray:
-    """Filter a field with the median of a square window, ignoring NaN.
+    """Lower median of the finite values in a window of odd `size`, which is cut at the frame.
 
-    Parameters
-    ----------
-    field : ndarray
-        ``(H, W)`` of any real type. NaN and infinity are ignored.
-    size : int
-        Side of the window (pixel), odd, from 1 to 181. A larger window is smoother and slower. The
-        window is cut at the frame.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(H, W)``, the lower median of each window in units of the field, to within 1/16000
-        of its range. NaN where the whole window is NaN.
-
-    Notes
-    -----
-    The median is found by bisection: the range of values is halved repeatedly, and the neighbours
-    below the middle are counted. Whole rows are counted at a time, which the compiler turns into
-    few instructions for 32 pixels. The usual method, sorting the values of each window, cannot be
-    vectorised in this way.
+    It is exact to 1/16000 of the field's range, and NaN for an empty window. Bisection halves the
+    range and counts the neighbours below the middle, whole rows at a time, which takes few
+    instructions for 32 pixels. Sorting each window cannot be vectorised in this way.
     """
     values = np.ascontiguousarray(field, np.float32)
     low, high = (float(bound) for bound in _finite_range(values))

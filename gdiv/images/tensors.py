@@ -28,24 +28,11 @@ MAX_COARSENING = 8
 
 
 def local_contrast(image: torch.Tensor, widths: tuple[float, ...]) -> torch.Tensor:
-    """Remove the local mean of each band and divide by its local spread.
+    """Local contrast ``(B, len(widths) C, H, W)`` for each sigma in pixels; 0 for no data (NaN).
 
-    Counterpart of `gdiv.images.contrast.local_contrast`, with two differences. The floor of the
-    spread is a fraction of its mean, not of its median, which has no smooth gradient; and the image
-    is surrounded by no data, not mirrored. The two agree to 0.05 in the interior.
-
-    Parameters
-    ----------
-    image : torch.Tensor, shape (B, C, H, W)
-        Brightness on any scale; NaN is no data. Sides must be divisible by 8.
-    widths : tuple of float
-        Standard deviations of the Gaussian neighbourhoods, in pixels. Larger ones keep broader
-        brightness patterns and more of the illumination.
-
-    Returns
-    -------
-    torch.Tensor, shape (B, len(widths) C, H, W)
-        Local contrast, dimensionless, zero where there is no data, with channels last in memory.
+    Sides must be divisible by 8. Unlike in `gdiv.images.contrast.local_contrast`, the floor is a
+    fraction of the mean spread, since the median has no smooth gradient, and the image is
+    surrounded by no data, not mirrored. The two agree to 0.05 in the interior.
     """
     valid = image.isfinite()
     count = valid.sum((2, 3), keepdim=True).clamp(min=1)
@@ -75,21 +62,9 @@ def _standardise(image: torch.Tensor, valid: torch.Tensor, count: torch.Tensor) 
 
 
 def blur(images: torch.Tensor, width: float) -> torch.Tensor:
-    """Blur each channel with a Gaussian.
+    """Blur ``(B, C, H, W)`` with a Gaussian of sigma `width` pixels; zero outside the frame.
 
-    Wide Gaussians are computed on means of 2 x 2, 4 x 4 or 8 x 8 pixels and interpolated.
-
-    Parameters
-    ----------
-    images : torch.Tensor, shape (B, C, H, W)
-        Values, assumed zero outside the frame. Sides must be divisible by 8.
-    width : float
-        Standard deviation in pixels.
-
-    Returns
-    -------
-    torch.Tensor, shape (B, C, H, W)
-        The blurred images.
+    Wide Gaussians are computed on means of up to 8 x 8 pixels, so sides must be divisible by 8.
     """
     coarsening = min(MAX_COARSENING, 2 ** int(math.log2(max(width / MIN_COARSE_WIDTH, 1))))
     coarse = F.avg_pool2d(images.flatten(0, 1)[:, None], coarsening)
@@ -105,26 +80,9 @@ def blur(images: torch.Tensor, width: float) -> torch.Tensor:
 
 
 def box_mean(images: torch.Tensor, side: int) -> torch.Tensor:
-    """Average each channel over a square window around every pixel.
+    """Average ``(B, C, H, W)`` over a window of odd `side`; zero outside the frame.
 
-    Parameters
-    ----------
-    images : torch.Tensor, shape (B, C, H, W)
-        Values, assumed zero outside the frame. Several times faster with channels last in memory.
-    side : int
-        Side of the window in pixels, odd.
-
-    Returns
-    -------
-    torch.Tensor, shape (B, C, H, W)
-        Sum over the window divided by ``side**2``.
-
-    Examples
-    --------
-    >>> image = torch.zeros(1, 1, 3, 3)
-    >>> image[..., 1, 1] = 9
-    >>> box_mean(image, 3).unique().tolist()
-    [1.0]
+    It is several times faster with channels last in memory.
     """
     reach = side // 2
     columns = F.avg_pool2d(images, (side, 1), 1, (reach, 0))
@@ -132,28 +90,7 @@ def box_mean(images: torch.Tensor, side: int) -> torch.Tensor:
 
 
 def pixel_grid(height: int, width: int, device: torch.device | str | None = None) -> torch.Tensor:
-    """Compute the column and the row of each pixel.
-
-    Parameters
-    ----------
-    height, width : int
-        Size of the image.
-    device : torch.device or str, optional
-        Device of the result.
-
-    Returns
-    -------
-    torch.Tensor, shape (1, 2, H, W)
-        Columns, then rows, float32.
-
-    Examples
-    --------
-    >>> columns, rows = pixel_grid(2, 3)[0]
-    >>> columns.tolist()
-    [[0.0, 1.0, 2.0], [0.0, 1.0, 2.0]]
-    >>> rows.tolist()
-    [[0.0, 0.0, 0.0], [1.0, 1.0, 1.0]]
-    """
+    """Column and row of each pixel, float32 ``(1, 2, H, W)``."""
     rows, columns = torch.meshgrid(
         torch.arange(height, device=device, dtype=torch.float32),
         torch.arange(width, device=device, dtype=torch.float32),
@@ -168,33 +105,9 @@ def sample(
     padding: Padding,
     offset: torch.Tensor | None = None,
 ) -> torch.Tensor:
-    """Sample images between their pixels with bilinear interpolation.
+    """Sample images ``(B, C, H, W)`` bilinearly at points ``(B, 2, h, w)`` plus an offset.
 
-    Counterpart of `gdiv.images.sampling.sample_at`.
-
-    Parameters
-    ----------
-    images : torch.Tensor, shape (B, C, H, W)
-        Values at pixel centres.
-    points : torch.Tensor, shape (B, 2, h, w)
-        Positions as (column, row) in pixels.
-    padding : {"zeros", "border"}
-        Values outside the frame: zero, or those of the nearest edge pixel.
-    offset : torch.Tensor, shape (B, 2, h, w), optional
-        Added to the points, with broadcasting. It is normalised separately, so that adding an
-        integer to a fraction loses no precision.
-
-    Returns
-    -------
-    torch.Tensor, shape (B, C, h, w)
-        Values at the points.
-
-    Examples
-    --------
-    >>> image = torch.tensor([[0.0, 1.0], [2.0, 3.0]])
-    >>> center = torch.tensor([0.5, 0.5]).view(1, 2, 1, 1)
-    >>> float(sample(image[None, None], center, "border"))
-    1.5
+    The offset is normalised separately, so that adding an integer to a fraction loses no precision.
     """
     size = torch.tensor([images.shape[3], images.shape[2]], device=points.device).view(2, 1, 1)
     # In torch, the frame's edges are at -1 and 1. Pixel p has its centre at p + 0.5 pixels.
@@ -207,20 +120,7 @@ def sample(
 
 
 def stays_inside(flow: torch.Tensor) -> torch.Tensor:
-    """Mark the pixels whose displaced position is inside the frame.
-
-    Counterpart of `gdiv.images.sampling.stays_inside`.
-
-    Parameters
-    ----------
-    flow : torch.Tensor, shape (B, 2, H, W)
-        Displacement in pixels.
-
-    Returns
-    -------
-    torch.Tensor, shape (B, H, W)
-        Boolean; False where the flow is NaN.
-    """
+    """Mark ``(B, H, W)`` the pixels that a flow leaves inside the frame; False for NaN."""
     height, width = flow.shape[-2:]
     column, row = (pixel_grid(height, width, flow.device) + flow).unbind(1)
     return (column >= 0) & (column <= width - 1) & (row >= 0) & (row <= height - 1)

@@ -25,25 +25,9 @@ def fractal_texture(
     anisotropy: float = 1.0,
     angle: float = 0.0,
 ) -> Image:
-    """Draw periodic noise whose amplitude spectrum is a power law.
+    """Draw periodic noise of zero mean and unit spread, with the amplitudes ``|k|^-slope``.
 
-    Parameters
-    ----------
-    size : int
-        Rows and columns.
-    slope : float
-        Exponent of the amplitude spectrum, ``|k|^-slope``. Larger values give smoother textures.
-    seed : int, sequence of int or numpy.random.Generator
-        Seed, or the generator to draw from.
-    anisotropy : float, optional
-        Stretch of the texture along `angle`, as flow stretches ice. Isotropic by default.
-    angle : float, optional
-        Direction of the stretch in radians, from columns towards rows.
-
-    Returns
-    -------
-    ndarray of float32, shape (size, size)
-        Texture of zero mean and unit spread, without wavelengths under about 2.5 pixels.
+    `anisotropy` stretches it, as flow stretches ice, along `angle` (radians from columns to rows).
     """
     rng = np.random.default_rng(seed)
     ky, kx = np.meshgrid(np.fft.fftfreq(size), np.fft.rfftfreq(size), indexing="ij")
@@ -63,22 +47,7 @@ def fractal_texture(
 
 
 def smooth_field(shape: tuple[int, int], length: float, rng: np.random.Generator) -> Image:
-    """Draw Gaussian-smooth noise.
-
-    Parameters
-    ----------
-    shape : tuple of int
-        ``(H, W)``.
-    length : float
-        Correlation length in pixels.
-    rng : numpy.random.Generator
-        Source of the noise.
-
-    Returns
-    -------
-    ndarray of float32, shape (H, W)
-        Field of zero mean and unit spread.
-    """
+    """Draw smooth noise of zero mean and unit spread, with a correlation length in pixels."""
     height, width = shape
     nodes = [int(np.ceil(side / length)) + EXTRA_NODES for side in shape]
     noise = ndimage.gaussian_filter(rng.normal(size=nodes), NODE_SMOOTHING)

@@ -13,50 +13,16 @@ _TAPS_AFTER = 2
 _MAX_PIXELS = 2**31
 
 
-def pad_for_bicubic(image: FloatArray) -> FloatArray:
-    """Repeat the edge of an image, so that the bicubic kernel never reads outside it.
-
-    Parameters
-    ----------
-    image : ndarray
-        float32 ``(H, W)``, finite everywhere.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(H + 3, W + 3)``, with one pixel more before the image and two after it.
-
-    Raises
-    ------
-    ValueError
-        If the image has 2**31 pixels or more.
-    """
-    if image.size >= _MAX_PIXELS:
-        raise ValueError(
-            f"an image of {image.shape} pixels is too large to interpolate; solve it in blocks"
-        )
-    padded = cv2.copyMakeBorder(
-        image, _TAPS_BEFORE, _TAPS_AFTER, _TAPS_BEFORE, _TAPS_AFTER, cv2.BORDER_REPLICATE
-    )
-    return np.asarray(padded, np.float32)
+def remove_motion(flow: Flow, image: Image) -> Image:
+    """Warp the later image back, so that only residual displacement remains; NaN without data."""
+    moved, inside = warp_back(image.astype(np.float32), *flow)
+    return np.where(inside, moved, np.float32(np.nan))
 
 
 def warp_back(image: FloatArray, u: FloatArray, v: FloatArray) -> tuple[FloatArray, Mask]:
-    """Resample an image along a displacement, so that it aligns with the earlier image.
+    """Sample an image at ``(x + u, y + v)``, and mark where that is in the frame and has data.
 
-    Parameters
-    ----------
-    image : ndarray
-        float32 ``(H, W)``; NaN is no data.
-    u, v : ndarray
-        float32 ``(H, W)``, displacement in pixels; NaN counts as no motion.
-
-    Returns
-    -------
-    moved : ndarray
-        float32 ``(H, W)``, the image at ``(x + u, y + v)``.
-    inside : ndarray
-        Boolean ``(H, W)``, True where that position lies in the frame and has data.
+    A displacement of NaN counts as no motion.
     """
     finite = np.isfinite(image)
     moved = np.empty(u.shape, np.float32)
@@ -73,23 +39,16 @@ def warp_back(image: FloatArray, u: FloatArray, v: FloatArray) -> tuple[FloatArr
     return moved, inside > 0
 
 
-def remove_motion(flow: Flow, image: Image) -> Image:
-    """Resample an image along a displacement, so that only the residual displacement remains.
-
-    Parameters
-    ----------
-    flow : ndarray
-        float32 ``(2, H, W)``, displacement in pixels; NaN counts as no motion.
-    image : ndarray
-        ``(H, W)``, the later image; NaN is no data.
-
-    Returns
-    -------
-    ndarray
-        float32 ``(H, W)``, the image that `warp_back` gives; NaN where it has no data.
-    """
-    moved, inside = warp_back(image.astype(np.float32), *flow)
-    return np.where(inside, moved, np.float32(np.nan))
+def pad_for_bicubic(image: FloatArray) -> FloatArray:
+    """Repeat the edge of a finite image to ``(H + 3, W + 3)``, for the reads of `warp`."""
+    if image.size >= _MAX_PIXELS:
+        raise ValueError(
+            f"an image of {image.shape} pixels is too large to interpolate; solve it in blocks"
+        )
+    padded = cv2.copyMakeBorder(
+        image, _TAPS_BEFORE, _TAPS_AFTER, _TAPS_BEFORE, _TAPS_AFTER, cv2.BORDER_REPLICATE
+    )
+    return np.asarray(padded, np.float32)
 
 
 @compile_kernel
@@ -102,29 +61,12 @@ def warp(
     moved: FloatArray,
     moved_valid: FloatArray,
 ) -> None:
-    """Sample an image at a fraction of the displacement, with bicubic interpolation.
+    """Write the image from `pad_for_bicubic` at ``(x + fraction u, y + fraction v)`` to `moved`.
 
-    Parameters
-    ----------
-    padded : ndarray
-        Image with the rim of `pad_for_bicubic`.
-    valid : ndarray
-        float32 ``(H, W)``, one where the image has data, else zero.
-    u, v : ndarray
-        float32 ``(H, W)``, displacement in pixels along columns and along rows.
-    fraction : numpy.float32
-        Pixel ``(x, y)`` is sampled at ``(x + fraction u, y + fraction v)``.
-    moved : ndarray
-        float32 ``(H, W)``, overwritten with the samples.
-    moved_valid : ndarray
-        float32 ``(H, W)``, overwritten with one where the position lies in the frame and its
-        nearest pixel is valid, else zero.
-
-    Notes
-    -----
-    Keys' kernel with a = -0.5 (Keys 1981, doi:10.1109/TASSP.1981.1163711). Each row takes three
-    passes: positions and vertical weights, the sixteen reads, the horizontal cubic. The compiler
-    vectorises the first and the last pass. It cannot vectorise the reads.
+    `moved_valid` becomes 1 where that position is in the frame and its nearest pixel is `valid`.
+    The kernel is Keys' with a = -0.5 (Keys 1981, doi:10.1109/TASSP.1981.1163711). Each row takes
+    three passes: positions and vertical weights, the sixteen reads, the horizontal cubic. The
+    compiler vectorises the first and the last pass, but cannot vectorise the reads.
     """
     height, width = u.shape
     last_x = f32(width - 1)

@@ -45,24 +45,12 @@ SEED = 1
 
 @dataclass(frozen=True)
 class Scale:
-    """Size of a training run.
+    """Size of a training run."""
 
-    Attributes
-    ----------
-    samples : int
-        Total number of samples.
-    batch : int
-        Samples per step.
-    size : int
-        Side of a sample, in pixels.
-    stage : str
-        Stage of `gdiv.pretraining.stages.STAGES` that defines the mixture of sources.
-    """
-
-    samples: int
-    batch: int
-    size: int
-    stage: str
+    samples: int  # in total
+    batch: int  # samples per step
+    size: int  # side of a sample, pixels
+    stage: str  # key in `STAGES`, which defines the mixture of sources
 
     @property
     def train(self) -> TrainConfig:
@@ -84,24 +72,7 @@ REDUCED = Scale(samples=8, batch=2, size=64, stage="drawn")
 
 
 def train_slices(folder: Path, scale: Scale, device: str, seconds: float) -> dict[str, Any]:
-    """Train each preset, or resume its training, until it is finished or the time limit is reached.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of checkpoints, twins and weights.
-    scale : Scale
-        Size of the training.
-    device : str
-        Device to train on.
-    seconds : float
-        Time for all presets together.
-
-    Returns
-    -------
-    dict
-        By preset, ``done`` and the learning curve as ``history``.
-    """
+    """Train or resume each preset, for `seconds` in all; return its ``done`` and ``history``."""
     draw = Sources(folder, None, device, scale.size).mix(STAGES[scale.stage].counts)
     validation = held_out(1, HARD_SEED, 8)
     begun = time.monotonic()
@@ -146,23 +117,7 @@ def train_slices(folder: Path, scale: Scale, device: str, seconds: float) -> dic
 
 
 def measure_speed(scale: Scale, device: str, seconds: float = MEASURED) -> list[dict[str, Any]]:
-    """Measure training samples per second of each network: forward pass, loss and backward pass.
-
-    Parameters
-    ----------
-    scale : Scale
-        Size of the training.
-    device : str
-        Device to measure on.
-    seconds : float, optional
-        Time for each measurement.
-
-    Returns
-    -------
-    list of dict
-        ``network``, ``bits``, ``compiled`` and ``samples_per_second``. torchvision's networks are
-        skipped if it is not installed.
-    """
+    """Measure samples per second of forward pass, loss and backward pass, for `seconds` each."""
     loops: list[tuple[str, torch.nn.Module, int]] = [
         (name, Raft(PRESETS[name]), 1) for name in TRAINED
     ]

@@ -1,13 +1,10 @@
-"""Real scenes that train the learned solver: textures, changes between dates, and labelled pairs.
+"""Training pairs of the learned solver, made from scenes of real glaciers.
 
 Each glacier is a folder that `gdiv.open_stack` reads. Its stack's velocity is the label of its
-pairs, and also one kind of drawn motion.
-
-Synthetic pairs for the learned solver: real textures moved by drawn fields of four kinds.
-
-Between the dates, part of the texture is replaced by real changes of other places, shading stays in
-place while the ice moves, and `gdiv.flow.training.draws` adds weather. All ranges were chosen
-by eye. The benchmark draws its fields and changes with other code, from other textures.
+real pairs. Synthetic pairs are its textures, moved by drawn fields of four kinds, one of which is
+that velocity. Between the dates, part of the texture is replaced by real changes of other places,
+shading stays in place while the ice moves, and `gdiv.flow.training.draws` adds weather. All ranges
+were chosen by eye. The benchmark draws its fields and changes with other code, from other textures.
 """
 
 import warnings

@@ -1,12 +1,8 @@
-"""Textures for the pairs that train the shipped weights: random ones, and parts of real scenes.
+"""Training and validation pairs of the RAFT weights shipped with gdiv.
 
-Pairs of synthetic twins that train the shipped weights, with their displacement.
-
-Training and validation data of the weights shipped with gdiv.
-
-Three sources provide pairs with their displacement: textures moved by a drawn flow, the synthetic
-twins of two glaciers, and the same twins labelled by Horn-Schunck. The twin of Mer de Glace and
-all scenes of Mer de Glace and Perito Moreno are reserved for scoring.
+Textures, random or from real scenes, are moved by a drawn flow; the synthetic twins of two glaciers
+provide further pairs with their displacement. The twin of Mer de Glace and all scenes of Mer de
+Glace and Perito Moreno are reserved for scoring.
 """
 
 import hashlib
@@ -68,19 +64,59 @@ HELD_OUT_TEXTURES = 12
 HELD_OUT_SEED = 777
 
 
+class Sources:
+    """Samples of side `size` for a training stage; twins are rendered in `folder` on first use.
+
+    `drawn` moves textures, also those of `scenes`, by a drawn flow. `drawn_rest` includes faster
+    pairs and warps them back by the start of the refining network.
+    """
+
+    def __init__(self, folder: Path, scenes: Path | None, device: str, size: int = CROP) -> None:
+        self.folder = folder
+        self.device = device
+        self.size = size
+        textures = draw_textures(scenes)
+        self.drawn: Draw = PairRenderer(textures, size, REACH, seed=1, device=device).draw
+        fast = PairRenderer(textures, size, REST_REACH, seed=2, device=device)
+        self.drawn_rest: Draw = partial(draw_prewarped, fast.draw, find_shipped_start)
+
+    def mix(self, counts: Mapping[str, int]) -> Draw:
+        """Mix sources, with the samples per batch by the name of each source's attribute."""
+        return Mixture([(getattr(self, source), count) for source, count in counts.items()])
+
+    @cached_property
+    def twin_rest(self) -> Draw:
+        """Pairs of twins, warped back by the start of the refining network."""
+        return partial(draw_prewarped, self.twin, find_shipped_start)
+
+    @cached_property
+    def twin(self) -> Draw:
+        """Pairs of all twins in equal parts, with their exact displacement."""
+        parts: list[tuple[Draw, int]] = []
+        for number, glacier in enumerate(tqdm(GLACIERS, desc="twins", unit="glacier")):
+            images, pairs, flows, ice = twin_pairs(self.folder / "twin", glacier)
+            windows = list_windows(ice, len(pairs), self.size)
+            seed = TWIN_SEED + number
+            samples = Samples(images, pairs, flows, windows, self.size, seed, self.device)
+            parts.append((samples.draw, 1))
+        return Mixture(parts)
+
+
+def find_shipped_start(reference: Image, secondary: Image) -> Flow:
+    """Find the start of the refining network (pixels), with the shipped weights."""
+    return find_start(shipped_network(), reference, secondary)
+
+
+def held_out(difficulty: float, seed: int, count: int = 32) -> list[Sample]:
+    """Draw validation pairs from unseen textures; dates differ by up to `difficulty`, 0 to 1."""
+    textures = fractal_textures(HELD_OUT_TEXTURES, HELD_OUT_SEED)
+    return PairRenderer(textures, CROP, REACH, seed, difficulty).samples(count)
+
+
 def draw_textures(scenes: Path | None) -> npt.NDArray[np.float32]:
-    """Draw random textures, and add real ones if there are any.
+    """Spline coefficients ``(N, 512, 512)`` of random textures, and of any in a folder of scenes.
 
-    Parameters
-    ----------
-    scenes : Path or None
-        Folder of an ItemCollection whose scenes provide about eight textures, repeated if there are
-        fewer; None for random textures only.
-
-    Returns
-    -------
-    ndarray, shape (count, 512, 512)
-        Spline coefficients.
+    The real ones are repeated if there are fewer than about `REAL_TEXTURES`.
     """
     random = fractal_textures(RANDOM_TEXTURES, SEED)
     if scenes is None:
@@ -103,21 +139,7 @@ def _read_scene_textures(folder: Path) -> npt.NDArray[np.float32]:
 
 
 def read_scenes(folder: Path, asset: str) -> dict[str, npt.NDArray[np.float32]]:
-    """Read one band of all scenes of an ItemCollection.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder that holds ``items.json`` and the scenes.
-    asset : str
-        Key of the band. Scenes without it are left out.
-
-    Returns
-    -------
-    dict of str to ndarray
-        Digital numbers ``(H, W)`` by identifier of the scene; the first of several with one
-        identifier.
-    """
+    """Read the digital numbers of a band by scene id, from the first item with that id and band."""
     images: dict[str, npt.NDArray[np.float32]] = {}
     for item in _read_items(folder):
         if asset in item["assets"] and item["id"] not in images:
@@ -127,84 +149,34 @@ def read_scenes(folder: Path, asset: str) -> dict[str, npt.NDArray[np.float32]]:
 
 
 def hash_scenes(folder: Path) -> dict[str, str]:
-    """Hash the scenes whose textures are used for training, for the model card.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder that holds ``items.json`` and the scenes.
-
-    Returns
-    -------
-    dict of str to str
-        First sixteen digits of the SHA-256 of each file, by its path in the folder.
-    """
+    """Hash the files whose textures are used for training, by their path, for the model card."""
     assets = [item["assets"] for item in _read_items(folder)]
     files = [each["nir08"]["href"] for each in assets if "nir08" in each]
     return {file: hashlib.sha256((folder / file).read_bytes()).hexdigest()[:16] for file in files}
 
 
 def _read_items(folder: Path) -> list[dict[str, Any]]:
-    """Items of the collection in a folder."""
     return json.loads((folder / "items.json").read_text(encoding="utf-8"))["features"]
 
 
 def render_glacier(folder: Path, glacier: str) -> Path:
-    """Render the twin of a glacier, unless it already exists.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the twins.
-    glacier : str
-        Key of the catalog.
-
-    Returns
-    -------
-    Path
-        Folder of this twin.
-    """
+    """Render the twin of a glacier of the catalog, unless it exists; return its subfolder."""
     entry = load_catalog().glaciers[glacier]
     grid = study_grid(entry.bbox, entry.crs)
     return render_twin(entry, grid, USABLE_SCENES, folder / glacier, TWIN_SEED).parent
 
 
 class TwinPairs(NamedTuple):
-    """Pairs of a twin with their displacement, for `gdiv.flow.training.samples.Samples`.
+    """Images and pairs of a twin, for `gdiv.flow.training.samples.Samples`."""
 
-    Attributes
-    ----------
-    images : ndarray, shape (scene, H, W)
-        Digital numbers, float32, including cloudy, snow-covered and misregistered scenes.
-    pairs : list of (int, int)
-        Numbers of the reference and the secondary scene of each pair.
-    flows : ndarray, shape (pair, 2, H, W)
-        Displacement of the image in pixels, mis-registration included; NaN beyond 16 pixels.
-    ice : ndarray, shape (H, W)
-        True on moving ice.
-    """
-
-    images: npt.NDArray[np.float32]
-    pairs: list[tuple[int, int]]
-    flows: npt.NDArray[np.float32]
-    ice: Mask
+    images: npt.NDArray[np.float32]  # (scene, H, W), digital numbers; faulty scenes included
+    pairs: list[tuple[int, int]]  # numbers of the reference and the secondary scene
+    flows: npt.NDArray[np.float32]  # (pair, 2, H, W), px, with mis-registration; NaN over REACH
+    ice: Mask  # moving ice
 
 
 def twin_pairs(folder: Path, glacier: str) -> TwinPairs:
-    """Load pairs of a glacier's twin with a separation of about one year.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the twins.
-    glacier : str
-        Key of the catalog.
-
-    Returns
-    -------
-    TwinPairs
-        Images, pairs, flows and ice.
-    """
+    """Load pairs of a glacier's twin with a separation of about one year."""
     twin = render_glacier(folder, glacier)
     truth = read_truth(twin)
     assert truth is not None, "the twin was rendered above together with its truth"
@@ -228,22 +200,7 @@ def _choose_pairs(days: npt.NDArray[np.number]) -> list[tuple[int, int]]:
 
 
 def list_windows(ice: Mask, pairs: int, size: int) -> list[Tile]:
-    """List the windows of all pairs that are more than 20 % ice, each in four rotations.
-
-    Parameters
-    ----------
-    ice : ndarray, shape (H, W)
-        True on ice.
-    pairs : int
-        Number of pairs.
-    size : int
-        Side of the windows, in pixels; they are spaced by a quarter of it.
-
-    Returns
-    -------
-    list of Tile
-        The windows.
-    """
+    """List the overlapping windows of all pairs with enough ice, each in four rotations."""
     height, width = ice.shape
     corners = [
         (row, column)
@@ -257,107 +214,3 @@ def list_windows(ice: Mask, pairs: int, size: int) -> list[Tile]:
         for row, column in corners
         for turns in range(TURNS)
     ]
-
-
-class Sources:
-    """Sources of samples for a training stage.
-
-    Twins are rendered and labelled on first use.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the pre-training, with the twins in its subfolder ``twin``.
-    scenes : Path or None
-        Folder of real scenes that provide additional textures.
-    device : str
-        Device that draws the samples.
-    size : int, optional
-        Side of the samples, in pixels.
-
-    Attributes
-    ----------
-    drawn : callable
-        Draws textures moved by a drawn flow.
-    drawn_rest : callable
-        Draws such pairs, including faster ones, warped back by the start of the refining network.
-    """
-
-    def __init__(self, folder: Path, scenes: Path | None, device: str, size: int = CROP) -> None:
-        self.folder = folder
-        self.device = device
-        self.size = size
-        textures = draw_textures(scenes)
-        self.drawn: Draw = PairRenderer(textures, size, REACH, seed=1, device=device).draw
-        fast = PairRenderer(textures, size, REST_REACH, seed=2, device=device)
-        self.drawn_rest: Draw = partial(draw_prewarped, fast.draw, find_shipped_start)
-
-    def mix(self, counts: Mapping[str, int]) -> Draw:
-        """Mix sources.
-
-        Parameters
-        ----------
-        counts : mapping of str to int
-            Samples per batch from each source, by the name of its attribute.
-
-        Returns
-        -------
-        callable
-            Function that draws samples of the mixture by number.
-        """
-        return Mixture([(getattr(self, source), count) for source, count in counts.items()])
-
-    @cached_property
-    def twin_rest(self) -> Draw:
-        """Pairs of twins, warped back by the start of the refining network."""
-        return partial(draw_prewarped, self.twin, find_shipped_start)
-
-    @cached_property
-    def twin(self) -> Draw:
-        """Pairs of all twins in equal parts, with their exact displacement."""
-        parts: list[tuple[Draw, int]] = []
-        for number, glacier in enumerate(tqdm(GLACIERS, desc="twins", unit="glacier")):
-            images, pairs, flows, ice = twin_pairs(self.folder / "twin", glacier)
-            windows = list_windows(ice, len(pairs), self.size)
-            seed = TWIN_SEED + number
-            samples = Samples(images, pairs, flows, windows, self.size, seed, self.device)
-            parts.append((samples.draw, 1))
-        return Mixture(parts)
-
-
-def find_shipped_start(reference: Image, secondary: Image) -> Flow:
-    """Find the start of the refining network, with the shipped weights.
-
-    Parameters
-    ----------
-    reference, secondary : ndarray, shape (H, W)
-        Images; NaN is no data.
-
-    Returns
-    -------
-    ndarray, shape (2, H, W)
-        Displacement in pixels.
-    """
-    return find_start(shipped_network(), reference, secondary)
-
-
-def held_out(difficulty: float, seed: int, count: int = 32) -> list[Sample]:
-    """Draw validation pairs from textures that are not used for training.
-
-    Parameters
-    ----------
-    difficulty : float
-        Largest difference between the dates, from 0 to 1, as for
-        `gdiv.flow.training.renderer.PairRenderer`.
-    seed : int
-        Seed of the pairs.
-    count : int, optional
-        Number of pairs.
-
-    Returns
-    -------
-    list of (pair, flow)
-        Images ``(2, 96, 96)`` and displacement ``(2, 96, 96)`` in pixels.
-    """
-    textures = fractal_textures(HELD_OUT_TEXTURES, HELD_OUT_SEED)
-    return PairRenderer(textures, CROP, REACH, seed, difficulty).samples(count)

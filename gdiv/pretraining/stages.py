@@ -51,18 +51,9 @@ TWIN_SOURCES = {"twin", "twin_rest"}
 
 @dataclass(frozen=True)
 class Stage:
-    """One stage of the training.
+    """One stage of the training."""
 
-    Attributes
-    ----------
-    counts : dict
-        Number of samples per batch, by source; sources are attributes of
-        `gdiv.pretraining.sources.Sources`.
-    train : TrainConfig
-        Settings of the training.
-    """
-
-    counts: dict[str, int]
+    counts: dict[str, int]  # samples per batch, by attribute of `Sources`
     train: TrainConfig
 
     @property
@@ -87,6 +78,60 @@ STAGES = {
 }
 
 
+def main() -> None:
+    """Run the command line of ``python -m gdiv.pretraining``."""
+    parser = _parser()
+    arguments = parser.parse_args()
+    stages = arguments.stages.split(",")
+    unknown = [name for name in stages if name not in STAGES]
+    if unknown:
+        parser.error(f"no stage {', '.join(unknown)}; choose from: {', '.join(STAGES)}")
+    device = choose_device()
+    # torchrun sets RANK.
+    if "RANK" in os.environ:
+        dist.init_process_group("nccl" if device == "cuda" else "gloo")
+    pretrain(
+        arguments.preset,
+        arguments.folder,
+        arguments.scenes,
+        stages,
+        device,
+        arguments.begin,
+    )
+    if arguments.ship and _is_first_process():
+        weights = _weights_path(arguments.folder, arguments.preset, stages[-1])
+        with replacing(SHIPPED.with_stem(arguments.preset)) as partial:
+            shutil.copyfile(weights, partial)
+    if dist.is_initialized():
+        dist.destroy_process_group()
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--preset", default="gdiv", choices=PRESETS, help="sizes of the network")
+    parser.add_argument(
+        "--folder",
+        type=Path,
+        default=Path("runs/pretrain"),
+        help="folder of checkpoints, weights and twins",
+    )
+    parser.add_argument(
+        "--scenes",
+        type=Path,
+        help="folder of an ItemCollection whose scenes provide additional textures",
+    )
+    parser.add_argument(
+        "--stages", default="drawn,twin", help="comma-separated list of: " + ", ".join(STAGES)
+    )
+    parser.add_argument("--begin", type=Path, help="initial weights, instead of random ones")
+    parser.add_argument(
+        "--ship", action="store_true", help="replace the weights shipped with gdiv with the result"
+    )
+    return parser
+
+
 def pretrain(
     preset: str,
     folder: Path,
@@ -95,28 +140,9 @@ def pretrain(
     device: str,
     start_weights: Path | None = None,
 ) -> Raft:
-    """Train a network in stages, each starting from the weights of the previous one.
+    """Train a preset in `STAGES`, each from the weights of the previous one; resume from `folder`.
 
-    Parameters
-    ----------
-    preset : str
-        Name of the network's sizes in `gdiv.flow.raft.network.PRESETS`.
-    folder : Path
-        Folder of checkpoints, weights and twins. An interrupted training resumes from it.
-    scenes : Path or None
-        Folder of an ItemCollection whose scenes provide textures in addition to random ones.
-    stages : sequence of str
-        Names of stages in `STAGES`.
-    device : str
-        Device to train on.
-    start_weights : Path, optional
-        Initial weights; random by default.
-
-    Returns
-    -------
-    Raft
-        Network after the last stage. After each stage, the first process writes its weights to
-        ``PRESET-STAGE-weights.safetensors``.
+    `scenes` is the folder of an ItemCollection that provides textures besides the random ones.
     """
     torch.manual_seed(WEIGHTS_SEED)
     network = Raft(PRESETS[preset])
@@ -168,7 +194,6 @@ def _render_twins(folder: Path, stages: Sequence[str]) -> None:
 def _train_stage(
     network: Raft, name: str, sources: Sources, validation: Sequence[Sample], checkpoint: Path
 ) -> None:
-    """Train a network through one stage, with a progress bar."""
     stage = STAGES[name]
     draw = sources.mix(stage.counts)
     silent = not _is_first_process()
@@ -178,15 +203,7 @@ def _train_stage(
 
 
 def show_progress(bar: "tqdm[NoReturn]", row: Mapping[str, float]) -> None:
-    """Show a row of the training history on the progress bar.
-
-    Parameters
-    ----------
-    bar : tqdm
-        Bar that counts steps.
-    row : mapping
-        Row from `gdiv.flow.training.loop.train_network`.
-    """
+    """Show a row of the history of `train_network` on a bar that counts steps."""
     bar.update(int(row["step"]) - bar.n)
     bar.set_postfix(loss=f"{row['loss']:.3f}", error_px=f"{row['validation']:.3f}")
 
@@ -200,60 +217,4 @@ def _held_out_pairs(stage: Stage) -> tuple[list[Sample], list[Sample]]:
 
 
 def _weights_path(folder: Path, preset: str, stage: str) -> Path:
-    """File of the weights after a stage."""
     return folder / f"{preset}-{stage}-weights.safetensors"
-
-
-def main() -> None:
-    """Run the command line of ``python -m gdiv.pretraining``."""
-    parser = _parser()
-    arguments = parser.parse_args()
-    stages = arguments.stages.split(",")
-    unknown = [name for name in stages if name not in STAGES]
-    if unknown:
-        parser.error(f"no stage {', '.join(unknown)}; choose from: {', '.join(STAGES)}")
-    device = choose_device()
-    # torchrun sets RANK.
-    if "RANK" in os.environ:
-        dist.init_process_group("nccl" if device == "cuda" else "gloo")
-    pretrain(
-        arguments.preset,
-        arguments.folder,
-        arguments.scenes,
-        stages,
-        device,
-        arguments.begin,
-    )
-    if arguments.ship and _is_first_process():
-        weights = _weights_path(arguments.folder, arguments.preset, stages[-1])
-        with replacing(SHIPPED.with_stem(arguments.preset)) as partial:
-            shutil.copyfile(weights, partial)
-    if dist.is_initialized():
-        dist.destroy_process_group()
-
-
-def _parser() -> argparse.ArgumentParser:
-    """Parser of the command line."""
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--preset", default="gdiv", choices=PRESETS, help="sizes of the network")
-    parser.add_argument(
-        "--folder",
-        type=Path,
-        default=Path("runs/pretrain"),
-        help="folder of checkpoints, weights and twins",
-    )
-    parser.add_argument(
-        "--scenes",
-        type=Path,
-        help="folder of an ItemCollection whose scenes provide additional textures",
-    )
-    parser.add_argument(
-        "--stages", default="drawn,twin", help="comma-separated list of: " + ", ".join(STAGES)
-    )
-    parser.add_argument("--begin", type=Path, help="initial weights, instead of random ones")
-    parser.add_argument(
-        "--ship", action="store_true", help="replace the weights shipped with gdiv with the result"
-    )
-    return parser

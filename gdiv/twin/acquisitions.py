@@ -1,17 +1,8 @@
-"""Checked inputs of a twin, and the keys of its random generators.
+"""The acquisitions of a twin: their dates, faults and geolocation errors, and the ice's clock.
 
-Each generator is seeded with the twin's seed and one of the keys below, so that changing one part
-of the twin leaves the random draws of the other parts unchanged.
-
-Clock of the twin's ice: seasonal variation and trend of the speed.
-
-The speed at every point is that of the catalog multiplied by a time-dependent factor,
+The speed at every point is that of the catalog multiplied by
 ``1 + trend t + amplitude cos(2 pi (t - peak))`` with `t` in years. The ice follows the same paths
 as in a steady field, and only the rate changes, so that displacement remains exact.
-
-Dates and faults of the scenes of a twin.
-
-Geolocation errors of the twin's scenes.
 
 A pixel `q` of a scene shows the point ``q - shift - relief_shift relief(q) - thinning_shift
 thinning(q) - jitter(row of q)`` of the world, in pixels. The first is the mis-registration of the
@@ -37,20 +28,15 @@ from gdiv.images.textures import smooth_field
 
 #: Raise it when a change in the code changes the scenes, so that stored twins are rendered again.
 VERSION = 1
-#: Key of the generator that draws the dates and the clouds of the acquisitions.
-PLAN_KEY = 1
-#: Key of the generator that draws relief and textures.
-WORLD_KEY = 2
-#: Key of the generators that draw weather and noise; the day of the scene is a third key.
-SCENE_KEY = 3
-#: Key of the generator that draws the mis-registration of the scenes.
-SHIFT_KEY = 4
-#: Key of the generator that varies the speeds and widths of the ice.
-ICE_KEY = 5
-#: Key of the generator that draws the ice mélange beyond a calving front.
-FRONT_KEY = 6
-#: Key of the generator that draws bumps and crevasse fields that stay in place.
-STANDING_KEY = 7
+# Each generator is seeded with the twin's seed and one of these keys, so that changing one part of
+# the twin leaves the random draws of the other parts unchanged.
+PLAN_KEY = 1  # dates and clouds of the acquisitions
+WORLD_KEY = 2  # relief and textures
+SCENE_KEY = 3  # weather and noise; the day of the scene is a third key
+SHIFT_KEY = 4  # mis-registration of the scenes
+ICE_KEY = 5  # speeds and widths of the ice
+FRONT_KEY = 6  # ice mélange beyond a calving front
+STANDING_KEY = 7  # bumps and crevasse fields that stay in place
 #: Fraction of the melt season at maximum speed; meltwater reaches the bed early in summer.
 PEAK = 0.2
 #: Relative orbit of the scenes, and of the scene from another orbit.
@@ -88,23 +74,7 @@ INVERSIONS = 8  # fixed-point steps from the world to a pixel; patterns are smoo
 
 
 def require_description(glacier: Glacier) -> TwinDescription:
-    """Return the description of a glacier's twin.
-
-    Parameters
-    ----------
-    glacier : Glacier
-        Entry of the catalog.
-
-    Returns
-    -------
-    TwinDescription
-        Streams, elevation, relief and season years of the twin.
-
-    Raises
-    ------
-    ValueError
-        If the catalog has no description of a twin of this glacier.
-    """
+    """Return the description of a glacier's twin, or raise a `ValueError`."""
     if glacier.twin is None:
         raise ValueError(
             f"{glacier.label} has no twin description in data_catalog.yaml; "
@@ -114,124 +84,21 @@ def require_description(glacier: Glacier) -> TwinDescription:
 
 
 def require_epsg(geobox: GeoBox) -> int:
-    """Return the EPSG code of a grid.
-
-    Parameters
-    ----------
-    geobox : GeoBox
-        Grid of the study.
-
-    Returns
-    -------
-    int
-        Code of the projected coordinate reference system.
-
-    Raises
-    ------
-    ValueError
-        If the grid has no coordinate reference system, or one without a code.
-    """
+    """Return the EPSG code of a grid, or raise a `ValueError`."""
     epsg = None if geobox.crs is None else geobox.crs.epsg
     if epsg is None:
         raise ValueError(f"the grid of a twin must have an EPSG code, got {geobox.crs}")
     return epsg
 
 
-class Clock(NamedTuple):
-    """Factor of the speed over time.
-
-    Attributes
-    ----------
-    middle : float
-        Ordinal day on which the trend crosses the mean speed.
-    peak : float
-        Ordinal day of the seasonal maximum in one of the years.
-    trend : float
-        Change of the factor per year.
-    amplitude : float
-        Amplitude of the season.
-    """
-
-    middle: float
-    peak: float
-    trend: float
-    amplitude: float
-
-    def ice_years(self, first: float, last: float) -> float:
-        """Compute the years of motion at mean speed between two days.
-
-        Parameters
-        ----------
-        first, last : float
-            Ordinal days.
-
-        Returns
-        -------
-        float
-            Years; negative if `last` is earlier.
-
-        Examples
-        --------
-        >>> steady = Clock(middle=0, peak=0, trend=0, amplitude=0)
-        >>> steady.ice_years(0, 365.25)
-        1.0
-        """
-        return self._integral(last) - self._integral(first)
-
-    def _integral(self, day: float) -> float:
-        """Integral of the factor from the middle to a day, years."""
-        years = (day - self.middle) / DAYS_PER_YEAR
-        phase = 2 * np.pi * (day - self.peak) / DAYS_PER_YEAR
-        return float(
-            years + self.trend / 2 * years**2 + self.amplitude / (2 * np.pi) * np.sin(phase)
-        )
-
-
-def clock_of(glacier: Glacier) -> Clock:
-    """Make the clock of a glacier's twin; the trend equals the catalog's speed mid-season.
-
-    Parameters
-    ----------
-    glacier : Glacier
-        Entry of the catalog, with a description of its twin.
-
-    Returns
-    -------
-    Clock
-        Factor of the speed over time.
-    """
-    twin = require_description(glacier)
-    conditions = twin.conditions
-    first, last = glacier.season.dates(twin.years[len(twin.years) // 2])
-    length = (last - first).days
-    return Clock(
-        middle=first.toordinal() + length / 2,
-        peak=first.toordinal() + PEAK * length,
-        trend=conditions.speed_trend,
-        amplitude=conditions.seasonal_speed,
-    )
-
-
 @dataclass(frozen=True)
 class Acquisition:
-    """One scene to render.
-
-    Attributes
-    ----------
-    day : date
-        Day of the acquisition.
-    kind : str, optional
-        "usable", or the fault of the scene.
-    offset : {"absent", "removed", "left-in"}, optional
-        State of the offset of 1000: never added, removed from the numbers, or still included.
-    cover : float, optional
-        Fraction of the scene under clouds.
-    """
+    """One scene to render."""
 
     day: date
-    kind: Kind = "usable"
-    offset: Offset = "absent"
-    cover: float = 0.0
+    kind: Kind = "usable"  # or the fault of the scene
+    offset: Offset = "absent"  # of 1000: never added, removed from the numbers, or still included
+    cover: float = 0.0  # fraction of the scene under clouds
 
     @property
     def orbit(self) -> int:
@@ -246,21 +113,9 @@ class Acquisition:
 
 
 def plan_acquisitions(glacier: Glacier, usable: list[int], seed: int) -> list[Acquisition]:
-    """Plan the clear scenes of each season year, and scenes with each fault.
+    """Plan clear scenes, with a few percent of cloud, and scenes with each fault, by date.
 
-    Parameters
-    ----------
-    glacier : Glacier
-        Entry of the catalog, with a description of its twin.
-    usable : list of int
-        Number of clear scenes in each season year. The last number applies to all later years.
-    seed : int
-        Seed of the random choice of dates and clouds.
-
-    Returns
-    -------
-    list of Acquisition
-        Acquisitions in order of date. Clear scenes may have a cloud cover of a few percent.
+    `usable` counts the clear scenes of each season year; its last number applies to later years.
     """
     rng = np.random.default_rng([seed, PLAN_KEY])
     years = require_description(glacier).years
@@ -346,76 +201,67 @@ def _clear_scenes(days: list[date], rng: np.random.Generator) -> list[Acquisitio
     return scenes
 
 
+class Clock(NamedTuple):
+    """Factor of the speed over time."""
+
+    middle: float  # ordinal day on which the trend crosses the mean speed
+    peak: float  # ordinal day of the seasonal maximum in one of the years
+    trend: float  # change of the factor per year
+    amplitude: float  # of the season
+
+    def ice_years(self, first: float, last: float) -> float:
+        """Time in years of motion at mean speed between two ordinal days; negative backwards."""
+        return self._integral(last) - self._integral(first)
+
+    def _integral(self, day: float) -> float:
+        """Integral of the factor from the middle to a day, years."""
+        years = (day - self.middle) / DAYS_PER_YEAR
+        phase = 2 * np.pi * (day - self.peak) / DAYS_PER_YEAR
+        return float(
+            years + self.trend / 2 * years**2 + self.amplitude / (2 * np.pi) * np.sin(phase)
+        )
+
+
+def clock_of(glacier: Glacier) -> Clock:
+    """Make the clock of a glacier's twin; the trend equals the catalog's speed mid-season."""
+    twin = require_description(glacier)
+    conditions = twin.conditions
+    first, last = glacier.season.dates(twin.years[len(twin.years) // 2])
+    length = (last - first).days
+    return Clock(
+        middle=first.toordinal() + length / 2,
+        peak=first.toordinal() + PEAK * length,
+        trend=conditions.speed_trend,
+        amplitude=conditions.seasonal_speed,
+    )
+
+
 class Patterns(NamedTuple):
-    """Patterns on the grid of the scenes, from 0 to 1.
+    """Fields ``(H, W)`` on the grid of the scenes, from 0 to 1."""
 
-    Attributes
-    ----------
-    relief : ndarray, shape (H, W)
-        Smooth elevation.
-    thinning : ndarray, shape (H, W)
-        Thinning relative to the terminus; 0 off the ice.
-    """
-
-    relief: Image
-    thinning: Image
+    relief: Image  # smooth elevation
+    thinning: Image  # relative to the terminus; 0 off the ice
 
 
 class Distortion(NamedTuple):
-    """Geolocation errors of one scene, in pixels.
+    """Geolocation errors of one scene, in pixels."""
 
-    Attributes
-    ----------
-    shift : ndarray, shape (2,)
-        Shift of the whole scene, columns and rows.
-    relief_shift, thinning_shift : float
-        Shift along columns where the pattern is 1.
-    jitter : ndarray, shape (2, H)
-        Shift of each row along columns and rows.
-    """
-
-    shift: npt.NDArray[np.floating]
-    relief_shift: float
-    thinning_shift: float
-    jitter: Series
+    shift: npt.NDArray[np.floating]  # (2,), of the whole scene along columns and rows
+    relief_shift: float  # along columns, where the pattern is 1
+    thinning_shift: float  # likewise
+    jitter: Series  # (2, H), shift of each row along columns and rows
 
     def to_world(
         self, patterns: Patterns, columns: Component, rows: Component
     ) -> tuple[Component, Component]:
-        """Convert positions in the scene to points of the world, in pixels of the scene's grid.
-
-        Parameters
-        ----------
-        patterns : Patterns
-            Patterns of the twin.
-        columns, rows : ndarray, shape (H, W)
-            Positions in the scene.
-
-        Returns
-        -------
-        columns, rows : ndarray, shape (H, W)
-            Points of the world.
-        """
+        """Convert positions in the scene to points of the world, in pixels of the scene's grid."""
         column_shift, row_shift = self._shifts(patterns, columns, rows)
         return columns - column_shift, rows - row_shift
 
     def from_world(
         self, patterns: Patterns, columns: Component, rows: Component
     ) -> tuple[Component, Component]:
-        """Convert points of the world to positions in the scene; inverse of `to_world`.
-
-        Parameters
-        ----------
-        patterns : Patterns
-            Patterns of the twin.
-        columns, rows : ndarray, shape (H, W)
-            Points of the world.
-
-        Returns
-        -------
-        columns, rows : ndarray, shape (H, W)
-            Positions in the scene.
-        """
+        """Convert points of the world to positions in the scene; inverse of `to_world`."""
         column, row = columns, rows
         for _ in range(INVERSIONS):
             column_shift, row_shift = self._shifts(patterns, column, row)
@@ -443,26 +289,7 @@ def draw_distortion(
     spacing: float,
     rng: np.random.Generator,
 ) -> Distortion:
-    """Draw the geolocation errors of one scene.
-
-    Parameters
-    ----------
-    acquisition : Acquisition
-        Day and orbit of the scene.
-    conditions : TwinConditions
-        Thinning in m/yr and jitter in pixels.
-    rows : int
-        Rows of the scene.
-    spacing : float
-        Size of a pixel in metres.
-    rng : numpy.random.Generator
-        Source of shift and jitter.
-
-    Returns
-    -------
-    Distortion
-        Geolocation errors.
-    """
+    """Draw the geolocation errors of a scene with `rows` rows and pixels of `spacing` metres."""
     shift = np.round(rng.uniform(-MAX_SHIFT, MAX_SHIFT, 2), SHIFT_DECIMALS)
     wobble = np.stack([smooth_field((rows, 4), JITTER_LENGTH, rng)[:, 0] for _ in range(2)])
     model = OLD_MODEL if acquisition.day < MODEL_SWITCH else NEW_MODEL

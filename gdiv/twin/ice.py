@@ -1,16 +1,10 @@
-"""Thickness, thinning and surface mass balance of the twin, consistent with mass conservation.
+"""The twin's ice: streams along centrelines, their mass balance, and the motion of material.
 
-``b = div(gamma H u) + dh/dt``: surface mass balance `b`, thickness `H`, surface velocity `u` and
-change of the surface ``dh/dt`` (Cuffey and Paterson 2010, The Physics of Glaciers, section 8.5.5).
-The thickness of each stream follows from the ice flux, its width and its speed, for a balance that
-increases with elevation. The balance on the grid is then computed from this equation and averaged
-over 100 m.
-
-Streams of the twin's ice along centrelines, joined into one glacier.
-
-Geometry and velocity of the twin's ice.
-
-Motion of material in a steady velocity field.
+Mass is conserved, ``b = div(gamma H u) + dh/dt``: surface mass balance `b`, thickness `H`, surface
+velocity `u` and change of the surface ``dh/dt`` (Cuffey and Paterson 2010, The Physics of Glaciers,
+section 8.5.5). The thickness of each stream follows from the ice flux, its width and its speed, for
+a balance that increases with elevation. The balance on the grid is then computed from this equation
+and averaged over 100 m. Grids are in metres, with rows running south.
 """
 
 from typing import NamedTuple
@@ -68,7 +62,7 @@ MEDIAL_WIDTH = 0.03  # of a medial moraine
 MEDIAL_MORAINES = ((-0.3, 1.0), (0.15, 0.5), (0.5, 0.9))  # position, cover
 SCATTERED_DEBRIS = 0.3  # cover between the moraines, times d
 MARGIN_DEBRIS = 0.85  # cover at the margins
-# All numbers were chosen by eye on the twin of the Mer de Glace.
+# The joined glacier.
 MARGIN_WIDTH = 220  # m, width of the margin slowed by drag
 MARGIN_EXPONENT = 2.5  # larger values confine the drag to the outermost ice
 VELOCITY_SMOOTHING = 60  # m, sigma
@@ -83,83 +77,12 @@ MASK_SMOOTHING = 0.7  # pixels, sigma, to avoid stair-stepped margins
 MIN_STEPS = 2  # of the integration, even for slow ice
 
 
-def centre_thickness(
-    distance: Series, half_width: Series, speed: Series, twin: TwinDescription
-) -> Series:
-    """Compute the thickness on a centreline from the ice flux implied by the mass balance.
-
-    Parameters
-    ----------
-    distance, half_width : ndarray, shape (N,)
-        Distance down the centreline and half-width, m.
-    speed : ndarray, shape (N,)
-        Speed on the centreline, m/yr.
-    twin : TwinDescription
-        Elevations of head and foot, snow line and thinning.
-
-    Returns
-    -------
-    ndarray, shape (N,)
-        Thickness in metres.
-    """
-    conditions = twin.conditions
-    foot, head = twin.elevation
-    fraction = distance / distance[-1]
-    elevation = head - (head - foot) * fraction
-    balance = BALANCE_GRADIENT * (elevation - twin.snow_line) + conditions.thinning * fraction
-    section = DEPTH_FACTOR * (SECTION - (1 - conditions.margin_slip) * SECTION_LOSS)
-    per_thickness = section * half_width * np.maximum(speed, 1)
-    inflow = HEAD_RATIO * half_width[0] * per_thickness[0]
-    flux = inflow + cumulative_trapezoid(2 * half_width * balance, distance, initial=0)
-    return np.maximum(flux, MIN_FLUX * inflow) / per_thickness
-
-
-def mass_balance(
-    vx: Component, vy: Component, thickness: Image, thinning: Image, mask: Mask, spacing: float
-) -> Image:
-    """Compute the surface mass balance that conserves mass.
-
-    Parameters
-    ----------
-    vx, vy : ndarray, shape (H, W)
-        Velocity of the surface in m/yr, east and north. Rows run south.
-    thickness : ndarray, shape (H, W)
-        Thickness in metres.
-    thinning : ndarray, shape (H, W)
-        Thinning in m/yr, positive where the surface sinks.
-    mask : ndarray of bool, shape (H, W)
-        Ice.
-    spacing : float
-        Size of a pixel in metres.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        Balance in metres of ice per year, averaged over `SMOOTHING`; 0 off the ice.
-
-    Examples
-    --------
-    A longitudinal strain rate of 0.1 per year requires accumulation:
-
-    >>> mask = np.ones((64, 64), bool)
-    >>> vx = np.tile(0.1 * 10 * np.arange(64.0), (64, 1))
-    >>> balance = mass_balance(vx, 0 * vx, 100 + 0 * vx, 0 * vx, mask, 10.0)
-    >>> round(float(balance[32, 32]), 6)
-    9.0
-    """
-    flux_east = DEPTH_FACTOR * thickness * vx
-    flux_north = DEPTH_FACTOR * thickness * vy
-    divergence = np.gradient(flux_east, spacing, axis=1) - np.gradient(flux_north, spacing, axis=0)
-    smooth = ndimage.gaussian_filter(divergence, SMOOTHING / spacing, mode="nearest")
-    return (smooth - thinning) * mask
-
-
 class Streams(NamedTuple):
     """Means over all streams on the grid, weighted by their profiles of speed; 0 off the ice."""
 
     east: Component  # m/yr
     north: Component  # m/yr
-    debris: Image
+    debris: Image  # fraction of the surface
     along: Image  # position down the streams, 0 to 1
     thickness: Image  # m
     weight: Image  # sum of the weights
@@ -192,23 +115,80 @@ class _Stream(NamedTuple):
     age: Image  # years since the first point of the centreline
 
 
-def join_streams(twin: TwinDescription, branches: list[Branch], geobox: GeoBox) -> Streams:
-    """Average the streams with weights, so that neighbours blend where they meet.
+class Ice:
+    """Geometry and motion of the twin's ice on a grid, as arrays ``(H, W)`` in m and m/yr.
 
-    Parameters
-    ----------
-    twin : TwinDescription
-        Elevation, snow line and difficulties.
-    branches : list of Branch
-        Streams: centrelines with half width and speed.
-    geobox : GeoBox
-        Grid, in metres with rows running south.
-
-    Returns
-    -------
-    Streams
-        Weighted means of velocity, debris, position and thickness on the grid.
+    Seed 0 gives the glacier of the catalog, whose stakes move at the measured speeds. `vx` (east),
+    `vy` (north), `debris`, `along` and `thickness` are as in `Streams`, and 0 off the ice.
     """
+
+    def __init__(self, glacier: Glacier, geobox: GeoBox, seed: int = 0) -> None:
+        twin = require_description(glacier)
+        self.spacing = abs(geobox.resolution.x)
+        slip = twin.conditions.margin_slip
+        streams = join_streams(twin, vary_branches(twin.branches, seed), geobox)
+        self.outline = streams.outline
+        self.mask: Mask = features.rasterize(
+            [self.outline], geobox.shape, transform=geobox.affine
+        ).astype(bool)
+        # Drag slows ice at a margin of the whole glacier, but not where two streams meet.
+        # Therefore, speed depends on the distance to the outline, regardless of the stream.
+        inside = ndimage.distance_transform_edt(self.mask) * self.spacing
+        drag = 1 - (1 - slip) * np.clip(1 - inside / MARGIN_WIDTH, 0, 1) ** MARGIN_EXPONENT
+        smoothing = SLIP_SMOOTHING if slip else VELOCITY_SMOOTHING
+        self.vx: Component = self._smooth_inside(streams.east * drag, smoothing)
+        self.vy: Component = self._smooth_inside(streams.north * drag, smoothing)
+        debris = ndimage.gaussian_filter(streams.debris, DEBRIS_SMOOTHING)
+        self.debris: Image = debris * self.mask
+        self.age: Image = streams.age
+        # Fraction of ice in each pixel: the mask at the resolution of the instrument.
+        self.fraction: Image = ndimage.gaussian_filter(self.mask.astype(np.float32), MASK_SMOOTHING)
+        self.elevation: Image = self._surface(streams, twin.elevation)
+        self.along: Image = streams.along * self.mask
+        self.length = streams.length
+        self.thickness: Image = streams.thickness * self.mask
+        # Ice thins most at the terminus, not at all at the head, and less towards the margins.
+        foot, head = twin.elevation
+        low = np.clip((head - self.elevation) / (head - foot), 0, 1)
+        thinning = low * self.mask * np.clip(inside / THINNING_MARGIN, 0, 1)
+        thinning = ndimage.gaussian_filter(thinning, THINNING_SMOOTHING / self.spacing)
+        self.thinning_pattern: Image = thinning  # relative to the terminus
+        self.thinning: Image = twin.conditions.thinning * thinning
+        # Distance to the ice, 0 on it.
+        self.distance: Image = ndimage.distance_transform_edt(~self.mask) * self.spacing
+
+    def _smooth_inside(self, velocity: Component, sigma: float) -> Component:
+        """Smooth a velocity over a distance in metres; 0 outside the ice."""
+        inside = np.where(self.mask, velocity, 0)
+        return ndimage.gaussian_filter(inside, sigma / self.spacing) * self.mask
+
+    def _surface(self, streams: Streams, elevation: tuple[float, float]) -> Image:
+        """Elevation that decreases linearly from head to foot, extended to the valley walls."""
+        foot, head = elevation
+        # Pixels outside the ice take the elevation of the nearest ice.
+        nearest = ndimage.distance_transform_edt(
+            streams.weight <= 0, return_distances=False, return_indices=True
+        )
+        surface = head - (head - foot) * streams.along[tuple(nearest)]
+        return ndimage.gaussian_filter(surface, ELEVATION_SMOOTHING / self.spacing)
+
+
+def vary_branches(branches: list[Branch], seed: int) -> list[Branch]:
+    """Vary the speed and the width of each stream; seed 0 changes nothing."""
+    if seed == 0:
+        return branches
+    rng = np.random.default_rng([seed, ICE_KEY])
+    varied = []
+    for branch in branches:
+        width = np.exp(WIDTH_VARIATION * rng.normal())
+        speed = np.exp(SPEED_VARIATION * rng.normal())
+        points = [(lon, lat, w * width, v * speed) for lon, lat, w, v in branch.points]
+        varied.append(branch.model_copy(update={"points": points}))
+    return varied
+
+
+def join_streams(twin: TwinDescription, branches: list[Branch], geobox: GeoBox) -> Streams:
+    """Average the streams with weights, so that neighbours blend where they meet."""
     to_grid = Transformer.from_crs(4326, require_epsg(geobox), always_xy=True)
     x = geobox.coordinates["x"].values
     grid = np.meshgrid(x, geobox.coordinates["y"].values)
@@ -328,150 +308,41 @@ def _moraines(debris: float, across: Image) -> Image:
     return np.clip(scattered + MARGIN_DEBRIS * margin + medial * debris**0.5, 0, 1)
 
 
-def vary_branches(branches: list[Branch], seed: int) -> list[Branch]:
-    """Vary the speed and the width of each stream; seed 0 changes nothing.
+def centre_thickness(
+    distance: Series, half_width: Series, speed: Series, twin: TwinDescription
+) -> Series:
+    """Thickness (m) on a centreline from the flux that the mass balance implies; m and m/yr."""
+    conditions = twin.conditions
+    foot, head = twin.elevation
+    fraction = distance / distance[-1]
+    elevation = head - (head - foot) * fraction
+    balance = BALANCE_GRADIENT * (elevation - twin.snow_line) + conditions.thinning * fraction
+    section = DEPTH_FACTOR * (SECTION - (1 - conditions.margin_slip) * SECTION_LOSS)
+    per_thickness = section * half_width * np.maximum(speed, 1)
+    inflow = HEAD_RATIO * half_width[0] * per_thickness[0]
+    flux = inflow + cumulative_trapezoid(2 * half_width * balance, distance, initial=0)
+    return np.maximum(flux, MIN_FLUX * inflow) / per_thickness
 
-    Parameters
-    ----------
-    branches : list of Branch
-        Streams of the catalog.
-    seed : int
-        Seed of the variation.
 
-    Returns
-    -------
-    list of Branch
-        The varied streams.
+def mass_balance(
+    vx: Component, vy: Component, thickness: Image, thinning: Image, mask: Mask, spacing: float
+) -> Image:
+    """Surface mass balance that conserves mass, in metres of ice per year; 0 off the ice.
+
+    Velocity (east, north) and thinning (positive where the surface sinks) are in m/yr.
     """
-    if seed == 0:
-        return branches
-    rng = np.random.default_rng([seed, ICE_KEY])
-    varied = []
-    for branch in branches:
-        width = np.exp(WIDTH_VARIATION * rng.normal())
-        speed = np.exp(SPEED_VARIATION * rng.normal())
-        points = [(lon, lat, w * width, v * speed) for lon, lat, w, v in branch.points]
-        varied.append(branch.model_copy(update={"points": points}))
-    return varied
-
-
-class Ice:
-    """Geometry and motion of the twin's ice on a grid.
-
-    Parameters
-    ----------
-    glacier : Glacier
-        Entry of the catalog, with a description of its twin.
-    geobox : GeoBox
-        Grid, in metres with rows running south.
-    seed : int, optional
-        Seed of the glacier: 0 for that of the catalog, whose stakes move at the measured speeds.
-        Other seeds give different speeds and widths.
-
-    Attributes
-    ----------
-    spacing : float
-        Size of a pixel in metres.
-    outline : shapely.Geometry
-        Outline of all streams.
-    mask : ndarray of bool, shape (H, W)
-        True on ice.
-    fraction : ndarray, shape (H, W)
-        Fraction of ice in each pixel, 0 to 1: the mask at the resolution of the instrument.
-    vx : ndarray, shape (H, W)
-        Velocity in m/yr, positive east; 0 outside the ice.
-    vy : ndarray, shape (H, W)
-        Velocity in m/yr, positive north; 0 outside the ice.
-    elevation : ndarray, shape (H, W)
-        Elevation of the ice surface in metres, extended beyond the ice.
-    debris : ndarray, shape (H, W)
-        Fraction of the surface under debris, 0 to 1.
-    age : ndarray, shape (H, W)
-        Years since the ice left the icefall; NaN outside streams with ogives.
-    distance : ndarray, shape (H, W)
-        Distance to the ice in metres, 0 on it.
-    thickness : ndarray, shape (H, W)
-        Thickness in metres, 0 off the ice.
-    length : float
-        Length of the longest centreline in metres.
-    along : ndarray, shape (H, W)
-        Position down the streams, 0 to 1; 0 off the ice.
-    thinning_pattern : ndarray, shape (H, W)
-        Thinning relative to the terminus, smooth.
-    thinning : ndarray, shape (H, W)
-        Thinning in m/yr.
-    """
-
-    def __init__(self, glacier: Glacier, geobox: GeoBox, seed: int = 0) -> None:
-        twin = require_description(glacier)
-        self.spacing = abs(geobox.resolution.x)
-        slip = twin.conditions.margin_slip
-        streams = join_streams(twin, vary_branches(twin.branches, seed), geobox)
-        self.outline = streams.outline
-        self.mask: Mask = features.rasterize(
-            [self.outline], geobox.shape, transform=geobox.affine
-        ).astype(bool)
-        # Drag slows ice at a margin of the whole glacier, but not where two streams meet.
-        # Therefore, speed depends on the distance to the outline, regardless of the stream.
-        inside = ndimage.distance_transform_edt(self.mask) * self.spacing
-        drag = 1 - (1 - slip) * np.clip(1 - inside / MARGIN_WIDTH, 0, 1) ** MARGIN_EXPONENT
-        smoothing = SLIP_SMOOTHING if slip else VELOCITY_SMOOTHING
-        self.vx: Component = self._smooth_inside(streams.east * drag, smoothing)
-        self.vy: Component = self._smooth_inside(streams.north * drag, smoothing)
-        debris = ndimage.gaussian_filter(streams.debris, DEBRIS_SMOOTHING)
-        self.debris: Image = debris * self.mask
-        self.age: Image = streams.age
-        self.fraction: Image = ndimage.gaussian_filter(self.mask.astype(np.float32), MASK_SMOOTHING)
-        self.elevation: Image = self._surface(streams, twin.elevation)
-        self.along: Image = streams.along * self.mask
-        self.length = streams.length
-        self.thickness: Image = streams.thickness * self.mask
-        # Ice thins most at the terminus, not at all at the head, and less towards the margins.
-        foot, head = twin.elevation
-        low = np.clip((head - self.elevation) / (head - foot), 0, 1)
-        thinning = low * self.mask * np.clip(inside / THINNING_MARGIN, 0, 1)
-        thinning = ndimage.gaussian_filter(thinning, THINNING_SMOOTHING / self.spacing)
-        self.thinning_pattern: Image = thinning
-        self.thinning: Image = twin.conditions.thinning * thinning
-        self.distance: Image = ndimage.distance_transform_edt(~self.mask) * self.spacing
-
-    def _smooth_inside(self, velocity: Component, sigma: float) -> Component:
-        """Smooth a velocity over a distance in metres; 0 outside the ice."""
-        inside = np.where(self.mask, velocity, 0)
-        return ndimage.gaussian_filter(inside, sigma / self.spacing) * self.mask
-
-    def _surface(self, streams: Streams, elevation: tuple[float, float]) -> Image:
-        """Elevation that decreases linearly from head to foot, extended to the valley walls."""
-        foot, head = elevation
-        # Pixels outside the ice take the elevation of the nearest ice.
-        nearest = ndimage.distance_transform_edt(
-            streams.weight <= 0, return_distances=False, return_indices=True
-        )
-        surface = head - (head - foot) * streams.along[tuple(nearest)]
-        return ndimage.gaussian_filter(surface, ELEVATION_SMOOTHING / self.spacing)
+    flux_east = DEPTH_FACTOR * thickness * vx
+    flux_north = DEPTH_FACTOR * thickness * vy
+    divergence = np.gradient(flux_east, spacing, axis=1) - np.gradient(flux_north, spacing, axis=0)
+    smooth = ndimage.gaussian_filter(divergence, SMOOTHING / spacing, mode="nearest")
+    return (smooth - thinning) * mask
 
 
 def advect(vx: Component, vy: Component, spacing: float, points: Points, years: float) -> Points:
-    """Advect points in a steady velocity field with fourth-order Runge-Kutta.
+    """Move points ``(2, ...)``, (column, row), through a steady field in m/yr east and north.
 
-    In one step, the fastest ice moves at most one pixel.
-
-    Parameters
-    ----------
-    vx, vy : ndarray, shape (H, W)
-        Velocity in m/yr, positive east and north. Rows run south.
-    spacing : float
-        Size of a pixel in metres.
-    points : ndarray, shape (2, ...)
-        Positions as (column, row) in pixels. Beyond the frame the velocity of the nearest pixel is
-        used.
-    years : float
-        Time to integrate over. Negative values move the points backwards.
-
-    Returns
-    -------
-    ndarray, shape (2, ...)
-        Positions after `years`.
+    In one step of fourth-order Runge-Kutta, the fastest ice moves at most one pixel of `spacing`
+    metres. Negative `years` move the points backwards.
     """
     fastest = float(np.hypot(vx, vy).max()) / spacing
     steps = max(MIN_STEPS, int(np.ceil(abs(years) * fastest)))

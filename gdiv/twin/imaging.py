@@ -124,24 +124,7 @@ def image_world(
     distortion: Distortion,
     seed: int,
 ) -> TwinImage:
-    """Render one acquisition of the twin's world.
-
-    Parameters
-    ----------
-    world : World
-        Ice, valley walls and textures.
-    acquisition : Acquisition
-        Day, fault and clouds of the scene.
-    distortion : Distortion
-        Geolocation errors of the scene.
-    seed : int
-        Seed of weather and noise.
-
-    Returns
-    -------
-    TwinImage
-        Reflectance, classification at half the resolution, and position of the sun.
-    """
+    """Render one acquisition of the twin's world; `seed` is that of weather and noise."""
     # The steps below draw from `rng`, so a different order would give different scenes.
     rng = np.random.default_rng([seed, SCENE_KEY, acquisition.day.toordinal()])
     day = acquisition.day.toordinal()
@@ -281,7 +264,6 @@ def _cover_with_snow(
 
 
 def _cover_with_clouds(reflectance: Image, clouds: Clouds) -> Image:
-    """Darken the ground in cloud shadow, and hide it behind clouds."""
     shaded = reflectance * (1 - CLOUD_SHADOW * clouds.shadow)
     return shaded * (1 - clouds.opacity) + spectrum("cloud") * clouds.opacity
 

@@ -1,7 +1,4 @@
-"""STAC items and GeoTIFFs of the twin, in the format of Earth Search.
-
-Outline of the twin's ice, and simulated annual surveys of its stakes.
-"""
+"""Files of the twin: scenes in the format of Earth Search, its outline and its stakes."""
 
 from datetime import date
 from pathlib import Path
@@ -49,26 +46,7 @@ SPEED_DECIMALS = 2  # of a stake's speed in m/yr
 def write_scene(
     folder: Path, glacier: Glacier, geobox: GeoBox, acquisition: Acquisition, image: TwinImage
 ) -> dict[str, Any]:
-    """Write the GeoTIFFs of one scene and describe them.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the twin. The scene is written to its own subfolder.
-    glacier : Glacier
-        Entry of the catalog.
-    geobox : GeoBox
-        Grid of the reflectance.
-    acquisition : Acquisition
-        Day and fault of the scene.
-    image : TwinImage
-        Reflectance, classification and position of the sun.
-
-    Returns
-    -------
-    dict
-        STAC item, with links relative to `folder`.
-    """
+    """Write a scene's GeoTIFFs to a subfolder; return its item, with links relative to `folder`."""
     identifier = acquisition.identifier
     (folder / identifier).mkdir(exist_ok=True)
     # As in Earth Search, items state the offset even if it was removed from the numbers.
@@ -186,15 +164,7 @@ def _write_cog(
 
 
 def write_outline(folder: Path, world: World) -> None:
-    """Write the outline of the ice to `outline.geojson`, enlarged according to its age.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the twin.
-    world : World
-        The world that was rendered.
-    """
+    """Write the outline of the ice to `outline.geojson`, enlarged according to its age."""
     grown = world.ice.outline.buffer(SHRINKAGE * world.conditions.outline_age)
     outline = gpd.GeoDataFrame(
         {"name": [world.glacier.label], "synthetic": [True]},
@@ -205,15 +175,7 @@ def write_outline(folder: Path, world: World) -> None:
 
 
 def write_stakes(folder: Path, world: World) -> None:
-    """Write the yearly motion of the glacier's stakes to `stakes.geojson`, if it has stakes.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the twin.
-    world : World
-        The world that was rendered.
-    """
+    """Write the yearly motion of the glacier's stakes to `stakes.geojson`, if it has stakes."""
     stakes = world.glacier.stakes
     epsg = require_epsg(world.geobox)
     points = gpd.points_from_xy([stake.lon for stake in stakes], [stake.lat for stake in stakes])

@@ -28,22 +28,9 @@ class SampleError(FixableError, OSError):
 
 
 def write_sample(folder: Path) -> list[Path]:
-    """Write two near-infrared images of the synthetic Mer de Glace, taken a year apart.
+    """Write two near-infrared images of the twin a year apart, the outline and the true speed.
 
-    Parameters
-    ----------
-    folder : Path
-        Folder to write into; it is created if necessary.
-
-    Returns
-    -------
-    list of Path
-        Both images, the outline, and the true speed (m/yr), all marked as synthetic.
-
-    Raises
-    ------
-    SampleError
-        If one of these files exists, or the folder cannot be written to.
+    The speed is in m/yr. All are marked as synthetic, and no existing file is replaced.
     """
     images = [folder / f"scene_{acquisition.day:%Y%m%d}.tif" for acquisition in ACQUISITIONS]
     outline = folder / "glacier.gpkg"

@@ -1,4 +1,4 @@
-"""The synthetic twin: a glacier of the catalog rendered as Sentinel-2-like scenes of known motion.
+"""Render a twin as Sentinel-2-like scenes, with their items and their truth.
 
 Texture moves with the ice through a velocity field with a steady pattern, whose speed has a
 seasonal cycle and a trend, so the displacement between two scenes is exact. The ice is surrounded
@@ -48,36 +48,10 @@ def render_twin(
     seed: int = 0,
     progress: Callable[[int, int], object] = lambda done, total: None,
 ) -> Path:
-    """Render the twin of a glacier, unless the folder already contains it.
+    """Render the scenes that a folder lacks, the outline, stakes and truth; return `items.json`.
 
-    An interrupted rendering resumes with the missing scenes. On a cluster, the workers render
-    the scenes and need access to the folder.
-
-    Parameters
-    ----------
-    glacier : Glacier
-        Entry of the catalog, with a description of its twin.
-    geobox : GeoBox
-        Grid of the scenes.
-    usable : list of int
-        Number of clear scenes in each season year. The last number applies to all later years.
-    folder : Path
-        Folder to write into.
-    seed : int, optional
-        Seed of all random numbers: dates, relief, textures and weather.
-    progress : callable, optional
-        Called after each scene with the number of finished scenes and of all scenes.
-
-    Returns
-    -------
-    Path
-        `items.json`, an ItemCollection with relative links. The same folder contains
-        `outline.geojson`, `stakes.geojson` with simulated survey speeds, and the truth.
-
-    Raises
-    ------
-    ValueError
-        If the catalog has no description of a twin of this glacier.
+    `usable` is as in `plan_acquisitions`. `progress` receives the numbers of finished and of all
+    scenes. On a cluster, the workers need access to the folder.
     """
     folder = Path(folder)
     items_file = folder / "items.json"
@@ -121,21 +95,7 @@ def render_twin(
 def render_acquisitions(
     glacier: Glacier, geobox: GeoBox, plan: list[Acquisition], folder: Path, seed: int = 0
 ) -> None:
-    """Render a few scenes of chosen dates with their truth, without items or resumption.
-
-    Parameters
-    ----------
-    glacier : Glacier
-        Entry of the catalog, with a description of its twin.
-    geobox : GeoBox
-        Grid of the scenes.
-    plan : list of Acquisition
-        Scenes in order of date.
-    folder : Path
-        Existing folder to write into.
-    seed : int, optional
-        Seed of all random numbers.
-    """
+    """Render a few scenes, in order of date, with their truth, but without items or resumption."""
     world = _build_world(glacier, geobox, plan, seed)
     distortions = _draw_distortions(plan, world, seed)
     for acquisition in plan:
@@ -188,7 +148,6 @@ def _build_world(glacier: Glacier, geobox: GeoBox, plan: list[Acquisition], seed
 
 
 def _draw_distortions(plan: list[Acquisition], world: World, seed: int) -> Distortions:
-    """Draw the geolocation errors of each scene."""
     rng = np.random.default_rng([seed, SHIFT_KEY])
     return {
         acquisition: draw_distortion(

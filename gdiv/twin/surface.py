@@ -1,12 +1,7 @@
-"""Bands, classes, surfaces and clouds of the twin.
+"""Appearance of the twin's surface: textures, spectra, relief, light, clouds and classes.
 
-Random fields come from a ``numpy.random.Generator``, so the order of the calls matters.
-
-Scene classification of the twin, with the errors of a real one.
-
-Relief of the twin's valley walls, and the light on them.
-
-Random fields come from a ``numpy.random.Generator``, so the order of the calls matters.
+Random fields come from a ``numpy.random.Generator``, so the order of the calls matters. Lengths
+and `spacing`, the size of a pixel, are in metres; azimuths are in degrees, clockwise from north.
 """
 
 from typing import NamedTuple
@@ -64,8 +59,7 @@ CLOUD_MIN = 0.3  # opacity
 # 20 m.
 CONFUSIONS = {"snow": "cloud", "ground": "shadow", "cloud": "snow", "cirrus": "snow"}
 CONFUSION_LENGTH = 6
-# All numbers were chosen by eye on the twin of the Mer de Glace.
-# Relief; factors are relative to the height of the walls.
+# Relief and light, also chosen by eye; factors are relative to the height of the walls.
 WALL_SCALE = 0.9  # distance over which a wall rises by 1 - 1/e of its height
 WALL_LEVEL = 0.85  # height of the walls
 BROAD_AMPLITUDE = 0.25  # of broad shoulders
@@ -87,13 +81,6 @@ PENUMBRA = 0.6  # pixels, sigma
 MAX_LIGHT = 1.9  # relative to flat ground
 
 
-class Clouds(NamedTuple):
-    """Clouds over one scene."""
-
-    opacity: Image  # 0 to 1
-    shadow: Image  # 0 to 1, where not hidden by a cloud
-
-
 def draw_texture(
     shape: tuple[int, int],
     slope: float,
@@ -101,177 +88,22 @@ def draw_texture(
     anisotropy: float = 1.0,
     angle: float = 0.0,
 ) -> Image:
-    """Draw a fractal texture, which is repeated every 512 pixels.
-
-    Parameters
-    ----------
-    shape : tuple of int
-        ``(H, W)``.
-    slope : float
-        Exponent of the amplitude spectrum.
-    rng : numpy.random.Generator
-        Source of the texture.
-    anisotropy, angle : float, optional
-        Stretch and its direction, as for `gdiv.images.textures.fractal_texture`.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        Texture of about zero mean and unit spread.
-    """
+    """Draw a `fractal_texture` that is repeated every `TEXTURE_SIZE` pixels."""
     texture = fractal_texture(TEXTURE_SIZE, slope, rng, anisotropy, angle)
     rows, columns = (np.arange(size) % TEXTURE_SIZE for size in shape)
     return texture[np.ix_(rows, columns)]
 
 
 def spectrum(name: str) -> Image:
-    """Return the reflectance of a surface in each band.
-
-    Parameters
-    ----------
-    name : str
-        A surface, such as "ice" or "cloud".
-
-    Returns
-    -------
-    ndarray, shape (4, 1, 1)
-        Reflectance in the order of `BANDS`, to multiply with an image.
-    """
+    """Reflectance ``(4, 1, 1)`` of a surface in `BANDS`, to multiply with an image."""
     return np.asarray(SPECTRA[name], np.float32)[:, None, None]
 
 
 def mix(fractions: dict[str, Image]) -> Image:
-    """Mix the reflectance of surfaces that share a pixel.
-
-    Parameters
-    ----------
-    fractions : dict of ndarray, shape (H, W)
-        Area of each surface. The sum over the surfaces may differ from 1.
-
-    Returns
-    -------
-    ndarray, shape (4, H, W)
-        Reflectance in the order of `BANDS`.
-    """
+    """Reflectance ``(4, H, W)`` of surfaces that share a pixel; areas need not sum to 1."""
     total = np.sum(list(fractions.values()), axis=0)
     parts = [spectrum(name) * (part / total) for name, part in fractions.items()]
     return np.sum(parts, axis=0)
-
-
-def draw_clouds(
-    shape: tuple[int, int],
-    cover: float,
-    spacing: float,
-    sun_azimuth: float,
-    rng: np.random.Generator,
-) -> Clouds:
-    """Draw a fractal field of clouds and its shadow.
-
-    Parameters
-    ----------
-    shape : tuple of int
-        ``(H, W)``.
-    cover : float
-        Approximate cloud cover of the scene, as a fraction. If zero, nothing is drawn from `rng`.
-    spacing : float
-        Size of a pixel in metres.
-    sun_azimuth : float
-        Direction of the sun in degrees, clockwise from north.
-    rng : numpy.random.Generator
-        Source of the random fields.
-
-    Returns
-    -------
-    Clouds
-        Opacity of the clouds and of their shadow.
-    """
-    if cover <= 0:
-        return Clouds(np.zeros(shape, np.float32), np.zeros(shape, np.float32))
-    field: Image = np.zeros(shape, np.float32)
-    for octave in range(CLOUD_OCTAVES):
-        length = max(CLOUD_LENGTH / spacing / 2**octave, MIN_CLOUD_LENGTH)
-        field = field + 2.0**-octave * smooth_field(shape, length, rng)
-    threshold = np.quantile(field, 1 - min(cover, MAX_COVER))
-    opacity = np.clip((field - threshold) / CLOUD_EDGE, 0, 1)
-    azimuth = np.radians(sun_azimuth)
-    distance = SHADOW_OFFSET / spacing
-    # Direction away from the sun, as (row, column).
-    offset = (distance * np.cos(azimuth), -distance * np.sin(azimuth))
-    shadow = ndimage.shift(opacity, offset, order=1)
-    return Clouds(opacity.astype(np.float32), (shadow * (1 - opacity)).astype(np.float32))
-
-
-class Surface(NamedTuple):
-    """Fractions of each pixel ``(H, W)``, 0 to 1."""
-
-    plants: Image
-    ice: Image
-    debris: Image  # of the ice
-    snow: Image
-    shadow: Image
-
-
-def classify_surface(surface: Surface, clouds: Clouds) -> npt.NDArray[np.uint8]:
-    """Classify every second pixel of every second row; later classes replace earlier ones.
-
-    Parameters
-    ----------
-    surface : Surface
-        Surface fractions of each pixel.
-    clouds : Clouds
-        Clouds and their shadow.
-
-    Returns
-    -------
-    ndarray of uint8, shape (H/2, W/2)
-        Classes of Sentinel-2's scene classification.
-    """
-    classes = np.where(surface.plants > PLANTS_MIN, SCL["plants"], SCL["ground"])
-    clean_ice = (surface.ice > ICE_MIN) & (surface.debris < CLEAN_DEBRIS_MAX)
-    # Sentinel-2's classification has no class for ice: clean ice is classed as snow.
-    classes = np.where(clean_ice | (surface.snow > SNOW_MIN), SCL["snow"], classes)
-    classes = np.where(surface.shadow > SHADOW_MIN, SCL["shadow"], classes)
-    classes = np.where(clouds.shadow > CLOUD_SHADOW_MIN, SCL["cloud_shadow"], classes)
-    classes = np.where(clouds.opacity > CIRRUS_MIN, SCL["cirrus"], classes)
-    classes = np.where(clouds.opacity > CLOUD_MIN, SCL["cloud"], classes)
-    return classes[::2, ::2].astype(np.uint8)
-
-
-def confuse_classes(
-    classes: npt.NDArray[np.uint8], fraction: float, rng: np.random.Generator
-) -> npt.NDArray[np.uint8]:
-    """Misclassify patches of pixels, for example bright ice as cloud.
-
-    Parameters
-    ----------
-    classes : ndarray of uint8, shape (H, W)
-        Correct classes.
-    fraction : float
-        Fraction of the scene in patches; if zero, nothing is drawn from `rng`.
-    rng : numpy.random.Generator
-        Source of the patches.
-
-    Returns
-    -------
-    ndarray of uint8, shape (H, W)
-        Classes, some of them wrong.
-    """
-    if not fraction:
-        return classes
-    height, width = classes.shape
-    patches = smooth_field((height, width), CONFUSION_LENGTH, rng)
-    wrong = patches > np.quantile(patches, 1 - fraction)
-    table = np.arange(max(SCL.values()) + 1, dtype=np.uint8)
-    for own, other in CONFUSIONS.items():
-        table[SCL[own]] = SCL[other]
-    return np.where(wrong, table[classes], classes)
-
-
-class Illumination(NamedTuple):
-    """Light on the ground under one position of the sun."""
-
-    light: Image  # (4, H, W), of each band, relative to flat ground
-    shadow: Mask  # True where a ridge casts its shadow
 
 
 def draw_relief(
@@ -281,26 +113,7 @@ def draw_relief(
     spacing: float,
     rng: np.random.Generator,
 ) -> Image:
-    """Generate valley walls with ridges and gullies beside the ice.
-
-    Parameters
-    ----------
-    distance : ndarray, shape (H, W)
-        Distance to the ice in metres.
-    ice_elevation : ndarray, shape (H, W)
-        Elevation of the ice surface in metres, extended beyond the ice.
-    height : float
-        Height of the walls above the ice in metres.
-    spacing : float
-        Size of a pixel in metres.
-    rng : numpy.random.Generator
-        Source of the random fields.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        Elevation in metres.
-    """
+    """Elevation of valley walls, `height` above the ice, from the `distance` to the ice."""
     shape = distance.shape
     wall = 1 - np.exp(-np.maximum(distance, 0) / (WALL_SCALE * height))
     broad = smooth_field(shape, BROAD_LENGTH / spacing, rng)
@@ -324,6 +137,13 @@ def _ridged_noise(shape: tuple[int, int], length: float, rng: np.random.Generato
     return total
 
 
+class Illumination(NamedTuple):
+    """Light on the ground under one position of the sun."""
+
+    light: Image  # (4, H, W), of each band, relative to flat ground
+    shadow: Mask  # True where a ridge casts its shadow
+
+
 def illuminate(
     elevation: Image,
     spacing: float,
@@ -331,25 +151,9 @@ def illuminate(
     sun_elevation: float,
     band_light: bool = False,
 ) -> Illumination:
-    """Illuminate each slope by sun and sky, and cast the shadows of ridges.
+    """Illuminate each slope by sun (degrees) and sky, and cast the shadows of ridges.
 
-    Parameters
-    ----------
-    elevation : ndarray, shape (H, W)
-        Elevation in metres.
-    spacing : float
-        Size of a pixel in metres.
-    sun_azimuth : float
-        Direction of the sun in degrees, clockwise from north.
-    sun_elevation : float
-        Height of the sun above the horizon in degrees.
-    band_light : bool, optional
-        True if each band has its own sky light.
-
-    Returns
-    -------
-    Illumination
-        Light relative to flat ground, and shadows cast by ridges.
+    With `band_light`, each band has its own sky light.
     """
     azimuth = np.radians(sun_azimuth)
     height = np.radians(sun_elevation)
@@ -388,3 +192,72 @@ def _interpolate_rows(field: Image, first: float, count: int) -> Image:
     whole = int(first)
     part = first - whole
     return (1 - part) * field[whole : whole + count] + part * field[whole + 1 : whole + 1 + count]
+
+
+class Clouds(NamedTuple):
+    """Clouds over one scene."""
+
+    opacity: Image  # 0 to 1
+    shadow: Image  # 0 to 1, where not hidden by a cloud
+
+
+def draw_clouds(
+    shape: tuple[int, int],
+    cover: float,
+    spacing: float,
+    sun_azimuth: float,
+    rng: np.random.Generator,
+) -> Clouds:
+    """Draw fractal clouds over about the fraction `cover`; without any, `rng` is not used."""
+    if cover <= 0:
+        return Clouds(np.zeros(shape, np.float32), np.zeros(shape, np.float32))
+    field: Image = np.zeros(shape, np.float32)
+    for octave in range(CLOUD_OCTAVES):
+        length = max(CLOUD_LENGTH / spacing / 2**octave, MIN_CLOUD_LENGTH)
+        field = field + 2.0**-octave * smooth_field(shape, length, rng)
+    threshold = np.quantile(field, 1 - min(cover, MAX_COVER))
+    opacity = np.clip((field - threshold) / CLOUD_EDGE, 0, 1)
+    azimuth = np.radians(sun_azimuth)
+    distance = SHADOW_OFFSET / spacing
+    # Direction away from the sun, as (row, column).
+    offset = (distance * np.cos(azimuth), -distance * np.sin(azimuth))
+    shadow = ndimage.shift(opacity, offset, order=1)
+    return Clouds(opacity.astype(np.float32), (shadow * (1 - opacity)).astype(np.float32))
+
+
+class Surface(NamedTuple):
+    """Fractions of each pixel ``(H, W)``, 0 to 1."""
+
+    plants: Image
+    ice: Image
+    debris: Image  # of the ice
+    snow: Image
+    shadow: Image
+
+
+def classify_surface(surface: Surface, clouds: Clouds) -> npt.NDArray[np.uint8]:
+    """Classify every second pixel of every second row; later classes replace earlier ones."""
+    classes = np.where(surface.plants > PLANTS_MIN, SCL["plants"], SCL["ground"])
+    clean_ice = (surface.ice > ICE_MIN) & (surface.debris < CLEAN_DEBRIS_MAX)
+    # Sentinel-2's classification has no class for ice: clean ice is classed as snow.
+    classes = np.where(clean_ice | (surface.snow > SNOW_MIN), SCL["snow"], classes)
+    classes = np.where(surface.shadow > SHADOW_MIN, SCL["shadow"], classes)
+    classes = np.where(clouds.shadow > CLOUD_SHADOW_MIN, SCL["cloud_shadow"], classes)
+    classes = np.where(clouds.opacity > CIRRUS_MIN, SCL["cirrus"], classes)
+    classes = np.where(clouds.opacity > CLOUD_MIN, SCL["cloud"], classes)
+    return classes[::2, ::2].astype(np.uint8)
+
+
+def confuse_classes(
+    classes: npt.NDArray[np.uint8], fraction: float, rng: np.random.Generator
+) -> npt.NDArray[np.uint8]:
+    """Misclassify patches that cover a fraction of the scene; without any, `rng` is not used."""
+    if not fraction:
+        return classes
+    height, width = classes.shape
+    patches = smooth_field((height, width), CONFUSION_LENGTH, rng)
+    wrong = patches > np.quantile(patches, 1 - fraction)
+    table = np.arange(max(SCL.values()) + 1, dtype=np.uint8)
+    for own, other in CONFUSIONS.items():
+        table[SCL[own]] = SCL[other]
+    return np.where(wrong, table[classes], classes)

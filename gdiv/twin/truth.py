@@ -22,17 +22,7 @@ IDENTIFIER_TYPE = "U40"  # longer than any identifier of a scene
 
 
 def write_truth(folder: Path, world: World, distortions: dict[Acquisition, Distortion]) -> None:
-    """Write the velocity and mass of the ice, and the geolocation errors of each scene.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the twin.
-    world : World
-        The world that was rendered.
-    distortions : dict
-        Geolocation errors of each scene, in the order of the scenes.
-    """
+    """Write the velocity and mass of the ice, and the geolocation errors of each scene."""
     geobox = world.geobox
     ice = world.ice
     balance = mass_balance(ice.vx, ice.vy, ice.thickness, ice.thinning, ice.mask, world.spacing)
@@ -117,37 +107,10 @@ def read_truth(
     return truth.reindex(y=like.y, x=like.x, method="nearest", tolerance=tolerance)
 
 
-def _clock(truth: xr.Dataset) -> Clock:
-    """Time in which the ice of a twin moves."""
-    # A truth without a clock is steady.
-    return Clock(*(truth.attrs.get(f"clock_{name}", 0.0) for name in Clock._fields))
-
-
-def _distortion(scene: xr.Dataset) -> Distortion:
-    """Geolocation errors of a scene, from the truth of a twin."""
-    return Distortion(
-        scene["shift"].values,
-        float(scene.relief_shift),
-        float(scene.thinning_shift),
-        scene.jitter.transpose("component", "y").values,
-    )
-
-
 def true_motion(truth: xr.Dataset, ice_years: float) -> tuple[Component, Component]:
-    """Integrate the motion of the ice under each pixel.
+    """Displacement ``u, v`` (pixels) of the ice under each pixel in years at mean speed.
 
-    Parameters
-    ----------
-    truth : xarray.Dataset
-        Truth of a twin, as `read_truth` returns it.
-    ice_years : float
-        Time at mean speed to integrate over, years.
-
-    Returns
-    -------
-    u, v : ndarray, shape (H, W)
-        Displacement in pixels along columns and rows; NaN outside the truth, and beyond a calving
-        front.
+    It is NaN outside the truth and beyond a calving front.
     """
     filled = truth.fillna(0)
     points = pixel_grid((truth.sizes["y"], truth.sizes["x"]), float)
@@ -163,22 +126,10 @@ def true_motion(truth: xr.Dataset, ice_years: float) -> tuple[Component, Compone
 def true_velocity(
     truth: xr.Dataset, years: float, period: tuple[str, str] | None = None
 ) -> xr.Dataset:
-    """Compute the mean velocity of the ice that starts at each pixel, over a time interval.
+    """Mean ``vx``, ``vy`` (m/yr) over `years` of the ice that starts at each pixel.
 
-    Parameters
-    ----------
-    truth : xarray.Dataset
-        Truth of a twin, as `read_truth` returns it.
-    years : float
-        Time to average over. With a longer time, the ice crosses more of the field.
-    period : tuple of str, optional
-        First and last date, such as ``("2020-08-01", "2021-08-05")``, since the speed varies
-        with season and trend. By default the mean speed.
-
-    Returns
-    -------
-    xarray.Dataset
-        ``vx``, ``vy`` in m/yr with dimensions ``(y, x)``.
+    The speed is that between the two dates of `period`, since it varies with season and trend; by
+    default the mean speed.
     """
     factor = 1.0
     if period is not None:
@@ -191,12 +142,6 @@ def true_velocity(
         {"vx": (("y", "x"), u * rate), "vy": (("y", "x"), -v * rate)},
         coords={"y": truth.y, "x": truth.x},
     )
-
-
-def _ordinal(date: str) -> float:
-    """Ordinal day of a date, with its fraction."""
-    timestamp = pd.Timestamp(date)
-    return timestamp.toordinal() + (timestamp - timestamp.normalize()) / pd.Timedelta(days=1)
 
 
 def true_pairs(
@@ -225,6 +170,31 @@ def true_pairs(
     return [true_motion(truth, clock.ice_years(_ordinal(a), _ordinal(b))) for a, b in dates]
 
 
+def true_displacement(
+    truth: xr.Dataset, reference: str, secondary: str
+) -> tuple[Component, Component]:
+    """Displacement ``u, v`` (pixels) between two scenes; NaN where ice is lost, as by calving.
+
+    Unlike `true_motion`, it includes the geolocation errors of both scenes and the drift of ice
+    mélange: ``secondary(x + u, y + v) = reference(x, y)`` holds for the images.
+    """
+    patterns = Patterns(truth.relief.values, truth.thinning_pattern.values)
+    first, second = (truth.sel(scene=scene) for scene in (reference, secondary))
+    pixels = pixel_grid((truth.sizes["y"], truth.sizes["x"]), float)
+    points = np.stack(_distortion(first).to_world(patterns, *pixels))
+    ice_years = _clock(truth).ice_years(float(first.day), float(second.day))
+    spacing = truth.attrs["spacing"]
+    moved = advect(truth.vx.values, truth.vy.values, spacing, points, ice_years)
+    along = truth.along.values  # position down the streams
+    afloat = sample_at(along, points) > float(first.front)
+    drift = second.drift.values - first.drift.values
+    moved = np.where(afloat, points + drift[:, None, None], moved)
+    still_afloat = sample_at(along, moved) > float(second.front)
+    found = np.stack(_distortion(second).from_world(patterns, *moved))
+    u, v = np.where(afloat == still_afloat, found - pixels, np.nan).astype(np.float32)
+    return u, v
+
+
 def match_perfectly(truth: xr.Dataset, displacements: xr.Dataset) -> xr.Dataset:
     """Replace displacements by those that a perfect matcher would find.
 
@@ -249,39 +219,23 @@ def match_perfectly(truth: xr.Dataset, displacements: xr.Dataset) -> xr.Dataset:
     return displacements.assign(u=u - displacements.shift_x, v=v - displacements.shift_y)
 
 
-def true_displacement(
-    truth: xr.Dataset, reference: str, secondary: str
-) -> tuple[Component, Component]:
-    """Compute the displacement of the image at every pixel between two scenes.
+def _clock(truth: xr.Dataset) -> Clock:
+    """Time in which the ice of a twin moves."""
+    # A truth without a clock is steady.
+    return Clock(*(truth.attrs.get(f"clock_{name}", 0.0) for name in Clock._fields))
 
-    Unlike `true_motion`, the displacement includes the geolocation errors of both scenes, and the
-    drift of ice mélange: ``secondary(x + u, y + v) = reference(x, y)`` holds for the images.
 
-    Parameters
-    ----------
-    truth : xarray.Dataset
-        Truth of a twin, from `read_truth`.
-    reference, secondary : str
-        Identifiers of two scenes.
+def _distortion(scene: xr.Dataset) -> Distortion:
+    """Geolocation errors of a scene, from the truth of a twin."""
+    return Distortion(
+        scene["shift"].values,
+        float(scene.relief_shift),
+        float(scene.thinning_shift),
+        scene.jitter.transpose("component", "y").values,
+    )
 
-    Returns
-    -------
-    u, v : ndarray of float32, shape (H, W)
-        Displacement in pixels along columns and rows; NaN where the surface in the reference is
-        lost, such as ice that has calved.
-    """
-    patterns = Patterns(truth.relief.values, truth.thinning_pattern.values)
-    first, second = (truth.sel(scene=scene) for scene in (reference, secondary))
-    pixels = pixel_grid((truth.sizes["y"], truth.sizes["x"]), float)
-    points = np.stack(_distortion(first).to_world(patterns, *pixels))
-    ice_years = _clock(truth).ice_years(float(first.day), float(second.day))
-    spacing = truth.attrs["spacing"]
-    moved = advect(truth.vx.values, truth.vy.values, spacing, points, ice_years)
-    along = truth.along.values  # position down the streams
-    afloat = sample_at(along, points) > float(first.front)
-    drift = second.drift.values - first.drift.values
-    moved = np.where(afloat, points + drift[:, None, None], moved)
-    still_afloat = sample_at(along, moved) > float(second.front)
-    found = np.stack(_distortion(second).from_world(patterns, *moved))
-    u, v = np.where(afloat == still_afloat, found - pixels, np.nan).astype(np.float32)
-    return u, v
+
+def _ordinal(date: str) -> float:
+    """Ordinal day of a date, with its fraction."""
+    timestamp = pd.Timestamp(date)
+    return timestamp.toordinal() + (timestamp - timestamp.normalize()) / pd.Timedelta(days=1)

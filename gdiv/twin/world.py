@@ -1,7 +1,4 @@
-"""Calving front of the twin, and the ice mélange that drifts beyond it.
-
-Parts of the twin that do not change between scenes: ice, valley walls and their textures.
-"""
+"""The world that all scenes of a twin show: ice, valley walls, textures and calving front."""
 
 from datetime import date
 from typing import NamedTuple
@@ -78,147 +75,12 @@ BUMP_SLOPE = 2.1  # of the spectrum of the height
 FIELD_LENGTH = 400  # m, correlation length of the fields in which crevasses open
 
 
-class FrontState(NamedTuple):
-    """Front and mélange at one scene.
-
-    Attributes
-    ----------
-    limit : float
-        Position of the front down the centreline, 0 to 1; infinite without a front.
-    drift : ndarray, shape (2,)
-        Drift of the mélange since the first scene, columns and rows, pixels.
-    """
-
-    limit: float
-    drift: npt.NDArray[np.floating]
-
-
-class CalvingFront:
-    """Front of a twin over time.
-
-    Parameters
-    ----------
-    front : Front or None
-        Front of the catalog; None for ice without one.
-    length : float
-        Length of the centreline in metres.
-    middle : float
-        Ordinal day on which the front is at its position in the catalog.
-    spacing : float
-        Size of a pixel in metres.
-    seed : int
-        Seed of the drift and the texture of the mélange.
-    """
-
-    def __init__(
-        self, front: Front | None, length: float, middle: float, spacing: float, seed: int
-    ) -> None:
-        self.front = front
-        self.length = length
-        self.middle = middle
-        self.spacing = spacing
-        self.seed = seed
-
-    def state(self, day: float) -> FrontState:
-        """Compute the front and the drift of the mélange on a day.
-
-        Parameters
-        ----------
-        day : float
-            Ordinal day.
-
-        Returns
-        -------
-        FrontState
-            Front and drift.
-        """
-        if self.front is None:
-            return FrontState(float("inf"), np.zeros(2))
-        years = (day - self.middle) / DAYS_PER_YEAR
-        limit = self.front.position + self.front.advance * years / self.length
-        rng = np.random.default_rng([self.seed, FRONT_KEY, int(day)])
-        drift = np.round(rng.normal(0, self.front.drift / self.spacing, 2), 3)
-        return FrontState(limit, drift)
-
-    def melange(self, columns: Component, rows: Component, day: float) -> Image:
-        """Sample the reflectance of the mélange.
-
-        Parameters
-        ----------
-        columns, rows : ndarray, shape (H, W)
-            Points of the lattice in pixels.
-        day : float
-            Ordinal day.
-
-        Returns
-        -------
-        ndarray, shape (4, H, W)
-            Reflectance in the order of the bands.
-        """
-        texture = fractal_texture(TEXTURE_SIZE, MELANGE_SLOPE, [self.seed, FRONT_KEY])
-        drift = self.state(day).drift
-        blocks = ndimage.map_coordinates(
-            texture, [rows - drift[1], columns - drift[0]], order=3, mode="grid-wrap"
-        )
-        ice = np.clip(0.5 + (blocks - ICE_LEVEL) / LEVEL_WIDTH, 0, 1)
-        return mix({"ice": ice, "water": 1 - ice}) * np.exp(BLOCK_CONTRAST * blocks)
-
-
 class World:
-    """Ice, valley walls and textures, with the appearance of the ice on a reference date.
+    """Ice, valley walls and textures, with the appearance of the ice on the reference date `epoch`.
 
-    The lattice of the world is larger than the scenes, since material in a late scene was still
-    outside the frame on the reference date.
-
-    Parameters
-    ----------
-    glacier : Glacier
-        Entry of the catalog, with a description of its twin.
-    geobox : GeoBox
-        Grid of the scenes.
-    epoch : date
-        Reference date, on which material is at its position on the lattice.
-    span_years : float
-        Maximum time between the reference date and a scene.
-    seed : int
-        Seed of the speeds of the ice, of relief and of textures.
-
-    Attributes
-    ----------
-    pad : int
-        Pixels by which the lattice is wider than the scenes on each side.
-    grid : GeoBox
-        Grid of the lattice; all arrays below are on it unless stated.
-    shape : tuple of int
-        ``(H, W)`` of the lattice.
-    spacing : float
-        Size of a pixel in metres.
-    ice : Ice
-        Geometry and velocity of the ice.
-    elevation : ndarray, shape (H, W)
-        Elevation in metres.
-    patchiness : ndarray, shape (H, W)
-        Noise of about unit spread that makes the limits of snow and plants irregular.
-    plants : ndarray, shape (H, W)
-        Fraction of the ground under plants, 0 to 1.
-    ground : ndarray, shape (4, H, W)
-        Reflectance of stable ground.
-    conditions : TwinConditions
-        Difficulties of the twin.
-    clock : Clock
-        Time in which the ice moves.
-    front : CalvingFront
-        Calving front, if there is one.
-    patterns : Patterns
-        Smooth elevation and thinning on the grid of the scenes, for the geolocation errors.
-    ice_brightness : ndarray, shape (H, W)
-        Spline coefficients of the log-brightness of the ice.
-    ice_debris : ndarray, shape (H, W)
-        Spline coefficients of the debris of the ice.
-    ageing : list of ndarray, shape (H, W)
-        Spline coefficients of the textures that appear and disappear year by year, of unit spread.
-    crevasses : list of ndarray, shape (H, W)
-        Spline coefficients of the crevasses of each year, log-brightness.
+    Arrays are on a lattice, `grid`, that is `pad` pixels wider on each side than the scenes'
+    `geobox`: material in a scene up to `span_years` from that date was then outside the frame.
+    Textures that move with the ice are stored as spline coefficients. Lengths are in metres.
     """
 
     def __init__(
@@ -252,6 +114,7 @@ class World:
         self.ground = self._ground(rough)
         self.patterns = Patterns(self._relief_pattern(), self.cut(self.ice.thinning_pattern))
         self._draw_ice_look(rng)
+        # Textures of unit spread that appear and disappear year by year.
         self.ageing = [
             _spline(draw_texture(self.shape, AGEING_SLOPE, rng)) for _ in range(AGEING_YEARS)
         ]
@@ -259,22 +122,11 @@ class World:
         self._draw_standing(np.random.default_rng([seed, STANDING_KEY]))
 
     def cut(self, lattice: Image) -> Image:
-        """Cut a lattice to the grid of the scenes.
-
-        Parameters
-        ----------
-        lattice : ndarray, shape (H, W)
-            Values on the lattice of the world.
-
-        Returns
-        -------
-        ndarray
-            Values on the grid of the scenes.
-        """
+        """Cut a lattice to the grid of the scenes."""
         return lattice[self.pad : -self.pad, self.pad : -self.pad]
 
     def _draw_patchiness(self, rng: np.random.Generator) -> Image:
-        """Draw large and small patches."""
+        """Draw noise of about unit spread that makes the limits of snow and plants irregular."""
         large, small = PATCH_LENGTHS
         large_patches = smooth_field(self.shape, large / self.spacing, rng)
         small_patches = smooth_field(self.shape, small / self.spacing, rng)
@@ -289,7 +141,7 @@ class World:
         return cover * (self.ice.distance > BARE_MARGIN) * density
 
     def _ground(self, rough: Image) -> Image:
-        """Reflectance of plants, rock and fresh till."""
+        """Reflectance ``(4, H, W)`` of plants, rock and fresh till."""
         distance = self.ice.distance
         till = np.exp(-distance / TILL_WIDTH) * (distance > 0)
         tone = np.exp(
@@ -326,10 +178,7 @@ class World:
         self.standing_crevasses = contrast * texture
 
     def _draw_ogives(self, rng: np.random.Generator) -> Image:
-        """Draw a light and a dark band for each period of motion below the icefall.
-
-        Strength and width vary between bands.
-        """
+        """Draw a light and a dark band of varying strength and width per period of motion."""
         age = self.ice.age
         period = np.nan_to_num(age, nan=0.0) / OGIVE_PERIOD
         number = np.arange(*OGIVE_NUMBERS)
@@ -343,13 +192,56 @@ class World:
         return OGIVE_CONTRAST * ndimage.gaussian_filter(band * visibility, OGIVE_SMOOTHING)
 
     def _draw_crevasses(self, rng: np.random.Generator) -> Image:
-        """Draw dark crevasses on the fastest ice."""
+        """Draw dark crevasses on the fastest ice, in log-brightness."""
         texture = draw_texture(self.shape, CREVASSE_SLOPE, rng, CREVASSE_STRETCH, CREVASSE_ANGLE)
         # Only the peaks of the texture, above one standard deviation, are crevasses.
         crevasses = np.clip(texture - 1, 0, None)
         speed = np.hypot(self.ice.vx, self.ice.vy)
         fast = np.clip(speed / (CREVASSE_SPEED * speed.max()) - 0.5, 0, 1)
         return CREVASSE_CONTRAST * crevasses * fast
+
+
+class FrontState(NamedTuple):
+    """Front and mélange at one scene."""
+
+    limit: float  # position down the centreline, 0 to 1; infinite without a front
+    drift: npt.NDArray[np.floating]  # (2,), of the mélange along columns and rows, pixels
+
+
+class CalvingFront:
+    """Front over time, on a centreline of `length` metres; None for ice without one.
+
+    On the ordinal day `middle`, it is at its position in the catalog.
+    """
+
+    def __init__(
+        self, front: Front | None, length: float, middle: float, spacing: float, seed: int
+    ) -> None:
+        self.front = front
+        self.length = length
+        self.middle = middle
+        self.spacing = spacing
+        self.seed = seed
+
+    def state(self, day: float) -> FrontState:
+        """Compute the front and the drift of the mélange on an ordinal day."""
+        if self.front is None:
+            return FrontState(float("inf"), np.zeros(2))
+        years = (day - self.middle) / DAYS_PER_YEAR
+        limit = self.front.position + self.front.advance * years / self.length
+        rng = np.random.default_rng([self.seed, FRONT_KEY, int(day)])
+        drift = np.round(rng.normal(0, self.front.drift / self.spacing, 2), 3)
+        return FrontState(limit, drift)
+
+    def melange(self, columns: Component, rows: Component, day: float) -> Image:
+        """Sample the reflectance ``(4, H, W)`` of the mélange at points of the lattice."""
+        texture = fractal_texture(TEXTURE_SIZE, MELANGE_SLOPE, [self.seed, FRONT_KEY])
+        drift = self.state(day).drift
+        blocks = ndimage.map_coordinates(
+            texture, [rows - drift[1], columns - drift[0]], order=3, mode="grid-wrap"
+        )
+        ice = np.clip(0.5 + (blocks - ICE_LEVEL) / LEVEL_WIDTH, 0, 1)
+        return mix({"ice": ice, "water": 1 - ice}) * np.exp(BLOCK_CONTRAST * blocks)
 
 
 def _spline(lattice: Image) -> Image:

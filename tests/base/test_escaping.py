@@ -61,3 +61,7 @@ def test_a_file_name_stays_in_its_folder(text, tmp_path):
         "nul",
         escaping.escape_file_name("é" * 299),
     )
+
+
+def test_a_file_name_keeps_letters_and_digits():
+    assert escaping.escape_file_name("../Mont Miné: 2020") == "mont-miné-2020"

@@ -1,4 +1,6 @@
-"""Positions of the glaciers of the catalog."""
+"""Positions and seasons of the glaciers of the catalog."""
+
+from datetime import date
 
 import pyproj
 import pytest
@@ -43,3 +45,14 @@ def test_a_box_outside_the_area_of_a_projection_without_code_is_rejected():
     wkt = pyproj.CRS(32632).to_wkt()
     with pytest.raises(ValidationError, match="but wkt is used from 0 to 84 N"):
         moved(bbox=(179.8, 66.0, -179.6, 66.2), epsg=None, wkt=wkt)
+
+
+def test_a_season_over_new_year_belongs_to_the_year_it_ends_in():
+    season = load_catalog().glaciers["perito-moreno"].season
+    assert season.dates(2020) == (date(2019, 12, 1), date(2020, 3, 31))
+    assert season.year_of(date(2019, 12, 15)) == season.year_of(date(2020, 2, 1)) == 2020
+    assert season.year_of(date(2020, 7, 1)) is None
+    northern = load_catalog().glaciers["mer-de-glace"].season
+    assert (
+        northern.year_of(date(2020, 8, 1)) == 2020 and northern.year_of(date(2020, 12, 1)) is None
+    )

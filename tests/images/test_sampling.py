@@ -75,3 +75,11 @@ def test_forward_backward_error_is_zero_for_the_inverse_and_reveals_other_flows(
     assert forward_backward_error(flow, backward)[INNER].max() < 0.1
     wrong = backward + np.array([3.0, 4.0])[:, None, None]
     assert forward_backward_error(flow, wrong)[INNER] == pytest.approx(5, abs=0.1)
+
+
+def test_the_grid_has_columns_before_rows():
+    assert pixel_grid((2, 3)).tolist() == [[[0, 1, 2], [0, 1, 2]], [[0, 0, 0], [1, 1, 1]]]
+
+
+def test_pixels_that_move_beyond_the_frame_are_outside():
+    assert stays_inside(np.ones((2, 3, 3))).tolist() == [[1, 1, 0], [1, 1, 0], [0, 0, 0]]

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.images.statistics import along_flow_ratio, nmad, pool_components
+from gdiv.images.statistics import along_flow_ratio, nmad, pool_components, resample_blocks
 
 
 def test_nmad_of_normal_values_is_their_standard_deviation_despite_outliers():
@@ -35,3 +35,9 @@ def test_motion_across_the_flow_does_not_change_the_ratio_along_it():
     moving = np.zeros((4, 4), bool)
     moving[:2] = True
     assert along_flow_ratio(estimate, truth, moving).tolist() == [0.75] * 8
+
+
+def test_resampled_means_surround_the_mean():
+    values = np.arange(40.0)[None]
+    samples = resample_blocks(values, np.arange(40) // 4, np.mean, replicates=200, seed=0)
+    assert samples.min() < values.mean() < samples.max()

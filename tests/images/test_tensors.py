@@ -70,3 +70,9 @@ def test_wide_blurs_on_coarse_pixels_keep_the_mean():
     images = torch.ones(1, 2, 64, 64)
     assert tensors.blur(images, 3.0)[..., 24:40, 24:40].sub(1).abs().max() < 1e-5
     assert tensors.blur(images, 6.0)[..., 24:40, 24:40].sub(1).abs().max() < 1e-5
+
+
+def test_a_box_mean_spreads_a_pixel_over_its_window():
+    image = torch.zeros(1, 1, 3, 3)
+    image[..., 1, 1] = 9
+    assert tensors.box_mean(image, 3).unique().tolist() == [1.0]

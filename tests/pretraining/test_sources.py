@@ -1,10 +1,17 @@
-"""Pairs of twins that train the shipped weights."""
+"""Textures and pairs of twins that train the shipped weights."""
 
 import numpy as np
 from scipy import ndimage
 
 from gdiv.images.contrast import local_contrast
 from gdiv.pretraining import sources
+from gdiv.pretraining.sources import draw_textures
+
+
+def test_textures_of_real_scenes_are_added(real):
+    drawn = draw_textures(real / "aletsch-2020-07")
+    assert drawn.shape == (48, 512, 512) and np.isfinite(drawn).all()
+    assert len(draw_textures(None)) == 40
 
 
 def test_displacement_of_a_twin_aligns_its_images(monkeypatch, twin_folder):

@@ -1,11 +1,19 @@
-"""The core works without optional packages; errors name the extra of a missing package."""
+"""Errors name the extra of a missing package, and refuse inputs beyond a limit."""
 
+import json
 import subprocess
 import sys
 import textwrap
+from unittest.mock import Mock
 
 import pytest
 from core_install import BLOCK
+from moving_scenes import study_images, write
+from places import ROOT
+
+from gdiv.base.errors import LIMITS, LimitError, counted, listed
+from gdiv.imagery.local import folder
+from gdiv.imagery.stac import archive, collections
 
 
 def run_core(code):
@@ -24,7 +32,7 @@ def test_the_command_and_the_classical_matchers_need_only_the_core():
         """
         import numpy as np
         from gdiv.command import main
-        from gdiv.flow.matchers.matching import match_images
+        from gdiv.flow.matching import match_images
         assert main(["glaciers"]) == main(["sources"]) == main(["catalog"]) == 0
         image = np.random.default_rng(0).normal(size=(96, 96)).astype("float32")
         for name in ("horn-schunck", "correlation", "dis", "tv-l1", "ilk", "zero"):
@@ -68,3 +76,42 @@ def test_a_run_without_its_packages_raises_a_one_sentence_error():
         and "gdiv[study]" in out
     )
     assert len(out.strip().splitlines()) == 1
+
+
+@pytest.mark.parametrize("kind", LIMITS)
+def test_the_page_states_each_limit(kind):
+    page = (ROOT / "docs" / "limits.md").read_text(encoding="utf-8")
+    assert f"| {kind} | {LIMITS[kind][0]:,} |" in page
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_items_are_counted_before_they_are_parsed(encoding, tmp_path, monkeypatch):
+    monkeypatch.setattr(collections, "PIECE", 1001)
+    text = json.dumps({"type": "FeatureCollection", "features": [{"type": "Feature"}] * 50_001})
+    (tmp_path / "items.json").write_text(text[:-1], encoding=encoding)  # it cannot be parsed
+    with pytest.raises(LimitError, match="has 50,001 items, above the limit of 50,000; keep"):
+        collections.read_collection(tmp_path / "items.json")
+
+
+def test_scenes_are_counted_before_they_are_opened(twin, glacier, tmp_path, monkeypatch):
+    monkeypatch.setitem(LIMITS, "scenes", (2, "use fewer"))
+    monkeypatch.setattr(archive, "read_grid", Mock(side_effect=AssertionError))
+    for day in (1, 2, 3):
+        (tmp_path / f"2020080{day}.tif").touch()
+    with pytest.raises(LimitError, match="has 3 scenes"):
+        folder.describe_files(tmp_path)
+    with pytest.raises(LimitError, match="scenes, above the limit of 2"):
+        archive.find_items(twin["source"], glacier, [2020, 2021])
+
+
+def test_the_grid_of_a_study_is_limited(tmp_path, monkeypatch):
+    monkeypatch.setitem(LIMITS, "pixels", (1000, "use fewer"))
+    for year in (2020, 2021):
+        write(tmp_path / f"{year}0801.tif")
+    with pytest.raises(LimitError, match="the box of test has .* pixels"):
+        study_images(tmp_path)
+
+
+def test_messages_count_things_and_name_the_first_ten():
+    assert (counted(1, "pair"), counted(12, "pair")) == ("1 pair", "12 pairs")
+    assert listed("abcdefghijkl") == "a, b, c, d, e, f, g, h, i, j and 2 more"

@@ -1,0 +1,97 @@
+"""Tasks on local threads, and numbers of threads; the tests of the study use a cluster."""
+
+import os
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import dask
+import dask.array as da
+import numpy as np
+import pytest
+import torch
+
+import gdiv
+from gdiv.base.parallel import count_cores, load_in_task, map_tasks, run_tasks, share_cores
+from gdiv.images.textures import fractal_texture
+
+
+@pytest.mark.timeout(120)
+@pytest.mark.parametrize("setting", ["pool", "scheduler"])
+def test_tasks_load_their_data_whatever_pool_the_user_has_set(setting):
+    numbers = da.arange(3, chunks=1)
+    with ThreadPoolExecutor(1) as pool, dask.config.set({setting: pool}):
+        loaded = map_tasks(lambda index: load_in_task(numbers[index], 2), range(3), "load")
+    assert loaded == [0, 1, 2]
+
+
+def test_no_task_is_still_running_after_an_error():
+    both_started = threading.Barrier(2, timeout=120)
+    finished = []
+
+    def work(fails):
+        both_started.wait()
+        if fails:
+            raise OSError("disk full")
+        time.sleep(0.2)
+        finished.append(True)
+
+    with dask.config.set(num_workers=2), pytest.raises(OSError, match="disk full"):
+        map_tasks(work, [True, False], "work")
+    assert finished
+
+
+def test_calls_reuse_their_threads_and_with_them_their_memory():
+    first, second = (
+        map_tasks(lambda _: threading.current_thread(), [0], "thread", max_threads=1)
+        for _ in range(2)
+    )
+    assert first == second
+
+
+@pytest.mark.timeout(120)
+def test_a_task_may_run_further_tasks():
+    def inner(number):
+        return map_tasks(abs, [number], "inner", max_threads=1)
+
+    assert inner(-1) == [1]
+    assert map_tasks(inner, [-2], "outer", max_threads=1) == [[2]]
+
+
+@pytest.mark.skipif(not hasattr(os, "sched_setaffinity"), reason="only Linux binds to cores")
+def test_only_the_cores_granted_to_a_job_are_counted():
+    granted = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, [min(granted)])
+    try:
+        assert count_cores() == 1
+    finally:
+        os.sched_setaffinity(0, granted)
+
+
+@pytest.mark.parametrize(("processes", "threads"), [(2, "3"), (4, "1"), (12, "1")])
+def test_processes_share_the_cores(processes, threads):
+    with dask.config.set(num_workers=6):
+        assert set(share_cores(processes).values()) == {threads}
+
+
+def test_the_flow_of_a_task_does_not_depend_on_the_threads_of_pytorch():
+    network, _ = gdiv.load_weights()
+    texture = fractal_texture(258, 1.3, seed=0)
+    before = torch.get_num_threads()
+    flows = []
+    try:
+        for threads in (1, 3):
+            torch.set_num_threads(threads)
+            with ThreadPoolExecutor(1) as pool:
+                task = pool.submit(gdiv.predict_flow, network, texture[2:], texture[:-2])
+                flows.append(task.result())
+            assert torch.get_num_threads() == threads, "the user's setting is kept"
+    finally:
+        torch.set_num_threads(before)
+    assert np.array_equal(*flows)
+
+
+def test_each_task_is_reported_with_its_label():
+    results = {}
+    run_tasks({"sum": dask.delayed(sum)([1, 2])}, results.__setitem__)
+    assert results == {"sum": 3}
