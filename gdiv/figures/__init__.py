@@ -7,14 +7,13 @@ of matchers come from `gdiv.flow.registry`.
 
 from gdiv.figures.errors import (
     plot_case,
-    plot_error_by_displacement,
     plot_glaciers,
     plot_relative_errors,
     plot_reliability,
     plot_subsampling,
 )
 from gdiv.figures.interactive import interactive_map
-from gdiv.figures.learning import plot_drawn_pairs, plot_learning, plot_schedule, plot_tiles
+from gdiv.figures.learning import plot_learning, plot_schedule, plot_tiles
 from gdiv.figures.pairs import (
     colour_limit,
     plot_pair,
@@ -39,8 +38,6 @@ __all__ = [
     "interactive_map",
     "plot_case",
     "plot_differences",
-    "plot_drawn_pairs",
-    "plot_error_by_displacement",
     "plot_glaciers",
     "plot_images",
     "plot_learning",

@@ -1,7 +1,4 @@
-"""Graphs of errors: by displacement, class of speed, number of pairs and glacier.
-
-Figures of the benchmark: one case with every matcher, and errors with intervals.
-"""
+"""Figures of errors: their calibration, and their size by number of pairs, glacier and matcher."""
 
 from collections.abc import Mapping, Sequence
 from itertools import cycle
@@ -37,35 +34,7 @@ MATCHER_HEIGHT = 0.27  # inch, of a matcher
 RATIO_TICKS = (0.3, 0.4, 0.5, 0.7, 1, 1.5, 2, 3, 4)
 TIME_TICKS = (0.1, 0.3, 1, 3, 10, 30)
 OWN = ("RAFT", "Horn-Schunck", "Learned")  # first words of the matchers that are drawn as squares
-
-
-@styled()
-def plot_error_by_displacement(tables: dict[str, pd.DataFrame]) -> Figure:
-    """Plot the mean error of single pairs against the true displacement.
-
-    Parameters
-    ----------
-    tables : dict of str to pandas.DataFrame
-        By name of the matcher: ``displacement`` and ``error`` in pixels, one row per class.
-
-    Returns
-    -------
-    matplotlib.figure.Figure
-        One line per matcher.
-    """
-    figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 3))
-    for marker, (name, table) in zip(cycle(MARKERS), tables.items()):
-        axis.plot(
-            table.displacement,
-            table.error,
-            color=matcher_colour(name),
-            marker=marker,
-            label=matcher_label(name),
-        )
-    axis.set(xlabel="true displacement (px)", ylabel="mean error (px)")
-    axis.set(xlim=(0, None), ylim=(0, None))
-    figure.legend(loc="outside right upper")
-    return figure
+BENCHMARK_TITLE = "Pairs with known displacement (synthetic); squares: gdiv's own"
 
 
 @styled()
@@ -75,17 +44,15 @@ def plot_reliability(pairs: pd.DataFrame, mosaic: pd.DataFrame, blocks: pd.DataF
     Parameters
     ----------
     pairs, mosaic : pandas.DataFrame
-        ``speed`` (class), ``pixels``, ``stated`` (nominal coverage) and ``found`` (observed
-        coverage), from `gdiv.validation.reliability.coverage_of_pairs` and `observed_coverage`.
+        ``speed`` (class), ``stated`` (nominal coverage) and ``found`` (observed coverage), from
+        ``coverage_of_pairs`` and ``observed_coverage`` of `gdiv.validation.reliability`.
     blocks : pandas.DataFrame
-        ``side`` (m) and ``ratio`` of true to stated error, from
-        `gdiv.validation.reliability.block_ratios`; may be empty.
+        ``side`` (m) and ``ratio`` of true to stated error, from its ``block_ratios``; may be empty.
 
     Returns
     -------
     matplotlib.figure.Figure
-        Coverage with one line per class of speed: well calibrated errors lie on the 1:1 line;
-        above it they are overestimated. Ratios of blocks over their side.
+        One line per class of speed; above the 1:1 line, errors are overestimated.
     """
     figure, axes = plt.subplots(1, 3, figsize=(FIGURE_WIDTH, 2.8), width_ratios=(1, 1, 0.9))
     parts = zip(axes, ("single pairs", "mosaic"), (pairs, mosaic), strict=False)
@@ -159,8 +126,7 @@ def plot_glaciers(table: pd.DataFrame) -> Figure:
     Parameters
     ----------
     table : pandas.DataFrame
-        Root mean square error as percentage of the median speed on ice; one row per glacier, one
-        column per matcher.
+        RMSE in percent of the median speed on ice; one row per glacier, one column per matcher.
 
     Returns
     -------
@@ -270,26 +236,13 @@ def plot_relative_errors(errors: Mapping[str, tuple[float, float, float]], unit:
     )
     axis.set_xticks(RATIO_TICKS, [f"{tick:g}" for tick in RATIO_TICKS])
     axis.minorticks_off()
-    figure.suptitle("Pairs with known displacement (synthetic); squares: gdiv's own")
+    figure.suptitle(BENCHMARK_TITLE)
     return figure
 
 
 @styled()
 def plot_error_and_time(rows: Mapping[str, tuple[float, float, float, float]], unit: str) -> Figure:
-    """Plot the relative error of every matcher, with its interval, against its relative time.
-
-    Parameters
-    ----------
-    rows : mapping
-        Time, error, and both ends of the error's interval, by the label of the matcher.
-    unit : str
-        Label of the matcher whose time and error are 1.
-
-    Returns
-    -------
-    matplotlib.figure.Figure
-        Numbered points, and a legend in the order of `rows`.
-    """
+    """Plot error against time, relative to `unit`, from ``(time, error, low, high)`` by label."""
     figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 4.6))
     for number, (name, (time, value, low, high)) in enumerate(rows.items(), 1):
         colour, marker = (VERMILION, "s") if name.startswith(OWN) else (INK, "o")
@@ -302,5 +255,5 @@ def plot_error_and_time(rows: Mapping[str, tuple[float, float, float, float]], u
     axis.set_yticks(RATIO_TICKS, [f"{tick:g}" for tick in RATIO_TICKS])
     axis.minorticks_off()
     axis.legend(loc="upper left", bbox_to_anchor=(1, 1), frameon=False, fontsize=8)
-    figure.suptitle("Pairs with known displacement (synthetic); squares: gdiv's own")
+    figure.suptitle(BENCHMARK_TITLE)
     return figure

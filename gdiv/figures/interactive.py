@@ -1,7 +1,4 @@
-"""Interactive map in one HTML file: one tab per layer, values on hover, a time series on click.
-
-Time series of the interactive map, for the clicked pixel and the matcher shown.
-"""
+"""Interactive map in one HTML file: one tab per layer, values on hover, a time series on click."""
 
 from collections.abc import Mapping
 from html import escape
@@ -89,6 +86,18 @@ if (found) {
 """
 
 
+class _Thinned(NamedTuple):
+    """Time series of every n-th pixel of one matcher."""
+
+    speed: npt.NDArray[np.float32]  # (N, interval), m/yr
+    error: npt.NDArray[np.float32]
+    x: npt.NDArray[np.floating]  # (N,), m
+    y: npt.NDArray[np.floating]
+    start: npt.NDArray[np.float64]  # (interval,), milliseconds
+    end: npt.NDArray[np.float64]
+    reach: float  # m
+
+
 def interactive_map(
     product: xr.Dataset,
     others: dict[str, xr.DataArray],
@@ -101,17 +110,15 @@ def interactive_map(
 ) -> "Column":
     """Draw an interactive map with one tab per layer and a time series of the clicked pixel.
 
-    The layers are the speed of the product, its error, its number of pairs, the speed of every
-    other matcher, and the difference of the first other matcher from the product. Each doubt in
-    the ``flags`` of the product adds a layer. The time series is that of the matcher whose tab is
-    shown. Once drawn, the map needs neither a network nor a running kernel.
+    The layers are the speed of the product, its error, its number of pairs, each doubt in its
+    ``flags``, the speed of every other matcher, and the difference of the first from the product.
+    The time series is that of the tab's matcher. The map needs no network and no running kernel.
 
     Parameters
     ----------
     product : xarray.Dataset
-        ``v``, ``vx``, ``vy``, ``v_error`` (m/yr) and ``count``, each ``(y, x)``. The attribute
-        ``matcher`` is the name of its matcher, ``title`` the title of the map, and ``description``
-        is printed below the title.
+        ``v``, ``vx``, ``vy``, ``v_error`` (m/yr) and ``count``, each ``(y, x)``, with the attribute
+        ``matcher``. The attributes ``title`` and ``description`` are printed above the map.
     others : dict of str to xarray.DataArray
         Speed ``(y, x)`` in m/yr by name of the matcher; may be empty.
     stake_table : pandas.DataFrame
@@ -123,10 +130,7 @@ def interactive_map(
     max_speed : float
         Upper colour limit of all speeds in m/yr.
     series : mapping of str to xarray.Dataset
-        Time series by name of the matcher, for the product and all others: ``vx``, ``vy`` and
-        ``error`` (m/yr) ``(interval, y, x)`` with coordinates ``start`` and ``end``, from
-        `gdiv.velocity.time_series.invert_network`. Pixels that are NaN in all intervals have no time
-        series.
+        From `gdiv.invert_network`, by name of the matcher, for the product and all others.
     image : ndarray, shape (H, W), optional
         Image below the layers, on the grid of the product.
 
@@ -307,35 +311,10 @@ def _draw_stakes(table: pd.DataFrame, stakes: gpd.GeoDataFrame, crs: int | str) 
     return dots.opts(line_color="white", hover_tooltips=tooltips, **MAP_OPTIONS)
 
 
-class _Thinned(NamedTuple):
-    """Time series of every n-th pixel of one matcher."""
-
-    speed: npt.NDArray[np.float32]  # (N, interval), m/yr
-    error: npt.NDArray[np.float32]
-    x: npt.NDArray[np.floating]  # (N,), m
-    y: npt.NDArray[np.floating]
-    start: npt.NDArray[np.float64]  # (interval,), milliseconds
-    end: npt.NDArray[np.float64]
-    reach: float  # m
-
-
 def draw_series(series: xr.Dataset, max_speed: float) -> tuple["BokehFigure", "ColumnDataSource"]:
-    """Draw the time series of a fast pixel with a band of one standard error.
+    """Draw the time series of a fast pixel with a band of one sigma; return the plot and its data.
 
-    Parameters
-    ----------
-    series : xarray.Dataset
-        ``vx``, ``vy`` and ``error`` (m/yr) ``(interval, y, x)`` with coordinates ``start`` and
-        ``end``.
-    max_speed : float
-        Upper end of the speed axis in m/yr, unless the band extends higher.
-
-    Returns
-    -------
-    plot : bokeh.plotting.figure
-        The time series. Its tags are the position of the pixel.
-    lines : bokeh.models.ColumnDataSource
-        Data of the plot.
+    The tags of the plot are the position of the pixel. Its axis reaches at least `max_speed`.
     """
     from bokeh.models import ColumnDataSource, Range1d
     from bokeh.plotting import figure
@@ -388,26 +367,7 @@ def connect_series(
     of_tab: list[str],
     max_speed: float,
 ) -> "CustomJS":
-    """Update the time series on a click on the map or a change of the tab.
-
-    Parameters
-    ----------
-    tabs : bokeh.models.Tabs
-        The map.
-    series_plot : tuple
-        Plot and data source from `draw_series`.
-    series : mapping of str to xarray.Dataset
-        Time series by name of the matcher, as in `draw_series`.
-    of_tab : list of str
-        Name of the matcher of each tab.
-    max_speed : float
-        Upper end of the speed axis, as in `draw_series`.
-
-    Returns
-    -------
-    bokeh.models.CustomJS
-        Callback that runs in the browser.
-    """
+    """Update the plot from `draw_series` on a click or a new tab; `of_tab` names their matchers."""
     from bokeh.models import ColumnDataSource, CustomJS
 
     plot, lines = series_plot

@@ -1,7 +1,4 @@
-"""Layout of the interactive map: size, scale, north, colour bar, hover and opacity.
-
-The interactive map as an offline HTML page, and as a frame inside a notebook.
-"""
+"""Lay out the interactive map, and render it as an offline page or as a frame in a notebook."""
 
 import re
 from html import escape
@@ -64,18 +61,7 @@ new ResizeObserver(() => {
 
 
 def opacity_slider(tabs: "Tabs") -> "Slider":
-    """Make a slider for the opacity of all layers above the image.
-
-    Parameters
-    ----------
-    tabs : bokeh.models.Tabs
-        Maps, each with a layer above an image.
-
-    Returns
-    -------
-    bokeh.models.Slider
-        The slider, which works in the browser alone.
-    """
+    """Make a slider for the opacity of all layers above the image; it needs no kernel."""
     from bokeh.models.widgets import Slider
 
     slider = Slider(start=0, end=1, value=1, step=0.05, title="opacity of the layer")
@@ -89,20 +75,7 @@ def opacity_slider(tabs: "Tabs") -> "Slider":
 
 
 def place_side_by_side(tabs: "Tabs", others: list[Any]) -> "Row":
-    """Place other parts beside the maps in a wide window, and below them in a narrow one.
-
-    Parameters
-    ----------
-    tabs : bokeh.models.Tabs
-        Maps, from `fit_to_window`.
-    others : list of bokeh.models.UIElement
-        Parts that are placed below each other.
-
-    Returns
-    -------
-    bokeh.models.Row
-        All parts.
-    """
+    """Place a column of other parts beside the maps in a wide window, below in a narrow one."""
     from bokeh.layouts import column, row
 
     panels: list[Any] = tabs.tabs
@@ -114,17 +87,9 @@ def place_side_by_side(tabs: "Tabs", others: list[Any]) -> "Row":
 
 
 def fit_to_window(tabs: "Tabs", grid: xr.Dataset) -> None:
-    """Make the maps scale with the window.
+    """Make rendered maps scale with the window, in place; ``grid.v`` is NaN where they are empty.
 
-    Colour bar, scale and tools are inside the frame, so that the aspect ratio of the ground is
-    preserved.
-
-    Parameters
-    ----------
-    tabs : bokeh.models.Tabs
-        Maps as HoloViews renders them; changed in place.
-    grid : xarray.Dataset
-        ``v`` with coordinates ``x`` and ``y`` in metres; NaN where the maps are empty.
+    Colour bar, scale and tools are inside the frame, so that the ground keeps its aspect ratio.
     """
     from bokeh.models import InlineStyleSheet
     from bokeh.models.tools import WheelZoomTool
@@ -228,20 +193,7 @@ def _format_tooltips(plot: Any) -> None:
 
 
 def render_page(view: "Column", title: str) -> str:
-    """Render an interactive map as an HTML page that includes its scripts and data.
-
-    Parameters
-    ----------
-    view : bokeh.models.Column
-        Map, from `gdiv.figures.interactive_map`.
-    title : str
-        Title of the page.
-
-    Returns
-    -------
-    str
-        The page.
-    """
+    """Render an interactive map as an HTML page that includes its scripts and data."""
     from bokeh.document import Document
     from bokeh.embed import file_html
     from bokeh.models import CustomJS
@@ -266,22 +218,10 @@ def render_page(view: "Column", title: str) -> str:
 
 
 def embed_page(page: str, title: str) -> str:
-    """Put a page into a frame, as the output of a notebook cell.
+    """Put a page into an HTML frame for a notebook cell; `title` names it for screen readers.
 
     Bokeh's own output needs the scripts of an earlier cell and an element that is already on the
     screen. JupyterLab provides neither when it opens a saved notebook; a frame needs neither.
-
-    Parameters
-    ----------
-    page : str
-        HTML page, from `render_page`.
-    title : str
-        Name of the frame for screen readers.
-
-    Returns
-    -------
-    str
-        HTML element that contains the whole page.
     """
     content = page.replace("&", "&amp;").replace('"', "&quot;")
     style = f"width: 100%; height: {FRAME_HEIGHT}px; border: 0"

@@ -1,7 +1,4 @@
-"""Figures of training: generated samples, learning curves and predictions on test tiles.
-
-Figure of the tasks that Dask has computed.
-"""
+"""Figures of making labels and training: Dask's tasks, learning curves and predictions."""
 
 from collections.abc import Sequence
 from itertools import cycle
@@ -26,7 +23,6 @@ from gdiv.figures.panels import (
     SPEED,
     draw_colour_bar,
     draw_pixel_scale,
-    speed_norm,
     styled,
 )
 from gdiv.images.arrays import Flow
@@ -41,89 +37,30 @@ MIN_DURATION = 0.003
 
 
 @styled()
-def plot_drawn_pairs(samples: Sequence["Sample"]) -> Figure:
-    """Plot generated training samples: both images and the displacement between them.
+def plot_schedule(tasks: Sequence[Any]) -> Figure:
+    """Plot when each thread computed which task.
 
     Parameters
     ----------
-    samples : sequence of (pair, flow)
-        Pairs ``(2, H, W)`` of reference and secondary, and flows ``(2, H, W)`` in pixels.
+    tasks : sequence of dask.diagnostics.profile.TaskData
+        The ``results`` of a `dask.diagnostics.Profiler`; at least one.
 
     Returns
     -------
     matplotlib.figure.Figure
-        One column per sample.
+        One row per thread, and one bar per task.
     """
-    lengths = [np.hypot(*flow) for _, flow in samples]
-    norm = speed_norm(lengths, max(float(np.nanmax(length)) for length in lengths))
-    figure, axes = plt.subplots(3, len(samples), figsize=(1.7 * len(samples), 5), squeeze=False)
-    for column, (pair, _), length in zip(axes.T, samples, lengths, strict=True):
-        column[0].imshow(pair[0], cmap=GREY)
-        column[1].imshow(pair[1], cmap=GREY)
-        picture = column[2].imshow(length, cmap=SPEED, norm=norm)
-    for axis, label in zip(axes[:, 0], ("reference", "secondary", "displacement"), strict=True):
-        axis.set_ylabel(label)
-    for axis in axes.flat:
-        axis.set(xticks=[], yticks=[])
-    draw_colour_bar(figure, picture, axes[2], "displacement (px)", shrink=1)
-    figure.suptitle("Random pairs for training (synthetic)")
-    return figure
-
-
-@styled()
-def plot_tiles(
-    samples: Sequence["Sample"],
-    predictions: Sequence[Flow],
-    factor: float,
-    max_speed: float,
-) -> Figure:
-    """Plot test samples: image difference, label, prediction and their difference (Figure 2).
-
-    Parameters
-    ----------
-    samples : sequence of (pair, flow)
-        Pairs ``(2, H, W)`` of reference and secondary, and their labels, flows ``(2, H, W)`` in
-        pixels; NaN is no label.
-    predictions : sequence of ndarray, shape (2, H, W)
-        Flow predicted by the network for each sample, in pixels.
-    factor : float
-        Velocity of one pixel of displacement, in m/yr.
-    max_speed : float
-        Upper colour limit in m/yr.
-
-    Returns
-    -------
-    matplotlib.figure.Figure
-        One row per sample. The label below the last panel gives the RMS difference.
-    """
-    # Imported here, because the other figures do not need PyTorch.
-    from gdiv.flow.training.scores import rms_differences
-
-    differences = rms_differences(predictions, samples, factor)
-    largest = DIFFERENCE_SCALE * np.nanmax(differences)
-    rows = len(samples)
-    size = (FIGURE_WIDTH, 2.1 * rows + 0.7)
-    figure, axes = plt.subplots(rows, 4, figsize=size, squeeze=False, layout="compressed")
-    for number, (pair, label) in enumerate(samples):
-        images, horn_schunck, raft, error = axes[number]
-        images.imshow(pair[1] - pair[0], cmap=GREY)
-        images.set_facecolor(NO_DATA)
-        predicted = np.where(np.isfinite(label), predictions[number], np.nan)
-        for axis, flow in ((horn_schunck, label), (raft, predicted)):
-            axis.set_facecolor(NO_VALUE)
-            speeds = axis.imshow(factor * np.hypot(*flow), cmap=SPEED, vmin=0, vmax=max_speed)
-        distance = factor * np.hypot(*(predicted - label))
-        error.set_facecolor(NO_VALUE)
-        errors = error.imshow(distance, cmap=QUANTITY, vmin=0, vmax=largest)
-        error.set_xlabel(f"RMS {differences[number]:.2f} m/yr")
-    draw_pixel_scale(axes[0, 0])
-    titles = ("secondary − reference", "Horn-Schunck (label)", "RAFT", "difference")
-    for axis, title in zip(axes[0], titles, strict=True):
-        axis.set_title(title)
-    for axis in axes.flat:
-        axis.set(xticks=[], yticks=[])
-    draw_colour_bar(figure, speeds, axes[:, 1:3], "speed (m/yr)", "max", 0.6, "bottom")
-    draw_colour_bar(figure, errors, axes[:, 3], "difference (m/yr)", "max", 0.9, "bottom")
+    start = min(task.start_time for task in tasks)
+    duration = max(task.end_time for task in tasks) - start
+    threads = list(dict.fromkeys(task.worker_id for task in tasks))
+    figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 1.1 + 0.3 * len(threads)))
+    for task in tasks:
+        seconds = task.end_time - task.start_time
+        if seconds >= MIN_DURATION * duration:
+            row = threads.index(task.worker_id) + 1
+            axis.barh(row, seconds, left=task.start_time - start, color=BLUE, edgecolor="white")
+    axis.set(xlabel="time (s)", ylabel="thread", yticks=range(1, len(threads) + 1))
+    axis.set_title(f"{len(tasks)} Dask tasks; the shortest are not drawn", loc="left")
     return figure
 
 
@@ -164,28 +101,51 @@ def plot_learning(history: pd.DataFrame, lines: dict[str, float]) -> Figure:
 
 
 @styled()
-def plot_schedule(tasks: Sequence[Any]) -> Figure:
-    """Plot when each thread computed which task.
+def plot_tiles(
+    samples: Sequence["Sample"], predictions: Sequence[Flow], factor: float, max_speed: float
+) -> Figure:
+    """Plot test samples: image difference, label, prediction and their difference (Figure 2).
 
     Parameters
     ----------
-    tasks : sequence of dask.diagnostics.profile.TaskData
-        The ``results`` of a `dask.diagnostics.Profiler`; at least one.
+    samples : sequence of (pair, flow)
+        Reference and secondary ``(2, H, W)``, and labels ``(2, H, W)`` in pixels; NaN is no label.
+    predictions : sequence of ndarray, shape (2, H, W)
+        Flow predicted by the network for each sample, in pixels.
+    factor, max_speed : float
+        Velocity of one pixel of displacement, and the upper colour limit; m/yr.
 
     Returns
     -------
     matplotlib.figure.Figure
-        One row per thread, and one bar per task.
+        One row per sample. The label below the last panel gives the RMS difference.
     """
-    start = min(task.start_time for task in tasks)
-    duration = max(task.end_time for task in tasks) - start
-    threads = list(dict.fromkeys(task.worker_id for task in tasks))
-    figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 1.1 + 0.3 * len(threads)))
-    for task in tasks:
-        seconds = task.end_time - task.start_time
-        if seconds >= MIN_DURATION * duration:
-            row = threads.index(task.worker_id) + 1
-            axis.barh(row, seconds, left=task.start_time - start, color=BLUE, edgecolor="white")
-    axis.set(xlabel="time (s)", ylabel="thread", yticks=range(1, len(threads) + 1))
-    axis.set_title(f"{len(tasks)} Dask tasks; the shortest are not drawn", loc="left")
+    # Imported here, because the other figures do not need PyTorch.
+    from gdiv.flow.training.scores import rms_differences
+
+    differences = rms_differences(predictions, samples, factor)
+    largest = DIFFERENCE_SCALE * np.nanmax(differences)
+    rows = len(samples)
+    size = (FIGURE_WIDTH, 2.1 * rows + 0.7)
+    figure, axes = plt.subplots(rows, 4, figsize=size, squeeze=False, layout="compressed")
+    for number, (pair, label) in enumerate(samples):
+        images, horn_schunck, raft, error = axes[number]
+        images.imshow(pair[1] - pair[0], cmap=GREY)
+        images.set_facecolor(NO_DATA)
+        predicted = np.where(np.isfinite(label), predictions[number], np.nan)
+        for axis, flow in ((horn_schunck, label), (raft, predicted)):
+            axis.set_facecolor(NO_VALUE)
+            speeds = axis.imshow(factor * np.hypot(*flow), cmap=SPEED, vmin=0, vmax=max_speed)
+        distance = factor * np.hypot(*(predicted - label))
+        error.set_facecolor(NO_VALUE)
+        errors = error.imshow(distance, cmap=QUANTITY, vmin=0, vmax=largest)
+        error.set_xlabel(f"RMS {differences[number]:.2f} m/yr")
+    draw_pixel_scale(axes[0, 0])
+    titles = ("secondary − reference", "Horn-Schunck (label)", "RAFT", "difference")
+    for axis, title in zip(axes[0], titles, strict=True):
+        axis.set_title(title)
+    for axis in axes.flat:
+        axis.set(xticks=[], yticks=[])
+    draw_colour_bar(figure, speeds, axes[:, 1:3], "speed (m/yr)", "max", 0.6, "bottom")
+    draw_colour_bar(figure, errors, axes[:, 3], "difference (m/yr)", "max", 0.9, "bottom")
     return figure

@@ -40,16 +40,14 @@ MOTION_PERCENTILE = 99
 
 @styled()
 def plot_pair_network(scenes: pd.DataFrame, pairs: pd.DataFrame) -> Figure:
-    """Plot scenes as points and image pairs as arcs between them.
+    """Plot the used scenes as points and image pairs as arcs between them.
 
     Parameters
     ----------
     scenes : pandas.DataFrame
-        One row per scene, with ``id``, ``date``, ``orbit`` and ``verdict``; only those used are
-        drawn.
+        One row per scene, with ``id``, ``date``, ``orbit`` and ``verdict``.
     pairs : pandas.DataFrame
-        One row per pair, with ``set`` (such as "train"), the scene ids ``reference`` and
-        ``secondary``, and ``verdict``.
+        One row per pair: ``set`` (such as "train"), ``reference``, ``secondary`` and ``verdict``.
 
     Returns
     -------
@@ -212,8 +210,7 @@ def plot_stripes(pair: xr.Dataset, stable: Mask) -> Figure:
     Parameters
     ----------
     pair : xarray.Dataset
-        ``u`` and ``stripe_u`` (pixel) with dimensions ``(y, x)``, from
-        `gdiv.velocity.filters.remove_stripes`.
+        ``u`` and ``stripe_u`` (pixel) on ``(y, x)``, from `gdiv.velocity.filters.remove_stripes`.
     stable : ndarray of bool, shape (H, W)
         Stable ground.
 

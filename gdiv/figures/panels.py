@@ -1,12 +1,6 @@
-"""Style and colours of all figures.
+"""Style and parts of all figures: panels, images, outlines, colour bars, scales and signs.
 
-Panels for images and maps: layout, extents and images.
-
-Colour bars and their ticks.
-
-Scale bar and north arrow of a panel.
-
-Plus and minus signs on maps with diverging colours, whose two ends look alike in grey print.
+Panels with a grid have coordinates in kilometres; grids and outlines are given in metres.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -125,95 +119,13 @@ def dark_outline() -> list[AbstractPathEffect]:
     return [withStroke(linewidth=OUTLINE_WIDTH, foreground=INK)]
 
 
-def speed_norm(speeds: Iterable[npt.NDArray[np.floating]], max_speed: float) -> Normalize:
-    """Choose the colour scale of speeds: linear, or stretched if most of the ice is slow.
-
-    Parameters
-    ----------
-    speeds : iterable of ndarray
-        Speeds of all maps that share the colours, in m/yr.
-    max_speed : float
-        Speed of the last colour, m/yr.
-
-    Returns
-    -------
-    matplotlib.colors.Normalize
-        Linear, or square root if the median speed is below 15 % of `max_speed`.
-
-    Examples
-    --------
-    >>> float(speed_norm([np.array([100.0, 200.0, 2400.0])], 2500)(625.0))
-    0.5
-    """
-    samples = [np.ravel(speed)[:: np.size(speed) // MAX_SAMPLE + 1] for speed in speeds]
-    values = np.concatenate(samples)
-    if np.isfinite(values).any() and np.nanmedian(values) < SLOW_FRACTION * max_speed:
-        return PowerNorm(SLOW_EXPONENT, 0, max_speed)
-    return Normalize(0, max_speed)
-
-
-def compute_extent(data: Gridded) -> tuple[float, float, float, float]:
-    """Compute the outer edges of a grid, for `imshow`.
-
-    Parameters
-    ----------
-    data : xarray.DataArray or xarray.Dataset
-        Coordinates ``x`` and ``y`` of pixel centres, in metres; ``y`` decreases.
-
-    Returns
-    -------
-    left, right, bottom, top : float
-        Outer edges in kilometres.
-    """
-    x = np.asarray(data.x) / METRES_PER_KM
-    y = np.asarray(data.y) / METRES_PER_KM
-    half = abs(x[1] - x[0]) / 2
-    return x[0] - half, x[-1] + half, y[-1] - half, y[0] + half
-
-
-def outline_in_km(outline: gpd.GeoDataFrame) -> gpd.GeoSeries:
-    """Convert an outline to kilometres, the unit of `compute_extent`.
-
-    Parameters
-    ----------
-    outline : geopandas.GeoDataFrame
-        Shapes in a projection in metres.
-
-    Returns
-    -------
-    geopandas.GeoSeries
-        The shapes in kilometres.
-    """
-    return outline.geometry.affine_transform([1 / METRES_PER_KM, 0, 0, 1 / METRES_PER_KM, 0, 0])
-
-
-def draw_outline_patch(axis: Axes, outline: gpd.GeoDataFrame, **style: Any) -> None:
-    """Draw the polygons of an outline; GeoPandas would draw the whole figure after each call."""
-    polygons = [orient(each) for each in shapely.get_parts(outline_in_km(outline).values)]
-    rings = [ring for each in polygons for ring in (each.exterior, *each.interiors)]
-    paths = [Path(shapely.get_coordinates(ring), closed=True) for ring in rings]
-    axis.add_artist(PathPatch(Path.make_compound_path(*paths), **style))
+def white_text() -> dict[str, Any]:
+    """Style of white text on an image."""
+    return {"color": "white", "path_effects": dark_outline(), "fontsize": 8, "weight": "bold"}
 
 
 def make_panels(count: int, data: Gridded, bars: int = 1) -> tuple[Figure, npt.NDArray[Any]]:
-    """Make a figure with equal panels that have the aspect ratio of a grid.
-
-    Parameters
-    ----------
-    count : int
-        Number of panels.
-    data : xarray.DataArray or xarray.Dataset
-        Grid, of which only the size is used.
-    bars : int
-        Number of colour bars side by side for which to reserve space.
-
-    Returns
-    -------
-    figure : matplotlib.figure.Figure
-        The figure.
-    axes : ndarray, shape (count,)
-        The panels.
-    """
+    """Make `count` panels with the aspect ratio of a grid, and room for `bars` colour bars."""
     columns = choose_columns(count)
     rows = -(-count // columns)
     if rows * columns > count:
@@ -229,64 +141,37 @@ def make_panels(count: int, data: Gridded, bars: int = 1) -> tuple[Figure, npt.N
 
 
 def choose_columns(count: int) -> int:
-    """Choose how many panels go into a row.
-
-    Parameters
-    ----------
-    count : int
-        Number of panels.
-
-    Returns
-    -------
-    int
-        At most three panels in one row, four in two rows; otherwise three or four per row,
-        whichever leaves fewer panels empty.
-
-    Examples
-    --------
-    >>> [choose_columns(count) for count in (1, 3, 4, 5, 6, 7, 8)]
-    [1, 3, 2, 3, 3, 4, 4]
-    """
+    """Choose the panels per row: up to three in one row, else so that few stay empty."""
     if count <= MAX_COLUMNS:
         return 2 if count == MAX_COLUMNS else count
     return min((3, MAX_COLUMNS), key=lambda columns: -count % columns)
 
 
+def compute_extent(data: Gridded) -> tuple[float, float, float, float]:
+    """Compute the left, right, bottom and top edge of a grid in km; its ``y`` must decrease."""
+    x = np.asarray(data.x) / METRES_PER_KM
+    y = np.asarray(data.y) / METRES_PER_KM
+    half = abs(x[1] - x[0]) / 2
+    return x[0] - half, x[-1] + half, y[-1] - half, y[0] + half
+
+
 def thin_image(values: Image) -> Image:
-    """Leave out rows and columns of a large image, which would take gigabytes to draw.
-
-    Parameters
-    ----------
-    values : ndarray, shape (H, W) or (H, W, 3)
-        Image.
-
-    Returns
-    -------
-    ndarray
-        Copy of every n-th row and column, at most 2000 of each.
-
-    Examples
-    --------
-    >>> thin_image(np.zeros((4000, 6000))).shape
-    (1334, 2000)
-    """
+    """Leave out rows and columns of a large image, which would take gigabytes to draw."""
     step = -(-max(values.shape[:2]) // MAX_SIDE)  # rounded up
     return values[::step, ::step].copy()  # a view would keep the whole image in memory
 
 
+def speed_norm(speeds: Iterable[npt.NDArray[np.floating]], max_speed: float) -> Normalize:
+    """Choose one colour scale for maps of speed: linear, or square root if most ice is slow."""
+    samples = [np.ravel(speed)[:: np.size(speed) // MAX_SAMPLE + 1] for speed in speeds]
+    values = np.concatenate(samples)
+    if np.isfinite(values).any() and np.nanmedian(values) < SLOW_FRACTION * max_speed:
+        return PowerNorm(SLOW_EXPONENT, 0, max_speed)
+    return Normalize(0, max_speed)
+
+
 def scene_norm(image: Image) -> Normalize:
-    """Choose the grey scale of a whole scene, which shows ice and rock as well as snow.
-
-    Parameters
-    ----------
-    image : ndarray, shape (H, W)
-        The scene.
-
-    Returns
-    -------
-    matplotlib.colors.Normalize
-        Square root between the 2nd and the 98th percentile.
-    """
+    """Choose the grey scale of a whole scene, which shows ice and rock as well as snow."""
     return PowerNorm(SCENE_GAMMA, *np.nanpercentile(thin_image(image), STRETCH))
 
 
@@ -299,30 +184,9 @@ def draw_image(
     limits: tuple[float, float] | Normalize | None = None,
     background: Image | None = None,
 ) -> AxesImage:
-    """Draw values on their grid, without ticks.
+    """Draw values on the grid of `data`, above a pale `background`; NaN is transparent.
 
-    Parameters
-    ----------
-    axis : matplotlib.axes.Axes
-        Panel to draw on.
-    values : ndarray, shape (H, W)
-        Values; NaN is transparent.
-    data : xarray.DataArray or xarray.Dataset
-        Grid of `values`.
-    title : str
-        Title of the panel, with the unit.
-    colours : str
-        Name of a colour map.
-    limits : tuple of float or matplotlib.colors.Normalize, optional
-        Values of the first and last colour, or a normalisation; by default from the 2nd to the 98th
-        percentile.
-    background : ndarray, shape (H, W), optional
-        Image drawn in pale grey below `values`.
-
-    Returns
-    -------
-    matplotlib.image.AxesImage
-        The drawn values, for a colour bar.
+    The colours span `limits`, by default the percentiles `STRETCH`.
     """
     extent = compute_extent(data)
     values = thin_image(values)
@@ -348,25 +212,37 @@ def draw_image(
     return picture
 
 
-def count_ticks(largest: int) -> list[int]:
-    """Choose ticks for a colour bar of whole numbers.
+def outline_in_km(outline: gpd.GeoDataFrame) -> gpd.GeoSeries:
+    """Convert an outline from metres to kilometres, the unit of `compute_extent`."""
+    return outline.geometry.affine_transform([1 / METRES_PER_KM, 0, 0, 1 / METRES_PER_KM, 0, 0])
 
-    Parameters
-    ----------
-    largest : int
-        Largest number.
 
-    Returns
-    -------
-    list of int
-        Numbers from 1.
+def draw_outline_patch(axis: Axes, outline: gpd.GeoDataFrame, **style: Any) -> None:
+    """Draw the polygons of an outline; GeoPandas would draw the whole figure after each call."""
+    polygons = [orient(each) for each in shapely.get_parts(outline_in_km(outline).values)]
+    rings = [ring for each in polygons for ring in (each.exterior, *each.interiors)]
+    paths = [Path(shapely.get_coordinates(ring), closed=True) for ring in rings]
+    axis.add_artist(PathPatch(Path.make_compound_path(*paths), **style))
 
-    Examples
-    --------
-    >>> count_ticks(4), count_ticks(12)
-    ([1, 2, 3, 4], [1, 3, 5, 7, 9, 11])
+
+def draw_signs(axis: Axes, values: xr.DataArray, limit: float) -> None:
+    """Mark blocks of a map whose median is clearly positive or negative, for a colour `limit`.
+
+    The two ends of diverging colours look alike in grey print.
     """
-    return list(range(1, largest + 1, max(largest // MAX_COUNT_TICKS, 1)))
+    step = min(max(values.shape) // SIGNS_PER_SIDE + 1, *values.shape)
+    values = values.transpose("y", "x").compute()
+    blocks: Any = values.coarsen(x=step, y=step, boundary="trim")
+    medians = blocks.median().where(blocks.count() >= MIN_VALID * step**2)
+    centres = values.sel(x=medians.x, y=medians.y, method="nearest").values
+    x, y = np.meshgrid(medians.x / METRES_PER_KM, medians.y / METRES_PER_KM)
+    view = {"xlim": axis.get_xlim(), "ylim": axis.get_ylim()}
+    for marker, sign in (("+", 1), ("_", -1)):
+        # The colour below a mark must have its sign, too.
+        marked = np.minimum(sign * medians.values, sign * centres) > MIN_FRACTION * limit
+        colours = np.where(sign * centres[marked] > DARK_FRACTION * limit, "white", INK).tolist()
+        axis.scatter(x[marked], y[marked], SIGN_AREA, colours, marker=marker, linewidths=0.6)
+    axis.set(**view)
 
 
 def draw_colour_bar(
@@ -378,30 +254,7 @@ def draw_colour_bar(
     shrink: float = 0.75,
     location: Literal["right", "bottom"] = "right",
 ) -> Colorbar:
-    """Draw a colour bar in an empty panel of the figure, or beside the panels.
-
-    Parameters
-    ----------
-    figure : matplotlib.figure.Figure
-        Figure of the panels.
-    picture : matplotlib.image.AxesImage
-        Drawn values.
-    axes : matplotlib.axes.Axes or ndarray of Axes
-        The panels described by the colour bar.
-    label : str
-        Quantity and unit; leave empty if the panel's title has them.
-    extend : {"neither", "both", "min", "max"}
-        Ends of the bar where values beyond the limits exist.
-    shrink : float
-        Length of the bar as a fraction of the panels' height or width.
-    location : {"right", "bottom"}
-        Side of the panels.
-
-    Returns
-    -------
-    matplotlib.colorbar.Colorbar
-        The colour bar.
-    """
+    """Draw a colour bar in an empty panel, or beside `axes` along `shrink` of their length."""
     empty = [axis for axis in figure.axes if not axis.axison]
     if empty and isinstance(axes, np.ndarray):
         bar_axes = empty[0].inset_axes(EMPTY_PANEL_BAR)
@@ -426,23 +279,13 @@ def draw_colour_bar(
     return bar
 
 
-def _length_label(length: float) -> str:
-    """Format a length in kilometres, or in metres below 0.1 km."""
-    return f"{length:g} km" if length >= SMALLEST_KM else f"{length * METRES_PER_KM:.3g} m"
+def count_ticks(largest: int) -> list[int]:
+    """Choose ticks for a colour bar of the whole numbers from 1."""
+    return list(range(1, largest + 1, max(largest // MAX_COUNT_TICKS, 1)))
 
 
 def draw_scale_bar(axis: Axes, mirrored: bool = False) -> None:
-    """Draw a scale bar at the lower left and a north arrow at the upper right.
-
-    The bar has the largest round length up to 35 % of the panel's width.
-
-    Parameters
-    ----------
-    axis : matplotlib.axes.Axes
-        Panel with an image or a map, whose coordinates are kilometres.
-    mirrored : bool, optional
-        Exchange left and right.
-    """
+    """Draw a scale bar at the lower left of a map and a north arrow at the upper right."""
     _draw_length(axis, SCALE_LENGTHS, _length_label, mirrored)
     outline = dark_outline()
     axis.annotate(
@@ -454,18 +297,12 @@ def draw_scale_bar(axis: Axes, mirrored: bool = False) -> None:
         ha="center",
         va="top",
         arrowprops={"arrowstyle": "->", "color": "white", "lw": 1.5, "path_effects": outline},
-        **_text_style(),
+        **white_text(),
     )
 
 
 def draw_pixel_scale(axis: Axes) -> None:
-    """Draw a scale bar in pixels at the lower left of an image without coordinates.
-
-    Parameters
-    ----------
-    axis : matplotlib.axes.Axes
-        Panel with the image.
-    """
+    """Draw a scale bar in pixels at the lower left of an image without coordinates."""
     _draw_length(axis, PIXEL_LENGTHS, "{:g} px".format)
 
 
@@ -490,39 +327,10 @@ def _draw_length(
         textcoords="offset points",
         ha="right" if mirrored else "left",
         va="bottom",
-        **_text_style(),
+        **white_text(),
     )
 
 
-def _text_style() -> dict[str, Any]:
-    """Style of white text on an image."""
-    outline = dark_outline()
-    font = {"fontsize": 8, "weight": "bold"}
-    return {"color": "white", "path_effects": outline, **font}
-
-
-def draw_signs(axis: Axes, values: xr.DataArray, limit: float) -> None:
-    """Mark blocks of a map in which the median is clearly positive or negative.
-
-    Parameters
-    ----------
-    axis : matplotlib.axes.Axes
-        Panel that shows the values, with coordinates in kilometres.
-    values : xarray.DataArray
-        Signed values ``(y, x)`` with coordinates in metres.
-    limit : float
-        Value at the upper end of the colour scale.
-    """
-    step = min(max(values.shape) // SIGNS_PER_SIDE + 1, *values.shape)
-    values = values.transpose("y", "x").compute()
-    blocks: Any = values.coarsen(x=step, y=step, boundary="trim")
-    medians = blocks.median().where(blocks.count() >= MIN_VALID * step**2)
-    centres = values.sel(x=medians.x, y=medians.y, method="nearest").values
-    x, y = np.meshgrid(medians.x / METRES_PER_KM, medians.y / METRES_PER_KM)
-    view = {"xlim": axis.get_xlim(), "ylim": axis.get_ylim()}
-    for marker, sign in (("+", 1), ("_", -1)):
-        # The colour below a mark must have its sign, too.
-        marked = np.minimum(sign * medians.values, sign * centres) > MIN_FRACTION * limit
-        colours = np.where(sign * centres[marked] > DARK_FRACTION * limit, "white", INK).tolist()
-        axis.scatter(x[marked], y[marked], SIGN_AREA, colours, marker=marker, linewidths=0.6)
-    axis.set(**view)
+def _length_label(length: float) -> str:
+    """Format a length in kilometres, or in metres below 0.1 km."""
+    return f"{length:g} km" if length >= SMALLEST_KM else f"{length * METRES_PER_KM:.3g} m"

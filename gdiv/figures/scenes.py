@@ -1,7 +1,4 @@
-"""Figures of the study site and its scenes.
-
-Draw a glacier outline on an image in JupyterLab.
-"""
+"""Figures of the study site and its scenes, and a tool to draw an outline on a scene."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -31,13 +28,13 @@ from gdiv.figures.panels import (
     VERMILION,
     Gridded,
     compute_extent,
-    dark_outline,
     draw_image,
+    draw_outline_patch,
     draw_scale_bar,
     make_panels,
-    outline_in_km,
     styled,
     thin_image,
+    white_text,
 )
 from gdiv.images.arrays import Image
 
@@ -106,7 +103,7 @@ def plot_site(
     stretched = np.clip(np.nan_to_num(picture) / white, 0, 1) ** GAMMA
     extent = compute_extent(data)
     axis.imshow(stretched, extent=extent, cmap=GREY)
-    outline_in_km(outline).boundary.plot(ax=axis, color=ORANGE, lw=1.2)
+    draw_outline_patch(axis, outline, fill=False, edgecolor=ORANGE, lw=1.2, joinstyle="round")
     if len(stakes):
         _draw_named_stakes(axis, stakes.drop_duplicates("name").to_crs(outline.crs))
     left, right, bottom, top = extent
@@ -125,17 +122,10 @@ def _draw_named_stakes(axis: Axes, points: gpd.GeoDataFrame) -> None:
     x = points.geometry.x / METRES_PER_KM
     y = points.geometry.y / METRES_PER_KM
     axis.scatter(x, y, s=34, color=VERMILION, edgecolor="white", zorder=3)
+    style = white_text()
     for name, easting, northing in zip(points.name, x, y, strict=True):
-        axis.annotate(
-            escape_figure(name),
-            (easting, northing),
-            (6, 4),
-            textcoords="offset points",
-            color="white",
-            fontsize=8,
-            weight="bold",
-            path_effects=dark_outline(),
-        )
+        place = (easting, northing)
+        axis.annotate(escape_figure(name), place, (6, 4), textcoords="offset points", **style)
 
 
 def _draw_globe(axis: Axes, longitude: float, latitude: float) -> None:
@@ -169,8 +159,7 @@ def plot_timeline(scenes: pd.DataFrame) -> Figure:
     Parameters
     ----------
     scenes : pandas.DataFrame
-        One row per scene, with ``date``, ``season_year``, ``verdict`` ("use" or "drop") and
-        ``reason``, from `gdiv.imagery.judging.verdicts.judge_scenes`.
+        One row per scene: ``date``, ``season_year``, ``verdict`` ("use" or "drop") and ``reason``.
 
     Returns
     -------
@@ -246,17 +235,7 @@ def plot_images(data: Gridded, **images: Image) -> Figure:
 
 
 class OutlineDrawing:
-    """Image with the polygons drawn on it, made by `draw_outline`.
-
-    Parameters
-    ----------
-    view : holoviews.Overlay
-        The image and the polygons.
-    stream : holoviews.streams.PolyDraw
-        Stream that receives the polygons from the browser.
-    crs : str
-        CRS of the image, as WKT.
-    """
+    """Image with the polygons drawn on it, made by `draw_outline`; `crs` is WKT."""
 
     def __init__(self, view: "Overlay", stream: "PolyDraw", crs: str) -> None:
         self._view = view
@@ -264,22 +243,10 @@ class OutlineDrawing:
         self._crs = crs
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
-        """Show the image, for Jupyter."""
         return self._view._repr_mimebundle_(include, exclude)
 
     def to_frame(self) -> gpd.GeoDataFrame:
-        """Return the polygons drawn so far.
-
-        Returns
-        -------
-        geopandas.GeoDataFrame
-            One row per polygon, in the CRS of the image.
-
-        Raises
-        ------
-        ValueError
-            If nothing has been drawn.
-        """
+        """Return one row per polygon drawn so far, in the CRS of the image."""
         stream_data = self._stream.data or {}
         rings = [
             np.column_stack([x, y])
@@ -322,7 +289,7 @@ def draw_outline(image: str | Path | xr.DataArray) -> OutlineDrawing:
     Returns
     -------
     OutlineDrawing
-        Displayed if it is the last value of a cell; `~OutlineDrawing.save` writes the polygons.
+        Displayed if it is the last value of a cell; its method ``save`` writes the polygons.
 
     Raises
     ------

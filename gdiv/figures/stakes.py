@@ -88,16 +88,14 @@ def plot_profile(tables: dict[str, pd.DataFrame], stakes: pd.DataFrame, highligh
         By name of the matcher: ``distance`` (km), ``speed`` and ``error`` (1 sigma, m/yr), from
         `gdiv.validation.profiles.sample_along`; under ``"truth"`` the true speed, if it is known.
     stakes : pandas.DataFrame
-        ``name``, ``distance`` (km) and ``speed`` (m/yr) of the stakes near the line; may be
-        empty.
+        ``name``, ``distance`` (km) and ``speed`` (m/yr) of the stakes near the line; may be empty.
     highlighted : str
         Name of the matcher whose speed is drawn, with its error.
 
     Returns
     -------
     matplotlib.figure.Figure
-        Speed of the highlighted matcher with one sigma, the stakes and the true speed; below, one
-        panel per matcher: its speed minus the true speed, or minus that of the highlighted one.
+        The speed; below, each matcher's difference from the truth, or from the highlighted one.
     """
     best = tables[highlighted]
     baseline = "truth" if "truth" in tables else highlighted
@@ -165,8 +163,7 @@ def plot_series(table: pd.DataFrame, measured: pd.DataFrame, season: Season) -> 
     Returns
     -------
     matplotlib.figure.Figure
-        One colour per stake: from images with bands of one sigma, fainter where the error is
-        larger; dashed lines from stakes.
+        One colour per stake, with bands of one sigma; fainter where the error is larger.
     """
     figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 2.8))
     surveyed = False

@@ -1,9 +1,4 @@
-"""Maps of one velocity product: speed and direction, error, and number of pairs or quality.
-
-Maps that compare matchers: their speeds, mosaics and differences.
-
-Maps of speed with the surveyed speed of each stake in the same colours.
-"""
+"""Maps of velocity: one product with its errors, several matchers, and several years."""
 
 from typing import Any
 
@@ -361,7 +356,7 @@ def _draw_outline_and_stakes(
         y = points.geometry.y / METRES_PER_KM
         axis.scatter(x, y, s=26, facecolor="none", edgecolor=VERMILION, lw=1.5)
     left, right, bottom, top = compute_extent(grid)
-    axis.set(xlim=(left, right), ylim=(bottom, top), aspect="equal", xlabel="", ylabel="")
+    axis.set(xlim=(left, right), ylim=(bottom, top))
 
 
 @styled()
@@ -371,8 +366,7 @@ def plot_differences(speeds: dict[str, xr.DataArray], matcher: str, image: Image
     Parameters
     ----------
     speeds : dict of str to xarray.DataArray
-        Speed ``(y, x)`` in m/yr by name of the matcher, all on one grid; under ``"truth"`` the true
-        speed, if it is known.
+        Speed ``(y, x)`` in m/yr on one grid, by name of the matcher; ``"truth"`` is the true speed.
     matcher : str
         Name of the matcher that is subtracted from the others without a true speed.
     image : ndarray, shape (H, W)
@@ -381,8 +375,7 @@ def plot_differences(speeds: dict[str, xr.DataArray], matcher: str, image: Image
     Returns
     -------
     matplotlib.figure.Figure
-        One panel per other matcher: red with plus signs where it is faster, blue with minus
-        signs where it is slower.
+        One panel per other matcher: red with plus signs where it is faster, blue where slower.
     """
     baseline = "truth" if "truth" in speeds else matcher
     differences = {
@@ -445,26 +438,7 @@ def draw_speed_and_stakes(
     title: str,
     max_speed: float,
 ) -> AxesImage:
-    """Draw one map of speed, and stakes as circles in the colour of their surveyed speed.
-
-    Parameters
-    ----------
-    axis : matplotlib.axes.Axes
-        Panel to draw on.
-    speed : xarray.DataArray
-        Speed ``(y, x)`` in m/yr.
-    stakes, outline : geopandas.GeoDataFrame
-        As in `plot_years`.
-    title : str
-        Title of the panel.
-    max_speed : float
-        Upper colour limit in m/yr.
-
-    Returns
-    -------
-    matplotlib.image.AxesImage
-        The map, for a colour bar.
-    """
+    """Draw one map of speed, and stakes as circles in the colour of their surveyed speed."""
     norm = Normalize(0, max_speed)
     draw_outline_patch(axis, outline, color=NO_VALUE, zorder=-1)
     picture = draw_image(axis, speed.values, speed, title, SPEED, norm)
@@ -473,6 +447,6 @@ def draw_speed_and_stakes(
     x, y = points.x / METRES_PER_KM, points.y / METRES_PER_KM
     axis.scatter(x, y, 60, stakes.speed, cmap=SPEED, norm=norm, edgecolor="white", zorder=3)
     left, right, bottom, top = picture.get_extent()
-    axis.set(xlim=(left, right), ylim=(bottom, top), xlabel="", ylabel="", facecolor="white")
+    axis.set(xlim=(left, right), ylim=(bottom, top), facecolor="white")
     axis.spines[:].set_visible(False)
     return picture

@@ -1,1 +1,1 @@
-"""Velocity from displacement: mosaics, errors, time series, validation and products."""
+"""Velocity from displacement: pairs, mosaics, errors, time series, stacks and products."""

@@ -115,8 +115,7 @@ def predict_pairs(
     Returns
     -------
     xarray.Dataset
-        Displacement, as from `gdiv.match_pairs`. Its stated errors are calibrated for the shipped
-        network, not for this one.
+        As from `gdiv.match_pairs`, with errors calibrated for the shipped network, not this one.
     """
     side = tile if network.config.norm else None
     return _match(images, pairs, stable, chain, "raft-alone", network=network, tile=side)
@@ -156,31 +155,10 @@ def average_pairs(displacement: xr.Dataset, chain: Chain) -> xr.Dataset:
 def training_arrays(
     cube: xr.Dataset, labels: xr.Dataset, where: Mask, reliable_only: bool = True
 ) -> tuple[npt.NDArray[Any], list[tuple[int, int]], npt.NDArray[Any]]:
-    """Load the arrays from which training tiles are cut.
+    """Load images ``(scene, H, W)``, the two scene indices of each pair, and labels for training.
 
-    The registration shift is added back to the labels, because the network receives the original
-    images, including their misregistration.
-
-    Parameters
-    ----------
-    cube : xarray.Dataset
-        ``reflectance`` with dimensions ``(scene, y, x)``.
-    labels : xarray.Dataset
-        Displacement of the pairs, from `gdiv.match_pairs`.
-    where : ndarray of bool, shape (H, W)
-        Pixels whose labels are used for training.
-    reliable_only : bool, optional
-        If False, keep the labels that are not reliable.
-
-    Returns
-    -------
-    images : ndarray, shape (scene, H, W)
-        Reflectance.
-    scenes : list of tuple of int
-        Indices of the reference and the secondary of each pair along ``scene``.
-    flows : ndarray, shape (pair, 2, H, W)
-        Labels in pixels, NaN outside `where` and where they are not reliable: a quality below 0.5,
-        or a stated error above 0.5 pixels.
+    Labels are ``(pair, 2, H, W)`` in pixels, NaN outside `where` and, if asked, where not reliable.
+    They include the registration shift, because the network receives the unregistered images.
     """
     position = {name: index for index, name in enumerate(with_scene_ids(cube).scene.values)}
     references = labels.reference.values.tolist()
@@ -204,22 +182,19 @@ def cut_tiles(
 
     Parameters
     ----------
-    images : xarray.Dataset
-        From `prepare_images`.
-    labels : xarray.Dataset
-        From `label_pairs`.
+    images, labels : xarray.Dataset
+        From `prepare_images` and `label_pairs`.
     ice : ndarray of bool, shape (H, W)
-        True on the glacier.
+        True on the glacier. A small glacier gets smaller tiles.
     profile : gdiv.catalog.Profile
         Settings; ``tile``, ``seed``, and ``split``, ``rotations`` and ``reliable_only`` of its
-        chain apply. A small glacier gets smaller tiles.
+        chain apply.
 
     Returns
     -------
     dict of str to Samples
-        Samples of ``"train"``, ``"validation"`` and ``"test"``. Training draws tiles in proportion
-        to their reliable motion. The others have labels only on ice, and 16 pixels of the images
-        around them.
+        ``"train"``, ``"validation"`` and ``"test"``. Training draws tiles in proportion to their
+        reliable motion. The others have labels only on ice, and 16 pixels of images around them.
     """
     from gdiv.flow.training.samples import MovingSamples, Samples
     from gdiv.flow.training.tiles import SETS, largest_tile_size, list_tiles
@@ -268,10 +243,8 @@ def score_held_out(network: "Raft", labelled: "Samples", exact: "Samples | None"
     ----------
     network : Raft
         The trained network, on the CPU.
-    labelled : Samples
-        Held-out tiles, from `cut_tiles`.
-    exact : Samples or None
-        The same tiles with the true motion, from `true_tiles`.
+    labelled, exact : Samples
+        Held-out tiles from `cut_tiles`, and the same tiles from `true_tiles` or None.
 
     Returns
     -------

@@ -1,12 +1,8 @@
-"""Match every pair, one Dask task per pair, and measure the apparent motion of stable ground.
+"""Displacement of image pairs, with errors that include the apparent motion of stable ground.
 
-Match pairs that are too large to be matched whole, block by block.
-
-Each block is read with a halo and stored when it is finished, so that only a few blocks are in
-memory, regardless of the size of the scene. Bias and spread of stable ground are estimated first,
-in windows distributed over it.
-
-Summarise the motion of matched pairs, and load arrays for training.
+A pair is one Dask task, unless it is too large. Then each block is read with a halo and stored when
+it is finished, so that only a few blocks are in memory, regardless of the size of the scene. Bias
+and spread of stable ground are estimated first, in windows distributed over it.
 """
 
 import json
@@ -79,11 +75,10 @@ def match_pairs(
     prewarp: str | None = None,
     **options: Any,
 ) -> xr.Dataset:
-    """Match every pair with one matcher, lazily.
+    """Match every pair with one matcher; nothing is computed until the result is loaded or saved.
 
-    Nothing is computed until the result is loaded or saved. Each pair is matched whole in one task,
-    so the result does not depend on the chunks of the cube. Pairs with more than four million
-    pixels are matched in blocks to limit memory.
+    Each pair is matched whole in one task, so the result does not depend on the chunks of the cube.
+    Pairs with more than four million pixels are matched in blocks to limit memory.
 
     Parameters
     ----------
@@ -96,7 +91,7 @@ def match_pairs(
     matcher : str
         Name of a registered matcher; `gdiv.list_matchers` lists them.
     check_consistency : bool, optional
-        Also compute the forward-backward error. Takes twice as long.
+        Also compute ``residual``, the forward-backward error in pixels. Takes twice as long.
     prewarp : str, optional
         Name of a matcher that is run first, as in `gdiv.match_images`.
     **options
@@ -105,14 +100,13 @@ def match_pairs(
     Returns
     -------
     xarray.Dataset
-        Float32 ``(pair, y, x)``: ``u`` and ``v`` (pixel, registration shift subtracted),
-        ``quality`` (local correlation, 0 to 1), ``sigma_u`` and ``sigma_v``, the standard error of
-        each vector, including the excess error on stable ground (pixel), ``match_error``, the
-        larger of the two without this excess, and, with `check_consistency`, ``residual`` (pixel).
-        No vector is removed; `gdiv.to_velocity` does that. Per pair: ``bias_x``, ``bias_y``,
-        ``nmad_x``, ``nmad_y``, the apparent displacement of stable ground (pixel). Coordinates per
-        pair: ``reference``, ``secondary`` (scene ids), their dates, ``days``, ``years``, and the
-        subtracted ``shift_x``, ``shift_y`` (pixel), ``unregistered`` (not on stable ground) and
+        Float32 ``(pair, y, x)``, in pixels: ``u`` and ``v`` without the registration shift; their
+        standard errors ``sigma_u`` and ``sigma_v``, which include the excess error on stable
+        ground; ``match_error``, the larger of the two without this excess. ``quality`` is the local
+        correlation, 0 to 1. No vector is removed; `gdiv.to_velocity` does that. Per pair:
+        ``bias_x``, ``bias_y``, ``nmad_x``, ``nmad_y`` of stable ground (pixel). Coordinates:
+        ``reference``, ``secondary`` (scene ids), their dates, ``days``, ``years``, the subtracted
+        ``shift_x``, ``shift_y`` (pixel), ``unregistered`` (not on stable ground) and
         ``other_orbit``; ``map_scale`` of the cube.
 
     Raises
@@ -154,7 +148,7 @@ def match_pairs(
             **window_options,
         )
 
-    match_all = _match_in_blocks if is_large(cube.sizes["y"], cube.sizes["x"]) else _match_whole
+    match_all = _match_large if is_large(cube.sizes["y"], cube.sizes["x"]) else _match_whole
     *fields, ground = match_all(match, cube, pairs, stable)
     result = xr.Dataset(dict(zip(RatedMatch._fields, fields, strict=True)))
     if not check_consistency:
@@ -207,7 +201,7 @@ def _match_whole(
     return fields
 
 
-def _match_in_blocks(
+def _match_large(
     match: Callable[..., RatedMatch], cube: xr.Dataset, pairs: pd.DataFrame, stable: Mask
 ) -> Sequence[xr.DataArray]:
     """The same as `_match_whole`, one task per block."""
@@ -241,23 +235,9 @@ def _shifts(pairs: pd.DataFrame) -> xr.DataArray:
 def subtract_shift(
     match: _AnyMatch, stable: Mask, snow: Mask, shift: npt.NDArray[Any]
 ) -> tuple[_AnyMatch, npt.NDArray[np.float32]]:
-    """Subtract the registration shift from a displacement, and add its error.
+    """Subtract the registration shift, and add the excess error of stable ground without snow.
 
-    Parameters
-    ----------
-    match : Match
-        Displacement of one pair, in pixels.
-    stable, snow : ndarray of bool, shape (H, W)
-        Stable ground, and snow in either scene, which is left out of the ground.
-    shift : ndarray, shape (2,)
-        Registration shift along columns and rows, in pixels.
-
-    Returns
-    -------
-    match : Match
-        The match with corrected displacement and standard errors.
-    statistics : ndarray, shape (4,)
-        `STATISTICS` of stable ground.
+    `shift` is in pixels along columns and rows. Also returns the `STATISTICS` of that ground.
     """
     u = match.u - shift[0]
     v = match.v - shift[1]
@@ -327,40 +307,14 @@ def _as_attribute(option: Any) -> int | str:
 
 
 def is_large(height: int, width: int) -> bool:
-    """Check whether a scene is matched in blocks.
-
-    Parameters
-    ----------
-    height, width : int
-        Pixels.
-
-    Returns
-    -------
-    bool
-        True for more than four million pixels.
-    """
+    """Check whether a scene of this many pixels is matched in blocks."""
     return height * width > LARGE
 
 
 def crop_options(
     options: dict[str, Any], window: tuple[slice, ...], shape: tuple[int, ...]
 ) -> dict[str, Any]:
-    """Crop the options of a matcher to a window of the images.
-
-    Parameters
-    ----------
-    options : dict
-        Options by name.
-    window : tuple of slice
-        Rows and columns.
-    shape : tuple of int
-        Shape of the images.
-
-    Returns
-    -------
-    dict
-        Options, of which those that are images, such as regions, are cropped.
-    """
+    """Crop the options of a matcher that are images of `shape`, such as regions, to a window."""
     return {
         name: value[window] if isinstance(value, np.ndarray) and value.shape == shape else value
         for name, value in options.items()
@@ -370,20 +324,7 @@ def crop_options(
 def match_in_blocks(
     match: Callable[..., _AnyMatch], reference: Image, secondary: Image
 ) -> _AnyMatch:
-    """Match two large images that are in memory, block by block.
-
-    Parameters
-    ----------
-    match : callable
-        As for `match_large_pair`.
-    reference, secondary : ndarray, shape (H, W)
-        The images.
-
-    Returns
-    -------
-    Match
-        Fields of the whole images.
-    """
+    """Match two large images that are in memory; `match` is as for `match_large_pair`."""
     fields = np.empty((len(RatedMatch._fields), *reference.shape), np.float32)
     windows = list(block_windows(reference.shape, BLOCK, HALO))
     window: BlockWindow
@@ -402,43 +343,16 @@ def match_large_pair(
     shift: npt.NDArray[np.float32],
     field_count: int = FIELDS,
 ) -> tuple[da.Array, da.Array]:
-    """Match one pair in blocks, lazily.
+    """Match one pair in blocks, lazily; return fields ``(field_count, y, x)`` and `STATISTICS`.
 
-    Parameters
-    ----------
-    match : callable
-        Function that matches two windows of the images; its third argument is their position, as
-        two slices.
-    images : sequence of two dask.array.Array
-        Reference and secondary, ``(y, x)``.
-    snow : sequence of two dask.array.Array
-        Snow in either, bool ``(y, x)``.
-    stable : ndarray of bool, shape (H, W)
-        Stable ground.
-    shift : ndarray, shape (2,)
-        Registration shift to subtract, pixels.
-    field_count : int, optional
-        Number of fields that `match` returns.
-
-    Returns
-    -------
-    fields : dask.array.Array
-        float32 ``(field_count, y, x)``, the fields of a match in their order.
-    statistics : dask.array.Array
-        Bias and spread of stable ground, ``(4,)``, in pixels.
+    `images` and `snow` have two arrays ``(y, x)`` each. `match` takes two windows of the images and
+    their position as two slices. `shift` is subtracted; all is in pixels.
     """
     shape = stable.shape
     lazy_images = [_LazyImage(image) for image in images]
     lazy_snow = [_LazyImage(each) for each in snow]
     samples = [
-        delayed(_sample_ground)(
-            match,
-            lazy_images,
-            lazy_snow,
-            stable[window.inner],
-            window,
-            shift,
-        )
+        delayed(_sample_ground)(match, lazy_images, lazy_snow, stable[window.inner], window, shift)
         for window in _ground_windows(stable)
     ]
     summary = delayed(_summarise_ground)(samples)
@@ -461,15 +375,13 @@ def match_large_pair(
 class _LazyImage:
     """An image that is read window by window, within the task that needs the window.
 
-    If windows were tasks of their own, chunks that several of them share would stay in memory. The
-    class also hides the array from Dask, which would make tasks of it.
+    Windows as tasks would keep their shared chunks in memory, so the array is hidden from Dask.
     """
 
     def __init__(self, array: da.Array) -> None:
         self.array = array
 
     def read(self, window: tuple[slice, ...]) -> npt.NDArray[Any]:
-        """Read a window."""
         values: npt.NDArray[Any] = load_in_task(self.array[window])
         return values
 

@@ -1,7 +1,4 @@
-"""Write products as Zarr, cloud-optimised GeoTIFF and GeoPackage.
-
-Describe a product as a STAC item.
-"""
+"""Write products as Zarr, cloud-optimised GeoTIFF, GeoPackage and STAC item."""
 
 import hashlib
 from collections.abc import Mapping, Sequence
@@ -58,131 +55,21 @@ PROCESSING = "https://stac-extensions.github.io/processing/v1.2.0/schema.json"
 SHA256_PREFIX = "1220"
 
 
-def int16_encoding(dataset: xr.Dataset) -> dict[str, dict[str, Any]]:
-    """Make Zarr encodings that store velocities and their uncertainty as int16, like ITS_LIVE.
-
-    Parameters
-    ----------
-    dataset : xarray.Dataset
-        Dataset; variables in "meter/year" are packed, others are skipped.
-
-    Returns
-    -------
-    dict
-        Encoding of each packed variable. The step is the smallest of 0.01, 0.1, 1 and 10 m/yr that
-        can represent the fastest ice; the rounding error is at most half a step. The fill value is
-        -32767.
-    """
-    fastest = {
-        str(name): np.abs(variable).max()
-        for name, variable in dataset.data_vars.items()
-        if variable.attrs.get("units") == "meter/year"
-    }
-    encodings = {}
-    for name, speed in xr.Dataset(fastest).compute().items():
-        # "not greater" instead of "at most", so that an empty variable with maximum NaN fits.
-        fitting = [step for step in FINE_STEPS if not speed > MAX_PACKED * step]
-        step = fitting[0] if fitting else COARSE_STEP
-        encodings[str(name)] = {
-            "dtype": "int16",
-            "scale_factor": step,
-            "_FillValue": np.int16(FILL),
-        }
-    return encodings
-
-
-def write_zarr(dataset: xr.Dataset, path: str | Path, packed: bool = False) -> Path:
-    """Write a Zarr store of format 2, completely or not at all.
-
-    Parameters
-    ----------
-    dataset : xarray.Dataset
-        Product, from `gdiv.velocity.products`.
-    path : path
-        Store; an existing one is replaced.
-    packed : bool, optional
-        Store velocities as int16 with `int16_encoding`, which rounds them and takes less than half
-        the space.
-
-    Returns
-    -------
-    Path
-        `path`.
-
-    Raises
-    ------
-    FileExistsError
-        If `path` is a file, or a folder with other content.
-    """
-    path = Path(path)
-    if path.is_file() or (path.is_dir() and not _is_replaceable(path)):
-        raise FileExistsError(
-            f"{path} exists and is not a Zarr store; choose another name, such as "
-            f"{path.with_name('velocity.zarr')}"
-        )
-    dataset = require_crs(dataset).assign_attrs({FORMAT_KEY: FORMAT})
-    for name, variable in dataset.variables.items():
-        # Without the encoding of the store from which it was read, but with its grid mapping.
-        variable.encoding = {k: v for k, v in variable.encoding.items() if k == "grid_mapping"}
-        # CF-1.8 has no 64-bit integers, and no fill value in coordinates.
-        if variable.dtype.kind == "M":
-            variable.encoding |= {"dtype": "float64", "units": TIME_UNITS}
-        if name in dataset.dims:
-            variable.encoding["_FillValue"] = None
-    if packed:
-        for name, encoding in int16_encoding(dataset).items():
-            # Update the encoding of the variable, which contains its grid mapping; an encoding
-            # passed to `to_zarr` would discard the grid mapping.
-            dataset[name].encoding |= encoding
-    with replacing(path) as partial:
-        dataset.to_zarr(partial, mode="w", consolidated=True, zarr_format=2)
-    return path
-
-
-def _is_replaceable(folder: Path) -> bool:
-    """Check that a folder is a Zarr store, or empty."""
-    names = {path.name for path in folder.iterdir()}
-    return not names or not names.isdisjoint(STORE_FILES)
+def write_product(
+    product: xr.Dataset, folder: Path, identifier: str, packed: bool = False
+) -> list[Path]:
+    """Write a product as GeoTIFFs, a Zarr store and a STAC item, and return their paths."""
+    layers = write_geotiffs(product, folder)
+    store = write_zarr(product, folder / "velocity.zarr", packed)
+    return [store, *layers, write_stac_item(product, layers, identifier, folder)]
 
 
 def write_geotiffs(
-    product: xr.Dataset,
-    folder: str | Path,
-    names: Sequence[str] | None = None,
+    product: xr.Dataset, folder: str | Path, names: Sequence[str] | None = None
 ) -> list[Path]:
-    """Write one cloud-optimised GeoTIFF with overviews per variable.
+    """Write one cloud-optimised GeoTIFF ``{name}.tif`` per variable; NaN is no data.
 
     Overviews are subsampled, not averaged: a mean of speeds is not the speed of the mean.
-
-    Parameters
-    ----------
-    product : xarray.Dataset
-        Product with dimensions ``(y, x)``, from `gdiv.velocity.products.velocity_product`.
-    folder : path
-        Folder to write to; created if needed.
-    names : sequence of str, optional
-        Variables to write; by default speed, its components and its error, and components along
-        true east and north and flags if the product has them.
-
-    Returns
-    -------
-    list of Path
-        Files ``{name}.tif``, with NaN as no data; integers have none.
-
-    Raises
-    ------
-    ValueError
-        If the product has no CRS, or `folder` is the name of a GeoTIFF.
-
-    Examples
-    --------
-    >>> import tempfile
-    >>> coordinates = {"y": [5086010.0, 5086000.0], "x": [340000.0, 340010.0]}
-    >>> product = xr.Dataset({"v": (("y", "x"), np.full((2, 2), 3.0))}, coordinates)
-    >>> folder = Path(tempfile.mkdtemp())
-    >>> files = write_geotiffs(product.rio.write_crs(32632), folder, names=["v"])
-    >>> [file.name for file in files]
-    ['v.tif']
     """
     folder = Path(folder)
     if folder.suffix.lower() in (".tif", ".tiff"):
@@ -216,82 +103,69 @@ def write_geotiffs(
     return paths
 
 
-def write_points(
-    table: pd.DataFrame,
-    stakes: gpd.GeoDataFrame,
-    profile: gpd.GeoDataFrame | None,
-    path: Path,
-    attributes: Mapping[str, str] | None = None,
-) -> Path | None:
-    """Write stakes and a profile as layers of a GeoPackage in WGS 84.
+def write_zarr(dataset: xr.Dataset, path: str | Path, packed: bool = False) -> Path:
+    """Write a Zarr store of format 2, completely or not at all; an existing store is replaced.
 
-    Parameters
-    ----------
-    table : pandas.DataFrame
-        Measured and estimated speed (m/yr), from `gdiv.validation.stakes.compare_with_stakes`.
-    stakes : geopandas.GeoDataFrame
-        Stakes with their position, from `gdiv.validation.stakes.read_stakes`.
-    profile : geopandas.GeoDataFrame or None
-        Samples along the centreline, from `gdiv.validation.profiles.to_points`.
-    path : Path
-        File to write; an existing one is replaced.
-    attributes : mapping, optional
-        Attributes to repeat as columns, such as ``{"synthetic": "true"}``.
-
-    Returns
-    -------
-    Path or None
-        `path`; None if there are neither stakes nor a profile.
+    `packed` rounds velocities to int16 (`int16_encoding`), which takes less than half the space.
     """
-    layers = {}
-    if len(table):
-        points = stakes.drop_duplicates("name")[["name", "geometry"]].to_crs(4326)
-        layers["stakes"] = points.merge(table, on="name")
-    if profile is not None:
-        layers["profile"] = profile.to_crs(4326).rename(columns={"distance": "distance_km"})
-    if not layers:
-        path.unlink(missing_ok=True)
-        return None
+    path = Path(path)
+    if path.is_file() or (path.is_dir() and not _is_replaceable(path)):
+        raise FileExistsError(
+            f"{path} exists and is not a Zarr store; choose another name, such as "
+            f"{path.with_name('velocity.zarr')}"
+        )
+    dataset = require_crs(dataset).assign_attrs({FORMAT_KEY: FORMAT})
+    for name, variable in dataset.variables.items():
+        # Without the encoding of the store from which it was read, but with its grid mapping.
+        variable.encoding = {k: v for k, v in variable.encoding.items() if k == "grid_mapping"}
+        # CF-1.8 has no 64-bit integers, and no fill value in coordinates.
+        if variable.dtype.kind == "M":
+            variable.encoding |= {"dtype": "float64", "units": TIME_UNITS}
+        if name in dataset.dims:
+            variable.encoding["_FillValue"] = None
+    if packed:
+        for name, encoding in int16_encoding(dataset).items():
+            # Update the encoding of the variable, which contains its grid mapping; an encoding
+            # passed to `to_zarr` would discard the grid mapping.
+            dataset[name].encoding |= encoding
     with replacing(path) as partial:
-        for layer, content in layers.items():
-            content.assign(**(attributes or {})).to_file(
-                partial, layer=layer, driver="GPKG", metadata={FORMAT_KEY: str(FORMAT)}
-            )
+        dataset.to_zarr(partial, mode="w", consolidated=True, zarr_format=2)
     return path
 
 
-def write_product(
-    product: xr.Dataset, folder: Path, identifier: str, packed: bool = False
-) -> list[Path]:
-    """Write a product as GeoTIFFs, a Zarr store and a STAC item, and return their paths."""
-    layers = write_geotiffs(product, folder)
-    store = write_zarr(product, folder / "velocity.zarr", packed)
-    return [store, *layers, write_stac_item(product, layers, identifier, folder)]
+def _is_replaceable(folder: Path) -> bool:
+    """Check that a folder is a Zarr store, or empty."""
+    names = {path.name for path in folder.iterdir()}
+    return not names or not names.isdisjoint(STORE_FILES)
+
+
+def int16_encoding(dataset: xr.Dataset) -> dict[str, dict[str, Any]]:
+    """Make Zarr encodings that store every variable in m/yr as int16, like ITS_LIVE.
+
+    The step is the smallest that can represent the fastest ice; rounding errs by half a step.
+    """
+    fastest = {
+        str(name): np.abs(variable).max()
+        for name, variable in dataset.data_vars.items()
+        if variable.attrs.get("units") == "meter/year"
+    }
+    encodings = {}
+    for name, speed in xr.Dataset(fastest).compute().items():
+        # "not greater" instead of "at most", so that an empty variable with maximum NaN fits.
+        fitting = [step for step in FINE_STEPS if not speed > MAX_PACKED * step]
+        step = fitting[0] if fitting else COARSE_STEP
+        encodings[str(name)] = {
+            "dtype": "int16",
+            "scale_factor": step,
+            "_FillValue": np.int16(FILL),
+        }
+    return encodings
 
 
 def write_stac_item(
     product: xr.Dataset, layers: Sequence[Path], identifier: str, folder: Path
 ) -> Path:
-    """Write a STAC item with projection, checksums and provenance.
-
-    Links are relative, so the folder can be moved and added to a catalog.
-
-    Parameters
-    ----------
-    product : xarray.Dataset
-        Product, from `gdiv.velocity.products.velocity_product`.
-    layers : sequence of Path
-        Files in `folder`, from `write_geotiffs`.
-    identifier : str
-        Identifier of the item.
-    folder : Path
-        Folder to write to.
-
-    Returns
-    -------
-    Path
-        The file ``item.json``.
-    """
+    """Write ``item.json`` for GeoTIFFs, with relative links so that the folder can be moved."""
     box = product.rio.transform_bounds(4326)
     lineage = f"{product.attrs.get('matcher', '')} of scenes {product.attrs.get('scenes', '')}"
     item = pystac.Item(
@@ -303,7 +177,8 @@ def write_stac_item(
         end_datetime=datetime.fromisoformat(product.attrs["date_end"]).replace(tzinfo=UTC),
         properties={
             "title": product.attrs["title"],
-            **_description(product.attrs),
+            **{name: product.attrs[name] for name in ["description"] if name in product.attrs},
+            **({SYNTHETIC: True} if product.attrs.get("synthetic") == "true" else {}),
             "processing:software": {"gdiv": __version__},
             "processing:lineage": lineage,
             FORMAT_KEY: FORMAT,
@@ -323,16 +198,6 @@ def write_stac_item(
     target = folder / "item.json"
     write_json(target, item.to_dict(include_self_link=False))
     return target
-
-
-def _description(attributes: Mapping[str, Any]) -> dict[str, Any]:
-    """Description of the item, and the property that marks synthetic scenes."""
-    properties: dict[str, Any] = {}
-    if "description" in attributes:
-        properties["description"] = attributes["description"]
-    if attributes.get("synthetic") == "true":
-        properties[SYNTHETIC] = True
-    return properties
 
 
 def _add_layer(item: pystac.Item, path: Path, folder: Path, layer: xr.DataArray) -> None:
@@ -355,3 +220,31 @@ def _add_layer(item: pystac.Item, path: Path, folder: Path, layer: xr.DataArray)
     checksum = SHA256_PREFIX + hashlib.sha256(content).hexdigest()
     file = FileExtension.ext(item.assets[name], add_if_missing=True)
     file.apply(checksum=checksum, size=len(content))
+
+
+def write_points(
+    table: pd.DataFrame,
+    stakes: gpd.GeoDataFrame,
+    profile: gpd.GeoDataFrame | None,
+    path: Path,
+    attributes: Mapping[str, str] | None = None,
+) -> Path | None:
+    """Write stakes with their speeds, and a profile, as a GeoPackage in WGS 84; None if empty.
+
+    `table` is from `gdiv.compare_with_stakes`. The `attributes` are repeated as columns.
+    """
+    layers = {}
+    if len(table):
+        points = stakes.drop_duplicates("name")[["name", "geometry"]].to_crs(4326)
+        layers["stakes"] = points.merge(table, on="name")
+    if profile is not None:
+        layers["profile"] = profile.to_crs(4326).rename(columns={"distance": "distance_km"})
+    if not layers:
+        path.unlink(missing_ok=True)
+        return None
+    with replacing(path) as partial:
+        for layer, content in layers.items():
+            content.assign(**(attributes or {})).to_file(
+                partial, layer=layer, driver="GPKG", metadata={FORMAT_KEY: str(FORMAT)}
+            )
+    return path

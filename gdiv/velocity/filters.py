@@ -1,10 +1,8 @@
-"""Apparent displacement of stable ground: its statistics, and the errors that it reveals.
+"""Decide which vectors to trust, and measure and remove false motion.
 
-The two filters of a vector: a minimum of its quality, and a maximum of its stated error.
-
-Filters after matching: motion against the slope, and stripes along the track of the satellite.
-
-Both are off by default: the paper uses neither, and both can remove real motion.
+A vector needs a minimum quality and a stated error below a limit. Stable ground shows the errors
+that a match cannot state. The filters of motion against the slope and of stripes along the track
+are off by default: the paper uses neither, and both can remove real motion.
 """
 
 import math
@@ -24,14 +22,14 @@ from gdiv.images.statistics import nmad, pool_components
 if TYPE_CHECKING:  # it loads Numba, which most commands do not need
     from gdiv.flow.matching import Match, RatedMatch
 
-#: Names of the statistics of stable ground, in order.
-STATISTICS = ("bias_x", "bias_y", "nmad_x", "nmad_y")
 #: Minimum quality of a vector, on stable ground and as a label.
 MIN_RELIABLE = 0.5
-#: Minimum number of pixels of stable ground for statistics and errors.
-MIN_STABLE = 100
 #: Limit of the stated error of a match in pixels; None for no limit, "auto" for the default.
 MaxError: TypeAlias = float | Literal["auto"] | None
+#: Names of the statistics of stable ground, in order: medians and NMADs.
+STATISTICS = ("bias_x", "bias_y", "nmad_x", "nmad_y")
+#: Minimum number of pixels of stable ground for statistics and errors.
+MIN_STABLE = 100
 #: Standard deviation of the smoothing of the terrain, m, since ice responds to the slope over
 #: several ice thicknesses.
 SMOOTHING = 300.0
@@ -51,110 +49,8 @@ STRIPE_WIDTH = 5
 MIN_PIXELS = 50
 
 
-def stable_ground_statistics(u: Component, v: Component, ground: Mask) -> npt.NDArray[np.float32]:
-    """Compute bias and spread of a displacement on stable ground.
-
-    Parameters
-    ----------
-    u, v : ndarray, shape (H, W)
-        Displacement along columns and along rows, in pixels. NaN is no data.
-    ground : ndarray of bool, shape (H, W)
-        Stable ground.
-
-    Returns
-    -------
-    ndarray, shape (4,)
-        Medians and NMADs of both components in pixels, in the order of `STATISTICS`; NaN if fewer
-        than 100 pixels have a displacement.
-    """
-    valid = ground & np.isfinite(u) & np.isfinite(v)
-    if valid.sum() < MIN_STABLE:
-        return np.full(len(STATISTICS), np.nan, np.float32)
-    x = u[valid]
-    y = v[valid]
-    return np.array([np.median(x), np.median(y), nmad(x), nmad(y)], np.float32)
-
-
-def add_ground_error(component: Component, sigma: Component, ground: Mask) -> Component:
-    """Add the excess error on stable ground to the standard error of a match.
-
-    The standard error of a match only describes the matching of texture. Registration,
-    orthorectification and relief also displace the surface, which is only detectable on ground of
-    known displacement.
-
-    Parameters
-    ----------
-    component : ndarray, shape (H, W)
-        One component of the displacement after registration, pixels.
-    sigma : ndarray, shape (H, W)
-        Standard error of the match, pixels.
-    ground : ndarray of bool, shape (H, W)
-        Stable ground with a reliable match.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        Standard error in pixels, at least `sigma`; equal to `sigma` with fewer than 100 pixels of
-        stable ground.
-
-    Examples
-    --------
-    A spread of 0.5 px with a stated error of 0.3 px implies an excess error of 0.4 px:
-
-    >>> apparent = np.random.default_rng(0).normal(0, 0.5, (100, 100))
-    >>> sigma = np.full((100, 100), 0.3)
-    >>> round(float(add_ground_error(apparent, sigma, sigma > 0).mean()), 2)
-    0.5
-    """
-    is_valid = ground & np.isfinite(component) & np.isfinite(sigma)
-    return np.sqrt(sigma**2 + np.float32(excess_variance(component[is_valid], sigma[is_valid])))
-
-
-def excess_variance(apparent: Series, stated: Series) -> float:
-    """Estimate the excess variance on stable ground over the stated errors.
-
-    Parameters
-    ----------
-    apparent : ndarray, shape (N,)
-        Displacement of stable ground along one axis, pixels.
-    stated : ndarray, shape (N,)
-        Stated standard errors, pixels.
-
-    Returns
-    -------
-    float
-        Variance in square pixels; 0 with fewer than 100 values.
-    """
-    if apparent.size < MIN_STABLE:
-        return 0.0
-    return max(nmad(apparent, 0) ** 2 - float(np.median(stated)) ** 2, 0.0)
-
-
 def error_limit(min_quality: float, max_error: MaxError) -> float:
-    """Check the settings of both filters, and resolve the limit of the error.
-
-    Parameters
-    ----------
-    min_quality : float
-        As in `gdiv.to_velocity`.
-    max_error : float, None or "auto"
-        As in `gdiv.to_velocity`.
-
-    Returns
-    -------
-    float
-        Limit in pixels; infinite if there is none.
-
-    Raises
-    ------
-    PairError
-        If `max_error` is not positive.
-
-    Examples
-    --------
-    >>> error_limit(0.3, "auto"), error_limit(0, "auto"), error_limit(0, 0.5)
-    (0.5, inf, 0.5)
-    """
+    """Check and resolve ``max_error`` of `gdiv.to_velocity`: pixels, infinite for no limit."""
     if max_error == "auto":
         return FAILED if min_quality > 0 else math.inf
     if max_error is None:
@@ -167,78 +63,82 @@ def error_limit(min_quality: float, max_error: MaxError) -> float:
 
 
 def match_error(displacement: xr.Dataset) -> xr.DataArray:
-    """Read the error to which ``max_error`` applies.
+    """Read the error to which ``max_error`` applies, in pixels.
 
-    Parameters
-    ----------
-    displacement : xarray.Dataset
-        From `gdiv.match_pairs`.
-
-    Returns
-    -------
-    xarray.DataArray
-        ``match_error`` in pixels. Zero for a displacement stored without it, whose failed matches
-        have a quality of 0 instead.
+    It is zero for a displacement stored without it, whose failed matches have a quality of 0.
     """
     return displacement.get("match_error", xr.zeros_like(displacement.quality))
 
 
 def is_reliable(match: "Match | RatedMatch | xr.Dataset") -> Mask:
-    """Find the vectors that may serve as labels or as stable ground.
-
-    Parameters
-    ----------
-    match : Match or xarray.Dataset
-        From `gdiv.match_images` or `gdiv.match_pairs`.
-
-    Returns
-    -------
-    ndarray of bool
-        True where the quality is at least 0.5 and the error of the match at most 0.5 pixels.
-    """
+    """Find the vectors that may serve as labels or as stable ground, by quality and error."""
     if isinstance(match, xr.Dataset):
         return ((match.quality >= MIN_RELIABLE) & (match_error(match) <= FAILED)).values
     return (match.quality >= MIN_RELIABLE) & (match.match_error <= FAILED)
 
 
+def stable_ground_statistics(u: Component, v: Component, ground: Mask) -> npt.NDArray[np.float32]:
+    """Compute the `STATISTICS` of a displacement on the ground, pixels; NaN with too few values."""
+    valid = ground & np.isfinite(u) & np.isfinite(v)
+    if valid.sum() < MIN_STABLE:
+        return np.full(len(STATISTICS), np.nan, np.float32)
+    x = u[valid]
+    y = v[valid]
+    return np.array([np.median(x), np.median(y), nmad(x), nmad(y)], np.float32)
+
+
+def add_ground_error(component: Component, sigma: Component, ground: Mask) -> Component:
+    """Add the excess error on stable ground to the standard error of a match, in pixels.
+
+    `sigma` only describes the matching of texture. Registration, orthorectification and relief also
+    displace the surface, which is only detectable on ground of known displacement.
+    """
+    is_valid = ground & np.isfinite(component) & np.isfinite(sigma)
+    return np.sqrt(sigma**2 + np.float32(excess_variance(component[is_valid], sigma[is_valid])))
+
+
+def excess_variance(apparent: Series, stated: Series) -> float:
+    """Estimate the variance of stable ground beyond its stated errors, px²; 0 with few values."""
+    if apparent.size < MIN_STABLE:
+        return 0.0
+    return max(nmad(apparent, 0) ** 2 - float(np.median(stated)) ** 2, 0.0)
+
+
+def stable_ground_velocity(velocity: xr.Dataset, stable: Mask) -> dict[str, float]:
+    """Compute the apparent velocity of stable ground in m/yr; NaN without a value on it.
+
+    ``bias`` is the length of the median vector, and ``nmad`` pools both components.
+    """
+    x, y = vectors_on(velocity, stable)
+    if not x.size:
+        return dict.fromkeys(("bias", "nmad"), float("nan"))
+    return {
+        "bias": float(np.hypot(np.median(x), np.median(y))),
+        "nmad": float(pool_components(nmad(x), nmad(y))),
+    }
+
+
+def vectors_on(velocity: xr.Dataset, where: Mask) -> tuple[Series, Series]:
+    """Select both components of the valid vectors at the given pixels."""
+    vectors = np.stack([velocity[name].values[where] for name in ("vx", "vy")])
+    x, y = vectors[:, np.isfinite(vectors).all(0)]
+    return x, y
+
+
 def against_slope(mosaic: xr.Dataset, elevation: Image, spacing: float) -> xr.DataArray:
-    """Mark pixels that move uphill.
+    """Mark pixels that move uphill, where slope and speed both have a well-defined direction.
 
-    Parameters
-    ----------
-    mosaic : xarray.Dataset
-        ``vx``, ``vy`` (m/yr) and ``v_error`` on ``(y, x)``, with ``y`` to the north.
-    elevation : ndarray, shape (H, W)
-        Elevation in metres.
-    spacing : float
-        Side of a pixel, m.
-
-    Returns
-    -------
-    xarray.DataArray
-        True ``(y, x)`` where the motion deviates by more than 90° from the steepest descent of the
-        terrain smoothed over 300 m, the slope is at least 3°, and the speed is at least three times
-        its error.
-
-    Examples
-    --------
-    Terrain slopes down to the east by 100 m/km, and the ice moves west:
-
-    >>> falling = np.tile(1000 - np.arange(200.0), (200, 1))
-    >>> zero = xr.DataArray(np.zeros((200, 200)), dims=("y", "x"))
-    >>> west = xr.Dataset({"vx": zero - 30, "vy": zero, "v_error": zero + 2})
-    >>> bool(against_slope(west, falling, 10.0)[100, 100])
-    True
+    `elevation` and `spacing` are in metres. The rows of the mosaic must run towards lower ``y``.
     """
     is_valid = np.isfinite(elevation)
     sigma = SMOOTHING / spacing
     weight = ndimage.gaussian_filter(is_valid.astype(float), sigma)
     smooth = ndimage.gaussian_filter(np.where(is_valid, elevation, 0.0), sigma)
     smooth = np.divide(smooth, weight, out=np.full(smooth.shape, np.nan), where=weight > 0)
-    down, right = np.gradient(smooth, spacing)  # rows run to the south
+    down, right = np.gradient(smooth, spacing)  # rows run towards lower y
     steep = np.degrees(np.arctan(np.hypot(down, right))) >= MIN_SLOPE
     speed = np.hypot(mosaic.vx, mosaic.vy)
-    # The steepest descent is (-right, down) to the east and north.
+    # The steepest descent is (-right, down) along the x and y axes of the map.
     along = mosaic.vx * -right + mosaic.vy * down
     uphill = along < speed * np.hypot(down, right) * np.cos(np.radians(MAX_ANGLE))
     return uphill & steep & is_valid & (speed >= MIN_SIGNAL * mosaic.v_error)
@@ -289,7 +189,7 @@ def remove_stripes(displacement: xr.Dataset, stable: Mask, azimuth: float) -> xr
     stable : ndarray of bool, shape (H, W)
         Stable ground.
     azimuth : float
-        Direction of the stripes, degrees clockwise from north: `track_azimuth`.
+        Direction of the stripes, degrees clockwise from grid north: `track_azimuth`.
 
     Returns
     -------
@@ -347,35 +247,3 @@ def _stripes(component: Component, stable: Mask, across: npt.NDArray[np.intp]) -
     profile = np.interp(np.arange(count), is_valid, profile[is_valid]) - np.median(values)
     stripes: Component = profile[across].astype(np.float32)
     return stripes
-
-
-def stable_ground_velocity(velocity: xr.Dataset, stable: Mask) -> dict[str, float]:
-    """Compute the apparent velocity of stable ground, m/yr.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        ``vx``, ``vy`` (m/yr) with dimensions ``(y, x)``.
-    stable : ndarray of bool, shape (H, W)
-        Stable ground.
-
-    Returns
-    -------
-    dict
-        ``bias``, the length of the median vector, and ``nmad``, both components pooled; NaN
-        without a value on stable ground.
-    """
-    x, y = vectors_on(velocity, stable)
-    if not x.size:
-        return dict.fromkeys(("bias", "nmad"), float("nan"))
-    return {
-        "bias": float(np.hypot(np.median(x), np.median(y))),
-        "nmad": float(pool_components(nmad(x), nmad(y))),
-    }
-
-
-def vectors_on(velocity: xr.Dataset, where: Mask) -> tuple[Series, Series]:
-    """Components of the valid vectors at the given pixels."""
-    vectors = np.stack([velocity[name].values[where] for name in ("vx", "vy")])
-    x, y = vectors[:, np.isfinite(vectors).all(0)]
-    return x, y

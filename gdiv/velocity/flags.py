@@ -5,7 +5,8 @@ from collections.abc import Mapping
 import numpy as np
 import xarray as xr
 
-#: Bits by meaning.
+#: Bits by meaning. ``few_pairs``, ``pairs_disagree`` and ``uncertain`` use the limits below;
+#: ``large_error`` marks a vector that was removed for its stated error.
 FLAGS = {
     "no_vector": 1,
     "few_pairs": 2,
@@ -49,38 +50,9 @@ def flag_pixels(
     uphill: xr.DataArray | None = None,
     **known: xr.DataArray,
 ) -> xr.DataArray:
-    """Flag the pixels of a mosaic or of a single pair.
+    """Flag the pixels of a mosaic or of a pair: int16 ``(y, x)``, a sum of the bits of `FLAGS`.
 
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        ``vx`` and ``v_error`` (m/yr) on ``(y, x)``; for a mosaic from `gdiv.add_errors` also
-        ``count``, ``spread_x`` and ``spread_y``, and ``sigma_x`` and ``sigma_y`` if the pairs state
-        errors.
-    ice : xarray.DataArray or None
-        Outline of the ice, boolean ``(y, x)``.
-    uphill : xarray.DataArray, optional
-        Pixels that move against the slope, boolean ``(y, x)``, from
-        `gdiv.velocity.filters.against_slope`.
-    **known : xarray.DataArray
-        Further flags by name, boolean ``(y, x)``. A mosaic inherits them from its pairs.
-
-    Returns
-    -------
-    xarray.DataArray
-        int16 ``(y, x)``, the sum of the bits of `FLAGS` that apply: no vector; fewer than three
-        pairs; spread of the pairs more than twice their stated error; two standard errors unknown
-        or above 100 m/yr, the threshold of GCOS-245; outside the outline; against the slope; vector
-        removed for its stated error; a pair was not registered on stable ground; a pair is from two
-        orbits.
-
-    Examples
-    --------
-    >>> names = ("vx", "v_error", "spread_x", "spread_y")
-    >>> mosaic = xr.Dataset({name: (("y", "x"), [[1.0, np.nan]]) for name in names})
-    >>> mosaic["count"] = (("y", "x"), [[8, 0]])
-    >>> flag_pixels(mosaic, mosaic["count"] > 0).values.tolist()
-    [[0, 19]]
+    `uphill` and the further flags in `known` are boolean. A mosaic inherits flags from its pairs.
     """
     missing = velocity.vx.isnull()
     conditions = {
@@ -113,25 +85,12 @@ def flag_pixels(
 
 
 def has_flag(flags: xr.DataArray, name: str) -> xr.DataArray:
-    """Find the pixels with a flag.
-
-    Parameters
-    ----------
-    flags : xarray.DataArray
-        From `flag_pixels`; may be NaN where it has been masked.
-    name : str
-        Key of `FLAGS`.
-
-    Returns
-    -------
-    xarray.DataArray
-        Boolean.
-    """
+    """Find the pixels with one of the `FLAGS`; `flags` may be NaN where it has been masked."""
     return (flags.fillna(0).astype(np.int16) & FLAGS[name]) > 0
 
 
 def share_flagged(velocity: xr.Dataset) -> dict[str, float]:
-    """Compute the fraction of the vectors inside the outline that have each of the `DOUBTS`.
+    """Compute the fraction of the vectors inside the outline that have each flag of a doubt.
 
     Parameters
     ----------
@@ -152,23 +111,7 @@ def share_flagged(velocity: xr.Dataset) -> dict[str, float]:
 
 
 def describe_doubts(shares: Mapping[str, float]) -> dict[str, str]:
-    """Label the doubts that occur.
-
-    Parameters
-    ----------
-    shares : mapping of str to float
-        From `share_flagged`.
-
-    Returns
-    -------
-    dict
-        Label with the percentage of vectors, by name.
-
-    Examples
-    --------
-    >>> describe_doubts({"unregistered": 0.001, "other_orbit": 1.0, "uncertain": 0.0})
-    {'unregistered': '< 1 % unregistered', 'other_orbit': '100 % other orbit'}
-    """
+    """Label the doubts from `share_flagged` that occur, such as ``"100 % other orbit"``."""
     percent = {name: round(100 * share) or "< 1" for name, share in shares.items() if share}
     return {name: f"{number} % {DOUBTS[name]}" for name, number in percent.items()}
 

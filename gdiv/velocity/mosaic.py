@@ -1,9 +1,4 @@
-"""Convert displacement to velocity, and combine many pairs into one mosaic.
-
-Weights of the vectors of many pairs at one pixel, and their median.
-
-Stack the velocities of single pairs, so that they can be combined.
-"""
+"""Convert displacement to velocity, and combine many pairs into one mosaic."""
 
 import warnings
 from collections.abc import Sequence
@@ -50,18 +45,17 @@ NAMES = {"vx": "vx", "vy": "vy", "quality": "quality", "vx_error": "sigma_x", "v
 def to_velocity(
     displacement: xr.Dataset, min_quality: float = MIN_QUALITY, max_error: MaxError = "auto"
 ) -> xr.Dataset:
-    """Convert displacement in pixels to velocity in metres per year.
+    """Convert displacement in pixels to velocity in metres per year, lazily if it is lazy.
 
     Parameters
     ----------
     displacement : xarray.Dataset
-        ``u``, ``v`` (pixel) and ``quality`` (0 to 1) with dimensions ``(pair, y, x)``, the
-        coordinate ``years`` per pair and the attribute ``spacing`` (m), from `gdiv.match_pairs`. A
-        coordinate ``map_scale`` (map distance per ground distance) is corrected for.
-        Computation stays lazy if the variables are Dask arrays.
+        From `gdiv.match_pairs`: ``u``, ``v`` (pixel) and ``quality`` on ``(pair, y, x)``, the
+        coordinate ``years`` and the attribute ``spacing`` (m). A coordinate ``map_scale`` (map
+        distance per ground distance) is corrected for.
     min_quality : float, optional
-        Vectors with a lower local correlation become NaN. A larger value trades coverage for fewer
-        outliers.
+        Vectors with a lower local correlation (0 to 1) become NaN. A larger value trades coverage
+        for fewer outliers.
     max_error : float, None or "auto", optional
         Vectors whose ``match_error`` exceeds this number of pixels become NaN; None or infinity
         sets no limit. The default is 0.5, except that ``min_quality=0`` alone keeps every vector.
@@ -69,10 +63,9 @@ def to_velocity(
     Returns
     -------
     xarray.Dataset
-        ``vx`` and ``vy`` (m/yr on the ground, float32, positive towards grid east and grid north)
-        and ``quality``, with the coordinates and attributes of `displacement`; ``sigma_x`` and
-        ``sigma_y``, the standard error of each vector (m/yr), and ``large_error``, True above
-        `max_error`, if the displacement has errors.
+        ``vx`` and ``vy`` (m/yr on the ground along the x and y axes of the map, float32) and
+        ``quality``, with the coordinates and attributes of `displacement`. If that has errors, also
+        ``sigma_x`` and ``sigma_y`` (1 sigma, m/yr) and ``large_error``, True above `max_error`.
 
     Examples
     --------
@@ -127,49 +120,30 @@ def to_velocity(
     return velocity.assign_attrs(displacement.attrs)
 
 
-def rows_at_once(width: int, values: int) -> int:
-    """Compute the number of rows to combine at once, to limit memory.
-
-    Parameters
-    ----------
-    width : int
-        Pixels per row.
-    values : int
-        Values held per pixel.
-
-    Returns
-    -------
-    int
-        Number of rows.
-    """
-    return int(np.clip(MAX_VALUES // (width * values), MIN_ROWS, ROWS))
-
-
 def combine_pairs(
     velocity: xr.Dataset | Sequence[xr.Dataset], method: MosaicMethod = "robust"
 ) -> xr.Dataset:
-    """Combine velocities from many image pairs into one mosaic.
+    """Combine velocities from many image pairs into one mosaic, lazily if they are lazy.
 
-    The east and north components are combined separately. Averaging speeds instead would bias the
-    result high, because the length of a noisy vector is positive on average.
+    The components along the x and y axes of the map are combined separately. Averaging speeds would
+    bias the result high, because the length of a noisy vector is positive on average.
 
     Parameters
     ----------
     velocity : xarray.Dataset or sequence of xarray.Dataset
-        ``vx``, ``vy`` (m/yr) and ``quality`` (0 to 1) with dimensions ``(pair, y, x)`` and the
-        coordinate ``years``, from `to_velocity`. Computation stays lazy if the variables are Dask
-        arrays. Or one dataset per pair, from `gdiv.velocity_from_pair`.
+        ``vx``, ``vy`` (m/yr) and ``quality`` (0 to 1) on ``(pair, y, x)`` with the coordinate
+        ``years``, from `to_velocity`. Or one dataset per pair, from `gdiv.velocity_from_pair`.
     method : {"robust", "median", "mean"}, optional
-        "robust" starts from the median and averages with the weights of `prior_weight`, reweighted
-        four times with `robust_weight`, so that outliers lose influence, and with them a season of
-        fast flow if the pairs are short. "median" is the median of each component. "mean" is the
+        "robust" starts from the median and averages with weights of quality times squared time
+        separation. It reweights four times, so that outliers lose influence, and with them a season
+        of fast flow if the pairs are short. "median" is the median of each component. "mean" is the
         unweighted mean, which reproduces the paper.
 
     Returns
     -------
     xarray.Dataset
-        ``vx``, ``vy`` and the speed ``v`` (m/yr, float32), ``spread_x``, ``spread_y`` (NMAD over
-        the pairs, m/yr) and ``count`` (number of pairs) with dimensions ``(y, x)``; ``sigma_x`` and
+        On ``(y, x)``: ``vx``, ``vy`` and the speed ``v`` (m/yr, float32), ``spread_x``,
+        ``spread_y`` (NMAD over the pairs, m/yr) and ``count`` (number of pairs); ``sigma_x`` and
         ``sigma_y``, the root mean square of the standard errors of the pairs (m/yr), if they have
         them. The attribute ``mosaic`` is the method, ``longest_years`` the longest time
         separation, and ``first_date`` and ``last_date`` are the mean dates of references and
@@ -180,18 +154,14 @@ def combine_pairs(
     ValueError
         If the method is unknown or there is no pair.
 
-    See Also
-    --------
-    gdiv.add_errors : Add errors and flags to the mosaic.
-
     Examples
     --------
     The last of four pairs is wrong:
 
     >>> axes = ("pair", "y", "x")
-    >>> east = np.array([10.0, 11.0, 12.0, 90.0]).reshape(4, 1, 1)
+    >>> vx = np.array([10.0, 11.0, 12.0, 90.0]).reshape(4, 1, 1)
     >>> velocity = xr.Dataset(
-    ...     {"vx": (axes, east), "vy": (axes, 0 * east), "quality": (axes, np.ones((4, 1, 1)))},
+    ...     {"vx": (axes, vx), "vy": (axes, 0 * vx), "quality": (axes, np.ones((4, 1, 1)))},
     ...     coords={"years": ("pair", [1.0, 1.0, 1.0, 1.0])},
     ... )
     >>> [combine_pairs(velocity, method).vx.values.round(2).item() for method in MOSAIC_METHODS]
@@ -243,26 +213,6 @@ def combine_pairs(
     )
 
 
-def _inherit_flags(pairs: xr.Dataset) -> xr.DataArray:
-    """Doubts about any pair that contributes to a pixel, and gaps caused by ``max_error``."""
-    used = pairs.prior > 0
-    conditions = {name: (used & pairs[name]).any("pair") for name in PAIR_DOUBTS if name in pairs}
-    if "large_error" in pairs:  # a float, once the pairs have been masked
-        conditions["large_error"] = (pairs.large_error == 1).any("pair") & ~used.any("pair")
-    flags = sum(FLAGS[name] * where.astype(np.int16) for name, where in conditions.items())
-    return xr.DataArray(flags, attrs={"long_name": "flags inherited from the pairs"})
-
-
-def _mean_period(velocity: xr.Dataset) -> dict[str, str]:
-    """Mean dates of the references and of the secondaries, if the pairs have dates."""
-    period = {}
-    for name, key in (("first_date", "reference_date"), ("last_date", "secondary_date")):
-        if key in velocity.coords:
-            minutes = velocity[key].values.astype("datetime64[m]").astype(np.int64)
-            period[name] = str(np.datetime64(int(minutes.mean()), "m"))
-    return period
-
-
 def combine_displacements(
     displacement: xr.Dataset,
     method: MosaicMethod = "robust",
@@ -289,41 +239,6 @@ def combine_displacements(
     return combine_pairs(to_velocity(displacement, min_quality, max_error), method)
 
 
-def _combine(
-    vx: PairValues, vy: PairValues, prior: PairValues, *sigmas: PairValues, method: MosaicMethod
-) -> tuple[npt.NDArray[Any], ...]:
-    """Combine vectors ``(H, W, pair)`` and their standard errors, if there are any.
-
-    Returns the components, their spreads, the root mean squares of the standard errors, and the
-    number of pairs.
-    """
-    count = sum_pairs(prior > 0).astype(np.int16)
-    any_pair = count > 0
-    # Only pixels with a vector, and with their pairs side by side in memory.
-    vx, vy, prior, *errors = (each[any_pair] for each in (vx, vy, prior, *sigmas))
-    valid = prior > 0
-    values = np.where(valid, np.stack([vx, vy]), 0)
-    median = np.stack([valid_median(component, valid) for component in values])
-    estimate = median
-    if method == "mean":
-        estimate = sum_pairs(values) / count[any_pair]
-    elif method == "robust":
-        for _ in range(ROUNDS):
-            east, north = values - estimate[..., None]
-            weights = robust_weight(np.sqrt(east * east + north * north), prior)
-            estimate = sum_pairs(weights * values) / np.maximum(
-                sum_pairs(weights), MIN_TOTAL_WEIGHT
-            )
-    deviations = np.abs(values - median[..., None])
-    spread = NORMAL_CONSISTENCY * np.stack([valid_median(part, valid) for part in deviations])
-    shares = valid if method == "mean" else prior
-    total = np.maximum(sum_pairs(shares), MIN_TOTAL_WEIGHT)
-    stated = [np.sqrt(sum_pairs(shares * np.where(valid, s, 0) ** 2) / total) for s in errors]
-    maps = np.full((4 + len(stated), *count.shape), np.nan, np.float32)
-    maps[:, any_pair] = [*estimate, *spread, *stated]
-    return *maps, count
-
-
 def speed(velocity: xr.Dataset) -> xr.DataArray:
     """Compute the length of the velocity vector.
 
@@ -340,111 +255,10 @@ def speed(velocity: xr.Dataset) -> xr.DataArray:
     return np.hypot(velocity.vx, velocity.vy).assign_attrs(units="meter/year", long_name="speed")
 
 
-def prior_weight(velocity: xr.Dataset) -> xr.DataArray:
-    """Compute the prior weight of each vector: match quality times squared time separation.
-
-    The error of a match in pixels does not depend on the time between the scenes. In m/yr, the
-    error of a pair with half the separation is twice as large, so its weight is a quarter.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        ``vx``, ``vy`` and ``quality`` with dimensions ``(pair, y, x)`` and the coordinate
-        ``years``, from `to_velocity`.
-
-    Returns
-    -------
-    xarray.DataArray
-        Weights ``(pair, y, x)``, 0 to 1. Missing vectors weigh zero.
-    """
-    separation = (velocity.years / velocity.years.max()).astype(np.float32)
-    weight = np.maximum(velocity.quality, MIN_PRIOR_QUALITY) * separation**2
-    return weight.where(velocity.vx.notnull() & velocity.vy.notnull(), 0)
-
-
-def robust_weight(residuals: PairValues, prior: PairValues) -> PairValues:
-    """Compute the robust weight of each vector: large residuals reduce the prior weight.
-
-    Parameters
-    ----------
-    residuals : ndarray, shape (..., pair)
-        Distance of each vector from the common estimate of the pairs, m/yr.
-    prior : ndarray, shape (..., pair)
-        Prior weights. Vectors of weight zero are ignored.
-
-    Returns
-    -------
-    ndarray, shape (..., pair)
-        Weights, at most `prior`.
-
-    Notes
-    -----
-    The weight function is that of Geman and McClure (1987), Bulletin of the International
-    Statistical Institute 52(4), 5-21. Residuals are scaled by the root of the prior weight, which
-    makes those of long and short pairs comparable, and by their robust standard deviation at the
-    pixel.
-    """
-    scaled = residuals * np.sqrt(prior)
-    deviation = NORMAL_CONSISTENCY * valid_median(scaled, prior > 0)[..., None]
-    cutoff = CUTOFF * np.maximum(deviation, MIN_DEVIATION)
-    return prior / (1 + (scaled / cutoff) ** 2) ** 2
-
-
-def sum_pairs(values: npt.NDArray[Any]) -> npt.NDArray[Any]:
-    """Sum along the last axis; for a few pairs, several times faster than ``values.sum(-1)``."""
-    total: npt.NDArray[Any] = np.einsum("...i->...", values, dtype=np.result_type(values, "i2"))
-    return total
-
-
-def valid_median(values: PairValues, valid: npt.NDArray[np.bool_]) -> PairValues:
-    """Compute the median of the valid values along the last axis.
-
-    Parameters
-    ----------
-    values : ndarray, shape (..., pair)
-        Values; those that are not valid may be anything.
-    valid : ndarray of bool, shape (..., pair)
-        Values to use.
-
-    Returns
-    -------
-    ndarray, shape (...)
-        Medians, 0 where no value is valid. Four times faster than `numpy.ma.median`.
-
-    Examples
-    --------
-    >>> values = np.array([[1.0, 2.0, 9.0, 50.0]])
-    >>> valid_median(values, values < 10).tolist()
-    [2.0]
-    """
-    ranked = np.sort(np.where(valid, values, np.inf), axis=-1)
-    count = sum_pairs(valid)[..., None]
-    lower = np.take_along_axis(ranked, np.maximum(count - 1, 0) // 2, axis=-1)
-    upper = np.take_along_axis(ranked, count // 2, axis=-1)
-    return np.where(count > 0, (lower + upper) / 2, 0)[..., 0]
-
-
 def stack_pairs(velocity: xr.Dataset | Sequence[xr.Dataset]) -> xr.Dataset:
-    """Stack the velocities of single pairs.
+    """Stack results of `gdiv.velocity_from_pair` on their common area, as from `to_velocity`.
 
-    Parameters
-    ----------
-    velocity : xarray.Dataset or sequence of xarray.Dataset
-        One dataset per pair, from `gdiv.velocity_from_pair`, all on one grid; they are cropped to
-        their common area. A dataset with the dimension ``pair`` is returned unchanged.
-
-    Returns
-    -------
-    xarray.Dataset
-        ``vx``, ``vy``, ``sigma_x``, ``sigma_y`` (m/yr) and ``quality`` with dimensions ``(pair, y,
-        x)``, and the coordinates ``reference_date``, ``secondary_date`` and ``years`` per pair, as
-        from `gdiv.to_velocity`.
-
-    Raises
-    ------
-    ValueError
-        If there is no pair, the pairs have different CRSs or no pixel in common, or a dataset is
-        not that of a pair.
+    They must be on one grid. A dataset of several pairs is returned unchanged.
     """
     if isinstance(velocity, xr.Dataset):
         if "years" in velocity.coords:
@@ -488,10 +302,7 @@ def _select_layers(single: xr.Dataset) -> xr.Dataset:
 
 
 def _on_coordinates_of(first: xr.Dataset, single: xr.Dataset) -> xr.Dataset:
-    """Replace coordinates that differ from those of the first pair by rounding only.
-
-    `xarray.concat` would otherwise drop their rows and columns.
-    """
+    """Replace coordinates that differ from `first` by rounding; `concat` would drop them."""
     tolerance = GRID_TOLERANCE * abs(float(first.x[1] - first.x[0]))
     coordinates = {}
     for axis in ("y", "x"):
@@ -500,3 +311,98 @@ def _on_coordinates_of(first: xr.Dataset, single: xr.Dataset) -> xr.Dataset:
         equal = np.where(nearest >= 0, values[nearest], single[axis])
         coordinates[axis] = (axis, equal, single[axis].attrs)
     return single.assign_coords(coordinates)
+
+
+def rows_at_once(width: int, values: int) -> int:
+    """Compute the number of rows to combine at once, to limit memory; `values` is per pixel."""
+    return int(np.clip(MAX_VALUES // (width * values), MIN_ROWS, ROWS))
+
+
+def prior_weight(velocity: xr.Dataset) -> xr.DataArray:
+    """Compute the prior weight of each vector, 0 to 1: quality times squared time separation.
+
+    The error of a match in pixels does not depend on the separation. In m/yr, a pair with half the
+    separation has twice the error, so its weight is a quarter. Missing vectors weigh zero.
+    """
+    separation = (velocity.years / velocity.years.max()).astype(np.float32)
+    weight = np.maximum(velocity.quality, MIN_PRIOR_QUALITY) * separation**2
+    return weight.where(velocity.vx.notnull() & velocity.vy.notnull(), 0)
+
+
+def _combine(
+    vx: PairValues, vy: PairValues, prior: PairValues, *sigmas: PairValues, method: MosaicMethod
+) -> tuple[npt.NDArray[Any], ...]:
+    """Reduce vectors ``(H, W, pair)`` to components, spreads, RMS of `sigmas`, and a count."""
+    count = sum_pairs(prior > 0).astype(np.int16)
+    any_pair = count > 0
+    # Only pixels with a vector, and with their pairs side by side in memory.
+    vx, vy, prior, *errors = (each[any_pair] for each in (vx, vy, prior, *sigmas))
+    valid = prior > 0
+    values = np.where(valid, np.stack([vx, vy]), 0)
+    median = np.stack([valid_median(component, valid) for component in values])
+    estimate = median
+    if method == "mean":
+        estimate = sum_pairs(values) / count[any_pair]
+    elif method == "robust":
+        for _ in range(ROUNDS):
+            dx, dy = values - estimate[..., None]
+            weights = robust_weight(np.sqrt(dx * dx + dy * dy), prior)
+            estimate = sum_pairs(weights * values) / np.maximum(
+                sum_pairs(weights), MIN_TOTAL_WEIGHT
+            )
+    deviations = np.abs(values - median[..., None])
+    spread = NORMAL_CONSISTENCY * np.stack([valid_median(part, valid) for part in deviations])
+    shares = valid if method == "mean" else prior
+    total = np.maximum(sum_pairs(shares), MIN_TOTAL_WEIGHT)
+    stated = [np.sqrt(sum_pairs(shares * np.where(valid, s, 0) ** 2) / total) for s in errors]
+    maps = np.full((4 + len(stated), *count.shape), np.nan, np.float32)
+    maps[:, any_pair] = [*estimate, *spread, *stated]
+    return *maps, count
+
+
+def robust_weight(residuals: PairValues, prior: PairValues) -> PairValues:
+    """Reduce the prior weights ``(..., pair)`` of vectors with large residuals (m/yr).
+
+    The function is that of Geman and McClure (1987), Bulletin of the International Statistical
+    Institute 52(4), 5-21. Residuals are scaled by the root of the prior weight, which makes long
+    and short pairs comparable, and by their robust standard deviation at the pixel.
+    """
+    scaled = residuals * np.sqrt(prior)
+    deviation = NORMAL_CONSISTENCY * valid_median(scaled, prior > 0)[..., None]
+    cutoff = CUTOFF * np.maximum(deviation, MIN_DEVIATION)
+    return prior / (1 + (scaled / cutoff) ** 2) ** 2
+
+
+def sum_pairs(values: npt.NDArray[Any]) -> npt.NDArray[Any]:
+    """Sum along the last axis; for a few pairs, several times faster than ``values.sum(-1)``."""
+    total: npt.NDArray[Any] = np.einsum("...i->...", values, dtype=np.result_type(values, "i2"))
+    return total
+
+
+def valid_median(values: PairValues, valid: npt.NDArray[np.bool_]) -> PairValues:
+    """Median of the valid values along the last axis, or 0; four times faster than `numpy.ma`."""
+    ranked = np.sort(np.where(valid, values, np.inf), axis=-1)
+    count = sum_pairs(valid)[..., None]
+    lower = np.take_along_axis(ranked, np.maximum(count - 1, 0) // 2, axis=-1)
+    upper = np.take_along_axis(ranked, count // 2, axis=-1)
+    return np.where(count > 0, (lower + upper) / 2, 0)[..., 0]
+
+
+def _inherit_flags(pairs: xr.Dataset) -> xr.DataArray:
+    """Doubts about any pair that contributes to a pixel, and gaps caused by ``max_error``."""
+    used = pairs.prior > 0
+    conditions = {name: (used & pairs[name]).any("pair") for name in PAIR_DOUBTS if name in pairs}
+    if "large_error" in pairs:  # a float, once the pairs have been masked
+        conditions["large_error"] = (pairs.large_error == 1).any("pair") & ~used.any("pair")
+    flags = sum(FLAGS[name] * where.astype(np.int16) for name, where in conditions.items())
+    return xr.DataArray(flags, attrs={"long_name": "flags inherited from the pairs"})
+
+
+def _mean_period(velocity: xr.Dataset) -> dict[str, str]:
+    """Mean dates of the references and of the secondaries, if the pairs have dates."""
+    period = {}
+    for name, key in (("first_date", "reference_date"), ("last_date", "secondary_date")):
+        if key in velocity.coords:
+            minutes = velocity[key].values.astype("datetime64[m]").astype(np.int64)
+            period[name] = str(np.datetime64(int(minutes.mean()), "m"))
+    return period

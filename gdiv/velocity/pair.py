@@ -1,7 +1,4 @@
-"""Velocity between two images, with errors and quality, without a catalog or notebooks.
-
-Summarise the velocity of one pair: speed, error, and apparent motion of stable ground.
-"""
+"""Velocity between two images, with errors, quality and a summary, without a catalog."""
 
 import logging
 import warnings
@@ -183,7 +180,7 @@ def velocity_from_pair(
     spacing = abs(float(pair.x[1] - pair.x[0]))  # the attribute is outdated in a coarsened pair
     factor = spacing / _years_between(pair) / pair.map_scale.values
     components = {
-        # Rows increase southwards, unless the pair was sorted by y.
+        # Rows run towards lower y, unless the pair was sorted by y.
         "vx": match.u * factor * np.sign(float(pair.x[1] - pair.x[0])),
         "vy": match.v * factor * np.sign(float(pair.y[1] - pair.y[0])),
         "vx_error": match.sigma_u * factor,
@@ -286,7 +283,6 @@ def _as_dataset(
 
 
 def _years_between(pair: xr.Dataset) -> float:
-    """Time between the images in years."""
     start = pd.Timestamp(pair.attrs["reference_date"])
     end = pd.Timestamp(pair.attrs["secondary_date"])
     return (end - start) / pd.Timedelta(days=DAYS_PER_YEAR)
@@ -303,22 +299,7 @@ def _with_attributes(velocity: xr.Dataset) -> xr.Dataset:
 
 
 def summarise_pair(pair: xr.Dataset, velocity: xr.Dataset) -> dict[str, Any]:
-    """Summarise the velocity between two images.
-
-    Parameters
-    ----------
-    pair : xarray.Dataset
-        From `gdiv.open_pair`.
-    velocity : xarray.Dataset
-        From `gdiv.velocity_from_pair`.
-
-    Returns
-    -------
-    dict
-        Dates, matcher, ``target`` ("ice" with an outline, otherwise "image"), and statistics of
-        speed, error, registration and stable ground. ``units`` explains each number. NaN becomes
-        None.
-    """
+    """Summarise the velocity between two images, for JSON; ``units`` explains each number."""
     pair = pair.transpose("y", "x")
     # Masks of a coarsened pair are fractions.
     target = pair.glacier.values >= HALF if "glacier" in pair else np.ones(velocity.v.shape, bool)
@@ -368,41 +349,14 @@ def summarise_speeds(velocity: xr.Dataset, target: Mask, stable: Mask) -> dict[s
 
 
 def format_dates(reference_date: str, secondary_date: str) -> str:
-    """Format the dates of a pair, with the time if both are on the same day.
-
-    Parameters
-    ----------
-    reference_date, secondary_date : str
-        Dates in ISO format, such as the attributes of a pair.
-
-    Returns
-    -------
-    str
-        Both dates.
-
-    Examples
-    --------
-    >>> format_dates("2023-08-01T08:00:00", "2023-08-01T20:00:00")
-    '2023-08-01 08:00 to 2023-08-01 20:00'
-    """
+    """Format the ISO dates of a pair, with the time if both are on the same day."""
     digits = 16 if reference_date[:10] == secondary_date[:10] else 10
     start, end = (date[:digits].replace("T", " ") for date in (reference_date, secondary_date))
     return f"{start} to {end}"
 
 
 def format_summary(summary: dict[str, Any]) -> str:
-    """Format a summary as text.
-
-    Parameters
-    ----------
-    summary : dict
-        From `summarise_pair`.
-
-    Returns
-    -------
-    str
-        Text of a few lines.
-    """
+    """Format a summary from `summarise_pair` as a few lines of text."""
     shift = ", ".join(f"{part:+.2f}" for part in summary["registration_shift"])
     blocks = summary["registration_blocks"]
     if blocks >= MIN_BLOCKS:
@@ -420,7 +374,7 @@ def format_summary(summary: dict[str, Any]) -> str:
     lines = [
         f"{format_dates(summary['reference_date'], summary['secondary_date'])}, {duration}, "
         f"matcher {summary['matcher']}",
-        f"{summary['target']} with a velocity: {_percent(summary['with_velocity'])}",
+        f"{summary['target']} with a velocity: {100 * summary['with_velocity']:.0f} %",
         f"removed: vectors with a correlation below {summary['min_quality']:g} (--min-quality)"
         + (f" or an error above {limit:g} px (--max-error)" if limit else ""),
         f"speed: median {format_speed(summary['median_speed'])}, "
@@ -463,8 +417,3 @@ def format_speed(value: float | None) -> str:
     if value is None:
         return "unknown"
     return f"{value:.0f} m/yr" if abs(value) >= 100 else f"{value:.3g} m/yr"
-
-
-def _percent(value: float | None) -> str:
-    """Format a fraction in percent, or "unknown"."""
-    return "unknown" if value is None else f"{100 * value:.0f} %"

@@ -1,6 +1,7 @@
-"""Assemble products with names and attributes that follow CF and ITS_LIVE.
+"""Assemble products with the names, attributes and axes of CF and ITS_LIVE.
 
-Velocity towards true east and north, and on the axes of other map projections.
+``vx`` and ``vy`` are along the x and y axes of the map. Grid north deviates from true north by a
+few degrees in UTM, and by any angle on polar grids, so other axes need a rotation.
 """
 
 from typing import Any
@@ -14,12 +15,7 @@ import rioxarray  # noqa: F401  (registers .rio)
 import xarray as xr
 
 from gdiv.base.installation import __version__
-from gdiv.imagery.grid import (
-    ITSLIVE_MAPPING,
-    meridian_convergence,
-    require_crs,
-    with_crs,
-)
+from gdiv.imagery.grid import ITSLIVE_MAPPING, meridian_convergence, require_crs, with_crs
 from gdiv.images.arrays import Mask
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH, speed_error
 
@@ -44,40 +40,9 @@ def velocity_product(
     provenance: dict[str, str],
     dates: tuple[pd.Timestamp, pd.Timestamp],
 ) -> xr.Dataset:
-    """Convert a mosaic with uncertainty to a CF-1.8 dataset with the names of ITS_LIVE.
+    """Convert a mosaic from `gdiv.add_errors` to a CF-1.8 dataset with the names of ITS_LIVE.
 
-    Parameters
-    ----------
-    mosaic : xarray.Dataset
-        ``vx``, ``vy``, ``vx_error``, ``vy_error``, ``v_error`` (m/yr) and ``count`` with
-        dimensions ``(y, x)``, from `gdiv.velocity.standard_errors.add_errors`.
-    crs : int or str
-        CRS of the grid.
-    title : str
-        Title of the product.
-    provenance : dict
-        Global attributes, such as those of `scene_provenance`.
-    dates : tuple of pandas.Timestamp
-        First reference and last secondary date.
-
-    Returns
-    -------
-    xarray.Dataset
-        ``v``, ``vx``, ``vy``, ``v_error``, ``vx_error``, ``vy_error`` (float32, meter/year),
-        ``count`` and, if the mosaic has them, ``flags`` (`gdiv.velocity.flags.flag_pixels`), with
-        dimensions ``(y, x)``, and the CRS.
-
-    Examples
-    --------
-    >>> names = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
-    >>> mosaic = xr.Dataset(
-    ...     {name: (("y", "x"), np.full((2, 2), 3.0, np.float32)) for name in names},
-    ...     coords={"y": [5086010.0, 5086000.0], "x": [340000.0, 340010.0]},
-    ... )
-    >>> dates = (pd.Timestamp("2020-08-18"), pd.Timestamp("2021-09-07"))
-    >>> product = velocity_product(mosaic, 32632, "Two by two", {"matcher": "dis"}, dates)
-    >>> product.vx.attrs["standard_name"], product.attrs["date_end"]
-    ('land_ice_surface_x_velocity', '2021-09-07')
+    `dates` are the first reference and the last secondary; `provenance` becomes global attributes.
     """
     speed = np.hypot(mosaic.vx, mosaic.vy).astype(np.float32)
     flags = [FLAGS_LAYER] if FLAGS_LAYER in mosaic else []
@@ -98,18 +63,7 @@ def velocity_product(
 
 
 def layer_attributes(name: str) -> dict[str, str]:
-    """Return the unit and the name of one layer or axis of a product.
-
-    Parameters
-    ----------
-    name : str
-        Name of the layer, such as ``"vx"`` or ``"vx_error"``.
-
-    Returns
-    -------
-    dict of str to str
-        Attributes of the CF conventions.
-    """
+    """Return the CF attributes of one layer or axis of a product, such as ``"vx_error"``."""
     if name == "count":
         return {"units": "1", "long_name": "number of pairs"}
     if name == "v":
@@ -122,30 +76,29 @@ def layer_attributes(name: str) -> dict[str, str]:
         }
     if name in STANDARD_NAMES:
         return {"units": "meter/year", "standard_name": STANDARD_NAMES[name]}
+    if name in ("v_east", "v_north"):
+        direction = name.removeprefix("v_")
+        return {"units": "meter/year", "long_name": f"velocity towards true {direction}"}
     component = name.removesuffix("_error")
     return {"units": "meter/year", "long_name": f"uncertainty (1 sigma) of {component}"}
 
 
 def pair_cube(
-    velocity: xr.Dataset,
-    ice: Mask,
-    crs: int | str,
-    provenance: dict[str, str],
+    velocity: xr.Dataset, ice: Mask, crs: int | str, provenance: dict[str, str]
 ) -> xr.Dataset:
     """Arrange the velocity of every pair as an ITS_LIVE cube, which TICOI can also read.
 
     Parameters
     ----------
     velocity : xarray.Dataset
-        ``vx``, ``vy`` and their standard errors ``sigma_x``, ``sigma_y`` (m/yr) with dimensions
-        ``(pair, y, x)`` and the coordinates ``reference``, ``secondary``, ``reference_date`` and
-        ``secondary_date`` per pair, from `gdiv.velocity.mosaic.to_velocity`. May be lazy.
+        From `gdiv.to_velocity`; may be lazy. ``vx``, ``vy``, ``sigma_x`` and ``sigma_y`` (m/yr) on
+        ``(pair, y, x)``, with the ids and dates of both images as coordinates.
     ice : ndarray of bool, shape (H, W)
         Ice.
     crs : int or str
         CRS of the grid.
     provenance : dict
-        Global attributes, such as those of `scene_provenance`.
+        Global attributes.
 
     Returns
     -------
@@ -185,10 +138,7 @@ def pair_cube(
 
 
 def _distinct_times(times: npt.NDArray[np.datetime64]) -> npt.NDArray[np.datetime64]:
-    """Separate equal times by microseconds, so that they can serve as an index.
-
-    Scenes are five days apart, so the mid-dates of pairs coincide.
-    """
+    """Separate equal times by microseconds, for an index; five-day repeats share mid-dates."""
     repetition = pd.Series(times).groupby(times).cumcount().to_numpy()
     return times + repetition * np.timedelta64(1, "us")
 
@@ -228,24 +178,7 @@ def _image_variables(velocity: xr.Dataset) -> dict[str, Any]:
 def scene_provenance(
     scenes: pd.DataFrame, pairs: pd.DataFrame, displacement: xr.Dataset
 ) -> dict[str, str]:
-    """Describe the scenes and the method of a product as global attributes.
-
-    Parameters
-    ----------
-    scenes : pandas.DataFrame
-        Scene table with ``id``, ``date``, ``baseline`` and ``orbit``.
-    pairs : pandas.DataFrame
-        Pairs of the product, with ``reference`` and ``secondary``.
-    displacement : xarray.Dataset
-        Displacement of these pairs, whose attributes describe the matcher.
-
-    Returns
-    -------
-    dict
-        ``scenes`` in order of date, their ``processing_baselines`` and ``relative_orbits`` in the
-        same order, ``matcher``, ``matcher_options`` and ``network``; ``resampled`` lists the
-        scenes that were resampled to the grid, if any were.
-    """
+    """Describe the scenes of some pairs, in order of date, and their matcher as attributes."""
     used = scenes[scenes.id.isin({*pairs.reference, *pairs.secondary})].sort_values("date")
     orbits = used.orbit.map("{:.0f}".format).where(used.orbit.notna(), "unknown")
     reasons = zip(used.id, used.get("resampled", []), strict=False)
@@ -262,39 +195,7 @@ def scene_provenance(
 
 
 def rotate_to_true_north(velocity: xr.Dataset) -> xr.Dataset:
-    """Add the components of the velocity to true east and true north.
-
-    ``vx`` and ``vy`` follow the axes of the grid, as in ITS_LIVE. Grid north deviates from true
-    north by a few degrees in UTM, and by any angle on polar grids.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        ``vx`` and ``vy`` (m/yr) on ``(y, x)``, with a CRS.
-
-    Returns
-    -------
-    xarray.Dataset
-        The dataset with ``v_east`` and ``v_north`` (m/yr) and, if it has ``vx_error`` and
-        ``vy_error``, with ``v_east_error`` and ``v_north_error`` (1 sigma, assuming independent
-        errors of both components).
-
-    Raises
-    ------
-    ValueError
-        If the dataset has no projected CRS, or only one row or column.
-
-    Examples
-    --------
-    Motion along the grid's x axis, at 39.3° W on Greenland's polar grid:
-
-    >>> axes = {"y": -2000000.0 - 100 * np.arange(8), "x": 200000.0 + 100 * np.arange(8)}
-    >>> vx = xr.DataArray(np.full((8, 8), 100.0), coords=axes, dims=("y", "x"))
-    >>> velocity = xr.Dataset({"vx": vx, "vy": 0 * vx}).rio.write_crs("EPSG:3413")
-    >>> rotated = rotate_to_true_north(velocity)
-    >>> round(float(rotated.v_east.mean())), round(float(rotated.v_north.mean()))
-    (100, -10)
-    """
+    """Add ``v_east`` and ``v_north`` (m/yr), and errors that assume independent components."""
     velocity = require_crs(velocity)
     if not velocity.rio.crs.is_projected:
         raise ValueError("components of a velocity need a projected CRS in metres, such as UTM")
@@ -302,7 +203,7 @@ def rotate_to_true_north(velocity: xr.Dataset) -> xr.Dataset:
         raise ValueError("the velocity has only one row or column, so its pixel size is unknown")
     cosine, sine = _direction_of_north(velocity)
     rotated = _rotate(velocity, ("vx", "vy"), ("v_east", "v_north"), cosine, sine)
-    added = {name: values.assign_attrs(_attributes(name)) for name, values in rotated.items()}
+    added = {name: values.assign_attrs(layer_attributes(name)) for name, values in rotated.items()}
     # Arithmetic drops the reference to the CRS, which readers of the stored components need.
     return velocity.assign(added).rio.write_grid_mapping(velocity.rio.grid_mapping)
 
@@ -310,42 +211,8 @@ def rotate_to_true_north(velocity: xr.Dataset) -> xr.Dataset:
 def reproject_velocity(velocity: xr.Dataset, crs: int | str, resolution: float) -> xr.Dataset:
     """Resample a velocity to another projection, and rotate its components to the new axes.
 
-    General tools such as ``gdalwarp`` resample both components without rotating them, so the
-    direction is wrong by the angle between the axes of the projections.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        ``vx``, ``vy`` and optionally ``vx_error`` and ``vy_error`` (m/yr) on ``(y, x)``, with a
-        CRS.
-    crs : int or str
-        EPSG code or WKT of a projected CRS.
-    resolution : float
-        Size of the new pixels, m.
-
-    Returns
-    -------
-    xarray.Dataset
-        ``v``, ``vx``, ``vy`` (m/yr) on the new grid, and their errors, ``count`` and ``quality`` if
-        the dataset has them. Larger pixels have the mean of the pixels in them, if half of these
-        have a velocity.
-
-    Raises
-    ------
-    ValueError
-        If either CRS is not projected, or the new pixels are larger than the map or not positive.
-
-    Examples
-    --------
-    Grid north of Greenland's polar grid points 5.7° to the right of true north at 39.3° W:
-
-    >>> axes = {"y": 7950000.0 - 100 * np.arange(40), "x": 490000.0 + 100 * np.arange(40)}
-    >>> north = xr.DataArray(np.full((40, 40), 100.0), coords=axes, dims=("y", "x"))
-    >>> layers = {"vx": 0 * north, "vy": north, "vx_error": north / 50, "vy_error": north / 50}
-    >>> velocity = xr.Dataset(layers).rio.write_crs("EPSG:32624")
-    >>> polar = reproject_velocity(velocity, 3413, resolution=500)
-    >>> round(float(polar.vx.median())), round(float(polar.vy.median()))
-    (-10, 99)
+    Tools such as ``gdalwarp`` do not rotate, so their direction is wrong by the angle between the
+    axes. Larger pixels (`resolution` is in metres) have the mean of the pixels in them.
     """
     if not pyproj.CRS.from_user_input(crs).is_projected:
         raise ValueError("reproject needs a projected CRS in metres, such as EPSG:3413")
@@ -397,11 +264,3 @@ def _rotate(
         rotated[f"{new_x}_error"] = np.hypot(x_error * cosine, y_error * sine)
         rotated[f"{new_y}_error"] = np.hypot(y_error * cosine, x_error * sine)
     return rotated
-
-
-def _attributes(name: str) -> dict[str, str]:
-    """CF attributes of a rotated component or its error."""
-    if name.endswith("_error"):
-        return layer_attributes(name)
-    direction = "east" if name == "v_east" else "north"
-    return {"units": "meter/year", "long_name": f"velocity towards true {direction}"}

@@ -1,4 +1,4 @@
-"""Uncertainty of a mosaic, from the standard errors of its pairs.
+"""Uncertainty of a mosaic and of its mean over an area, from the standard errors of its pairs.
 
 The error of a pair has two parts. The independent part differs between pairs; it is visible in
 their spread and reduced in their mean. The common part is the same for all pairs, because they
@@ -10,10 +10,6 @@ match (`gdiv.flow.calibration`) with the excess error on stable ground
 A second season pair serves as a check. After removing one factor common to all speeds, its
 difference from the first must agree with the errors of both. If it is larger, the errors of the
 first are increased. A bias common to both season pairs remains undetected.
-
-Errors of means over an area, from the spatial correlation of errors.
-
-Check stated errors against true errors, or against a second season pair.
 """
 
 import math
@@ -58,6 +54,18 @@ MIN_PIXELS = 200
 RATIOS = (0.3, 3.0)
 
 
+class MeanError(NamedTuple):
+    """Uncertainty of a mean in m/yr; only the random part decreases with the size of the area."""
+
+    random: float
+    systematic: float
+
+    @property
+    def total(self) -> float:
+        """Root sum of squares of both parts."""
+        return float(np.hypot(*self))
+
+
 def add_errors(
     mosaic: xr.Dataset,
     ice: Mask | xr.DataArray | None = None,
@@ -69,9 +77,8 @@ def add_errors(
     Parameters
     ----------
     mosaic : xarray.Dataset
-        ``vx``, ``vy``, ``spread_x``, ``spread_y`` (m/yr) and ``count`` with dimensions ``(y, x)``,
-        from `gdiv.velocity.mosaic.combine_pairs`, and ``sigma_x`` and ``sigma_y``, the standard
-        error of one pair (m/yr). Without these, the common part of the errors is missing.
+        From `gdiv.combine_pairs`. Without ``sigma_x`` and ``sigma_y``, the standard errors of one
+        pair, the part of the errors that is common to all pairs is missing.
     ice : xarray.DataArray or ndarray of bool, shape (H, W), optional
         Ice: pixels outside it are flagged, and `repeat` is compared on it. A DataArray may cover
         more than the mosaic, such as the mask of one of its pairs.
@@ -87,8 +94,9 @@ def add_errors(
         The mosaic in memory, with ``vx_error``, ``vy_error`` and ``v_error`` (1 sigma, m/yr), NaN
         where the mosaic is NaN or the errors cannot be estimated, and ``flags``, 0 on ice with a
         reliable velocity (`gdiv.velocity.flags.flag_pixels`). With a comparable second season pair,
-        the attributes ``season_change`` and ``error_factor`` are those of `season_check`, and
-        ``correlation_length`` (m) is that of the remaining difference.
+        the attribute ``season_change`` is the fraction by which the mosaic is faster,
+        ``error_factor`` the remaining difference in units of the errors of both, and
+        ``correlation_length`` (m) that of this difference.
 
     Raises
     ------
@@ -155,26 +163,6 @@ def add_errors(
     return result.assign(flags=flag_pixels(result, outline, **known))
 
 
-def doubt_still_ice(
-    velocity: xr.Dataset, ice: Mask, pixel_speed: float
-) -> tuple[xr.Dataset, xr.DataArray]:
-    """Find the ice that seems still, and raise its errors to the speed of the ice that moves.
-
-    Pairs cannot tell it from shading or crevasse fields that stay in place over moving ice.
-    `pixel_speed` is the speed of a displacement of one pixel.
-    """
-    speed = np.hypot(velocity.vx, velocity.vy)
-    inner = cv2.distanceTransform(ice.astype(np.uint8), cv2.DIST_L2, 3) > SLOW_MARGIN
-    still = (speed < STILL * pixel_speed) & inner
-    moving = speed.values[ice & (speed.values >= STILL * pixel_speed)]
-    hidden = np.sqrt(np.mean(np.append(moving, pixel_speed) ** 2) / 2).astype(np.float32)
-    errors = {
-        name: velocity[name].where(~still | (velocity[name] > hidden), hidden)
-        for name in ("vx_error", "vy_error")
-    }
-    return velocity.assign(errors), still
-
-
 def _crop_mask(mask: Mask | xr.DataArray, mosaic: xr.Dataset) -> npt.NDArray[Any]:
     """Crop a mask with coordinates to those of a mosaic, if it contains them."""
     if isinstance(mask, xr.DataArray) and {"x", "y"} <= set(mask.indexes):
@@ -213,6 +201,14 @@ def _component_error(mosaic: xr.Dataset, axis: str, stable: Mask) -> Image:
     return np.sqrt(variance + np.nan_to_num(ground) ** 2)
 
 
+def _component_spread(mosaic: xr.Dataset, axis: str) -> Image:
+    """Spread of one component; pixels with too few pairs take the median of the others."""
+    enough = mosaic["count"] >= MIN_SPREAD_PAIRS
+    spread = mosaic[f"spread_{axis}"]
+    typical = float(spread.where(enough).median()) if bool(enough.any()) else 0.0
+    return spread.where(enough, typical).values
+
+
 def _spread_correction(count: npt.NDArray[np.floating]) -> npt.NDArray[np.floating]:
     """Small-sample correction factor of the NMAD, by the number of values.
 
@@ -224,73 +220,37 @@ def _spread_correction(count: npt.NDArray[np.floating]) -> npt.NDArray[np.floati
     return corrections.astype(np.float32)
 
 
-def speed_error(mosaic: xr.Dataset) -> xr.DataArray:
-    """Propagate the errors of the components to the speed.
+def season_check(first: xr.Dataset, second: xr.Dataset, where: Mask) -> tuple[float, float]:
+    """Compare two mosaics: the fraction by which the first is faster, and a factor of the errors.
 
-    Parameters
-    ----------
-    mosaic : xarray.Dataset
-        ``vx``, ``vy``, ``vx_error`` and ``vy_error`` in m/yr.
-
-    Returns
-    -------
-    xarray.DataArray
-        Error of the speed (1 sigma) in m/yr.
+    A change in speed is about the same fraction everywhere, so it is removed; motion that only one
+    matcher underestimates contributes to it. The factor is the NMAD of the remaining difference in
+    units of the combined errors. Both are NaN with too few pixels.
     """
-    speed = np.maximum(np.hypot(mosaic.vx, mosaic.vy), MIN_SPEED)
-    east = mosaic.vx_error * mosaic.vx / speed
-    north = mosaic.vy_error * mosaic.vy / speed
-    error = np.sqrt(east**2 + north**2).astype(np.float32)
-    return error.assign_attrs(units="meter/year", long_name="uncertainty (1 sigma) of the speed")
+    components = [
+        [mosaic[name].values[where] for name in ("vx", "vy", "vx_error", "vy_error")]
+        for mosaic in (first, second)
+    ]
+    is_valid = np.isfinite(components).all((0, 1))
+    if is_valid.sum() < MIN_PIXELS:
+        return float("nan"), float("nan")
+    one, other = np.array(components)[..., is_valid]
 
+    def difference(ratio: float) -> npt.NDArray[np.floating]:
+        """Difference for a ratio of all speeds, in units of the combined errors."""
+        return (one[:2] - ratio * other[:2]) / np.hypot(one[2:], ratio * other[2:])
 
-def _component_spread(mosaic: xr.Dataset, axis: str) -> Image:
-    """Spread of one component over the pairs.
-
-    Pixels with fewer than three vectors have no meaningful spread; they take the median of the
-    others.
-    """
-    enough = mosaic["count"] >= MIN_SPREAD_PAIRS
-    spread = mosaic[f"spread_{axis}"]
-    typical = float(spread.where(enough).median()) if bool(enough.any()) else 0.0
-    return spread.where(enough, typical).values
-
-
-class MeanError(NamedTuple):
-    """Uncertainty of the mean over an area, m/yr.
-
-    Attributes
-    ----------
-    random : float
-        Random part, which decreases with the size of the area.
-    systematic : float
-        Systematic part, which does not.
-    """
-
-    random: float
-    systematic: float
-
-    @property
-    def total(self) -> float:
-        """Root sum of squares of both parts."""
-        return float(np.hypot(*self))
+    # Both season pairs have errors, so neither is regressed on the other (Deming 1943).
+    optimum = optimize.minimize_scalar(
+        lambda ratio: np.abs(difference(ratio)).mean(), bounds=RATIOS, method="bounded"
+    )
+    return float(optimum.x - 1), nmad(difference(optimum.x), 0)
 
 
 def correlation_length(errors: xr.Dataset, where: Mask) -> float:
     """Compute the distance in metres at which the correlation of errors falls below 1/e.
 
-    Parameters
-    ----------
-    errors : xarray.Dataset
-        ``vx``, ``vy`` with dimensions ``(y, x)`` and coordinates in metres, such as the difference
-        of two mosaics of different seasons.
-    where : ndarray of bool, shape (H, W)
-        Pixels to use.
-
-    Returns
-    -------
-    float
-        Correlation length in metres, at most 60 pixels; NaN if the errors have no spread.
+    `errors` has ``vx`` and ``vy``, such as the difference of two mosaics. NaN if they are constant.
     """
     spacing = abs(float(errors.x[1] - errors.x[0]))
     max_lag = min(MAX_LAG, *(size - 1 for size in errors.vx.shape))
@@ -321,74 +281,40 @@ def _correlate(components: list[Image], lag: int) -> float:
     return total / max(count, 1)
 
 
-def error_of_mean(sigma: npt.NDArray[np.floating], spacing: float, length: float) -> MeanError:
-    """Compute the uncertainty of a mean over an area with spatially correlated errors.
+def doubt_still_ice(
+    velocity: xr.Dataset, ice: Mask, pixel_speed: float
+) -> tuple[xr.Dataset, xr.DataArray]:
+    """Find the ice that seems still, and raise its errors to the speed of the ice that moves.
 
-    Parameters
-    ----------
-    sigma : ndarray
-        One sigma of each pixel, m/yr. NaN is ignored.
-    spacing : float
-        Size of a pixel in metres.
-    length : float
-        Correlation length in metres, from `correlation_length`. A larger value gives a larger
-        random part.
-
-    Returns
-    -------
-    MeanError
-        Random and systematic part. For the random part, the number of independent values is the
-        area divided by that of a disc of radius `length`, at least one.
-
-    Examples
-    --------
-    >>> error = error_of_mean(np.full((100, 100), 2.0), spacing=10.0, length=100.0)
-    >>> round(error.random, 2), round(error.systematic, 2), round(error.total, 2)
-    (0.34, 0.63, 0.72)
+    Pairs cannot tell it from shading or crevasse fields that stay in place over moving ice.
+    `pixel_speed` is the speed of a displacement of one pixel.
     """
-    finite = sigma[np.isfinite(sigma)]
-    if not finite.size:
-        return MeanError(float("nan"), float("nan"))
-    independent = max(finite.size * spacing**2 / (np.pi * length**2), 1.0)
-    mean_square = float(np.mean(finite**2))
-    random = np.sqrt((1 - COMMON) * mean_square / independent)
-    return MeanError(float(random), float(np.sqrt(COMMON * mean_square)))
+    speed = np.hypot(velocity.vx, velocity.vy)
+    inner = cv2.distanceTransform(ice.astype(np.uint8), cv2.DIST_L2, 3) > SLOW_MARGIN
+    still = (speed < STILL * pixel_speed) & inner
+    moving = speed.values[ice & (speed.values >= STILL * pixel_speed)]
+    hidden = np.sqrt(np.mean(np.append(moving, pixel_speed) ** 2) / 2).astype(np.float32)
+    errors = {
+        name: velocity[name].where(~still | (velocity[name] > hidden), hidden)
+        for name in ("vx_error", "vy_error")
+    }
+    return velocity.assign(errors), still
+
+
+def speed_error(mosaic: xr.Dataset) -> xr.DataArray:
+    """Propagate ``vx_error`` and ``vy_error`` to the error of the speed: 1 sigma, m/yr."""
+    speed = np.maximum(np.hypot(mosaic.vx, mosaic.vy), MIN_SPEED)
+    along_x = mosaic.vx_error * mosaic.vx / speed
+    along_y = mosaic.vy_error * mosaic.vy / speed
+    error = np.sqrt(along_x**2 + along_y**2).astype(np.float32)
+    return error.assign_attrs(units="meter/year", long_name="uncertainty (1 sigma) of the speed")
 
 
 def mean_speed(velocity: xr.Dataset, length: float | None = None) -> tuple[float, float]:
-    """Compute the mean speed of an area and its uncertainty.
+    """Compute the mean speed and its standard error in m/yr, for a correlation `length` in metres.
 
     Noise makes speeds larger on average. Where they are not well above their error, average ``vx``
     and ``vy`` instead.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        ``v`` and ``v_error`` (m/yr) with dimensions ``(y, x)`` in metres, NaN outside the area.
-    length : float, optional
-        Correlation length of the errors in metres. By default the attribute ``correlation_length``,
-        which the products of a study with a second season pair have.
-
-    Returns
-    -------
-    mean : float
-        Mean speed, m/yr.
-    error : float
-        One sigma of the mean, m/yr.
-
-    Raises
-    ------
-    ValueError
-        If the correlation length or the pixel size in metres is unknown.
-
-    Examples
-    --------
-    >>> axes = {"y": 10.0 * np.arange(100), "x": 10.0 * np.arange(100)}
-    >>> layers = {"v": np.full((100, 100), 30.0), "v_error": np.full((100, 100), 2.0)}
-    >>> velocity = xr.Dataset({name: (("y", "x"), layer) for name, layer in layers.items()}, axes)
-    >>> mean, error = mean_speed(velocity.where(velocity.x < 500), length=100)
-    >>> round(mean, 1), round(error, 1)
-    (30.0, 0.8)
     """
     measured = velocity.v.notnull()
     if not measured.any():
@@ -408,89 +334,23 @@ def mean_speed(velocity: xr.Dataset, length: float | None = None) -> tuple[float
     return float(velocity.v.mean()), error_of_mean(sigma, spacing, length).total
 
 
-def coverage(error: npt.NDArray[np.floating], sigma: npt.NDArray[np.floating]) -> float:
-    """Compute the fraction of errors within one sigma.
+def error_of_mean(sigma: npt.NDArray[np.floating], spacing: float, length: float) -> MeanError:
+    """Compute the uncertainty of a mean of pixels with errors `sigma` (m/yr; NaN is ignored).
 
-    Parameters
-    ----------
-    error : ndarray
-        Errors; NaN is ignored.
-    sigma : ndarray
-        Stated sigma of each error.
-
-    Returns
-    -------
-    float
-        Fraction; 0.68 if the sigmas are well calibrated; NaN without values.
-
-    Examples
-    --------
-    >>> round(coverage(np.array([0.5, -0.5, 2.0, np.nan]), np.ones(4)), 2)
-    0.67
+    There is one independent value per disc of the correlation `length`, in metres like `spacing`.
     """
+    finite = sigma[np.isfinite(sigma)]
+    if not finite.size:
+        return MeanError(float("nan"), float("nan"))
+    independent = max(finite.size * spacing**2 / (np.pi * length**2), 1.0)
+    mean_square = float(np.mean(finite**2))
+    random = np.sqrt((1 - COMMON) * mean_square / independent)
+    return MeanError(float(random), float(np.sqrt(COMMON * mean_square)))
+
+
+def coverage(error: npt.NDArray[np.floating], sigma: npt.NDArray[np.floating]) -> float:
+    """Compute the fraction of errors within one sigma, without NaN; 0.68 if well calibrated."""
     valid = np.isfinite(error) & np.isfinite(sigma)
     if not valid.any():
         return float("nan")
     return float((np.abs(error[valid]) <= sigma[valid]).mean())
-
-
-def season_check(first: xr.Dataset, second: xr.Dataset, where: Mask) -> tuple[float, float]:
-    """Check the errors of two season pairs against their difference.
-
-    A change in ice speed is about the same fraction everywhere, so one common factor is removed
-    from the difference. Motion underestimated by only one of the matchers contributes to that
-    factor as well.
-
-    Parameters
-    ----------
-    first, second : xarray.Dataset
-        Mosaics with errors, from `gdiv.add_errors`.
-    where : ndarray of bool, shape (H, W)
-        Pixels to compare, usually ice.
-
-    Returns
-    -------
-    change : float
-        Fraction by which the first season pair is faster, chosen to minimise the difference.
-    factor : float
-        Robust standard deviation of the remaining difference, in units of the combined errors;
-        NaN, like `change`, if fewer than 200 pixels can be compared.
-
-    Examples
-    --------
-    >>> rng = np.random.default_rng(0)
-    >>> axes = ("y", "x")
-    >>> noise = rng.normal(size=(4, 40, 40))
-    >>> first, second = (
-    ...     xr.Dataset(
-    ...         {
-    ...             "vx": (axes, speed + noise[2 * n]),
-    ...             "vy": (axes, noise[2 * n + 1]),
-    ...             "vx_error": (axes, np.ones((40, 40))),
-    ...             "vy_error": (axes, np.ones((40, 40))),
-    ...         }
-    ...     )
-    ...     for n, speed in enumerate((55.0, 50.0))
-    ... )
-    >>> change, factor = season_check(first, second, np.ones((40, 40), bool))
-    >>> round(change, 1), round(factor)
-    (0.1, 1)
-    """
-    components = [
-        [mosaic[name].values[where] for name in ("vx", "vy", "vx_error", "vy_error")]
-        for mosaic in (first, second)
-    ]
-    is_valid = np.isfinite(components).all((0, 1))
-    if is_valid.sum() < MIN_PIXELS:
-        return float("nan"), float("nan")
-    one, other = np.array(components)[..., is_valid]
-
-    def difference(ratio: float) -> npt.NDArray[np.floating]:
-        """Difference for a ratio of all speeds, in units of the combined errors."""
-        return (one[:2] - ratio * other[:2]) / np.hypot(one[2:], ratio * other[2:])
-
-    # Both season pairs have errors, so neither is regressed on the other (Deming 1943).
-    optimum = optimize.minimize_scalar(
-        lambda ratio: np.abs(difference(ratio)).mean(), bounds=RATIOS, method="bounded"
-    )
-    return float(optimum.x - 1), nmad(difference(optimum.x), 0)

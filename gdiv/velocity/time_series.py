@@ -1,21 +1,10 @@
-"""Symmetric positive definite band matrices, one per pixel, at a cost linear in their size.
-
-A matrix is indexed ``[row, column, pixel]``. LAPACK's band solvers take one matrix per call, and do
-not compute a band of the inverse.
-
-Equations of a time series: pairs of scenes, and steady flow between them.
-
-Each pair measures the mean velocity over its own time span. Further equations state that the
-velocity of consecutive intervals is equal, with a weight that is the smoothing of the series.
-A pair couples only the intervals that it spans, so the normal matrix is a band matrix.
-
-Choice of the smoothing of a time series by cross-validation.
-
-Time series of velocity from a network of overlapping pairs.
+"""Time series of velocity from a network of overlapping pairs.
 
 Each pair measures the mean velocity over its own time span. The velocity between consecutive scenes
 is estimated by least squares, regularised towards steady flow where the pairs do not constrain it,
-as in TICOI (Charrier et al. 2025, https://doi.org/10.5194/tc-19-4555-2025).
+as in TICOI (Charrier et al. 2025, https://doi.org/10.5194/tc-19-4555-2025). For this, further
+equations state that consecutive intervals have equal velocity; their weight is the smoothing.
+A pair couples only the intervals that it spans, so the normal matrix is a band matrix.
 """
 
 import math
@@ -84,14 +73,10 @@ ENTRIES = 2**18
 
 
 class Band:
-    """Matrices of which only the entries with ``abs(row - column) < width`` exist.
+    """Symmetric positive definite matrices ``[row, column, pixel]``, at a cost linear in size.
 
-    Parameters
-    ----------
-    size, width, pixels : int
-        Number of rows, width of the band, and number of matrices. All entries begin as zero.
-    dtype : data-type
-        Type of the entries.
+    Only entries with ``abs(row - column) < width`` exist; they begin as zero. LAPACK's band solvers
+    take one matrix per call, and do not compute a band of the inverse.
     """
 
     def __init__(self, size: int, width: int, pixels: int, dtype: npt.DTypeLike = float) -> None:
@@ -104,18 +89,7 @@ class Band:
         )
 
     def diagonal(self, offset: int = 0) -> Array:
-        """Copy a diagonal.
-
-        Parameters
-        ----------
-        offset : int
-            Distance from the main diagonal.
-
-        Returns
-        -------
-        ndarray, shape (size - offset, pixel)
-            Its entries.
-        """
+        """Copy a diagonal, ``(size - offset, pixel)``."""
         return self.entries.diagonal(offset).T.copy()
 
     def factorise(self) -> None:
@@ -127,18 +101,7 @@ class Band:
             entries[below, below] -= entries[below, row, None] * entries[row, below]
 
     def solve(self, right: Array) -> Array:
-        """Solve factorised equations.
-
-        Parameters
-        ----------
-        right : ndarray, shape (size, component, pixel)
-            Right-hand sides.
-
-        Returns
-        -------
-        ndarray
-            Solutions of the same shape.
-        """
+        """Solve factorised equations for right-hand sides ``(size, component, pixel)``."""
         entries = self.entries
         result = right.copy()
         for row in range(len(entries)):
@@ -151,18 +114,7 @@ class Band:
         return result
 
     def invert(self, width: int = 0) -> "Band":
-        """Compute a band of the inverse of factorised matrices, by Takahashi's recurrence.
-
-        Parameters
-        ----------
-        width : int
-            Width of that band, if it is to exceed that of the matrices.
-
-        Returns
-        -------
-        Band
-            Entries of the inverse.
-        """
+        """Invert factorised matrices within their band or a wider one: Takahashi's recurrence."""
         entries = self.entries
         band = Band(len(entries), max(width, self.width), entries.shape[-1], entries.dtype)
         inverse = band.entries
@@ -176,62 +128,11 @@ class Band:
         return band
 
 
-def design_matrix(
-    reference_dates: npt.ArrayLike, secondary_dates: npt.ArrayLike
-) -> tuple[Matrix, npt.NDArray[np.datetime64]]:
-    """Build the matrix that averages the intervals between scenes over the time of each pair.
-
-    Parameters
-    ----------
-    reference_dates, secondary_dates : array-like of datetime64, shape (pair,)
-        Dates of the two images of each pair.
-
-    Returns
-    -------
-    design : ndarray, shape (pair, interval)
-        Fraction of the time span of each pair covered by each interval. Rows sum to one.
-    dates : ndarray of datetime64, shape (interval + 1,)
-        Dates of the scenes, which bound the intervals.
-    """
-    first = pd.DatetimeIndex(reference_dates).as_unit("ns")
-    last = pd.DatetimeIndex(secondary_dates).as_unit("ns")
-    dates = first.append(last).unique().sort_values()
-    starts = dates[:-1].asi8
-    ends = dates[1:].asi8
-    within = (starts[None] >= first.asi8[:, None]) & (ends[None] <= last.asi8[:, None])
-    length = np.where(within, (ends - starts)[None], 0).astype(float)
-    return length / length.sum(1, keepdims=True), dates.values
-
-
-def median_separation(velocity: xr.Dataset) -> float:
-    """Compute the median time separation relative to the longest, to which prior weights refer.
-
-    Without this factor, one long pair would reduce the weight of all other pairs relative to the
-    smoothing.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        Velocity with the coordinate ``years`` per pair.
-
-    Returns
-    -------
-    float
-        Fraction, 0 to 1.
-    """
-    return float(np.median(velocity.years / velocity.years.max()))
-
-
 class Equations:
-    """Least squares of one network of pairs, for many pixels at once.
+    """Least squares of one network of pairs from `design_matrix`, for many pixels at once.
 
     The pixel is the last axis of every array: ``values`` are the velocities of the pairs,
     ``(pair, 2, N)``, and ``weights`` are ``(pair, N)``. ``smooth`` is a number or ``(N,)``.
-
-    Parameters
-    ----------
-    design : ndarray, shape (pair, interval)
-        From `design_matrix`.
     """
 
     def __init__(self, design: Matrix) -> None:
@@ -268,44 +169,17 @@ class Equations:
     def fit(
         self, values: Array, weights: Array, smooth: Array | float
     ) -> tuple[Array, Array, Band]:
-        """Estimate the velocity of each interval.
-
-        Parameters
-        ----------
-        values, weights, smooth : ndarray
-            Velocities and weights of the pairs, and the smoothing.
-
-        Returns
-        -------
-        series : ndarray, shape (interval, 2, N)
-            Velocities of the intervals.
-        residuals : ndarray, shape (pair, 2, N)
-            Velocities of the pairs minus those that the series predicts.
-        normal : Band
-            Factorised normal matrices.
-        """
+        """Return the series ``(interval, 2, N)``, the residuals, and the factorised matrices."""
         normal = self._normal(weights, smooth, self._band, float)
         normal.factorise()
         series = normal.solve(_multiply(self.design.T, weights[:, None] * values))
         return series, values - _multiply(self.design, series), normal
 
     def scene_variances(self, weights: Array, smooth: Array | float, errors: Array) -> Array:
-        """Compute the variance of each interval if the errors of pairs are those of their scenes.
+        """Compute variances ``(interval, N)`` if the `errors` ``(pair, N)`` are those of scenes.
 
         The error of a pair is the difference of those of its scenes, so pairs that share a scene
         agree on its error, and the residuals do not show it.
-
-        Parameters
-        ----------
-        weights, smooth : ndarray
-            As in `fit`.
-        errors : ndarray, shape (pair, N)
-            Standard error of each pair.
-
-        Returns
-        -------
-        ndarray, shape (interval, N)
-            Variances.
         """
         # With the normal matrix A and the covariance C of its right-hand side, the variances are
         # the diagonal of inv(A) C inv(A). That is the derivative of -inv(A + t C) at t = 0, which
@@ -320,19 +194,9 @@ class Equations:
         return np.maximum(derivative, 0) / 2  # each of two scenes has half of the variance
 
     def cross_validate(self, values: Array, weights: Array, smooth: float) -> Iterator[Array]:
-        """Predict the pairs of each scene from the pairs without it.
+        """Predict the pairs of each scene from the others; yield the weighted residual lengths.
 
         The residuals follow from those of one fit and its leverages, without a fit per scene.
-
-        Parameters
-        ----------
-        values, weights, smooth : ndarray
-            As in `fit`.
-
-        Yields
-        ------
-        ndarray
-            Weighted length of the residual of each vector that could be predicted.
         """
         _, residuals, normal = self.fit(values, weights, smooth)
         inverse = normal.invert(self._reach).entries
@@ -352,118 +216,32 @@ def _multiply(matrix: sparse.csr_array, values: Array) -> Array:
     return (matrix @ flat).reshape(matrix.shape[0], *values.shape[1:])
 
 
-def choose_smoothing(velocity: xr.Dataset) -> float:
-    """Choose the smoothing by cross-validation, leaving out one scene at a time.
-
-    Pairs with a common scene share its errors, so all pairs of a scene are left out together, not
-    single pairs.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        As in `gdiv.velocity.time_series.invert_network`.
-
-    Returns
-    -------
-    float
-        The largest value of 0.03, 0.1, 0.3, 1 and 3 whose prediction error is within 2 % of the
-        smallest; 0.3 if there are only two scenes or no pixel has enough pairs. The error is the
-        geometric mean over scenes of the median over at least 400 moving pixels, if there are so
-        many. Stable ground would always suggest a constant velocity.
-
-    Notes
-    -----
-    With an arithmetic mean, the first and the last scene would decide alone. Their errors are the
-    largest because their pairs are extrapolated, and seasons would be smoothed away.
-
-    Examples
-    --------
-    For ice of constant speed, observed by noisy pairs of five scenes, the smoothing exceeds the
-    default:
-
-    >>> dates = np.datetime64("2020-07-01", "ns") + np.arange(5) * np.timedelta64(20, "D")
-    >>> first, last = np.array([(i, j) for i in range(5) for j in range(i + 1, 5)]).T
-    >>> noise = np.random.default_rng(0).normal(size=(2, 5, 20, 20))
-    >>> years = (last - first) * 20 / 365.25
-    >>> east, north = ((part[last] - part[first]) / years[:, None, None] for part in noise)
-    >>> axes = ("pair", "y", "x")
-    >>> velocity = xr.Dataset(
-    ...     {
-    ...         "vx": (axes, 50 + east),
-    ...         "vy": (axes, north),
-    ...         "quality": (axes, np.ones((10, 20, 20))),
-    ...     },
-    ...     coords={
-    ...         "reference_date": ("pair", dates[first]),
-    ...         "secondary_date": ("pair", dates[last]),
-    ...         "years": ("pair", years),
-    ...     },
-    ... )
-    >>> choose_smoothing(velocity) > 0.3
-    True
-    """
-    design, _ = design_matrix(velocity.reference_date.values, velocity.secondary_date.values)
-    size = velocity.sizes["y"] * velocity.sizes["x"]
-    thinned = slice(None, None, max(math.isqrt(size // (CANDIDATES * SAMPLE)), 1))
-    sample = velocity[["vx", "vy", "quality"]].isel(y=thinned, x=thinned).load()
-    sample = sample.stack(pixel=("y", "x")).transpose("pixel", "pair")
-    sample = _moving_pixels(sample.isel(pixel=sample.vx.notnull().any("pair").values))
-    prior = np.ascontiguousarray(prior_weight(sample).values.T)
-    values = np.stack([sample.vx.values.T, sample.vy.values.T], axis=1)
-    values = np.where(prior[:, None] > 0, values, 0).astype(float)
-    equations = Equations(design)
-    factor = median_separation(velocity)
-    by_scene = (equations.cross_validate(values, prior, smooth * factor) for smooth in SMOOTHINGS)
-    errors = np.array(
-        [[np.median(each) if each.size else np.nan for each in scenes] for scenes in by_scene]
-    )
-    errors = np.log(np.maximum(errors[:, np.isfinite(errors).all(0)], MIN_ERROR))
-    if errors.shape[1] < 2:
-        return SMOOTH
-    means = errors.mean(1)
-    is_equal = means <= means.min() + TOLERANCE
-    return max(smooth for smooth, equal in zip(SMOOTHINGS, is_equal, strict=True) if equal)
-
-
-def _moving_pixels(sample: xr.Dataset) -> xr.Dataset:
-    """Select at least `SAMPLE` of the pixels that move, if there are that many."""
-    mean = sample[["vx", "vy"]].weighted(prior_weight(sample)).mean("pair")
-    speed = np.hypot(mean.vx, mean.vy).fillna(0)  # no vector has both components
-    fast = float(speed.quantile(0.99)) if speed.size else 0.0
-    moving = sample.isel(pixel=(speed >= MOVING * fast).values)
-    return moving.isel(pixel=slice(None, None, max(moving.sizes["pixel"] // SAMPLE, 1)))
-
-
 def invert_network(
     velocity: xr.Dataset | Sequence[xr.Dataset], smooth: float | None = None
 ) -> xr.Dataset:
     """Estimate the velocity between consecutive scenes, lazily and in blocks of rows.
 
-    Without `smooth`, all pairs are read once immediately, and a sample of pixels is kept.
-
     Parameters
     ----------
     velocity : xarray.Dataset or sequence of xarray.Dataset
-        ``vx``, ``vy`` (m/yr) and ``quality`` (0 to 1) with dimensions ``(pair, y, x)`` and the
-        coordinates ``reference_date``, ``secondary_date`` and ``years``, from
-        `gdiv.velocity.mosaic.to_velocity`. Missing vectors are ignored; the others have the weights
-        of `gdiv.velocity.mosaic.prior_weight`. Or one dataset per pair, from
-        `gdiv.velocity_from_pair`.
+        ``vx``, ``vy`` (m/yr) and ``quality`` on ``(pair, y, x)`` with the coordinates
+        ``reference_date``, ``secondary_date`` and ``years``, from `gdiv.to_velocity`. Or one
+        dataset per pair, from `gdiv.velocity_from_pair`. Missing vectors are ignored; the others
+        are weighted as in `gdiv.combine_pairs`.
     smooth : float, optional
         Weight of equal velocity in consecutive intervals; a larger value gives a smoother series.
-        By default chosen by `gdiv.velocity.time_series.choose_smoothing` for the whole area, and the
-        smallest of its values where pairs with stated errors contradict that choice, such as on a
-        surging tributary.
+        By default, all pairs are read once immediately, and cross-validation chooses a value from
+        0.03 to 3 for the whole area. The smallest is used where pairs with stated errors contradict
+        that choice, such as on a surging tributary.
 
     Returns
     -------
     xarray.Dataset
-        ``vx``, ``vy`` and the speed ``v`` (m/yr) with dimensions ``(interval, y, x)``, NaN in
-        intervals not spanned by any pair of the pixel; ``error``, one standard error of each
-        component (m/yr), with the same dimensions, large where pairs barely separate an interval
-        from its neighbours; ``closure`` ``(y, x)``, the weighted root mean square difference
-        between the pairs and the series (m/yr). Coordinates ``start`` and ``end`` per interval;
-        the attribute ``smooth``.
+        On ``(interval, y, x)`` in m/yr: ``vx``, ``vy`` and the speed ``v``, NaN in intervals that
+        no pair of the pixel spans, and ``error``, one standard error of each component, large where
+        pairs barely separate an interval from its neighbours. ``closure`` ``(y, x)`` is the
+        weighted root mean square difference between the pairs and the series (m/yr). Coordinates
+        ``start`` and ``end`` per interval; the attribute ``smooth``.
 
     Raises
     ------
@@ -489,18 +267,17 @@ def invert_network(
     Accelerating ice, observed by two short pairs and one that spans the whole time:
 
     >>> axes = ("pair", "y", "x")
-    >>> east = np.array([10.0, 20.0, 15.0]).reshape(3, 1, 1)
+    >>> vx = np.array([10.0, 20.0, 15.0]).reshape(3, 1, 1)
     >>> dates = np.array(["2020-07-01", "2020-07-31", "2020-08-30"], "datetime64[ns]")
     >>> velocity = xr.Dataset(
-    ...     {"vx": (axes, east), "vy": (axes, 0 * east), "quality": (axes, np.ones((3, 1, 1)))},
+    ...     {"vx": (axes, vx), "vy": (axes, 0 * vx), "quality": (axes, np.ones((3, 1, 1)))},
     ...     coords={
     ...         "reference_date": ("pair", dates[[0, 1, 0]]),
     ...         "secondary_date": ("pair", dates[[1, 2, 2]]),
     ...         "years": ("pair", np.array([30, 30, 60]) / 365.25),
     ...     },
     ... )
-    >>> series = invert_network(velocity, smooth=0.01)
-    >>> series.vx.values[:, 0, 0].round().tolist()
+    >>> invert_network(velocity, smooth=0.01).vx.values[:, 0, 0].round().tolist()
     [10.0, 20.0]
     """
     velocity = stack_pairs(velocity)
@@ -544,6 +321,64 @@ def invert_network(
     return series.assign_coords(bounds).assign_attrs(smooth=chosen)
 
 
+def design_matrix(
+    reference_dates: npt.ArrayLike, secondary_dates: npt.ArrayLike
+) -> tuple[Matrix, npt.NDArray[np.datetime64]]:
+    """Return the fraction of each pair in each interval, ``(pair, interval)``, and the dates."""
+    first = pd.DatetimeIndex(reference_dates).as_unit("ns")
+    last = pd.DatetimeIndex(secondary_dates).as_unit("ns")
+    dates = first.append(last).unique().sort_values()
+    starts = dates[:-1].asi8
+    ends = dates[1:].asi8
+    within = (starts[None] >= first.asi8[:, None]) & (ends[None] <= last.asi8[:, None])
+    length = np.where(within, (ends - starts)[None], 0).astype(float)
+    return length / length.sum(1, keepdims=True), dates.values
+
+
+def median_separation(velocity: xr.Dataset) -> float:
+    """Median of ``years`` over its maximum, so that one long pair does not weaken the others."""
+    return float(np.median(velocity.years / velocity.years.max()))
+
+
+def choose_smoothing(velocity: xr.Dataset) -> float:
+    """Choose the largest of `SMOOTHINGS` that predicts about as well as the best, on moving pixels.
+
+    Pairs with a common scene share its errors, so all pairs of a scene are left out together. The
+    error is a geometric mean over scenes: in an arithmetic one the first and the last scene, whose
+    pairs are extrapolated, would decide alone, and seasons would be smoothed away.
+    """
+    design, _ = design_matrix(velocity.reference_date.values, velocity.secondary_date.values)
+    size = velocity.sizes["y"] * velocity.sizes["x"]
+    thinned = slice(None, None, max(math.isqrt(size // (CANDIDATES * SAMPLE)), 1))
+    sample = velocity[["vx", "vy", "quality"]].isel(y=thinned, x=thinned).load()
+    sample = sample.stack(pixel=("y", "x")).transpose("pixel", "pair")
+    sample = _moving_pixels(sample.isel(pixel=sample.vx.notnull().any("pair").values))
+    prior = np.ascontiguousarray(prior_weight(sample).values.T)
+    values = np.stack([sample.vx.values.T, sample.vy.values.T], axis=1)
+    values = np.where(prior[:, None] > 0, values, 0).astype(float)
+    equations = Equations(design)
+    factor = median_separation(velocity)
+    by_scene = (equations.cross_validate(values, prior, smooth * factor) for smooth in SMOOTHINGS)
+    errors = np.array(
+        [[np.median(each) if each.size else np.nan for each in scenes] for scenes in by_scene]
+    )
+    errors = np.log(np.maximum(errors[:, np.isfinite(errors).all(0)], MIN_ERROR))
+    if errors.shape[1] < 2:
+        return SMOOTH
+    means = errors.mean(1)
+    is_equal = means <= means.min() + TOLERANCE
+    return max(smooth for smooth, equal in zip(SMOOTHINGS, is_equal, strict=True) if equal)
+
+
+def _moving_pixels(sample: xr.Dataset) -> xr.Dataset:
+    """Select `SAMPLE` or more pixels that move; stable ground would always suggest steady flow."""
+    mean = sample[["vx", "vy"]].weighted(prior_weight(sample)).mean("pair")
+    speed = np.hypot(mean.vx, mean.vy).fillna(0)  # no vector has both components
+    fast = float(speed.quantile(0.99)) if speed.size else 0.0
+    moving = sample.isel(pixel=(speed >= MOVING * fast).values)
+    return moving.isel(pixel=slice(None, None, max(moving.sizes["pixel"] // SAMPLE, 1)))
+
+
 def _solve(
     vx: Array,
     vy: Array,
@@ -553,11 +388,7 @@ def _solve(
     smooth: float,
     least: float,
 ) -> tuple[Array, ...]:
-    """Solve each pixel that has a pair by reweighted least squares.
-
-    Vectors and their standard errors, if there are any, are ``(H, W, pair)``. Returns the
-    components and their error ``(H, W, interval)`` and the closure ``(H, W)``.
-    """
+    """Solve vectors ``(H, W, pair)`` for components, error ``(H, W, interval)`` and closure."""
     fields = np.full((3, *prior.shape[:-1], equations.size), np.nan, np.float32)
     closure = np.full(prior.shape[:-1], np.nan, np.float32)
     rows, columns = np.nonzero((prior > 0).any(-1))

@@ -1,15 +1,13 @@
-"""Graphs of errors."""
+"""Figures of errors."""
 
+import numpy as np
 import pandas as pd
 import pytest
 from figure_data import legend_of
 
-from gdiv.figures import (
-    plot_error_by_displacement,
-    plot_glaciers,
-    plot_reliability,
-    plot_subsampling,
-)
+from gdiv.figures import plot_glaciers, plot_reliability, plot_subsampling
+from gdiv.figures.errors import plot_case
+from gdiv.old_names.retired_velocity import plot_error_by_displacement
 
 pytestmark = pytest.mark.usefixtures("close_figures")
 
@@ -56,3 +54,14 @@ def test_glaciers_are_rows_and_matchers_colours():
     assert [label.get_text() for label in axis.get_yticklabels()] == ["Aletsch", "Tasman"]
     assert axis.get_xlabel() == "RMSE (% of median speed)"
     assert legend_of(figure) == ["DIS", "RAFT hybrid"]
+
+
+def test_the_error_of_a_matcher_is_that_of_the_scored_ice():
+    image = np.random.default_rng(0).normal(size=(20, 20))
+    ice = np.zeros((20, 20), bool)
+    ice[:, 5:15] = True
+    truth = np.stack([np.where(ice, 4.0, 0.0), np.zeros((20, 20))])
+    found = truth + np.where(ice, 0.25, 8.0)
+    figure = plot_case([image, image], truth, {"DIS": found}, ice, ~ice | ice, "A case")
+    titles = [axis.get_title() for axis in figure.axes[:4]]
+    assert titles == ["reference", "secondary", "truth", "DIS\nmean error 0.35 px"]

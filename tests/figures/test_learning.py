@@ -1,12 +1,14 @@
-"""Figures of training."""
+"""Figures of training and of Dask's tasks."""
 
 import numpy as np
 import pandas as pd
 import pytest
+from dask.diagnostics.profile import TaskData
 from figure_data import legend_of
 from small_networks import make_renderer
 
-from gdiv.figures import plot_drawn_pairs, plot_learning, plot_tiles
+from gdiv.figures import plot_learning, plot_schedule, plot_tiles
+from gdiv.old_names.retired_velocity import plot_drawn_pairs
 
 pytestmark = pytest.mark.usefixtures("close_figures")
 
@@ -51,3 +53,10 @@ def test_learning_curves_have_logarithmic_scales_and_baselines():
     assert left.get_xlabel() == right.get_xlabel() == "training step"
     assert all(tick.is_integer() for tick in left.get_xticks())
     assert legend_of(figure) == ["a", "b", "zero motion"]
+
+
+def test_tasks_are_bars_in_the_row_of_their_thread(close_figures):
+    times = [(100, 102, 7), (100, 103, 9), (102, 102.0001, 7), (102.5, 104, 7)]
+    (axis,) = plot_schedule([TaskData("task", None, *each) for each in times]).axes
+    bars = [(bar.get_x(), bar.get_width(), round(bar.get_center()[1])) for bar in axis.patches]
+    assert bars == [(0, 2, 1), (0, 3, 2), (2.5, 1.5, 1)]

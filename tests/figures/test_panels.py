@@ -1,16 +1,25 @@
-"""Panels for images and maps."""
+"""Style, panels, scale bars and signs."""
 
+import matplotlib.pyplot as plt
 import numpy as np
 import pytest
+import xarray as xr
 from figure_data import make_map, make_outline
 
 from gdiv.figures.panels import (
+    STYLE,
     choose_columns,
     compute_extent,
+    count_ticks,
     draw_colour_bar,
     draw_image,
+    draw_scale_bar,
+    draw_signs,
     make_panels,
     outline_in_km,
+    speed_norm,
+    styled,
+    thin_image,
 )
 
 pytestmark = pytest.mark.usefixtures("close_figures")
@@ -66,3 +75,61 @@ def test_rows_are_at_most_four_panels_with_few_empty_panels(count):
     columns = choose_columns(count)
     assert 1 <= columns <= 4
     assert -count % columns <= 2
+
+
+def test_the_style_is_restored_after_an_error():
+    before = {name: plt.rcParams[name] for name in STYLE}
+    with pytest.raises(ZeroDivisionError), styled():
+        assert plt.rcParams["font.size"] == STYLE["font.size"]
+        1 / 0  # noqa: B018
+    assert {name: plt.rcParams[name] for name in STYLE} == before
+
+
+def test_colours_resolve_slow_ice_beside_fast_ice():
+    alike = speed_norm([np.array([20.0, 40.0, 60.0])], 90)
+    assert alike(45) == 0.5
+    mostly_slow = speed_norm([np.array([50.0, 200.0, 300.0]), np.array([2400.0, np.nan])], 2500)
+    assert mostly_slow(250) > 0.3
+    assert (mostly_slow(0), mostly_slow(2500)) == (0, 1)
+    assert speed_norm([np.array([np.nan])], 90)(45) == 0.5
+
+
+def draw_map(data):
+    """Draw a map with its scale bar; return the panel."""
+    _, (axis,) = make_panels(1, data)
+    draw_image(axis, data.values, data, "speed")
+    draw_scale_bar(axis)
+    return axis
+
+
+def test_the_scale_bar_has_a_round_length_and_north_is_up():
+    axis = draw_map(make_map())
+    assert [text.get_text() for text in axis.texts] == ["0.1 km", "N"]
+    left, right = axis.lines[0].get_xdata()
+    assert right - left == pytest.approx(0.1)
+
+
+def test_short_scale_bars_are_in_metres():
+    axis = draw_map(make_map(size=8))
+    assert axis.texts[0].get_text() == "20 m"
+
+
+@pytest.mark.filterwarnings("error")
+def test_only_clear_values_are_marked_with_their_sign():
+    grid = make_map()
+    by_column = np.repeat([-8, 0.5, np.nan, 8], 10)
+    values = xr.ones_like(grid) * xr.DataArray(by_column, {"x": grid.x})
+    _, axis = plt.subplots()
+    draw_signs(axis, values, 10)
+    plus, minus = (1000 * marks.get_offsets()[:, 0] for marks in axis.collections)
+    assert len(plus) == len(minus) > 0
+    assert minus.max() < grid.x[10] and plus.min() > grid.x[29]
+
+
+def test_large_images_are_thinned():
+    assert thin_image(np.zeros((4000, 6000), np.uint8)).shape == (1334, 2000)
+
+
+def test_counts_have_about_six_ticks():
+    assert count_ticks(4) == [1, 2, 3, 4]
+    assert count_ticks(12) == [1, 3, 5, 7, 9, 11]

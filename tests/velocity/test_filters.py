@@ -1,10 +1,19 @@
-"""Filters after matching: against the slope, and stripes along the track."""
+"""Filters of vectors, errors from stable ground, slope and stripes."""
 
 import numpy as np
 import pytest
 import xarray as xr
+from velocity_fields import make_displacement
 
+import gdiv
 from gdiv.velocity import filters
+from gdiv.velocity.filters import (
+    add_ground_error,
+    error_limit,
+    is_reliable,
+    stable_ground_statistics,
+)
+from gdiv.velocity.mosaic import combine_displacements
 
 
 def make_mosaic(vx, vy, error=2.0, size=240):
@@ -85,3 +94,94 @@ def test_stripe_removal_is_lazy_and_needs_stable_ground():
     assert np.allclose(lazy.u, filters.remove_stripes(pair, ~ice, 0.0).u)
     nothing = filters.remove_stripes(pair, np.zeros_like(ice), 0.0)
     assert np.array_equal(nothing.u, pair.u)
+
+
+@pytest.fixture
+def matched():
+    """Rows: good; low correlation; large error; good, but with a large error of registration."""
+    data = make_displacement(2, 0, size=4)
+    data.quality[:, 1] = 0.1
+    data["match_error"] = 0 * data.u + np.array([0.1, 0.1, 0.8, 0.1])[:, None]
+    data["sigma_u"] = data["sigma_v"] = 0 * data.u + np.array([0.1, 0.1, 0.8, 2])[:, None]
+    return data
+
+
+@pytest.mark.parametrize(
+    ("options", "kept"),
+    [
+        ({}, [1, 0, 0, 1]),
+        ({"max_error": None}, [1, 0, 1, 1]),
+        ({"max_error": np.inf}, [1, 0, 1, 1]),
+        ({"max_error": 1}, [1, 0, 1, 1]),
+        ({"min_quality": 0, "max_error": 0.5}, [1, 1, 0, 1]),
+        ({"min_quality": 0, "max_error": None}, [1, 1, 1, 1]),
+        ({"min_quality": 0}, [1, 1, 1, 1]),
+    ],
+)
+def test_each_filter_removes_its_own_vectors(matched, options, kept):
+    assert combine_displacements(matched, **options).v.notnull()[:, 0].values.tolist() == kept
+
+
+def test_labels_pass_both_filters(matched):
+    assert is_reliable(matched)[0, :, 0].tolist() == [1, 0, 0, 1]
+
+
+def test_a_displacement_with_the_limit_folded_into_its_quality_is_still_filtered(matched):
+    stored = matched.assign(quality=matched.quality.where(matched.match_error <= 0.5, 0))
+    stored = stored.drop_vars("match_error")
+    assert gdiv.to_velocity(stored).vx.equals(gdiv.to_velocity(matched).vx)
+    assert (is_reliable(stored) == is_reliable(matched)).all()
+    assert gdiv.to_velocity(stored, 0, None).vx.notnull().all()
+    with pytest.warns(UserWarning, match="max_error has no effect.*Match the pairs again"):
+        gdiv.to_velocity(stored, max_error=None)
+
+
+@pytest.mark.parametrize("limit", [0, -1, np.nan, "off"])
+def test_a_limit_that_is_not_positive_is_refused(matched, limit):
+    with pytest.raises(ValueError, match="positive number of pixels, or inf"):
+        gdiv.to_velocity(matched, max_error=limit)
+
+
+ICE = np.arange(200)[:, None] + np.zeros(200) < 100
+
+
+@pytest.fixture
+def sigma():
+    """Stated errors of matches: 0.2 px on stable ground and 0.6 px on ice."""
+    return np.where(ICE, 0.6, 0.2)
+
+
+def test_the_excess_error_on_stable_ground_is_added_everywhere(sigma):
+    rng = np.random.default_rng(0)
+    shake = rng.normal(0, 0.3, (200, 200))
+    apparent = shake + sigma * rng.normal(size=(200, 200))
+    stated = add_ground_error(apparent, sigma, ~ICE)
+    assert stated[ICE].mean() == pytest.approx(np.hypot(0.6, 0.3), abs=0.01)
+    assert stated[~ICE].mean() == pytest.approx(np.hypot(0.2, 0.3), abs=0.01)
+    for part in (ICE, ~ICE):
+        within = (np.abs(apparent) <= stated)[part].mean()
+        assert within == pytest.approx(0.68, abs=0.02)
+
+
+def test_an_offset_of_the_registration_is_part_of_the_error(sigma):
+    stated = add_ground_error(np.full((200, 200), 0.5), sigma, ~ICE)
+    assert (stated[~ICE] > 0.5).all()
+
+
+def test_errors_are_unchanged_without_excess_error_or_stable_ground(sigma):
+    quiet = np.random.default_rng(0).normal(0, 0.1, (200, 200))
+    assert (add_ground_error(quiet, sigma, ~ICE) == sigma).all()
+    few = np.zeros((200, 200), bool)
+    few[:3, :3] = True
+    assert (add_ground_error(quiet + 5, sigma, few) == sigma).all()
+
+
+def test_too_little_stable_ground_gives_no_statistics():
+    image = np.random.default_rng(0).normal(size=(64, 64))
+    assert np.isnan(stable_ground_statistics(image, image, np.zeros((64, 64), bool))).all()
+
+
+def test_the_default_limit_of_the_error_is_lifted_with_that_of_the_quality():
+    assert error_limit(0.3, "auto") == 0.5
+    assert error_limit(0, "auto") == np.inf
+    assert error_limit(0, 0.5) == 0.5

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import xarray as xr
 
-from gdiv.velocity.flags import FLAGS, flag_pixels
+from gdiv.velocity.flags import FLAGS, describe_doubts, flag_pixels
 
 
 @pytest.mark.parametrize(
@@ -24,3 +24,8 @@ def test_each_fault_of_a_pixel_has_its_flag(name, value, flag):
     ice = xr.DataArray([True], dims="x")
     assert flag_pixels(mosaic, ice, uphill=~ice).item() == flag
     assert flag_pixels(mosaic, ice, uphill=ice).item() == flag + FLAGS["against_slope"]
+
+
+def test_only_doubts_that_occur_are_labelled():
+    labels = describe_doubts({"unregistered": 0.001, "other_orbit": 1.0, "uncertain": 0.0})
+    assert labels == {"unregistered": "< 1 % unregistered", "other_orbit": "100 % other orbit"}

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import xarray as xr
 
-from gdiv.velocity.pair import format_summary, summarise_pair
+from gdiv.velocity.pair import format_dates, format_summary, summarise_pair
 
 AXES = ("y", "x")
 
@@ -72,3 +72,8 @@ def test_the_speed_of_a_pixel_is_that_on_the_ground(pair, velocity):
     enlarged = pair.assign(map_scale=2 * pair.map_scale)
     full, half = (summarise_pair(each, velocity)["pixel_speed"] for each in (pair, enlarged))
     assert full == pytest.approx(10, rel=0.01) and half == full / 2
+
+
+def test_dates_of_one_day_have_their_time():
+    text = format_dates("2023-08-01T08:00:00", "2023-08-01T20:00:00")
+    assert text == "2023-08-01 08:00 to 2023-08-01 20:00"

@@ -1,4 +1,4 @@
-"""Products: layout and provenance."""
+"""Products: layout, provenance and CRS."""
 
 import numpy as np
 import odc.geo.xr  # noqa: F401  (registers .odc)
@@ -7,6 +7,7 @@ import pytest
 import xarray as xr
 from velocity_fields import make_annual_pairs, make_pair_cube
 
+from gdiv.imagery.grid import with_crs
 from gdiv.study.stored.writing import read_result, write_result
 from gdiv.velocity import export, products
 from gdiv.velocity.products import scene_provenance
@@ -73,3 +74,12 @@ def test_the_provenance_names_resampled_scenes():
     assert "resampled" not in scene_provenance(scenes.assign(resampled=None), pairs, method)
     stated = scene_provenance(scenes.assign(resampled=["", "pixels of 3 m"]), pairs, method)
     assert stated["resampled"] == "b (pixels of 3 m)"
+
+
+def test_adding_a_crs_neither_copies_pixels_nor_changes_the_input():
+    plain = xr.Dataset({"v": (("y", "x"), np.ones((2, 2)))}, {"y": [10.0, 0], "x": [0, 10.0]})
+    georeferenced = with_crs(plain, 32632)
+    xr.testing.assert_identical(georeferenced, plain.rio.write_crs(32632))
+    assert georeferenced.v.rio.crs == "EPSG:32632"
+    assert np.shares_memory(georeferenced.v.values, plain.v.values)
+    assert not plain.v.encoding and "spatial_ref" not in plain

@@ -1,6 +1,6 @@
-"""Solve a stack of any size block by block on Dask, and return layers at every pixel.
+"""Solve a stack of any size block by block on Dask, and assess each solution.
 
-What a solution is worth: its errors, where the images support it, and its change by year.
+The result has layers at every pixel: velocity, errors, support by the images, and change by year.
 """
 
 import logging
@@ -16,8 +16,14 @@ from gdiv.base.parallel import load_in_task, map_tasks
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.images.contrast import merge_bands
 from gdiv.images.sampling import pixel_grid
-from gdiv.velocity.stack import model
-from gdiv.velocity.stack.model import Solution, fit_pairs, for_velocity, solve
+from gdiv.velocity.stack.model import (
+    Solution,
+    factorise,
+    fit_pairs,
+    for_velocity,
+    relax_where_fast,
+    solve,
+)
 from gdiv.velocity.stack.scenes import (
     SEASON,
     SURROUNDINGS,
@@ -77,6 +83,16 @@ class Problem(NamedTuple):
     travel: float  # periods over which a vector follows the ice
     stationary: bool
     physics: bool
+
+
+class Assessment(NamedTuple):
+    """Properties of each cell; velocities are in pixels per period."""
+
+    sigma: Image  # (rows, columns, 2)
+    pairs: Image  # number of pairs with data
+    filled: Mask  # the vector comes from the prior
+    stationary: Mask  # the ice is still, or moves under a stationary pattern
+    changes: Image  # (rows, columns, years, 2); speed of a year over the mean, and its error
 
 
 def solve_in_blocks(images: Any, ice: Mask, stable: Mask, problem: Problem) -> tuple[Image, Series]:
@@ -175,16 +191,6 @@ def _along_paths(velocity: Image, ice: Mask, travel: float) -> Image:
     return np.where(np.isfinite(halfway + field), halfway, field)
 
 
-class Assessment(NamedTuple):
-    """Properties of each cell; velocities are in pixels per period."""
-
-    sigma: Image  # (rows, columns, 2)
-    pairs: Image  # number of pairs with data
-    filled: Mask  # the vector comes from the prior
-    stationary: Mask  # the ice is still, or moves under a stationary pattern
-    changes: Image  # (rows, columns, years, 2); speed of a year over the mean, and its error
-
-
 def assess(state: Solution, years: list[Pairs]) -> Assessment:
     """Assess a solution; `years` has the pairs that measure each year."""
     scenes, zones, velocity = state.scenes, state.cells.zones, state.velocity
@@ -228,8 +234,8 @@ def assess(state: Solution, years: list[Pairs]) -> Assessment:
 def _fit_variance(state: Solution, equations: Image, pulls: Image) -> Image:
     """Variance from the pull of each scene on the solution, and from what the prior leaves free."""
     zones = state.cells.zones
-    rows = model.relax_where_fast(state.prior, zones, state.velocity)
-    solver = model.factorise(equations[zones > 0], rows.T @ rows)
+    rows = relax_where_fast(state.prior, zones, state.velocity)
+    solver = factorise(equations[zones > 0], rows.T @ rows)
     scatter = SCATTER * (pulls - pulls.mean(0)).reshape(len(pulls), -1).T
     noise = np.random.default_rng(0).normal(0, FREEDOM / DRAWS**0.5, (rows.shape[0], DRAWS))
     variance = np.zeros_like(state.velocity)

@@ -1,4 +1,4 @@
-"""One model of all scenes of a stack, and its solver.
+"""One model of all scenes of a stack, its prior and its solver.
 
 The local contrast of scene ``i`` at time ``t[i]`` is::
 
@@ -11,16 +11,15 @@ line. ``s`` is the shift of the scene, and ``o`` the fixed false motion of its o
 
 The layers are never formed. For a pair, the model implies that one scene is a local weighted sum of
 the other scene and of the mean of the other seasons, each taken both moved and in place
-(`gdiv.velocity.stack.stationary_layer`). The solver minimises what these sums leave unexplained in all pairs, plus a
-prior (`gdiv.velocity.stack.model`), by Gauss-Newton steps. A search gives the start (`gdiv.velocity.stack.start`),
-and is repeated once the first steps have registered the scenes.
+(`gdiv.velocity.stack.stationary_layer`). The solver minimises what these sums leave unexplained in
+all pairs, plus a prior, by Gauss-Newton steps. A search gives the start
+(`gdiv.velocity.stack.start`), and is repeated once the first steps have registered the scenes.
 
 A shift that grows with time looks like a uniform velocity. Stable ground separates the two; without
 any, the stationary layer and the slow margins do.
 
-What a velocity field is expected to look like, as sparse rows whose squares are penalised.
-
-The weights were chosen on the dev stacks and on halves of three real stacks (docs/stack.md).
+The prior consists of sparse rows whose squares are penalised. Their weights were chosen on the dev
+stacks and on halves of three real stacks (docs/stack.md).
 """
 
 import logging
@@ -33,7 +32,6 @@ from scipy import ndimage, sparse
 from scipy.sparse.linalg import splu
 
 from gdiv.images.arrays import Image, Mask, Series
-from gdiv.velocity.stack import start as search
 from gdiv.velocity.stack.scenes import (
     SEASON,
     Pairs,
@@ -46,11 +44,13 @@ from gdiv.velocity.stack.scenes import (
     spread,
 )
 from gdiv.velocity.stack.start import (
+    CELL as SEARCH_CELL,
     MAP_CELL,
     SHIFT_SPREAD,
     Placement,
     find_placement,
     has_stable_ground,
+    search_velocity,
 )
 from gdiv.velocity.stack.stationary_layer import (
     CELL,
@@ -107,16 +107,13 @@ class Solution:
     scenes: Scenes  # as they were given
     pairs: Pairs
     cells: Cells
-    prior: Any  # rows of `gdiv.velocity.stack.model`
+    prior: Any  # rows of `smoothness` and `ice_physics`
     placement: Placement
     velocity: Image  # (rows, columns, 2); pixels per period, to the right and down
 
 
 def solve(
-    scenes: Scenes,
-    fastest: float,
-    stationary: bool = True,
-    physics: bool = True,
+    scenes: Scenes, fastest: float, stationary: bool = True, physics: bool = True
 ) -> Solution:
     """Fit the model, for ice of up to `fastest` pixels per period along each axis."""
     report = logging.getLogger(__name__).info
@@ -124,7 +121,7 @@ def solve(
     cells = divide_into_cells(scenes, stationary)
     rows = [smoothness(cells.zones)]
     if physics:
-        rows.append(physics(cells.zones))
+        rows.append(ice_physics(cells.zones))
     report(f"registering {len(scenes.times)} scenes in {len(pairs)} pairs")
     still = np.zeros((*cells.zones.shape, 2), np.float32)
     placement = find_placement(scenes, pairs)
@@ -137,8 +134,8 @@ def solve(
         report(f"{name}, then solving in {steps} steps")
         chosen = [pair for pair in pairs if SEASON < abs(scenes.interval(pair)) <= longest]
         placed = state.placement.apply(scenes)
-        start, known = search.search_velocity(placed, chosen or pairs, fastest, stationary)
-        start = spread(start, known, search.CELL // CELL, ice.shape) * taper[..., None]
+        start, known = search_velocity(placed, chosen or pairs, fastest, stationary)
+        start = spread(start, known, SEARCH_CELL // CELL, ice.shape) * taper[..., None]
         state = replace(state, velocity=np.where(ice[..., None], start, state.velocity))
         for _ in range(steps):
             state = _step(state)
@@ -296,7 +293,7 @@ def smoothness(zones: Zones, stretch: float = STRETCH, bend: float = BEND) -> An
     return sparse.kron(sparse.vstack(rows), np.eye(2), "csr")
 
 
-def physics(zones: Zones) -> Any:
+def ice_physics(zones: Zones) -> Any:
     """Make the rows that ask ice to keep its flux, and to be slow at its margin and follow it."""
     ice = zones == ICE
     corners = [(0, 0), (0, 1), (1, 0), (1, 1)]

@@ -1,7 +1,4 @@
-"""Velocity of a glacier from all scenes of a cube, with errors, flags and each year's change.
-
-Summarise the velocity of a stack: its speed, its error, and how much of it is in doubt.
-"""
+"""Velocity of a glacier from all scenes of a cube, with errors, flags, years and a summary."""
 
 import warnings
 from itertools import pairwise
@@ -57,8 +54,8 @@ def velocity_from_stack(
     """Compute the velocity of a glacier from all of its scenes at once.
 
     Shading and crevasse fields that stay in place are separated from the texture that moves, which
-    a single pair cannot do (`gdiv.velocity.stack.model`). Scenes need no screening, registration or stable
-    ground, and may be from several orbits. Three or more summers work best.
+    a single pair cannot do (`gdiv.velocity.stack.model`). Scenes need no screening, registration or
+    stable ground, and may be from several orbits. Three or more summers work best.
 
     Parameters
     ----------
@@ -82,10 +79,10 @@ def velocity_from_stack(
     Returns
     -------
     xarray.Dataset
-        ``vx``, ``vy``, the speed ``v`` and their errors in m/yr, ``count`` and ``flags``, as the
-        mean of all years, on the ice and up to 40 pixels around it. As for an annual pair, a
-        vector is the mean velocity of the ice that starts at its pixel. ``annual_vx`` and the like
-        have each year along ``time`` (see `annual_velocity`).
+        ``vx``, ``vy`` (along the axes of the map), the speed ``v`` and their errors in m/yr,
+        ``count`` and ``flags``, as the mean of all years, on the ice and up to 40 pixels around it.
+        As for an annual pair, a vector is the mean velocity of the ice that starts at its pixel.
+        ``annual_vx`` and the like have each year along ``time`` (see `annual_velocity`).
 
     Raises
     ------

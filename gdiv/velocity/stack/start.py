@@ -1,10 +1,9 @@
-"""Find the start of the solver: the velocity that most pairs support, in cells of eight pixels.
+"""Find the start of the solver: a velocity per cell, a shift per scene and a map per orbit.
 
-Evidence comes twice. Scenes without their stationary layer show the motion under it, but they would
-invent motion where nothing moves. The scenes as they are keep such places still; their evidence is
-capped, because a stationary pattern can be many times stronger than what moves.
-
-First estimate of where the scenes lie: a shift per scene, and a fixed map per orbit.
+The velocity is the one that most pairs support, in cells of eight pixels. Evidence comes twice.
+Scenes without their stationary layer show the motion under it, but they would invent motion where
+nothing moves. The scenes as they are keep such places still; their evidence is capped, because a
+stationary pattern can be many times stronger than what moves.
 """
 
 from dataclasses import dataclass, replace

@@ -16,6 +16,7 @@ from gdiv.velocity import (
     standard_errors,
     time_series,
 )
+from gdiv.velocity.mosaic import valid_median
 
 
 def test_components_are_averaged_not_speeds():
@@ -146,3 +147,8 @@ def test_chunks_of_the_map_scale_do_not_cut_those_of_the_displacement():
     scale = xr.full_like(displacement.u.isel(pair=0, drop=True), 1.1).chunk(y=25)
     velocity = mosaic.to_velocity(displacement.assign_coords(map_scale=scale))
     assert velocity.vx.chunks == displacement.u.chunks
+
+
+def test_the_median_ignores_values_that_are_not_valid():
+    values = np.array([[1.0, 2.0, 9.0, 50.0]])
+    assert valid_median(values, values < 10).tolist() == [2.0]

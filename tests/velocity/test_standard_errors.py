@@ -1,8 +1,9 @@
-"""Uncertainty of mosaics: well calibrated where it can be estimated."""
+"""Uncertainty of mosaics and of their means: well calibrated where it can be estimated."""
 
 import numpy as np
 import pytest
 import xarray as xr
+from scipy import ndimage
 from velocity_fields import make_displacement, make_mosaic
 
 from gdiv.validation import mosaics
@@ -134,3 +135,69 @@ def test_a_mosaic_cut_to_the_ice_has_errors_there():
     whole = make_mosaic(1, 0.2, 0.05, stated=1.0)
     cut = standard_errors.add_errors(whole.where(xr.DataArray(ice, dims=("y", "x"))), ice, ~ice)
     assert np.array_equal(cut.vx_error.notnull().values, ice)
+
+
+@pytest.mark.parametrize("sigma", [2.0, 5.0])
+def test_correlation_length_and_error_of_mean_match_blurred_noise(sigma):
+    """Noise blurred by a Gaussian of s pixels has the correlation exp(-d^2 / 4 s^2)."""
+    rng, size = np.random.default_rng(6), 240
+    coords = {"y": -10.0 * np.arange(size), "x": 10.0 * np.arange(size)}
+    fields = [
+        ndimage.gaussian_filter(rng.normal(size=(40, size, size)), (0, sigma, sigma))
+        for _ in range(2)
+    ]
+    fields = [noise / noise.std() for noise in fields]
+    errors = xr.Dataset(
+        {name: (("y", "x"), noise[0]) for name, noise in zip(("vx", "vy"), fields, strict=True)},
+        coords,
+    )
+    length = standard_errors.correlation_length(errors, np.ones((size, size), bool))
+    assert length == pytest.approx(20 * sigma, rel=0.25)
+    # These errors have no part that is common to all pixels.
+    random = standard_errors.error_of_mean(np.ones((size, size)), 10.0, length).random
+    random /= np.sqrt(1 - standard_errors.COMMON)
+    means = [noise.mean() for noise in np.concatenate(fields)]
+    assert random == pytest.approx(np.std(means), rel=0.4)
+    assert np.isnan(standard_errors.correlation_length(errors * 0, np.ones((size, size), bool)))
+
+
+def test_the_systematic_part_does_not_decrease_with_the_area():
+    near, far = (
+        standard_errors.error_of_mean(np.ones((side, side)), 10.0, 100.0) for side in (100, 400)
+    )
+    assert far.systematic == near.systematic and far.random < near.random / 3
+
+
+def test_the_correlation_length_of_a_small_map_is_found():
+    """The map is smaller than the maximum lag."""
+    rng = np.random.default_rng(0)
+    smooth = ndimage.gaussian_filter(rng.normal(size=(2, 30, 40)), (0, 2, 2), mode="wrap")
+    coords = {"y": -10.0 * np.arange(30), "x": 10.0 * np.arange(40)}
+    errors = xr.Dataset(
+        {n: (("y", "x"), e) for n, e in zip(("vx", "vy"), smooth, strict=True)}, coords
+    )
+    length = standard_errors.correlation_length(errors, np.ones((30, 40), bool))
+    assert 20 <= length <= 60
+
+
+def test_the_error_of_a_mean_has_a_random_and_a_systematic_part():
+    error = standard_errors.error_of_mean(np.full((100, 100), 2.0), spacing=10.0, length=100.0)
+    assert (*error, error.total) == pytest.approx((0.34, 0.63, 0.72), abs=0.005)
+
+
+def test_coverage_ignores_missing_errors():
+    errors = np.array([0.5, -0.5, 2.0, np.nan])
+    assert standard_errors.coverage(errors, np.ones(4)) == pytest.approx(2 / 3)
+
+
+def test_a_common_change_of_speed_is_not_counted_as_error():
+    noise = np.random.default_rng(0).normal(size=(2, 2, 40, 40))
+    ones = np.ones((40, 40))
+    axes = ("y", "x")
+    errors = {"vx_error": (axes, ones), "vy_error": (axes, ones)}
+    first, second = (
+        xr.Dataset({"vx": (axes, speed + x), "vy": (axes, y), **errors})
+        for speed, (x, y) in zip((55.0, 50.0), noise, strict=True)
+    )
+    change, factor = standard_errors.season_check(first, second, ones > 0)
+    assert (round(change, 1), round(factor)) == (0.1, 1)

@@ -175,3 +175,21 @@ def test_a_series_is_empty_where_no_pair_has_a_vector():
     assert np.abs(series.vx.values[:, 3:] - 30).max() < 0.1
     nothing = time_series.invert_network(data.isel(y=slice(0, 3)))
     assert nothing.error.isnull().all()
+
+
+def test_noisy_pairs_of_steady_ice_are_smoothed_more_than_by_default():
+    dates = np.datetime64("2020-07-01", "ns") + np.arange(5) * np.timedelta64(20, "D")
+    first, last = np.triu_indices(5, 1)
+    noise = np.random.default_rng(0).normal(size=(2, 5, 20, 20))
+    years = (last - first) * 20 / 365.25
+    vx, vy = ((part[last] - part[first]) / years[:, None, None] for part in noise)
+    axes = ("pair", "y", "x")
+    velocity = xr.Dataset(
+        {"vx": (axes, 50 + vx), "vy": (axes, vy), "quality": (axes, np.ones((10, 20, 20)))},
+        coords={
+            "reference_date": ("pair", dates[first]),
+            "secondary_date": ("pair", dates[last]),
+            "years": ("pair", years),
+        },
+    )
+    assert time_series.choose_smoothing(velocity) > 0.3
