@@ -63,8 +63,7 @@ def load_cube(
     items : list of dict
         STAC items, as from `gdiv.imagery.stac.archive.find_items`.
     scenes : pandas.DataFrame
-        Scene table from `gdiv.imagery.judging.verdicts.judge_scenes`. Scenes with the verdict "use" are
-        loaded; their identifiers are unique.
+        Scene table from `gdiv.judge_scenes`. Scenes with the verdict "use" are loaded.
     source : gdiv.catalog.Source
         Archive of the scenes.
     grid : odc.geo.geobox.GeoBox
@@ -130,7 +129,7 @@ def scene_items(items: list[dict[str, Any]], scenes: pd.DataFrame) -> dict[str, 
     items : list of dict
         STAC items.
     scenes : pandas.DataFrame
-        Scene table from `gdiv.imagery.judging.verdicts.judge_scenes`.
+        Scene table from `gdiv.judge_scenes`.
 
     Returns
     -------
@@ -151,7 +150,6 @@ def scene_items(items: list[dict[str, Any]], scenes: pd.DataFrame) -> dict[str, 
 
 
 def _scene_coordinates(used: pd.DataFrame) -> dict[str, Any]:
-    """Coordinates of a cube along its scenes."""
     return {
         "scene": np.array(list(used.id), dtype=np.dtypes.StringDType()),
         "time": ("scene", used.date.to_numpy("datetime64[ns]")),

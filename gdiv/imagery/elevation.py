@@ -35,26 +35,9 @@ class ElevationError(FixableError, ValueError):
 
 
 def read_elevation(location: str | Path, glacier: Glacier | None, grid: GeoBox) -> Image:
-    """Read an elevation model on a grid.
+    """Read elevation (m, NaN without data) from a GeoTIFF or the URL of a STAC collection.
 
-    Parameters
-    ----------
-    location : str or Path
-        GeoTIFF, or the URL of a STAC collection, such as ``services.elevation`` of the catalog.
-    glacier : gdiv.catalog.Glacier or None
-        Glacier whose box is searched in a collection; None for a file.
-    grid : odc.geo.geobox.GeoBox
-        Grid of the study.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        Elevation in metres, NaN where there is none.
-
-    Raises
-    ------
-    ElevationError
-        If there is no elevation model over the grid, or it cannot be read.
+    A collection is searched in the box of `glacier`, which may be None for a file.
     """
     name = redacted(str(location))
     try:
@@ -72,33 +55,6 @@ def read_elevation(location: str | Path, glacier: Glacier | None, grid: GeoBox) 
         place = glacier.label if glacier else "the outline"
         raise ElevationError(f"elevation model {name} has no data over {place}")
     return elevation
-
-
-def shade_terrain(elevation: Image, spacing: float) -> Image:
-    """Compute a hillshade, lit from the north-west at 45 degrees as is customary for maps.
-
-    Parameters
-    ----------
-    elevation : ndarray, shape (H, W)
-        Elevation in metres; rows run south.
-    spacing : float
-        Size of a pixel in metres.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        Brightness from 0 to 1; NaN beside missing elevations.
-
-    Examples
-    --------
-    A ridge is bright on its western side:
-
-    >>> shade_terrain(np.array([[0.0, 10.0, 0.0]] * 2), 10)[0].round(2).tolist()
-    [0.85, 0.71, 0.15]
-    """
-    slope_south, slope_east = np.gradient(elevation, spacing)
-    towards_light = 0.5**0.5 + 0.5 * (slope_south + slope_east)
-    return np.clip(towards_light / np.sqrt(1 + slope_south**2 + slope_east**2), 0, 1)
 
 
 def _read_file(location: str, grid: GeoBox) -> Image:
@@ -121,7 +77,6 @@ def _read_file(location: str, grid: GeoBox) -> Image:
 
 
 def _read_collection(location: str, glacier: Glacier, grid: GeoBox) -> Image:
-    """Elevation from the tiles of a STAC collection."""
     service, _, collection = location.partition(COLLECTIONS)
     search = open_service(service).search(
         collections=[collection.strip("/")], bbox=glacier.bbox, max_items=MAX_TILES + 1
@@ -150,3 +105,13 @@ def _read_collection(location: str, glacier: Glacier, grid: GeoBox) -> Image:
     joined = load_asset([first | {PARTS: others}], source, "image", grid)
     elevation: Image = joined[0].compute().values
     return elevation
+
+
+def shade_terrain(elevation: Image, spacing: float) -> Image:
+    """Compute a hillshade (0 to 1), lit from the north-west at 45 degrees as is customary.
+
+    Elevation and spacing are in metres, and rows run south.
+    """
+    slope_south, slope_east = np.gradient(elevation, spacing)
+    towards_light = 0.5**0.5 + 0.5 * (slope_south + slope_east)
+    return np.clip(towards_light / np.sqrt(1 + slope_south**2 + slope_east**2), 0, 1)

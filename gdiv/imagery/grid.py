@@ -1,8 +1,4 @@
-"""Read the position of a STAC item: its box, its projection and the transform of its pixels.
-
-Define the pixel grid of a study.
-
-Scale of a map projection, and the direction of true north on it.
+"""Define the pixel grid of a study from the positions of STAC items, and describe its projection.
 
 UTM has scale errors of up to 0.1 %, polar stereographic grids of 4 % at 60 degrees latitude. True
 north deviates from grid north by a few degrees in UTM, and by any angle on polar grids.
@@ -56,240 +52,6 @@ GRID_TOLERANCE = 0.01
 COARSEST = 1.5
 #: Spacing in pixels of the points at which the projection is computed, with interpolation between.
 STEP = 64
-
-
-def read_epsg(item: dict[str, Any]) -> int | None:
-    """Read the EPSG code of an item.
-
-    It is in ``proj:epsg`` or ``proj:code``, of the item or of any asset, or follows from the
-    definition in ``proj:wkt2`` or ``proj:projjson``.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item.
-
-    Returns
-    -------
-    int or None
-        The code; None if there is none. The half of a UTM zone follows from the northings, since
-        Planetary Computer states the southern half for some scenes of HLS in the north.
-    """
-    properties = dictionary(item.get("properties"))
-    code = _stated_code(properties)
-    if code is None:  # a preview may have another projection than the bands
-        codes = filter(None, map(_stated_code, dictionary(item.get("assets")).values()))
-        code = next((code for code, _ in Counter(codes).most_common(1)), None)
-    if code is not None:
-        return _with_matching_half(code, item)
-    wkt, projjson = properties.get("proj:wkt2"), dictionary(properties.get("proj:projjson"))
-    try:
-        if isinstance(wkt, str) and wkt:
-            return pyproj.CRS.from_wkt(wkt).to_epsg()
-        # pyproj takes a dictionary with these keys for parameters of PROJ, which can name a file.
-        if projjson and not {"init", "proj"} & projjson.keys():
-            return pyproj.CRS.from_json_dict(projjson).to_epsg()
-        return None
-    except pyproj.exceptions.CRSError:
-        return None
-
-
-def _stated_code(fields: Any) -> int | None:
-    """EPSG code among the fields of an item or asset."""
-    stated = (str(dictionary(fields).get(name)) for name in ("proj:epsg", "proj:code"))
-    code = next(filter(None, map(EPSG_CODE.fullmatch, stated)), None)
-    return int(code[1]) if code else None
-
-
-def _with_matching_half(epsg: int, item: dict[str, Any]) -> int:
-    """Code of the half of a UTM zone to which the northings of an item belong."""
-    box = read_box(item)
-    transforms = (read_transform(item, name) for name in dictionary(item.get("assets")))
-    transform = next(filter(None, transforms), None)
-    if box is None or transform is None:
-        return epsg
-    return utm_half(epsg, transform[5] - DEGREE * box[3] > UTM_SOUTH / 2)
-
-
-def utm_half(epsg: int, is_southern: bool) -> int:
-    """Return the code of one half of a UTM zone.
-
-    Parameters
-    ----------
-    epsg : int
-        Code of either half, or of another projection.
-    is_southern : bool
-        Whether the half is that in the southern hemisphere.
-
-    Returns
-    -------
-    int
-        Code of the half; that of another projection is returned unchanged.
-
-    Examples
-    --------
-    >>> utm_half(32618, is_southern=True), utm_half(3031, is_southern=True)
-    (32718, 3031)
-    """
-    if epsg // 100 not in (326, 327):
-        return epsg
-    return (32700 if is_southern else 32600) + epsg % 100
-
-
-def read_box(item: dict[str, Any]) -> Box | None:
-    """Read the bounding box of an item, without heights.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item.
-
-    Returns
-    -------
-    tuple of float or None
-        West, south, east, north in degrees; None if there is no valid box. Longitudes beyond 180
-        degrees, which some archives use, are converted.
-    """
-    numbers = _numbers_of(item.get("bbox"))
-    if numbers is None or len(numbers) not in (4, 6):
-        return None
-    half = len(numbers) // 2
-    west, south = numbers[:2]
-    east, north = numbers[half : half + 2]
-    if east - west < 360:
-        west, east = (
-            (side + 180) % 360 - 180 if abs(side) > 180 else side for side in (west, east)
-        )
-    return west, south, east, north
-
-
-def box_polygon(box: Box) -> shapely.Geometry:
-    """Make the polygon of a box in degrees.
-
-    Parameters
-    ----------
-    box : tuple of float
-        West, south, east, north; west exceeds east if the box crosses 180 degrees.
-
-    Returns
-    -------
-    shapely.Geometry
-        One rectangle, or two on both sides of 180 degrees.
-
-    Examples
-    --------
-    >>> box_polygon((179, -78, -179, -77)).area
-    2.0
-    """
-    west, south, east, north = box
-    if west <= east:
-        return shapely.box(*box)
-    parts = [shapely.box(west, south, 180, north), shapely.box(-180, south, east, north)]
-    return shapely.MultiPolygon(parts)
-
-
-def read_transform(item: dict[str, Any], asset: str) -> list[float] | None:
-    """Read the affine transform of an asset, from the asset or from the item.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item.
-    asset : str
-        Name of the asset.
-
-    Returns
-    -------
-    list of float or None
-        Its six coefficients; None if there are none.
-    """
-    assets = dictionary(item.get("assets"))
-    if asset not in assets:
-        return None
-    for fields in (assets[asset], item.get("properties")):
-        numbers = _numbers_of(dictionary(fields).get("proj:transform"))
-        if numbers is not None and len(numbers) >= 6:
-            return numbers[:6]
-    # Copernicus Data Space may state only the extent and the shape.
-    box, shape = (
-        _numbers_of(dictionary(assets[asset]).get(f"proj:{key}")) for key in ("bbox", "shape")
-    )
-    if box and shape and len(box) == 4 and len(shape) == 2 and all(shape):
-        left, bottom, right, top = box
-        return [(right - left) / shape[1], 0, left, 0, (bottom - top) / shape[0], top]
-    return None
-
-
-def dictionary(content: Any) -> dict[str, Any]:
-    """Return a JSON object unchanged, and an empty one for any other value.
-
-    Parameters
-    ----------
-    content : Any
-        Value from an archive.
-
-    Returns
-    -------
-    dict
-        Fields.
-    """
-    return content if isinstance(content, dict) else {}
-
-
-def _numbers_of(values: Any) -> list[float] | None:
-    """Finite numbers of a list; None if `values` is anything else."""
-    if not isinstance(values, list | tuple):
-        return None
-    try:
-        numbers = [float(value) for value in values if not isinstance(value, bool)]
-    except (TypeError, ValueError, OverflowError):
-        return None
-    finite = len(numbers) == len(values) and all(map(math.isfinite, numbers))
-    return numbers if finite else None
-
-
-def study_grid(
-    bbox: Box, crs: int | str, spacing: float = 10.0, origin: tuple[float, float] = (0.0, 0.0)
-) -> GeoBox:
-    """Make the smallest grid of whole pixels that covers a box.
-
-    Parameters
-    ----------
-    bbox : tuple of float
-        West, south, east, north in degrees.
-    crs : int or str
-        Projection in metres, such as a UTM zone: its EPSG code, or WKT.
-    spacing : float, optional
-        Side of a pixel in metres. The default is that of Sentinel-2's near infrared.
-    origin : tuple of float, optional
-        Pixel edges lie at this easting and northing plus multiples of `spacing`, so that scenes on
-        such a grid are cropped and never resampled.
-
-    Returns
-    -------
-    odc.geo.geobox.GeoBox
-        North up; width and height are multiples of four pixels.
-
-    Examples
-    --------
-    >>> grid = study_grid((6.93, 45.88, 6.94, 45.89), 32632)
-    >>> grid.width, grid.height
-    (84, 116)
-    >>> grid.affine.c % 10, grid.affine.f % 10
-    (0.0, 0.0)
-    """
-    to_metres = Transformer.from_crs(4326, crs, always_xy=True)
-    west, south, east, north = to_metres.transform_bounds(*bbox)
-    step = MULTIPLE * spacing
-    left = np.floor((west - origin[0]) / step) * step + origin[0]
-    bottom = np.floor((south - origin[1]) / step) * step + origin[1]
-    columns = MULTIPLE * int(np.ceil((east - left) / step))
-    rows = MULTIPLE * int(np.ceil((north - bottom) / step))
-    return GeoBox(
-        (rows, columns),
-        affine=Affine(spacing, 0, left, 0, -spacing, bottom + rows * spacing),
-        crs=crs,
-    )
 
 
 def grid_of_items(items: list[dict[str, Any]], asset: str, glacier: Glacier) -> GeoBox:
@@ -347,61 +109,6 @@ def grid_of_items(items: list[dict[str, Any]], asset: str, glacier: Glacier) -> 
     return grid
 
 
-def _year(item: dict[str, Any]) -> str:
-    """Year of an item, as written."""
-    return str(dictionary(item.get("properties")).get("datetime"))[:4]
-
-
-def same_zone(epsg: int | None, other: int | None) -> bool:
-    """Check whether two codes denote one projection: equal, or both halves of one UTM zone.
-
-    Parameters
-    ----------
-    epsg, other : int or None
-        EPSG codes.
-
-    Returns
-    -------
-    bool
-        True if they denote one projection.
-
-    Examples
-    --------
-    >>> same_zone(32618, 32718), same_zone(32618, 32619)
-    (True, False)
-    """
-    if epsg is None or other is None:
-        return False  # only definitions can be compared
-    if epsg == other:
-        return True
-    return {epsg // 100, other // 100} == {326, 327} and epsg % 100 == other % 100
-
-
-def false_northing(epsg: int | None, target: int | None) -> float:
-    """Return the offset to add to a northing to convert it to the other hemisphere.
-
-    Landsat uses northern UTM zones in the southern hemisphere as well.
-
-    Parameters
-    ----------
-    epsg, target : int or None
-        EPSG codes of one projection, as defined by `same_zone`.
-
-    Returns
-    -------
-    float
-        Offset in metres: 0, or plus or minus ten million.
-
-    Examples
-    --------
-    >>> false_northing(32618, 32718), false_northing(32718, 32618)
-    (10000000.0, -10000000.0)
-    """
-    if epsg is None or target is None or epsg == target or not same_zone(epsg, target):
-        return 0.0
-    return UTM_SOUTH if target // 100 == 327 else -UTM_SOUTH
-
-
 def _usable_step(item: dict[str, Any], asset: str) -> float | None:
     """Side of the pixels of an asset; None where they are unknown, or not square and north up."""
     transform = read_transform(item, asset)
@@ -412,36 +119,8 @@ def _usable_step(item: dict[str, Any], asset: str) -> float | None:
     return step if step > 0 and square and not skew and not turn else None
 
 
-def grid_crs(grid: GeoBox) -> CRS:
-    """Return the CRS of a grid.
-
-    Parameters
-    ----------
-    grid : odc.geo.geobox.GeoBox
-        Grid with a CRS. All grids of gdiv have one, although the type of `GeoBox` allows None.
-
-    Returns
-    -------
-    odc.geo.crs.CRS
-        Its coordinate reference system.
-    """
-    return cast(CRS, grid.crs)
-
-
-def pixel_centres(grid: GeoBox) -> dict[str, npt.NDArray[np.float64]]:
-    """Return the coordinates of the pixels of a grid.
-
-    Parameters
-    ----------
-    grid : odc.geo.geobox.GeoBox
-        Grid.
-
-    Returns
-    -------
-    dict of str to ndarray
-        Northings ``y`` of the rows and eastings ``x`` of the columns, as coordinates for xarray.
-    """
-    return {axis: grid.coordinates[axis].values for axis in ("y", "x")}
+def _year(item: dict[str, Any]) -> str:
+    return str(dictionary(item.get("properties")).get("datetime"))[:4]
 
 
 def _common_box(items: list[dict[str, Any]], bbox: Box) -> Box:
@@ -453,26 +132,169 @@ def _common_box(items: list[dict[str, Any]], bbox: Box) -> Box:
     return bbox if shared.is_empty else shared.bounds
 
 
+def study_grid(
+    bbox: Box, crs: int | str, spacing: float = 10.0, origin: tuple[float, float] = (0.0, 0.0)
+) -> GeoBox:
+    """Make the smallest north-up grid that covers a box, with sides of multiples of four pixels.
+
+    Pixel edges lie at `origin` plus multiples of `spacing` (m), so that scenes on such a grid are
+    cropped and never resampled. The default is that of Sentinel-2's near infrared.
+    """
+    to_metres = Transformer.from_crs(4326, crs, always_xy=True)
+    west, south, east, north = to_metres.transform_bounds(*bbox)
+    step = MULTIPLE * spacing
+    left = np.floor((west - origin[0]) / step) * step + origin[0]
+    bottom = np.floor((south - origin[1]) / step) * step + origin[1]
+    columns = MULTIPLE * int(np.ceil((east - left) / step))
+    rows = MULTIPLE * int(np.ceil((north - bottom) / step))
+    return GeoBox(
+        (rows, columns),
+        affine=Affine(spacing, 0, left, 0, -spacing, bottom + rows * spacing),
+        crs=crs,
+    )
+
+
+def read_epsg(item: dict[str, Any]) -> int | None:
+    """Read the EPSG code of an item or its assets, or derive it from WKT or PROJJSON.
+
+    The half of a UTM zone follows from the northings, since Planetary Computer states the southern
+    half for some scenes of HLS in the north.
+    """
+    properties = dictionary(item.get("properties"))
+    code = _stated_code(properties)
+    if code is None:  # a preview may have another projection than the bands
+        codes = filter(None, map(_stated_code, dictionary(item.get("assets")).values()))
+        code = next((code for code, _ in Counter(codes).most_common(1)), None)
+    if code is not None:
+        return _with_matching_half(code, item)
+    wkt, projjson = properties.get("proj:wkt2"), dictionary(properties.get("proj:projjson"))
+    try:
+        if isinstance(wkt, str) and wkt:
+            return pyproj.CRS.from_wkt(wkt).to_epsg()
+        # pyproj takes a dictionary with these keys for parameters of PROJ, which can name a file.
+        if projjson and not {"init", "proj"} & projjson.keys():
+            return pyproj.CRS.from_json_dict(projjson).to_epsg()
+        return None
+    except pyproj.exceptions.CRSError:
+        return None
+
+
+def _stated_code(fields: Any) -> int | None:
+    stated = (str(dictionary(fields).get(name)) for name in ("proj:epsg", "proj:code"))
+    code = next(filter(None, map(EPSG_CODE.fullmatch, stated)), None)
+    return int(code[1]) if code else None
+
+
+def _with_matching_half(epsg: int, item: dict[str, Any]) -> int:
+    """Code of the half of a UTM zone to which the northings of an item belong."""
+    box = read_box(item)
+    transforms = (read_transform(item, name) for name in dictionary(item.get("assets")))
+    transform = next(filter(None, transforms), None)
+    if box is None or transform is None:
+        return epsg
+    return utm_half(epsg, transform[5] - DEGREE * box[3] > UTM_SOUTH / 2)
+
+
+def read_box(item: dict[str, Any]) -> Box | None:
+    """Read the box of an item without heights, with longitudes within 180 degrees, if valid."""
+    numbers = _numbers_of(item.get("bbox"))
+    if numbers is None or len(numbers) not in (4, 6):
+        return None
+    half = len(numbers) // 2
+    west, south = numbers[:2]
+    east, north = numbers[half : half + 2]
+    if east - west < 360:
+        west, east = (
+            (side + 180) % 360 - 180 if abs(side) > 180 else side for side in (west, east)
+        )
+    return west, south, east, north
+
+
+def read_transform(item: dict[str, Any], asset: str) -> list[float] | None:
+    """Read the six coefficients of an asset's affine transform, from the asset or the item."""
+    assets = dictionary(item.get("assets"))
+    if asset not in assets:
+        return None
+    for fields in (assets[asset], item.get("properties")):
+        numbers = _numbers_of(dictionary(fields).get("proj:transform"))
+        if numbers is not None and len(numbers) >= 6:
+            return numbers[:6]
+    # Copernicus Data Space may state only the extent and the shape.
+    box, shape = (
+        _numbers_of(dictionary(assets[asset]).get(f"proj:{key}")) for key in ("bbox", "shape")
+    )
+    if box and shape and len(box) == 4 and len(shape) == 2 and all(shape):
+        left, bottom, right, top = box
+        return [(right - left) / shape[1], 0, left, 0, (bottom - top) / shape[0], top]
+    return None
+
+
+def dictionary(content: Any) -> dict[str, Any]:
+    """Return a JSON object unchanged, and an empty one for any other value."""
+    return content if isinstance(content, dict) else {}
+
+
+def _numbers_of(values: Any) -> list[float] | None:
+    """Finite numbers of a list; None if `values` is anything else."""
+    if not isinstance(values, list | tuple):
+        return None
+    try:
+        numbers = [float(value) for value in values if not isinstance(value, bool)]
+    except (TypeError, ValueError, OverflowError):
+        return None
+    finite = len(numbers) == len(values) and all(map(math.isfinite, numbers))
+    return numbers if finite else None
+
+
+def box_polygon(box: Box) -> shapely.Geometry:
+    """Make the polygon of a box in degrees: one rectangle, or two on both sides of 180 degrees."""
+    west, south, east, north = box
+    if west <= east:
+        return shapely.box(*box)
+    parts = [shapely.box(west, south, 180, north), shapely.box(-180, south, east, north)]
+    return shapely.MultiPolygon(parts)
+
+
+def utm_half(epsg: int, is_southern: bool) -> int:
+    """Return the code of one half of a UTM zone; that of another projection is unchanged."""
+    if epsg // 100 not in (326, 327):
+        return epsg
+    return (32700 if is_southern else 32600) + epsg % 100
+
+
+def same_zone(epsg: int | None, other: int | None) -> bool:
+    """Check whether two codes denote one projection: equal, or both halves of one UTM zone."""
+    if epsg is None or other is None:
+        return False  # only definitions can be compared
+    if epsg == other:
+        return True
+    return {epsg // 100, other // 100} == {326, 327} and epsg % 100 == other % 100
+
+
+def false_northing(epsg: int | None, target: int | None) -> float:
+    """Return the metres to add to a northing to convert it to the other half of its UTM zone.
+
+    Landsat uses northern UTM zones in the southern hemisphere as well.
+    """
+    if epsg is None or target is None or epsg == target or not same_zone(epsg, target):
+        return 0.0
+    return UTM_SOUTH if target // 100 == 327 else -UTM_SOUTH
+
+
+def grid_crs(grid: GeoBox) -> CRS:
+    """Return the CRS of a grid; all grids of gdiv have one, although `GeoBox` allows None."""
+    return cast(CRS, grid.crs)
+
+
+def pixel_centres(grid: GeoBox) -> dict[str, npt.NDArray[np.float64]]:
+    """Return the northings ``y`` and eastings ``x`` of a grid, as coordinates for xarray."""
+    return {axis: grid.coordinates[axis].values for axis in ("y", "x")}
+
+
 def map_scale(grid: GeoBox) -> xr.DataArray:
-    """Compute the scale of the projection at each pixel of a grid.
+    """Compute map distance per ground distance, float32 ``(y, x)``, in a conformal projection.
 
-    Parameters
-    ----------
-    grid : odc.geo.geobox.GeoBox
-        Grid in a conformal projection, such as UTM or polar stereographic.
-
-    Returns
-    -------
-    xarray.DataArray
-        Map distance per ground distance, ``(y, x)``, float32: the geometric mean of the scales
-        along the meridian and along the parallel.
-
-    Examples
-    --------
-    >>> from affine import Affine
-    >>> utm = GeoBox((8, 8), Affine(10, 0, 500000, 0, -10, 5000000), "EPSG:32632")
-    >>> round(float(map_scale(utm).mean()), 4)
-    0.9996
+    It is the geometric mean of the scales along the meridian and along the parallel.
     """
     x, y, factors = _projection_factors(grid)
     values = np.sqrt(factors.meridional_scale * factors.parallel_scale)
@@ -482,28 +304,7 @@ def map_scale(grid: GeoBox) -> xr.DataArray:
 
 
 def meridian_convergence(grid: GeoBox) -> xr.DataArray:
-    """Compute the direction of true north at each pixel of a grid.
-
-    Parameters
-    ----------
-    grid : odc.geo.geobox.GeoBox
-        Grid in a conformal projection.
-
-    Returns
-    -------
-    xarray.DataArray
-        Angle from grid north to true north in degrees, positive anticlockwise, ``(y, x)``,
-        float32.
-
-    Examples
-    --------
-    On Greenland's polar grid, whose north is along 45° W, true north at 39.3° W is to the left:
-
-    >>> from affine import Affine
-    >>> polar = GeoBox((8, 8), Affine(100, 0, 200000, 0, -100, -2000000), "EPSG:3413")
-    >>> round(float(meridian_convergence(polar).mean()), 1)
-    5.7
-    """
+    """Compute the anticlockwise angle from grid north to true north, degrees ``(y, x)``."""
     x, y, factors = _projection_factors(grid)
     # Sine and cosine are interpolated, because the angle itself jumps from 180 to -180 degrees.
     angle = np.radians(factors.meridian_convergence)
@@ -513,17 +314,6 @@ def meridian_convergence(grid: GeoBox) -> xr.DataArray:
     return angles.assign_attrs(
         units="degree", long_name="angle from grid north to true north, anticlockwise"
     )
-
-
-@contextmanager
-def without_cf_notes() -> Iterator[None]:
-    """Suppress warnings of parameters that the CF form of a CRS lacks, such as that of Switzerland.
-
-    Nothing is lost, because the WKT is always stored beside it.
-    """
-    with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", ".* lost in conversion to CF", UserWarning)
-        yield
 
 
 def _projection_factors(grid: GeoBox) -> tuple[Image, Image, Any]:
@@ -539,31 +329,24 @@ def _projection_factors(grid: GeoBox) -> tuple[Image, Image, Any]:
 
 
 def _on_grid(grid: GeoBox, x: Image, y: Image, values: Image) -> xr.DataArray:
-    """Interpolate values at points to the pixels of a grid."""
     points = xr.DataArray(values, coords={"y": y, "x": x}, dims=("y", "x"))
     return points.interp(pixel_centres(grid)).astype(np.float32)
 
 
+@contextmanager
+def without_cf_notes() -> Iterator[None]:
+    """Suppress warnings of parameters that the CF form of a CRS lacks, such as that of Switzerland.
+
+    Nothing is lost, because the WKT is always stored beside it.
+    """
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".* lost in conversion to CF", UserWarning)
+        yield
+
+
 @without_cf_notes()
 def with_crs(dataset: xr.Dataset, crs: int | str, name: str = GRID_MAPPING) -> xr.Dataset:
-    """Add a CRS as a CF grid mapping.
-
-    Call this last, because arithmetic drops the link to the grid mapping.
-
-    Parameters
-    ----------
-    dataset : xarray.Dataset
-        Dataset with dimensions ``y`` and ``x``.
-    crs : int or str
-        EPSG code or WKT.
-    name : str, optional
-        Name of the grid mapping.
-
-    Returns
-    -------
-    xarray.Dataset
-        The dataset with its grid mapping.
-    """
+    """Add a CRS as a CF grid mapping; call this last, because arithmetic drops the link to it."""
     # rioxarray gets no pixels: it would copy them, and keep the copies in reference cycles.
     empty = dataset.isel({dimension: slice(0) for dimension in dataset.dims}).copy(deep=True)
     empty = empty.rio.write_crs(crs, grid_mapping_name=name).rio.write_grid_mapping(name)
@@ -580,21 +363,6 @@ def require_crs(product: xr.Dataset) -> xr.Dataset:
 
     Arithmetic and `xarray.Dataset.where` drop the link, and a store opened without
     ``decode_coords`` has the CRS as a plain variable.
-
-    Parameters
-    ----------
-    product : xarray.Dataset
-        With a CRS, or with a grid mapping as a variable.
-
-    Returns
-    -------
-    xarray.Dataset
-        The dataset with its CRS as a coordinate.
-
-    Raises
-    ------
-    ValueError
-        If the dataset has no CRS.
     """
     names = [name for name in (ITSLIVE_MAPPING, GRID_MAPPING) if name in product]
     stored = [product[name].attrs.get("crs_wkt") for name in names]

@@ -1,8 +1,7 @@
 """Read glacier outlines and other polygons, in the same way for a pair, a study and a region.
 
-Select the ice of one survey from polygons that include older outlines, rock or lakes.
-
-Download outlines from the first address that has them, and keep them in the user's cache.
+Files may include older outlines, rock or lakes; the ice of one survey is selected. Downloads come
+from the first address that has them, and are kept in the user's cache.
 """
 
 import hashlib
@@ -20,7 +19,6 @@ from datetime import datetime
 from pathlib import Path, PurePosixPath
 from typing import Any, TypeAlias
 from urllib.parse import urlsplit
-from zipfile import is_zipfile
 
 import geopandas as gpd
 import numpy as np
@@ -117,27 +115,7 @@ def read_outline(path: str | Path | list[str], glacier: Glacier, grid: GeoBox) -
 def read_other_ice(
     path: str | Path | list[str], glacier: Glacier, grid: GeoBox
 ) -> gpd.GeoDataFrame:
-    """Read the outlines of other glaciers within a grid, which are not stable ground either.
-
-    Parameters
-    ----------
-    path : str, Path or list of str
-        Vector file or URL, as for `read_outline`.
-    glacier : gdiv.catalog.Glacier
-        Entry of the catalog.
-    grid : odc.geo.geobox.GeoBox
-        Grid of the study.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        Polygons in the projection of the grid; empty if the file does not distinguish glaciers.
-
-    Raises
-    ------
-    ValueError
-        If the file cannot be read.
-    """
+    """Read the outlines that `read_outline` leaves out, which are not stable ground either."""
     _, other = _read_ice(path, glacier, grid)
     return other[["geometry"]]
 
@@ -166,18 +144,7 @@ def _read_ice(
 
 
 def middle_of_years(years: Sequence[int]) -> datetime:
-    """Find the time for which the outline of a study is selected.
-
-    Parameters
-    ----------
-    years : sequence of int
-        Season years that are compared.
-
-    Returns
-    -------
-    datetime
-        Time halfway between their middles.
-    """
+    """Find the time halfway between season years, for which the outline of a study is selected."""
     first, last = datetime(min(years), 7, 1), datetime(max(years), 7, 1)
     return first + (last - first) / 2
 
@@ -185,29 +152,7 @@ def middle_of_years(years: Sequence[int]) -> datetime:
 def read_area(
     source: Shapes, kind: str, grid: GeoBox, when: datetime | None = None
 ) -> gpd.GeoDataFrame:
-    """Read polygons of which at least one lies within a grid.
-
-    Parameters
-    ----------
-    source : str, Path or geopandas.GeoDataFrame
-        Vector file, URL or shapes.
-    kind : str
-        Its content, as for `read_polygons`.
-    grid : odc.geo.geobox.GeoBox
-        Grid of the images.
-    when : datetime, optional
-        Time of the images.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        Polygons in and near the grid, in its projection.
-
-    Raises
-    ------
-    VectorError
-        As `read_polygons`, or if no polygon lies within the grid.
-    """
+    """Read polygons as `read_polygons` does; at least one must lie within the grid."""
     polygons = read_polygons(source, kind, grid, when=when)
     if not polygons.intersects(shapely.box(*grid.boundingbox)).any():
         raise VectorError(
@@ -220,33 +165,10 @@ def read_area(
 def read_polygons(
     path: Shapes, kind: str, grid: GeoBox, *, when: datetime | None = None, **options: Any
 ) -> gpd.GeoDataFrame:
-    """Read the polygons in and near a grid, in its projection.
+    """Read and repair the polygons in and near a grid, in its projection; there may be none.
 
-    Layers are joined. Of an outline, one survey is read, without the rock within it. Warnings state
-    these choices.
-
-    Parameters
-    ----------
-    path : str, Path or geopandas.GeoDataFrame
-        Vector file, URL or shapes.
-    kind : str
-        Its content: "outline", "stable ground", or other words for messages.
-    grid : odc.geo.geobox.GeoBox
-        Grid.
-    when : datetime, optional
-        Time of the scenes, to which the nearest survey is read; by default the latest.
-    **options
-        Passed to `geopandas.read_file`.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        Polygons, repaired where they are invalid; may be empty.
-
-    Raises
-    ------
-    VectorError
-        As `read_shapes`, or if the polygons have too many vertices.
+    `kind` names the content in messages. Of an "outline", the survey nearest to `when`, or the
+    latest, is read, without its rock. `options` are passed to `geopandas.read_file`.
     """
     shapes = read_shapes(path, kind, **options).to_crs(grid_crs(grid).to_wkt())
     left, bottom, right, top = grid.boundingbox
@@ -267,48 +189,11 @@ def read_polygons(
 
 
 def read_inventory(path: Path, when: datetime) -> gpd.GeoDataFrame:
-    """Read all glaciers of a file, as `read_polygons` reads an outline.
-
-    Parameters
-    ----------
-    path : Path
-        Vector file.
-    when : datetime
-        Time of the scenes.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        One row per glacier, in the CRS of the file.
-
-    Raises
-    ------
-    VectorError
-        As `read_shapes`, or if a glacier has too many vertices.
-    """
+    """Read one row per glacier in the CRS of the file, as `read_polygons` reads an outline."""
     shapes = read_shapes(path, "outline")
     name = _name(path, "outline")
     _check_vertices(max(shapes.count_coordinates(), default=0), name)
     return _select(shapes, "outline", when, name)
-
-
-def polygon_parts(shapes: gpd.GeoDataFrame, grid: GeoBox) -> gpd.GeoDataFrame:
-    """Extract the polygons from shapes, in the projection of a grid.
-
-    Parameters
-    ----------
-    shapes : geopandas.GeoDataFrame
-        Shapes of any kind with a CRS.
-    grid : odc.geo.geobox.GeoBox
-        Grid.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        One row per polygon. Of outlines from GLIMS, the latest ice without the rock within it.
-    """
-    polygons = _select(shapes, "outline", None, "outline").explode(index_parts=False)
-    return polygons.to_crs(grid_crs(grid).to_wkt())
 
 
 def _select(
@@ -328,7 +213,6 @@ def _valid_polygons(shapes: gpd.GeoDataFrame) -> gpd.GeoDataFrame:
 
 
 def _check_vertices(count: int, name: str) -> None:
-    """Raise a VectorError above the limit of vertices."""
     try:
         check_limit("vertices", count, name)
     except LimitError as error:
@@ -343,29 +227,7 @@ def _name(source: object, kind: str) -> str:
 def read_shapes(
     source: Shapes, kind: str, types: Sequence[str] = POLYGONS, **options: Any
 ) -> gpd.GeoDataFrame:
-    """Read shapes, and check that they have a CRS and the expected type.
-
-    Parameters
-    ----------
-    source : str, Path or geopandas.GeoDataFrame
-        Vector file, URL or shapes.
-    kind : str
-        Description of the content, for messages.
-    types : sequence of str, optional
-        Expected types of shapes; polygons by default.
-    **options
-        Passed to `geopandas.read_file`.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        As from `read_vector`, without the layers that are named like other content.
-
-    Raises
-    ------
-    VectorError
-        If the file cannot be read, has no CRS, or has only shapes of other types.
-    """
+    """Read the layers of some `kind` of content, and check that they have a CRS and the `types`."""
     name = _name(source, kind)
     if isinstance(source, shapely.Geometry):
         raise VectorError(f"{name} is a shape without a CRS; pass a GeoDataFrame or a file")
@@ -400,27 +262,9 @@ def read_shapes(
 def read_vector(
     path: str | Path, *, types: Sequence[str] = POLYGONS, **options: Any
 ) -> gpd.GeoDataFrame:
-    """Read a vector file.
+    """Read a vector file or URL; a local GeoJSON may have any encoding that `read_text` reads.
 
-    Parameters
-    ----------
-    path : str or Path
-        File or URL. A local GeoJSON may have any encoding that `gdiv.base.files.read_text` reads.
-    types : sequence of str, optional
-        Types of shapes by which layers are selected; polygons by default.
-    **options
-        Passed to `geopandas.read_file`.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        Content of the file. If it has several layers, or is a zip archive of several files, those
-        with such shapes are joined, and the column ``gdiv_layer`` names them.
-
-    Raises
-    ------
-    VectorError
-        If it is not a regular file, has no shapes, or is a GeoJSON that cannot be read.
+    Layers, or files of a zip archive, with shapes of `types` are joined and named in `LAYER`.
     """
     file = Path(path)
     if file.exists() and not (file.is_file() or file.is_dir()):
@@ -474,20 +318,7 @@ def _within_zip(path: Path) -> list[str]:
 def select_layers(shapes: gpd.GeoDataFrame, kind: str, name: str) -> gpd.GeoDataFrame:
     """Select layers by their names, and state the choice in a warning.
 
-    Parameters
-    ----------
-    shapes : geopandas.GeoDataFrame
-        Shapes, with the column `LAYER` if they are of several layers.
-    kind : str
-        For "outline", layers named like lakes, moraines or stable ground are left out. For "stable
-        ground", layers named like it are preferred. Otherwise all are kept.
-    name : str
-        File, for the warning.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        Shapes of the selected layers.
+    An "outline" omits lakes, moraines and stable ground; "stable ground" prefers layers so named.
     """
     layers = list(shapes[LAYER].unique()) if LAYER in shapes else []
     if len(layers) < 2:
@@ -503,22 +334,7 @@ def select_layers(shapes: gpd.GeoDataFrame, kind: str, name: str) -> gpd.GeoData
 
 
 def select_ice(shapes: gpd.GeoDataFrame, when: datetime | None, name: str) -> gpd.GeoDataFrame:
-    """Select one survey of each glacier and subtract its rock; warnings state what was done.
-
-    Parameters
-    ----------
-    shapes : geopandas.GeoDataFrame
-        Valid polygons with their attributes.
-    when : datetime or None
-        Time of the scenes, to which the nearest survey is selected; None for the latest.
-    name : str
-        File, for the warnings.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        Polygons of ice.
-    """
+    """Select each glacier's survey nearest to `when`, or its latest, and subtract its rock."""
     shapes = shapes.reset_index(drop=True)
     is_rock = pd.Series(False, shapes.index)
     is_other = is_rock.copy()
@@ -642,20 +458,7 @@ def _overlapping(outlines: np.ndarray) -> list[tuple[int, int]]:
 
 
 def outline_addresses(outline: str | Path | Sequence[str], services: Services) -> list[str]:
-    """List the addresses of outlines in the order in which they are tried.
-
-    Parameters
-    ----------
-    outline : str, Path or sequence of str
-        Files or URLs.
-    services : gdiv.catalog.Services
-        Its folders of outlines replace those of the built-in catalog.
-
-    Returns
-    -------
-    list of str
-        Addresses without repetition; empty if all are switched off.
-    """
+    """List the addresses to try; the folders of `services` replace the built-in ones."""
     built_in = built_in_catalog().services.outlines or []
     addresses = []
     for address in [str(outline)] if isinstance(outline, str | Path) else outline:
@@ -668,25 +471,9 @@ def outline_addresses(outline: str | Path | Sequence[str], services: Services) -
 
 
 def fetch_outlines(addresses: Sequence[str], sha256: str | None = None) -> str:
-    """Find the first file that is on this machine, or otherwise download one.
+    """Find the first file that is on this machine or else download one, or raise an OSError.
 
-    Parameters
-    ----------
-    addresses : sequence of str
-        Files or URLs of the same outlines.
-    sha256 : str, optional
-        Checksum that the file must have.
-
-    Returns
-    -------
-    str
-        Path of the file. A location that cannot be downloaded as one file, such as the URL of a
-        shapefile without its zip archive, is returned unchanged.
-
-    Raises
-    ------
-    OSError
-        If no address has the file; the message gives the reason for each.
+    A location that is not one file, such as the URL of a bare shapefile, is returned unchanged.
     """
     faults = []
     for address in sorted(addresses, key=lambda each: _is_url(each) and not _cached(each, sha256)):
@@ -709,7 +496,6 @@ def _is_url(address: str) -> bool:
 
 
 def _verify(path: Path, sha256: str | None) -> None:
-    """Raise a ValueError unless a file has the stated checksum."""
     if sha256 and (actual := hash_file(path)) != sha256:
         raise ValueError(f"its SHA-256 is {actual}, not the outline_sha256 of the catalog")
 
@@ -732,7 +518,6 @@ def _cached(address: str, sha256: str | None) -> Path | None:
 
 
 def _download(address: str, sha256: str | None) -> Path:
-    """Download and check a file, and add it to the cache."""
     name = PurePosixPath(urlsplit(address).path).name
     folder = _cache_of(address)
     with tempfile.TemporaryDirectory(dir=folder) as scratch:
@@ -740,7 +525,7 @@ def _download(address: str, sha256: str | None) -> Path:
         retry(lambda: _transfer(address, partial))
         with partial.open("rb") as file:
             is_page = file.read(PIECE).lstrip().lower().startswith((b"<!doctype html", b"<html"))
-        if is_page or (name.endswith(".zip") and not is_zipfile(partial)):
+        if is_page or (name.endswith(".zip") and not zipfile.is_zipfile(partial)):
             raise ValueError("the response is a web page or a damaged archive")
         _verify(partial, sha256)
         return partial.replace(folder / f"{hash_file(partial)}-{name}")

@@ -24,7 +24,7 @@ def choose_pairs(
     Parameters
     ----------
     scenes : pandas.DataFrame
-        Scene table from `gdiv.imagery.judging.verdicts.judge_scenes`.
+        Scene table from `gdiv.judge_scenes`.
     glacier : gdiv.catalog.Glacier
         Glacier whose pairing rule determines which scenes are compared.
     years : list of int
@@ -78,7 +78,7 @@ def choose_pairs(
     in_order = ordered.to_dict("records")
     columns: dict[Any, Any] = {name: column.to_numpy() for name, column in ordered.items()}
     columns["date"] = pd.DatetimeIndex(ordered.date).array
-    fits = [_fit_rule(reference, columns, glacier.pairing, years) for reference in in_order]
+    fits = [can_pair(reference, columns, glacier.pairing, years) for reference in in_order]
     chosen = np.triu(np.reshape(fits, (len(fits), len(fits))), 1)
     check_limit("pairs", int(chosen.sum()), "the study")
     rows = [
@@ -142,30 +142,11 @@ def choose_sets(
 
 def can_pair(
     reference: dict[Any, Any], secondary: dict[Any, Any], pairing: Pairing, years: list[int]
-) -> bool:
-    """Check whether a rule compares two scenes.
-
-    Parameters
-    ----------
-    reference, secondary : dict
-        ``date``, ``season_year``, ``orbit`` and ``sun_azimuth`` of the earlier and the later scene.
-    pairing : gdiv.catalog.Pairing
-        The rule.
-    years : list of int
-        Season years, as in `choose_pairs`.
-
-    Returns
-    -------
-    bool
-        True if the scenes form a pair.
-    """
-    return bool(_fit_rule(reference, secondary, pairing, years))
-
-
-def _fit_rule(
-    reference: dict[Any, Any], secondary: dict[Any, Any], pairing: Pairing, years: list[int]
 ) -> Any:
-    """As `can_pair`, also for arrays of secondaries."""
+    """Check whether a rule compares an earlier and a later scene, or arrays of later ones.
+
+    Scenes have ``date``, ``season_year``, ``orbit`` and ``sun_azimuth``.
+    """
     season, later_season = reference["season_year"], secondary["season_year"]
     consecutive = (later_season == years[-1]) & ([season, years[-1]] == list(years))
     if pairing.rule == "paper":  # regardless of orbit and sun
@@ -185,7 +166,6 @@ def _fit_rule(
 def _describe_pair(
     reference: dict[Any, Any], secondary: dict[Any, Any], pairing: Pairing
 ) -> dict[str, Any]:
-    """Row of the pair table."""
     days = _days_between(reference, secondary)
     return {
         "reference": reference["id"],
@@ -211,7 +191,6 @@ def _mixed_terrain(reference: dict[Any, Any], secondary: dict[Any, Any]) -> bool
 
 
 def _days_between(reference: dict[Any, Any], secondary: dict[Any, Any]) -> float:
-    """Time between two scenes in days."""
     return (secondary["date"] - reference["date"]) / pd.Timedelta(days=1)
 
 
@@ -227,18 +206,7 @@ def _sun_difference(reference: dict[Any, Any], secondary: dict[Any, Any]) -> flo
 
 
 def label_sets(**tables: pd.DataFrame) -> pd.DataFrame:
-    """Combine pair tables into one, with their names in the column ``set``.
-
-    Parameters
-    ----------
-    **tables : pandas.DataFrame
-        Pair tables by the name of their set.
-
-    Returns
-    -------
-    pandas.DataFrame
-        Rows of all tables, renumbered.
-    """
+    """Combine pair tables into one, with their names in the column ``set``."""
     labelled = [table.assign(set=name) for name, table in tables.items()]
     return pd.concat(labelled, ignore_index=True)
 

@@ -1,21 +1,15 @@
-"""Measure the shift between two scenes from blocks of stable ground.
-
-Register scenes of a glacier without stable ground from the network of their pairs.
-
-The displacement of the whole glacier between two scenes is the sum of the shift between the scenes
-and its motion, which grows with the time between them. Least squares over all pairs separates the
-two, except for a constant shift between seasons, which cannot be distinguished from motion. The
-mean shift of each season is therefore set to zero. Shifts within a season then no longer scatter
-the annual pairs.
-
-A scene from another orbit has no common shift: where the elevation model is wrong, its ground is
-displaced. It is left out if the other scenes agree with each other.
-
-Measure the shift between two scenes on stable ground.
+"""Measure the shift between the scenes of a pair, from blocks of stable ground.
 
 The shift is measured once per pair, before matching, and subtracted from the displacement of every
 matcher; images are not resampled for it. The displacement that remains on stable ground is an error
 of the matcher.
+
+Without stable ground, the shifts follow from the network of pairs. The displacement of the whole
+glacier is the sum of the shift and the motion, which grows with time. Least squares over all pairs
+separates the two, except for a constant shift between seasons, which cannot be distinguished from
+motion. The mean shift of each season is therefore set to zero, and shifts within a season no longer
+scatter the annual pairs. A scene from another orbit has no common shift: its ground is displaced
+where the elevation model is wrong. It is left out if the other scenes agree with each other.
 """
 
 import itertools
@@ -78,6 +72,82 @@ MIN_COMMON = 0.5
 FURTHER_SET = re.compile(r"\d{4}-\d{4}")
 
 
+def register_pairs(
+    cube: xr.Dataset, pairs: pd.DataFrame, masks: xr.Dataset, aligned: bool = False
+) -> pd.DataFrame:
+    """Measure the shift of every pair and drop pairs that cannot be registered.
+
+    The images are read from the cube. Pairs without enough stable ground take their shifts from the
+    network of pairs.
+
+    Parameters
+    ----------
+    cube : xarray.Dataset
+        Cube from `gdiv.imagery.cube.load_cube`. Snow in either scene, with a margin, is excluded
+        from stable ground.
+    pairs : pandas.DataFrame
+        Pair table from `gdiv.imagery.pairs.choose_pairs`, with or without the column ``set``.
+    masks : xarray.Dataset
+        Masks from `gdiv.imagery.masks.make_masks`.
+    aligned : bool, optional
+        True if the scenes are already co-registered: pairs that cannot be registered are then used
+        with zero shift instead of being dropped.
+
+    Returns
+    -------
+    pandas.DataFrame
+        The pair table with the values of `gdiv.measure_shift`; ``registered_on`` ("stable ground",
+        "pair network" or "nothing", whose shift is zero); ``common``, the fraction of the glacier
+        with data in both scenes; ``verdict`` ("use" or "drop"); and ``reason``.
+
+    Raises
+    ------
+    ValueError
+        If no pair of a set can be used; the message lists the reasons.
+    """
+    cube = with_scene_ids(cube)
+    register = partial(_register_pair, cube, masks.stable.values, masks.glacier.values)
+    scenes = pairs[["reference", "secondary"]].to_numpy().tolist()
+    rows = map_tasks(register, scenes, "register_pair", parallel_pairs(masks.stable.size))
+    table = _register_by_network(pairs.join(pd.DataFrame(rows, index=pairs.index)), cube, masks)
+    if not aligned:
+        table = _drop_unregistered(table)
+    sets = table.get("set", pd.Series("", table.index))
+    for name, part in table.groupby(sets, sort=False):
+        # A further year, whose set is named by its seasons, may be lost without ending the study.
+        if not (part.verdict == "use").any() and not FURTHER_SET.fullmatch(str(name)):
+            reasons = "; ".join(dict.fromkeys(part.reason))
+            kind = f"{name} pairs" if name else "pairs"
+            raise ValueError(f"none of {len(part)} {kind} can be used: {reasons}")
+    return table
+
+
+def parallel_pairs(pixels: int) -> int:
+    """Count the pairs of scenes of so many pixels that one machine can register at once."""
+    return max(1, PARALLEL_PIXELS // pixels)
+
+
+def _register_pair(cube: xr.Dataset, stable: Mask, ice: Mask, scenes: list[str]) -> dict[str, Any]:
+    """Shift from the first to the second scene, with the verdict of the pair and its reason."""
+    pair = load_in_task(cube[["reflectance", "snow"]].reset_coords(drop=True).sel(scene=scenes))
+    reference, secondary = pair.reflectance.values
+    snow = pair.snow.any("scene").values
+    ground = stable & ~ndimage.binary_dilation(snow, iterations=SNOW_MARGIN)
+    shift = measure_shift(reference, secondary, ground)
+    in_both = np.isfinite(reference) & np.isfinite(secondary)
+    common = float(in_both[ice].mean())
+    reason = ""
+    if common < MIN_COMMON:
+        reason = f"only {common:.0%} of the glacier has data in both ({MIN_COMMON:.0%} required)"
+    elif shift["shift_spread"] > MAX_SPREAD:
+        reason = (
+            f"the shifts on stable ground have a spread of {shift['shift_spread']:.2f} px "
+            f"(limit {MAX_SPREAD} px)"
+        )
+    verdict = "drop" if reason else "use"
+    return shift | {"common": common, "verdict": verdict, "reason": reason}
+
+
 def measure_shift(reference: Image, secondary: Image, stable: Mask) -> dict[str, float]:
     """Measure the shift of stable ground from the reference to the secondary image.
 
@@ -129,22 +199,6 @@ def measure_shift(reference: Image, secondary: Image, stable: Mask) -> dict[str,
         "shift_spread": float(pool_components(nmad(x), nmad(y))),
         "blocks": int(x.size),
     }
-
-
-def parallel_pairs(pixels: int) -> int:
-    """Count the pairs that one machine can register at the same time.
-
-    Parameters
-    ----------
-    pixels : int
-        Pixels of a scene.
-
-    Returns
-    -------
-    int
-        At least one.
-    """
-    return max(1, PARALLEL_PIXELS // pixels)
 
 
 def _contrast_strips(
@@ -200,25 +254,42 @@ def _translation(
     return float(warp[0, 2]), float(warp[1, 2])
 
 
+def _register_by_network(table: pd.DataFrame, cube: xr.Dataset, masks: xr.Dataset) -> pd.DataFrame:
+    without = table.blocks < MIN_BLOCKS
+    table = table.assign(registered_on=np.where(without, "nothing", "stable ground"))
+    for pairs, scenes in _networks(table[without], cube):
+        names = sorted({*pairs.reference, *pairs.secondary})
+        shifts = network_shifts(cube, names, masks.glacier.values)
+        if shifts.empty and len(scenes) > len(names):  # one paired scene per season is too few
+            shifts = network_shifts(cube, scenes, masks.glacier.values)
+        known = pairs[pairs.reference.isin(shifts.index) & pairs.secondary.isin(shifts.index)]
+        first = shifts.reindex(known.reference).set_axis(known.index)
+        second = shifts.reindex(known.secondary).set_axis(known.index)
+        for column in ("shift_x", "shift_y"):
+            table.loc[known.index, column] = second[column] - first[column]
+        table.loc[known.index, "shift_spread"] = np.hypot(first.shift_spread, second.shift_spread)
+        table.loc[known.index, "registered_on"] = "pair network"
+    return table
+
+
+def _networks(pairs: pd.DataFrame, cube: xr.Dataset) -> list[tuple[pd.DataFrame, list[str]]]:
+    """Pairs and available scenes of each orbit; of all orbits together if a pair mixes them.
+
+    A network sets the mean shift of each season to zero. If seasons had different shares of two
+    orbits, the offset between the orbits would become motion.
+    """
+    orbit = pd.Series(cube.orbit.values if "orbit" in cube.coords else 0, list(cube.scene.values))
+    of_pair = pairs.reference.map(orbit)
+    if (of_pair != pairs.secondary.map(orbit)).any():
+        return [(pairs, list(orbit.index))]
+    return [(part, list(orbit.index[orbit == number])) for number, part in pairs.groupby(of_pair)]
+
+
 def network_shifts(cube: xr.Dataset, scenes: list[str], ice: Mask) -> pd.DataFrame:
-    """Estimate the shift of each scene relative to the mean of its season.
+    """Estimate ``shift_x``, ``shift_y`` (pixels) of each scene from the mean of its season.
 
-    Parameters
-    ----------
-    cube : xarray.Dataset
-        Cube from `gdiv.imagery.cube.load_cube`.
-    scenes : list of str
-        Identifiers of the scenes.
-    ice : ndarray of bool, shape (H, W)
-        Ice.
-
-    Returns
-    -------
-    pandas.DataFrame
-        ``shift_x`` and ``shift_y`` in pixels and ``shift_spread``, the median NMAD of the blocks of
-        all pairs, by scene. Scenes are omitted if they have no pair or disagree with their season.
-        The table is empty if every season has only one scene, since the shift between seasons
-        cannot be distinguished from motion.
+    ``shift_spread`` is the median NMAD of the blocks of all pairs. Scenes without a pair, or that
+    disagree with their season, are omitted; all are if every season has only one scene.
     """
     chosen = cube.sel(scene=scenes)
     days = (chosen.time.values - chosen.time.values.min()) / np.timedelta64(1, "D")
@@ -276,20 +347,7 @@ def _measure_pairs(
 def find_outliers(
     measured: dict[tuple[int, int], dict[str, float]], seasons: npt.NDArray[np.integer]
 ) -> set[int]:
-    """Find scenes that agree with no other scene of their season, although the others agree.
-
-    Parameters
-    ----------
-    measured : dict of (int, int) to dict
-        ``shift_spread`` by pair of scenes, in pixels.
-    seasons : ndarray of int
-        Season of each scene.
-
-    Returns
-    -------
-    set of int
-        Numbers of the scenes.
-    """
+    """Find scenes that agree with no other scene of their season, although the others agree."""
     spreads: dict[int, list[float]] = {}
     for pair, shift in measured.items():
         if seasons[pair[0]] == seasons[pair[1]]:
@@ -305,88 +363,6 @@ def find_outliers(
     return outliers
 
 
-def register_pairs(
-    cube: xr.Dataset, pairs: pd.DataFrame, masks: xr.Dataset, aligned: bool = False
-) -> pd.DataFrame:
-    """Measure the shift of every pair and drop pairs that cannot be registered.
-
-    The images are read from the cube. Pairs without enough stable ground take their shifts from the
-    network of pairs (`gdiv.imagery.registration`).
-
-    Parameters
-    ----------
-    cube : xarray.Dataset
-        Cube from `gdiv.imagery.cube.load_cube`. Snow in either scene, with a margin, is excluded
-        from stable ground.
-    pairs : pandas.DataFrame
-        Pair table from `gdiv.imagery.pairs.choose_pairs`, with or without the column ``set``.
-    masks : xarray.Dataset
-        Masks from `gdiv.imagery.masks.make_masks`.
-    aligned : bool, optional
-        True if the scenes are already co-registered: pairs that cannot be registered are then used
-        with zero shift instead of being dropped.
-
-    Returns
-    -------
-    pandas.DataFrame
-        The pair table with the values of `gdiv.measure_shift`; ``registered_on`` ("stable ground",
-        "pair network" or "nothing", whose shift is zero); ``common``, the fraction of the glacier
-        with data in both scenes; ``verdict`` ("use" or "drop"); and ``reason``.
-
-    Raises
-    ------
-    ValueError
-        If no pair of a set can be used; the message lists the reasons.
-    """
-    cube = with_scene_ids(cube)
-    register = partial(_register_pair, cube, masks.stable.values, masks.glacier.values)
-    scenes = pairs[["reference", "secondary"]].to_numpy().tolist()
-    rows = map_tasks(register, scenes, "register_pair", parallel_pairs(masks.stable.size))
-    table = _register_by_network(pairs.join(pd.DataFrame(rows, index=pairs.index)), cube, masks)
-    if not aligned:
-        table = _drop_unregistered(table)
-    sets = table.get("set", pd.Series("", table.index))
-    for name, part in table.groupby(sets, sort=False):
-        # A further year, whose set is named by its seasons, may be lost without ending the study.
-        if not (part.verdict == "use").any() and not FURTHER_SET.fullmatch(str(name)):
-            reasons = "; ".join(dict.fromkeys(part.reason))
-            kind = f"{name} pairs" if name else "pairs"
-            raise ValueError(f"none of {len(part)} {kind} can be used: {reasons}")
-    return table
-
-
-def _register_by_network(table: pd.DataFrame, cube: xr.Dataset, masks: xr.Dataset) -> pd.DataFrame:
-    """Take the shifts of pairs without stable ground from the network of pairs."""
-    without = table.blocks < MIN_BLOCKS
-    table = table.assign(registered_on=np.where(without, "nothing", "stable ground"))
-    for pairs, scenes in _networks(table[without], cube):
-        names = sorted({*pairs.reference, *pairs.secondary})
-        shifts = network_shifts(cube, names, masks.glacier.values)
-        if shifts.empty and len(scenes) > len(names):  # one paired scene per season is too few
-            shifts = network_shifts(cube, scenes, masks.glacier.values)
-        known = pairs[pairs.reference.isin(shifts.index) & pairs.secondary.isin(shifts.index)]
-        first = shifts.reindex(known.reference).set_axis(known.index)
-        second = shifts.reindex(known.secondary).set_axis(known.index)
-        for column in ("shift_x", "shift_y"):
-            table.loc[known.index, column] = second[column] - first[column]
-        table.loc[known.index, "shift_spread"] = np.hypot(first.shift_spread, second.shift_spread)
-        table.loc[known.index, "registered_on"] = "pair network"
-    return table
-
-
-def _networks(pairs: pd.DataFrame, cube: xr.Dataset) -> list[tuple[pd.DataFrame, list[str]]]:
-    """Pairs and available scenes of each orbit; of all orbits together if a pair mixes them.
-
-    A network sets the mean shift of each season to zero. If seasons had different shares of two
-    orbits, the offset between the orbits would become motion.
-    """
-    orbit = pd.Series(cube.orbit.values if "orbit" in cube.coords else 0, list(cube.scene.values))
-    of_pair = pairs.reference.map(orbit)
-    if (of_pair != pairs.secondary.map(orbit)).any():
-        return [(pairs, list(orbit.index))]
-    return [(part, list(orbit.index[orbit == number])) for number, part in pairs.groupby(of_pair)]
-
-
 def _drop_unregistered(table: pd.DataFrame) -> pd.DataFrame:
     """Drop pairs that cannot be registered: their shift would count as motion."""
     is_unregistered = (table.registered_on == "nothing") & (table.verdict == "use")
@@ -400,24 +376,3 @@ def _drop_unregistered(table: pd.DataFrame) -> pd.DataFrame:
         verdict=table.verdict.mask(is_unregistered, "drop"),
         reason=table.reason.mask(is_unregistered, reason),
     )
-
-
-def _register_pair(cube: xr.Dataset, stable: Mask, ice: Mask, scenes: list[str]) -> dict[str, Any]:
-    """Shift from the first to the second scene, with the verdict of the pair and its reason."""
-    pair = load_in_task(cube[["reflectance", "snow"]].reset_coords(drop=True).sel(scene=scenes))
-    reference, secondary = pair.reflectance.values
-    snow = pair.snow.any("scene").values
-    ground = stable & ~ndimage.binary_dilation(snow, iterations=SNOW_MARGIN)
-    shift = measure_shift(reference, secondary, ground)
-    in_both = np.isfinite(reference) & np.isfinite(secondary)
-    common = float(in_both[ice].mean())
-    reason = ""
-    if common < MIN_COMMON:
-        reason = f"only {common:.0%} of the glacier has data in both ({MIN_COMMON:.0%} required)"
-    elif shift["shift_spread"] > MAX_SPREAD:
-        reason = (
-            f"the shifts on stable ground have a spread of {shift['shift_spread']:.2f} px "
-            f"(limit {MAX_SPREAD} px)"
-        )
-    verdict = "drop" if reason else "use"
-    return shift | {"common": common, "verdict": verdict, "reason": reason}

@@ -59,7 +59,7 @@ def test_signatures_are_renewed_and_never_stored(
         server.expire()
         monkeypatch.setattr("dask.system.cpu_count", lambda: 1)  # one scene after the other
         monkeypatch.setattr(
-            "gdiv.base.files.write_json",
+            "gdiv.study.stored.writing.write_json",
             lambda *content, indent: (write_json(*content), server.expire()),
         )
         before = server.tokens

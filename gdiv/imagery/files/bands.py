@@ -1,8 +1,7 @@
-"""Find a band by its number or by any usual name, in descriptions, variables and file names.
+"""Find and check the band of a file that is matched; pairs and folders share this choice.
 
-Find the axes x, y and time of arrays and netCDF files by their names, never by their order.
-
-Open the band of a file that is matched; pairs and folders share this choice.
+A band is found by its number, from 1, or by any usual name in descriptions, variables and file
+names. The axes x, y and time of arrays and netCDF files are found by name, never by their order.
 """
 
 import re
@@ -23,8 +22,6 @@ from rasterio.io import DatasetReader
 from gdiv.base.files import short_message
 from gdiv.imagery.files.rasters import GridError, check_values, open_raster
 
-#: Names of the near-infrared band, in the descriptions of the bands of a file and in file names.
-NEAR_INFRARED = ("nir", "nir08", "nir1", "b08", "b8", "b8a", "near infrared", "near-infrared")
 #: Common names of bands, and other words for them.
 COLOURS = ("blue", "green", "red", "nir", "swir1", "swir2", "pan")
 SYNONYMS = {
@@ -64,342 +61,24 @@ FIRST_BAND = (
 RGB = (ColorInterp.red, ColorInterp.green, ColorInterp.blue)
 
 
-def band_names(band: str, context: str = "") -> list[str]:
-    """List the names that a band may have, in order of preference.
-
-    Parameters
-    ----------
-    band : str
-        Number or name of a band; near infrared if empty.
-    context : str, optional
-        Name of the file and descriptions of its bands, which identify the sensor.
-
-    Returns
-    -------
-    list of str
-        Names in lower case.
-
-    Examples
-    --------
-    >>> band_names("red", "LT05_L2SP_195028"), band_names("B04", "LC08_L2SP_195028")
-    (['red', 'b3'], ['b4', 'red'])
-    """
-    name = _words(f"b{band}" if band.isdecimal() else band or "nir").strip("_")
-    name = re.sub(r"^sr_(?=b\d)", "", name)
-    known = _words(context)
-    numbers = next(row for pattern, row in SENSORS.items() if re.search(pattern, known)).split()
-    for colour, number in zip(COLOURS, numbers, strict=True):
-        names = [colour, *SYNONYMS.get(colour, ()), *([] if number == "-" else [number])]
-        if name in names:
-            # Without near infrared, Landsat's panchromatic B8 is the next best band.
-            others = ["b8", "b8a"] if not band else ["b8a"] if name == "nir" else []
-            return list(dict.fromkeys([name, *names, *others]))
-    return [name]
-
-
-def has_name(text: str, name: str) -> bool:
-    """Check whether a text contains the name of a band between separators.
-
-    Parameters
-    ----------
-    text : str
-        Name of a file, or description of a band.
-    name : str
-        Name from `band_names`.
-
-    Returns
-    -------
-    bool
-        True if it does.
-
-    Examples
-    --------
-    >>> has_name("T32TLR_B04_10m", "b4"), has_name("red edge", "red")
-    (True, False)
-    """
-    return re.search(rf"_{re.escape(name)}_(?!edge_)", _words(text)) is not None
-
-
-def find_band(descriptions: Sequence[str | None], band: str = "", file: str = "") -> int | None:
-    """Find a band of a file.
-
-    Parameters
-    ----------
-    descriptions : sequence of str or None
-        Description of each band.
-    band : str, optional
-        Number from 1, description, or another usual name; by default near infrared.
-    file : str, optional
-        Name of the file, which may identify the sensor.
-
-    Returns
-    -------
-    int or None
-        Number of the band, from 1; None if the file has no such band.
-
-    Examples
-    --------
-    >>> find_band(["blue", "green", "red", "B08 (842 nm)"])
-    4
-    >>> find_band(["SR_B3", "SR_B4", "SR_B5"], "red", "LC08_195028_20200803.tif")
-    2
-    """
-    texts = [(description or "").strip().lower() for description in descriptions]
-    if band.isdecimal():
-        return int(band) if 1 <= int(band) <= len(texts) else None
-    if band and band.lower() in texts:
-        return texts.index(band.lower()) + 1
-    names = band_names(band, " ".join([file, *texts]))
-    found = (n for name in names for n, text in enumerate(texts, 1) if has_name(text, name))
-    return next(found, None)
-
-
-def landsat_scaling(text: str) -> tuple[float, float] | None:
-    """Look up the scale and offset of a 16-bit band of Landsat, which its file does not state.
-
-    Parameters
-    ----------
-    text : str
-        Name of the file and description of the band.
-
-    Returns
-    -------
-    tuple of float or None
-        Scale and offset; None for other sensors.
-    """
-    found = (each for name, each in LANDSAT_SCALING.items() if re.search(name, _words(text)))
-    return next(found, None)
-
-
-def _words(text: str) -> str:
-    """Words of a text in lower case between underscores, with one spelling of numbered bands."""
-    return NUMBERED.sub(r"b\1", re.sub(r"[\W_]+", "_", f"_{text.lower()}_"))
-
-
-def list_bands(descriptions: Sequence[str | None]) -> str:
-    """Format the numbers and descriptions of the bands of a file.
-
-    Parameters
-    ----------
-    descriptions : sequence of str or None
-        Description of each band.
-
-    Returns
-    -------
-    str
-        The bands, separated by commas.
-
-    Examples
-    --------
-    >>> list_bands(["blue", None])
-    '1 blue, 2'
-    """
-    return ", ".join(f"{n} {text or ''}".strip() for n, text in enumerate(descriptions, 1))
-
-
-def with_named_axes(image: xr.DataArray, name: str) -> xr.DataArray:
-    """Order and rename the dimensions of an image to ``(y, x)``.
-
-    Parameters
-    ----------
-    image : xarray.DataArray
-        Image with two dimensions.
-    name : str
-        Its name, for messages.
-
-    Returns
-    -------
-    xarray.DataArray
-        The image.
-
-    Raises
-    ------
-    GridError
-        If names and attributes do not identify the axes.
-    """
-    first, second = image.dims
-    kinds = [_kinds(str(dim), image[dim].attrs) for dim in image.dims]
-    is_upright = "y" in kinds[0] or "x" in kinds[1]
-    if is_upright == ("x" in kinds[0] or "y" in kinds[1]):
-        raise GridError(
-            f"the names of the dimensions {image.dims} of {name} do not show which is x and which "
-            f"is y; rename them, for example with image.rename({{{first!r}: 'y', {second!r}: 'x'}})"
-        )
-    rows, columns = (first, second) if is_upright else (second, first)
-    others = {"x", "y"} - set(image.dims)
-    image = image.drop_vars(others, errors="ignore").transpose(rows, columns)
-    return image.rename({rows: "y", columns: "x"})
-
-
-def check_axis(values: Any, even: Any, unit: str, crs: Any, name: str) -> None:
-    """Raise an error unless coordinates are evenly spaced, and in the unit of their CRS.
-
-    Parameters
-    ----------
-    values, even : ndarray
-        Coordinates along one axis, and those of an even grid.
-    unit : str
-        Their unit; may be empty.
-    crs : rasterio.crs.CRS or None
-        Their CRS.
-    name : str
-        Name of the image, for messages.
-    """
-    if not np.allclose(values, even, rtol=0, atol=MAX_UNEVENNESS * abs(even[1] - even[0])):
-        raise GridError(
-            f"the coordinates of {name} are not evenly spaced; fill its gaps, for example with "
-            f"reindex"
-        )
-    is_metric = crs is not None and crs.linear_units.lower().startswith("met")
-    if is_metric and unit not in ("", "m") and not unit.lower().startswith("met"):
-        raise GridError(
-            f"the coordinates of {name} are in {unit}, but its CRS is in metres; correct them, "
-            f"from km with image.assign_coords(x=1000 * image.x.values, y=1000 * image.y.values)"
-        )
-
-
-def place_netcdf(file: DatasetReader, name: str) -> tuple[CRS | None, Affine]:
-    """Find the position of a variable of a netCDF file; GDAL takes its last dimension for x.
-
-    Parameters
-    ----------
-    file : rasterio.io.DatasetReader
-        Open variable.
-    name : str
-        Its name, for messages.
-
-    Returns
-    -------
-    crs, transform : rasterio.crs.CRS or None, and Affine
-        Position of the pixels.
-
-    Raises
-    ------
-    GridError
-        If the last two dimensions are not x and y, in any order.
-    """
-    tags = file.tags()
-    crs = file.crs
-    with suppress(ValueError):  # Xee and stackstac state the CRS in an attribute
-        crs = crs or CRS.from_string(file.tags(1).get("crs") or tags.get("NC_GLOBAL#crs", ""))
-    axes = _read_axes(file)
-    disorder = (
-        f"the last two dimensions of {name} are not named y and x; rename them, and save it again "
-        f"with dataset.transpose(..., 'y', 'x').to_netcdf(file)"
-    )
-    if len(axes) < len(AXES):
-        is_stated = any(key.endswith("#GeoTransform") for key in tags)
-        if not is_stated and not file.transform.is_identity:  # GDAL has guessed the axes
-            raise GridError(disorder)
-        return crs, file.transform
-    if not crs and axes["x"][1] == "degrees_east":
-        crs = CRS.from_epsg(4326)
-    for values, unit in axes.values():
-        check_axis(values, np.linspace(values[0], values[-1], len(values)), unit, crs, name)
-    middle = [axes[axis][0].mean() for axis in AXES]
-    sizes = tuple(len(axes[axis][0]) for axis in ("y", "x"))
-    swapped = Affine.permutation() @ file.transform
-    for transform, shape in ((file.transform, file.shape), (swapped, file.shape[::-1])):
-        centre = transform @ (file.width / 2, file.height / 2)
-        # GDAL subtracts 360 from coordinates that it takes for longitudes.
-        offset = np.subtract(centre, middle) - [[0, 0], [360, 0]]
-        if shape == sizes and (abs(offset) < max(file.res)).all(axis=1).any():
-            return crs, transform
-    raise GridError(disorder)
-
-
-def band_times(file: DatasetReader) -> list[datetime | None]:
-    """Read the time of each band from the time axis of a netCDF file.
-
-    Parameters
-    ----------
-    file : rasterio.io.DatasetReader
-        Open file.
-
-    Returns
-    -------
-    list of datetime or None
-        Times in UTC; None without a time axis.
-    """
-    tags = file.tags()
-    for axis in tags.get("NETCDF_DIM_EXTRA", "").strip("{}").split(","):
-        attributes = {key: tags.get(f"{axis}#{key}", "standard") for key in ("units", "calendar")}
-        with suppress(KeyError, ValueError, ImportError):  # other calendars need another package
-            if " since " in attributes["units"]:
-                numbers = [float(file.tags(n)[f"NETCDF_DIM_{axis}"]) for n in file.indexes]
-                times = xr.decode_cf(xr.Dataset({"time": ("time", numbers, attributes)})).time
-                return list(pd.DatetimeIndex(times.values).round("s").to_pydatetime())
-    return [None] * file.count
-
-
-def _kinds(name: str, attributes: Mapping[Any, Any]) -> set[str]:
-    """Axes that the name and the attributes of a coordinate stand for."""
-    words = {str(word).lower() for word in (name, *map(attributes.get, CF_KEYS))}
-    return {axis for axis, names in AXES.items() if words & set(names.split())}
-
-
-def _read_axes(file: DatasetReader) -> dict[str, tuple[Any, str]]:
-    """Values and unit of the coordinates x and y of a netCDF file, where it has them."""
-    tags = file.tags()
-    described = sorted({key.partition("#")[0] for key in tags if "#" in key})
-    axes: dict[str, tuple[Any, str]] = {}
-    for name in (*described, "x", "y", "X", "Y", "lon", "lat"):
-        attributes = {key: tags.get(f"{name}#{key}", "") for key in CF_KEYS}
-        for axis in _kinds(name, attributes) - set(axes):
-            with suppress(RasterioIOError), open_raster(f"{file.files[0]}/{name}") as variable:
-                if variable.height == 1 < variable.width:
-                    axes[axis] = variable.read(1)[0].astype(float), attributes["units"]
-    return axes
-
-
 class FileBand(NamedTuple):
-    """Band of an open file.
-
-    Attributes
-    ----------
-    file : rasterio.io.DatasetReader
-        The file, or its variable.
-    numbers : dict
-        Number of the band at each time of a netCDF file; the only key is None without a time axis.
-    description : str
-        Name of the band; may be empty.
-    is_near_infrared : bool or None
-        False if the first of several bands stands in for near infrared; None without a choice.
-    variables : list of str
-        Variables of a netCDF file that has several; `description` is the chosen one.
-    """
+    """Band of an open file."""
 
     file: DatasetReader
+    #: Number of the band at each time of a netCDF file; the only key is None without a time axis.
     numbers: dict[datetime | None, int]
     description: str
+    #: False if the first of several bands stands in for near infrared; None without a choice.
     is_near_infrared: bool | None
+    #: Variables of a netCDF file that has several; `description` is the chosen one.
     variables: list[str]
 
 
 @contextmanager
 def open_band(link: str, name: str, band: str, any_format: bool = False) -> Iterator[FileBand]:
-    """Open a file and choose its band.
+    """Open a file as `open_raster` does, and choose its band or variable, or raise a GridError.
 
-    Parameters
-    ----------
-    link : str
-        File, as for `gdiv.imagery.files.rasters.open_raster`.
-    name : str
-        Its name, which may identify the sensor and the band.
-    band : str
-        Number or name of a band or variable; if empty, near infrared or else the first band.
-    any_format : bool, optional
-        As for `gdiv.imagery.files.rasters.open_raster`.
-
-    Yields
-    ------
-    FileBand
-        The band.
-
-    Raises
-    ------
-    GridError
-        If the file cannot be read, or has no such band with brightnesses.
+    An empty `band` means near infrared, or else the first. `name` may identify sensor and band.
     """
     try:
         with ExitStack() as stack:
@@ -445,7 +124,6 @@ def _choose(file: DatasetReader, name: str, band: str) -> FileBand:
 
 
 def _require_band(descriptions: list[str] | list[str | None], name: str, band: str) -> int:
-    """Number of a band, or an error that lists all."""
     number = find_band(descriptions, band, name)
     if number is None:
         raise GridError(
@@ -453,3 +131,150 @@ def _require_band(descriptions: list[str] | list[str | None], name: str, band: s
             f"{list_bands(descriptions)}; choose one: --band NUMBER or NAME"
         )
     return number
+
+
+def list_bands(descriptions: Sequence[str | None]) -> str:
+    """Format the numbers and descriptions of the bands of a file."""
+    return ", ".join(f"{n} {text or ''}".strip() for n, text in enumerate(descriptions, 1))
+
+
+def find_band(descriptions: Sequence[str | None], band: str = "", file: str = "") -> int | None:
+    """Find the number of a band, by default near infrared; `file` may identify the sensor."""
+    texts = [(description or "").strip().lower() for description in descriptions]
+    if band.isdecimal():
+        return int(band) if 1 <= int(band) <= len(texts) else None
+    if band and band.lower() in texts:
+        return texts.index(band.lower()) + 1
+    names = band_names(band, " ".join([file, *texts]))
+    found = (n for name in names for n, text in enumerate(texts, 1) if has_name(text, name))
+    return next(found, None)
+
+
+def band_names(band: str, context: str = "") -> list[str]:
+    """List the names of a band in lower case, best first; of near infrared if `band` is empty.
+
+    `context`, the name of the file and the descriptions of its bands, identifies the sensor.
+    """
+    name = _words(f"b{band}" if band.isdecimal() else band or "nir").strip("_")
+    name = re.sub(r"^sr_(?=b\d)", "", name)
+    known = _words(context)
+    numbers = next(row for pattern, row in SENSORS.items() if re.search(pattern, known)).split()
+    for colour, number in zip(COLOURS, numbers, strict=True):
+        names = [colour, *SYNONYMS.get(colour, ()), *([] if number == "-" else [number])]
+        if name in names:
+            # Without near infrared, Landsat's panchromatic B8 is the next best band.
+            others = ["b8", "b8a"] if not band else ["b8a"] if name == "nir" else []
+            return list(dict.fromkeys([name, *names, *others]))
+    return [name]
+
+
+def has_name(text: str, name: str) -> bool:
+    """Check whether a text contains the name of a band between separators."""
+    return re.search(rf"_{re.escape(name)}_(?!edge_)", _words(text)) is not None
+
+
+def landsat_scaling(text: str) -> tuple[float, float] | None:
+    """Look up scale and offset of a 16-bit band of Landsat by its name; its file states none."""
+    found = (each for name, each in LANDSAT_SCALING.items() if re.search(name, _words(text)))
+    return next(found, None)
+
+
+def _words(text: str) -> str:
+    """Words of a text in lower case between underscores, with one spelling of numbered bands."""
+    return NUMBERED.sub(r"b\1", re.sub(r"[\W_]+", "_", f"_{text.lower()}_"))
+
+
+def with_named_axes(image: xr.DataArray, name: str) -> xr.DataArray:
+    """Order and rename the dimensions of an image to ``(y, x)``."""
+    first, second = image.dims
+    kinds = [_kinds(str(dim), image[dim].attrs) for dim in image.dims]
+    is_upright = "y" in kinds[0] or "x" in kinds[1]
+    if is_upright == ("x" in kinds[0] or "y" in kinds[1]):
+        raise GridError(
+            f"the names of the dimensions {image.dims} of {name} do not show which is x and which "
+            f"is y; rename them, for example with image.rename({{{first!r}: 'y', {second!r}: 'x'}})"
+        )
+    rows, columns = (first, second) if is_upright else (second, first)
+    others = {"x", "y"} - set(image.dims)
+    image = image.drop_vars(others, errors="ignore").transpose(rows, columns)
+    return image.rename({rows: "y", columns: "x"})
+
+
+def check_axis(values: Any, even: Any, unit: str, crs: Any, name: str) -> None:
+    """Raise an error unless coordinates are evenly spaced, and in the unit of their CRS."""
+    if not np.allclose(values, even, rtol=0, atol=MAX_UNEVENNESS * abs(even[1] - even[0])):
+        raise GridError(
+            f"the coordinates of {name} are not evenly spaced; fill its gaps, for example with "
+            f"reindex"
+        )
+    is_metric = crs is not None and crs.linear_units.lower().startswith("met")
+    if is_metric and unit not in ("", "m") and not unit.lower().startswith("met"):
+        raise GridError(
+            f"the coordinates of {name} are in {unit}, but its CRS is in metres; correct them, "
+            f"from km with image.assign_coords(x=1000 * image.x.values, y=1000 * image.y.values)"
+        )
+
+
+def place_netcdf(file: DatasetReader, name: str) -> tuple[CRS | None, Affine]:
+    """Find the position of a variable of a netCDF file; GDAL takes its last dimension for x."""
+    tags = file.tags()
+    crs = file.crs
+    with suppress(ValueError):  # Xee and stackstac state the CRS in an attribute
+        crs = crs or CRS.from_string(file.tags(1).get("crs") or tags.get("NC_GLOBAL#crs", ""))
+    axes = _read_axes(file)
+    disorder = (
+        f"the last two dimensions of {name} are not named y and x; rename them, and save it again "
+        f"with dataset.transpose(..., 'y', 'x').to_netcdf(file)"
+    )
+    if len(axes) < len(AXES):
+        is_stated = any(key.endswith("#GeoTransform") for key in tags)
+        if not is_stated and not file.transform.is_identity:  # GDAL has guessed the axes
+            raise GridError(disorder)
+        return crs, file.transform
+    if not crs and axes["x"][1] == "degrees_east":
+        crs = CRS.from_epsg(4326)
+    for values, unit in axes.values():
+        check_axis(values, np.linspace(values[0], values[-1], len(values)), unit, crs, name)
+    middle = [axes[axis][0].mean() for axis in AXES]
+    sizes = tuple(len(axes[axis][0]) for axis in ("y", "x"))
+    swapped = Affine.permutation() @ file.transform
+    for transform, shape in ((file.transform, file.shape), (swapped, file.shape[::-1])):
+        centre = transform @ (file.width / 2, file.height / 2)
+        # GDAL subtracts 360 from coordinates that it takes for longitudes.
+        offset = np.subtract(centre, middle) - [[0, 0], [360, 0]]
+        if shape == sizes and (abs(offset) < max(file.res)).all(axis=1).any():
+            return crs, transform
+    raise GridError(disorder)
+
+
+def band_times(file: DatasetReader) -> list[datetime | None]:
+    """Read the time (UTC) of each band of a netCDF file; None without a time axis."""
+    tags = file.tags()
+    for axis in tags.get("NETCDF_DIM_EXTRA", "").strip("{}").split(","):
+        attributes = {key: tags.get(f"{axis}#{key}", "standard") for key in ("units", "calendar")}
+        with suppress(KeyError, ValueError, ImportError):  # other calendars need another package
+            if " since " in attributes["units"]:
+                numbers = [float(file.tags(n)[f"NETCDF_DIM_{axis}"]) for n in file.indexes]
+                times = xr.decode_cf(xr.Dataset({"time": ("time", numbers, attributes)})).time
+                return list(pd.DatetimeIndex(times.values).round("s").to_pydatetime())
+    return [None] * file.count
+
+
+def _kinds(name: str, attributes: Mapping[Any, Any]) -> set[str]:
+    """Axes that the name and the attributes of a coordinate stand for."""
+    words = {str(word).lower() for word in (name, *map(attributes.get, CF_KEYS))}
+    return {axis for axis, names in AXES.items() if words & set(names.split())}
+
+
+def _read_axes(file: DatasetReader) -> dict[str, tuple[Any, str]]:
+    """Values and unit of the coordinates x and y of a netCDF file, where it has them."""
+    tags = file.tags()
+    described = sorted({key.partition("#")[0] for key in tags if "#" in key})
+    axes: dict[str, tuple[Any, str]] = {}
+    for name in (*described, "x", "y", "X", "Y", "lon", "lat"):
+        attributes = {key: tags.get(f"{name}#{key}", "") for key in CF_KEYS}
+        for axis in _kinds(name, attributes) - set(axes):
+            with suppress(RasterioIOError), open_raster(f"{file.files[0]}/{name}") as variable:
+                if variable.height == 1 < variable.width:
+                    axes[axis] = variable.read(1)[0].astype(float), attributes["units"]
+    return axes

@@ -91,29 +91,9 @@ class DateError(ValueError):
 
 
 def parse_date(value: object, day_first: bool | None = None) -> datetime:
-    """Read one day, with its time if it has one.
+    """Read one day, with any time, as UTC without a zone; `day_first` is from `day_comes_first`.
 
-    Parameters
-    ----------
-    value : object
-        Date, or text such as 2020-08-03, 20200803, 03.08.2020, 13/08/2020 or 3 Aug 2020.
-    day_first : bool, optional
-        Order of day and month in 03/08/2020, from `day_comes_first`; unknown by default.
-
-    Returns
-    -------
-    datetime
-        UTC without a time zone.
-
-    Raises
-    ------
-    DateError
-        For a year, a month, a span, a number, or a day that can be read in two ways.
-
-    Examples
-    --------
-    >>> parse_date("3 août 2020 12:30+02:00").isoformat()
-    '2020-08-03T10:30:00'
+    A year, a month, a span, a number, or a day that can be read in two ways raises a DateError.
     """
     # As text, a numpy.datetime64 shows whether it is only a month or a year.
     if isinstance(value, str | date | np.datetime64) and not pd.isna(value):
@@ -125,18 +105,7 @@ def parse_date(value: object, day_first: bool | None = None) -> datetime:
 
 
 def day_comes_first(values: Iterable[object]) -> bool | None:
-    """Find the order of day and month in dates such as 03/08/2020 from others beside them.
-
-    Parameters
-    ----------
-    values : iterable
-        Dates of one table.
-
-    Returns
-    -------
-    bool or None
-        True if there is a date such as 13/08/2020, False for 08/13/2020; None for neither or both.
-    """
+    """Find the order in 03/08/2020 from dates beside it such as 13/08/2020; None if in doubt."""
     orders = set()
     for value in values:
         if match := re.match(EITHER_ORDER, str(value)):
@@ -147,44 +116,14 @@ def day_comes_first(values: Iterable[object]) -> bool | None:
 
 
 def date_in_name(stem: str) -> datetime | None:
-    """Find the acquisition date in a name.
-
-    Parameters
-    ----------
-    stem : str
-        Name of a file without its suffix.
-
-    Returns
-    -------
-    datetime or None
-        Date, with the time of day if the name has one. None if there is no date, or if there are
-        several that may be that of the acquisition, as in a time span.
-
-    Examples
-    --------
-    >>> date_in_name("20200731_142233_1003").isoformat()
-    '2020-07-31T14:22:33'
-    >>> date_in_name("median_20200701_20200930") is None
-    True
-    """
+    """Find the acquisition date in a name without its suffix; None if there is no certain one."""
     with suppress(DateError):
         return _find_date(_plain(stem))
     return None
 
 
 def describe_undated(stem: str) -> str:
-    """State why `date_in_name` finds no date.
-
-    Parameters
-    ----------
-    stem : str
-        Name of a file without its suffix.
-
-    Returns
-    -------
-    str
-        Words that follow the name of the file in a message.
-    """
+    """State why `date_in_name` finds no date, in words that follow the name of the file."""
     try:
         _find_date(_plain(stem))
     except DateError as error:

@@ -1,9 +1,4 @@
-"""Address files inside zip and tar archives by a path, such as ``product.zip/B08.jp2``.
-
-Find the files that accompany scenes, in whichever format they were saved.
-
-Settings and advice for links to S3 buckets, from their entries in the catalog.
-"""
+"""Locate files: inside archives (``product.zip/B08.jp2``), beside scenes, and in S3 buckets."""
 
 import os
 import tarfile
@@ -33,39 +28,12 @@ KEYS = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 
 
 def stored_file(path: Path) -> Path:
-    """Return the archive or netCDF file that contains a path, or else the path itself.
-
-    Parameters
-    ----------
-    path : Path
-        File, member of an archive, or variable of a netCDF file.
-
-    Returns
-    -------
-    Path
-        File on the disk.
-    """
+    """Return the archive or netCDF file that contains a path, or else the path itself."""
     return next(filter(os.path.isfile, (path, *path.parents)), path)
 
 
 def list_members(archive: Path) -> list[Path]:
-    """List the files in an archive.
-
-    Parameters
-    ----------
-    archive : Path
-        Zip or tar file, or one file compressed with gzip.
-
-    Returns
-    -------
-    list of Path
-        Paths below that of the archive.
-
-    Raises
-    ------
-    OSError
-        If the archive is damaged or incomplete.
-    """
+    """List the paths in a zip, tar or gzip file, below its own; an OSError if it is damaged."""
     state = archive.stat()
     try:
         names = _member_names(archive.absolute(), state.st_size, state.st_mtime_ns)
@@ -76,18 +44,7 @@ def list_members(archive: Path) -> list[Path]:
 
 
 def gdal_name(link: str) -> str:
-    """Return the name by which GDAL opens a link.
-
-    Parameters
-    ----------
-    link : str
-        Path, which may lead into an archive or to a variable of a netCDF file, or URL.
-
-    Returns
-    -------
-    str
-        The name; the link itself if it leads into no file.
-    """
+    """Return GDAL's name of a link, which may lead into an archive or to a netCDF variable."""
     file = stored_file(Path(link))
     if file == Path(link):
         return link
@@ -116,20 +73,7 @@ def _member_names(archive: Path, *_state: int) -> list[str]:
 
 
 def find_companions(folder: Path, name: str) -> list[Path]:
-    """Find the files that may be a companion.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder, which need not exist.
-    name : str
-        Usual name, such as ``stakes.geojson``. Those of `COMPANION_NAMES` may have other suffixes.
-
-    Returns
-    -------
-    list of Path
-        Files with that name in upper or lower case, the preferred one first.
-    """
+    """Find the files of a name in any case and with its other suffixes, the preferred one first."""
     usual = Path(name.lower())
     names = [usual.name, *(usual.stem + suffix for suffix in COMPANION_NAMES.get(name, ()))]
     files = [path for path in folder.glob("*") if path.name.lower() in names and path.exists()]
@@ -137,46 +81,16 @@ def find_companions(folder: Path, name: str) -> list[Path]:
 
 
 def find_companion(folder: Path, name: str) -> Path | None:
-    """Find the file that is read as a companion.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder, which need not exist.
-    name : str
-        As for `find_companions`.
-
-    Returns
-    -------
-    Path or None
-        The preferred file, if there is one.
-    """
+    """Find the file that is read as a companion."""
     return next(iter(find_companions(folder, name)), None)
 
 
 def _bucket_of(link: str) -> Bucket | None:
-    """Entry of the bucket of an ``s3://`` link, if the catalog has one."""
     return load_catalog().buckets.get(link.removeprefix("s3://").partition("/")[0])
 
 
 def bucket_options(link: str) -> dict[str, str]:
-    """Choose the settings of GDAL for a link.
-
-    Parameters
-    ----------
-    link : str
-        Path or URL.
-
-    Returns
-    -------
-    dict
-        Signing, payment and endpoint; empty unless the link begins with ``s3://``.
-
-    Examples
-    --------
-    >>> bucket_options("s3://copernicus-dem-30m/tile.tif")["AWS_NO_SIGN_REQUEST"]
-    'YES'
-    """
+    """Choose GDAL's settings of signing, payment and endpoint for an ``s3://`` link."""
     if not link.startswith("s3://"):
         return {}
     bucket = _bucket_of(link)
@@ -198,18 +112,7 @@ def bucket_options(link: str) -> dict[str, str]:
 
 
 def access_note(link: str) -> str:
-    """Describe the credentials that a link needs.
-
-    Parameters
-    ----------
-    link : str
-        Path or URL.
-
-    Returns
-    -------
-    str
-        Credentials and costs; empty if the link needs none.
-    """
+    """Describe the credentials and costs of a link; empty if it needs none."""
     if not link.startswith("s3://"):
         return ""
     bucket = _bucket_of(link)

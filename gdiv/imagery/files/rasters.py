@@ -1,7 +1,4 @@
-"""Open rasters, restricted to the formats in which scenes are delivered.
-
-Check that an image can be matched, and choose a grid of square pixels in metres for it.
-"""
+"""Open rasters in the formats of scenes, check their pixels, and choose their grid in metres."""
 
 import math
 import shlex
@@ -83,115 +80,20 @@ MAX_SCALE_ERROR = 0.05
 UTM_LATITUDES = (-80, 84)
 
 
-def is_void(values: npt.NDArray[Any], nodata: float) -> Mask:
-    """Mark pixels without data, also in files that do not state their fill value.
-
-    A constant border would otherwise be matched with that of the other image, as ground without
-    motion.
-
-    Parameters
-    ----------
-    values : ndarray
-        Pixels as stored.
-    nodata : float
-        Value for no data that is stated.
-
-    Returns
-    -------
-    ndarray of bool
-        True where the value is the stated one, zero, or one of `FILL_VALUES`.
-    """
-    return np.isin(values, (nodata, 0, *FILL_VALUES))
+class PairError(FixableError, ValueError):
+    """Two images cannot be compared; the message names the difference and the fix."""
 
 
-def find_fill(
-    read: Callable[[tuple[slice, slice]], npt.NDArray[Any]], shape: tuple[int, ...]
-) -> float:
-    """Find the value of a frame without data, such as the white one of an orthophoto.
-
-    Two images with the same frame would otherwise seem to be registered, whatever their shift.
-
-    Parameters
-    ----------
-    read : callable
-        Reads the pixels of a window of the image, given by its rows and columns.
-    shape : tuple of int
-        Rows and columns of the image.
-
-    Returns
-    -------
-    float
-        The most common value that fills a corner, but not the centre; zero without one.
-
-    Examples
-    --------
-    >>> image = np.arange(10000, dtype=np.float32).reshape(100, 100)
-    >>> image[:30] = 255
-    >>> find_fill(image.__getitem__, image.shape)
-    255.0
-    """
-    last = [max(side - CORNER, 0) for side in shape]
-    starts = [*product(*((0, end) for end in last)), tuple(end // 2 for end in last)]
-    *corners, centre = (
-        read((slice(row, row + CORNER), slice(column, column + CORNER))) for row, column in starts
-    )
-    values = [float(corner[0, 0]) for corner in corners if (corner == corner[0, 0]).all()]
-    fills = Counter(value for value in values if (centre != value).any())
-    return fills.most_common(1)[0][0] if fills else 0.0
-
-
-def exact_warp(file: DatasetReader, band: int = 1, void: float = 0) -> dict[str, Any]:
-    """Make the options of a warp with exact positions and no-data handling.
-
-    Parameters
-    ----------
-    file : rasterio.io.DatasetReader
-        The open file.
-    band : int, optional
-        Number of the band, from 1.
-    void : float, optional
-        Value for no data if the file does not state one. It is not used for a single band with a
-        mask.
-
-    Returns
-    -------
-    dict
-        Keyword arguments of `rasterio.vrt.WarpedVRT`. By default, GDAL interpolates positions, with
-        errors of up to an eighth of a pixel, and only drops pixels without data in every band.
-    """
-    options = {
-        "tolerance": TOLERANCE,
-        "dtype": "float32",
-        "nodata": float("nan"),
-        "UNIFIED_SRC_NODATA": "NO",
-    }
-    if file.count == 1 and MaskFlags.per_dataset in file.mask_flag_enums[0]:
-        return options  # GDAL would ignore the mask of a single band if a value were passed
-    nodata = file.nodatavals[band - 1]
-    return options | {"src_nodata": void if nodata is None else nodata}
+class GridError(PairError):
+    """The pixels of an image cannot be matched; the message names it and the fix."""
 
 
 @contextmanager
 def open_raster(path: str | Path, any_format: bool = False) -> Iterator[DatasetReader]:
     """Open a GeoTIFF or JPEG 2000, or a local file with an ending of `OTHER_DRIVERS`.
 
-    Parameters
-    ----------
-    path : str or Path
-        File, member of an archive (``a.zip/b.tif``), variable of a netCDF file (``a.nc/B08``), URL,
-        or GDAL's name of a URL with options.
-    any_format : bool, optional
-        True for a file that the user has named, which may have any format that GDAL reads.
-
-    Yields
-    ------
-    rasterio.io.DatasetReader
-        The open file.
-
-    Raises
-    ------
-    rasterio.errors.RasterioIOError
-        If the file cannot be opened, or has another format.
+    `path` may be a URL, a member of an archive (``a.zip/b.tif``) or a variable (``a.nc/B08``).
+    `any_format` is for files that the user has named, and allows all formats of GDAL.
     """
     text = str(path)
     remote = text.startswith(("https://", "http://", "/vsicurl", "s3://"))
@@ -266,91 +168,61 @@ class SigningReader(GuardedReader):
             self.url = unsigned
 
 
-class PairError(FixableError, ValueError):
-    """Two images cannot be compared; the message names the difference and the fix."""
+def is_void(values: npt.NDArray[Any], nodata: float) -> Mask:
+    """Mark pixels without data, also in files that do not state their fill value.
 
-
-class GridError(PairError):
-    """The pixels of an image cannot be matched; the message names it and the fix."""
-
-
-def check_pixels(grid: GeoBox, name: str) -> None:
-    """Raise an error unless pixels are square and north up in metres of true scale.
-
-    Parameters
-    ----------
-    grid : odc.geo.geobox.GeoBox
-        Grid with a CRS.
-    name : str
-        Name of the image, for the message.
-
-    Raises
-    ------
-    GridError
-        If the pixels are unsuitable; `metric_grid` gives the grid to resample them to.
-
-    Examples
-    --------
-    >>> from affine import Affine
-    >>> degrees = GeoBox((10, 10), Affine(1e-4, 0, 7.0, 0, -1e-4, 46.0), "EPSG:4326")
-    >>> check_pixels(degrees, "a.tif")
-    Traceback (most recent call last):
-    gdiv.imagery.files.rasters.GridError: a.tif is in EPSG:4326, which is not projected; ...
+    A constant border would otherwise be matched with that of the other image, as stable ground.
     """
-    fault = _projection_fault(grid, *_centre(grid, name))
-    if not fault and not (_is_square(grid) and grid.affine.a > 0 > grid.affine.e):
-        fault = "has pixels that are not square and north up"
-    if fault:
-        raise GridError(f"{name} {fault}; gdiv.open_pair resamples such images")
+    return np.isin(values, (nodata, 0, *FILL_VALUES))
+
+
+def find_fill(
+    read: Callable[[tuple[slice, slice]], npt.NDArray[Any]], shape: tuple[int, ...]
+) -> float:
+    """Find the most common value that fills a corner but not the centre; zero without one.
+
+    Two images with the same frame, such as the white one of orthophotos, would otherwise seem to be
+    registered, whatever their shift.
+    """
+    last = [max(side - CORNER, 0) for side in shape]
+    starts = [*product(*((0, end) for end in last)), tuple(end // 2 for end in last)]
+    *corners, centre = (
+        read((slice(row, row + CORNER), slice(column, column + CORNER))) for row, column in starts
+    )
+    values = [float(corner[0, 0]) for corner in corners if (corner == corner[0, 0]).all()]
+    fills = Counter(value for value in values if (centre != value).any())
+    return fills.most_common(1)[0][0] if fills else 0.0
+
+
+def exact_warp(file: DatasetReader, band: int = 1, void: float = 0) -> dict[str, Any]:
+    """Make the options of an exact `WarpedVRT`; `void` is no data if the file states no value.
+
+    By default, GDAL interpolates positions, with errors of up to an eighth of a pixel, and only
+    drops pixels without data in every band.
+    """
+    options = {
+        "tolerance": TOLERANCE,
+        "dtype": "float32",
+        "nodata": float("nan"),
+        "UNIFIED_SRC_NODATA": "NO",
+    }
+    if file.count == 1 and MaskFlags.per_dataset in file.mask_flag_enums[0]:
+        return options  # GDAL would ignore the mask of a single band if a value were passed
+    nodata = file.nodatavals[band - 1]
+    return options | {"src_nodata": void if nodata is None else nodata}
 
 
 def is_metric(grid: GeoBox, name: str = "the image") -> bool:
-    """Check whether pixels are square in metres of true scale, so that they need no resampling.
-
-    Parameters
-    ----------
-    grid : odc.geo.geobox.GeoBox
-        Grid with a CRS; its axes may be reversed or swapped.
-    name : str, optional
-        Name of the image, for the message if it has no position on the Earth.
-
-    Returns
-    -------
-    bool
-        True if they are.
-    """
+    """Check whether pixels are square in metres of true scale; axes may be reversed or swapped."""
     return not _projection_fault(grid, *_centre(grid, name)) and _is_square(_upright(grid))
 
 
 def metric_grid(grid: GeoBox, name: str = "the image") -> GeoBox:
     """Choose the grid of square, north-up pixels in metres on which an image is matched.
 
-    Parameters
-    ----------
-    grid : odc.geo.geobox.GeoBox
-        Grid of the image, with a CRS.
-    name : str, optional
-        Name of the image, for the message.
-
-    Returns
-    -------
-    odc.geo.geobox.GeoBox
-        The same pixels if they are suitable, north up. Otherwise a grid over the image in its own
-        projection or, if that is not in metres of true scale, in the UTM zone of its centre. The
-        side of its pixels is the shorter one of the image, or the north-south one for degrees,
-        rounded to two digits. Edges lie at multiples of it, so that similar images share one grid.
-
-    Raises
-    ------
-    GridError
-        If the grid has no position on the Earth.
-
-    Examples
-    --------
-    >>> from affine import Affine
-    >>> grid = metric_grid(GeoBox((10, 10), Affine(9e-5, 0, 7.0, 0, -9e-5, 46.0), "EPSG:4326"))
-    >>> crs_name(grid), grid.resolution.x
-    ('EPSG:32632', 10.0)
+    Unsuitable pixels keep their projection if it has true scale, else they get the centre's zone.
+    Their shorter side, or the north-south one for degrees, is rounded to two digits. Edges lie at
+    multiples of it, so that similar images share one grid.
     """
     if is_metric(grid, name):
         return _upright(grid)
@@ -413,20 +285,7 @@ def _is_square(grid: GeoBox) -> bool:
 
 
 def check_control(file: DatasetReader, name: str) -> None:
-    """Raise an error if a file has only ground control points, like radar images as downloaded.
-
-    Parameters
-    ----------
-    file : rasterio.io.DatasetReader
-        Open file.
-    name : str
-        Name of the image, for the message.
-
-    Raises
-    ------
-    GridError
-        If it has; the message contains the command that gives it a grid.
-    """
+    """Raise an error if a file has only ground control points, like radar images as downloaded."""
     points, crs = file.gcps
     if file.crs is None and points:
         epsg = utm_code(*point(points[0].x, points[0].y, crs or 4326).to_crs(4326).coords[0])
@@ -437,22 +296,7 @@ def check_control(file: DatasetReader, name: str) -> None:
 
 
 def check_values(file: DatasetReader, band: int, name: str) -> None:
-    """Raise an error unless the values of a band are brightnesses.
-
-    Parameters
-    ----------
-    file : rasterio.io.DatasetReader
-        Open file.
-    band : int
-        Number of the band, from 1.
-    name : str
-        Name of the image, for the message.
-
-    Raises
-    ------
-    GridError
-        If the values are complex, or indices into a colour palette.
-    """
+    """Raise an error if a band has complex numbers or indices into a palette, not brightnesses."""
     if file.colorinterp[band - 1] == ColorInterp.palette:
         raise GridError(f"{name} has a colour palette; export it with grey values or as RGB")
     if file.dtypes[band - 1].startswith("complex"):
@@ -463,21 +307,6 @@ def utm_code(longitude: float, latitude: float) -> int:
     """Return the EPSG code of the UTM zone at a position.
 
     Zones are wider in southern Norway and Svalbard. The EPSG registry, and thus pyproj, ignores it.
-
-    Parameters
-    ----------
-    longitude, latitude : float
-        Degrees.
-
-    Returns
-    -------
-    int
-        326 or 327 for north or south, followed by the zone.
-
-    Examples
-    --------
-    >>> utm_code(6.9, 45.9), utm_code(-73.2, -50.5)
-    (32632, 32718)
     """
     zone = int((longitude + 180) % 360 // 6) + 1
     if 56 <= latitude < 64 and 3 <= longitude < 12:
@@ -488,17 +317,6 @@ def utm_code(longitude: float, latitude: float) -> int:
 
 
 def crs_name(grid: GeoBox) -> str:
-    """Return a short name of the CRS of a grid: its EPSG code, or the name in its definition.
-
-    Parameters
-    ----------
-    grid : odc.geo.geobox.GeoBox
-        Grid.
-
-    Returns
-    -------
-    str
-        Name, such as ``"EPSG:32632"``.
-    """
+    """Return a short name of the CRS of a grid: its EPSG code, or the name in its definition."""
     crs = grid_crs(grid)
     return f"EPSG:{crs.epsg}" if crs.epsg else str(crs.proj.name)

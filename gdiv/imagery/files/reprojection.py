@@ -1,12 +1,7 @@
-"""Read one band of a file or an array on any grid: only the window needed, resampled at most once.
+"""Read one band of a file or an array on any grid, for pairs and studies alike.
 
-Pairs and studies share this code.
-
-Load any band of files in any projection, with or without an EPSG code.
-
-Find scenes whose pixels do not lie on the grid of the study, and describe the difference.
-
-Pixels on the grid are cropped and never resampled. Others are resampled once, when they are read.
+Only the window that is needed is read. Pixels on the grid are cropped and never resampled; others
+are resampled once. Projections need no EPSG code, and bands are numbered from 1.
 """
 
 import shlex
@@ -64,53 +59,26 @@ CHUNK = 512
 FINEST = 1 / 8
 
 
+class PixelError(ValueError):
+    """The pixels of a scene cannot be resampled to a grid; the message is a short reason."""
+
+
 @dataclass(frozen=True)
 class Layer:
-    """One band whose pixels are read on demand.
-
-    Attributes
-    ----------
-    grid : odc.geo.geobox.GeoBox
-        Grid of the stored pixels.
-    read : callable
-        Reads a window, given by its rows and columns, as float32 with NaN for no data.
-    """
+    """One band whose pixels are read on demand."""
 
     grid: GeoBox
+    #: Reads a window of the stored pixels, with NaN for no data.
     read: Callable[[Window], npt.NDArray[np.float32]]
 
     def lies_on(self, grid: GeoBox) -> bool:
-        """Check whether the pixels coincide with those of a grid, in any order.
-
-        Parameters
-        ----------
-        grid : odc.geo.geobox.GeoBox
-            Grid.
-
-        Returns
-        -------
-        bool
-            True if no interpolation is needed.
-        """
+        """Check whether the pixels coincide with those of a grid, in any order."""
         return self._steps(grid) is not None
 
     def on_grid(
         self, grid: GeoBox, resampling: Resampling = Resampling.cubic
     ) -> npt.NDArray[np.float32]:
-        """Read the pixels on a grid.
-
-        Parameters
-        ----------
-        grid : odc.geo.geobox.GeoBox
-            Grid.
-        resampling : Resampling, optional
-            Kernel for pixels that do not lie on the grid.
-
-        Returns
-        -------
-        ndarray, shape (H, W)
-            Values; NaN without data.
-        """
+        """Read the pixels on a grid, NaN without data; only those not on it are resampled."""
         steps = self._steps(grid)
         window = cover(self.grid, grid, 0 if steps else KERNEL)
         shape = tuple(part.stop - part.start for part in window)
@@ -152,25 +120,9 @@ class Layer:
 def file_layer(
     file: DatasetReader, band: int, name: str, voids: Sequence[float], masked: bool = True
 ) -> Layer:
-    """Make a layer of one band of an open file.
+    """Make a layer of one band, which can be read while the file is open.
 
-    Parameters
-    ----------
-    file : rasterio.io.DatasetReader
-        Open file.
-    band : int
-        Number of the band, from 1.
-    name : str
-        Name of the image, for messages.
-    voids : sequence of float
-        Values for no data.
-    masked : bool, optional
-        Apply the mask and the value for no data that the file states, too.
-
-    Returns
-    -------
-    Layer
-        It can be read while the file is open.
+    `voids` are values for no data; `masked` also applies the mask and the value of the file.
     """
 
     def read(window: Window) -> npt.NDArray[np.float32]:
@@ -184,20 +136,7 @@ def file_layer(
 
 
 def file_grid(file: DatasetReader, name: str) -> GeoBox:
-    """Read the grid of an open file.
-
-    Parameters
-    ----------
-    file : rasterio.io.DatasetReader
-        Open file.
-    name : str
-        Name of the image, for messages.
-
-    Returns
-    -------
-    odc.geo.geobox.GeoBox
-        Grid, as from `place_image`.
-    """
+    """Read the grid of an open file, which is called `name` in messages."""
     check_control(file, name)
     if file.driver == "netCDF":
         return place_image(file.shape, *place_netcdf(file, name), name)
@@ -207,28 +146,9 @@ def file_grid(file: DatasetReader, name: str) -> GeoBox:
 def place_image(
     shape: tuple[int, ...], crs: Any, transform: Affine | None, name: str, path: str = ""
 ) -> GeoBox:
-    """Make the grid of an image.
+    """Make the grid of an image, with a CRS without heights, or raise a GridError.
 
-    Parameters
-    ----------
-    shape : tuple of int
-        Rows and columns.
-    crs, transform : CRS and Affine, or None
-        Position that the image states.
-    name : str
-        Name of the image, for messages.
-    path : str, optional
-        Its file, for the command that corrects it; empty for a DataArray or a netCDF file.
-
-    Returns
-    -------
-    odc.geo.geobox.GeoBox
-        Grid whose CRS has no heights.
-
-    Raises
-    ------
-    GridError
-        If the image has no position, or only one row or column.
+    `path` is its file in the command that corrects it; empty for a DataArray or a netCDF file.
     """
     edit = f"rio edit-info {shlex.quote(path)}"
     if min(shape) < 2:
@@ -245,35 +165,14 @@ def place_image(
 
 
 def same_projection(one: CRS, other: CRS) -> bool:
-    """Check whether two projections are equal, by their codes or definitions.
-
-    Parameters
-    ----------
-    one, other : odc.geo.crs.CRS
-        Projections.
-
-    Returns
-    -------
-    bool
-        True also for both halves of a UTM zone, and for a CRS that was written without its datum.
-    """
+    """Compare projections; halves of a UTM zone, or a CRS without its datum, count as equal."""
     return one == other or same_zone(one.epsg, other.epsg) or one.proj.equals(other.proj)
 
 
 def cover(grid: GeoBox, other: GeoBox, margin: int = 0) -> Window:
-    """Find the part of a grid that covers another grid.
+    """Find the window of a grid that covers another in any projection; empty without overlap.
 
-    Parameters
-    ----------
-    grid, other : odc.geo.geobox.GeoBox
-        Grids in any projections.
-    margin : int, optional
-        Width that is added on all sides, in pixels of the coarser grid.
-
-    Returns
-    -------
-    tuple of slice
-        Rows and columns of `grid`; empty if the grids do not overlap.
+    `margin` is added on all sides, in pixels of the coarser grid.
     """
     across = np.linspace(0, 1, EDGE_POINTS)
     columns, rows = _locate(grid, other, *np.meshgrid(across * other.width, across * other.height))
@@ -290,24 +189,7 @@ def cover(grid: GeoBox, other: GeoBox, margin: int = 0) -> Window:
 def warp_band(
     file: DatasetReader, band: int, stored: GeoBox, grid: GeoBox, **options: Any
 ) -> npt.NDArray[np.float32]:
-    """Resample a band with exact positions, which `rasterio.warp.reproject` does not offer.
-
-    Parameters
-    ----------
-    file : rasterio.io.DatasetReader
-        Open file.
-    band : int
-        Number of the band, from 1.
-    stored, grid : odc.geo.geobox.GeoBox
-        Grids of the file and of the result.
-    **options
-        Passed to `rasterio.vrt.WarpedVRT`.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        Values; NaN without data.
-    """
+    """Resample a band with exact positions, which `rasterio.warp.reproject` does not offer."""
     stored = _in_projection(stored, grid)
     crs = grid_crs(stored).to_wkt()
     west, _, east, _ = stored.extent.boundingbox
@@ -355,31 +237,10 @@ def load_aligned(
     options: dict[str, str] | None = None,
     fills: list[float] | None = None,
 ) -> xr.DataArray:
-    """Load one band of each file lazily on a grid.
+    """Load one band of each file lazily as ``(time, y, x)``, with `nodata` outside the files.
 
-    Parameters
-    ----------
-    files : list of str
-        GeoTIFFs, one per scene.
-    bands : list of int
-        Number of the band of each file, from 1.
-    grid : odc.geo.geobox.GeoBox
-        Grid of the result.
-    dtype : dtype
-        Type of the result.
-    nodata : float, optional
-        Value for no data, also outside the files.
-    resampling : Resampling, optional
-        Kernel used to resample pixels. The default keeps the values of pixels that lie on the grid.
-    options : dict, optional
-        Settings of GDAL, such as the access to a bucket.
-    fills : list of float, optional
-        Further value for no data in each image, such as that of its frame.
-
-    Returns
-    -------
-    xarray.DataArray
-        Numbers ``(time, y, x)``.
+    `options` are settings of GDAL, such as the access to a bucket. `fills` has one further value
+    for no data per file, such as that of its frame.
     """
     layers = [
         da.map_blocks(
@@ -410,7 +271,6 @@ def _read_block(
     settings: dict[str, str],
     block_info: dict[None, Any],
 ) -> npt.NDArray[np.float32]:
-    """Pixels of one band of a file on one block of the grid."""
     block = grid[tuple(slice(*ends) for ends in block_info[None]["array-location"])]
     with rasterio.Env(**settings), open_raster(file) as opened:
         # Files do not always state the value of pixels without data; in masks, zero may be a class.
@@ -426,30 +286,8 @@ def _read_block(
     return np.where(np.isnan(pixels), np.float32(nodata), pixels)
 
 
-class PixelError(ValueError):
-    """The pixels of a scene cannot be resampled to a grid; the message is a short reason."""
-
-
 def locate_pixels(item: dict[str, Any], asset: str) -> tuple[CRS | None, Affine | None]:
-    """Locate the pixels of an asset, from its file if it is local, otherwise from the item.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item.
-    asset : str
-        Name of the asset.
-
-    Returns
-    -------
-    crs, transform : CRS and Affine, or None
-        Position of the pixels; None where the item does not state it.
-
-    Raises
-    ------
-    PixelError
-        If a local file cannot be read, has no CRS or contains complex numbers.
-    """
+    """Locate the pixels of an asset, from its file if it is local, otherwise from the item."""
     link = str(item["assets"][asset]["href"])
     if "://" not in link:
         grid = read_grid(link)
@@ -461,23 +299,7 @@ def locate_pixels(item: dict[str, Any], asset: str) -> tuple[CRS | None, Affine 
 
 
 def read_grid(path: str) -> GeoBox:
-    """Read the grid of a local file that can be matched.
-
-    Parameters
-    ----------
-    path : str
-        File, as for `gdiv.imagery.files.rasters.open_raster`.
-
-    Returns
-    -------
-    odc.geo.geobox.GeoBox
-        Its grid.
-
-    Raises
-    ------
-    PixelError
-        If the file cannot be read, has no position or contains complex numbers.
-    """
+    """Read the grid of a local file, or raise a PixelError if it cannot be matched."""
     try:
         with open_raster(path) as file:
             if file.crs is None and file.driver != "netCDF":
@@ -496,39 +318,9 @@ def read_grid(path: str) -> GeoBox:
 def describe_difference(
     crs: CRS | None, transform: Affine | None, grid: GeoBox, any_size: bool = False
 ) -> str:
-    """Describe how pixels differ from those of a grid.
+    """Describe how pixels differ from those of a grid; empty if they lie on it or are not placed.
 
-    Parameters
-    ----------
-    crs : CRS or None
-        Projection of the pixels.
-    transform : Affine or None
-        Their transform.
-    grid : odc.geo.geobox.GeoBox
-        Grid with a CRS.
-    any_size : bool, optional
-        True to accept pixels of any size.
-
-    Returns
-    -------
-    str
-        Description, such as "pixels of 12.5 m"; empty if the pixels lie on the grid or their
-        position is unknown.
-
-    Raises
-    ------
-    PixelError
-        If the pixels are much coarser or finer than the grid.
-
-    Examples
-    --------
-    >>> grid = GeoBox((10, 10), Affine(10, 0, 500000, 0, -10, 5000000), "EPSG:32632")
-    >>> describe_difference(grid.crs, Affine(10, 0, 499980, 0, -10, 5000100), grid)
-    ''
-    >>> describe_difference(CRS(32633), Affine(10, 0, 0, 0, -10, 5000000), grid)
-    'pixels of EPSG:32633'
-    >>> describe_difference(grid.crs, Affine(10, 0, 499983, 0, -10, 5000100), grid)
-    'pixels 0.30 px east and 0.00 px south of the grid'
+    Without `any_size`, much coarser or finer pixels raise a PixelError.
     """
     here = grid_crs(grid)
     step = grid.affine.a
@@ -558,7 +350,6 @@ def describe_difference(
 
 
 def _check_size(size: float, step: float) -> None:
-    """Raise an error if pixels are much coarser or finer than those of a grid."""
     if not FINEST <= size / step <= COARSEST:
         kind = "coarse" if size > step else "fine"
         raise PixelError(f"its pixels of {size:g} m are too {kind} for the study's of {step:g} m")

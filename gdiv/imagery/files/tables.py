@@ -1,7 +1,4 @@
-"""Find the column names and the rows of a table in a text file or an Excel workbook.
-
-Read tables that were typed by hand or saved by a spreadsheet, cell by cell.
-"""
+"""Read tables that were typed by hand or saved by a spreadsheet, as text or xlsx, cell by cell."""
 
 import csv
 import io
@@ -55,27 +52,138 @@ class TableError(FixableError, ValueError):
     """A table cannot be used; the message names the cell and the fix."""
 
 
+@dataclass
+class Table:
+    """Cells of a table, and their places for messages."""
+
+    name: str
+    #: Cells as they were written, by number of the row; empty text for an empty cell.
+    cells: pd.DataFrame
+    #: Heading of each column as it was written, and the unit in or below it.
+    headings: dict[str, str]
+    units: dict[str, str]
+    #: Letter of each column in a spreadsheet; none for other sources.
+    letters: dict[str, str] = field(default_factory=dict)
+    separator: str = ""
+    #: Words for the thing that a row describes, from the number of the row.
+    subject: Callable[[int], str] = lambda _: "the row"
+
+    def fault(self, row: int, column: str, problem: str) -> TableError:
+        """Make an error that names a cell; `problem` follows "which" and states the fix."""
+        cell = f"cell {self.letters[column]}{row}" if self.letters else f"row {row}"
+        content = f"{self.subject(row)} has the {self.headings[column]} '{self.cells[column][row]}'"
+        return TableError(f"{self.name}, {cell}: {content}, which {problem}")
+
+    def rename(self, names: Mapping[str, str]) -> None:
+        """Rename columns, given the new names by the old ones."""
+        self.cells = self.cells.rename(columns=names)
+        self.headings, self.units, self.letters = (
+            {names.get(name, name): value for name, value in values.items()}
+            for values in (self.headings, self.units, self.letters)
+        )
+
+    def parse(self, column: str, read: Callable[[Any], Any]) -> pd.Series:
+        """Convert a column with `read`, whose ValueError states a `fault`; None for `MISSING`."""
+        values = []
+        for row, cell in self.cells[column].items():
+            try:
+                values.append(None if MISSING.fullmatch(str(cell).lower()) else read(cell))
+            except ValueError as error:
+                raise self.fault(row, column, str(error)) from None
+        return pd.Series(values, self.cells.index, object)
+
+    def numbers(self, column: str, factor: Callable[[str], float] | None = None) -> pd.Series:
+        """Read floats with a decimal point or comma, and marks between thousands; NaN if missing.
+
+        `factor` converts a unit or raises a ValueError. Without it, units are rejected.
+        """
+        # The comma of 1,234 is a decimal mark if it is one in this column, or else in others.
+        others = self.cells.drop(columns="name", errors="ignore").head(1000).to_numpy().ravel()
+        decimals = _decimal_marks(self.cells[column]) or _decimal_marks(others)
+        decimals = decimals or {".", "," if self.separator == ";" else "."}
+        grouped = [GROUPED.fullmatch(_split_number(cell)[0]) for cell in self.cells[column]]
+        groups = {match[1] for match in grouped if match and not EITHER_MARK.fullmatch(match[0])}
+
+        def read(cell: object) -> float:
+            number, unit = _read_number(cell, decimals - groups, groups)
+            if factor:
+                return number * factor(unit or self.units[column])
+            if unit:
+                raise ValueError("is not a number")
+            return number
+
+        return self.parse(column, read).astype(float)
+
+    def dates(self, column: str) -> pd.Series:
+        """Read a column of dates in UTC, as `parse_date` does; NaT where one is missing."""
+        day_first = day_comes_first(self.cells.to_numpy().ravel())
+
+        def read(cell: object) -> object:
+            try:
+                return parse_date(str(cell).removesuffix(".0"), day_first)
+            except DateError as error:
+                raise ValueError(f"{error}; write it as YYYY-MM-DD") from None
+
+        return self.parse(column, read).astype("datetime64[ns]")
+
+    def infer(self, column: str) -> pd.Series:
+        """Read a column of unknown meaning: as numbers if all cells are; NaN for empty ones."""
+        with suppress(TableError):
+            numbers = self.numbers(column)
+            return numbers.astype(int) if (numbers % 1 == 0).all() else numbers
+        return self.cells[column].where(self.cells[column] != "").infer_objects()
+
+
+def open_table(path: Path, columns: Mapping[str, str]) -> Table:
+    """Open a table, without the titles above it and the totals and remarks within it.
+
+    `columns` gives patterns of the usual headings of each, best first and separated by spaces.
+    They match letters and digits in lower case. Other columns keep their heading, in lower case.
+    """
+    from openpyxl.utils import get_column_letter
+
+    def score(row: list[object]) -> int:
+        filled = [str(cell) for cell in row if cell != ""]
+        if columns:
+            return len(_recognise(filled, columns))
+        return min(sum(not re.fullmatch(r"[\d.,]+", text) for text in filled), 2)
+
+    rows, separator = read_rows(path, score)
+    header = rows.pop(min(rows))
+    table, places = _name_columns(path.name, [str(cell) for cell in header], columns)
+    table.separator = separator
+    table.letters = {name: get_column_letter(place + 1) for name, place in places.items()}
+    for number, row in rows.items():
+        if separator and any(row[len(header) :]) and not str(row[0]).startswith("#"):
+            raise TableError(
+                f"{path.name}, row {number} has {len(row)} cells for {len(header)} columns; "
+                f"decimals need a point, or semicolons between columns"
+            )
+        row += [""] * (len(header) - len(row))
+    cells = {
+        n: [row[place] for place in places.values()] for n, row in rows.items() if row != header
+    }
+    if cells and _are_units(cells[min(cells)]):
+        for name, unit in zip(places, cells.pop(min(cells)), strict=True):
+            table.units[name] = table.units[name] or str(unit).lower().strip("()[]-")
+    cells = _without_remarks(cells, path.name)
+    table.cells = pd.DataFrame(list(cells.values()), list(cells), list(places), object)
+    return table
+
+
+def table_of_frame(frame: pd.DataFrame, name: str, columns: Mapping[str, str]) -> Table:
+    """Treat a DataFrame, such as the attributes of a vector file, as a table with rows from 1."""
+    table, places = _name_columns(name, [str(heading) for heading in frame], columns)
+    cells = frame.iloc[:, list(places.values())].astype(object)
+    values = [list(map(clean_cell, row)) for row in cells.where(cells.notna(), "").to_numpy()]
+    table.cells = pd.DataFrame(values, range(1, len(frame) + 1), list(places), object)
+    return table
+
+
 def read_rows(path: Path, score: Callable[[list[object]], int]) -> tuple[Rows, str]:
-    """Read the rows of a table, beginning with its column names.
+    """Read the rows from the column names on, and the separator, which is empty for a workbook.
 
-    Parameters
-    ----------
-    path : Path
-        Text file in any encoding that `gdiv.base.files.read_text` reads, or a workbook (``.xlsx``).
-    score : callable
-        Number of column names in a row. It selects the row of names, the separator and the sheet.
-
-    Returns
-    -------
-    rows : dict
-        Cells by number of the row. Cells are text, or the numbers and dates of a workbook.
-    separator : str
-        Separator of the columns; empty for a workbook.
-
-    Raises
-    ------
-    TableError
-        If the file cannot be read, is empty or is too large.
+    `score` counts the column names in a row; it selects that row, the separator and the sheet.
     """
     try:
         if path.stat().st_size > MAX_BYTES:
@@ -114,18 +222,7 @@ def read_rows(path: Path, score: Callable[[list[object]], int]) -> tuple[Rows, s
 
 
 def clean_cell(cell: object) -> object:
-    """Remove the invisible differences between cells.
-
-    Parameters
-    ----------
-    cell : object
-        Content of a cell.
-
-    Returns
-    -------
-    object
-        Text on one line with single spaces and composed accents; other values unchanged.
-    """
+    """Remove invisible differences: text gets one line, single spaces and composed accents."""
     if not isinstance(cell, str):
         return "" if cell is None else cell
     visible = re.sub(r"[\x00-\x08\x0e-\x1b\u200b\ufeff]", "", cell)
@@ -176,283 +273,6 @@ def _with_content(rows: Iterable[Sequence[object]]) -> Iterator[tuple[int, list[
         cells = [clean_cell(cell) for cell in row]
         if any(str(cell).strip("-=:") for cell in cells):
             yield number, cells
-
-
-@dataclass
-class Table:
-    """Cells of a table, and their places for messages.
-
-    Attributes
-    ----------
-    name : str
-        Name of the file.
-    cells : pandas.DataFrame
-        Cells as they were written, by number of the row; empty text for an empty cell.
-    headings : dict
-        Heading of each column as it was written.
-    units : dict
-        Unit in or below each heading; empty without one.
-    letters : dict
-        Letter of each column in a spreadsheet; none for other sources.
-    separator : str
-        Separator of the columns of a text file.
-    subject : callable
-        Words for the thing that a row describes, from the number of the row.
-    """
-
-    name: str
-    cells: pd.DataFrame
-    headings: dict[str, str]
-    units: dict[str, str]
-    letters: dict[str, str] = field(default_factory=dict)
-    separator: str = ""
-    subject: Callable[[int], str] = lambda _: "the row"
-
-    def fault(self, row: int, column: str, problem: str) -> TableError:
-        """Make an error that names a cell.
-
-        Parameters
-        ----------
-        row : int
-            Number of the row.
-        column : str
-            Name of the column.
-        problem : str
-            Words that follow "which", with the fix.
-
-        Returns
-        -------
-        TableError
-            Error to raise.
-        """
-        cell = f"cell {self.letters[column]}{row}" if self.letters else f"row {row}"
-        content = f"{self.subject(row)} has the {self.headings[column]} '{self.cells[column][row]}'"
-        return TableError(f"{self.name}, {cell}: {content}, which {problem}")
-
-    def rename(self, names: Mapping[str, str]) -> None:
-        """Rename columns.
-
-        Parameters
-        ----------
-        names : mapping
-            New names by the old ones.
-        """
-        self.cells = self.cells.rename(columns=names)
-        self.headings, self.units, self.letters = (
-            {names.get(name, name): value for name, value in values.items()}
-            for values in (self.headings, self.units, self.letters)
-        )
-
-    def parse(self, column: str, read: Callable[[Any], Any]) -> pd.Series:
-        """Read the cells of a column.
-
-        Parameters
-        ----------
-        column : str
-            Name of the column.
-        read : callable
-            Converts one cell, or raises a ValueError with the `problem` of `fault`.
-
-        Returns
-        -------
-        pandas.Series
-            Values; None for an empty cell, a dash, "n/a" and the like.
-        """
-        values = []
-        for row, cell in self.cells[column].items():
-            try:
-                values.append(None if MISSING.fullmatch(str(cell).lower()) else read(cell))
-            except ValueError as error:
-                raise self.fault(row, column, str(error)) from None
-        return pd.Series(values, self.cells.index, object)
-
-    def numbers(self, column: str, factor: Callable[[str], float] | None = None) -> pd.Series:
-        """Read a column of numbers with a decimal point or comma, and marks between thousands.
-
-        Parameters
-        ----------
-        column : str
-            Name of the column.
-        factor : callable, optional
-            Factor that converts a unit, or raises a ValueError. By default units are rejected.
-
-        Returns
-        -------
-        pandas.Series
-            Floats; NaN where a number is missing.
-        """
-        # The comma of 1,234 is a decimal mark if it is one in this column, or else in others.
-        others = self.cells.drop(columns="name", errors="ignore").head(1000).to_numpy().ravel()
-        decimals = _decimal_marks(self.cells[column]) or _decimal_marks(others)
-        decimals = decimals or {".", "," if self.separator == ";" else "."}
-        grouped = [GROUPED.fullmatch(_split_number(cell)[0]) for cell in self.cells[column]]
-        groups = {match[1] for match in grouped if match and not EITHER_MARK.fullmatch(match[0])}
-
-        def read(cell: object) -> float:
-            number, unit = _read_number(cell, decimals - groups, groups)
-            if factor:
-                return number * factor(unit or self.units[column])
-            if unit:
-                raise ValueError("is not a number")
-            return number
-
-        return self.parse(column, read).astype(float)
-
-    def dates(self, column: str) -> pd.Series:
-        """Read a column of dates, as `gdiv.imagery.files.dates.parse_date` does.
-
-        Parameters
-        ----------
-        column : str
-            Name of the column.
-
-        Returns
-        -------
-        pandas.Series
-            Dates in UTC; NaT where a date is missing.
-        """
-        day_first = day_comes_first(self.cells.to_numpy().ravel())
-
-        def read(cell: object) -> object:
-            try:
-                return parse_date(str(cell).removesuffix(".0"), day_first)
-            except DateError as error:
-                raise ValueError(f"{error}; write it as YYYY-MM-DD") from None
-
-        return self.parse(column, read).astype("datetime64[ns]")
-
-    def infer(self, column: str) -> pd.Series:
-        """Read a column of unknown meaning.
-
-        Parameters
-        ----------
-        column : str
-            Name of the column.
-
-        Returns
-        -------
-        pandas.Series
-            Numbers if all cells are numbers, otherwise the cells; NaN for empty ones.
-        """
-        with suppress(TableError):
-            numbers = self.numbers(column)
-            return numbers.astype(int) if (numbers % 1 == 0).all() else numbers
-        return self.cells[column].where(self.cells[column] != "").infer_objects()
-
-
-def open_table(path: Path, columns: Mapping[str, str]) -> Table:
-    """Open a table, without the titles above it and the totals and remarks within it.
-
-    Parameters
-    ----------
-    path : Path
-        Text file with any usual separator, or a workbook.
-    columns : mapping
-        By name of a column, patterns of its usual headings, best first and separated by spaces.
-        Headings are compared in lower case, with letters and digits only.
-
-    Returns
-    -------
-    Table
-        Other columns are named by their heading in lower case.
-
-    Raises
-    ------
-    TableError
-        If the file cannot be read, a heading is repeated, or a row has more cells than headings.
-    """
-    from openpyxl.utils import get_column_letter
-
-    def score(row: list[object]) -> int:
-        filled = [str(cell) for cell in row if cell != ""]
-        if columns:
-            return len(_recognise(filled, columns))
-        return min(sum(not re.fullmatch(r"[\d.,]+", text) for text in filled), 2)
-
-    rows, separator = read_rows(path, score)
-    header = rows.pop(min(rows))
-    table, places = _name_columns(path.name, [str(cell) for cell in header], columns)
-    table.separator = separator
-    table.letters = {name: get_column_letter(place + 1) for name, place in places.items()}
-    for number, row in rows.items():
-        if separator and any(row[len(header) :]) and not str(row[0]).startswith("#"):
-            raise TableError(
-                f"{path.name}, row {number} has {len(row)} cells for {len(header)} columns; "
-                f"decimals need a point, or semicolons between columns"
-            )
-        row += [""] * (len(header) - len(row))
-    cells = {
-        n: [row[place] for place in places.values()] for n, row in rows.items() if row != header
-    }
-    if cells and _are_units(cells[min(cells)]):
-        for name, unit in zip(places, cells.pop(min(cells)), strict=True):
-            table.units[name] = table.units[name] or str(unit).lower().strip("()[]-")
-    cells = _without_remarks(cells, path.name)
-    table.cells = pd.DataFrame(list(cells.values()), list(cells), list(places), object)
-    return table
-
-
-def table_of_frame(frame: pd.DataFrame, name: str, columns: Mapping[str, str]) -> Table:
-    """Treat a DataFrame, such as the attributes of a vector file, as a table.
-
-    Parameters
-    ----------
-    frame : pandas.DataFrame
-        Rows, which are numbered from 1.
-    name : str
-        Its name in messages.
-    columns : mapping
-        As for `open_table`.
-
-    Returns
-    -------
-    Table
-        Its cells.
-    """
-    table, places = _name_columns(name, [str(heading) for heading in frame], columns)
-    cells = frame.iloc[:, list(places.values())].astype(object)
-    values = [list(map(clean_cell, row)) for row in cells.where(cells.notna(), "").to_numpy()]
-    table.cells = pd.DataFrame(values, range(1, len(frame) + 1), list(places), object)
-    return table
-
-
-def read_table(path: str | Path, text_columns: Sequence[str] = ()) -> pd.DataFrame:
-    """Read a table with one row of column names, as `open_table` does.
-
-    Parameters
-    ----------
-    path : str or Path
-        Text file or workbook.
-    text_columns : sequence of str
-        Columns that are kept as text even if they contain only numbers.
-
-    Returns
-    -------
-    pandas.DataFrame
-        Column names are in lower case.
-
-    Raises
-    ------
-    OSError
-        If the file does not exist.
-    ValueError
-        If it is not a table.
-
-    Examples
-    --------
-    >>> import tempfile
-    >>> with tempfile.TemporaryDirectory() as folder:
-    ...     path = Path(folder) / "stakes.csv"
-    ...     _ = path.write_text("Name;Speed\\nTacul;61,5\\n")
-    ...     read_table(path)
-        name  speed
-    0  Tacul   61.5
-    """
-    Path(path).stat()
-    table = open_table(Path(path), {})
-    texts = table.cells.astype(str).where(table.cells != "")
-    values = {name: texts[name] if name in text_columns else table.infer(name) for name in texts}
-    return pd.DataFrame(values).reset_index(drop=True)
 
 
 def _recognise(headings: Sequence[str], columns: Mapping[str, str]) -> dict[str, list[int]]:

@@ -33,35 +33,20 @@ COVERAGE_TOLERANCE = 0.05
 
 @dataclass
 class Candidate:
-    """Scene that is judged step by step.
-
-    Attributes
-    ----------
-    item : dict
-        STAC item of the scene.
-    scene : SceneItem
-        The same item, parsed.
-    season_year : int or None
-        Season year of its date; None outside the season.
-    reason : str
-        Reason for dropping the scene; empty while it may be used.
-    inspection : Inspection
-        Result of inspecting its pixels; NaN before.
-    parts : list of Candidate
-        Further tiles of the same acquisition that are joined to it.
-    resampled : str
-        Difference of its pixels from the grid of the study; empty if they lie on it.
-    remark : str
-        Reason for using the scene although it is not clear; usually empty.
-    """
+    """Scene that is judged step by step."""
 
     item: dict[str, Any]
     scene: SceneItem
+    #: None outside the season.
     season_year: int | None
+    #: Reason for dropping the scene; empty while it may be used.
     reason: str = ""
     inspection: Inspection = field(default_factory=Inspection)
+    #: Further tiles of the same acquisition that are joined to it.
     parts: list["Candidate"] = field(default_factory=list)
+    #: Difference of its pixels from the grid of the study; empty if they lie on it.
     resampled: str = ""
+    #: Reason for using the scene although it is not clear.
     remark: str = ""
 
     @property
@@ -76,17 +61,7 @@ class Candidate:
 
 
 def check_metadata(candidates: list[Candidate], source: Source, glacier: Glacier) -> None:
-    """Drop scenes that can be excluded by their items, without reading their files.
-
-    Parameters
-    ----------
-    candidates : list of Candidate
-        Scenes; `reason` is set on those that are dropped.
-    source : gdiv.catalog.Source
-        Source with the required assets.
-    glacier : gdiv.catalog.Glacier
-        Entry of the catalog.
-    """
+    """Drop scenes that can be excluded by their items, without reading their files."""
     required = [source.image]
     # If some scenes have a mask, scenes without one would pass with undetected clouds.
     if source.mask and any(source.mask in candidate.scene.assets for candidate in candidates):
@@ -98,7 +73,6 @@ def check_metadata(candidates: list[Candidate], source: Source, glacier: Glacier
 def _metadata_reason(
     scene: SceneItem, required: list[str], glacier: Glacier, source: Source
 ) -> str:
-    """Reason to drop a scene by its item alone; empty if there is none."""
     missing = [name for name in required if name not in scene.assets]
     if missing:
         return f"asset {', '.join(missing)} is missing"
@@ -115,14 +89,9 @@ def _metadata_reason(
 
 
 def drop_equal_ids(candidates: list[Candidate]) -> None:
-    """Drop scenes with the same identifier as an earlier one, since a cube is indexed by it.
+    """Drop scenes with the identifier of an earlier one, since a cube is indexed by it.
 
     Identifiers are only unique within a collection, and a file may mix collections.
-
-    Parameters
-    ----------
-    candidates : list of Candidate
-        Scenes; `reason` is set on those that are dropped.
     """
     ids = set()
     for candidate in candidates:
@@ -132,13 +101,7 @@ def drop_equal_ids(candidates: list[Candidate]) -> None:
 
 
 def drop_duplicates(candidates: list[Candidate]) -> None:
-    """Keep one scene per acquisition: the newest among those with the best glacier coverage.
-
-    Parameters
-    ----------
-    candidates : list of Candidate
-        Scenes whose pixels are inspected; `reason` is set on those that are dropped.
-    """
+    """Keep one scene per acquisition: the newest among those with the best glacier coverage."""
     groups = group_acquisitions([each for each in candidates if not each.reason])
     for group in groups:
         max_visible = max(_visible_fraction(candidate) for candidate in group)
@@ -159,18 +122,7 @@ def drop_duplicates(candidates: list[Candidate]) -> None:
 
 
 def group_acquisitions(candidates: list[Candidate]) -> list[list[Candidate]]:
-    """Group scenes by acquisition, that is, by satellite pass.
-
-    Parameters
-    ----------
-    candidates : list of Candidate
-        Scenes.
-
-    Returns
-    -------
-    list of list of Candidate
-        Groups, oldest first.
-    """
+    """Group scenes by acquisition, that is, by satellite pass; oldest first."""
     groups: list[list[Candidate]] = []
     for candidate in sorted(candidates, key=lambda each: each.scene.moment):
         earliest = candidate.scene.moment.timestamp() - SAME_PASS
@@ -185,7 +137,6 @@ def group_acquisitions(candidates: list[Candidate]) -> list[list[Candidate]]:
 
 
 def _visible_fraction(candidate: Candidate) -> float:
-    """Fraction of the glacier that a scene shows, as far as known."""
     inspection = candidate.inspection
     visible_fraction = inspection.clear if np.isfinite(inspection.clear) else 1 - inspection.no_data
     return float(np.nan_to_num(visible_fraction))
@@ -209,13 +160,6 @@ def drop_without_partner(candidates: list[Candidate], glacier: Glacier) -> None:
     """Drop scenes without a partner in the same orbit, since pairs stay within an orbit.
 
     The paper's rule also pairs scenes of different orbits, so it drops none.
-
-    Parameters
-    ----------
-    candidates : list of Candidate
-        Scenes; `reason` is set on those that are dropped.
-    glacier : gdiv.catalog.Glacier
-        Glacier with the pairing rule.
     """
     rule = glacier.pairing.rule
     if rule == "paper":

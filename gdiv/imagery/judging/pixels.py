@@ -1,6 +1,7 @@
-"""Find fresh snow, cloud and shadow on a glacier in scenes that have no classification.
+"""Inspect the pixels of scenes for cloud, snow, shadow, missing data and dark ground.
 
-One band cannot classify a pixel, but a stack of scenes shows how each place usually looks:
+Scenes without a classification are compared with each other. One band cannot classify a pixel, but
+a stack of scenes shows how each place usually looks:
 
 - *Fresh snow* makes ice much brighter than it is in the scenes with the least snow.
 - *Shadow*, of mountains or of clouds, makes it much darker than it usually is. Ice that is bare
@@ -9,8 +10,6 @@ One band cannot classify a pixel, but a stack of scenes shows how each place usu
 
 All tests use ratios, so the scenes may have any unit, provided that they share it. The thresholds
 were chosen on Sentinel-2 scenes of seven Swiss glaciers, without those used for validation.
-
-Inspect the pixels of a scene: clear sky, snow, missing data and dark ground.
 """
 
 import warnings
@@ -62,6 +61,30 @@ MAX_SNOW = 0.5
 DARK_PERCENTILE = 1
 
 
+@dataclass(frozen=True)
+class Inspection:
+    """Result of inspecting a scene; NaN where nothing was measured."""
+
+    #: Reason for dropping the scene; empty if it can be used.
+    reason: str = ""
+    #: Fraction of the glacier, as are `no_data` and `shadow`.
+    clear: float = np.nan
+    no_data: float = np.nan
+    shadow: float = np.nan
+    #: Snow-covered fraction of the clear ground beside the glacier.
+    snow: float = np.nan
+    #: First percentile of the valid digital numbers.
+    dark: float = np.nan
+    #: Reflectance to add after scaling.
+    offset: float = np.nan
+    offset_reason: str = ""
+    #: Fraction of the glacier in a scene without a classification, as is `cloud`.
+    fresh_snow: float = np.nan
+    cloud: float = np.nan
+    #: Reflectance of the glacier in such a scene, for comparison with the other scenes.
+    sample: Image | None = field(default=None, compare=False, repr=False)
+
+
 class Appearance(NamedTuple):
     """Fractions of the glacier in one scene; with the fraction without data, they add up to 1."""
 
@@ -71,21 +94,98 @@ class Appearance(NamedTuple):
     shadow: float
 
 
-def sample_glacier(image: Image, glacier: Mask) -> Image:
-    """Crop an image to the glacier, and thin it if it is large.
+def inspect_scene(
+    item: dict[str, Any],
+    scene: SceneItem,
+    source: Source,
+    grid: GeoBox,
+    glacier_mask: Mask,
+    beside_mask: Mask,
+    max_cloud: float,
+) -> Inspection:
+    """Inspect a scene on a grid, which may be coarse; an unreadable one is dropped with a reason.
 
-    Parameters
-    ----------
-    image : ndarray, shape (H, W)
-        Reflectance on a grid of about 40 m.
-    glacier : ndarray of bool, shape (H, W)
-        Ice; at least one pixel.
-
-    Returns
-    -------
-    ndarray of float32
-        Samples within the bounds of the ice; NaN beside it.
+    `max_cloud` limits the cloud cover, in percent, of a whole scene that has no mask.
     """
+    try:
+        numbers = _read(item, source, "image", grid)
+        mask = _read(item, source, "mask", grid) if source.mask in scene.assets else None
+    except Exception as error:  # any reader may fail; one bad scene must not end the study
+        return Inspection(reason=_reading_failure(error, scene.assets[source.image]))
+    valid = np.isfinite(numbers)
+    if not valid[glacier_mask].any():
+        return Inspection(reason="has no data over the glacier")
+    if np.ptp(numbers[valid & glacier_mask]) == 0:
+        return Inspection(reason="has the same value everywhere on the glacier")
+    dark = float(np.percentile(numbers[valid], DARK_PERCENTILE))
+    offset, offset_reason = choose_offset(scene.offset, source.offset, dark)
+    measured = Inspection(
+        no_data=float((~valid)[glacier_mask].mean()),
+        dark=dark,
+        offset=offset,
+        offset_reason=offset_reason,
+    )
+    if mask is None:
+        reason = _reason_without_mask(1 - measured.no_data, scene.cloud_cover or 0, max_cloud)
+        sample = sample_glacier(numbers * source.scale + offset, glacier_mask)
+        return replace(measured, reason=reason, sample=sample)
+    clear, snow, _ = classify(mask, source.mask_kind)
+    if source.mask_kind == "scl":
+        measured = replace(measured, shadow=float((mask == SCL_SHADE)[glacier_mask].mean()))
+    clear_share = float((clear & valid)[glacier_mask].mean())
+    ground = beside_mask & clear & valid
+    snow_share = float(snow[ground].mean()) if ground.any() else np.nan
+    reason = _visibility_reason(clear_share, snow_share)
+    return replace(measured, clear=clear_share, snow=snow_share, reason=reason)
+
+
+def reading_fault(item: dict[str, Any], source: Source, grid: GeoBox) -> str:
+    """Return the reason why the image of an item cannot be read; empty if it can."""
+    try:
+        _read(item, source, "image", grid)
+    except Exception as error:  # any reader may fail
+        return _reading_failure(error, str(item["assets"][source.image]["href"]))
+    return ""
+
+
+def _read(item: dict[str, Any], source: Source, role: str, grid: GeoBox) -> npt.NDArray[Any]:
+    """Read the digital numbers of one asset; failed requests are repeated."""
+    return retry(load_asset([item], source, role, grid)[0].compute).values
+
+
+def _reading_failure(error: Exception, link: str) -> str:
+    """Reason for a scene whose files cannot be read; a failure of the cluster is raised again."""
+    if type(error).__name__ in CLUSTER_FAILURES:
+        raise error
+    reason = f"could not be read ({short_message(error)})"
+    if note := access_note(link):
+        reason += f"; {note}, or use another source"
+    return reason
+
+
+def _reason_without_mask(data: float, cloud_cover: float, max_cloud: float) -> str:
+    """Reason based on the fraction with data and the cloud cover of the whole scene, percent."""
+    if data < MIN_CLEAR:
+        return f"only {data:.0%} of the glacier has data ({MIN_CLEAR:.0%} required)"
+    if cloud_cover > max_cloud:
+        return (
+            f"cloud over {cloud_cover:.0f} % of the scene "
+            f"(limit {max_cloud:.0f} %, max_cloud in the catalog; there is no mask)"
+        )
+    return ""
+
+
+def _visibility_reason(clear: float, snow: float) -> str:
+    """Reason based on the clear and snow-covered fractions; snow may be NaN."""
+    if clear < MIN_CLEAR:
+        return f"only {clear:.0%} of the glacier is clear ({MIN_CLEAR:.0%} required)"
+    if snow > MAX_SNOW:
+        return f"snow on {snow:.0%} of the ground beside the glacier (limit {MAX_SNOW:.0%})"
+    return ""
+
+
+def sample_glacier(image: Image, glacier: Mask) -> Image:
+    """Crop reflectance on pixels of about 40 m to the ice, NaN beside it; thin a large image."""
     (bounds,) = ndimage.find_objects(glacier.astype(np.uint8))
     cropped = np.where(glacier[bounds], image[bounds], np.nan)
     step = int(np.ceil(np.sqrt(cropped.size / MAX_SAMPLES)))
@@ -93,19 +193,9 @@ def sample_glacier(image: Image, glacier: Mask) -> Image:
 
 
 def judge_appearance(samples: Sequence[Image], days: Sequence[int]) -> list[Appearance] | None:
-    """Judge each scene of a stack by comparison with the others.
+    """Judge each sample of `sample_glacier`, given its day of year, against the others.
 
-    Parameters
-    ----------
-    samples : sequence of ndarray
-        Each scene from `sample_glacier`.
-    days : sequence of int
-        Day of year of each scene.
-
-    Returns
-    -------
-    list of Appearance or None
-        One per scene; None if there are fewer than three, or their values are not brightness.
+    The result is None for fewer than three scenes, or if their values are not brightness.
     """
     if len(samples) < MIN_SCENES:
         return None
@@ -151,169 +241,3 @@ def _smooth(image: Image, sigma: float) -> Image:
     total = ndimage.gaussian_filter(np.where(valid, image, 0), sigma)
     weight = ndimage.gaussian_filter(valid.astype(np.float32), sigma)
     return np.divide(total, weight, out=np.full_like(total, np.nan), where=valid)
-
-
-@dataclass(frozen=True)
-class Inspection:
-    """Result of inspecting a scene; NaN where nothing was measured.
-
-    Attributes
-    ----------
-    reason : str
-        Reason for dropping the scene; empty if it can be used.
-    clear : float
-        Clear fraction of the glacier.
-    no_data : float
-        Fraction of the glacier without data.
-    shadow : float
-        Fraction of the glacier in shadow.
-    snow : float
-        Snow-covered fraction of the clear ground beside the glacier.
-    dark : float
-        First percentile of the valid digital numbers.
-    offset : float
-        Reflectance to add after scaling.
-    offset_reason : str
-        Reason for the choice of the offset.
-    fresh_snow, cloud : float
-        Fractions of the glacier under fresh snow and cloud, for scenes without a classification.
-    sample : ndarray or None
-        Reflectance of the glacier in such a scene, for comparison with the other scenes.
-    """
-
-    reason: str = ""
-    clear: float = np.nan
-    no_data: float = np.nan
-    shadow: float = np.nan
-    snow: float = np.nan
-    dark: float = np.nan
-    offset: float = np.nan
-    offset_reason: str = ""
-    fresh_snow: float = np.nan
-    cloud: float = np.nan
-    sample: Image | None = field(default=None, compare=False, repr=False)
-
-
-def inspect_scene(
-    item: dict[str, Any],
-    scene: SceneItem,
-    source: Source,
-    grid: GeoBox,
-    glacier_mask: Mask,
-    beside_mask: Mask,
-    max_cloud: float,
-) -> Inspection:
-    """Inspect the pixels of a scene.
-
-    An unreadable scene does not raise an error; it is dropped with a reason.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item of the scene.
-    scene : SceneItem
-        The same item, parsed.
-    source : gdiv.catalog.Source
-        Archive of the scene.
-    grid : odc.geo.geobox.GeoBox
-        Grid on which pixels are read; a coarse grid saves time.
-    glacier_mask, beside_mask : ndarray of bool, shape (H, W)
-        Glacier and ground beside it, on `grid`.
-    max_cloud : float
-        Maximum cloud cover of the whole scene in percent, used if it has no mask.
-
-    Returns
-    -------
-    Inspection
-        Statistics, and the reason to drop the scene if there is one.
-    """
-    try:
-        numbers = _read(item, source, "image", grid)
-        mask = _read(item, source, "mask", grid) if source.mask in scene.assets else None
-    except Exception as error:  # any reader may fail; one bad scene must not end the study
-        return Inspection(reason=_reading_failure(error, scene.assets[source.image]))
-    valid = np.isfinite(numbers)
-    if not valid[glacier_mask].any():
-        return Inspection(reason="has no data over the glacier")
-    if np.ptp(numbers[valid & glacier_mask]) == 0:
-        return Inspection(reason="has the same value everywhere on the glacier")
-    dark = float(np.percentile(numbers[valid], DARK_PERCENTILE))
-    offset, offset_reason = choose_offset(scene.offset, source.offset, dark)
-    measured = Inspection(
-        no_data=float((~valid)[glacier_mask].mean()),
-        dark=dark,
-        offset=offset,
-        offset_reason=offset_reason,
-    )
-    if mask is None:
-        reason = _reason_without_mask(1 - measured.no_data, scene.cloud_cover or 0, max_cloud)
-        sample = sample_glacier(numbers * source.scale + offset, glacier_mask)
-        return replace(measured, reason=reason, sample=sample)
-    clear, snow, _ = classify(mask, source.mask_kind)
-    if source.mask_kind == "scl":
-        measured = replace(measured, shadow=float((mask == SCL_SHADE)[glacier_mask].mean()))
-    clear_share = float((clear & valid)[glacier_mask].mean())
-    ground = beside_mask & clear & valid
-    snow_share = float(snow[ground].mean()) if ground.any() else np.nan
-    reason = _visibility_reason(clear_share, snow_share)
-    return replace(measured, clear=clear_share, snow=snow_share, reason=reason)
-
-
-def reading_fault(item: dict[str, Any], source: Source, grid: GeoBox) -> str:
-    """Return the reason why the image of an item cannot be read.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item.
-    source : gdiv.catalog.Source
-        Archive of the scene.
-    grid : odc.geo.geobox.GeoBox
-        Grid on which pixels are read.
-
-    Returns
-    -------
-    str
-        The reason; empty if it can be read.
-    """
-    try:
-        _read(item, source, "image", grid)
-    except Exception as error:  # any reader may fail
-        return _reading_failure(error, str(item["assets"][source.image]["href"]))
-    return ""
-
-
-def _read(item: dict[str, Any], source: Source, role: str, grid: GeoBox) -> npt.NDArray[Any]:
-    """Read the digital numbers of one asset; failed requests are repeated."""
-    return retry(load_asset([item], source, role, grid)[0].compute).values
-
-
-def _reading_failure(error: Exception, link: str) -> str:
-    """Reason for a scene whose files cannot be read; a failure of the cluster is raised again."""
-    if type(error).__name__ in CLUSTER_FAILURES:
-        raise error
-    reason = f"could not be read ({short_message(error)})"
-    if note := access_note(link):
-        reason += f"; {note}, or use another source"
-    return reason
-
-
-def _reason_without_mask(data: float, cloud_cover: float, max_cloud: float) -> str:
-    """Reason based on the fraction with data and the cloud cover of the whole scene, percent."""
-    if data < MIN_CLEAR:
-        return f"only {data:.0%} of the glacier has data ({MIN_CLEAR:.0%} required)"
-    if cloud_cover > max_cloud:
-        return (
-            f"cloud over {cloud_cover:.0f} % of the scene "
-            f"(limit {max_cloud:.0f} %, max_cloud in the catalog; there is no mask)"
-        )
-    return ""
-
-
-def _visibility_reason(clear: float, snow: float) -> str:
-    """Reason based on the clear and snow-covered fractions; snow may be NaN."""
-    if clear < MIN_CLEAR:
-        return f"only {clear:.0%} of the glacier is clear ({MIN_CLEAR:.0%} required)"
-    if snow > MAX_SNOW:
-        return f"snow on {snow:.0%} of the ground beside the glacier (limit {MAX_SNOW:.0%})"
-    return ""

@@ -31,18 +31,10 @@ COARSENING = 16
 
 
 def join_tiles(candidates: list[Candidate], glacier: Glacier) -> None:
-    """Join the tiles of each acquisition that cover different parts of the study's box.
+    """Join the tiles of each acquisition as `parts` of its main tile, and drop them with a reason.
 
-    A tile must add half a percent of the box, or be a part of the same tile. Tiles of another
+    A tile must add `MIN_GAIN` of the box, or be a part of the same tile. Tiles of another
     processing baseline or brightness offset are not joined.
-
-    Parameters
-    ----------
-    candidates : list of Candidate
-        Scenes. The main tile of each joined scene lists the others as its `parts`; the others are
-        dropped with a reason.
-    glacier : gdiv.catalog.Glacier
-        Gives the box and the projection.
     """
     box = box_polygon(glacier.bbox)
     for group in group_acquisitions([each for each in candidates if not each.reason]):
@@ -91,23 +83,9 @@ def _footprint(item: dict[str, Any], box: shapely.Geometry) -> shapely.Geometry:
 
 
 def measure_seam(item: dict[str, Any], source: Source, grid: GeoBox) -> float:
-    """Measure the largest shift between the tiles of a scene where they overlap.
+    """Measure the largest shift between the tiles of a scene, pixels; NaN without a wide overlap.
 
     The tiles were acquired together, so any apparent motion in the overlap is an error.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item of a scene with several tiles.
-    source : gdiv.catalog.Source
-        Archive of the scene.
-    grid : odc.geo.geobox.GeoBox
-        Grid of the study.
-
-    Returns
-    -------
-    float
-        Pixels; NaN if no overlap is wide enough.
     """
     first, *others = parts_of(item)
     shifts = [_shift_between(first, other, source, grid) for other in others]

@@ -1,18 +1,13 @@
-"""Judge scenes by their items and their pixels, with a reason for each verdict.
+"""Judge scenes by their items and their pixels, in a table with a reason for each verdict.
 
 The steps are: parse the items, check their metadata, join the tiles of an acquisition, inspect the
 pixels, and drop duplicates, obscured scenes without a classification, and scenes without a partner.
 Each step skips the scenes that an earlier step has dropped.
-
-Drop scenes without a classification whose glacier is hidden by snow, cloud or shadow.
-
-Scene table: one row per item, with its verdict, the reason, and what is known of the scene.
 """
 
 import itertools
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
-from itertools import combinations
 from typing import Any
 
 import numpy as np
@@ -138,23 +133,7 @@ def judge_scenes(
 
 
 def screen_scenes(items: list[dict[str, Any]], source: Source, glacier: Glacier) -> pd.DataFrame:
-    """Judge scenes by their items alone, without reading pixels.
-
-    Parameters
-    ----------
-    items : list of dict
-        STAC items.
-    source : gdiv.catalog.Source
-        Archive of the scenes.
-    glacier : gdiv.catalog.Glacier
-        Glacier with projection, tile, season and pairing rule.
-
-    Returns
-    -------
-    pandas.DataFrame
-        As from `judge_scenes`, without the columns that need pixels; ``clear`` is one minus the
-        cloud cover of the whole scene.
-    """
+    """Judge scenes by their items alone; ``clear`` is one minus the whole scene's cloud cover."""
     outcomes, candidates = _parse_all(items, source, glacier)
     _join(candidates, glacier)
     for candidate in candidates:
@@ -216,7 +195,6 @@ def _join(candidates: list[Candidate], glacier: Glacier) -> None:
 def _with_seams(
     table: pd.DataFrame, candidates: list[Candidate], source: Source, grid: GeoBox
 ) -> pd.DataFrame:
-    """Add the seams of usable scenes with several tiles to the scene table."""
     seams = {}
     for candidate in candidates:
         if candidate.parts and not candidate.reason:
@@ -235,7 +213,6 @@ def _inspect_pixels(
     beside_mask: Mask,
     glacier: Glacier,
 ) -> None:
-    """Inspect the pixels of the remaining scenes, several at a time."""
     coarse = grid.zoom_out(COARSENING)
     every = slice(None, None, COARSENING)
     masks = glacier_mask[every, every], beside_mask[every, every]
@@ -258,10 +235,7 @@ def _inspect_pixels(
 
 
 def _split_unreadable(candidate: Candidate, source: Source, grid: GeoBox) -> list[Candidate]:
-    """Split a dropped scene if some of its tiles cannot be read; the others may suffice.
-
-    They are returned, to be joined and inspected again.
-    """
+    """Split a dropped scene with unreadable tiles; return the others, which may suffice."""
     tiles = [candidate, *candidate.parts]
     items = parts_of(candidate.item)
     faults = [reading_fault(item, source, grid) for item in items]
@@ -277,13 +251,6 @@ def drop_obscured(candidates: list[Candidate], glacier: Glacier) -> None:
 
     The worst scenes are dropped first. A scene stays, with a remark, if a season pair of the study
     would otherwise have fewer than two pairs.
-
-    Parameters
-    ----------
-    candidates : list of Candidate
-        Inspected scenes; their fractions are set, and `reason` on those that are dropped.
-    glacier : gdiv.catalog.Glacier
-        Glacier with the pairing rule, the season years and `min_clear`.
     """
     usable = [candidate for candidate in candidates if not candidate.reason]
     judged = [candidate for candidate in usable if candidate.inspection.sample is not None]
@@ -321,7 +288,7 @@ def _possible_pairs(usable: list[Candidate], glacier: Glacier, years: list[int])
     ]
     return [
         {str(reference["id"]), str(secondary["id"])}
-        for reference, secondary in combinations(rows, 2)
+        for reference, secondary in itertools.combinations(rows, 2)
         if can_pair(reference, secondary, glacier.pairing, years)
     ]
 
@@ -343,20 +310,7 @@ def _describe(candidate: Candidate, glacier: Glacier) -> str:
 
 
 def tabulate_scenes(items: list[dict[str, Any]], outcomes: list[Candidate | str]) -> pd.DataFrame:
-    """Make the scene table.
-
-    Parameters
-    ----------
-    items : list of dict
-        STAC items.
-    outcomes : list of Candidate or str
-        The judged candidate of each item, or the reason why it could not be parsed.
-
-    Returns
-    -------
-    pandas.DataFrame
-        One row per item, as from `gdiv.imagery.judging.verdicts.judge_scenes`, without seams.
-    """
+    """Make the scene table, without seams, from each item's candidate or its fault in parsing."""
     rows = [_row(item, outcome) for item, outcome in zip(items, outcomes, strict=True)]
     types = {name: kind for name, kind in COLUMNS.items() if kind is not None}
     return pd.DataFrame(rows, columns=list(COLUMNS)).astype(types)
@@ -368,7 +322,7 @@ def require_enough(table: pd.DataFrame, glacier: Glacier, years: list[int]) -> N
     Parameters
     ----------
     table : pandas.DataFrame
-        Scene table from `gdiv.imagery.judging.verdicts.judge_scenes`.
+        Scene table from `judge_scenes`.
     glacier : gdiv.catalog.Glacier
         Glacier whose pairing rule determines the number of scenes needed.
     years : list of int
@@ -410,7 +364,7 @@ def mark_unreadable(table: pd.DataFrame, stored: npt.ArrayLike) -> pd.DataFrame:
     Parameters
     ----------
     table : pandas.DataFrame
-        Scene table from `gdiv.imagery.judging.verdicts.judge_scenes`.
+        Scene table from `judge_scenes`.
     stored : array_like of str
         Identifiers in the stored cube, ``cube.scene.values``.
 
@@ -428,12 +382,10 @@ def mark_unreadable(table: pd.DataFrame, stored: npt.ArrayLike) -> pd.DataFrame:
 
 
 def _listed_reasons(dropped: pd.DataFrame) -> str:
-    """Format dropped scenes and their reasons for the end of a line."""
     return "".join(f"; {row.id}: {row.reason}" for row in dropped.itertuples())
 
 
 def _row(item: dict[str, Any], outcome: Candidate | str) -> dict[str, Any]:
-    """Row of the scene table for a candidate, or for an item that could not be parsed."""
     if isinstance(outcome, str):
         return _EMPTY_ROW | {"id": read_id(item), "verdict": "drop", "reason": outcome}
     candidate = outcome

@@ -1,8 +1,4 @@
-"""Describe the scenes in a folder of GeoTIFFs.
-
-Such folders may contain Planet scenes, the user's own crops, or any other scenes that are not
-available from a service.
-"""
+"""Describe the scenes in a folder, such as Planet scenes, products or the user's own crops."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -46,102 +42,46 @@ class FolderError(FixableError, ValueError):
 
 @dataclass(frozen=True)
 class SceneFile:
-    """One scene of a folder.
+    """One scene of a folder."""
 
-    Attributes
-    ----------
-    name : str
-        Path below the folder; it may lead into an archive, or to a variable of a netCDF file.
-    moment : datetime
-        Time of acquisition in UTC.
-    orbit : int or None
-        Relative orbit, from the table beside the scenes.
-    grid : odc.geo.geobox.GeoBox
-        Grid of the pixels, or the grid in metres to which they are resampled.
-    band : int
-        Number of the band that is matched, from 1.
-    band_name : str
-        Its description; may be empty.
-    dtype : str
-        Type of its numbers.
-    nodata : float or None
-        Value for no data: that of a frame around the image, or the one that the file states. Zero
-        counts as no data as well.
-    scale, offset : float
-        Reflectance is the number times the scale plus the offset.
-    classification : str
-        Path of its scene classification below the folder; empty without one.
-    band_count : int
-        Number of bands in the file, including one of transparency.
-    scale_assumed : bool
-        True if the file states no scale, so that it was chosen by the data type.
-    resampled : str
-        Pixels of the file, if they are not square in metres; otherwise empty.
-    is_near_infrared : bool or None
-        False if the first of several bands stands in for near infrared; None without a choice.
-    """
-
+    #: Path below the folder; it may lead into an archive, or to a variable of a netCDF file.
     name: str
+    #: Time of acquisition in UTC.
     moment: datetime
     orbit: int | None
+    #: Grid of the pixels, or the grid in metres to which they are resampled.
     grid: GeoBox
+    #: Number of the matched band, from 1.
     band: int
     band_name: str
     dtype: str
+    #: Value of a frame around the image, or the one that the file states; zero is no data too.
     nodata: float | None
+    #: Reflectance is the number times the scale plus the offset.
     scale: float
     offset: float
+    #: Path of the scene classification below the folder, if any.
     classification: str = ""
+    #: Includes a band of transparency.
     band_count: int = 1
+    #: True if the file states no scale, so that it was chosen by the data type.
     scale_assumed: bool = False
+    #: Description of the pixels, if they are not square in metres.
     resampled: str = ""
+    #: False if the first of several bands stands in for near infrared; None without a choice.
     is_near_infrared: bool | None = None
 
 
 def describe_files(folder: Path, band: str = "") -> list[SceneFile]:
-    """Read the metadata of every image in a folder that a study needs.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of images or of products as downloaded, searched with its subfolders and its zip and
-        tar archives; files named like masks are skipped. Images may have any grid and values of any
-        real type. The date is in the file name, in the time axis of a netCDF file, or in the column
-        ``date`` of a ``scenes.csv`` in the folder, whose column ``file`` names the file; an
-        optional column is ``orbit``.
-    band : str, optional
-        Band to match: its number, or a name such as "red" or "B04"; for single-band files also a
-        part of the name of the file or its folder. By default near infrared, found by name.
-
-    Returns
-    -------
-    list of SceneFile
-        Scenes, oldest first.
-
-    Raises
-    ------
-    FolderError
-        If the folder or its files are missing, or if files cannot be used; the message lists all.
-    """
+    """Describe the scenes of a folder, oldest first, as `read_folder` does."""
     return read_folder(folder, band)[0]
 
 
 def read_folder(folder: Path, band: str = "") -> tuple[list[SceneFile], dict[str, str]]:
-    """Describe the scenes of a folder, and state why each other file is not a scene.
+    """Describe the scenes of a folder, oldest first, and the fate of each other file by its path.
 
-    Parameters
-    ----------
-    folder : Path
-        As for `describe_files`.
-    band : str, optional
-        As for `describe_files`.
-
-    Returns
-    -------
-    scenes : list of SceneFile
-        As from `describe_files`.
-    fates : dict of str to str
-        Use of each other file, or the reason to leave it out, by its path below the folder.
+    Subfolders and archives are searched; `band` is as for `sort_files`. Dates are from names, time
+    axes or ``scenes.csv``. One FolderError lists all files that cannot be used.
     """
     folder = Path(folder)
     if not folder.is_dir():
@@ -226,7 +166,6 @@ def _table_keys(name: str) -> list[str]:
 def _read_metadata(
     chosen: FileBand, number: int, name: str, moment: datetime, orbit: int | None
 ) -> SceneFile:
-    """Description of one band of an open file."""
     file = chosen.file
     dtype = file.dtypes[number - 1]
     stored = file_grid(file, name)

@@ -1,7 +1,4 @@
-"""Write the STAC items of a folder of GeoTIFFs, from which a study reads them.
-
-Report what was read from a folder: the metadata of scenes, and the fate of all other files.
-"""
+"""Write the description of a folder: as STAC items for a study, and as text for the user."""
 
 import math
 from collections import Counter
@@ -36,7 +33,8 @@ EXTENSIONS = [
     "https://stac-extensions.github.io/raster/v1.1.0/schema.json",
 ]
 #: Media type of a file by its ending.
-MEDIA_TYPES = dict.fromkeys((".tif", ".tiff"), "image/tiff; application=geotiff")
+GEOTIFF = "image/tiff; application=geotiff"
+MEDIA_TYPES = {".tif": GEOTIFF, ".tiff": GEOTIFF, ".jp2": "image/jp2"}
 #: Maximum number of files of one subfolder with one fate that are listed by name.
 MAX_LISTED = 5
 #: Use of the files beside the scenes that are not always read.
@@ -60,33 +58,13 @@ ASSUMED_SCALE = (
     "Matching uses local contrast, which does not depend on the scale"
 )
 
-MEDIA_TYPES[".jp2"] = "image/jp2"
-
 
 def write_items(
     folder: Path, scenes: Sequence[SceneFile] | None = None, aligned: bool = False
 ) -> Path:
-    """Write ``items.json`` into a folder, with one item per scene.
+    """Write ``items.json`` with relative links into a folder, but never over another program's.
 
-    Parameters
-    ----------
-    folder : Path
-        Folder.
-    scenes : sequence of SceneFile, optional
-        Scenes from `gdiv.imagery.local.folder.describe_files`, which is called by default.
-    aligned : bool, optional
-        True if the scenes are co-registered, so that pairs without stable ground can be used.
-
-    Returns
-    -------
-    Path
-        The file written. Its links are relative to the folder.
-
-    Raises
-    ------
-    FolderError
-        As `gdiv.imagery.local.folder.describe_files`, or if the folder cannot be written to or has an
-        ``items.json`` of another program.
+    `aligned` marks co-registered scenes, so that pairs without stable ground can be used.
     """
     folder = Path(folder)
     scenes = describe_files(folder) if scenes is None else scenes
@@ -120,7 +98,6 @@ def write_items(
 
 
 def _make_item(scene: SceneFile, name: str, folder: Path) -> dict[str, Any]:
-    """STAC item of one scene."""
     crs = grid_crs(scene.grid)
     to_degrees = pyproj.Transformer.from_crs(crs, 4326, always_xy=True)
     bounds = to_degrees.transform_bounds(*scene.grid.boundingbox)  # across 180 degrees as well
@@ -170,7 +147,6 @@ def _make_item(scene: SceneFile, name: str, folder: Path) -> dict[str, Any]:
 
 
 def _asset(name: str, grid: GeoBox) -> dict[str, Any]:
-    """Link, format and grid of a file inside the folder."""
     return {
         "href": f"./{name}",
         "type": MEDIA_TYPES.get(Path(name).suffix.lower(), "application/octet-stream"),
@@ -185,18 +161,7 @@ def _json_number(value: float) -> float | str:
 
 
 def format_files(scenes: Sequence[SceneFile]) -> str:
-    """Format the metadata that was read from the files of a folder as text.
-
-    Parameters
-    ----------
-    scenes : sequence of SceneFile
-        From `describe_files`.
-
-    Returns
-    -------
-    str
-        Table with one row per scene, and notes on missing orbits, cloud masks and scales.
-    """
+    """Format one row per scene, with notes on missing orbits, cloud masks and scales."""
     rows = [
         {
             "file": name,
@@ -233,20 +198,7 @@ def format_files(scenes: Sequence[SceneFile]) -> str:
 
 
 def format_fates(folder: Path, fates: dict[str, str]) -> str:
-    """Format the fate of each file of a folder that is not a scene.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder.
-    fates : dict of str to str
-        From `gdiv.imagery.local.folder.read_folder`.
-
-    Returns
-    -------
-    str
-        Files under each fate. Many files of one subfolder or archive are counted, not listed.
-    """
+    """List the files that are not scenes by their fate; many in one subfolder are only counted."""
     groups: dict[str, dict[str, list[str]]] = {}
     used = _companions(folder)
     for name, fate in fates.items():
@@ -272,17 +224,6 @@ def _companions(folder: Path) -> dict[str, str]:
 
 
 def short_names(scenes: Sequence[SceneFile]) -> list[str]:
-    """Shorten the names of scenes, since paths in Sentinel-2 products are long.
-
-    Parameters
-    ----------
-    scenes : sequence of SceneFile
-        From `describe_files`.
-
-    Returns
-    -------
-    list of str
-        Names without folders if these are unique; otherwise the full paths.
-    """
+    """Drop the folders from names that stay unique, since paths in Sentinel-2 products are long."""
     names = [Path(scene.name).name for scene in scenes]
     return names if len(set(names)) == len(names) else [scene.name for scene in scenes]

@@ -1,7 +1,4 @@
-"""One image of a pair, from a file, a product, a DataArray or an array.
-
-Relative orbit of an image of a pair, from a table beside it, its tags or its name.
-"""
+"""Open one image of a pair, with its orbit, from a file, a product, a DataArray or an array."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -20,7 +17,7 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import check_limit
 from gdiv.imagery.files.bands import check_axis, open_band, with_named_axes
 from gdiv.imagery.files.locations import list_members
-from gdiv.imagery.files.rasters import FILL_VALUES, PairError, find_fill, metric_grid
+from gdiv.imagery.files.rasters import FILL_VALUES, PairError, find_fill
 from gdiv.imagery.files.reprojection import Layer, Window, file_layer, place_image
 from gdiv.imagery.grid import pixel_centres, without_cf_notes
 from gdiv.imagery.local.names import (
@@ -56,77 +53,21 @@ ORBIT_ADVICE = (
 
 
 class PairImage(NamedTuple):
-    """Image whose pixels have not been read.
-
-    Attributes
-    ----------
-    name : str
-        Name for messages.
-    layer : gdiv.imagery.files.reprojection.Layer
-        Its pixels.
-    attrs : dict
-        Attributes, as from `open_image`.
-    dated : path or array
-        The form of the image that states its date, if any does.
-    """
+    """Image whose pixels have not been read."""
 
     name: str
     layer: Layer
+    #: `NEAR_INFRARED`, `ORBIT`, and `SYNTHETIC_MARK` if the image has one.
     attrs: dict[str, Any]
+    #: Form of the image that states its date, if any does.
     dated: Picture
 
     def to_xarray(self, grid: GeoBox) -> xr.DataArray:
-        """Read the pixels on a grid.
-
-        Parameters
-        ----------
-        grid : odc.geo.geobox.GeoBox
-            Grid.
-
-        Returns
-        -------
-        xarray.DataArray
-            float32 ``(y, x)`` with the CRS.
-        """
+        """Read the pixels on a grid, as float32 ``(y, x)`` with the CRS."""
         check_limit("pixels", grid.width * grid.height, f"the area to match in {self.name}")
         image = xr.DataArray(self.layer.on_grid(grid), pixel_centres(grid), ("y", "x"))
         with without_cf_notes():
             return image.rio.write_crs(str(grid.crs))
-
-
-def open_image(
-    image: Picture | Any, band: int | str | None, nodata: float | None, geobox: GeoBox | None
-) -> xr.DataArray:
-    """Open an image as float32 ``(y, x)`` with its CRS, NaN where there is no data.
-
-    Parameters
-    ----------
-    image : path, xarray.DataArray or array-like
-        Image on any grid, or the folder or archive of a product.
-    band : int, str or None
-        Number of the band of a file, from 1, or its description; None for near infrared if a
-        description says so, otherwise the first.
-    nodata : float or None
-        Value of pixels without data; None for that of the file, usual fill values, and the value
-        of a frame, as in a folder of scenes.
-    geobox : odc.geo.geobox.GeoBox or None
-        Grid of a NumPy array.
-
-    Returns
-    -------
-    xarray.DataArray
-        Image on square, north-up pixels in metres. The attribute ``near_infrared`` is False if a
-        file has several bands and no description chose one, None if there was no choice. The
-        attribute ``synthetic`` is "true" if the image has one; ``orbit`` is its orbit or None.
-
-    Raises
-    ------
-    PairError
-        If the image cannot be read, or its grid cannot be used.
-    """
-    with open_lazily(image, band, nodata, geobox) as opened:
-        grid = metric_grid(opened.layer.grid, opened.name)
-        return opened.to_xarray(grid).assign_attrs(opened.attrs)
 
 
 @contextmanager
@@ -137,20 +78,7 @@ def open_lazily(
     geobox: GeoBox | None,
     date: pd.Timestamp | None = None,
 ) -> Iterator[PairImage]:
-    """Open an image without reading its pixels.
-
-    Parameters
-    ----------
-    image, band, nodata, geobox : Any
-        As for `open_image`.
-    date : pandas.Timestamp, optional
-        Date that is chosen from a time axis.
-
-    Yields
-    ------
-    PairImage
-        The image.
-    """
+    """Open an image, as for `gdiv.open_pair`, without its pixels; `date` selects on a time axis."""
     if not isinstance(image, str | Path):
         yield _from_array(image, nodata, geobox, date)
         return
@@ -206,7 +134,6 @@ def _choose_time(times: Any, date: pd.Timestamp | None, name: str) -> int:
 
 
 def _attributes(image: Any, tags: dict[Any, Any]) -> dict[str, Any]:
-    """Orbit of an image, and its mark if it is synthetic."""
     is_synthetic = SYNTHETIC_MARK in tags or SYNTHETIC_MARK.upper() in tags
     attrs = {NEAR_INFRARED: None, ORBIT: find_orbit(image, orbit_in_tags(tags))}
     return attrs | ({SYNTHETIC_MARK: "true"} if is_synthetic else {})
@@ -229,7 +156,6 @@ def _without_voids(layer: Layer, nodata: float | None) -> Layer:
 def _from_array(
     image: Any, nodata: float | None, geobox: GeoBox | None, date: pd.Timestamp | None
 ) -> PairImage:
-    """Image of a DataArray, or of any other array on a GeoBox."""
     if isinstance(image, xr.Dataset):
         raise PairError("a Dataset has several variables; choose one, such as dataset['nir']")
     tags = {}
@@ -295,23 +221,7 @@ def _rotated_transform(image: xr.DataArray) -> Affine:
 
 
 def orbit_in_tags(tags: Mapping[Any, Any]) -> int | None:
-    """Find the relative orbit among the tags of a file or the attributes of an array.
-
-    Parameters
-    ----------
-    tags : mapping
-        Values by name.
-
-    Returns
-    -------
-    int or None
-        Relative orbit, or path of Landsat; None if no tag states it.
-
-    Examples
-    --------
-    >>> orbit_in_tags({"RELATIVE_ORBIT": "108"}), orbit_in_tags({"AREA_OR_POINT": "Area"})
-    (108, None)
-    """
+    """Find the relative orbit, or the path of Landsat, among tags or attributes."""
     for key, value in tags.items():
         name = str(key).lower()
         with suppress(ValueError):
@@ -323,20 +233,7 @@ def orbit_in_tags(tags: Mapping[Any, Any]) -> int | None:
 
 
 def find_orbit(image: Any, tagged: int | None) -> int | None:
-    """Find the relative orbit of an image.
-
-    Parameters
-    ----------
-    image : path or array
-        The image, as for `gdiv.open_pair`.
-    tagged : int or None
-        Orbit in its tags.
-
-    Returns
-    -------
-    int or None
-        The orbit in a ``scenes.csv`` in the same folder, else in the tags, else in the path.
-    """
+    """Find the relative orbit in a ``scenes.csv`` nearby, else in the tags, else in the path."""
     if not isinstance(image, str | Path):
         return tagged
     return look_up(Path(image)).orbit or tagged or orbit_in_path(Path(image))

@@ -1,7 +1,4 @@
-"""Find the images in a folder and the scene classification that belongs to each.
-
-Read the dates and orbits in the table ``scenes.csv`` beside the scenes.
-"""
+"""Identify the files of a folder by their names, and by the table ``scenes.csv`` beside them."""
 
 import os
 import re
@@ -66,21 +63,18 @@ COLUMNS = {
 }
 
 
+class Listed(NamedTuple):
+    """Entry of one scene: its time of acquisition in UTC and its relative orbit."""
+
+    date: datetime | None = None
+    orbit: int | None = None
+
+
 def sort_files(folder: Path, band: str) -> dict[Path, str]:
-    """Sort all files of a folder into images to match and others.
+    """Give the reason why each file of a folder or archive is not matched; empty for images.
 
-    Parameters
-    ----------
-    folder : Path
-        Folder or archive, searched with its subfolders and archives.
-    band : str
-        As for `find_images`.
-
-    Returns
-    -------
-    dict of Path to str
-        Reason why each file is not matched, by name; empty for images. The path of a file in an
-        archive is below that of the archive.
+    `band` names a band, or a part of the name of a file or folder; near infrared if empty. If any
+    image of an acquisition has such a name, the others are bands that are not needed.
     """
     fates = dict(sorted(_walk(folder, set()) if folder.is_dir() else _unpack(folder)))
     moments: dict[tuple[object, ...], list[Path]] = {}
@@ -94,41 +88,14 @@ def sort_files(folder: Path, band: str) -> dict[Path, str]:
 
 
 def rank(path: Path) -> int:
-    """Rank an image among the forms in which a folder may hold the same scene.
-
-    Parameters
-    ----------
-    path : Path
-        Image.
-
-    Returns
-    -------
-    int
-        0 for a plain GeoTIFF or JPEG 2000; more for a cleaned copy, a member of an archive and
-        other formats, in this order.
-    """
+    """Rank the forms of one scene: plain file (0), cleaned copy, archive member, other format."""
     is_packed = stored_file(path) != path
     is_cleaned = bool(CLEANED.search(path.stem) and MASK_NAME.search(path.stem))
     return is_cleaned + 2 * is_packed + 4 * (path.suffix.lower() not in SUFFIXES)
 
 
 def find_images(folder: Path, band: str) -> list[Path]:
-    """Find the images in a folder and its subfolders.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder or archive.
-    band : str
-        Name of a band, or part of the name of a file or of its folder; near infrared if empty. If
-        any image of a moment has such a name, the others are bands that are not needed. Without a
-        date, this applies to files in one folder whose names differ by the band alone.
-
-    Returns
-    -------
-    list of Path
-        Images without masks and terrain, by name.
-    """
+    """Find the images that `sort_files` matches, without masks and terrain, sorted by name."""
     return [path for path, fate in sort_files(folder, band).items() if not fate]
 
 
@@ -136,23 +103,13 @@ def read_date(path: Path) -> datetime | None:
     """Read the acquisition date from the name of an image or of its Sentinel-2 product.
 
     Until 2016, the names of the images in a product contained the date of processing.
-
-    Parameters
-    ----------
-    path : Path
-        File or folder.
-
-    Returns
-    -------
-    datetime or None
-        Date, as from `gdiv.imagery.files.dates.date_in_name`.
     """
     products = [parent for parent in path.parents if parent.suffix.upper() == ".SAFE"]
     return next(filter(None, (date_in_name(each.stem) for each in (*products, path))), None)
 
 
 def _acquisition(path: Path) -> object:
-    """Key that the bands of one acquisition share."""
+    """Key that the bands of one acquisition share: the date, or else the rest of their path."""
     # A name may consist of the band alone, such as B08.jp2.
     return read_date(path) or (path.parent, BAND_AND_REST.sub("", f"_{path.stem}"))
 
@@ -170,86 +127,15 @@ def _of_band(paths: list[Path], folder: Path, band: str) -> list[Path]:
     return list(finest.values()) or paths
 
 
-def find_classifications(folder: Path) -> dict[str, str]:
-    """Find the scene classifications in a folder, as supplied with Sentinel-2 and Landsat.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder, searched with its subfolders.
-
-    Returns
-    -------
-    dict of str to str
-        Path below the folder of the file with the smallest pixels, by `scene_name`.
-    """
-    paths = [path for path, fate in sort_files(folder, "").items() if fate == MASK]
-    paths = [path for path in paths if CLASSIFICATION.search(path.stem)]
-    return {  # 20 m is sorted before 60 m
-        scene_name(path): path.relative_to(folder).as_posix() for path in reversed(paths)
-    }
-
-
 def mask_kind(name: str) -> str:
-    """Read the kind of a classification from its name.
-
-    Parameters
-    ----------
-    name : str
-        Path of a file, or name of a variable.
-
-    Returns
-    -------
-    str
-        "scl", "qa_pixel", "fmask" or "udm2"; empty for other names.
-    """
+    """Read "scl", "qa_pixel", "fmask" or "udm2" from the name of a file or variable, or ""."""
     found = CLASSIFICATION.search(f"_{Path(name).stem}")
     return found[1].lower() if found else ""
 
 
 def scene_name(path: Path) -> str:
-    """Return the part of a file name that all bands of a scene share.
-
-    Parameters
-    ----------
-    path : Path
-        File.
-
-    Returns
-    -------
-    str
-        Name without the band and what follows.
-
-    Examples
-    --------
-    >>> scene_name(Path("R10m/T32TLR_20200803T102031_B08_10m.jp2"))
-    'T32TLR_20200803T102031'
-    """
+    """Return the part of a file name that all bands of a scene share."""
     return BAND_AND_REST.sub("", path.stem)
-
-
-def names_band(path: Path, band: str) -> bool:
-    """Check whether a part of a path, between separators, is the name of a band.
-
-    Parameters
-    ----------
-    path : Path
-        Path below a folder.
-    band : str
-        Name of a band. A number is that of a band in a file, and never matches.
-
-    Returns
-    -------
-    bool
-        True if it is.
-
-    Examples
-    --------
-    >>> names_band(Path("scene_20200803_NIR.tif"), "nir")
-    True
-    """
-    text = path.with_suffix("").as_posix()
-    return bool(band) and not band.isdigit() and has_name(text, band_names(band)[0])
 
 
 def _walk(folder: Path, visited: set[Path]) -> Iterator[tuple[Path, str]]:
@@ -302,57 +188,12 @@ def _name_fate(path: Path, folder: Path) -> str:
     return MASK if MASK_NAME.search(CLEANED.sub("", path.stem)) else ""
 
 
-class Listed(NamedTuple):
-    """Entry of one scene.
-
-    Attributes
-    ----------
-    date : datetime or None
-        Time of acquisition in UTC.
-    orbit : int or None
-        Relative orbit.
-    """
-
-    date: datetime | None = None
-    orbit: int | None = None
-
-
-def find_scene_list(folder: Path) -> Path | None:
-    """Find the table of scenes in a folder.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of scenes.
-
-    Returns
-    -------
-    Path or None
-        ``scenes.csv``, ``scenes.xlsx`` or the like.
-    """
-    return find_companion(folder, SCENE_LIST)
-
-
 def read_scene_list(folder: Path) -> dict[str, Listed]:
-    """Read the table of scenes in a folder.
+    """Read the table of scenes, by path below the folder; empty without a table.
 
-    Parameters
-    ----------
-    folder : Path
-        Folder of scenes.
-
-    Returns
-    -------
-    dict
-        Entries by path below the folder; empty without a table. A cell may omit the suffix and the
-        folder of a file. If it fits no file, or several, it is returned as it was written.
-
-    Raises
-    ------
-    TableError
-        If the table or a cell cannot be read, or two rows contradict each other.
+    A cell may omit the suffix and the folder. If it fits no file, or several, it stays as written.
     """
-    path = find_scene_list(folder)
+    path = find_companion(folder, SCENE_LIST)
     if path is None:
         return {}
     table = open_table(path, COLUMNS)
@@ -381,18 +222,7 @@ def read_scene_list(folder: Path) -> dict[str, Listed]:
 
 
 def look_up(image: Path) -> Listed:
-    """Look up one image in the table of its folder, or of the folder above.
-
-    Parameters
-    ----------
-    image : Path
-        File of the image.
-
-    Returns
-    -------
-    Listed
-        Its entry; an empty one if it is not listed, or, with a warning, if the table has a fault.
-    """
+    """Look up an image in the table of its folder or the one above; a fault is only a warning."""
     image = image.absolute()
     for folder in image.parents[:2]:
         try:
@@ -404,23 +234,7 @@ def look_up(image: Path) -> Listed:
 
 
 def parse_orbit(value: object) -> int:
-    """Read a relative orbit.
-
-    Parameters
-    ----------
-    value : object
-        Such as 65, 65.0 or "R065".
-
-    Returns
-    -------
-    int
-        Its number.
-
-    Raises
-    ------
-    ValueError
-        If it is not an integer.
-    """
+    """Read a relative orbit such as 65, 65.0 or "R065", or raise a ValueError."""
     if match := re.fullmatch(r"[Rr]?(\d{1,9})([.,]0*)?", str(value).strip()):
         return int(match[1])
     raise ValueError("is not an integer")

@@ -1,9 +1,4 @@
-"""Two images on one grid, from files or arrays, without a catalog.
-
-Dates of the two images of a pair, as stated by the user, their coordinates or their names.
-
-Choose the grid on which two images are matched.
-"""
+"""Open two images as a pair with dates and one grid, from files or arrays, without a catalog."""
 
 import warnings
 from collections.abc import Callable, Sequence
@@ -141,7 +136,7 @@ def open_pair(
         names = [image.name for image in images]
         start, end = find_dates((one.dated, other.dated), dates)
         middle = start + (end - start) / 2
-        ice = None if outline is None else read_shapes(outline, grids[0], "outline", middle)
+        ice = None if outline is None else read_within(outline, grids[0], "outline", middle)
         grid = common_grid(grids, names, ice)
         first, second = (image.to_xarray(grid) for image in images)
     orbits = [image.attrs[ORBIT] for image in images]
@@ -158,7 +153,7 @@ def open_pair(
     pair = xr.Dataset({"reference": first, "secondary": second.drop_vars("spatial_ref")})
     if ice is not None or stable is not None:
         ice = None if ice is None else ice.to_crs(grid_crs(grid).to_wkt())
-        ground = None if stable is None else read_shapes(stable, grid, "stable ground", middle)
+        ground = None if stable is None else read_within(stable, grid, "stable ground", middle)
         masks = masks_of(ice, ground, grid, margin)
         for name, mask in masks.items():
             pair[name] = (("y", "x"), mask.values, mask.attrs)
@@ -210,7 +205,6 @@ def _describe_resampling(images: Sequence[PairImage], grid: GeoBox) -> str:
 
 
 def _warn_of_two_orbits(orbits: set[int]) -> None:
-    """Warn if the images are known to be from different orbits."""
     if len(orbits) > 1:
         warnings.warn(
             f"the images are from the orbits {' and '.join(map(str, sorted(orbits)))}, which "
@@ -241,7 +235,7 @@ def masks_of(
     return masks
 
 
-def read_shapes(source: Shapes, grid: GeoBox, kind: str, when: datetime) -> gpd.GeoDataFrame:
+def read_within(source: Shapes, grid: GeoBox, kind: str, when: datetime) -> gpd.GeoDataFrame:
     """Read polygons in the CRS of a grid, which may be rotated; one must lie within its box."""
     box = GeoBox.from_bbox(grid.extent.boundingbox, shape=grid.shape, tight=True)
     try:
@@ -253,26 +247,7 @@ def read_shapes(source: Shapes, grid: GeoBox, kind: str, when: datetime) -> gpd.
 def find_dates(
     images: tuple[Picture, Picture], dates: tuple[Date, Date] | str | None
 ) -> tuple[pd.Timestamp, pd.Timestamp]:
-    """Find the dates of both images.
-
-    Parameters
-    ----------
-    images : tuple of two images
-        Reference and secondary, as for `gdiv.open_pair`.
-    dates : tuple of two dates or None
-        Their dates; None for those in the coordinate ``time`` of DataArrays, in a
-        ``scenes.csv`` beside the files, or in their names.
-
-    Returns
-    -------
-    start, end : pandas.Timestamp
-        UTC without a time zone.
-
-    Raises
-    ------
-    PairError
-        If a date is missing or invalid, or the reference is not the earlier image.
-    """
+    """Find both dates in UTC: as given, or else from ``time``, ``scenes.csv`` or file names."""
     if dates is None:
         given = tuple(_date_of(image) for image in images)
     else:
@@ -321,27 +296,10 @@ def _date_of(image: Picture) -> Any:
 def common_grid(
     grids: Sequence[GeoBox], names: Sequence[str], ice: gpd.GeoDataFrame | None
 ) -> GeoBox:
-    """Make a grid of square pixels in metres over the common area of images.
+    """Make a grid of square pixels in metres over the common area of images, around the ice.
 
-    Parameters
-    ----------
-    grids : sequence of odc.geo.geobox.GeoBox
-        Grids of the reference and the secondary.
-    names : sequence of str
-        Their names, for messages.
-    ice : geopandas.GeoDataFrame or None
-        Polygons to whose surroundings the grid is cropped.
-
-    Returns
-    -------
-    odc.geo.geobox.GeoBox
-        Part of the first grid that needs no resampling, or else of the reference's metric grid.
-        Much smaller pixels than those of the other image are not used.
-
-    Raises
-    ------
-    PairError
-        If the images do not overlap, or the polygons lie outside their common area.
+    It is part of the first grid that needs no resampling, or else of the reference's metric grid.
+    Much smaller pixels than those of the other image are not used.
     """
     if ice is not None:  # the projection of a large mosaic is judged at the ice
         grids = [

@@ -20,7 +20,7 @@ from gdiv.imagery.grid import grid_crs, map_scale
 from gdiv.imagery.local.folder import FolderError, SceneFile, read_folder
 from gdiv.imagery.local.image import SYNTHETIC_MARK
 from gdiv.imagery.local.names import mask_kind
-from gdiv.imagery.local.pair import masks_of, read_shapes
+from gdiv.imagery.local.pair import masks_of, read_within
 from gdiv.imagery.masks import MARGIN, SURROUNDINGS
 from gdiv.imagery.stac.assets import MASK_VOID, classify, load_udm2
 
@@ -80,14 +80,14 @@ def open_stack(
         raise FolderError(f"the margin must be at least 0 m, got {margin:g}")
     when = scenes[len(scenes) // 2].moment
     whole = _whole_grid(scenes)
-    ice = read_shapes(outline, whole, "outline", when)
+    ice = read_within(outline, whole, "outline", when)
     box = ice.to_crs(grid_crs(whole).to_wkt()).total_bounds + SURROUNDINGS * np.array(
         [-1, -1, 1, 1]
     )
     grid = whole[cover(whole, GeoBox.from_bbox(tuple(box), whole.crs, shape=(8, 8), tight=True))]
     check_limit("pixels", grid.width * grid.height, "the outline with its surroundings")
     stable = find_companion(folder, "stable.geojson") if stable is None else stable
-    ground = None if stable is None else read_shapes(stable, grid, "stable ground", when)
+    ground = None if stable is None else read_within(stable, grid, "stable ground", when)
 
     passes = sorted({_pass_of(scene) for scene in scenes})
     layers = [_load_band(folder, each, passes, grid) for each in by_band.values()]
@@ -161,7 +161,10 @@ def _difference(scene: SceneFile, grid: GeoBox) -> str:
 def _load_band(
     folder: Path, scenes: list[SceneFile], passes: list[tuple[pd.Timestamp, int]], grid: GeoBox
 ) -> xr.DataArray:
-    """Reflectance of one band in each pass, without what its cloud mask hides."""
+    """Reflectance of one band in each pass, without the pixels that its cloud mask hides.
+
+    Each file keeps its own scale. `load_asset` converts to that of a source, which rounds values.
+    """
     joined: dict[tuple[pd.Timestamp, int], xr.DataArray] = {}
     for scene in scenes:
         how = Resampling.cubic if _difference(scene, grid) else Resampling.nearest
@@ -177,7 +180,7 @@ def _load_band(
 
 
 def _visible(folder: Path, scene: SceneFile, grid: GeoBox) -> xr.DataArray:
-    """Pixels that the cloud mask of a scene calls clear."""
+    """Clear pixels in the cloud mask of a scene."""
     kind, path = mask_kind(scene.classification), folder / scene.classification
     settings = (grid, np.dtype(np.uint16), MASK_VOID[kind])
     if kind == "udm2":

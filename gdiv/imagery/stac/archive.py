@@ -1,7 +1,4 @@
-"""Find scenes in an ItemCollection file or a STAC service that may be slow, busy or faulty.
-
-One STAC client for every source: a service, or a list of items that is searched offline.
-"""
+"""Find scenes in an ItemCollection file or a STAC service that may be slow, busy or faulty."""
 
 import json
 import warnings
@@ -13,8 +10,6 @@ from urllib.parse import urlparse
 
 import pystac
 import requests
-from pystac_client import Client, ConformanceClasses
-from pystac_client.stac_api_io import StacApiIO
 from urllib3 import Retry
 
 from gdiv.base.errors import FixableError, LimitError, check_limit, counted, requires
@@ -79,7 +74,7 @@ def find_items(source: Source, glacier: Glacier, years: list[int]) -> list[dict[
     -------
     list of dict
         Items, oldest first, with absolute links. Items without a valid date are at the end, where
-        `gdiv.imagery.judging.verdicts.judge_scenes` drops them with a reason.
+        `gdiv.judge_scenes` drops them with a reason.
 
     Raises
     ------
@@ -121,25 +116,7 @@ def find_items(source: Source, glacier: Glacier, years: list[int]) -> list[dict[
 
 
 def suggest_sources(years: list[int], tried: Source | None = None) -> str:
-    """Name the archives of the catalog that hold all given seasons.
-
-    Parameters
-    ----------
-    years : list of int
-        Season years.
-    tried : gdiv.catalog.Source, optional
-        Source that is left out.
-
-    Returns
-    -------
-    str
-        Advice for a message.
-
-    Examples
-    --------
-    >>> suggest_sources([2014])
-    'archives that hold 2014: --source earth-search-landsat, planetary-computer-landsat'
-    """
+    """Name the archives of the catalog, other than `tried`, that hold all given season years."""
     keys = [
         key
         for key, source in load_catalog().sources.items()
@@ -353,23 +330,7 @@ def _relink(item: dict[str, Any], source: Source) -> None:
 
 
 def open_service(url: str) -> "Client":
-    """Connect to a STAC service, repeating requests that fail.
-
-    Parameters
-    ----------
-    url : str
-        URL of the service.
-
-    Returns
-    -------
-    pystac_client.Client
-        Client with a time-out.
-
-    Raises
-    ------
-    UnreachableError
-        If there is no connection.
-    """
+    """Connect to a STAC service with a time-out, repeating requests that fail."""
     # Importing pystac-client takes two seconds where all formats of jsonschema are installed.
     from pystac_client import Client
     from pystac_client.exceptions import APIError
@@ -393,7 +354,7 @@ def open_service(url: str) -> "Client":
         ) from None
 
 
-def open_client(source: Source, items: list[dict[str, Any]]) -> Client:
+def open_client(source: Source, items: list[dict[str, Any]]) -> "Client":
     """Open the STAC API of a source; for a file or a twin, search its items in this process.
 
     Parameters
@@ -410,30 +371,32 @@ def open_client(source: Source, items: list[dict[str, Any]]) -> Client:
     """
     if source.kind == "stac":
         return open_service(str(source.url))
-    return Client.open(OFFLINE, stac_io=_OfflineSearch(items))
+    from pystac_client import Client  # slow to import, as in `open_service`
+    from pystac_client.stac_api_io import StacApiIO
+
+    class OfflineSearch(StacApiIO):
+        """Transport of pystac-client that replies from the items instead of sending requests."""
+
+        def request(self, href: str, *_: Any, **options: Any) -> str:
+            """Reply as JSON."""
+            return json.dumps(_reply(items, href, options.get("parameters")))
+
+    return Client.open(OFFLINE, stac_io=OfflineSearch())
 
 
-class _OfflineSearch(StacApiIO):
-    """Transport of pystac-client that replies from a list instead of sending requests."""
+def _reply(items: list[dict[str, Any]], href: str, query: dict[str, Any] | None) -> dict[str, Any]:
+    """Items of a query, or the landing page if there is no query."""
+    from pystac_client import ConformanceClasses
 
-    def __init__(self, items: list[dict[str, Any]]) -> None:
-        super().__init__()
-        self.items = items
-
-    def request(self, href: str, *_: Any, **options: Any) -> str:
-        """Reply with the items of a query, or with the landing page if there is no query."""
-        query = options.get("parameters")
-        if query is not None:
-            matching = [item for item in self.items if _matches(item, query)]
-            return json.dumps({"type": "FeatureCollection", "features": matching})
-        link = {"rel": "search", "href": href, "type": "application/geo+json", "method": "POST"}
-        landing = {"type": "Catalog", "stac_version": "1.0.0", "id": "offline", "description": "-"}
-        conforms = [ConformanceClasses.ITEM_SEARCH.valid_uri]
-        return json.dumps(landing | {"links": [link], "conformsTo": conforms})
+    if query is not None:
+        matching = [item for item in items if _matches(item, query)]
+        return {"type": "FeatureCollection", "features": matching}
+    link = {"rel": "search", "href": href, "type": "application/geo+json", "method": "POST"}
+    landing = {"type": "Catalog", "stac_version": "1.0.0", "id": "offline", "description": "-"}
+    return landing | {"links": [link], "conformsTo": [ConformanceClasses.ITEM_SEARCH.valid_uri]}
 
 
 def _matches(item: dict[str, Any], query: dict[str, Any]) -> bool:
-    """Check that an item is within the box and the period of a query."""
     box = read_box(item)
     if box and "bbox" in query and not box_polygon(box).intersects(box_polygon(query["bbox"])):
         return False

@@ -1,10 +1,7 @@
-"""Classify the pixels of the mask delivered with a scene: clear, snow, water.
+"""Load the assets of scenes lazily on a grid, classify their masks, and estimate their bytes.
 
-Load one asset of scenes lazily, on the grid of the study.
-
-Pixels on the grid are cropped and never resampled; others are resampled once.
-
-Estimate the bytes that are transferred to read a scene: files are read in whole blocks.
+Pixels on the grid are cropped and never resampled; others are resampled once. Files are read in
+whole blocks.
 """
 
 import itertools
@@ -77,58 +74,13 @@ SAMPLED = 5
 HEADER = 2**14
 
 
-def classify(mask: npt.NDArray[Any], kind: str) -> tuple[npt.NDArray[np.bool_], ...]:
-    """Classify the pixels of a mask band.
-
-    Parameters
-    ----------
-    mask : ndarray
-        Values of the mask band.
-    kind : {"scl", "qa_pixel", "fmask", "udm2"}
-        Sentinel-2's scene classification, the quality bits of Landsat or of HLS, or Planet's mask.
-
-    Returns
-    -------
-    clear, snow, water : ndarray of bool
-        Masks of the shape of `mask`: pixels that show the ground, that are snow or ice, and that
-        are water.
-    """
-    if kind == "scl":
-        return np.isin(mask, SCL_CLEAR), mask == SCL_SNOW, mask == SCL_WATER
-    if kind == "udm2":
-        return mask > 0, mask == UDM2_SNOW, np.zeros(mask.shape, bool)
-    hidden, snow, water = BITS[kind]
-    return (mask & hidden) == 0, (mask & snow) != 0, (mask & water) != 0
-
-
 def load_asset(
     items: list[dict[str, Any]], source: Source, role: str, grid: GeoBox
 ) -> xr.DataArray:
-    """Load one asset of several items lazily.
+    """Load the digital numbers ``(time, y, x)`` of "image", "mask" or a colour, lazily.
 
-    Parameters
-    ----------
-    items : list of dict
-        STAC items, one per scene, as from `scene_items`, which adds further tiles and marks items
-        whose pixels do not lie on the grid. Other items are read with nearest-neighbour sampling.
-    source : gdiv.catalog.Source
-        Source with the name of the asset, its value for no data and the signing of its links.
-    role : str
-        "image", "mask", or a colour of the source: "red", "green", "blue".
-    grid : odc.geo.geobox.GeoBox
-        Grid that the pixels are cropped to.
-
-    Returns
-    -------
-    xarray.DataArray
-        Digital numbers ``(time, y, x)``, one time step per item: uint16 for a mask, otherwise
-        float32 with NaN where the file, its mask or the source's fill value mark missing data.
-        Where tiles overlap, the first one with data is used.
-
-    Raises
-    ------
-    ValueError
-        If the loaded asset does not match the grid.
+    A mask is uint16, others are float32 with NaN for no data. Where tiles overlap, the first with
+    data is used. Items that `scene_items` has not marked as resampled take the nearest neighbour.
     """
     tiles = [tile for item in items for tile in parts_of(item)]
     layers = _load_tiles(tiles, source, role, grid)
@@ -149,7 +101,6 @@ def load_asset(
 def _load_tiles(
     tiles: list[dict[str, Any]], source: Source, role: str, grid: GeoBox
 ) -> xr.DataArray:
-    """One asset of several tiles, one time step per tile."""
     loaded = []
     order: list[int] = []
     assets: dict[Any, str | None] = {"image": source.image, "mask": source.mask, **source.colour}
@@ -260,7 +211,6 @@ def _without_nodata(numbers: xr.DataArray, nodata: float) -> xr.DataArray:
 
 
 def _nodata_of_role(source: Source, role: str) -> float:
-    """Value for no data in the output of `load_asset` for a role."""
     return float(MASK_VOID[source.mask_kind]) if role == "mask" else float("nan")
 
 
@@ -278,45 +228,28 @@ def _with_grid(item: dict[str, Any], asset: str, grid: GeoBox, epsg: int) -> dic
     return item | {"properties": properties, "assets": item["assets"] | {asset: image}}
 
 
+def classify(mask: npt.NDArray[Any], kind: str) -> tuple[npt.NDArray[np.bool_], ...]:
+    """Mark the clear, the snow or ice, and the water pixels of a mask of a kind in `MASK_VOID`."""
+    if kind == "scl":
+        return np.isin(mask, SCL_CLEAR), mask == SCL_SNOW, mask == SCL_WATER
+    if kind == "udm2":
+        return mask > 0, mask == UDM2_SNOW, np.zeros(mask.shape, bool)
+    hidden, snow, water = BITS[kind]
+    return (mask & hidden) == 0, (mask & snow) != 0, (mask & water) != 0
+
+
 def typical_bytes(grid: GeoBox) -> float:
-    """Estimate the bytes of one band of a large scene, for an average position of its blocks.
-
-    Parameters
-    ----------
-    grid : odc.geo.geobox.GeoBox
-        Grid that is read.
-
-    Returns
-    -------
-    float
-        Bytes of the blocks that the grid touches.
-    """
+    """Estimate the bytes of one band of a large scene, for an average position of its blocks."""
     return float((grid.width + BLOCK) * (grid.height + BLOCK) * BAND_BYTES)
 
 
 def asset_bytes(
     items: list[dict[str, Any]], asset: str, source: Source, grid: GeoBox, measure: bool = True
 ) -> float:
-    """Estimate the bytes that are transferred to read one asset of one scene.
+    """Estimate the mean bytes that are transferred to read an asset; zero if no item has it.
 
-    Parameters
-    ----------
-    items : list of dict
-        STAC items whose links may be followed.
-    asset : str
-        Name of the asset.
-    source : gdiv.catalog.Source
-        Archive of the scenes.
-    grid : odc.geo.geobox.GeoBox
-        Grid that is read.
-    measure : bool, optional
-        Read the sizes of blocks from the headers of a few files, unless they need credentials or
-        cannot be read. Otherwise typical blocks are assumed.
-
-    Returns
-    -------
-    float
-        Mean bytes per scene; zero if no item has the asset.
+    With `measure`, the sizes of blocks are read from the headers of a few files, unless they need
+    credentials or cannot be read. Otherwise typical blocks are assumed.
     """
     assets = (dictionary(item["assets"].get(asset)) for item in items)
     links = [fields["href"] for fields in assets if isinstance(fields.get("href"), str)]

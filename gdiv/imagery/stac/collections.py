@@ -1,7 +1,4 @@
-"""Links of items to their files: relative, local or signed.
-
-Derive the source of an ItemCollection file from its items.
-"""
+"""Read an ItemCollection file: its items, their source, and the links that may be followed."""
 
 import json
 import os
@@ -53,97 +50,8 @@ TRUST = "GDIV_TRUST_LINKS"
 REMOTE = ("http", "https", "s3")
 
 
-def remove_signatures(item: dict[str, Any]) -> None:
-    """Remove the queries of links, in place; each file is signed again when it is opened.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item.
-    """
-    for asset in dictionary(item.get("assets")).values():
-        link = dictionary(asset).get("href")
-        if isinstance(link, str) and "://" in link:
-            asset["href"] = link.partition("?")[0]
-
-
-def make_links_absolute(item: dict[str, Any], folder: Path) -> None:
-    """Resolve the relative links of assets, in place.
-
-    They are relative to the folder of the ItemCollection or, if there is no such file, to the file
-    from which the item was read, such as that of a static catalog.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item.
-    folder : Path
-        Folder of the ItemCollection.
-    """
-    own_file = _own_file(item)
-    for asset in dictionary(item.get("assets")).values():
-        link = dictionary(asset).get("href")
-        if not isinstance(link, str) or not _is_local(link):
-            continue
-        if own_file and not local_path(link, folder).exists():
-            link = make_absolute_href(link, own_file)
-        asset["href"] = str(local_path(link, folder)) if _is_local(link) else link
-
-
-def local_path(link: str, folder: Path) -> Path:
-    """Find the file of a local link.
-
-    Parameters
-    ----------
-    link : str
-        Path or ``file://`` URL. Escapes such as ``%20`` are decoded if no such file exists.
-    folder : Path
-        Folder to which the link is relative.
-
-    Returns
-    -------
-    Path
-        Absolute path.
-    """
-    plain = link.removeprefix("file://")
-    # Symbolic links are kept; their target is the user's choice.
-    path, decoded = (
-        Path(os.path.normpath(folder.absolute() / each)) for each in (plain, unquote(plain))
-    )
-    return decoded if not path.exists() and decoded.exists() else path
-
-
-def _own_file(item: dict[str, Any]) -> str:
-    """File from which an item was read; empty if it is not stated, as by services."""
-    links = item.get("links")
-    fields = map(dictionary, links if isinstance(links, list) else [])
-    own = next((str(link.get("href")) for link in fields if link.get("rel") == "self"), "")
-    return own if own.endswith("json") else ""
-
-
-def _is_local(link: str) -> bool:
-    """Check whether a link is a path or a ``file://`` URL."""
-    return "://" not in link or link.startswith("file://")
-
-
 def read_collection(path: Path) -> Any:
-    """Read an ItemCollection, after counting its items without parsing them.
-
-    Parameters
-    ----------
-    path : Path
-        JSON file.
-
-    Returns
-    -------
-    Any
-        Its content.
-
-    Raises
-    ------
-    gdiv.base.errors.LimitError
-        If it has too many items or bytes.
-    """
+    """Read an ItemCollection, after checking the limits of items and bytes without parsing it."""
     if path.is_file():
         count, rest = 0, b""
         with path.open("rb") as file:
@@ -157,23 +65,10 @@ def read_collection(path: Path) -> Any:
 
 
 def adapt_to_items(source: Source, path: Path) -> Source:
-    """Adapt the image asset, scale and colours of a source to the items of a file.
+    """Adapt the image asset, scale, offset, mask, colours and signing of a source to a file.
 
-    Parameters
-    ----------
-    source : gdiv.catalog.Source
-        Source whose asset names are expected.
-    path : Path
-        ItemCollection.
-
-    Returns
-    -------
-    gdiv.catalog.Source
-        If any item has the image asset of the source, the source with the scale stated by the
-        items. Otherwise, the image is the first of `IMAGE_ASSETS` that most items have, with the
-        scale and offset of this asset, the mask that any item has, and the colours that every item
-        has. Upper case and the resolution in names, as in ``SCL_20m``, are ignored. Links of
-        Planetary Computer are signed.
+    If any item has the source's image asset, only the scale changes. Otherwise the image is the
+    first of `IMAGE_ASSETS` that most items have, ignoring case and resolution, as in ``B08_10m``.
     """
     try:
         features = read_collection(path)["features"]
@@ -234,21 +129,54 @@ def _scaling(asset: Any) -> tuple[float | None, float | None]:
         return None, None
 
 
-def link_reason(link: str, source: Source) -> str:
-    """Return the reason not to follow a link.
+def remove_signatures(item: dict[str, Any]) -> None:
+    """Remove the queries of links, in place; each file is signed again when it is opened."""
+    for asset in dictionary(item.get("assets")).values():
+        link = dictionary(asset).get("href")
+        if isinstance(link, str) and "://" in link:
+            asset["href"] = link.partition("?")[0]
 
-    Parameters
-    ----------
-    link : str
-        Link of an asset.
-    source : gdiv.catalog.Source
-        Source of its item.
 
-    Returns
-    -------
-    str
-        The reason; empty if there is none.
+def make_links_absolute(item: dict[str, Any], folder: Path) -> None:
+    """Resolve the relative links of assets, in place.
+
+    They are relative to the folder of the ItemCollection or, if there is no such file, to the file
+    from which the item was read, such as that of a static catalog.
     """
+    own_file = _own_file(item)
+    for asset in dictionary(item.get("assets")).values():
+        link = dictionary(asset).get("href")
+        if not isinstance(link, str) or not _is_local(link):
+            continue
+        if own_file and not local_path(link, folder).exists():
+            link = make_absolute_href(link, own_file)
+        asset["href"] = str(local_path(link, folder)) if _is_local(link) else link
+
+
+def local_path(link: str, folder: Path) -> Path:
+    """Find the absolute path of a link; escapes such as ``%20`` are decoded if it is missing."""
+    plain = link.removeprefix("file://")
+    # Symbolic links are kept; their target is the user's choice.
+    path, decoded = (
+        Path(os.path.normpath(folder.absolute() / each)) for each in (plain, unquote(plain))
+    )
+    return decoded if not path.exists() and decoded.exists() else path
+
+
+def _own_file(item: dict[str, Any]) -> str:
+    """File from which an item was read; empty if it is not stated, as by services."""
+    links = item.get("links")
+    fields = map(dictionary, links if isinstance(links, list) else [])
+    own = next((str(link.get("href")) for link in fields if link.get("rel") == "self"), "")
+    return own if own.endswith("json") else ""
+
+
+def _is_local(link: str) -> bool:
+    return "://" not in link or link.startswith("file://")
+
+
+def link_reason(link: str, source: Source) -> str:
+    """Return the reason not to follow the link of an asset; empty if there is none."""
     if "://" in link and redacted(link) != link:
         return (
             "its link contains a query or a password, which may be a credential and is not stored; "

@@ -1,19 +1,13 @@
-"""Read fields of STAC items, which archives omit, set to null or write as text.
+"""Parse STAC items from any archive into typed records.
 
-Choose the offset for the digital numbers of a scene.
+Items remain dictionaries in files and between functions. Archives name fields differently, omit
+them, set them to null or write numbers as text. `parse_item` converts an item to a `SceneItem`
+once, so that later code need not check it again.
 
 Since processing baseline 04.00, ESA adds 1000 to every digital number of Sentinel-2. Some archives
 remove this offset and set a flag, but flags have been wrong in both directions. Dark pixels
 override the metadata, because with an added 1000 there are no values below that. The absence of
 dark pixels proves nothing: vegetation, snow and ice can be as bright.
-
-Read the orbit, the ground track and the tile of a scene.
-
-Parse STAC items from any archive into typed records.
-
-Items remain dictionaries in files and between functions. Archives name fields differently, omit
-them, set them to null or write numbers as text. `parse_item` converts an item to a `SceneItem`
-once, so that later code need not check it again.
 """
 
 import math
@@ -72,351 +66,41 @@ class ItemError(ValueError):
     """An item cannot be parsed; the message is a short reason."""
 
 
-def read_mapping(item: dict[str, Any], name: str) -> dict[str, Any]:
-    """Read a part of an item that must be a JSON object.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item.
-    name : str
-        Name of the part.
-
-    Returns
-    -------
-    dict
-        The part.
-
-    Raises
-    ------
-    ItemError
-        If it is missing or not an object.
-    """
-    content = item.get(name)
-    if not isinstance(content, dict):
-        raise ItemError(f"it has no {name}")
-    return content
-
-
-def read_number(fields: dict[str, Any], *names: str) -> float | None:
-    """Read the first number among fields.
-
-    Parameters
-    ----------
-    fields : dict
-        Fields of an item.
-    *names : str
-        Names of the fields, in order of preference.
-
-    Returns
-    -------
-    float or None
-        The number; None where all are missing, null or not finite.
-
-    Raises
-    ------
-    ItemError
-        If a field is not a number.
-
-    Examples
-    --------
-    >>> read_number({"eo:cloud_cover": None, "cloud": "12.5"}, "eo:cloud_cover", "cloud")
-    12.5
-    """
-    for name in names:
-        value = fields.get(name)
-        if value is None:
-            continue
-        try:
-            # Python converts True to 1, which archives do not intend.
-            number = float("" if isinstance(value, bool) else value)
-        except (TypeError, ValueError, OverflowError):
-            raise ItemError(f"its {name} is {value!r}, not a number") from None
-        if math.isfinite(number):
-            return number
-    return None
-
-
-def read_text(fields: dict[str, Any], name: str) -> str:
-    """Read the text of a field.
-
-    Parameters
-    ----------
-    fields : dict
-        Fields of an item.
-    name : str
-        Name of the field.
-
-    Returns
-    -------
-    str
-        The text; empty where it is missing or null.
-
-    Raises
-    ------
-    ItemError
-        If the field is not text.
-    """
-    value = fields.get(name)
-    if value is None:
-        return ""
-    if not isinstance(value, str):
-        raise ItemError(f"its {name} is {value!r}, not text")
-    return value
-
-
 @dataclass(frozen=True)
 class OffsetMetadata:
-    """Fields of an item from which its offset can be derived.
+    """Fields of an item from which its offset can be derived."""
 
-    Attributes
-    ----------
-    flag : bool or None
-        ``earthsearch:boa_offset_applied``: True if the archive has removed the offset. None if the
-        item lacks the field.
-    baseline : str or None
-        ``s2:processing_baseline``, such as "05.09".
-    raster : float or None
-        Offset of the image asset in ``raster:bands``, in reflectance.
-    """
-
+    #: ``earthsearch:boa_offset_applied``: True if the archive has removed the offset.
     flag: bool | None = None
+    #: ``s2:processing_baseline``, such as "05.09".
     baseline: str | None = None
+    #: Offset of the image asset in ``raster:bands``, in reflectance.
     raster: float | None = None
-
-
-def choose_offset(
-    metadata: OffsetMetadata,
-    rule: Literal["flag", "baseline", "raster"] | float,
-    dark: float,
-) -> tuple[float, str]:
-    """Choose the reflectance to add after scaling.
-
-    Parameters
-    ----------
-    metadata : OffsetMetadata
-        Fields of the item.
-    rule : {"flag", "baseline", "raster"} or float
-        Rule of the source, from its entry in the catalog. A number is used unchanged.
-    dark : float
-        First percentile of the scene's valid digital numbers.
-
-    Returns
-    -------
-    offset : float
-        Offset in reflectance.
-    reason : str
-        Reason for the choice.
-
-    Examples
-    --------
-    >>> choose_offset(OffsetMetadata(baseline="05.09"), "baseline", dark=1200)
-    (-0.1, 'baseline 05.09')
-    >>> choose_offset(OffsetMetadata(baseline="05.09"), "baseline", dark=150)[0]
-    0.0
-    """
-    if not isinstance(rule, str):
-        return rule, "fixed by the source"
-    added = (metadata.baseline or "") >= OFFSET_BASELINE
-    # Earth Search keeps the offset in raster:bands after removing it from the pixels.
-    if rule == "raster" and metadata.raster is not None and not metadata.flag:
-        offset = float(metadata.raster)
-        reason = "the asset's raster:bands"
-    elif rule != "baseline" and metadata.flag:
-        offset = 0.0
-        reason = "removed, according to earthsearch:boa_offset_applied"
-    elif added:
-        offset = OFFSET
-        reason = f"baseline {metadata.baseline}"
-    else:
-        offset = 0.0
-        reason = f"baseline {metadata.baseline or 'unknown'}, before {OFFSET_BASELINE}"
-    if offset < 0 and dark < DARK_WITHOUT_OFFSET:
-        return 0.0, f"{reason} gives {offset}, but dark pixels near {dark:.0f}: already removed"
-    if offset == 0 and added and DARK_WITH_OFFSET[0] <= dark < DARK_WITH_OFFSET[1]:
-        return offset, f"{reason}; unconfirmed, since no dark pixel is below {dark:.0f}"
-    return offset, reason
-
-
-def read_orbit(name: str, properties: dict[str, Any]) -> int | None:
-    """Read the relative orbit of Sentinel-2, or the path of Landsat.
-
-    Parameters
-    ----------
-    name : str
-        Identifier of the scene.
-    properties : dict
-        Properties of the item.
-
-    Returns
-    -------
-    int or None
-        The orbit, from the name of the product if the fields are missing; None if it has none.
-
-    Raises
-    ------
-    ItemError
-        If the orbit is not valid.
-
-    Examples
-    --------
-    >>> read_orbit("S2B_MSIL2A_20200803T102559_N0500_R108_T32TLR", {})
-    108
-    >>> read_orbit("LC08_L2SP_195028_20200803_20210331_02_T1", {})
-    195
-    """
-    orbit = read_number(properties, "sat:relative_orbit", "landsat:wrs_path")
-    if orbit is not None:
-        if not 0 <= orbit < MAX_ORBIT:
-            raise ItemError(f"its orbit {orbit:g} is not valid")
-        return int(orbit)
-    match = ORBIT_IN_NAME.search(read_product(name, properties))
-    return int(match[1] or match[2]) if match else None
-
-
-def orbit_in_path(path: Path) -> int | None:
-    """Find the orbit in the name of a file, or of the product that contains it.
-
-    Parameters
-    ----------
-    path : Path
-        Path of an image.
-
-    Returns
-    -------
-    int or None
-        Relative orbit or path, as from `read_orbit`.
-    """
-    return next(filter(None, (read_orbit(name, {}) for name in reversed(path.parts))), None)
-
-
-def read_track(name: str, moment: datetime) -> int | None:
-    """Number the ground track of an HLS scene, from its day in the cycle and its time of day.
-
-    Parameters
-    ----------
-    name : str
-        Identifier of the scene.
-    moment : datetime
-        Time of acquisition, UTC.
-
-    Returns
-    -------
-    int or None
-        Number, equal for scenes of one track; None for other products.
-    """
-    match = HLS_NAME.match(name)
-    if not match:
-        return None
-    sensor = list(HLS_REPEAT).index(match[1])
-    # Solar time at the centre of the UTM zone, since a track may be passed around midnight UTC.
-    longitude = 6 * int(match[2][:2]) - 183
-    solar = moment + timedelta(minutes=4 * longitude)
-    day = solar.toordinal() % HLS_REPEAT[match[1]]
-    passed = round((60 * solar.hour + solar.minute - PASS_MINUTE) / ORBIT_MINUTES)
-    return 1000 * sensor + 100 * (day + 1) + passed
-
-
-def read_tile(name: str, properties: dict[str, Any]) -> str:
-    """Read the MGRS tile.
-
-    Parameters
-    ----------
-    name : str
-        Identifier of the scene.
-    properties : dict
-        Properties of the item.
-
-    Returns
-    -------
-    str
-        Tile with a two-digit zone; empty if there is none, as for Landsat.
-
-    Examples
-    --------
-    >>> read_tile("scene", {"grid:code": "MGRS-7VCG"})
-    '07VCG'
-    """
-    match = HLS_NAME.match(name)
-    if match:
-        return match[2]
-    code = read_text(properties, "grid:code").upper()
-    tile = code.removeprefix("MGRS-") if code.startswith("MGRS-") else ""
-    tile = tile or read_text(properties, "s2:mgrs_tile").upper().removeprefix("T")
-    if tile:
-        return tile.zfill(5)
-    match = TILE_IN_NAME.search(read_product(name, properties))
-    return match[1] if match else ""
-
-
-def read_product(name: str, properties: dict[str, Any]) -> str:
-    """Read the agency's product name.
-
-    Parameters
-    ----------
-    name : str
-        Identifier of the scene.
-    properties : dict
-        Properties of the item.
-
-    Returns
-    -------
-    str
-        Name, such as ``S2B_MSIL2A_20200803T102559_N0500_R108_T32TLR_20230315T000000``; the
-        identifier if the item does not state one.
-    """
-    # The second field is that of the first version of Earth Search.
-    named = (read_text(properties, field) for field in ("s2:product_uri", "sentinel:product_id"))
-    return next(filter(None, named), name)
 
 
 @dataclass(frozen=True)
 class SceneItem:
-    """Fields of a STAC item that gdiv uses, checked and in one form.
-
-    Attributes
-    ----------
-    id : str
-        Identifier of the scene.
-    moment : datetime
-        Time of acquisition, or the start of an interval, in UTC.
-    orbit : int or None
-        Relative orbit of Sentinel-2 or path of Landsat. For HLS, which states neither, a number of
-        the ground track; None for other sensors.
-    epsg : int or None
-        EPSG code of the pixels.
-    wkt : str
-        Projection of the pixels as WKT, if the item gives it; may be empty.
-    tile : str
-        MGRS tile, such as "32TLR"; empty for sensors without tiles, such as Landsat.
-    platform : str
-        Satellite, as the archive writes it; may be empty.
-    sun_azimuth : float or None
-        Azimuth of the sun in degrees, clockwise from north.
-    sun_elevation : float or None
-        Elevation of the sun in degrees.
-    cloud_cover : float or None
-        Percentage of the whole scene.
-    offset : OffsetMetadata
-        Metadata of the item about an offset of the digital numbers.
-    assets : dict of str to str
-        Link of each asset by name.
-    located : bool
-        True if the item has a bbox or a geometry.
-    """
+    """Fields of a STAC item that gdiv uses, checked and in one form."""
 
     id: str
+    #: Time of acquisition, or the start of an interval, in UTC.
     moment: datetime
+    #: Relative orbit of Sentinel-2, path of Landsat, or a number of the ground track of HLS.
     orbit: int | None
     epsg: int | None
     wkt: str
+    #: MGRS tile, such as "32TLR"; empty for sensors without tiles.
     tile: str
     platform: str
+    #: Degrees clockwise from north; the elevation is in degrees too.
     sun_azimuth: float | None
     sun_elevation: float | None
+    #: Percentage of the whole scene.
     cloud_cover: float | None
     offset: OffsetMetadata
+    #: Link of each asset by name.
     assets: dict[str, str]
+    #: True if the item has a bbox or a geometry.
     located: bool
 
     @property
@@ -426,36 +110,7 @@ class SceneItem:
 
 
 def parse_item(item: dict[str, Any], image_asset: str) -> SceneItem:
-    """Parse an item into a typed record.
-
-    Parameters
-    ----------
-    item : dict
-        Item in the form of an archive.
-    image_asset : str
-        Name of the asset that is matched; its ``raster:bands`` may state an offset.
-
-    Returns
-    -------
-    SceneItem
-        Fields that are missing or null are None or empty. Numbers written as text are converted.
-
-    Raises
-    ------
-    ItemError
-        If the item has no identifier, date, properties or assets, or a field of the wrong type.
-
-    Examples
-    --------
-    >>> properties = {"datetime": "2020-08-03T10:26:00Z", "grid:code": "MGRS-32TLR"}
-    >>> assets = {"nir": {"href": "nir.tif"}}
-    >>> scene = parse_item({"id": "a", "properties": properties, "assets": assets}, "nir")
-    >>> str(scene.day), scene.tile, scene.orbit, scene.assets
-    ('2020-08-03', '32TLR', None, {'nir': 'nir.tif'})
-    >>> parse_item({"id": "a", "properties": {}, "assets": assets}, "nir")
-    Traceback (most recent call last):
-    gdiv.imagery.stac.items.ItemError: it has no date
-    """
+    """Parse an item, or raise an ItemError; the bands of `image_asset` may state an offset."""
     name = read_id(item)
     if not name:
         raise ItemError("it has no id")
@@ -489,35 +144,8 @@ def parse_item(item: dict[str, Any], image_asset: str) -> SceneItem:
     )
 
 
-def is_synthetic(items: list[dict[str, Any]]) -> bool:
-    """Check whether any item is marked as rendered instead of acquired.
-
-    Parameters
-    ----------
-    items : list of dict
-        STAC items.
-
-    Returns
-    -------
-    bool
-        True if any is.
-    """
-    return any(bool(dictionary(item.get("properties")).get(SYNTHETIC)) for item in items)
-
-
 def read_id(item: dict[str, Any]) -> str:
-    """Read the identifier of an item.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item.
-
-    Returns
-    -------
-    str
-        The identifier; empty if there is none.
-    """
+    """Read the identifier of an item; empty if there is none."""
     name = item.get("id")
     return "" if name is None else str(name)
 
@@ -526,21 +154,6 @@ def read_moment(item: dict[str, Any]) -> datetime:
     """Read the time of acquisition, or the start of an interval of at most a day, in UTC.
 
     A time without an offset counts as UTC.
-
-    Parameters
-    ----------
-    item : dict
-        STAC item.
-
-    Returns
-    -------
-    datetime.datetime
-        Time in UTC.
-
-    Raises
-    ------
-    ItemError
-        If the item has no date, one that cannot be read, or only a longer interval.
     """
     properties = read_mapping(item, "properties")
     if properties.get("datetime"):
@@ -555,7 +168,6 @@ def read_moment(item: dict[str, Any]) -> datetime:
 
 
 def _parse_moment(text: Any) -> datetime:
-    """Time in UTC of a property of an item."""
     try:
         # Some archives append a Z to times that already have an offset.
         moment = datetime.fromisoformat(text.upper().removesuffix("Z"))
@@ -564,24 +176,58 @@ def _parse_moment(text: Any) -> datetime:
         raise ItemError(f"its date {text!r} cannot be read") from None
 
 
-def parts_of(item: dict[str, Any]) -> list[dict[str, Any]]:
-    """List the items that make up a scene.
+def read_orbit(name: str, properties: dict[str, Any]) -> int | None:
+    """Read the relative orbit of Sentinel-2 or the path of Landsat, from fields or else names."""
+    orbit = read_number(properties, "sat:relative_orbit", "landsat:wrs_path")
+    if orbit is not None:
+        if not 0 <= orbit < MAX_ORBIT:
+            raise ItemError(f"its orbit {orbit:g} is not valid")
+        return int(orbit)
+    match = ORBIT_IN_NAME.search(read_product(name, properties))
+    return int(match[1] or match[2]) if match else None
 
-    Parameters
-    ----------
-    item : dict
-        Item of the scene.
 
-    Returns
-    -------
-    list of dict
-        The item itself and its further tiles.
-    """
-    return [{key: item[key] for key in item if key != PARTS}, *item.get(PARTS, [])]
+def orbit_in_path(path: Path) -> int | None:
+    """Find the orbit in the name of a file, or of the product that contains it."""
+    return next(filter(None, (read_orbit(name, {}) for name in reversed(path.parts))), None)
+
+
+def read_track(name: str, moment: datetime) -> int | None:
+    """Number the ground track of an HLS scene by its day in the cycle and time; None for others."""
+    match = HLS_NAME.match(name)
+    if not match:
+        return None
+    sensor = list(HLS_REPEAT).index(match[1])
+    # Solar time at the centre of the UTM zone, since a track may be passed around midnight UTC.
+    longitude = 6 * int(match[2][:2]) - 183
+    solar = moment + timedelta(minutes=4 * longitude)
+    day = solar.toordinal() % HLS_REPEAT[match[1]]
+    passed = round((60 * solar.hour + solar.minute - PASS_MINUTE) / ORBIT_MINUTES)
+    return 1000 * sensor + 100 * (day + 1) + passed
+
+
+def read_tile(name: str, properties: dict[str, Any]) -> str:
+    """Read the MGRS tile, with a two-digit zone; empty if there is none, as for Landsat."""
+    match = HLS_NAME.match(name)
+    if match:
+        return match[2]
+    code = read_text(properties, "grid:code").upper()
+    tile = code.removeprefix("MGRS-") if code.startswith("MGRS-") else ""
+    tile = tile or read_text(properties, "s2:mgrs_tile").upper().removeprefix("T")
+    if tile:
+        return tile.zfill(5)
+    match = TILE_IN_NAME.search(read_product(name, properties))
+    return match[1] if match else ""
+
+
+def read_product(name: str, properties: dict[str, Any]) -> str:
+    """Read the agency's product name; the identifier `name` if the item states none."""
+    # The second field is that of the first version of Earth Search.
+    named = (read_text(properties, field) for field in ("s2:product_uri", "sentinel:product_id"))
+    return next(filter(None, named), name)
 
 
 def _offset_metadata(name: str, properties: dict[str, Any], asset: Any) -> OffsetMetadata:
-    """Fields that state an offset of the digital numbers."""
     # The second field is that of the first version of Earth Search.
     fields = ("earthsearch:boa_offset_applied", "sentinel:boa_offset_applied")
     flag = next((properties[field] for field in fields if properties.get(field) is not None), None)
@@ -601,18 +247,7 @@ def _offset_metadata(name: str, properties: dict[str, Any], asset: Any) -> Offse
 
 
 def read_scaling(asset: Any) -> tuple[float | None, float | None]:
-    """Read the scale and offset of the first band of an asset.
-
-    Parameters
-    ----------
-    asset : Any
-        Asset of an item, in the form of an archive.
-
-    Returns
-    -------
-    scale, offset : float or None
-        Values stated by the asset; None where missing, or if the scale is not positive.
-    """
+    """Read scale and offset of an asset's first band; None if missing, or a scale not above 0."""
     fields = dictionary(asset)
     found: list[float | None] = []
     for name in ("scale", "offset"):
@@ -626,3 +261,79 @@ def read_scaling(asset: Any) -> tuple[float | None, float | None]:
         found.append(next((value for value in values if value is not None), None))
     scale, offset = found
     return scale if scale is None or scale > 0 else None, offset
+
+
+def choose_offset(
+    metadata: OffsetMetadata,
+    rule: Literal["flag", "baseline", "raster"] | float,
+    dark: float,
+) -> tuple[float, str]:
+    """Choose the reflectance to add after scaling, with the reason.
+
+    `rule` is that of the source; `dark` is the first percentile of the valid digital numbers.
+    """
+    if not isinstance(rule, str):
+        return rule, "fixed by the source"
+    added = (metadata.baseline or "") >= OFFSET_BASELINE
+    # Earth Search keeps the offset in raster:bands after removing it from the pixels.
+    if rule == "raster" and metadata.raster is not None and not metadata.flag:
+        offset = float(metadata.raster)
+        reason = "the asset's raster:bands"
+    elif rule != "baseline" and metadata.flag:
+        offset = 0.0
+        reason = "removed, according to earthsearch:boa_offset_applied"
+    elif added:
+        offset = OFFSET
+        reason = f"baseline {metadata.baseline}"
+    else:
+        offset = 0.0
+        reason = f"baseline {metadata.baseline or 'unknown'}, before {OFFSET_BASELINE}"
+    if offset < 0 and dark < DARK_WITHOUT_OFFSET:
+        return 0.0, f"{reason} gives {offset}, but dark pixels near {dark:.0f}: already removed"
+    if offset == 0 and added and DARK_WITH_OFFSET[0] <= dark < DARK_WITH_OFFSET[1]:
+        return offset, f"{reason}; unconfirmed, since no dark pixel is below {dark:.0f}"
+    return offset, reason
+
+
+def is_synthetic(items: list[dict[str, Any]]) -> bool:
+    """Check whether any item is marked as rendered instead of acquired."""
+    return any(bool(dictionary(item.get("properties")).get(SYNTHETIC)) for item in items)
+
+
+def parts_of(item: dict[str, Any]) -> list[dict[str, Any]]:
+    """List the items that make up a scene: the item itself and its further tiles."""
+    return [{key: item[key] for key in item if key != PARTS}, *item.get(PARTS, [])]
+
+
+def read_mapping(item: dict[str, Any], name: str) -> dict[str, Any]:
+    """Read a part of an item that must be a JSON object."""
+    content = item.get(name)
+    if not isinstance(content, dict):
+        raise ItemError(f"it has no {name}")
+    return content
+
+
+def read_number(fields: dict[str, Any], *names: str) -> float | None:
+    """Read the first finite number among fields; an ItemError if a field is not a number."""
+    for name in names:
+        value = fields.get(name)
+        if value is None:
+            continue
+        try:
+            # Python converts True to 1, which archives do not intend.
+            number = float("" if isinstance(value, bool) else value)
+        except (TypeError, ValueError, OverflowError):
+            raise ItemError(f"its {name} is {value!r}, not a number") from None
+        if math.isfinite(number):
+            return number
+    return None
+
+
+def read_text(fields: dict[str, Any], name: str) -> str:
+    """Read the text of a field; empty where it is missing or null."""
+    value = fields.get(name)
+    if value is None:
+        return ""
+    if not isinstance(value, str):
+        raise ItemError(f"its {name} is {value!r}, not text")
+    return value

@@ -158,3 +158,12 @@ def test_damaged_dates_and_names_raise_no_other_error():
         assert date_in_name(damaged) or "no date" in describe_undated(damaged)
         with suppress(DateError):
             assert 1809 <= parse_date(damaged).year <= 2100
+
+
+def test_a_time_zone_is_converted_to_utc():
+    assert parse_date("3 août 2020 12:30+02:00").isoformat() == "2020-08-03T10:30:00"
+
+
+def test_a_name_gives_a_time_but_a_span_gives_none():
+    assert date_in_name("20200731_142233_1003").isoformat() == "2020-07-31T14:22:33"
+    assert date_in_name("median_20200701_20200930") is None

@@ -19,6 +19,7 @@ from gdiv.imagery.grid import grid_of_items
 from gdiv.imagery.judging import verdicts
 from gdiv.imagery.judging.verdicts import require_enough
 from gdiv.imagery.stac import archive
+from gdiv.imagery.stac.archive import suggest_sources
 from gdiv.study.opening import resolve_study
 
 pytestmark = pytest.mark.usefixtures("short_waits")
@@ -255,3 +256,10 @@ def test_real_items_are_migrated_without_warnings(stac_items):
             warnings.simplefilter("always")
             migrated = archive._migrated(json.loads(path.read_text(encoding="utf-8")))
         assert not caught and migrated["stac_version"] == pystac.get_stac_version(), path.name
+
+
+def test_landsat_is_suggested_before_sentinel_2():
+    assert (
+        suggest_sources([2014])
+        == "archives that hold 2014: --source earth-search-landsat, planetary-computer-landsat"
+    )

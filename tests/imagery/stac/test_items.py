@@ -11,6 +11,15 @@ from gdiv.imagery import grid as placement
 from gdiv.imagery.grid import study_grid
 from gdiv.imagery.judging import verdicts
 from gdiv.imagery.stac import archive, items
+from gdiv.imagery.stac.items import (
+    ItemError,
+    OffsetMetadata,
+    choose_offset,
+    parse_item,
+    read_number,
+    read_orbit,
+    read_tile,
+)
 
 
 def make_item(**properties):
@@ -174,3 +183,38 @@ def test_a_composite_is_not_dated_by_its_first_day():
     assert items.read_moment(make_item(**interval, end_datetime="2020-08-03T23:59:59Z")).day == 3
     with pytest.raises(ValueError, match="spans 2020-08-03 to 2020-09-30; give it one datetime"):
         items.read_moment(make_item(**interval, end_datetime="2020-09-30T00:00:00Z"))
+
+
+def test_a_number_may_be_text_in_a_later_field():
+    assert read_number({"eo:cloud_cover": None, "cloud": "12.5"}, "eo:cloud_cover", "cloud") == 12.5
+
+
+def test_dark_pixels_override_the_baseline():
+    assert choose_offset(OffsetMetadata(baseline="05.09"), "baseline", dark=1200) == (
+        -0.1,
+        "baseline 05.09",
+    )
+    assert choose_offset(OffsetMetadata(baseline="05.09"), "baseline", dark=150)[0] == 0.0
+
+
+def test_an_orbit_is_read_from_the_name_of_a_product():
+    assert read_orbit("S2B_MSIL2A_20200803T102559_N0500_R108_T32TLR", {}) == 108
+    assert read_orbit("LC08_L2SP_195028_20200803_20210331_02_T1", {}) == 195
+
+
+def test_the_zone_of_a_tile_has_two_digits():
+    assert read_tile("scene", {"grid:code": "MGRS-7VCG"}) == "07VCG"
+
+
+def test_a_minimal_item_needs_a_date():
+    properties = {"datetime": "2020-08-03T10:26:00Z", "grid:code": "MGRS-32TLR"}
+    assets = {"nir": {"href": "nir.tif"}}
+    scene = parse_item({"id": "a", "properties": properties, "assets": assets}, "nir")
+    assert (str(scene.day), scene.tile, scene.orbit, scene.assets) == (
+        "2020-08-03",
+        "32TLR",
+        None,
+        {"nir": "nir.tif"},
+    )
+    with pytest.raises(ItemError, match="it has no date"):
+        parse_item({"id": "a", "properties": {}, "assets": assets}, "nir")

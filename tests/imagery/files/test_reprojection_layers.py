@@ -23,7 +23,7 @@ import gdiv
 from gdiv.base.errors import LimitError
 from gdiv.imagery.files import reprojection
 from gdiv.imagery.files.rasters import PairError
-from gdiv.imagery.local.image import open_image
+from gdiv.old_names.retired_imagery import open_image
 
 pytestmark = pytest.mark.filterwarnings("ignore:resampled the")
 

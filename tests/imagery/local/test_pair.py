@@ -19,6 +19,7 @@ from rasters import write_geotiff
 
 import gdiv
 from gdiv.imagery.files.rasters import PairError
+from gdiv.imagery.local.image import orbit_in_tags
 
 DATES = ("2020-08-01", "2021-08-01")
 GRID = GeoBox((80, 96), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
@@ -405,3 +406,10 @@ def test_an_outline_smaller_than_a_pixel_is_rejected(files):
     outline = gpd.GeoDataFrame(geometry=[shapely.box(340301, 5089401, 340304, 5089404)], crs=32632)
     with pytest.raises(PairError, match="contains no pixel centre"):
         gdiv.open_pair(*files, outline=outline)
+
+
+def test_an_orbit_is_read_from_tags():
+    assert (orbit_in_tags({"RELATIVE_ORBIT": "108"}), orbit_in_tags({"AREA_OR_POINT": "Area"})) == (
+        108,
+        None,
+    )

@@ -135,3 +135,16 @@ def test_one_zone_north_and_south_is_resampled_by_its_position(tmp_path):
         read_joined([tile], grid),
     ):
         assert np.allclose(loaded, 500)
+
+
+def test_another_zone_and_a_shifted_grid_are_described():
+    grid = GeoBox((10, 10), Affine(10, 0, 500000, 0, -10, 5000000), "EPSG:32632")
+    assert describe_difference(grid.crs, Affine(10, 0, 499980, 0, -10, 5000100), grid) == ""
+    assert (
+        describe_difference(CRS(32633), Affine(10, 0, 0, 0, -10, 5000000), grid)
+        == "pixels of EPSG:32633"
+    )
+    assert (
+        describe_difference(grid.crs, Affine(10, 0, 499983, 0, -10, 5000100), grid)
+        == "pixels 0.30 px east and 0.00 px south of the grid"
+    )

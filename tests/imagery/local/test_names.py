@@ -2,6 +2,7 @@
 
 import re
 import shutil
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -11,7 +12,9 @@ from moving_scenes import DATES, GRID, cube, render, study_images, write
 import gdiv
 from gdiv.imagery.local.folder import describe_files, read_folder
 from gdiv.imagery.local.folder_items import format_fates, format_files
+from gdiv.imagery.local.names import scene_name
 from gdiv.imagery.stac.assets import classify
+from gdiv.old_names.retired_imagery import names_band
 
 DAYS = [date.replace("-", "") for date in DATES]
 
@@ -153,3 +156,11 @@ def test_every_file_is_a_scene_or_has_a_printed_fate(tmp_path):
         "gone.tif": "does not exist",
     }
     assert all(words in printed[name] for name, words in expected.items()), printed
+
+
+def test_the_name_of_a_scene_has_no_band():
+    assert scene_name(Path("R10m/T32TLR_20200803T102031_B08_10m.jp2")) == "T32TLR_20200803T102031"
+
+
+def test_a_band_is_named_in_any_case():
+    assert names_band(Path("scene_20200803_NIR.tif"), "nir")

@@ -1,10 +1,12 @@
 """Check which pixels can be matched."""
 
+import numpy as np
 import pytest
 from affine import Affine
 from odc.geo.geobox import GeoBox
 
-from gdiv.imagery.files.rasters import GridError, check_pixels, crs_name, metric_grid, utm_code
+from gdiv.imagery.files.rasters import GridError, crs_name, find_fill, metric_grid, utm_code
+from gdiv.old_names.retired_imagery import check_pixels
 
 
 def grid(crs, transform):
@@ -77,3 +79,18 @@ def test_utm_zones_of_norway_and_svalbard_are_those_of_the_scenes():
     assert [utm_code(longitude, 61.7) for longitude in (2.9, 5.6, 12)] == [32631, 32632, 32633]
     svalbard = [utm_code(longitude, 79) for longitude in (-1, 8, 9, 20, 21, 32, 33, 41, 42)]
     assert svalbard == [32630, 32631, 32633, 32633, 32635, 32635, 32637, 32637, 32638]
+
+
+def test_the_value_of_a_frame_is_found():
+    image = np.arange(10000, dtype=np.float32).reshape(100, 100)
+    image[:30] = 255
+    assert find_fill(image.__getitem__, image.shape) == 255.0
+
+
+def test_degrees_become_their_utm_zone():
+    grid = metric_grid(GeoBox((10, 10), Affine(9e-5, 0, 7.0, 0, -9e-5, 46.0), "EPSG:4326"))
+    assert (crs_name(grid), grid.resolution.x) == ("EPSG:32632", 10.0)
+
+
+def test_utm_codes_differ_by_hemisphere():
+    assert (utm_code(6.9, 45.9), utm_code(-73.2, -50.5)) == (32632, 32718)

@@ -12,6 +12,7 @@ from stac_server import StacServer
 from gdiv.catalog import load_catalog
 from gdiv.imagery.cube import load_cube
 from gdiv.imagery.elevation import read_elevation
+from gdiv.imagery.files.locations import bucket_options
 from gdiv.imagery.grid import grid_of_items
 from gdiv.imagery.stac.assets import load_asset
 
@@ -112,3 +113,7 @@ def test_copernicus_data_space_gives_the_same_reflectance(
         reason = judge(items[:1], source, glacier, twin).reason[0]
     assert np.allclose(theirs, twin_cube.reflectance, rtol=0, atol=1e-6, equal_nan=True)
     assert "needs S3 keys of 127.0.0.1" in reason and "requester-pays" not in reason
+
+
+def test_a_public_bucket_needs_no_signature():
+    assert bucket_options("s3://copernicus-dem-30m/tile.tif")["AWS_NO_SIGN_REQUEST"] == "YES"

@@ -1,10 +1,11 @@
-"""Axes of arrays and netCDF files are found by name, in any order and direction."""
+"""Bands, and axes of arrays and netCDF files in any order and direction, are found by name."""
 
 import numpy as np
 import pytest
 from moving_scenes import DATES, GRID, MOTION, cube, render, study_images
 
 import gdiv
+from gdiv.imagery.files.bands import band_names, find_band, has_name, list_bands
 from gdiv.imagery.files.rasters import PairError
 
 FORMS = {
@@ -76,3 +77,23 @@ def test_the_order_of_a_pair_does_not_change_its_velocity():
     assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.5)
     match = gdiv.match_images(pair.reference, pair.secondary.T, "dis")
     assert 10 * np.nanmedian(match.u) == pytest.approx(MOTION[0], abs=0.5)
+
+
+def test_the_names_of_a_band_depend_on_the_sensor():
+    assert (band_names("red", "LT05_L2SP_195028"), band_names("B04", "LC08_L2SP_195028")) == (
+        ["red", "b3"],
+        ["b4", "red"],
+    )
+
+
+def test_red_edge_is_not_red():
+    assert (has_name("T32TLR_B04_10m", "b4"), has_name("red edge", "red")) == (True, False)
+
+
+def test_a_band_is_found_by_its_description():
+    assert find_band(["blue", "green", "red", "B08 (842 nm)"]) == 4
+    assert find_band(["SR_B3", "SR_B4", "SR_B5"], "red", "LC08_195028_20200803.tif") == 2
+
+
+def test_bands_without_a_description_are_listed_by_number():
+    assert list_bands(["blue", None]) == "1 blue, 2"
