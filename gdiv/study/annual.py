@@ -1,7 +1,4 @@
-"""The velocity of every year of a study, and its comparison with the stakes.
-
-The stack of a study: solve it, score it beside the mosaic of pairs, and publish it.
-"""
+"""The velocity of a study over all its years: from mosaics of pairs, and from the whole stack."""
 
 from typing import Any
 
@@ -10,7 +7,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
-from gdiv.study.study import SavedResults, Study
+from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
 from gdiv.validation.comparison import UNFILTERED, add_errors_to_all
 from gdiv.validation.mosaics import check_mosaic
@@ -27,7 +24,7 @@ FLAG_LAYERS = ("spread_x", "spread_y", "sigma_x", "sigma_y", PAIR_FLAGS)
 SPEED_MARGIN = 1.5
 
 
-def combine_years(study: SavedResults, matcher: str) -> xr.Dataset:
+def combine_years(study: Study, matcher: str) -> xr.Dataset:
     """Combine the pairs of a matcher into one mosaic per year.
 
     The year of the validation pairs is the saved mosaic. The errors of each further year are
@@ -54,10 +51,10 @@ def combine_years(study: SavedResults, matcher: str) -> xr.Dataset:
         named = {f"{matcher}, {year}": mosaic for year, mosaic in further.items()}
         with_errors = (mosaic for _, mosaic in add_errors_to_all(named, checks, ice, stable))
         mosaics |= dict(zip(further, with_errors, strict=True))
-    return _stack(mosaics)
+    return _join_years(mosaics)
 
 
-def compare_years_with_stakes(study: SavedResults) -> pd.DataFrame:
+def compare_years_with_stakes(study: Study) -> pd.DataFrame:
     """Compare every matcher with the stakes of all measured years.
 
     Parameters
@@ -85,13 +82,13 @@ def compare_years_with_stakes(study: SavedResults) -> pd.DataFrame:
         mosaics = _further_mosaics(study, name, **UNFILTERED)
         mosaics[study.glacier.years.validation[-1]] = validation
         # Computed together, or each component would combine the pairs again.
-        tables.append(compare(f"{name}, unfiltered", _stack(mosaics)[["vx", "vy"]].compute()))
+        tables.append(compare(f"{name}, unfiltered", _join_years(mosaics)[["vx", "vy"]].compute()))
     # Without its empty columns, a table does not affect their type.
     joined = pd.concat([table.dropna(axis=1, how="all") for table in tables], ignore_index=True)
     return joined.reindex(columns=tables[0].columns)
 
 
-def _further_mosaics(study: SavedResults, matcher: str, **filters: Any) -> dict[int, xr.Dataset]:
+def _further_mosaics(study: Study, matcher: str, **filters: Any) -> dict[int, xr.Dataset]:
     """Lazy mosaics of the years beside that of the validation pairs."""
     if study.further_pairs().empty:
         return {}
@@ -104,7 +101,7 @@ def _further_mosaics(study: SavedResults, matcher: str, **filters: Any) -> dict[
     }
 
 
-def _stack(mosaics: dict[int, xr.Dataset]) -> xr.Dataset:
+def _join_years(mosaics: dict[int, xr.Dataset]) -> xr.Dataset:
     """Stack mosaics along ``year``, with their mean dates as coordinates."""
     layers = []
     for year, mosaic in sorted(mosaics.items()):
@@ -117,7 +114,18 @@ def _stack(mosaics: dict[int, xr.Dataset]) -> xr.Dataset:
 
 
 def solve_stack(study: Study) -> xr.Dataset:
-    """Solve all usable scenes of a study at once; blocks run on its cluster, if it has one."""
+    """Solve all usable scenes of a study at once; blocks run on its cluster, if it has one.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study whose notebook 02 has saved the cube and the masks.
+
+    Returns
+    -------
+    xarray.Dataset
+        As from `gdiv.velocity_from_stack`, with ``vx`` and ``vy`` (m/yr) on ``(y, x)``.
+    """
     cube = study.open("cube").assign_attrs(crs=study.glacier.crs)
     masks = study.open("masks").load()
     if (elevation := study.elevation_on(study.grid)) is not None:
@@ -126,7 +134,18 @@ def solve_stack(study: Study) -> xr.Dataset:
 
 
 def stack_product(study: Study) -> xr.Dataset:
-    """Add the provenance of a study to its saved stack."""
+    """Add the provenance of a study to its saved stack.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that has saved the result of `solve_stack`.
+
+    Returns
+    -------
+    xarray.Dataset
+        The stack in memory, with its title, scenes and CRS.
+    """
     stack = study.open(STACK).load()
     scenes = " ".join(study.open("cube").scene.values.tolist())
     title = f"Surface velocity from the stack: {study.subject}"
@@ -135,7 +154,19 @@ def stack_product(study: Study) -> xr.Dataset:
 
 
 def compare_with_mosaic(study: Study) -> pd.DataFrame:
-    """Score the stack and the mosaic of RAFT hybrid, each against the motion of its own period."""
+    """Score the stack and the mosaic of RAFT hybrid, each against the motion of its own period.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that has saved its stack and the results of notebook 06.
+
+    Returns
+    -------
+    pandas.DataFrame
+        Rows "stack" and "raft". ``rmse`` with its interval, ``nmad`` and ``stakes`` are in m/yr;
+        ``along``, ``covered`` and ``valid`` are fractions; ``compared`` counts surveys.
+    """
     masks = study.open("masks").load()
     stack = study.open(STACK).load()
     truth, stakes = read_truth(study.companions, masks), study.stakes()
@@ -157,7 +188,20 @@ def compare_with_mosaic(study: Study) -> pd.DataFrame:
 
 
 def is_better(scores: pd.DataFrame, stack: xr.Dataset) -> bool:
-    """Decide for the stack by the truth, else by the stakes, else by its number of seasons."""
+    """Decide for the stack by the truth, else by the stakes, else by its number of seasons.
+
+    Parameters
+    ----------
+    scores : pandas.DataFrame
+        From `compare_with_mosaic`.
+    stack : xarray.Dataset
+        From `solve_stack`.
+
+    Returns
+    -------
+    bool
+        True if the stack is to be preferred to the mosaic.
+    """
     for score in ("rmse", "stakes"):
         own, other = scores[score][[STACK, "raft"]]
         if np.isfinite(own):

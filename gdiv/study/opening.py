@@ -99,26 +99,10 @@ def _check_twin(glacier: str, entry: Glacier) -> None:
 def resolve_study(
     glacier: str, profile: str, source: str, matchers: str | Sequence[str]
 ) -> tuple[Glacier, Profile, Source]:
-    """Resolve the arguments of a study to entries of the catalog.
+    """Resolve the arguments of `open_study` to entries of the catalog.
 
-    Parameters
-    ----------
-    glacier, profile, source, matchers : str
-        As for `open_study`.
-
-    Returns
-    -------
-    glacier : gdiv.catalog.Glacier
-        Glacier, with the pairing rule of the profile if it has one.
-    profile : gdiv.catalog.Profile
-        Profile, with the matchers to compare.
-    source : gdiv.catalog.Source
-        Source. Relative paths refer to the current folder, as in a shell.
-
-    Raises
-    ------
-    CatalogError
-        As for `open_study`.
+    The glacier gets the pairing rule of the profile, if that has one, and the profile gets the
+    matchers. Relative paths refer to the current folder, as in a shell.
     """
     entry = load_catalog().pick("glaciers", glacier)
     chosen = load_catalog().pick("profiles", profile)
@@ -138,25 +122,7 @@ def resolve_study(
 
 
 def resolve_matchers(names: str | Sequence[str]) -> list[str]:
-    """Split a comma-separated list of matchers and check that each is registered.
-
-    The matchers that every study compares are prepended if they are missing.
-
-    Parameters
-    ----------
-    names : str or sequence of str
-        Names of matchers, separated by commas.
-
-    Returns
-    -------
-    list of str
-        Names without repetition.
-
-    Raises
-    ------
-    CatalogError
-        If a matcher is unknown; the message lists those that exist.
-    """
+    """Split and check a comma-separated list of matchers; prepend the required ones it lacks."""
     listed = names.split(",") if isinstance(names, str) else names
     chosen = [name.strip() for name in listed if name.strip()]
     required = [name for name in REQUIRED_MATCHERS if name not in chosen]
@@ -167,26 +133,10 @@ def resolve_matchers(names: str | Sequence[str]) -> list[str]:
 
 
 def resolve_source(name: str, profile: Profile) -> Source:
-    """Resolve a name to a source.
+    """Resolve the argument `source` of `open_study`.
 
-    Parameters
-    ----------
-    name : str
-        Key of the catalog, path of an ItemCollection, URL of a STAC API, KEY@FILE, KEY@URL, or
-        empty for the profile's source. Files and services are expected to name their assets like
-        Earth Search, unless KEY is given. If a file has no near infrared, another band is matched.
-    profile : Profile
-        Profile of the study.
-
-    Returns
-    -------
-    gdiv.catalog.Source
-        The source.
-
-    Raises
-    ------
-    CatalogError
-        If there is no such source.
+    Files and services are expected to name their assets like Earth Search, unless KEY is given. If
+    a file has no near infrared, another band is matched.
     """
     sources = load_catalog().sources
     if not name or name in sources:

@@ -41,30 +41,11 @@ HEADER = "# Written by gdiv from the scenes and the outline ({}); edit it as you
 def describe_glacier(
     scenes: Sequence[SceneFile], outline: Path, label: str, max_speed: float
 ) -> dict[str, Any]:
-    """Make a catalog entry for a glacier from its scenes and outline.
+    """Make a catalog entry for a glacier from its scenes and outline; `max_speed` is in m/yr.
 
-    Parameters
-    ----------
-    scenes : sequence of SceneFile
-        Scenes, from `gdiv.imagery.local.folder.describe_files`.
-    outline : Path
-        File of the outline.
-    label : str
-        Name of the glacier.
-    max_speed : float
-        Maximum expected speed, m/yr.
-
-    Returns
-    -------
-    dict
-        Catalog entry: box of the outline with a margin of two kilometres, within the scenes;
-        projection of most scenes; season, pairing rule and season years from their dates. Scenes
-        that span less than 200 days are paired at an interval, others between seasons.
-
-    Raises
-    ------
-    StudyError
-        If the outline cannot be read or lies outside the scenes, or the dates allow no pair.
+    The box is that of the outline with a margin of two kilometres, within the scenes, and the
+    projection that of most scenes. Scenes that span less than 200 days are paired at an interval,
+    others between seasons.
     """
     projection = Counter(grid_crs(scene.grid) for scene in scenes).most_common(1)[0][0]
     days = sorted({scene.moment.date() for scene in scenes})
@@ -83,27 +64,7 @@ def describe_glacier(
 
 
 def write_catalog(folder: Path, key: str, entry: dict[str, Any]) -> Path:
-    """Write a catalog of one glacier.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the catalog, which contains the outline.
-    key : str
-        Key of the glacier.
-    entry : dict
-        From `describe_glacier`.
-
-    Returns
-    -------
-    Path
-        ``catalog.yaml`` in the folder.
-
-    Raises
-    ------
-    StudyError
-        If the file already exists with other content that was not written by gdiv.
-    """
+    """Write ``catalog.yaml`` of one glacier beside its outline, unless the user has edited it."""
     path = folder / "catalog.yaml"
     catalog = {FORMAT_KEY: FORMAT, "glaciers": {key: entry}}
     content = yaml.safe_dump(catalog, sort_keys=False, allow_unicode=True)
@@ -128,23 +89,7 @@ def _was_edited(existing: str, content: str) -> bool:
 
 
 def key_of(name: str) -> str:
-    """Turn a name into a key of the catalog.
-
-    Parameters
-    ----------
-    name : str
-        Name, such as that of a folder.
-
-    Returns
-    -------
-    str
-        Lower-case letters, digits and hyphens.
-
-    Examples
-    --------
-    >>> key_of("Mont Miné 2020")
-    'mont-miné-2020'
-    """
+    """Turn a name into a key of the catalog: lower-case letters, digits and hyphens."""
     return escape_file_name(name) or "glacier"
 
 
@@ -228,5 +173,4 @@ def _bounds(start: date, end: date) -> dict[str, str]:
 
 
 def _without_leap_day(day: date) -> date:
-    """Same day in a year without 29 February."""
     return day.replace(year=COMMON_YEAR, day=min(day.day, 28 if day.month == 2 else 31))

@@ -1,10 +1,7 @@
-"""Provenance of results: the code, the versions of packages, the published claims.
+"""The published results that gdiv ships, as tables and as text, and those of the paper.
 
-Findings as text: those of a run from its claims, and the three main published ones.
-
-The paper in a study: the rows of its method, and its printed numbers.
-
-*Deep Glacier Image Velocimetry* (Tlhomole, Piggott and Hughes, 2023) maps the real Mer de Glace.
+The paper, *Deep Glacier Image Velocimetry* (Tlhomole, Piggott and Hughes, 2023), maps the real
+Mer de Glace.
 """
 
 import json
@@ -35,6 +32,25 @@ STAKES = pd.DataFrame(
     },
     index=["stake 1", "stake 3", "stake 4"],
 )
+
+
+def fill_in_claims(text: str, claims: Mapping[str, Any]) -> str:
+    """Fill in the placeholders ``{KEY:FORMAT}`` of a text, and return one paragraph.
+
+    A sentence is omitted if one of its claims is absent, as are those of the truth for real scenes.
+    """
+
+    def format_value(place: re.Match[str]) -> str:
+        return format(claims[place[1]]["value"], place[2]).replace("%", " %")
+
+    sentences = []
+    for sentence in re.split(r"(?<=\.) ", " ".join(text.split())):
+        absent = [key for key, _ in PLACEHOLDER.findall(sentence) if key not in claims]
+        for key in absent:
+            find_claim(key)  # a misspelt key must not hide a sentence
+        if not absent:
+            sentences.append(PLACEHOLDER.sub(format_value, sentence))
+    return " ".join(sentences)
 
 
 def load_published(name: str = "claims") -> Any:
@@ -78,46 +94,6 @@ def published_picture(name: str) -> Path:
     return shipped_path("published") / f"{name}.png"
 
 
-def fill_in_claims(text: str, claims: Mapping[str, Any]) -> str:
-    """Write the values of claims into a text, and omit the sentences whose claims are absent.
-
-    Parameters
-    ----------
-    text : str
-        Sentences with placeholders ``{KEY:FORMAT}``.
-    claims : mapping
-        Claims by key. Real scenes have none that need the true motion.
-
-    Returns
-    -------
-    str
-        One paragraph.
-
-    Raises
-    ------
-    StudyError
-        If a key is not declared.
-
-    Examples
-    --------
-    >>> text = "{labels.trusted:.0%} are reliable. The error is {labels.error:.2f} px."
-    >>> fill_in_claims(text, {"labels.trusted": {"value": 0.73}})
-    '73 % are reliable.'
-    """
-
-    def format_value(place: re.Match[str]) -> str:
-        return format(claims[place[1]]["value"], place[2]).replace("%", " %")
-
-    sentences = []
-    for sentence in re.split(r"(?<=\.) ", " ".join(text.split())):
-        absent = [key for key, _ in PLACEHOLDER.findall(sentence) if key not in claims]
-        for key in absent:
-            find_claim(key)  # a misspelt key must not hide a sentence
-        if not absent:
-            sentences.append(PLACEHOLDER.sub(format_value, sentence))
-    return " ".join(sentences)
-
-
 def published_findings() -> str:
     """Format the findings with their numbers and 95 % intervals.
 
@@ -152,8 +128,8 @@ def published_findings() -> str:
     return (
         f"1. **Accuracy.** The average (*mosaic*) of {pairs:.0f} synthetic pairs has an RMSE of "
         f"{_rmse(raft_rmse)} for RAFT hybrid and {_rmse(horn_schunck_rmse)} for Horn-Schunck, over "
-        f"{_percent(claims['mosaic.raft.valid']['value'])} and "
-        f"{_percent(claims['mosaic.horn-schunck.valid']['value'])} of the ice. Where "
+        f"{100 * claims['mosaic.raft.valid']['value']:.0f} % and "
+        f"{100 * claims['mosaic.horn-schunck.valid']['value']:.0f} % of the ice. Where "
         f"both have a velocity, the RMSE of Horn-Schunck is larger by {_rmse(behind)}. Assuming "
         f"no motion at all gives an RMSE of {zero:.0f} m/yr. {paper}\n"
         "2. **Uncertainty.** Every velocity has a one-sigma uncertainty, its *stated error*. For "
@@ -213,7 +189,6 @@ def _estimate(claims: Mapping[str, Any], key: str) -> tuple[float, float, float]
 
 
 def _rmse(estimate: Sequence[float]) -> str:
-    """Format an RMSE with its interval."""
     value, low, high = estimate
     return f"{value:.2f} m/yr ({low:.2f} to {high:.2f})"
 
@@ -228,11 +203,6 @@ def _lost_motion(row: Mapping[str, Any]) -> str:
     """Fraction of the motion that a matcher loses on narrow ice, with its interval."""
     value, low, high = row["classes"][NARROW]["bias"]
     return _fraction((-value, -high, -low))
-
-
-def _percent(fraction: float) -> str:
-    """Fraction as a percentage."""
-    return f"{100 * fraction:.0f} %"
 
 
 def paper_stakes() -> pd.DataFrame:

@@ -1,10 +1,6 @@
-"""Facts of a study, from its catalog entries and its source.
+"""`Study`: the one object through which notebooks read inputs and write results.
 
-Results and claims in the folder of a study: open, save, record.
-
-Publish figures and products of a study in the formats of other tools.
-
-A run of the study: facts, saved results and publishing in one object.
+Every read and write is logged, so that a run can find the notebooks that are out of date.
 """
 
 import html
@@ -48,12 +44,10 @@ from gdiv.imagery.elevation import TERRAIN_FILE, ElevationError, read_elevation,
 from gdiv.imagery.files.locations import find_companions
 from gdiv.imagery.files.rasters import crs_name
 from gdiv.imagery.grid import box_polygon, grid_of_items, study_grid
-from gdiv.imagery.outlines import fetch_outlines, outline_addresses, read_outline
 from gdiv.imagery.stac.collections import make_links_absolute
 from gdiv.imagery.stac.items import MARKS, NOTICE, is_synthetic
 from gdiv.images.arrays import Image
-from gdiv.study import claims
-from gdiv.study.claims import find_claim, read_claims, row_claims
+from gdiv.study.claims import find_claim, read_claims, row_claims, write_claims
 from gdiv.study.published import PLACEHOLDER, fill_in_claims
 from gdiv.study.stored.results import (
     BRIEF,
@@ -111,15 +105,13 @@ FAST_QUANTILE = 0.95
 
 
 @dataclass(frozen=True, repr=False)
-class Facts:
-    """Catalog entries of a study and facts derived from them.
+class Study:
+    """A run of the study, opened by `gdiv.open_study`: its facts, results, claims and products.
 
     Attributes
     ----------
-    key : str
-        Name of the glacier in the catalog.
-    profile_key : str
-        Name of the profile in the catalog.
+    key, profile_key : str
+        Names of the glacier and the profile in the catalog.
     source_name : str
         Source as given by the user; empty for the default.
     folder : Path
@@ -137,6 +129,15 @@ class Facts:
     glacier: Glacier
     profile: Profile
     source: Source
+
+    # Facts of the catalog and the source
+
+    def __repr__(self) -> str:
+        parts = [self.subject, f"profile {self.profile_key}", f"source {self.source.label}"]
+        if self.path("items").exists():
+            size = f"{self.grid.width} x {self.grid.height} px"
+            parts[-1] += f", {size} of {abs(self.grid.resolution.x):g} m in {crs_name(self.grid)}"
+        return f"{', '.join(parts)}; gdiv {__version__}, seed {self.profile.seed}"
 
     @property
     def synthetic(self) -> bool:
@@ -187,50 +188,9 @@ class Facts:
         return {name: getattr(addresses, name, None) or "" for name in ("catalog", "stac")}
 
     @cached_property
-    def companions(self) -> Path:
-        """Folder of the outline, stakes, note and truth provided by the source."""
-        if self.source.kind == "twin":
-            return self.folder / "twin"
-        return Path(self.source.path).parent if self.source.path else self.folder
-
-    def companion(self, *names: str) -> Path:
-        """Find a file that accompanies the scenes.
-
-        Parameters
-        ----------
-        *names : str
-            Names that the file may have. Vector files and tables may be of any format.
-
-        Returns
-        -------
-        Path
-            The file in `companions`, or otherwise beside the run's own `items.json`. If there is
-            none, the path of the first name in `companions`.
-        """
-        return next(iter(self._companions(*names)), self.companions / names[0])
-
-    def _companions(self, *names: str) -> list[Path]:
-        """All files that have one of the names, in any format, the preferred one first."""
-        folders = (self.companions, self.folder / "data")
-        paths = [path for each in folders for name in names for path in find_companions(each, name)]
-        results = [result_path(self.folder, name) for name in ("stakes", "scenes")]
-        return [path for path in paths if path not in results]
-
-    @cached_property
-    def note(self) -> str:
-        """Read the limitations in a NOTE.md beside the scenes; empty if there is none.
-
-        HTML is escaped, so that it appears as text.
-
-        Returns
-        -------
-        str
-            Markdown.
-        """
-        log_access("read", "NOTE.md")
-        file = self.companion("NOTE.md")
-        text = html.escape(read_text(file), quote=False) if file.exists() else ""
-        return LINK.sub(r"\1#", text.replace("&gt;", ">"))
+    def grid(self) -> GeoBox:
+        """Grid of the study, from the items."""
+        return grid_of_items(self.open("items"), self.source.image, self.glacier)
 
     def scene_source(self) -> Source:
         """Prepare the source for a search: render the twin if its scenes do not exist yet."""
@@ -252,6 +212,66 @@ class Facts:
             path = render_twin(self.glacier, grid, usable, self.companions, seed, report)
         return self.source.model_copy(update={"kind": "file", "path": str(path)})
 
+    def provenance(self) -> dict[str, str]:
+        """Attributes for files: source, glacier, profile, seed, licence, code and versions."""
+        return {
+            **self.marks,
+            "source": f"gdiv {__version__}, {self.source.label}",
+            "glacier": self.subject,
+            "profile": self.profile_key,
+            "seed": str(self.profile.seed),
+            "licence": self.source.licence,
+            "code": code_hash(),
+            "versions": versions(),
+        }
+
+    # Files beside the scenes
+
+    @cached_property
+    def companions(self) -> Path:
+        """Folder of the outline, stakes, note and truth provided by the source."""
+        if self.source.kind == "twin":
+            return self.folder / "twin"
+        return Path(self.source.path).parent if self.source.path else self.folder
+
+    def companion(self, *names: str) -> Path:
+        """Find a file by one of its names, in `companions` or else beside the run's `items.json`.
+
+        Vector files and tables may be of any format. If there is none, the path is that of the
+        first name in `companions`.
+        """
+        return next(iter(self._companions(*names)), self.companions / names[0])
+
+    def _companions(self, *names: str) -> list[Path]:
+        """All files that have one of the names, in any format, the preferred one first."""
+        folders = (self.companions, self.folder / "data")
+        paths = [path for each in folders for name in names for path in find_companions(each, name)]
+        results = [result_path(self.folder, name) for name in ("stakes", "scenes")]
+        return [path for path in paths if path not in results]
+
+    @cached_property
+    def note(self) -> str:
+        """Markdown of the limitations in a NOTE.md beside the scenes, if any; HTML is escaped."""
+        log_access("read", "NOTE.md")
+        file = self.companion("NOTE.md")
+        text = html.escape(read_text(file), quote=False) if file.exists() else ""
+        return LINK.sub(r"\1#", text.replace("&gt;", ">"))
+
+    def outline(self, grid: GeoBox | None = None) -> gpd.GeoDataFrame:
+        """Read the outline of the glacier.
+
+        Parameters
+        ----------
+        grid : odc.geo.geobox.GeoBox, optional
+            Grid whose CRS is used; by default that of the study.
+
+        Returns
+        -------
+        geopandas.GeoDataFrame
+            Outlines within the grid.
+        """
+        return outlines.read_outline(self._outline_file(), self.glacier, grid or self.grid)
+
     def _outline_file(self) -> str | Path:
         """Outlines beside the scenes, else those of the catalog."""
         log_access("read", "outline.geojson")
@@ -264,7 +284,7 @@ class Facts:
         remedy = f"put an outline.geojson beside the scenes' items.json, or save it as {own}"
         if self.glacier.outline is None:
             raise StudyError(f"{label} has no outline in the catalog; {remedy}")
-        addresses = outline_addresses(self.glacier.outline, self.services)
+        addresses = outlines.outline_addresses(self.glacier.outline, self.services)
         if not addresses:
             folders = (built_in_catalog().services.outlines or [])[:1]
             raise StudyError(
@@ -273,7 +293,7 @@ class Facts:
                 f"file that contains: services: {{outlines: {folders}}}"
             )
         try:
-            return fetch_outlines(addresses, self.glacier.outline_sha256)
+            return outlines.fetch_outlines(addresses, self.glacier.outline_sha256)
         except OSError as error:
             raise outlines.VectorError(
                 f"the outline of {label} could not be read from {error}; {remedy}"
@@ -328,18 +348,9 @@ class Facts:
         return None
 
     def elevation_on(self, grid: GeoBox) -> Image | None:
-        """Read the elevation model on a grid.
+        """Read the elevation in metres, ``(H, W)``; None if there is no elevation model.
 
-        Parameters
-        ----------
-        grid : odc.geo.geobox.GeoBox
-            Grid of the study.
-
-        Returns
-        -------
-        ndarray or None
-            Elevation in metres, ``(H, W)``, from a `dem.tif` beside the scenes or from the
-            catalog's `dem` or `services.elevation`; None if there is none.
+        It is a `dem.tif` beside the scenes, or else the catalog's `dem` or `services.elevation`.
         """
         log_access("read", TERRAIN_FILE)
         own = self.companion(TERRAIN_FILE)
@@ -371,13 +382,7 @@ class Facts:
         return stakes if year is None else stakes[stakes.year == year]
 
     def check_stakes(self) -> str:
-        """Read the user's file of stakes, so that a fault in it ends a run early.
-
-        Returns
-        -------
-        str
-            Number of stakes that the study compares; empty without such a file.
-        """
+        """Count the usable stakes in the user's file, if any; a fault in it ends a run early."""
         files = self._companions("stakes.geojson")
         if not files or self.source.kind == "twin":
             return ""
@@ -399,42 +404,10 @@ class Facts:
             text += f"; outside the years of the study: {listed(sorted(stakes.year[~in_time]))}"
         return text + "".join(f"; {file.name} is not used" for file in files[1:])
 
-    def provenance(self) -> dict[str, str]:
-        """Describe the provenance of results.
-
-        Returns
-        -------
-        dict of str to str
-            Attributes for files: source, glacier, profile, seed, licence, code and versions.
-        """
-        return {
-            **self.marks,
-            "source": f"gdiv {__version__}, {self.source.label}",
-            "glacier": self.subject,
-            "profile": self.profile_key,
-            "seed": str(self.profile.seed),
-            "licence": self.source.licence,
-            "code": code_hash(),
-            "versions": versions(),
-        }
-
-
-class SavedResults(Facts):
-    """Named results and claims in the folder of a study."""
+    # Saved results
 
     def path(self, name: str) -> Location:
-        """Return the path of a result, which need not exist yet.
-
-        Parameters
-        ----------
-        name : str
-            Name of a result.
-
-        Returns
-        -------
-        Path or upath.UPath
-            File, or store of a dataset.
-        """
+        """Return the file or store of a result, which need not exist yet."""
         return result_path(self.folder, name)
 
     def checkpoint(self, name: str) -> Path:
@@ -484,15 +457,49 @@ class SavedResults(Facts):
                 make_links_absolute(item, (self.folder / "data").resolve())
         return value
 
+    def save(self, name: str, value: Any) -> None:
+        """Write a result and print its path, size and duration.
+
+        Parameters
+        ----------
+        name : str
+            Name of a result of the notebooks, or any other name for one of your own.
+        value : Any
+            A dataset, a table, a GeoDataFrame, a network, or a value that can be stored as JSON; of
+            the declared kind if the name is declared. Writing a lazy dataset resumes after an
+            interruption.
+        """
+        start = time.perf_counter()
+        kind = kind_of(name, migrate(name, value))
+        path = result_path(self.folder, name, kind)
+        if f"data/{path.name}" in os.environ.get(INTACT, "").split("\n"):
+            log_access("wrote", f"data/{path.name}")
+            print(f"kept data/{path.name}, which is undamaged")
+            return
+        if (stored := self.path(name)) != path and stored.exists():
+            raise StudyError(f"the study has {stored.name} of another kind; choose another name")
+        data = self.folder / "data"
+        content = move_links(value, data) if kind == "items" else value
+        journal = data / f"{name}.journal.json"
+        write_result(content, path, kind, self.glacier.crs, self.provenance(), journal)
+        self._note_written(f"data/{path.name}")
+        seconds = time.perf_counter() - start
+        size = sum(file_sizes(path)) / 1e6
+        shown = relative(path, self.folder) if isinstance(path, Path) else path
+        print(f"saved {shown}, {size:.1f} MB, {seconds:.1f} s")
+
+    def _note_written(self, name: str) -> None:
+        """Record a file of the run, given by its path below the folder."""
+        log_access("wrote", name)
+        update_size(self.folder, name)
+
     def _how_to_repair(self, name: str) -> str:
-        """Command that recomputes a damaged result."""
         try:
             return f"recompute it: {self._command(find_result(name).maker)}"
         except StudyError:
             return "save it again"
 
     def _how_to_make(self, name: str) -> str:
-        """Command that makes a missing result, with its purpose."""
         result = find_result(name)
         matcher = name.removeprefix(result.name.rstrip("*"))
         compared = self.profile.matchers
@@ -560,41 +567,24 @@ class SavedResults(Facts):
         parts = [part.drop_vars(PAIR_DOUBTS, errors="ignore") for part in parts]  # not in old runs
         return xr.concat(parts, "pair", combine_attrs="override")
 
-    def save(self, name: str, value: Any) -> None:
-        """Write a result and print its path, size and duration.
+    def _pairs_of(self, year: int | None) -> pd.DataFrame:
+        """Pairs of the mosaic of one year."""
+        pairs = self.open("pairs")
+        years = self.glacier.years
+        if year in (None, years.validation[-1]):
+            return pairs[pairs.set == "validation"]
+        names = [
+            name for name, each in years.sets.items() if each in years.periods and each[-1] == year
+        ]
+        chosen = pairs[pairs.set.isin(names)]
+        if chosen.empty:
+            raise StudyError(
+                f"the study has no velocity that ends in {year}; add its seasons to years.annual "
+                f"in the catalog, and check their pairs in notebook 02"
+            )
+        return chosen
 
-        Parameters
-        ----------
-        name : str
-            Name of a result of the notebooks, or any other name for one of your own.
-        value : Any
-            A dataset, a table, a GeoDataFrame, a network, or a value that can be stored as JSON; of
-            the declared kind if the name is declared. Writing a lazy dataset resumes after an
-            interruption.
-        """
-        start = time.perf_counter()
-        kind = kind_of(name, migrate(name, value))
-        path = result_path(self.folder, name, kind)
-        if f"data/{path.name}" in os.environ.get(INTACT, "").split("\n"):
-            log_access("wrote", f"data/{path.name}")
-            print(f"kept data/{path.name}, which is undamaged")
-            return
-        if (stored := self.path(name)) != path and stored.exists():
-            raise StudyError(f"the study has {stored.name} of another kind; choose another name")
-        data = self.folder / "data"
-        content = move_links(value, data) if kind == "items" else value
-        journal = data / f"{name}.journal.json"
-        write_result(content, path, kind, self.glacier.crs, self.provenance(), journal)
-        self._note_written(f"data/{path.name}")
-        seconds = time.perf_counter() - start
-        size = sum(file_sizes(path)) / 1e6
-        shown = relative(path, self.folder) if isinstance(path, Path) else path
-        print(f"saved {shown}, {size:.1f} MB, {seconds:.1f} s")
-
-    def _note_written(self, name: str) -> None:
-        """Record a file of the run, given by its path below the folder."""
-        log_access("wrote", name)
-        update_size(self.folder, name)
+    # Claims
 
     def record(self, key: str, value: float, **words: str) -> None:
         """Record a declared claim in ``claims.json``.
@@ -610,14 +600,14 @@ class SavedResults(Facts):
             Words that complete the declared meaning.
         """
         claim = find_claim(key)
-        recorded = claims.read_claims(self.folder)
+        recorded = read_claims(self.folder)
         if np.isfinite(value):
             meaning = claim.meaning.format(**words)
             rounded = float(f"{value:.4g}")
             recorded[key] = {"value": rounded, "unit": claim.unit, "meaning": meaning}
         else:
             recorded.pop(key, None)
-        claims.write_claims(self.folder, recorded)
+        write_claims(self.folder, recorded)
 
     def record_range(self, key: str, value: float, low: float, high: float) -> None:
         """Record a claim with the ends of its range, whose keys end in ``_low`` and ``_high``.
@@ -651,33 +641,38 @@ class SavedResults(Facts):
                     self.record(f"{prefix}.{label}.{column}", factor * row[column], row=title)
 
     def tabulate_claims(self, start: str, pattern: str = "") -> "Styler":
-        """Tabulate claims for a notebook.
-
-        Parameters
-        ----------
-        start : str
-            Prefix of the keys to list.
-        pattern : str, optional
-            Regular expression that the rest of a key must contain.
-
-        Returns
-        -------
-        pandas.io.formats.style.Styler
-            Columns ``value``, ``unit`` and ``meaning``, indexed by the key.
-        """
+        """Tabulate the claims whose keys begin with `start`, if `pattern` is found in the rest."""
         log_access("read", f"claims/{start}")
         chosen = {
             key: claim
-            for key, claim in claims.read_claims(self.folder).items()
+            for key, claim in read_claims(self.folder).items()
             if key.startswith(start) and re.search(pattern, key.removeprefix(start))
         }
         columns = ["value", "unit", "meaning"]
         table = pd.DataFrame.from_dict(chosen, orient="index", columns=columns)
         return tabulate(table.replace({"unit": {"1": ""}}))  # fractions and counts
 
+    def finding(self, text: str) -> "Markdown":
+        """State a finding of this run in a notebook.
 
-class Publishing(SavedResults):
-    """Figures and products of a study."""
+        Parameters
+        ----------
+        text : str
+            Sentences with placeholders for claims, such as ``{labels.error:.2f}``. A sentence is
+            omitted if the run lacks one of its claims.
+
+        Returns
+        -------
+        IPython.display.Markdown
+            The text with the values of the claims.
+        """
+        from IPython.display import Markdown
+
+        for key, _ in PLACEHOLDER.findall(text):
+            log_access("read", f"claims/{key}")
+        return Markdown(fill_in_claims(text, read_claims(self.folder)))
+
+    # Figures
 
     def figure(self, name: str, figure: Any) -> None:
         """Save a Matplotlib figure as PNG and SVG, with a notice if the scenes are synthetic.
@@ -719,134 +714,6 @@ class Publishing(SavedResults):
             width = round(figure.get_figwidth() * figure.dpi)
             display(Image(folder / f"{name}.png", width=width, alt=metadata["Title"]))
 
-    def publish(
-        self,
-        product: xr.Dataset,
-        pairs: xr.Dataset,
-        stakes: pd.DataFrame,
-        profile: gpd.GeoDataFrame | None,
-        packed: bool = False,
-    ) -> None:
-        """Write a velocity product: Zarr, one GeoTIFF per variable, a STAC item, and a GeoPackage.
-
-        Parameters
-        ----------
-        product : xarray.Dataset
-            Velocity product, from `gdiv.study.study.Study.product`.
-        pairs : xarray.Dataset
-            Velocity of each pair, from `gdiv.velocity.products.pair_cube`.
-        stakes : pandas.DataFrame
-            Measured and estimated speed at the stakes.
-        profile : geopandas.GeoDataFrame or None
-            Speed along the centreline.
-        packed : bool, optional
-            Store velocities as 16-bit integers with a scale, which takes half the space.
-        """
-        folder = self.folder / "products"
-        identifier = f"{self.key}-{product.attrs['matcher']}"
-        surveyed = self.stakes(self.glacier.years.validation[-1])
-        points = folder / "stakes-and-profile.gpkg"
-        written: list[Path | None] = [
-            *write_product(product, folder, identifier, packed),
-            write_zarr(pairs, folder / "pairs.zarr", packed),
-            write_points(stakes, surveyed, profile, points, self.marks),
-        ]
-        names = [f"products/{path.name}" for path in written if path is not None]
-        for name in names:
-            self._note_written(name)
-        print("published " + ", ".join(names))
-
-    def publish_stack(self, product: xr.Dataset) -> None:
-        """Write the velocity of the stack to ``products/stack``, in the forms of `publish`."""
-        folder = self.folder / "products" / "stack"
-        for path in write_product(product, folder, f"{self.key}-stack"):
-            self._note_written(f"products/stack/{path.name}")
-        print("published products/stack/: velocity.zarr, GeoTIFFs and item.json")
-
-    def publish_map(self, view: Any) -> None:
-        """Save an interactive map as one offline HTML file, ``products/map.html``.
-
-        A notebook shows the page.
-
-        Parameters
-        ----------
-        view : bokeh.model.Model
-            Map, from `gdiv.figures.interactive_map`.
-        """
-        from gdiv.figures.interactive_page import embed_page, render_page
-
-        page = render_page(view, f"gdiv: {self.subject}")
-        path = self.folder / "products" / "map.html"
-        path.write_text(page, encoding="utf-8")
-        self._note_written("products/map.html")
-        print(f"published products/map.html, {path.stat().st_size / 1e6:.1f} MB")
-        if _in_notebook():
-            from IPython.display import display
-
-            title = f"Interactive map: {self.subject}"
-            output = {"text/html": embed_page(page, title), "text/plain": title}
-            display(output, raw=True, metadata={EMBEDDED_PAGE: True})
-
-
-def _in_notebook() -> bool:
-    """Check whether this process is the kernel of a notebook."""
-    return "ipykernel.zmqshell" in sys.modules
-
-
-class Study(Publishing):
-    """A run of the study, opened by `gdiv.open_study`.
-
-    It combines the facts of `Facts`, the results and claims of `SavedResults`, and the figures and
-    products of `Publishing`.
-    """
-
-    def __repr__(self) -> str:
-        parts = [self.subject, f"profile {self.profile_key}", f"source {self.source.label}"]
-        if self.path("items").exists():
-            size = f"{self.grid.width} x {self.grid.height} px"
-            parts[-1] += f", {size} of {abs(self.grid.resolution.x):g} m in {crs_name(self.grid)}"
-        return f"{', '.join(parts)}; gdiv {__version__}, seed {self.profile.seed}"
-
-    @cached_property
-    def grid(self) -> GeoBox:
-        """Grid of the study, from the items."""
-        return grid_of_items(self.open("items"), self.source.image, self.glacier)
-
-    def outline(self, grid: GeoBox | None = None) -> gpd.GeoDataFrame:
-        """Read the outline of the glacier.
-
-        Parameters
-        ----------
-        grid : odc.geo.geobox.GeoBox, optional
-            Grid whose CRS is used; by default that of the study.
-
-        Returns
-        -------
-        geopandas.GeoDataFrame
-            Outlines within the grid.
-        """
-        return read_outline(self._outline_file(), self.glacier, grid or self.grid)
-
-    def finding(self, text: str) -> "Markdown":
-        """State a finding of this run in a notebook.
-
-        Parameters
-        ----------
-        text : str
-            Sentences with placeholders for claims, such as ``{labels.error:.2f}``. A sentence is
-            omitted if the run lacks one of its claims.
-
-        Returns
-        -------
-        IPython.display.Markdown
-            The text with the values of the claims.
-        """
-        from IPython.display import Markdown
-
-        for key, _ in PLACEHOLDER.findall(text):
-            log_access("read", f"claims/{key}")
-        return Markdown(fill_in_claims(text, read_claims(self.folder)))
-
     def background(self) -> Image:
         """Reflectance of the clearest scene, as a background for maps."""
         reflectance = self.open("cube").reflectance
@@ -870,6 +737,8 @@ class Study(Publishing):
         ice = self.open("masks").glacier.isel(y=every, x=every).values
         speeds = pd.Series(combine_displacements(labels, "median").v.values[ice])
         return float(np.fmax(self.glacier.speed[1], speeds.quantile(FAST_QUANTILE)))
+
+    # Products
 
     def product(self, matcher: str, year: int | None = None) -> xr.Dataset:
         """Make the velocity product of a matcher from its mosaic.
@@ -931,6 +800,43 @@ class Study(Publishing):
         verdict = " ".join(describe_stakes(read_claims(self.folder), matcher))
         return self.provenance() | used | ({"validation": verdict} if verdict else {})
 
+    def publish(
+        self,
+        product: xr.Dataset,
+        pairs: xr.Dataset,
+        stakes: pd.DataFrame,
+        profile: gpd.GeoDataFrame | None,
+        packed: bool = False,
+    ) -> None:
+        """Write a velocity product: Zarr, one GeoTIFF per variable, a STAC item, and a GeoPackage.
+
+        Parameters
+        ----------
+        product : xarray.Dataset
+            Velocity product, from `gdiv.study.study.Study.product`.
+        pairs : xarray.Dataset
+            Velocity of each pair, from `gdiv.velocity.products.pair_cube`.
+        stakes : pandas.DataFrame
+            Measured and estimated speed at the stakes.
+        profile : geopandas.GeoDataFrame or None
+            Speed along the centreline.
+        packed : bool, optional
+            Store velocities as 16-bit integers with a scale, which takes half the space.
+        """
+        folder = self.folder / "products"
+        identifier = f"{self.key}-{product.attrs['matcher']}"
+        surveyed = self.stakes(self.glacier.years.validation[-1])
+        points = folder / "stakes-and-profile.gpkg"
+        written: list[Path | None] = [
+            *write_product(product, folder, identifier, packed),
+            write_zarr(pairs, folder / "pairs.zarr", packed),
+            write_points(stakes, surveyed, profile, points, self.marks),
+        ]
+        names = [f"products/{path.name}" for path in written if path is not None]
+        for name in names:
+            self._note_written(name)
+        print("published " + ", ".join(names))
+
     def publish_years(self, matcher: str, packed: bool = False) -> None:
         """Write the product of every year, if the study measures more than one.
 
@@ -960,19 +866,39 @@ class Study(Publishing):
             self._note_written(path.relative_to(self.folder).as_posix())
         print(f"published products/annual.zarr and products/annual/, {len(layers)} years")
 
-    def _pairs_of(self, year: int | None) -> pd.DataFrame:
-        """Pairs of the mosaic of one year."""
-        pairs = self.open("pairs")
-        years = self.glacier.years
-        if year in (None, years.validation[-1]):
-            return pairs[pairs.set == "validation"]
-        names = [
-            name for name, each in years.sets.items() if each in years.periods and each[-1] == year
-        ]
-        chosen = pairs[pairs.set.isin(names)]
-        if chosen.empty:
-            raise StudyError(
-                f"the study has no velocity that ends in {year}; add its seasons to years.annual "
-                f"in the catalog, and check their pairs in notebook 02"
-            )
-        return chosen
+    def publish_stack(self, product: xr.Dataset) -> None:
+        """Write the velocity of the stack to ``products/stack``, in the forms of `publish`.
+
+        Parameters
+        ----------
+        product : xarray.Dataset
+            From `gdiv.study.annual.stack_product`.
+        """
+        folder = self.folder / "products" / "stack"
+        for path in write_product(product, folder, f"{self.key}-stack"):
+            self._note_written(f"products/stack/{path.name}")
+        print("published products/stack/: velocity.zarr, GeoTIFFs and item.json")
+
+    def publish_map(self, view: Any) -> None:
+        """Save an interactive map as one offline HTML file, ``products/map.html``.
+
+        A notebook shows the page.
+
+        Parameters
+        ----------
+        view : bokeh.model.Model
+            Map, from `gdiv.figures.interactive_map`.
+        """
+        from gdiv.figures.interactive_page import embed_page, render_page
+
+        page = render_page(view, f"gdiv: {self.subject}")
+        path = self.folder / "products" / "map.html"
+        path.write_text(page, encoding="utf-8")
+        self._note_written("products/map.html")
+        print(f"published products/map.html, {path.stat().st_size / 1e6:.1f} MB")
+        if "ipykernel.zmqshell" in sys.modules:  # the kernel of a notebook
+            from IPython.display import display
+
+            title = f"Interactive map: {self.subject}"
+            output = {"text/html": embed_page(page, title), "text/plain": title}
+            display(output, raw=True, metadata={EMBEDDED_PAGE: True})

@@ -1,7 +1,4 @@
-"""Summarise the main results of a run in words, for the terminal.
-
-State in words how a velocity compares with the stakes, and whether they contradict it.
-"""
+"""Summarise a run in words from its claims, and state whether the stakes contradict its map."""
 
 from collections.abc import Iterator
 
@@ -41,23 +38,7 @@ SIGNIFICANCE = 0.05
 
 
 def summarise_run(claims: Claims) -> str:
-    """State the scenes, the speed and the scores of each matcher, as far as they are recorded.
-
-    Parameters
-    ----------
-    claims : dict
-        Claims of a run, from `gdiv.study.claims.read_claims`.
-
-    Returns
-    -------
-    str
-        A few sentences and a table; empty if no notebook has recorded a claim.
-
-    Examples
-    --------
-    >>> summarise_run({"scenes.used": {"value": 18}, "scenes.found": {"value": 27}})
-    'Scenes: 18 of 27 are usable.'
-    """
+    """State the scenes, the speed and the scores of each matcher, as far as they are recorded."""
     values = {key: claim["value"] for key, claim in claims.items()}
     sentences = [*_describe_data(values), *_describe_velocity(values), *_describe_chain(values)]
     sentences += _describe_stack(values)
@@ -73,7 +54,6 @@ def summarise_run(claims: Claims) -> str:
 
 
 def _describe_data(values: dict[str, float]) -> Iterator[str]:
-    """Sentences on the scenes and the pairs."""
     if "scenes.used" in values:
         note = " They are synthetic, not satellite data." if "scenes.synthetic" in values else ""
         used, found = values["scenes.used"], values["scenes.found"]
@@ -95,7 +75,6 @@ def _describe_data(values: dict[str, float]) -> Iterator[str]:
 
 
 def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
-    """Sentences on the speed and its error."""
     if "mosaic.speed" not in values:
         return
     yield f"Median ice speed from RAFT hybrid: {values['mosaic.speed']:.1f} m/yr."
@@ -131,7 +110,6 @@ def _describe_chain(values: dict[str, float]) -> Iterator[str]:
 
 
 def _describe_stack(values: dict[str, float]) -> Iterator[str]:
-    """Sentence on the stack, and on the product to use."""
     if "stack.better" not in values:
         return
     score = "is solved too"
@@ -158,20 +136,7 @@ def _format_scores(
 
 
 def describe_stakes(claims: Claims, matcher: str) -> Iterator[str]:
-    """Describe the agreement of one matcher with the stakes.
-
-    Parameters
-    ----------
-    claims : dict
-        Claims of a run.
-    matcher : str
-        Name of the matcher.
-
-    Yields
-    ------
-    str
-        Sentences; none if the study has no stakes.
-    """
+    """Describe the agreement of one matcher with the stakes, if any, in sentences."""
     prefix = f"stakes.{matcher}."
     scores = {
         key.removeprefix(prefix): claim["value"]

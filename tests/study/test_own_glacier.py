@@ -11,7 +11,7 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import StudyError
 from gdiv.catalog import load_catalog
 from gdiv.imagery.local.folder import SceneFile
-from gdiv.study.own_glacier import describe_glacier, write_catalog
+from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
 
 GRID = GeoBox((1000, 1000), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
 
@@ -141,3 +141,7 @@ def test_glaciers_outside_the_scenes_do_not_enlarge_the_study(outline, tmp_path)
     both = gpd.GeoDataFrame(geometry=[*shapes, shapely.box(8, 47, 8.1, 47.1)], crs=4326)
     both.to_file(tmp_path / "several.gpkg")
     assert describe(days, tmp_path / "several.gpkg") == describe(days, outline)
+
+
+def test_a_key_has_only_lower_case_letters_digits_and_hyphens():
+    assert key_of("Mont Miné 2020") == "mont-miné-2020"

@@ -1,4 +1,6 @@
-"""The summary at the end of a run."""
+"""The summary at the end of a run, with the verdict of the stakes."""
+
+import pytest
 
 import gdiv
 from gdiv.study.summary import summarise_run
@@ -39,3 +41,28 @@ def test_the_method_of_the_paper_has_a_sentence_instead_of_rows():
     text = summarise_run(claims)
     assert "RMSE of the paper's RAFT: 6.6 m/yr." in text and text.count("paper") == 1
     assert "from the stakes by 7.7" in summarise_run({"mosaic.paper-raft.stakes": {"value": 7.69}})
+
+
+def test_a_run_of_one_notebook_has_one_sentence():
+    claims = {"scenes.used": {"value": 18}, "scenes.found": {"value": 27}}
+    assert summarise_run(claims) == "Scenes: 18 of 27 are usable."
+
+
+def summarise(compared, within):
+    scores = {"sites": 6, "surveys": 18, "compared": compared, "within": within}
+    scores |= {"misfit": 13.6, "speed_bias": -65} if compared else {}
+    return summarise_run({f"stakes.raft.{key}": {"value": value} for key, value in scores.items()})
+
+
+@pytest.mark.parametrize(
+    ("compared", "within", "contradicted"),
+    [(10, 1, True), (18, 8, True), (18, 11, False), (2, 0, False)],
+)
+def test_only_stakes_that_refute_the_stated_errors_give_a_warning(compared, within, contradicted):
+    summary = summarise(compared, within)
+    assert f"a velocity for {compared} of 18 surveys" in summary and "(bias -65 %)" in summary
+    assert ("the stakes contradict this map" in summary) == contradicted
+
+
+def test_a_map_without_a_vector_at_any_stake_is_not_passed_over():
+    assert "no stake confirms this map" in summarise(0, 0)

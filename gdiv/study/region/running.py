@@ -1,10 +1,6 @@
-"""Compute the velocity of one glacier without notebooks, step by step.
+"""Run the glaciers of a region independently, without notebooks, and combine their results.
 
-Each step stores its result in the folder of the study and is skipped if the result exists.
-
-Run the glaciers of a region independently, and combine their results.
-
-Combine the results of a region: a table, a map and a STAC collection.
+Each step of a glacier stores its result in the folder of its study, and is skipped if that exists.
 """
 
 import json
@@ -48,10 +44,11 @@ from gdiv.imagery.registration import register_pairs
 from gdiv.imagery.stac.archive import find_items
 from gdiv.study.annual import solve_stack, stack_product
 from gdiv.study.opening import open_study
+from gdiv.study.region.plan import KM2
 from gdiv.study.runner.freshness import VERSIONS, recipe_hash, shared_hash, signatures
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.replaced import Replaced, recording_outputs, repair_record
-from gdiv.study.stored.results import find_damage, locate, measure_size, recorded_sizes
+from gdiv.study.stored.results import find_damage, locate, measure_size, record_step, recorded_sizes
 from gdiv.study.stored.run_record import SHARED, choose_storage, read_run, write_run
 from gdiv.study.study import Study
 from gdiv.velocity.displacement import match_pairs
@@ -69,8 +66,6 @@ OUTLINE = "outline.geojson"
 PRODUCTS = "products"
 #: Notebooks whose methods the steps use.
 NOTEBOOKS = ("01", "02", "05", "06", "07")
-#: Square metres of a square kilometre.
-KM2 = 1e6
 #: Columns of the summary of a region.
 COLUMNS = (
     "glacier", "name", "status", "reason", "scenes", "pairs", "area", "covered", "speed", "error",
@@ -84,33 +79,123 @@ SLOW = 1.0
 MAX_NAMES = 12
 
 
+def run_region(
+    folder: Path,
+    glaciers: Sequence[str],
+    profile: str,
+    source: str = "",
+    matcher: str = "raft",
+    workers: int = 1,
+    refused: dict[str, str] | None = None,
+    store: str = "",
+) -> pd.DataFrame:
+    """Run glaciers of the catalog in `workers` processes, each in its own folder, or resume them.
+
+    Returns one row per glacier: ``status`` ("done" or "failed"), ``reason`` and its summary.
+    `refused` has the reasons, by key, of glaciers that cannot run; they are listed as failed.
+    `store` is a location for the datasets, as for `gdiv.run_study`, with a part for each glacier.
+    """
+    folder.mkdir(parents=True, exist_ok=True)
+    rows = {key: _failure(key, reason) for key, reason in (refused or {}).items()}
+    waiting = [key for key in glaciers if key not in rows]
+    log = folder / "GLACIER" / "log.txt"
+    print(f"computing {counted(len(waiting), 'glacier')}; messages: {log}")
+    with locked(folder), environment(**share_cores(workers)):
+        task = partial(
+            _compute, profile=profile, source=source, matcher=matcher, region=folder, store=store
+        )
+        left = _run_pool(waiting, task, workers, rows, len(glaciers))
+        for key in left:  # after a killed process, run one at a time to isolate the cause
+            if _run_pool([key], task, 1, rows, len(glaciers)):
+                reason = "its process was killed, most likely because it ran out of memory"
+                rows[key] = _failure(key, reason)
+                print(f"{len(rows)}/{len(glaciers)} {_line(rows[key])}", flush=True)
+        named = [{"name": load_catalog().glaciers[key].label} | rows[key] for key in glaciers]
+        table = pd.DataFrame(named, columns=list(COLUMNS))
+        with recording_outputs(folder, SUMMARY_FILES, recipe_hash(table.to_csv())):
+            write_summary(table, folder)
+    return table
+
+
+def _run_pool(
+    keys: Sequence[str],
+    task: Callable[[str], dict[str, Any]],
+    workers: int,
+    rows: dict[str, dict[str, Any]],
+    count: int,
+) -> list[str]:
+    """Run glaciers in parallel and add their rows; return those left when a process is killed."""
+    # Libraries start threads that a forked process would lack.
+    spawn = multiprocessing.get_context("spawn")
+    others = set(multiprocessing.active_children())  # such as the workers of a local cluster
+    with ProcessPoolExecutor(workers, spawn, _end_with_parent) as pool:
+        try:
+            waiting = {pool.submit(task, key): key for key in keys}
+            for future in as_completed(waiting):
+                key = waiting[future]
+                rows[key] = {"glacier": key} | future.result()
+                print(f"{len(rows)}/{count} {_line(rows[key])}", flush=True)
+        except BrokenProcessPool:
+            pass
+        except BaseException:
+            pool.shutdown(wait=False, cancel_futures=True)
+            for process in set(multiprocessing.active_children()) - others:
+                process.terminate()  # it would first finish its glacier, and begin the next
+            raise
+    return [key for key in keys if key not in rows]
+
+
+def _end_with_parent() -> None:
+    """End this process when the command ends, even if the command is killed."""
+    threading.Thread(target=_exit_after_parent, daemon=True).start()
+
+
+def _exit_after_parent() -> None:
+    if parent := multiprocessing.parent_process():
+        parent.join()
+        os._exit(1)
+
+
+def _failure(key: str, reason: str) -> dict[str, Any]:
+    return {"glacier": key, "status": "failed", "reason": reason}
+
+
+def _compute(
+    key: str, profile: str, source: str, matcher: str, region: Path, store: str
+) -> dict[str, Any]:
+    """Compute one glacier with messages in a file; return its status and summary."""
+    folder = region / key
+    folder.mkdir(parents=True, exist_ok=True)
+    with (
+        (folder / "log.txt").open("a", encoding="utf-8", buffering=1) as log,
+        redirect_stdout(log),
+        redirect_stderr(log),
+    ):
+        try:
+            own_store = f"{store.rstrip('/')}/{key}" if store else ""
+            summary = compute_glacier(key, profile, source, matcher, folder, own_store)
+            return {"status": "done", "reason": ""} | summary
+        except Exception as error:  # one glacier must not end the region
+            traceback.print_exc()
+            kind = type(error).__name__
+            reason = CLUSTER_FAILURES.get(kind) or " ".join(str(error).split()) or kind
+            return {"status": "failed", "reason": reason}
+
+
+def _line(row: dict[str, Any]) -> str:
+    if row["status"] == "failed":
+        return f"{row['glacier']}: failed: {shorten(row['reason'], 160)}"
+    pairs = counted(row["pairs"], "pair")
+    return f"{row['glacier']}: {pairs}, {row['speed']} ± {row['error']} m/yr"
+
+
 def compute_glacier(
     glacier: str, profile: str, source: str, matcher: str, folder: Path, store: str = ""
 ) -> dict[str, Any]:
-    """Compute the velocity of one glacier, its products and a summary.
+    """Compute the velocity and the products of one glacier, and return its summary.
 
-    Parameters
-    ----------
-    glacier, profile, source : str
-        As for `gdiv.open_study`.
-    matcher : str
-        Name of a matcher.
-    folder : Path
-        Folder of the glacier. A call with the same inputs and methods resumes after the last
-        finished step. Results of other inputs are kept in its subfolder ``replaced``.
-    store : str, optional
-        Location of the datasets, as for `gdiv.run_study`; by default in the folder.
-
-    Returns
-    -------
-    dict
-        Summary: number of scenes and pairs, ice area with vectors, median speed and error, and
-        fractions within the limits of GCOS.
-
-    Raises
-    ------
-    StudyError, SceneError, ValueError, OSError
-        If a step fails; results of finished steps are kept.
+    A call with the same inputs and methods resumes after the last finished step, also after a
+    failure. Results of other inputs are kept in the subfolder ``replaced``.
     """
     study = open_study(glacier, profile, source, str(folder))
     # A twin writes its own outline and scenes, with its own recipe.
@@ -171,8 +256,7 @@ class _Steps:
             path: saved.get(path) or measure_size(locate(folder, path))
             for path in self._results(name)
         }
-        self.state[name] = {"measures": results}
-        write_run(folder, self.state)
+        record_step(folder, self.state, name, {"measures": results})
 
     def _results(self, name: str) -> list[str]:
         """Results of a step, as paths within the folder of the study."""
@@ -191,7 +275,6 @@ def _find(study: Study, is_stack: bool) -> None:
 
 
 def _judge(study: Study) -> None:
-    """Judge the scenes."""
     masks = _outlined(study)
     table = judge_scenes(
         study.open("items"),
@@ -206,13 +289,11 @@ def _judge(study: Study) -> None:
 
 
 def _load(study: Study) -> None:
-    """Load the usable scenes."""
     scenes = study.open("scenes")
     study.save("cube", load_cube(study.open("items"), scenes, study.source, study.grid))
 
 
 def _mask(study: Study) -> None:
-    """Mark ice and stable ground."""
     study.save("masks", leave_out_water(_outlined(study), study.open("cube")))
 
 
@@ -251,7 +332,6 @@ def _combine(study: Study, matcher: str) -> None:
 
 
 def _publish(study: Study, matcher: str) -> None:
-    """Write the products and a summary."""
     product = stack_product(study) if matcher == STACK else study.product(matcher)
     folder = study.folder / PRODUCTS
     write_product(product, folder, f"{study.key}-{matcher}")
@@ -273,151 +353,8 @@ def _publish(study: Study, matcher: str) -> None:
     write_json(study.folder / SUMMARY, summary)
 
 
-def run_region(
-    folder: Path,
-    glaciers: Sequence[str],
-    profile: str,
-    source: str = "",
-    matcher: str = "raft",
-    workers: int = 1,
-    refused: dict[str, str] | None = None,
-    store: str = "",
-) -> pd.DataFrame:
-    """Run glaciers of the catalog, each in its own folder.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the region. A call with the same folder resumes: finished glaciers are skipped,
-        and the others continue after their last finished step.
-    glaciers : sequence of str
-        Keys of the catalog.
-    profile, source : str, optional
-        As for `gdiv.run_study`.
-    matcher : str, optional
-        Name of a matcher. RAFT uses the shipped network.
-    workers : int, optional
-        Number of glaciers to run in parallel, each in its own process.
-    refused : dict, optional
-        Reasons, by key, of glaciers that cannot run; they are listed as failed.
-    store : str, optional
-        Location of the datasets, such as ``"s3://bucket/region"``, with a part for each glacier; by
-        default in the folder of each glacier.
-
-    Returns
-    -------
-    pandas.DataFrame
-        One row per glacier with its ``status`` ("done" or "failed"), the ``reason`` of a failure,
-        and its summary. The table is also written to ``summary.csv``, and with the outlines to
-        ``map.gpkg`` and ``map.png``; ``collection.json`` is a STAC collection of the products.
-    """
-    folder.mkdir(parents=True, exist_ok=True)
-    rows = {key: _failure(key, reason) for key, reason in (refused or {}).items()}
-    waiting = [key for key in glaciers if key not in rows]
-    log = folder / "GLACIER" / "log.txt"
-    print(f"computing {counted(len(waiting), 'glacier')}; messages: {log}")
-    with locked(folder), environment(**share_cores(workers)):
-        task = partial(
-            _compute, profile=profile, source=source, matcher=matcher, region=folder, store=store
-        )
-        left = _run_pool(waiting, task, workers, rows, len(glaciers))
-        for key in left:  # after a killed process, run one at a time to isolate the cause
-            if _run_pool([key], task, 1, rows, len(glaciers)):
-                reason = "its process was killed, most likely because it ran out of memory"
-                rows[key] = _failure(key, reason)
-                print(f"{len(rows)}/{len(glaciers)} {_line(rows[key])}", flush=True)
-        named = [{"name": load_catalog().glaciers[key].label} | rows[key] for key in glaciers]
-        table = pd.DataFrame(named, columns=list(COLUMNS))
-        with recording_outputs(folder, SUMMARY_FILES, recipe_hash(table.to_csv())):
-            write_summary(table, folder)
-    return table
-
-
-def _run_pool(
-    keys: Sequence[str],
-    task: Callable[[str], dict[str, Any]],
-    workers: int,
-    rows: dict[str, dict[str, Any]],
-    count: int,
-) -> list[str]:
-    """Run glaciers in parallel and add their rows; return those left when a process is killed."""
-    # Libraries start threads that a forked process would lack.
-    spawn = multiprocessing.get_context("spawn")
-    others = set(multiprocessing.active_children())  # such as the workers of a local cluster
-    with ProcessPoolExecutor(workers, spawn, _end_with_parent) as pool:
-        try:
-            waiting = {pool.submit(task, key): key for key in keys}
-            for future in as_completed(waiting):
-                key = waiting[future]
-                rows[key] = {"glacier": key} | future.result()
-                print(f"{len(rows)}/{count} {_line(rows[key])}", flush=True)
-        except BrokenProcessPool:
-            pass
-        except BaseException:
-            pool.shutdown(wait=False, cancel_futures=True)
-            for process in set(multiprocessing.active_children()) - others:
-                process.terminate()  # it would first finish its glacier, and begin the next
-            raise
-    return [key for key in keys if key not in rows]
-
-
-def _end_with_parent() -> None:
-    """End this process when the command ends, even if the command is killed."""
-    threading.Thread(target=_exit_after_parent, daemon=True).start()
-
-
-def _exit_after_parent() -> None:
-    """Wait for the command, then exit."""
-    if parent := multiprocessing.parent_process():
-        parent.join()
-        os._exit(1)
-
-
-def _failure(key: str, reason: str) -> dict[str, Any]:
-    """Row of a glacier that failed."""
-    return {"glacier": key, "status": "failed", "reason": reason}
-
-
-def _compute(
-    key: str, profile: str, source: str, matcher: str, region: Path, store: str
-) -> dict[str, Any]:
-    """Compute one glacier with messages in a file; return its status and summary."""
-    folder = region / key
-    folder.mkdir(parents=True, exist_ok=True)
-    with (
-        (folder / "log.txt").open("a", encoding="utf-8", buffering=1) as log,
-        redirect_stdout(log),
-        redirect_stderr(log),
-    ):
-        try:
-            own_store = f"{store.rstrip('/')}/{key}" if store else ""
-            summary = compute_glacier(key, profile, source, matcher, folder, own_store)
-            return {"status": "done", "reason": ""} | summary
-        except Exception as error:  # one glacier must not end the region
-            traceback.print_exc()
-            kind = type(error).__name__
-            reason = CLUSTER_FAILURES.get(kind) or " ".join(str(error).split()) or kind
-            return {"status": "failed", "reason": reason}
-
-
-def _line(row: dict[str, Any]) -> str:
-    """One line about a finished glacier."""
-    if row["status"] == "failed":
-        return f"{row['glacier']}: failed: {shorten(row['reason'], 160)}"
-    pairs = counted(row["pairs"], "pair")
-    return f"{row['glacier']}: {pairs}, {row['speed']} ± {row['error']} m/yr"
-
-
 def write_summary(table: pd.DataFrame, folder: Path) -> None:
-    """Write the table, the map and the collection of a region.
-
-    Parameters
-    ----------
-    table : pandas.DataFrame
-        From `gdiv.study.region.running.run_region`.
-    folder : Path
-        Folder of the region, with one folder per glacier.
-    """
+    """Write `SUMMARY_FILES`: the table of a region, its map, and a STAC collection of products."""
     write_csv(table, folder / "summary.csv")
     done = {key: folder / key / PRODUCTS for key in table.glacier[table.status == "done"]}
     if not done:

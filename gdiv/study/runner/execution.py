@@ -1,10 +1,7 @@
-"""Execute one notebook and report each error in one sentence.
+"""Execute one notebook with papermill, and make the executed copy fit to be read and shared.
 
-Show the progress bars of a running notebook in the terminal or log of ``gdiv run``.
-
-Remove machine-specific paths from executed notebooks.
-
-Prepare an executed notebook for reading in Jupyter: working links, and trusted outputs.
+Each error is reported in one sentence, and progress bars are shown in the terminal or log. The copy
+gets working links and trusted outputs, and contains no paths of this machine.
 """
 
 import errno
@@ -34,8 +31,6 @@ from gdiv.study.stored.workspace import EMBEDDED_PAGE, JOURNAL, is_full, read_jo
 KERNEL = "python3"
 #: Maximum length of a kernel's error message, characters.
 REASON_LENGTH = 200
-#: Bytes per gigabyte.
-GIGABYTE = 1e9
 #: State of a bar of tqdm: title and percentage, the drawing, then counts and times.
 BAR = re.compile(r"([^\r\n|]*\d%)\|[^|\r\n]*\|( [^\r\n]*\])")
 #: Seconds between the lines of progress in a log.
@@ -50,32 +45,37 @@ class RunError(FixableError, RuntimeError):
     """Failure of a notebook; the message names notebook, cell and error."""
 
 
+@contextmanager
+def usable_home() -> Iterator[None]:
+    """Provide a temporary home directory if the user has none, as in many containers.
+
+    Jupyter, Matplotlib and Numba write to the home directory. It may be unset without an entry in
+    the user database, be ``/``, be missing, or be read-only.
+    """
+    try:
+        home = Path.home()
+        usable = home != Path(home.anchor) and home.is_dir() and os.access(home, os.W_OK)
+    except RuntimeError:
+        usable = False
+    if usable:
+        yield
+        return
+    # Without LOGNAME, Python looks up the user database.
+    user = os.environ.get("LOGNAME", "gdiv")
+    with (
+        tempfile.TemporaryDirectory(prefix="gdiv-home-", ignore_cleanup_errors=True) as home_folder,
+        environment(HOME=home_folder, LOGNAME=user),
+    ):
+        yield
+
+
 def run_notebook(
     path: Path, folder: Path, parameters: dict[str, Any]
 ) -> tuple[float, list[str], list[str]]:
-    """Execute a notebook in a workspace.
+    """Execute a notebook in ``notebooks`` of a workspace, where the executed copy is written.
 
-    Parameters
-    ----------
-    path : Path
-        Notebook to execute.
-    folder : Path
-        Workspace. The notebook runs in its folder ``notebooks``, and the executed copy is written
-        there.
-    parameters : dict
-        Values of parameters by name.
-
-    Returns
-    -------
-    seconds : float
-        Time taken.
-    reads, writes : list of str
-        Names of the results and files that the notebook has read and written through the study.
-
-    Raises
-    ------
-    RunError
-        If a cell fails, or if the kernel dies or cannot start.
+    Returns the seconds taken, and the names that it has read and written through the study. Raises
+    a RunError if a cell fails, or if the kernel dies or cannot start.
     """
     import papermill
     from jupyter_client.kernelspec import NoSuchKernel
@@ -156,8 +156,35 @@ def _kernel_settings() -> Iterator[None]:
         yield
 
 
+@contextmanager
+def relay_progress() -> Iterator[SimpleNamespace]:
+    """Provide a file for a kernel's output, of which progress bars are shown on standard error.
+
+    A terminal gets one line that is redrawn, and a log one line per minute.
+    """
+    logged = time.monotonic()
+    is_terminal = sys.stderr.isatty()
+    line = tqdm(
+        bar_format="{desc}", position=1, leave=False, dynamic_ncols=True, disable=not is_terminal
+    )
+
+    def write(text: str) -> None:
+        nonlocal logged
+        states = BAR.findall(text)
+        if not states:
+            return
+        state = "  " + "".join(states[-1])
+        if is_terminal:
+            line.set_description_str(state)
+        elif time.monotonic() - logged >= LOG_SECONDS:
+            print(state, file=sys.stderr, flush=True)
+            logged = time.monotonic()
+
+    with line:
+        yield SimpleNamespace(write=write, flush=lambda: None)
+
+
 def _full_disk_error(path: Path, folder: Path) -> RunError:
-    """Error for a notebook that stopped because the disk of its run is full."""
     return RunError(
         f"{path.name} stopped because the disk of {folder} is full; free some space and repeat the "
         f"command, which then resumes"
@@ -200,79 +227,11 @@ def _describe_memory() -> str:
         size = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     except (AttributeError, ValueError, OSError):
         return ""
-    return f" (this machine has {size / GIGABYTE:.0f} GB)"
-
-
-@contextmanager
-def usable_home() -> Iterator[None]:
-    """Provide a temporary home directory if the user has none, as in many containers.
-
-    Jupyter, Matplotlib and Numba write to the home directory. It may be unset without an entry in
-    the user database, be ``/``, be missing, or be read-only.
-    """
-    try:
-        home = Path.home()
-        usable = home != Path(home.anchor) and home.is_dir() and os.access(home, os.W_OK)
-    except RuntimeError:
-        usable = False
-    if usable:
-        yield
-        return
-    # Without LOGNAME, Python looks up the user database.
-    user = os.environ.get("LOGNAME", "gdiv")
-    with (
-        tempfile.TemporaryDirectory(prefix="gdiv-home-", ignore_cleanup_errors=True) as home_folder,
-        environment(HOME=home_folder, LOGNAME=user),
-    ):
-        yield
-
-
-@contextmanager
-def relay_progress() -> Iterator[SimpleNamespace]:
-    """Provide a file for a kernel's output, whose progress bars are shown on standard error.
-
-    A terminal gets one line that is redrawn, and a log one line per minute.
-
-    Yields
-    ------
-    file
-        Object with ``write`` and ``flush``. Text other than progress bars is ignored.
-    """
-    logged = time.monotonic()
-    is_terminal = sys.stderr.isatty()
-    line = tqdm(
-        bar_format="{desc}", position=1, leave=False, dynamic_ncols=True, disable=not is_terminal
-    )
-
-    def write(text: str) -> None:
-        nonlocal logged
-        states = BAR.findall(text)
-        if not states:
-            return
-        state = "  " + "".join(states[-1])
-        if is_terminal:
-            line.set_description_str(state)
-        elif time.monotonic() - logged >= LOG_SECONDS:
-            print(state, file=sys.stderr, flush=True)
-            logged = time.monotonic()
-
-    with line:
-        yield SimpleNamespace(write=write, flush=lambda: None)
+    return f" (this machine has {size / 1e9:.0f} GB)"
 
 
 def read_notebook(path: Path) -> dict[str, Any]:
-    """Read an executed notebook.
-
-    Parameters
-    ----------
-    path : Path
-        Notebook file.
-
-    Returns
-    -------
-    dict
-        Content of the file; without cells if the file is missing or damaged, as on a full disk.
-    """
+    """Read a notebook; it has no cells if the file is missing or damaged, as on a full disk."""
     try:
         return json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError):
@@ -280,20 +239,10 @@ def read_notebook(path: Path) -> dict[str, Any]:
 
 
 def scrub_notebook(path: Path) -> None:
-    """Replace local paths and secrets in URLs in the text of an executed notebook.
+    """Replace local paths and secrets in URLs in the text of an executed notebook, in place.
 
     Warnings, tracebacks and papermill's metadata contain paths. Images and embedded pages are not
-    changed.
-
-    Parameters
-    ----------
-    path : Path
-        Notebook in the folder ``notebooks`` of a workspace; overwritten.
-
-    Raises
-    ------
-    OSError
-        If it cannot be written, as on a full disk. The notebook is then deleted.
+    changed. A notebook that cannot be written, as on a full disk, is deleted.
     """
     notebook = read_notebook(path)
     if not notebook["cells"]:
@@ -351,15 +300,10 @@ def _replace_folder(text: str, folder: str, label: str) -> str:
 
 
 def prepare_for_jupyter(path: Path) -> None:
-    """Adapt the links of an executed notebook to its folder, and mark it as trusted.
+    """Adapt the links of a notebook that this process has executed, and mark it as trusted.
 
     Jupyter shows interactive outputs only if the user has computed them. papermill does not record
     this, so the notebook is signed here, as by ``jupyter trust``.
-
-    Parameters
-    ----------
-    path : Path
-        Notebook that this process has just executed; overwritten.
     """
     notebook = read_notebook(path)
     link = _link_template(path.parent.resolve())

@@ -1,12 +1,8 @@
-"""What identifies the method of each notebook: a declared version, and the code of its cells.
+"""Signatures of the inputs of a notebook, which runs again only if one of them has changed.
 
-The code of the package is not hashed, so an upgrade keeps every result whose numbers it does not
-change.
-
-Dependencies of each notebook: code, parameters, catalog entries and input files.
-
-A notebook runs again only if one of these has changed. `Study` logs the inputs that a running
-notebook reads; this module computes a signature of each input, which changes with its content.
+The inputs are a declared version of its method, the code of its cells, its parameters, catalog
+entries, and the files that `Study` has logged as read. The code of the package is not hashed, so
+an upgrade keeps every result whose numbers it does not change.
 """
 
 import ast
@@ -27,12 +23,12 @@ from gdiv.imagery.stac.collections import local_path, read_collection
 from gdiv.study.claims import read_claims
 from gdiv.study.stored.results import find_result, locate, measure_size
 from gdiv.study.stored.run_record import State
-from gdiv.study.study import STABLE_FILES, UNSTABLE_FILE, Facts
+from gdiv.study.study import STABLE_FILES, UNSTABLE_FILE, Study
 from gdiv.twin.acquisitions import VERSION as TWIN_VERSION
 
 #: Version of the method of each notebook. Raise it when a change in the package changes the
-#: notebook's numbers; tests/study/test_steps.py fails until then. Later notebooks follow by
-#: themselves.
+#: notebook's numbers; tests/study/runner/test_steps.py fails until then. Later notebooks follow
+#: by themselves.
 VERSIONS = {
     "00": "1",
     "01": f"1.{TWIN_VERSION}",
@@ -56,25 +52,9 @@ TEXTS = (".csv", ".json")
 
 
 def outline_code(source: str) -> Any:
-    """Reduce the code of a cell to what it does.
+    """Reduce a cell to its syntax, without comments, layout and the locations of gdiv's names.
 
-    Parameters
-    ----------
-    source : str
-        Code of a cell.
-
-    Returns
-    -------
-    list or str
-        Its syntax without comments, layout and the locations of gdiv's names, equal in all versions
-        of Python. A cell with commands of IPython is returned unchanged.
-
-    Examples
-    --------
-    >>> outline_code("x = f( 1 )  # one") == outline_code("from gdiv.a import f; x = f(1)")
-    True
-    >>> outline_code("x = f(1)") == outline_code("x = f(2)")
-    False
+    The result is equal in all versions of Python. A cell with commands of IPython stays unchanged.
     """
     try:
         statements = ast.parse(source).body
@@ -103,38 +83,22 @@ def _outline(node: Any) -> Any:
 
 
 def recipe_hash(*parts: Any) -> str:
-    """Hash values.
-
-    Parameters
-    ----------
-    *parts : Any
-        Values that can be stored as JSON; others are converted to text.
-
-    Returns
-    -------
-    str
-        Sixteen hexadecimal digits.
-    """
+    """Hash values to sixteen hexadecimal digits; those that are not JSON count as text."""
     text = json.dumps(parts, sort_keys=True, default=str)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
-def shared_hash(study: Facts) -> str:
+def hash_content(path: Path) -> str:
+    """Hash the content of a file to sixteen hexadecimal digits; empty if there is no file."""
+    return hash_file(path)[:16] if path.is_file() else ""
+
+
+def shared_hash(study: Study) -> str:
     """Hash the catalog entries on which every notebook of a study depends.
 
-    Other catalog entries are excluded, so that adding a glacier does not cause reruns. Stakes and
-    outlines of real scenes are included in `signatures`, where they are read; references to
-    publications are excluded as well, and so are keys at their defaults, which an upgrade may add.
-
-    Parameters
-    ----------
-    study : Facts
-        The study.
-
-    Returns
-    -------
-    str
-        Sixteen hexadecimal digits.
+    Other entries are excluded, so that adding a glacier causes no reruns; so are references to
+    publications, and keys at their defaults, which an upgrade may add. Stakes and outlines of real
+    scenes are included in `signatures`, where they are read.
     """
     elsewhere = {"stakes", "outline", "outline_sha256", "dem", "references"}
     unused = set() if study.source.kind == "twin" else elsewhere
@@ -147,21 +111,11 @@ def shared_hash(study: Facts) -> str:
     )
 
 
-def signatures(study: Facts) -> dict[str, str]:
-    """Compute a signature of each external input of a study.
+def signatures(study: Study) -> dict[str, str]:
+    """Compute a signature of each external input of a study, by the name used to log reads.
 
     A companion file is identified by its content, regardless of its location. Images are identified
     by size and modification time, because hashing them would take as long as using them.
-
-    Parameters
-    ----------
-    study : Facts
-        The study.
-
-    Returns
-    -------
-    dict of str to str
-        Signatures by the name used to log reads.
     """
     signed = {name: hash_content(study.companion(name)) for name in COMPANIONS}
     for name in COMPANIONS:
@@ -189,60 +143,41 @@ def signatures(study: Facts) -> dict[str, str]:
     return signed
 
 
-def fingerprint(
-    study: Facts, state: State, base: str, reads: list[str], signed: dict[str, str], number: str
-) -> str:
-    """Compute a fingerprint of all dependencies of the results of one notebook.
+def _image_states(items: Path) -> list[list[Any]]:
+    """Link, name, size and modification time of the local files of an ItemCollection."""
+    try:
+        features = read_collection(items)["features"]
+        listed = [dictionary(dictionary(item).get("assets")) for item in features]
+    except (OSError, ValueError, TypeError, KeyError, RecursionError):
+        return []  # not a collection; the notebook that reads it raises the error
+    assets = [dictionary(asset) for each in listed for asset in each.values()]
+    links = {str(asset["href"]) for asset in assets if "href" in asset}
+    states = []
+    for link in sorted(links):
+        if "://" in link and not link.startswith("file://"):
+            continue
+        path = stored_file(local_path(link, items.parent))
+        for file in _with_companions(path):
+            state = file.stat()
+            states.append([link, file.name, state.st_size, state.st_mtime_ns])
+    return states
 
-    Parameters
-    ----------
-    study : Facts
-        The study.
-    state : dict
-        Record of the run, as in ``run.json``.
-    base : str
-        Hash of the notebook and of the dependencies common to all notebooks.
-    reads : list of str
-        Names of the inputs that the notebook has read.
-    signed : dict
-        From `signatures`.
-    number : str
-        Number of the notebook.
 
-    Returns
-    -------
-    str
-        Sixteen hexadecimal digits.
-    """
-    return recipe_hash(base, sign_reads(study, state, reads, signed, number))
+def _with_companions(path: Path) -> list[Path]:
+    """A file and the sidecar files that GDAL reads with it: masks, world files, tables."""
+    # A geodatabase is a folder of files.
+    found = path.rglob("*") if path.is_dir() else path.parent.glob(f"{glob.escape(path.stem)}.*")
+    return sorted(file for file in found if file.is_file())
 
 
 def sign_reads(
-    study: Facts, state: State, reads: list[str], signed: dict[str, str], number: str
+    study: Study, state: State, reads: list[str], signed: dict[str, str], number: str
 ) -> dict[str, str]:
-    """Compute a signature of each input that a notebook has read.
+    """Compute a signature of each input that notebook `number` has read, given `signatures`.
 
     Tables, published results and claims of earlier notebooks are identified by their content, so
     that an unchanged result does not cause reruns. Datasets and weights are identified by the
     fingerprint of the notebook that made them.
-
-    Parameters
-    ----------
-    study : Facts
-        The study.
-    state : dict
-        Record of the run, as in ``run.json``.
-    reads : list of str
-        Names of the inputs.
-    signed : dict
-        From `signatures`.
-    number : str
-        Number of the notebook.
-
-    Returns
-    -------
-    dict of str to str
-        Signatures by the name of the input.
     """
     parts = {}
     for name in sorted(reads):
@@ -276,46 +211,3 @@ def _result_signature(path: Location, state: State) -> str:
     except StudyError:  # a result under a name of the user's
         return recipe_hash(measure_size(path))
     return recipe_hash(path.exists(), state.get(maker, {}).get("fingerprint", ""))
-
-
-def hash_content(path: Path) -> str:
-    """Hash the content of a file.
-
-    Parameters
-    ----------
-    path : Path
-        The file.
-
-    Returns
-    -------
-    str
-        Sixteen hexadecimal digits; empty if there is no file.
-    """
-    return hash_file(path)[:16] if path.is_file() else ""
-
-
-def _image_states(items: Path) -> list[list[Any]]:
-    """Link, name, size and modification time of the local files of an ItemCollection."""
-    try:
-        features = read_collection(items)["features"]
-        listed = [dictionary(dictionary(item).get("assets")) for item in features]
-    except (OSError, ValueError, TypeError, KeyError, RecursionError):
-        return []  # not a collection; the notebook that reads it raises the error
-    assets = [dictionary(asset) for each in listed for asset in each.values()]
-    links = {str(asset["href"]) for asset in assets if "href" in asset}
-    states = []
-    for link in sorted(links):
-        if "://" in link and not link.startswith("file://"):
-            continue
-        path = stored_file(local_path(link, items.parent))
-        for file in _with_companions(path):
-            state = file.stat()
-            states.append([link, file.name, state.st_size, state.st_mtime_ns])
-    return states
-
-
-def _with_companions(path: Path) -> list[Path]:
-    """A file and the sidecar files that GDAL reads with it: masks, world files, tables."""
-    # A geodatabase is a folder of files.
-    found = path.rglob("*") if path.is_dir() else path.parent.glob(f"{glob.escape(path.stem)}.*")
-    return sorted(file for file in found if file.is_file())

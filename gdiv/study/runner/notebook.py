@@ -1,7 +1,4 @@
-"""Run one notebook of a study, unless its results are up to date and undamaged.
-
-State at the top of an executed notebook which scenes it has used, and its finding.
-"""
+"""Bring one notebook of a run up to date: decide whether it runs, and record its success."""
 
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -10,15 +7,21 @@ from typing import Any
 from gdiv.base.escaping import escape_markdown
 from gdiv.base.files import write_json
 from gdiv.imagery.stac.items import NOTICE
-from gdiv.study import claims
-from gdiv.study.claims import Claims
+from gdiv.study.claims import Claims, adopt_claims, forget_claims, read_claims
 from gdiv.study.runner import freshness
 from gdiv.study.runner.execution import prepare_for_jupyter, read_notebook, run_notebook
 from gdiv.study.runner.freshness import VERSIONS, outline_code
 from gdiv.study.runner.plan import TimeLeft
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.replaced import Replaced
-from gdiv.study.stored.results import OWN, find_damage, locate, measure_size, stored_results
+from gdiv.study.stored.results import (
+    OWN,
+    find_damage,
+    locate,
+    measure_size,
+    record_step,
+    stored_results,
+)
 from gdiv.study.stored.run_record import UNFINISHED, State, is_earlier, read_run, write_run
 from gdiv.study.stored.writing import ATTEMPT
 from gdiv.study.study import INTACT, Study
@@ -48,33 +51,19 @@ FINDING = "finding"
 
 @dataclass
 class Notebook:
-    """One notebook of a run: its parameters, and the record of its last success in ``run.json``.
+    """One notebook of a run: its parameters, and the record of its last success in ``run.json``."""
 
-    Attributes
-    ----------
-    path : Path
-        Notebook without outputs.
-    study : Study
-        The study.
-    folder : Path
-        Folder of the run.
-    common, own : dict
-        Parameters that all notebooks take, and those of this one.
-    matchers_hash : str
-        Hash of the sources of matchers outside gdiv, if the notebook compares matchers.
-    time_left : TimeLeft
-        Notebooks of the run that are waiting.
-    replaced : Replaced, optional
-        Receives the results that the notebook replaces; by default a new folder.
-    """
-
+    #: Notebook without outputs.
     path: Path
     study: Study
     folder: Path
+    #: Parameters that all notebooks take, and those of this one.
     common: dict[str, str]
     own: dict[str, Any]
+    #: Hash of the sources of matchers outside gdiv, if the notebook compares matchers.
     matchers_hash: str
     time_left: TimeLeft
+    #: Receives the results that the notebook replaces; by default a new folder.
     replaced: Replaced | None = None
 
     @property
@@ -88,20 +77,10 @@ class Notebook:
         return f"notebooks/{self.path.name}"
 
     def bring_up_to_date(self, forced: bool) -> None:
-        """Run the notebook unless it is up to date, and print the reason and the time taken.
+        """Run the notebook if it is `forced` or not up to date; print the reason and the time.
 
         Results that are out of date or damaged are kept. If results are only damaged, the others
         are not computed again.
-
-        Parameters
-        ----------
-        forced : bool
-            Run it even if it is up to date.
-
-        Raises
-        ------
-        RunError
-            At the first cell that fails.
         """
         past = read_run(self.folder).get(self.number, {})
         change = self.describe_change()
@@ -140,23 +119,11 @@ class Notebook:
         print(f"{self.path.stem}: {seconds:.0f} s{ending}", flush=True)
 
     def is_stale(self) -> bool:
-        """Check whether the inputs of the notebook have changed since its last success.
-
-        Returns
-        -------
-        bool
-            False if it has never succeeded.
-        """
+        """Check whether the inputs have changed since the last success; False without one."""
         return bool(self.describe_change())
 
     def describe_change(self) -> str:
-        """Name the inputs of the notebook that have changed since its last success.
-
-        Returns
-        -------
-        str
-            Empty if there are none, or if it has never succeeded.
-        """
+        """Name the inputs that have changed since the last success; empty without one."""
         state = read_run(self.folder)
         past = state.get(self.number, {})
         if "inputs" not in past:
@@ -195,7 +162,7 @@ class Notebook:
         if not is_repair:
             state.pop(self.number, None)
         write_run(self.folder, state)
-        claims.forget_claims(self.folder, past.get("claims", []))
+        forget_claims(self.folder, past.get("claims", []))
         return replaced, names
 
     def _finish(
@@ -205,14 +172,15 @@ class Notebook:
         folders = [name for name in FOLDERS.get(self.number, []) if (self.folder / name).exists()]
         outputs = [*outputs, *folders, self._executed]
         reads = [name for name in reads if name not in outputs]
-        made = claims.adopt_claims(self.folder)
+        made = adopt_claims(self.folder)
         self._prepare_for_readers(made)
         state = read_run(self.folder)
         inputs = self._inputs(state, reads, signed)
         state.pop("about", None)
         if self.study.synthetic:
             state["about"] = NOTICE
-        state[self.number] = {
+        del state[UNFINISHED][self.number]
+        entry = {
             "fingerprint": freshness.recipe_hash(inputs),
             "inputs": inputs,
             "text": self._text_hash(),
@@ -222,16 +190,13 @@ class Notebook:
             "measures": {name: measure_size(locate(self.folder, name)) for name in outputs},
             "claims": made,
         }
-        del state[UNFINISHED][self.number]
-        for name in outputs:
-            state.get(OWN, {}).get("measures", {}).pop(name, None)
-        write_run(self.folder, state)
+        record_step(self.folder, state, self.number, entry)
         for name in outputs:
             (self.folder / name).with_suffix(".journal.json").unlink(missing_ok=True)
 
     def _prepare_for_readers(self, keys: list[str]) -> None:
         """Add the notice of the run to the executed notebook, and adapt its links."""
-        recorded = claims.read_claims(self.folder)
+        recorded = read_claims(self.folder)
         executed = self.folder / self._executed
         announce(executed, self.study, {key: recorded[key] for key in keys})
         prepare_for_jupyter(executed)
@@ -307,18 +272,9 @@ def is_described(glacier: str, synthetic: bool) -> bool:
 
 
 def announce(output: Path, study: Study, claims: Claims) -> None:
-    """Insert a notice below the introduction of an executed notebook.
+    """Insert a notice below the introduction, the first cell, of an executed notebook.
 
-    The notice says whether the scenes are synthetic, and repeats the finding of the notebook.
-
-    Parameters
-    ----------
-    output : Path
-        Executed notebook, whose first cell is the introduction; overwritten.
-    study : Study
-        The study.
-    claims : dict
-        Claims that the notebook recorded.
+    It says whether the scenes are synthetic, and repeats the finding if the notebook has `claims`.
     """
     notebook = read_notebook(output)
     label = escape_markdown(study.glacier.label)

@@ -1,10 +1,6 @@
-"""Plan a run without reading pixels or writing files.
+"""Estimate the cost of a run: its scenes, pairs and bytes, its training, and the time left.
 
-Estimate the time of a study's training on a CPU, and refuse a long one unless it is asked for.
-
-Only `training_device` imports PyTorch.
-
-Estimate the time that the remaining notebooks of a run will take.
+A plan reads no pixels and writes no files. Only `training_device` imports PyTorch.
 """
 
 from collections.abc import Iterable
@@ -15,8 +11,7 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import StudyError, counted, requires
 from gdiv.base.parallel import count_cores
-from gdiv.catalog import CatalogError, Glacier, Source
-from gdiv.catalog.models import Profile
+from gdiv.catalog import CatalogError, Glacier, Profile, Source
 from gdiv.flow.registry import get_matcher
 from gdiv.imagery.cube import COLOURS, SEPARATOR
 from gdiv.imagery.files.locations import access_note
@@ -55,33 +50,18 @@ MIN_SECONDS = 30
 
 
 class Plan(NamedTuple):
-    """Plan of a run.
+    """Plan of a run. Bytes are approximate, and so are seconds, which are those of one core."""
 
-    Attributes
-    ----------
-    scenes : pandas.DataFrame
-        Scene table from `gdiv.imagery.judging.verdicts.screen_scenes`.
-    pairs : dict of str to pandas.DataFrame or str
-        Training and validation pairs, or the reason why there are none.
-    pixels : int
-        Pixels of a scene.
-    bytes_read : float
-        Approximate number of bytes of scenes that notebooks 01 and 02 read.
-    bytes_stored : float
-        Approximate number of bytes to be stored.
-    seconds : float
-        Approximate time of matching on one core.
-    notes : list of str
-        Costs and unknowns.
-    training_seconds : float
-        Approximate time of training on one core.
-    """
-
+    #: From `gdiv.imagery.judging.verdicts.screen_scenes`.
     scenes: pd.DataFrame
+    #: Training and validation pairs, or the reason why there are none.
     pairs: dict[str, pd.DataFrame | str]
+    #: Pixels of a scene.
     pixels: int
+    #: Bytes of scenes that notebooks 01 and 02 read, and bytes that the run stores.
     bytes_read: float
     bytes_stored: float
+    #: Time of matching.
     seconds: float
     notes: list[str]
     training_seconds: float = 0.0
@@ -102,8 +82,8 @@ def plan_run(
     Returns
     -------
     Plan
-        Plan of the run. Clouds, shadow and snow over the glacier can only be detected in pixels, so
-        the run will use fewer scenes.
+        ``scenes``, ``pairs``, ``bytes_read``, ``bytes_stored``, ``seconds`` on one core, and
+        ``notes``. Only pixels show clouds, shadow and snow, so the run will use fewer scenes.
 
     Raises
     ------
@@ -179,7 +159,6 @@ def _bytes_read(
 def _pairs_or_reason(
     table: pd.DataFrame, glacier: Glacier, years: list[int], most: int | None
 ) -> pd.DataFrame | str:
-    """Pairs of the given seasons, or the reason why there are none."""
     try:
         return choose_pairs(table, glacier, years, most)
     except ValueError as error:
@@ -187,7 +166,6 @@ def _pairs_or_reason(
 
 
 def _notes(items: list[dict[str, Any]], source: Source) -> list[str]:
-    """Notes on costs and unknowns."""
     links = [
         str(dictionary(asset).get("href"))
         for item in items
@@ -204,18 +182,7 @@ def _notes(items: list[dict[str, Any]], source: Source) -> list[str]:
 
 
 def format_plan(plan: Plan) -> str:
-    """Format a plan as text.
-
-    Parameters
-    ----------
-    plan : Plan
-        From `plan_run`.
-
-    Returns
-    -------
-    str
-        Scenes with their reasons, pairs, bytes and minutes.
-    """
+    """Format a plan as text: scenes with their reasons, pairs, bytes and minutes."""
     table = plan.scenes
     rows = table.assign(date=table.date.dt.strftime("%Y-%m-%d"))
     lines = [
@@ -237,19 +204,9 @@ def format_plan(plan: Plan) -> str:
 
 
 def estimate_training(profile: Profile, cores: int | None = None) -> float:
-    """Estimate the time that notebook 04 trains on a CPU.
+    """Estimate the seconds that notebook 04 trains on a CPU, by default on this process's cores.
 
-    Parameters
-    ----------
-    profile : Profile
-        Profile of the study. A small glacier gets smaller tiles, and then takes less time.
-    cores : int, optional
-        Number of cores; by default those of this process.
-
-    Returns
-    -------
-    float
-        Elapsed time in seconds.
+    A small glacier gets smaller tiles, and then takes less time.
     """
     pixels = profile.train_steps * profile.batch * profile.tile**2
     speed: float = min(cores or count_cores(), MAX_CORES) ** CORE_EXPONENT
@@ -257,18 +214,7 @@ def estimate_training(profile: Profile, cores: int | None = None) -> float:
 
 
 def describe_training(profile: Profile) -> str:
-    """Describe the length of the training, and its time on this machine's CPU.
-
-    Parameters
-    ----------
-    profile : Profile
-        Profile of the study.
-
-    Returns
-    -------
-    str
-        For example "20,000 steps, about 14 h on the CPU (2 cores)".
-    """
+    """Describe the training, such as "20,000 steps, about 14 h on the CPU (2 cores)"."""
     minutes = estimate_training(profile) / 60
     time = f"{max(minutes, 1):.0f} min" if minutes < 120 else f"{minutes / 60:.0f} h"
     return (
@@ -310,21 +256,7 @@ def training_device(profile: Profile, train_on_cpu: bool = False) -> str:
 
 
 class TimeLeft:
-    """Time spent on the finished notebooks of a run, and left for the others.
-
-    Parameters
-    ----------
-    numbers : iterable of str
-        Numbers of the notebooks to run.
-
-    Examples
-    --------
-    >>> time_left = TimeLeft(["01", "02", "03"])
-    >>> time_left.finish("01", 70.0)
-    'about 3 min left'
-    >>> time_left.finish("02", 20.0), time_left.finish("03", 90.0)
-    ('about 2 min left', '')
-    """
+    """Time spent on the finished notebooks of a run, and left for the others, by their numbers."""
 
     def __init__(self, numbers: Iterable[str]) -> None:
         self._waiting = dict.fromkeys(numbers)
@@ -334,41 +266,16 @@ class TimeLeft:
     def set_apart(self, number: str, seconds: float | None) -> None:
         """Give a notebook a time of its own, which does not follow the pace of the others.
 
-        Parameters
-        ----------
-        number : str
-            Number of the notebook.
-        seconds : float or None
-            Its estimated time. If None, no time left is stated until it has finished.
+        With None, no time left is stated until it has finished.
         """
         self._apart[number] = seconds
 
     def skip(self, number: str) -> None:
-        """Count a notebook that is up to date as finished.
-
-        Parameters
-        ----------
-        number : str
-            Number of the notebook.
-        """
+        """Count a notebook that is up to date as finished."""
         self._waiting.pop(number, None)
 
     def finish(self, number: str, seconds: float) -> str:
-        """Count a notebook as finished, and estimate the time left.
-
-        Parameters
-        ----------
-        number : str
-            Number of the notebook.
-        seconds : float
-            Seconds it took.
-
-        Returns
-        -------
-        str
-            Time left at the pace of the notebooks so far, in words; empty after the last notebook,
-            and as long as the pace is not known.
-        """
+        """Count a notebook as finished, and state the time left at the pace so far, if known."""
         self.skip(number)
         if number not in self._apart:
             self._spent[number] = seconds
@@ -383,5 +290,4 @@ class TimeLeft:
 
 
 def _usual(numbers: Iterable[str]) -> int:
-    """Seconds that some notebooks usually take."""
     return sum(USUAL_SECONDS.get(number, OTHER_SECONDS) for number in numbers)

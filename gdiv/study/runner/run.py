@@ -1,7 +1,4 @@
-"""Run a study end to end; repeat a notebook only if its inputs have changed.
-
-Numbered notebooks of the study and their parameters.
-"""
+"""Run the numbered notebooks of a study; repeat a notebook only if its inputs have changed."""
 
 import ast
 from collections.abc import Iterable, Sequence
@@ -64,14 +61,8 @@ def run_study(
 
     Parameters
     ----------
-    glacier : str
-        Key of the catalog.
-    profile : str, optional
-        Profile of the catalog: ``"smoke"``, ``"demo"``, ``"full"`` or ``"paper"``.
-    source : str, optional
-        Source of the scenes, as in `gdiv.open_study`; that of the profile if empty.
-    workspace : path, optional
-        Folder of the run; ``runs/GLACIER-PROFILE`` if empty.
+    glacier, profile, source, workspace : str
+        As in `gdiv.open_study`: keys of the catalog, the source of the scenes, and the folder.
     only : str, optional
         Numbers of notebooks to run, separated by commas, even if their inputs have not changed.
     parameters : dict, optional
@@ -253,44 +244,14 @@ def notebooks(only: str = "") -> list[Path]:
 
 @cache
 def notebook_parameters(path: Path) -> dict[str, Any]:
-    """Read the parameters of a notebook.
-
-    Parameters
-    ----------
-    path : Path
-        File of the notebook.
-
-    Returns
-    -------
-    dict
-        Output of papermill by parameter, including ``"default"`` as Python source.
-    """
+    """Read papermill's description of each parameter; its ``"default"`` is Python source."""
     import papermill
 
     return papermill.inspect_notebook(str(path))
 
 
 def check_parameters(parameters: dict[str, Any], chosen: list[Path]) -> dict[str, Any]:
-    """Check parameters of single notebooks and convert them to the type of their default.
-
-    Parameters
-    ----------
-    parameters : dict of str to any
-        Values by name, also as strings.
-    chosen : list of Path
-        Files of the notebooks to run.
-
-    Returns
-    -------
-    dict
-        Values by name.
-
-    Raises
-    ------
-    StudyError
-        If none of the chosen notebooks has a parameter of this name, or if its value has the wrong
-        type. The message lists the parameters.
-    """
+    """Check that the chosen notebooks take some parameters; convert each to its default's type."""
     defaults = {
         name: each["default"]
         for path in notebooks()
@@ -319,7 +280,6 @@ def check_parameters(parameters: dict[str, Any], chosen: list[Path]) -> dict[str
 
 
 def _converted(text: str, default: Any) -> Any:
-    """Convert text to the type of `default`."""
     if not isinstance(default, bool):
         return type(default)(text)
     if text.lower() not in ("true", "false"):

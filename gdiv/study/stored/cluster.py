@@ -31,22 +31,10 @@ ABORT_AFTER = 600.0
 
 @contextmanager
 def use_cluster(named: str) -> Iterator[None]:
-    """Compute on the cluster given by an option, starting it if it is local.
+    """Name a scheduler in the environment within a block, also for the kernels of notebooks.
 
-    Within the block, the environment names its scheduler, also for the kernels of notebooks.
-
-    Parameters
-    ----------
-    named : str
-        Address of a scheduler; ``"local:N"`` for N worker processes on this machine; empty to use
-        the environment variable ``DASK_SCHEDULER_ADDRESS``.
-
-    Raises
-    ------
-    StudyError
-        If a local cluster has no number of workers.
-    MissingPackageError
-        If ``distributed`` is not installed.
+    `named` is its address, ``"local:N"`` to start N worker processes on this machine, or empty to
+    keep ``DASK_SCHEDULER_ADDRESS``.
     """
     kind, _, number = named.partition(":")
     address = named or os.environ.get(ADDRESS, "")
@@ -74,7 +62,6 @@ def use_cluster(named: str) -> Iterator[None]:
 
 
 def _has_no_traceback(record: logging.LogRecord) -> bool:
-    """Check whether a logged message is plain text."""
     return not record.exc_info
 
 
@@ -86,19 +73,9 @@ def _disconnect() -> None:
 
 
 def connect() -> "Client | None":
-    """Connect to the cluster given by the environment, once per process.
+    """Connect to the cluster given by the environment, once per process; None if there is none.
 
-    Returns
-    -------
-    distributed.Client or None
-        Client; None if no cluster is given.
-
-    Raises
-    ------
-    StudyError
-        If the scheduler cannot be reached, has no worker, or runs other versions.
-    MissingPackageError
-        If ``distributed`` is not installed.
+    Raises a StudyError if the scheduler cannot be reached, has no worker, or runs other versions.
     """
     address = os.environ.get(ADDRESS, "")
     if not address:
@@ -170,19 +147,7 @@ def _watch(client: "Client", address: str) -> None:
 
 @contextmanager
 def environment(**values: str | None) -> Iterator[None]:
-    """Set environment variables for the duration of a block, then restore them.
-
-    Parameters
-    ----------
-    **values : str or None
-        Values by the name of the variable; None unsets it.
-
-    Examples
-    --------
-    >>> with environment(GDIV_CATALOG="my.yaml"):
-    ...     os.environ["GDIV_CATALOG"]
-    'my.yaml'
-    """
+    """Set environment variables within a block, then restore them; None unsets one."""
     before = {name: os.environ.get(name) for name in values}
     _update_environment(values)
     try:
@@ -192,7 +157,6 @@ def environment(**values: str | None) -> Iterator[None]:
 
 
 def _update_environment(values: dict[str, str | None]) -> None:
-    """Set environment variables, and unset those whose value is None."""
     for name, value in values.items():
         if value is None:
             os.environ.pop(name, None)

@@ -1,6 +1,6 @@
-"""Keep the results that a run replaces, in a dated folder below ``replaced``.
+"""Keep the results that a command replaces, in a dated folder below ``replaced``.
 
-Checksums of files that a command writes outside a run: those of a pair, a region's summary.
+Files written outside a run, such as those of a pair or a region's summary, get their own record.
 """
 
 import shutil
@@ -32,20 +32,12 @@ CHECKSUMS = "checksums.json"
 
 @dataclass
 class Replaced:
-    """The place of the results that one command replaces. It has the layout of a run.
-
-    Attributes
-    ----------
-    folder : Path
-        Folder of the run.
-    overwrite : bool
-        Remove results instead of keeping them.
-    name : str
-        Path of the place below the folder; by default a new one, named after the time.
-    """
+    """The place of the results that one command replaces. It has the layout of a run."""
 
     folder: Path
+    #: Remove results instead of keeping them.
     overwrite: bool = False
+    #: Path of the place below the folder of the run; by default a new one, named after the time.
     name: str = ""
 
     def __post_init__(self) -> None:
@@ -53,17 +45,9 @@ class Replaced:
         self.name = self.name or f"{REPLACED}/{free_name(self.folder / REPLACED / now).name}"
 
     def set_aside(self, names: Iterable[str]) -> bool:
-        """Move results to the place, unless it has an earlier version of them.
+        """Move results to the place, unless it has an earlier version; True if any was kept.
 
-        Parameters
-        ----------
-        names : iterable of str
-            Paths below the folder of the run; missing ones are skipped.
-
-        Returns
-        -------
-        bool
-            True if any was kept.
+        `names` are paths below the folder of the run; missing ones are skipped.
         """
         present = [name for name in names if locate(self.folder, name).exists()]
         if self.overwrite:
@@ -83,13 +67,7 @@ class Replaced:
         return bool(present)
 
     def put_back(self, names: Iterable[str]) -> None:
-        """Return the results that nothing has replaced after all.
-
-        Parameters
-        ----------
-        names : iterable of str
-            Paths below the folder of the run.
-        """
+        """Return the results that nothing has replaced after all."""
         for name in names:
             _move(locate(self.folder / self.name, name), locate(self.folder, name))
 
@@ -104,13 +82,7 @@ def _move(source: Location, target: Location) -> None:
 
 
 def repair_record(replaced: Replaced) -> None:
-    """Restore the record of a run and the files that its steps share, if they are damaged.
-
-    Parameters
-    ----------
-    replaced : Replaced
-        Receives the damaged files.
-    """
+    """Restore the record of a run and its shared files if they are damaged; keep the damaged."""
     folder = replaced.folder
     faults = {name: fault for name, fault in check_record(folder).items() if fault}
     state = read_run(folder)
@@ -131,23 +103,9 @@ def repair_record(replaced: Replaced) -> None:
 def recording_outputs(
     folder: Path, names: Sequence[str], content: str, overwrite: bool = False
 ) -> Iterator[None]:
-    """Keep the files that a block replaces, and record those that it writes.
+    """Keep the files `names` that a block replaces, unless `overwrite`, and record the new ones.
 
-    Parameters
-    ----------
-    folder : Path
-        Folder of the files.
-    names : sequence of str
-        Names of the files and stores that the block may write.
-    content : str
-        Hash of what they show. Undamaged files with the same content are not kept.
-    overwrite : bool, optional
-        Keep nothing.
-
-    Yields
-    ------
-    None
-        The block writes the files.
+    `content` is a hash of what they show. Undamaged files with the same content are not kept.
     """
     past = read_sealed(folder / CHECKSUMS)
     measures = past.get("measures", {})
@@ -162,18 +120,7 @@ def recording_outputs(
 
 
 def check_outputs(folder: Path) -> dict[str, str]:
-    """Check the files that `recording_outputs` has recorded.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the files.
-
-    Returns
-    -------
-    dict of str to str
-        Fault of each file, by its name; empty if there is none.
-    """
+    """Fault of each file that `recording_outputs` has recorded; empty if it has none."""
     if not (folder / CHECKSUMS).exists():
         return {}
     measures = read_sealed(folder / CHECKSUMS).get("measures")

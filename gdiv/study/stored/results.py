@@ -1,10 +1,9 @@
-"""Results of a study: names, contents, and the notebook that makes each.
+"""The results of a study: their declarations and paths, and the measures that reveal damage.
 
-Detect damaged results by recording the size and hash of each file and checking them on use.
-
-Reading a whole store takes too long when it is opened, or when it is on an object store. Then only
-its metadata and the names and sizes of its files are compared. Each chunk has a checksum of its
-own, so that flipped bits are still detected when it is read.
+The size and hash of each file are recorded, and checked on use. Reading a whole store takes too
+long when it is opened, or when it is on an object store. Then only its metadata and the names and
+sizes of its files are compared. Each chunk has a checksum of its own, so that flipped bits are
+still detected when it is read.
 """
 
 import difflib
@@ -66,23 +65,13 @@ UNREADABLE = "unreadable"
 
 @dataclass(frozen=True)
 class Result:
-    """One result of a study, or one per matcher if the name ends in ``*``.
-
-    Attributes
-    ----------
-    name : str
-        Name used by notebooks to save and open it.
-    kind : Kind
-        ``"dataset"`` (xarray), ``"table"`` (pandas), ``"items"`` (STAC) or ``"weights"``.
-    maker : str
-        Number of the notebook that makes it.
-    content : tuple of str
-        Required variables of a dataset, or columns of a table.
-    """
+    """One result of a study, or one per matcher if the name ends in ``*``."""
 
     name: str
     kind: Kind
+    #: Number of the notebook that makes it.
     maker: str
+    #: Required variables of a dataset, or columns of a table.
     content: tuple[str, ...] = ()
 
 
@@ -118,28 +107,7 @@ RESULTS = (
 
 
 def find_result(name: str) -> Result:
-    """Look up the declaration of a result.
-
-    Parameters
-    ----------
-    name : str
-        Name of a result.
-
-    Returns
-    -------
-    Result
-        Its declaration.
-
-    Raises
-    ------
-    StudyError
-        If no result has this name.
-
-    Examples
-    --------
-    >>> find_result("displacement-dis").maker
-    '05'
-    """
+    """Look up the declaration of a result; raise a StudyError if there is none."""
     for result in RESULTS:
         if fnmatchcase(name, result.name):
             return result
@@ -150,22 +118,7 @@ def find_result(name: str) -> Result:
 
 
 def result_path(folder: Path, name: str, kind: Kind | None = None) -> Location:
-    """Return the path of a result, which need not exist yet.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-    name : str
-        Name of a declared result, or of one of the user's.
-    kind : Kind, optional
-        Kind of the result. By default that of the stored one, or else the declared one.
-
-    Returns
-    -------
-    Path or upath.UPath
-        File or store.
-    """
+    """Path of a result, which need not exist; by default of the stored, else the declared kind."""
     declared = [result.kind for result in RESULTS if fnmatchcase(name, result.name)]
     # Beside a result with a fixed name, a file of another kind is an input, such as stakes.geojson.
     others = [] if name in (result.name for result in RESULTS) else list(SUFFIXES)
@@ -174,26 +127,26 @@ def result_path(folder: Path, name: str, kind: Kind | None = None) -> Location:
     return next((path for path in paths if path.exists()), paths[0])
 
 
+def locate(folder: Path, name: str) -> Location:
+    """Path of an output of a run, such as ``data/cube.zarr``; datasets may be stored elsewhere."""
+    if name.startswith("data/") and name.endswith(SUFFIXES["dataset"]):
+        return dataset_folder(folder) / name.removeprefix("data/")
+    return folder / name
+
+
+def stored_results(folder: Path, maker: str) -> list[str]:
+    """List the stored results that are declared for notebook `maker`, named as for `locate`."""
+    patterns = [result.name + SUFFIXES[result.kind] for result in RESULTS if result.maker == maker]
+    names = {
+        path.name for root in {folder / "data", dataset_folder(folder)} for path in root.glob("*")
+    }
+    return sorted(
+        f"data/{name}" for name in names if any(fnmatchcase(name, each) for each in patterns)
+    )
+
+
 def kind_of(name: str, value: Any) -> Kind:
-    """Choose how a value is stored, and check it if the name is declared.
-
-    Parameters
-    ----------
-    name : str
-        Name of a declared result, or of one of the user's.
-    value : Any
-        Value to be written under this name.
-
-    Returns
-    -------
-    Kind
-        The declared kind, or else the one that suits the value.
-
-    Raises
-    ------
-    StudyError
-        If the name is a path, or as in `check_content`.
-    """
+    """Choose the declared kind of a result and check the value, or else the kind that suits it."""
     if not name or Path(name).name != name:
         raise StudyError(f"the name of a result, {name!r}, must be that of a file without a folder")
     kind = kind_of_value(value)
@@ -205,18 +158,7 @@ def kind_of(name: str, value: Any) -> Kind:
 
 
 def kind_of_value(value: Any) -> Kind:
-    """Choose how a value is stored if no declaration says so.
-
-    Parameters
-    ----------
-    value : Any
-        Value to be written.
-
-    Returns
-    -------
-    Kind
-        The kind that suits its type.
-    """
+    """Choose how a value is stored if it has no declaration."""
     classes: dict[Kind, type] = {
         "dataset": xr.Dataset,
         "shapes": gpd.GeoDataFrame,
@@ -226,65 +168,8 @@ def kind_of_value(value: Any) -> Kind:
     return next((kind for kind, each in classes.items() if isinstance(value, each)), other)
 
 
-def stored_results(folder: Path, maker: str) -> list[str]:
-    """List the stored results whose names are declared for one notebook.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-    maker : str
-        Number of the notebook.
-
-    Returns
-    -------
-    list of str
-        Names as for `locate`.
-    """
-    patterns = [result.name + SUFFIXES[result.kind] for result in RESULTS if result.maker == maker]
-    names = {
-        path.name for root in {folder / "data", dataset_folder(folder)} for path in root.glob("*")
-    }
-    return sorted(
-        f"data/{name}" for name in names if any(fnmatchcase(name, each) for each in patterns)
-    )
-
-
-def locate(folder: Path, name: str) -> Location:
-    """Return the path of an output of a run, whose datasets may be stored elsewhere.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-    name : str
-        Name of the output, such as ``data/cube.zarr``, as in the record of the run.
-
-    Returns
-    -------
-    Path or upath.UPath
-        File or store.
-    """
-    if name.startswith("data/") and name.endswith(SUFFIXES["dataset"]):
-        return dataset_folder(folder) / name.removeprefix("data/")
-    return folder / name
-
-
 def check_content(name: str, value: Any) -> None:
-    """Check that a value matches the declaration of its name before it is written.
-
-    Parameters
-    ----------
-    name : str
-        Name of a result.
-    value : Any
-        Value to be written under this name.
-
-    Raises
-    ------
-    StudyError
-        If the value is of another kind, or lacks variables or columns; the message names them.
-    """
+    """Raise a StudyError if a value is not of the declared kind, or lacks variables or columns."""
     result = find_result(name)
     classes: dict[Kind, type] = {"dataset": xr.Dataset, "table": pd.DataFrame, "items": list}
     expected: type[Any] = classes.get(result.kind, object)
@@ -297,25 +182,11 @@ def check_content(name: str, value: Any) -> None:
         raise StudyError(f"the result {name!r} lacks {', '.join(missing)}")
 
 
-def measure_size(path: Location) -> list[Any]:
-    """Record the size and hash of a file or a store.
+def measure_size(path: Location, length: int = WHOLE) -> list[Any]:
+    """Measure a file as 1, bytes and a hash; a store as files, bytes and a hash of its metadata.
 
-    Parameters
-    ----------
-    path : Path or upath.UPath
-        File, folder or store.
-
-    Returns
-    -------
-    list
-        For a file: 1, bytes, and a hash. For a store: number of files, bytes, a hash of its
-        metadata and, if it is local, a hash of all its files.
+    A local store also gets a hash of all its files, unless `length` is less than `WHOLE`.
     """
-    return _measure(path, WHOLE)
-
-
-def _measure(path: Location, length: int) -> list[Any]:
-    """The record of a file or store; a whole store is read only if `length` asks for that."""
     if isinstance(path, Path) and path.is_file():
         return [1, path.stat().st_size, hash_file(path)[:16]]
     sizes = {name: size for name, size in list_files(path).items() if not name.endswith(FOREIGN)}
@@ -328,25 +199,12 @@ def _measure(path: Location, length: int) -> list[Any]:
 
 
 def describe_damage(path: Location, recorded: list[Any]) -> str:
-    """Describe the difference between a result and its record.
-
-    Parameters
-    ----------
-    path : Path or upath.UPath
-        File or store.
-    recorded : list
-        From `measure_size`, or the beginning of such a list, which is checked faster.
-
-    Returns
-    -------
-    str
-        The difference; empty if there is none.
-    """
+    """Describe how a result differs from its measure, or from its beginning, which is faster."""
     if not path.exists():
         return "it is missing"
     if recorded == [UNREADABLE]:
         return "a chunk cannot be read"
-    found = _measure(path, len(recorded))
+    found = measure_size(path, len(recorded))
     if found[: len(recorded)] == recorded:
         return ""
     if found[0] != recorded[0]:
@@ -357,39 +215,60 @@ def describe_damage(path: Location, recorded: list[Any]) -> str:
 
 
 def find_damage(folder: Path, measures: dict[str, list[Any]]) -> dict[str, str]:
-    """Compare results with their records.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-    measures : dict of str to list
-        From `measure_size`, by the path of the result below the folder.
-
-    Returns
-    -------
-    dict of str to str
-        Fault of each damaged result.
-    """
+    """Fault of each damaged result, given the measures by their paths below the folder."""
     faults = {name: describe_damage(locate(folder, name), each) for name, each in measures.items()}
     return {name: fault for name, fault in faults.items() if fault}
 
 
+def recorded_sizes(folder: Path) -> dict[str, list[Any]]:
+    """Read the measures of all results of a run, by their paths below its folder."""
+    return {
+        name: recorded
+        for entry in _entries(read_run(folder))
+        for name, recorded in entry.get("measures", {}).items()
+    }
+
+
+def record_step(folder: Path, state: State, step: str, entry: dict[str, Any]) -> None:
+    """Add a finished notebook or step of a region to `state`, and write it as the record.
+
+    The results in the ``measures`` of its entry no longer count as saved outside a run.
+    """
+    state[step] = entry
+    for name in entry["measures"]:
+        state.get(OWN, {}).get("measures", {}).pop(name, None)
+    write_run(folder, state)
+
+
+def update_size(folder: Path, name: str) -> None:
+    """Update the measure of a result, for example after a notebook was run by hand."""
+    if name in recorded_sizes(folder) or JOURNAL not in os.environ:  # a run records at its end
+        _replace_measure(folder, name, measure_size(locate(folder, name)))
+
+
+def _replace_measure(folder: Path, name: str, measure: list[Any]) -> None:
+    """Write the measure of a result into the entry of the step that made it, or into `OWN`."""
+    state = read_run(folder)
+    makers = [
+        entry
+        for entry in _entries(state)
+        if name in entry.get("measures", {}) or name in entry.get("outputs", [])
+    ]
+    for entry in makers or [state.setdefault(OWN, {})]:
+        entry.setdefault("measures", {})[name] = measure
+    write_run(folder, state)
+
+
+def _entries(state: State) -> list[dict[str, Any]]:
+    """Entries of the steps; other content of the record has neither outputs nor measures."""
+    return [entry for entry in state.values() if isinstance(entry, dict)]
+
+
 def check_run(folder: Path) -> dict[str, str]:
-    """Check every file that a run has recorded.
+    """Check every file that a run has recorded; return the fault of each, empty if it has none.
 
     Results without a hash of their content, on an object store or of an earlier format, are read.
     An unreadable one is marked in the record, so that the next run computes it again.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-
-    Returns
-    -------
-    dict of str to str
-        Fault of each result, by its path; empty if there is none.
     """
     found = check_record(folder)
     if found.get(STORAGE):  # the datasets cannot be found
@@ -436,55 +315,3 @@ def _unreadable(path: Location) -> str:
     except Exception as error:  # any codec may fail
         return f"a chunk cannot be read ({short_message(error)})"
     return ""
-
-
-def recorded_sizes(folder: Path) -> dict[str, list[Any]]:
-    """Read the records of all results of a run.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-
-    Returns
-    -------
-    dict of str to list
-        From `measure_size`, by the path of the result below the folder.
-    """
-    return {
-        name: recorded
-        for entry in _entries(read_run(folder))
-        for name, recorded in entry.get("measures", {}).items()
-    }
-
-
-def update_size(folder: Path, name: str) -> None:
-    """Update the record of a result, for example after a notebook was run by hand.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-    name : str
-        Path of the result below the folder.
-    """
-    if name in recorded_sizes(folder) or JOURNAL not in os.environ:  # a run records at its end
-        _replace_measure(folder, name, measure_size(locate(folder, name)))
-
-
-def _replace_measure(folder: Path, name: str, measure: list[Any]) -> None:
-    """Write the measure of a result into the entry of the step that made it, or into `OWN`."""
-    state = read_run(folder)
-    makers = [
-        entry
-        for entry in _entries(state)
-        if name in entry.get("measures", {}) or name in entry.get("outputs", [])
-    ]
-    for entry in makers or [state.setdefault(OWN, {})]:
-        entry.setdefault("measures", {})[name] = measure
-    write_run(folder, state)
-
-
-def _entries(state: State) -> list[dict[str, Any]]:
-    """Entries of the steps; other content of the record has neither outputs nor measures."""
-    return [entry for entry in state.values() if isinstance(entry, dict)]

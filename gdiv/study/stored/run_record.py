@@ -1,14 +1,11 @@
-"""The record of a run, ``run.json``: what each step read and wrote when it last succeeded.
+"""The record of a run: what its steps read and wrote, where its datasets are, and their format.
 
-Without it, every result would have to be computed again. It therefore has a checksum and a spare
-copy. It also holds the content of the two small files that all steps share.
+Without ``run.json``, every result would have to be computed again. It therefore has a checksum and
+a spare copy. It also holds the content of the two small files that all steps share.
 
-Storage of the datasets of a run: in its folder, or on an object store.
-
-Open results of earlier formats. Migrations only add, and only in memory; no file is changed.
-
-Format 1 needs none: what it lacks is optional. Format 0 is recognised by its content, because one
-run may hold results of several formats.
+Migrations of earlier formats only add, and only in memory; no file is changed. Format 1 needs none:
+what it lacks is optional. Format 0 is recognised by its content, because one run may hold results
+of several formats.
 """
 
 import hashlib
@@ -59,54 +56,20 @@ COLUMNS = {"scores": {"coverage": "valid"}, "validation": {"coverage": "valid"}}
 
 
 def read_run(folder: Path) -> State:
-    """Read the record of a run, or its spare copy if it is damaged.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-
-    Returns
-    -------
-    dict
-        The record; empty if there is no undamaged one.
-
-    Raises
-    ------
-    FormatError
-        If the run has a newer format.
-    """
+    """Read the record of a run, else its spare copy; empty if neither is undamaged."""
     return read_sealed(folder / RECORD) or read_sealed(folder / SPARE)
 
 
-def is_earlier(entry: object) -> bool:
-    """Check whether an entry of the record is that of a notebook in format 0 or 1.
-
-    Parameters
-    ----------
-    entry : Any
-        Any value of the record.
-
-    Returns
-    -------
-    bool
-        True if it has a fingerprint, but does not list the inputs from which that was computed.
-    """
-    return isinstance(entry, dict) and "fingerprint" in entry and "inputs" not in entry
+def write_run(folder: Path, state: State) -> None:
+    """Write the record of a run and its spare copy."""
+    for name in (RECORD, SPARE):
+        write_sealed(folder / name, state)
 
 
 def read_sealed(path: Path) -> State:
-    """Read a record and verify its checksum, unless it has format 0 or 1.
+    """Read a record without its checksum; empty if it is missing or damaged.
 
-    Parameters
-    ----------
-    path : Path
-        File from `write_sealed`.
-
-    Returns
-    -------
-    dict
-        Its content without the checksum; empty if it is missing or damaged.
+    Formats 0 and 1 have no checksum. A newer format than today's raises a FormatError.
     """
     state = read_record(path)
     check_format(state.get(FORMAT_KEY), path)
@@ -116,50 +79,17 @@ def read_sealed(path: Path) -> State:
 
 
 def write_sealed(path: Path, state: State) -> None:
-    """Write a record with its format and its checksum.
-
-    Parameters
-    ----------
-    path : Path
-        File to write.
-    state : dict
-        The record.
-    """
+    """Write a record with its format and its checksum."""
     state = {FORMAT_KEY: FORMAT} | state
     write_json(path, state | {CHECKSUM: _checksum(state)})
 
 
 def _checksum(state: State) -> str:
-    """Hash of the content of a record."""
     return hashlib.sha256(json.dumps(state, sort_keys=True).encode()).hexdigest()[:16]
 
 
-def write_run(folder: Path, state: State) -> None:
-    """Write the record of a run and its spare copy.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-    state : dict
-        The record.
-    """
-    for name in (RECORD, SPARE):
-        write_sealed(folder / name, state)
-
-
 def write_shared(folder: Path, name: str, content: dict[str, Any]) -> None:
-    """Write a JSON file that several steps share, and note its content in the record.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-    name : str
-        Name of the file.
-    content : dict
-        Its content.
-    """
+    """Write a JSON file that several steps share, and note its content in the record."""
     state = read_run(folder)
     state.setdefault(SHARED, {})[name] = content
     write_run(folder, state)
@@ -167,18 +97,7 @@ def write_shared(folder: Path, name: str, content: dict[str, Any]) -> None:
 
 
 def check_record(folder: Path) -> dict[str, str]:
-    """Check the record of a run, its spare copy and the shared files.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-
-    Returns
-    -------
-    dict of str to str
-        Fault of each file, by its name; empty if there is none.
-    """
+    """Fault of the record of a run, its spare copy and each shared file; empty if it has none."""
     state = read_run(folder)
     whole = {
         name: read_record(folder / name) == content
@@ -192,40 +111,16 @@ def check_record(folder: Path) -> dict[str, str]:
 
 
 def dataset_folder(folder: Path) -> Location:
-    """Return the location of the datasets of a run.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-
-    Returns
-    -------
-    Path or upath.UPath
-        ``data`` in the folder, unless the run stores its datasets elsewhere.
-    """
+    """Location of the datasets of a run: ``data`` in its folder, unless they are elsewhere."""
     url = read_record(folder / STORAGE).get("url")
     return _open(url) if url else folder / "data"
 
 
 def choose_storage(folder: Path, url: str = "") -> None:
-    """Store the datasets of a run at a URL, and check that it can be used.
+    """Store the datasets of a run at a location that all workers can use, and check it.
 
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run, where all other files stay.
-    url : str, optional
-        Location that all workers of a cluster can use: a folder, or a URL of fsspec such as
-        ``s3://bucket/run``; empty for that of an earlier call, by default the folder itself.
-
-    Raises
-    ------
-    StudyError
-        If the URL contains a password, cannot be used, is not that of an earlier call, is not empty
-        at the first call, or has the datasets of another run.
-    MissingPackageError
-        If a package for this kind of URL is not installed.
+    `url` is a folder, or a URL of fsspec such as ``s3://bucket/run``, without a password. It must
+    be empty at the first call and cannot change; "" keeps it. All other files stay in `folder`.
     """
     record = read_record(folder / STORAGE)
     url = _absolute(url) if url else record.get("url", "")
@@ -270,13 +165,7 @@ def _claim(root: Location, identity: str, first: bool) -> str:
 
 
 def remove_datasets(folder: Path) -> None:
-    """Remove the datasets of a run that are not in its folder.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the run.
-    """
+    """Remove the datasets of a run that are not in its folder."""
     if not (folder / STORAGE).exists():
         return
     choose_storage(folder)
@@ -291,16 +180,7 @@ def remove_datasets(folder: Path) -> None:
 def zarr_target(path: Location) -> dict[str, Any]:
     """Return the arguments with which xarray opens or writes a Zarr store.
 
-    Parameters
-    ----------
-    path : Path or upath.UPath
-        Store.
-
-    Returns
-    -------
-    dict
-        ``store`` and, for remote stores, ``storage_options``, without a cache of listings, since
-        other processes replace datasets.
+    Remote stores have no cache of listings, since other processes replace datasets.
     """
     if isinstance(path, Path):
         return {"store": path.absolute()}  # workers start in other folders
@@ -335,26 +215,13 @@ def _open(url: str) -> Location:
     return path
 
 
+def is_earlier(entry: object) -> bool:
+    """Check whether a value of the record is the entry of a notebook in format 0 or 1."""
+    return isinstance(entry, dict) and "fingerprint" in entry and "inputs" not in entry
+
+
 def migrate(name: str, value: Any) -> Any:
-    """Add what today's functions need to a result of any known format.
-
-    Parameters
-    ----------
-    name : str
-        Name of the result.
-    value : Any
-        The result.
-
-    Returns
-    -------
-    Any
-        The result with all its content.
-
-    Raises
-    ------
-    FormatError
-        If it has a newer format.
-    """
+    """Add what today's functions need to a result; raise a FormatError if its format is newer."""
     if isinstance(value, pd.DataFrame):
         renamed = COLUMNS.get(name, {}).items()
         lacking = {new: value[old] for old, new in renamed if old in value and new not in value}
@@ -388,17 +255,7 @@ def _complete_displacement(displacement: xr.Dataset) -> xr.Dataset:
 def with_stored_crs(glacier: Glacier, folder: Path) -> Glacier:
     """Give a glacier the CRS of the results of an earlier format, if the catalog's has changed.
 
-    Parameters
-    ----------
-    glacier : Glacier
-        Entry of the catalog.
-    folder : Path
-        Folder of the run.
-
-    Returns
-    -------
-    Glacier
-        The entry that the stored results belong to, until the first notebook runs again.
+    This holds until the first notebook runs again.
     """
     if not is_earlier(read_run(folder).get("01")):
         return glacier

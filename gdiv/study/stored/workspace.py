@@ -1,10 +1,7 @@
-"""Folder of a run: its default path, a check that it is usable, and a lock on it.
+"""The folder of a run: its path, its disk space, and the journal of a running notebook.
 
-Journal of a running notebook: the results and files that it reads and writes, one per line.
-
-`gdiv.study.runner.notebook` uses the journal to decide whether a notebook must run again.
-
-Estimate the disk space of a run, and check it before a store is written.
+The journal lists the results and files that the notebook reads and writes, one per line.
+`gdiv.study.runner.notebook` uses it to decide whether the notebook must run again.
 """
 
 import errno
@@ -39,49 +36,10 @@ MATCHER_BYTES = 55.0
 EMBEDDED_PAGE = "gdiv_embedded_page"
 
 
-def split_source(name: str) -> tuple[str, str]:
-    """Split the name of a source into a key of the catalog and a location.
-
-    Parameters
-    ----------
-    name : str
-        KEY@FILE, KEY@URL, or either alone.
-
-    Returns
-    -------
-    key : str
-        Key of the catalog; empty if there is none.
-    location : str
-        File or URL; the whole name if the part before ``@`` is not a key.
-
-    Examples
-    --------
-    >>> split_source("earth-search@https://example.org/stac")
-    ('earth-search', 'https://example.org/stac')
-    >>> split_source("user@example/items.json")
-    ('', 'user@example/items.json')
-    """
-    key, separator, location = name.partition("@")
-    if separator and key in load_catalog().sources:
-        return key, location
-    return "", name
-
-
 def default_workspace(glacier: str, profile: str, source: str) -> Path:
-    """Return the default folder of a run.
+    """Return ``runs/GLACIER-PROFILE[-SOURCE]`` in the checkout, or else in the current folder.
 
-    Parameters
-    ----------
-    glacier, profile : str
-        Keys of the catalog.
-    source : str
-        Name of the source, as for `gdiv.open_study`; empty for that of the profile.
-
-    Returns
-    -------
-    Path
-        ``runs/GLACIER-PROFILE[-SOURCE]`` in the checkout, or in the current folder for an installed
-        gdiv. A STAC API is labelled by its host, and an ItemCollection by its folder.
+    A STAC API is labelled by its host, and an ItemCollection by its folder.
     """
     root = checkout() or Path.cwd()
     _, location = split_source(source)
@@ -96,19 +54,16 @@ def default_workspace(glacier: str, profile: str, source: str) -> Path:
     return root / "runs" / f"{glacier}-{profile}{label}"
 
 
+def split_source(name: str) -> tuple[str, str]:
+    """Split KEY@FILE or KEY@URL; the key is empty unless it is that of a source in the catalog."""
+    key, separator, location = name.partition("@")
+    if separator and key in load_catalog().sources:
+        return key, location
+    return "", name
+
+
 def prepare(folder: Path) -> None:
-    """Create a workspace and check that files can be written to it.
-
-    Parameters
-    ----------
-    folder : Path
-        Workspace; its subfolder ``data`` is created as well.
-
-    Raises
-    ------
-    StudyError
-        If it is a file, or cannot be created or written to.
-    """
+    """Create a workspace with its subfolder ``data``, and check that files can be written to it."""
     if "{" in str(folder) or "}" in str(folder):  # papermill interprets braces as parameters
         raise StudyError(
             f"the workspace {folder} has a brace in its path; choose another: --workspace DIR"
@@ -128,20 +83,7 @@ def prepare(folder: Path) -> None:
 
 
 def relative(path: str | Path, start: Path) -> str:
-    """Make a path relative to a folder.
-
-    Parameters
-    ----------
-    path : str or Path
-        File or folder.
-    start : Path
-        Folder to which the path becomes relative.
-
-    Returns
-    -------
-    str
-        Relative path, or the absolute path if it is on another drive on Windows.
-    """
+    """Make a path relative to a folder, or absolute if it is on another drive on Windows."""
     try:
         return os.path.relpath(path, start)
     except ValueError:
@@ -149,15 +91,7 @@ def relative(path: str | Path, start: Path) -> str:
 
 
 def log_access(action: Action, name: str) -> None:
-    """Log that this process has read or written a result, if it is part of a run.
-
-    Parameters
-    ----------
-    action : {"read", "wrote"}
-        Kind of access.
-    name : str
-        Name of the result or file.
-    """
+    """Log that this process has read or written a result or file, if it is part of a run."""
     path = os.environ.get(JOURNAL)
     if path:
         with Path(path).open("a", encoding="utf-8") as file:
@@ -165,41 +99,16 @@ def log_access(action: Action, name: str) -> None:
 
 
 def read_journal(path: Path, action: Action) -> list[str]:
-    """Read the names logged for one kind of access.
-
-    Parameters
-    ----------
-    path : Path
-        Journal.
-    action : {"read", "wrote"}
-        Kind of access.
-
-    Returns
-    -------
-    list of str
-        Names, sorted and without duplicates.
-    """
+    """Read the names logged for one kind of access, sorted and without duplicates."""
     lines = path.read_text(encoding="utf-8").splitlines()
     entries = [line.partition(" ") for line in lines]
     return sorted({name for verb, _, name in entries if verb == action})
 
 
 def estimate_size(pixels: int, pairs: int, matchers: int) -> float:
-    """Estimate the size of all displacements, mosaics and time series of a run.
+    """Estimate the bytes of all displacements, mosaics and time series of a run.
 
-    Parameters
-    ----------
-    pixels : int
-        Pixels of a scene.
-    pairs : int
-        Training and validation pairs together.
-    matchers : int
-        Number of matchers that are compared.
-
-    Returns
-    -------
-    float
-        Size in bytes.
+    `pixels` are those of one scene, and `pairs` those of training and validation together.
     """
     # Half of the pairs, those of training, are matched twice: for the labels and by DIS. Those of
     # validation are matched by zero motion and every matcher.
@@ -208,20 +117,7 @@ def estimate_size(pixels: int, pairs: int, matchers: int) -> float:
 
 
 def describe_space(needed: float, path: Location) -> str:
-    """Compare the estimated size of a run with the free disk space.
-
-    Parameters
-    ----------
-    needed : float
-        Estimated size in bytes.
-    path : Path or upath.UPath
-        Folder of the datasets.
-
-    Returns
-    -------
-    str
-        One line.
-    """
+    """Compare the bytes that a run needs with the free space at `path`, in one line."""
     size = format_bytes(int(needed))
     if not isinstance(path, Path):
         return f"all results need about {size} in the object store"
@@ -235,36 +131,15 @@ def describe_space(needed: float, path: Location) -> str:
 
 
 def is_full(folder: Path) -> bool:
-    """Check whether a disk is full, since libraries report this in many ways.
-
-    Parameters
-    ----------
-    folder : Path
-        Any folder on the disk.
-
-    Returns
-    -------
-    bool
-        True if less than a megabyte is free.
-    """
+    """Check whether the disk of a folder is full, since libraries report this in many ways."""
     return shutil.disk_usage(folder).free < MIN_FREE_SPACE
 
 
 def check_space(dataset: xr.Dataset, path: Location) -> None:
-    """Check that a dataset fits on the disk, before hours of work are lost on a full disk.
+    """Raise an OSError unless a compressed dataset can fit on the disk, before hours are lost.
 
-    Parameters
-    ----------
-    dataset : xarray.Dataset
-        Dataset to be written.
-    path : Path or upath.UPath
-        Its store; object stores are not checked. The space of its unfinished part counts as free;
-        that of an earlier store does not, because it is replaced only when the new one is complete.
-
-    Raises
-    ------
-    OSError
-        If the free space is less than the smallest compressed size of the dataset.
+    Object stores are not checked. The space of its unfinished part counts as free; that of an
+    earlier store does not, because it is replaced only when the new one is complete.
     """
     if not isinstance(path, Path):
         return

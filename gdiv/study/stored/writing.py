@@ -1,10 +1,7 @@
-"""Write and read results, each kind in one format.
+"""Write and read results, each kind in one format; large datasets resume after an interruption.
 
-Write datasets of many scenes or pairs one by one, and resume after an interruption.
-
-Tasks that write the parts of a lazy dataset to its store: scenes, pairs, or blocks of pairs.
-
-Each part is written where it is computed, so on a cluster no pixel passes through the client.
+A lazy dataset is written in parts: scenes, pairs, or blocks of pairs. Each part is written where it
+is computed, so on a cluster no pixel passes through the client.
 """
 
 import json
@@ -83,20 +80,7 @@ READERS = 4
 
 
 def read_result(path: Location, kind: Kind) -> Any:
-    """Read a result.
-
-    Parameters
-    ----------
-    path : Path or upath.UPath
-        File, or store of a dataset.
-    kind : Kind
-        Kind of the result.
-
-    Returns
-    -------
-    Any
-        A lazy dataset, a table, STAC items, a network, shapes, or the value of a JSON file.
-    """
+    """Read a lazy dataset, a table, STAC items, a network, shapes, or the value of a JSON file."""
     if kind == "dataset":
         return _read_dataset(path)
     file = Path(str(path))
@@ -139,22 +123,9 @@ def write_result(
     card: dict[str, str],
     journal: Path | None = None,
 ) -> None:
-    """Write a result, completely or not at all.
+    """Write a result, completely or not at all; `crs` and `journal` are for `write_dataset`.
 
-    Parameters
-    ----------
-    value : Any
-        Value of the kind.
-    path : Path or upath.UPath
-        Final file, or store of a dataset.
-    kind : Kind
-        Kind of the result.
-    crs : int or str
-        CRS of datasets.
-    card : dict
-        Provenance. Weights store all of it, tables and datasets only the mark of synthetic data.
-    journal : Path, optional
-        As for `gdiv.study.stored.writing.write_dataset`.
+    `card` is the provenance. Weights store all of it, tables and datasets only the synthetic mark.
     """
     marks = {MARK: card[MARK]} if MARK in card else {}
     if kind == "dataset":
@@ -179,22 +150,10 @@ def write_result(
 
 
 def move_links(items: list[dict[str, Any]], folder: Path) -> list[dict[str, Any]]:
-    """Make the links of items to local files relative to a folder.
+    """Copy STAC items, with their links to local files relative to a folder.
 
-    Signatures are removed; they are recreated when a link is used. User names, passwords and
-    queries are removed from all URLs of an item.
-
-    Parameters
-    ----------
-    items : list of dict
-        STAC items.
-    folder : Path
-        Folder to which links are relative.
-
-    Returns
-    -------
-    list of dict
-        Copies of the items.
+    User names, passwords and queries are removed from all URLs. So are signatures, which are
+    recreated when a link is used.
     """
     moved = []
     for item in map(_without_secrets, items):
@@ -209,7 +168,6 @@ def move_links(items: list[dict[str, Any]], folder: Path) -> list[dict[str, Any]
 
 
 def _without_secrets(value: Any) -> Any:
-    """Copy of a JSON value with `redacted` strings."""
     if isinstance(value, dict):
         return {key: _without_secrets(each) for key, each in value.items()}
     if isinstance(value, list):
@@ -220,33 +178,11 @@ def _without_secrets(value: Any) -> Any:
 def write_dataset(
     dataset: xr.Dataset, path: Location, crs: int | str, journal: Path | None = None
 ) -> list[str]:
-    """Write a dataset with its CRS as a Zarr store.
+    """Write a dataset with its CRS as a Zarr store, which is replaced once the new one is complete.
 
-    A lazy dataset of pairs or scenes is computed and stored in parts: scenes, pairs, or the blocks
-    of large pairs. A journal beside the store allows the next call with the same content to resume.
-    If an interrupted notebook runs again, the stores that it had completed are kept. Reading a
-    scene is retried; if it still fails, the scene is omitted from the store.
-
-    Parameters
-    ----------
-    dataset : xarray.Dataset
-        Dataset to write, lazy or in memory.
-    path : Path or upath.UPath
-        Store, replaced once the new one is complete.
-    crs : int or str
-        EPSG code or WKT of its coordinates.
-    journal : Path, optional
-        File that lists the stored parts; by default beside the store, which must then be local.
-
-    Returns
-    -------
-    list of str
-        Ids of the scenes that could not be read, each with the reason.
-
-    Raises
-    ------
-    OSError
-        If no scene could be read.
+    `journal` lists the stored parts, so that a call with the same content resumes; by default it
+    is beside the store, which must then be local. An interrupted notebook keeps completed stores.
+    Scenes that fail in several attempts are omitted, and their ids returned with the reason.
     """
     dataset = dataset.drop_encoding().drop_vars(("spatial_ref", "mapping"), errors="ignore")
     dataset = dataset.unify_chunks()
@@ -399,20 +335,10 @@ def _without_scenes(failed: set[int], partial: Location, whole: Location) -> Loc
 
 
 def scene_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delayed]:
-    """Make one task per scene, which reads and stores it.
+    """Make one task per scene, which stores it with the arguments `target` of ``to_zarr``.
 
-    Parameters
-    ----------
-    dataset : xarray.Dataset
-        Lazy dataset with the dimension ``scene``.
-    target : dict
-        Arguments of `xarray.Dataset.to_zarr` for a store that already has the variables.
-
-    Returns
-    -------
-    dict of Part to dask.delayed.Delayed
-        Tasks that return None, or the reason why the scene could not be read in several attempts.
-        One bad file must not end a long load.
+    The store must have the variables. A task returns None, or the reason why its scene could not
+    be read in several attempts: one bad file must not end a long load.
     """
     scenes = _select_variables(dataset, "scene")
 
@@ -430,20 +356,10 @@ def scene_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delay
 
 
 def pair_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delayed]:
-    """Make one task per pair, or per block of a large pair, which stores all of its variables.
+    """Make one task per pair or block of a large pair, ordered by pair, as in `scene_tasks`.
 
-    Parameters
-    ----------
-    dataset : xarray.Dataset
-        Lazy dataset with one chunk per pair, and equal chunks along ``y`` and ``x`` in all
-        variables. No two of its chunks may share a chunk of the store.
-    target : dict
-        As in `scene_tasks`.
-
-    Returns
-    -------
-    dict of Part to dask.delayed.Delayed
-        Tasks, ordered by pair. Numbers of a whole pair are stored with its first block.
+    The dataset has one chunk per pair, and equal chunks along ``y`` and ``x`` in all variables. No
+    two may share a chunk of the store. Numbers of a whole pair are stored with its first block.
     """
     pairs = _select_variables(dataset, "pair")
     keys: dict[Part, dict[Hashable, Any]] = defaultdict(dict)
@@ -467,19 +383,10 @@ def pair_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delaye
 
 
 def batch_pairs(tasks: dict[Part, Delayed]) -> Iterator[dict[Part, Delayed]]:
-    """Group tasks into batches of whole pairs, each with a task for every thread.
+    """Group tasks, ordered by pair, into batches of whole pairs with a task for every thread.
 
-    If all pairs were computed together, the scenes that they share would stay in memory.
-
-    Parameters
-    ----------
-    tasks : dict of Part to dask.delayed.Delayed
-        Tasks, ordered by pair.
-
-    Yields
-    ------
-    dict of Part to dask.delayed.Delayed
-        The next batch. Its size follows the workers that join or leave a cluster.
+    If all pairs were computed together, the scenes that they share would stay in memory. The size
+    of a batch follows the workers that join or leave a cluster.
     """
     batch: dict[Part, Delayed] = {}
     for _, parts in groupby(tasks, key=lambda part: part[0]):

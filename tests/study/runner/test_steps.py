@@ -1,6 +1,6 @@
 """The version of a step is raised when its numbers change.
 
-After raising one, record the numbers: ``pytest tests/study/test_steps.py --record-steps``.
+After raising one, record the numbers: ``pytest tests/study/runner/test_steps.py --record-steps``.
 """
 
 import hashlib

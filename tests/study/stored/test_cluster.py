@@ -14,12 +14,12 @@ from local_archive import judge
 from places import file_source
 
 import gdiv
+from gdiv.base import installation
 from gdiv.base.errors import StudyError
 from gdiv.base.parallel import CLUSTER_FAILURES, count_threads, map_tasks
 from gdiv.command import main
 from gdiv.imagery.grid import study_grid
 from gdiv.imagery.outlines import read_outline
-from gdiv.study import published
 from gdiv.study.opening import open_study
 from gdiv.study.stored import cluster
 from gdiv.study.stored.cluster import ADDRESS, connect, use_cluster
@@ -107,7 +107,7 @@ def test_a_task_that_kills_its_workers_is_explained(workers):
 
 
 def test_workers_with_another_gdiv_are_refused(workers, monkeypatch):
-    monkeypatch.setattr(published, "code_hash", lambda: "edited")
+    monkeypatch.setattr(installation, "code_hash", lambda: "edited")
     with pytest.raises(StudyError, match=r"same versions .* has gdiv \w{16}; here: gdiv edited"):
         connect()
 

@@ -18,6 +18,7 @@ def test_names_are_unique_and_made_by_a_notebook():
 
 def test_results_per_matcher_share_a_declaration():
     assert find_result("displacement-raft") == find_result("displacement-horn-schunck")
+    assert find_result("displacement-dis").maker == "05"
     assert find_result("mosaic-dis").name == "mosaic-*"
 
 

@@ -1,18 +1,30 @@
-"""The folder of a run: its location, its lock, and errors."""
+"""The folder of a run: its location, lock and errors, its journal, and its disk space."""
 
+import errno
 import os
 import shutil
 import subprocess
 import sys
 import threading
+from collections import namedtuple
 
+import numpy as np
 import pytest
+import xarray as xr
 from places import ROOT
 
 from gdiv.base.errors import StudyError
 from gdiv.base.files import _holder, locked
 from gdiv.command import main
-from gdiv.study.stored.workspace import prepare, split_source
+from gdiv.study.stored.workspace import (
+    JOURNAL,
+    check_space,
+    describe_space,
+    log_access,
+    prepare,
+    read_journal,
+    split_source,
+)
 
 HOLD = """
 import sys, time
@@ -127,3 +139,57 @@ print(default_workspace("mer-de-glace", "demo", ""))
 )
 def test_split_source_separates_a_source_key(name, key, location):
     assert split_source(name) == (key, location)
+
+
+def test_accesses_are_sorted_by_kind_without_duplicates(tmp_path, monkeypatch):
+    path = tmp_path / "journal"
+    monkeypatch.setenv(JOURNAL, str(path))
+    for name in ("data/pairs.csv", "NOTE.md", "data/pairs.csv"):
+        log_access("read", name)
+    log_access("wrote", "figures/a map.png")
+    assert read_journal(path, "read") == ["NOTE.md", "data/pairs.csv"]
+    assert read_journal(path, "wrote") == ["figures/a map.png"]
+
+
+def test_nothing_is_logged_outside_a_run(tmp_path, monkeypatch):
+    monkeypatch.delenv(JOURNAL, raising=False)
+    monkeypatch.chdir(tmp_path)
+    log_access("read", "data/pairs.csv")
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.fixture
+def little_room(monkeypatch):
+    """A disk with one megabyte left."""
+    usage = namedtuple("usage", "total used free")
+    monkeypatch.setattr(shutil, "disk_usage", lambda folder: usage(10**9, 10**9 - 10**6, 10**6))
+
+
+def make_dataset(values):
+    return xr.Dataset({"u": ("x", np.zeros(values, np.float32))})
+
+
+def test_a_store_that_does_not_fit_is_refused_before_it_is_computed(tmp_path, little_room):
+    path = tmp_path / "displacement-dis.zarr"
+    check_space(make_dataset(800_000), path)
+    with pytest.raises(OSError, match=r"displacement-dis needs at least .* free some") as error:
+        check_space(make_dataset(900_000), path)
+    assert error.value.errno == errno.ENOSPC
+
+
+def test_the_unfinished_part_counts_as_free_and_an_earlier_store_does_not(tmp_path, little_room):
+    path = tmp_path / "labels.zarr"
+    for store in (path, path.with_suffix(".part")):
+        store.mkdir()
+        (store / "c").write_bytes(bytes(500_000))
+    check_space(make_dataset(1_200_000), path)
+    shutil.rmtree(path.with_suffix(".part"))
+    with pytest.raises(OSError, match="labels needs"):
+        check_space(make_dataset(1_200_000), path)
+
+
+def test_a_run_that_will_not_fit_is_announced(tmp_path, little_room):
+    (tmp_path / "labels.zarr").write_bytes(bytes(10**6))  # an earlier result, to be replaced
+    (tmp_path / "cube.zarr").write_bytes(bytes(10**6))
+    assert describe_space(2e6, tmp_path).startswith("all results need about 1.91 MiB")
+    assert describe_space(3e6, tmp_path).startswith("note: ")

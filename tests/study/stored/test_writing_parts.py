@@ -124,7 +124,7 @@ def test_an_interrupted_load_reads_no_scene_twice(glacier, twin_folder, twin, tm
         data, _ = load_lazily(server, glacier, twin, twin_folder)
         with pytest.MonkeyPatch.context() as patched:
             patched.setattr("dask.system.cpu_count", lambda: 1)
-            patched.setattr("gdiv.base.files.write_json", stop_before_the_last)
+            patched.setattr("gdiv.study.stored.writing.write_json", stop_before_the_last)
             with pytest.raises(KeyboardInterrupt):
                 write_dataset(data, tmp_path / "cube.zarr", glacier.epsg)
         assert not (tmp_path / "cube.zarr").exists()

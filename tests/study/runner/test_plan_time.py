@@ -1,4 +1,4 @@
-"""The estimated time of a study's training."""
+"""The estimated time of a study's training, and the time left of a run."""
 
 import json
 import shutil
@@ -12,7 +12,7 @@ from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.study.runner import plan
 from gdiv.study.runner.execution import RunError, run_notebook
-from gdiv.study.runner.plan import describe_training, estimate_training, training_device
+from gdiv.study.runner.plan import TimeLeft, describe_training, estimate_training, training_device
 from gdiv.study.runner.run import notebooks
 
 FULL = load_catalog().profiles["full"]
@@ -66,7 +66,7 @@ def executed(monkeypatch):
         shutil.copy(path, folder / "notebooks")
         return 60.0, [], []
 
-    monkeypatch.setattr("gdiv.study.runner.execution.run_notebook", copy)
+    monkeypatch.setattr("gdiv.study.runner.notebook.run_notebook", copy)
     monkeypatch.setattr("gdiv.study.runner.run._describe_space", lambda *_: "")
     return calls
 
@@ -94,3 +94,33 @@ def test_the_notebook_alone_stops_before_it_reads_anything(command, tmp_path):
     parameters = {"profile": "mine", "workspace": command[-1]}
     with pytest.raises(RunError, match="on the CPU .*train_on_cpu=True"):
         run_notebook(notebooks("04")[0], tmp_path, parameters)
+
+
+def test_the_estimate_follows_the_pace_of_the_machine():
+    fast, slow = TimeLeft(["01", "04", "05"]), TimeLeft(["01", "04", "05"])
+    assert fast.finish("01", 4) == "under a minute left"
+    assert slow.finish("01", 1000) == "about 132 min left"
+
+
+def test_notebooks_that_are_up_to_date_take_no_time():
+    time_left = TimeLeft(["01", "04", "05"])
+    time_left.skip("04")
+    time_left.skip("05")
+    assert time_left.finish("01", 35) == ""
+
+
+def test_a_user_notebook_counts_as_short():
+    assert TimeLeft(["01", "99"]).finish("01", 35) == "under a minute left"
+
+
+def test_the_first_short_notebook_gives_no_estimate():
+    time_left = TimeLeft(["00", "01", "04"])
+    assert time_left.finish("00", 16) == ""
+    assert time_left.finish("01", 60) == "about 3 min left"
+
+
+def test_no_time_is_left_after_the_last_notebook():
+    time_left = TimeLeft(["01", "02", "03"])
+    assert time_left.finish("01", 70.0) == "about 3 min left"
+    assert time_left.finish("02", 20.0) == "about 2 min left"
+    assert time_left.finish("03", 90.0) == ""

@@ -8,6 +8,7 @@ import shutil
 import pytest
 import rasterio
 
+from gdiv.old_names import retired_study
 from gdiv.study.opening import open_study
 from gdiv.study.runner import freshness
 
@@ -101,7 +102,7 @@ def test_an_unchanged_table_does_not_change_the_fingerprint(source, tmp_path):
     state = {"02": {"fingerprint": "a"}}
 
     def fingerprint(reads):
-        return freshness.fingerprint(
+        return retired_study.fingerprint(
             study, state, "recipe", reads, freshness.signatures(study), "05"
         )
 
@@ -130,9 +131,9 @@ def test_scenes_of_a_service_do_not_depend_on_the_notebook_itself(tmp_path):
     """The notebook that reads the scenes of a service has a stable fingerprint."""
     study = open_study("mer-de-glace", "smoke", "earth-search", str(tmp_path / "run"))
     signed = freshness.signatures(study)
-    before = freshness.fingerprint(study, {}, "recipe", ["scenes"], signed, "01")
+    before = retired_study.fingerprint(study, {}, "recipe", ["scenes"], signed, "01")
     assert (
-        freshness.fingerprint(
+        retired_study.fingerprint(
             study, {"01": {"fingerprint": before}}, "recipe", ["scenes"], signed, "01"
         )
         == before
@@ -148,7 +149,7 @@ def test_only_claims_of_earlier_notebooks_affect_the_fingerprint(source, tmp_pat
     }
 
     def fingerprint():
-        return freshness.fingerprint(study, state, "recipe", ["claims/pairs"], {}, "06")
+        return retired_study.fingerprint(study, state, "recipe", ["claims/pairs"], {}, "06")
 
     study.record("pairs.train", 1.0)
     before = fingerprint()
@@ -167,6 +168,12 @@ def test_published_results_are_identified_by_their_content(source, tmp_path, mon
     for text in ("{}", "{}", "[]"):
         (tmp_path / "published" / "claims.json").write_text(text, encoding="utf-8")
         fingerprints.append(
-            freshness.fingerprint(study, {}, "recipe", ["published/claims"], {}, "00")
+            retired_study.fingerprint(study, {}, "recipe", ["published/claims"], {}, "00")
         )
     assert fingerprints[0] == fingerprints[1] != fingerprints[2]
+
+
+def test_the_outline_of_code_ignores_layout_comments_and_imports_of_gdiv():
+    outline = freshness.outline_code
+    assert outline("x = f( 1 )  # one") == outline("from gdiv.a import f; x = f(1)")
+    assert outline("x = f(1)") != outline("x = f(2)")

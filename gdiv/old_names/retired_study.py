@@ -1,0 +1,80 @@
+"""Released functions of the study that gdiv no longer uses."""
+
+import re
+import textwrap
+
+import pandas as pd
+
+from gdiv.study.claims import Claim, Claims
+from gdiv.study.runner.freshness import recipe_hash, sign_reads
+from gdiv.study.stored.run_record import State
+from gdiv.study.study import Study
+
+#: Width of the text, characters.
+WIDTH = 96
+#: More claims of one kind than this are printed as a table.
+ROWS = 8
+#: Smallest widths, in characters, of a column of a table and of the meaning beside a claim.
+MIN_COLUMN = 8
+MIN_MEANING = 20
+#: Spaces before a claim or the label of a row.
+INDENT = "  "
+
+
+def fingerprint(
+    study: Study, state: State, base: str, reads: list[str], signed: dict[str, str], number: str
+) -> str:
+    """Hash all inputs of a notebook: those hashed in `base`, and those of `sign_reads`."""
+    return recipe_hash(base, sign_reads(study, state, reads, signed, number))
+
+
+def format_claims(claims: Claims) -> str:
+    """Format claims as text, `WIDTH` wide: one line each, and a table for each numerous kind."""
+    tables = _tables(claims)
+    in_tables = {key for keys in tables for key in keys}
+    single = {key: claim for key, claim in claims.items() if key not in in_tables}
+    parts = [_format_lines(single)] if single else []
+    for keys in tables:
+        parts.append(_format_table({key: claims[key] for key in keys}))
+    return "\n".join(parts)
+
+
+def _tables(claims: Claims) -> list[list[str]]:
+    """Keys KIND.ROW.COLUMN of each kind that has enough claims for a table."""
+    kinds: dict[str, list[str]] = {}
+    for key in claims:
+        if key.count(".") == 2:
+            kinds.setdefault(key.split(".")[0], []).append(key)
+    return [keys for keys in kinds.values() if len(keys) > ROWS]
+
+
+def _format_lines(claims: Claims) -> str:
+    """Format one line per claim, with its meaning wrapped beside the value."""
+    width = max(map(len, claims))
+    lines = []
+    for key, claim in claims.items():
+        head = f"{INDENT}{key:<{width}} {claim['value']:>9g} {_unit(claim):<7}"
+        room = max(WIDTH - len(head), MIN_MEANING)
+        first, *others = textwrap.wrap(claim["meaning"], room) or [""]
+        lines.append(head + first)
+        lines += [" " * len(head) + other for other in others]
+    return "\n".join(lines)
+
+
+def _format_table(claims: Claims) -> str:
+    """Table of the claims KIND.ROW.COLUMN of one kind, as many columns side by side as fit."""
+    kind = next(iter(claims)).split(".")[0]
+    columns: dict[str, dict[str, str]] = {}
+    for key, claim in claims.items():
+        _, row, name = key.split(".")
+        cells = columns.setdefault(name, {"": _unit(claim)})  # the first row has the units
+        cells[row] = f"{claim['value']:.3g}"
+    table = pd.DataFrame(columns).fillna("").rename_axis(columns=kind)
+    text = table.to_string(line_width=WIDTH - len(INDENT), col_space=MIN_COLUMN)
+    # pandas marks lines that continue below with a backslash.
+    return textwrap.indent(re.sub(r" *\\?$", "", text, flags=re.MULTILINE), INDENT)
+
+
+def _unit(claim: Claim) -> str:
+    """Unit as printed: none for fractions and counts."""
+    return "" if claim["unit"] == "1" else claim["unit"]
