@@ -1,4 +1,4 @@
-"""Leaderboard of the benchmark: the page `leaderboard.md`, and its summary on the results page."""
+"""Leaderboard of the benchmark: the page `leaderboard.md`, and its appendix."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -17,7 +17,7 @@ from gdiv.validation.benchmark.results import (
 )
 from gdiv.validation.benchmark.scores import DISPLACEMENT_CLASSES, WIDTH_CLASSES
 
-__all__ = ["leaderboard_page", "leaderboard_table"]
+__all__ = ["leaderboard_appendix", "leaderboard_page"]
 
 #: Classes of pixels by their place.
 PLACES = ("margin", "shear", "stable")
@@ -40,6 +40,12 @@ DESIGN = (
     "nine settings of autoRIFT. The test split was scored fifteen times, once with the learned "
     "solver; for autoRIFT, it changed no setting."
 )
+TIMES = (
+    "Times are for one thread, with the matchers interleaved. Those of the learned solver, RAFT "
+    "hybrid and the default Horn-Schunck are from another run, scaled by DIS in both; they rank "
+    "against other rows only where intervals do not overlap. Times on other pages were measured on "
+    "other days."
+)
 #: Names of the real sites by their folder.
 SITES = {
     "yahtse-2016-west": "Yahtse and Guyot",
@@ -48,29 +54,39 @@ SITES = {
 }
 
 
-def leaderboard_table(results: Mapping[str, Any]) -> str:
-    """Summarise the test split: all cases with glacier-like motion, one row per matcher.
+def leaderboard_page(results: Mapping[str, Any]) -> str:
+    """The page in Markdown: one table and one plot of all test cases with glacier-like motion."""
+    lines = [
+        "# Leaderboard",
+        "",
+        f"Error on {results['test']['cases']['ice']} synthetic pairs of the test split, with "
+        "exactly known displacement. Brackets are 95 % intervals.",
+        "",
+        *_best_lines(results),
+        "",
+        "![Relative error of every matcher against its time](published/leaderboard.png)",
+        "",
+        "## How to read it",
+        "",
+        "- **Pairs** are real textures moved by random and by published velocity fields, random "
+        "textures, and synthetic twins.",
+        f"- **Relative error** is the error on ice divided by that of {UNIT_LABEL} on local "
+        "contrast (geometric mean over the pairs). **Bias** is along flow, where ice moves by more "
+        "than 2 px.",
+        f"- **Ranks.** {RANKS}",
+        "- **Settings.** Every matcher has the settings that were best on the dev split, which "
+        f"shares no texture, twin or seed with the test split. {DESIGN}",
+        f"- **s/Mpx.** {TIMES}",
+        "",
+        "[The appendix](leaderboard_appendix.md) has the tables by kind of case, by displacement "
+        "and width of the ice and for real pairs, and the settings of every row. Compare the "
+        "output of `gdiv bench` with its tables.",
+    ]
+    return "\n".join(lines) + "\n"
 
-    Parameters
-    ----------
-    results : dict
-        Published results of `bench/leaderboard.py`.
 
-    Returns
-    -------
-    str
-        Introduction and table in Markdown.
-    """
-    count = results["test"]["cases"]["ice"]
-    introduction = (
-        f"{count} pairs of the test split with exactly known displacement: real textures moved by "
-        "random and by published velocity fields, random textures, and synthetic twins. *Relative "
-        f"error* is the error on ice divided by that of {UNIT_LABEL} on local contrast (geometric "
-        "mean over the pairs), with its 95 % interval. *Bias* is the bias along flow where ice "
-        f"moves by more than 2 px. {RANKS} Every matcher has the settings that were best on the "
-        "dev split, which shares no texture, twin or seed with the test split. "
-        f"{DESIGN}"
-    )
+def _best_lines(results: Mapping[str, Any]) -> list[str]:
+    """Table with one row per matcher, at its best settings."""
     rows = best_rows(results)
     cells = [
         (
@@ -84,7 +100,7 @@ def leaderboard_table(results: Mapping[str, Any]) -> str:
         for rank, row in zip(shared_ranks(rows), rows, strict=True)
     ]
     heads = ("rank", "matcher", "relative error", "error, px", "bias", "s/Mpx")
-    return "\n".join([introduction, "", *format_table(heads, cells)])
+    return format_table(heads, cells)
 
 
 def _rank_lines(results: Mapping[str, Any], rows: Sequence[Mapping[str, Any]]) -> list[str]:
@@ -138,47 +154,26 @@ def _percent(estimate: Sequence[float | None], sign: bool = True) -> str:
     return f"{100 * value:{form}} % ({100 * low:{form}} to {100 * high:{form}})"
 
 
-def leaderboard_page(results: Mapping[str, Any]) -> str:
-    """Format the complete leaderboard.
-
-    Parameters
-    ----------
-    results : dict
-        Published results of `bench/leaderboard.py`.
-
-    Returns
-    -------
-    str
-        The page in Markdown.
-    """
+def leaderboard_appendix(results: Mapping[str, Any]) -> str:
+    """The appendix in Markdown: every row by kind of case, by class of pixels and on real pairs."""
     test = results["test"]
     lines = [
-        "# Leaderboard",
+        "# Appendix of the leaderboard",
         "",
-        leaderboard_table(results),
-        "",
-        "![Relative error of every matcher against its time](published/leaderboard.png)",
+        "[The leaderboard](leaderboard.md) has the main table, and explains scores, ranks and "
+        "times.",
         "",
         "`gdiv bench --matchers package.module:function --split test --cases drawn,twin` scores "
         "your own matcher. Compare the result with the tables *drawn* and *twin*; the other "
-        "glacier cases need real scenes that gdiv does not distribute. "
-        "The rest of this page has every table: by kind of case, by displacement and width of the "
-        "ice, and for real pairs.",
-        "",
-        "## About the tables",
+        "glacier cases need real scenes that gdiv does not distribute.",
         "",
         "The row *DIS, finest scale 0* calls OpenCV directly. The matcher `dis`, the unit of "
         "relative errors, also leaves out vectors at gaps in the images, so the two differ. "
         "95 % intervals are from resampled cases and blocks of 64 px. The settings of *tuned* rows "
         "were chosen on the dev split; the other rows were not tuned, or tuning kept their default "
-        "settings. An asterisk marks matchers that were trained on "
-        "some of these cases. Times are for one thread, with the matchers interleaved. Those of "
-        "the learned solver, RAFT hybrid and the default Horn-Schunck are from another run, "
-        "scaled by DIS in both; they rank against other rows only where intervals do not overlap. "
-        "Times on "
-        "other pages were measured on other days. `python bench/leaderboard.py` measures all of "
-        "this, and `python results/render.py` writes the page. The recipes of the test split have "
-        f"the SHA-256 `{test['hash'][:16]}`.",
+        "settings. An asterisk marks matchers that were trained on some of these cases. "
+        "`python bench/leaderboard.py` measures all of this, and `python results/render.py` writes "
+        f"the pages. The recipes of the test split have the SHA-256 `{test['hash'][:16]}`.",
     ]
     if test["skipped"]:
         lines += ["", f"Skipped: {'; '.join(sorted(set(test['skipped'].values())))}."]

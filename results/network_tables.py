@@ -91,8 +91,8 @@ def _stage_lines(ablation: Mapping[str, Any]) -> list[str]:
         "",
         "The table gives the mean end-point error in pixels on synthetic pairs with other "
         "textures and on the synthetic twin of Mer de Glace, which is not in the training data. "
-        "The shipped weights had 3,000 more steps after `twin`. The last two stages show the "
-        "effect of Horn-Schunck labels.",
+        "The shipped weights are those of the stage `twin` with 3,000 more steps. The last two "
+        "stages are not shipped; they show the effect of Horn-Schunck labels.",
         "",
         *format_table(heads, rows),
     ]

@@ -1,9 +1,9 @@
 """Write the generated tables and pages from the published results.
 
-Run `python results/render.py`. It writes the tables of the README and of the pages of the site, and
-the pages `leaderboard.md`, `networks.md`, `errors.md` and `paper.md`. With `--check`,
-nothing is written, and the exit status indicates whether all files are current. With `--links`, the
-badges of the README are written for this fork.
+Run `python results/render.py`. It writes the marked blocks of the README and of the pages of the
+site, and the pages of results in this folder. With `--check`, nothing is written, and the exit
+status indicates whether all files are current. With `--links`, the badges of the README are written
+for this fork.
 """
 
 import re
@@ -12,23 +12,16 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from errors_page import errors_page
+from findings import format_findings
 from gps_tables import gps_run, gps_scores, gps_sites, gps_unfiltered
 from launch_links import format_launch_links, read_origin
-from leaderboard_page import leaderboard_page, leaderboard_table
+from leaderboard_page import leaderboard_appendix, leaderboard_page
 from networks_page import networks_page
 from paper_page import paper_page
 from realism_table import realism_table
 from solver_tables import solver_blocks
-from stack_tables import stack_blocks, stack_headline
-from tables import (
-    cost_table,
-    demo_table,
-    front_answer,
-    glacier_table,
-    real_sites_table,
-    real_table,
-    summary_table,
-)
+from stack_tables import stack_blocks
+from tables import cost_table, demo_table, glacier_table, real_sites_table, real_table
 from whole_tile_table import whole_tile_table
 
 from gdiv import load_published
@@ -45,10 +38,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
     claims = load_published("claims")
     rhone, stack = load_published("rhone"), load_published("bench-stack")
     return {
-        README: {
-            "gps": stack_headline(stack, rhone),
-            "summary": summary_table(claims, load_published("benchmark")),
-        },
+        README: {"findings": format_findings("docs/")},
         DOCS / "real_ice.md": {
             "scores": gps_scores(rhone),
             "unfiltered": gps_unfiltered(rhone),
@@ -57,7 +47,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
         },
         DOCS / "stack.md": stack_blocks(stack),
         DOCS / "learned_solver.md": solver_blocks(load_published("bench-learned")),
-        DOCS / "index.md": {"answer": front_answer(claims, load_published("benchmark"))},
+        DOCS / "index.md": {"findings": format_findings("")},
         DOCS / "rerun.md": {
             "costs": cost_table(load_published("costs")),
             "tile": whole_tile_table(load_published("whole-tile"), load_published("large-study")),
@@ -66,7 +56,6 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
             "results": demo_table(claims),
             "real": real_table(load_published("perito-moreno")),
             "glaciers": glacier_table(load_published("glaciers")),
-            "leaderboard": leaderboard_table(load_published("benchmark")),
             "places": real_sites_table(
                 {key: load_published(key) for key in ("yahtse", "zmutt")},
                 load_published("benchmark")["real"],
@@ -86,7 +75,9 @@ def _generated_files() -> dict[Path, str]:
     texts[RESULTS_FOLDER / "errors.md"] = errors_page(
         load_published("bench-errors"), load_published("bench-real-errors")
     )
-    texts[RESULTS_FOLDER / "leaderboard.md"] = leaderboard_page(load_published("benchmark"))
+    benchmark = load_published("benchmark")
+    texts[RESULTS_FOLDER / "leaderboard.md"] = leaderboard_page(benchmark)
+    texts[RESULTS_FOLDER / "leaderboard_appendix.md"] = leaderboard_appendix(benchmark)
     texts[RESULTS_FOLDER / "paper.md"] = paper_page(load_published("claims"))
     return texts
 

@@ -4,11 +4,11 @@ from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
-from published_values import format_claim, format_estimate, format_interval, format_table
+from published_values import format_interval, format_table
 
 from gdiv.study.published import stack_finding
 
-__all__ = ["GLACIERS", "stack_blocks", "stack_headline"]
+__all__ = ["GLACIERS", "stack_blocks"]
 
 Published = Mapping[str, Any]
 GLACIERS = {
@@ -16,19 +16,6 @@ GLACIERS = {
     "ferpecle": "Ferpècle", "ried": "Ried", "lang": "Lang", "brenay": "Brenay",
     "mittelaletsch": "Mittelaletsch", "forno": "Forno",
 }  # fmt: skip
-
-
-def stack_headline(stack: Published, rhone: Published) -> str:
-    """The finding, and the stack beside the best methods for pairs, for the README."""
-    gps, claims = stack["gps"]["the stack"], rhone["claims"]
-    rows = [("**the stack**", _interval(gps, "vector_misfit", ".1f"), _percent(gps["speed_bias"]))]
-    for name in ("raft", "horn-schunck", "autorift-tuned"):
-        key = f"stakes.{name}-unfiltered"
-        error = format_estimate(claims, f"{key}.vector_misfit", "{:.1f}")
-        bias = format_claim(claims, f"{key}.speed_bias", "{:+z.0f}")
-        rows.append((f"pairs, {rhone['labels'][name]}", error, bias))
-    heads = (f"method, at the same {gps['surveys']} surveys", "vector error, m/yr", "speed bias, %")
-    return "\n".join([f"**{stack_finding()}**", "", *format_table(heads, rows)])
 
 
 def stack_blocks(stack: Published) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Tables of the README and of the pages of the site, from published claims and costs."""
+"""Tables of the pages of the site, from published claims and costs."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -14,92 +14,30 @@ from published_values import (
     format_estimate,
     format_interval,
     format_table,
-    paper_stake_errors,
 )
 
 from gdiv.catalog import load_catalog
 from gdiv.flow.registry import matcher_label
 from gdiv.pretraining.sources import GLACIERS as TRAINED_ON
-from gdiv.study.published import CHAIN, NARROW, stack_finding
-from gdiv.validation.benchmark.results import best_rows, label_row
+from gdiv.study.published import CHAIN
 
 __all__ = [
     "cost_table",
     "demo_table",
-    "front_answer",
     "glacier_table",
     "real_sites_table",
     "real_table",
-    "summary_table",
 ]
 
+#: Matchers of the demo, in the order of its table.
+DEMO_MATCHERS = (*STUDY_MATCHERS, "raft-alone", "learned-solver")
 #: Matchers that the table of glaciers compares.
 GLACIER_MATCHERS = ("horn-schunck", "raft", "correlation", "dis")
 
 
-def front_answer(claims: Claims, benchmark: Mapping[str, Any]) -> str:
-    """Answer to the question of the front page."""
-    speed = check_values("true_speed")["median"]
-    error = format_claim(claims, "mosaic.raft.rmse", "{:.1f}")
-    one_pair = format_claim(claims, "choices.one_pair", "{:.1f}")
-    count = format_claim(claims, "pairs.validation", "{:.0f}")
-    narrow = next(
-        row["classes"][NARROW]["bias"][0]
-        for row in benchmark["test"]["rows"]
-        if row["matcher"] == "RAFT hybrid" and row["group"] == "ice"
-    )
-    return (
-        f"**The synthetic Mer de Glace flows at a median speed of {speed:.0f} m/yr. RAFT "
-        f"hybrid has an RMSE of {one_pair} m/yr with one image pair, and of {error} m/yr "
-        f"with {count} pairs. In the benchmark, the same matcher underestimates the fast motion of "
-        f"ice narrower than 16 pixels by {-100 * narrow:.0f} %. Pairs fail on real ice, but the "
-        f"stack of all scenes does not. {stack_finding()}**"
-    )
-
-
-def summary_table(claims: Claims, benchmark: Mapping[str, Any]) -> str:
-    """Main errors of the demo's annual mosaics for the README, and two of the benchmark."""
-    count = format_claim(claims, "pairs.validation", "{:.0f}")
-    introduction = (
-        "Errors of the annual velocity of the synthetic Mer de Glace (twin, not satellite data): a "
-        f"robust average of {count} pairs is compared with the exact motion. Ranges are 95 % "
-        "bootstrap intervals. "
-        "The first score keeps every vector, so all matchers are compared on the same ice; the "
-        "others use the default filters. [Results](docs/results.md) explains the scores."
-    )
-    heads = (
-        "matcher",
-        "vector RMSE on all ice, unfiltered, m/yr",
-        "valid fraction of the ice, %",
-        "vector RMSE on valid ice, m/yr",
-        "bias along flow, %",
-        "fraction of errors within 1 sigma (ideally 0.68)",
-    )
-    rows = []
-    for name, label in _mosaic_rows(claims).items():
-        rmse = format_estimate(claims, f"mosaic.{name}.rmse", "{:.2f}")
-        bias = format_estimate(claims, f"mosaic.{name}.along", "{:+.1f}")
-        coverage = format_estimate(claims, f"mosaic.{name}.covered", "{:.2f}")
-        all_ice = format_estimate(claims, f"mosaic.{name}.rmse_all", "{:.2f}")
-        cells = (all_ice, _valid_percent(claims, name), rmse, bias, coverage)
-        rows.append((label, *cells))
-    relative = {label_row(row["matcher"]): row["relative"]["ice"] for row in best_rows(benchmark)}
-    conclusion = (
-        f"On {benchmark['test']['cases']['ice']} other synthetic pairs, the learned solver has "
-        f"{format_interval(relative['Learned solver'])} times the error of DIS. The matcher behind "
-        "the global ITS_LIVE velocity maps, autoRIFT, has "
-        f"{format_interval(relative['autoRIFT'])} times the error of DIS "
-        "([leaderboard](results/leaderboard.md)). The comparison favours gdiv: hundreds of "
-        f"settings were tried for its matchers and {benchmark['rows']['autoRIFT, tuned']['tried']} "
-        "for autoRIFT, the networks were pretrained on the renderer of the twins, and the test "
-        "pairs were [looked at repeatedly](docs/benchmark.md#is-it-fair)."
-    )
-    return "\n".join([introduction, "", *format_table(heads, rows), "", conclusion])
-
-
 def _mosaic_rows(claims: Claims) -> dict[str, str]:
     """Labels of the published mosaics by name: the matchers, then the paper's method."""
-    labels = {name: matcher_label(name) for name in (*STUDY_MATCHERS, "raft-alone")}
+    labels = {name: matcher_label(name) for name in DEMO_MATCHERS}
     labels |= {name: f"{matcher_label(name)} (plain mean, unfiltered)" for name in CHAIN}
     return {name: label for name, label in labels.items() if f"mosaic.{name}.rmse" in claims}
 
@@ -175,20 +113,14 @@ def demo_table(claims: Claims) -> str:
         "split of [the benchmark](benchmark.md), which uses other glaciers. They equal the "
         "default settings of Horn-Schunck, DIS and ILK; RAFT hybrid has no user settings."
     )
-    notes = ("", note, "", _stakes_note())
-    return "\n".join([introduction, "", *format_table(heads, rows), *notes])
-
-
-def _stakes_note() -> str:
-    """Sentences on the differences from the stakes in the paper."""
-    horn_schunck, raft = paper_stake_errors()
-    return (
-        "The paper compares real scenes with three GPS stakes of 31 to 40 m/yr: the mean absolute "
-        f"difference is {horn_schunck:.2f} m/yr for Horn-Schunck and {raft:.2f} m/yr for "
-        "its network. "
-        "Stakes and scenes differ from those above, so the numbers are not directly comparable. "
-        "See the [comparison with the paper](results/paper.md)."
+    speed = check_values("true_speed")["median"]
+    one_pair = format_claim(claims, "choices.one_pair", "{:.1f}")
+    scale = (
+        f"The true median speed of the ice is {speed:.0f} m/yr. With one pair instead of {count}, "
+        f"RAFT hybrid has an RMSE of {one_pair} m/yr."
     )
+    notes = ("", scale, "", note)
+    return "\n".join([introduction, "", *format_table(heads, rows), *notes])
 
 
 def real_sites_table(

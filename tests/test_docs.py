@@ -23,9 +23,11 @@ PAGES = [
     "docs/benchmark.md",
     "docs/stack.md",
     "docs/howto/add_a_matcher.md",
+    "docs/howto/choose_a_matcher.md",
     "docs/howto/errors.md",
     "docs/howto/export_products.md",
     "docs/howto/match_two_images.md",
+    "docs/howto/time_series.md",
     "docs/howto/train_raft.md",
 ]
 SIDE = 300
