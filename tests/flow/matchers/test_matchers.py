@@ -1,10 +1,15 @@
 """All matchers: shifts, signs and missing data."""
 
+from functools import partial
+
 import numpy as np
 import pytest
-from texture_pairs import shift_texture
+from skimage.registration import optical_flow_ilk, optical_flow_tvl1
+from texture_pairs import make_clean_pairs, shift_texture
 
 import gdiv
+from gdiv.flow.registry import get_matcher
+from gdiv.images.contrast import local_contrast
 
 #: All except the baseline.
 MATCHERS = [name for name in gdiv.list_matchers() if name != "zero"]
@@ -40,3 +45,19 @@ def test_the_baseline_has_zero_motion():
     result = gdiv.match_images(*shift_texture(3, 2), "zero")
     valid = np.isfinite(result.u)
     assert valid.mean() > 0.95 and not result.u[valid].any() and (result.quality[valid] == 1).all()
+
+
+@pytest.mark.parametrize(
+    ("name", "original"),
+    [
+        ("ilk", partial(optical_flow_ilk, radius=12, gaussian=True)),
+        ("tv-l1", partial(optical_flow_tvl1, attachment=5)),
+    ],
+)
+def test_ilk_and_tv_l1_give_the_flow_of_scikit_image(name, original):
+    pair, _ = make_clean_pairs()[0]
+    noisy = pair[:, :101, :123] + np.random.default_rng(0).normal(0, 0.3, (2, 101, 123))
+    images = noisy.astype(np.float32)
+    expected = original(*map(local_contrast, images))[::-1]
+    difference = np.abs(get_matcher(name).match(*images) - expected)
+    assert np.percentile(difference, 99) < 0.005 < expected.std()
