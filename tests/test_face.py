@@ -21,7 +21,8 @@ def test_the_api_page_lists_public_names_once():
 def test_public_names_are_few_and_come_from_their_modules():
     assert 25 <= len(NAMES) <= 40
     for name in NAMES:
-        assert getattr(gdiv, name).__module__.startswith(gdiv._PUBLIC[name]), name
+        value = getattr(gdiv, name)
+        assert getattr(sys.modules[value.__module__], name) is value, name
 
 
 @pytest.mark.parametrize("module", ["gdiv", "gdiv.command"])

@@ -69,7 +69,7 @@ def test_every_row_has_a_value_and_a_successor_that_exists():
         ("from gdiv.flow.matchers import match", "use gdiv.match_images"),
         ("from gdiv import maps; maps.timeline", "use gdiv.figures.plot_timeline"),
         ("from gdiv.flow.tiles import Tile", "use gdiv.flow.training.tiles.Tile"),
-        ("from gdiv.imagery.cube import classify", "use gdiv.imagery.classes.classify"),
+        ("from gdiv.imagery.cube import classify", "use gdiv.imagery.stac.assets.classify"),
         ("from gdiv import write_zarr", "use gdiv.velocity.export.write_zarr"),
         ("from gdiv.imagery.grid import *; study_grid((6, 45, 7, 46), epsg=32632)", "is now crs"),
         ("import gdiv; gdiv.load_published()['mosaic.raft.coverage']", "use 'mosaic.raft.valid'"),
@@ -108,6 +108,23 @@ def test_old_names_and_their_modules_can_be_sent_to_workers():
     assert nmad(old_calls.np.ones(3), middle=0) == pytest.approx(1.4826)
 
 
+@quietly
+def test_a_constant_that_is_set_on_an_old_module_is_set_in_todays(monkeypatch):
+    from gdiv.benchmark import twins
+
+    from gdiv.validation.benchmark import suite
+
+    monkeypatch.setattr(twins, "SIDE", 7)
+    assert (suite.TWIN_SIDE, twins.SIDE) == (7, 7)
+
+
+@quietly
+def test_a_star_import_has_the_names_that_have_moved():
+    names = {}
+    exec("from gdiv.velocity.annual import *; from gdiv.imagery.outlines import *", names)
+    assert {"to_velocity", "worth", "read_outline", "polygon_parts"} <= set(names)
+
+
 def test_old_attributes_are_not_stored(tmp_path):
     study = gdiv.open_study("mer-de-glace", "smoke", "", str(tmp_path))
     pairs = old_calls.make_pairs()[0].drop_attrs().assign_coords(reference=("pair", [1, 2, 1]))
@@ -120,7 +137,7 @@ def test_old_attributes_are_not_stored(tmp_path):
 
 def test_one_row_moves_a_package_with_its_old_names_and_forms(tmp_path):
     """The package is a copy, in which ``velocity`` has become ``motion``."""
-    for path in (ROOT / "gdiv").rglob("*.py"):
+    for path in [*(ROOT / "gdiv").rglob("*.py"), ROOT / "gdiv" / "__init__.pyi"]:
         text = path.read_text(encoding="utf-8")
         if path.name == "table.py":
             text = text.replace("MODULES = {", 'MODULES = {"gdiv.velocity": "gdiv.motion",')
@@ -136,8 +153,8 @@ def test_one_row_moves_a_package_with_its_old_names_and_forms(tmp_path):
     done = subprocess.run(
         [sys.executable, "-c", code], cwd=tmp_path, capture_output=True, text=True
     )
-    assert done.stdout.startswith("gdiv.motion.annual gdiv.motion.pair_weights"), done.stderr
-    assert "least" in done.stdout and "use gdiv.motion.annual.speed" in done.stderr
+    assert done.stdout.startswith("gdiv.motion.mosaic gdiv.motion.mosaic"), done.stderr
+    assert "least" in done.stdout and "use gdiv.motion.mosaic.speed" in done.stderr
 
 
 def test_gdiv_uses_no_old_name():

@@ -153,6 +153,7 @@ MODULES = {
     "gdiv.flow.training.splines": "gdiv.flow.training.renderer",
     "gdiv.flow.training.tongues": "gdiv.flow.training.draws",
     "gdiv.imagery.aligned": "gdiv.imagery.files.reprojection",
+    "gdiv.flow.training.variants": "gdiv.old_names.retired_flow",
     "gdiv.imagery.archive": "gdiv.imagery.stac.archive",
     "gdiv.imagery.assets": "gdiv.imagery.stac.assets",
     "gdiv.imagery.bands": "gdiv.imagery.files.bands",
@@ -290,9 +291,17 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "forget": "gdiv.study.claims.forget_claims",
         "read": Adapted("gdiv.study.claims.read_claims", "study.read"),
         "record": Adapted("gdiv.study.study.Study.record", "study.record"),
-        "table": Adapted("gdiv.study.claims.format_claims", "study.table"),
+        "table": Adapted("", "study.table"),
+    },
+    "gdiv.figures": {
+        "plot_error_by_displacement": Adapted("", "retired_velocity.plot_error_by_displacement"),
+        "plot_drawn_pairs": Adapted("", "retired_velocity.plot_drawn_pairs"),
     },
     "gdiv.figures.benchmark": {"ROW_HEIGHT": "gdiv.figures.errors.MATCHER_HEIGHT"},
+    "gdiv.figures.errors": {
+        "plot_error_by_displacement": Adapted("", "retired_velocity.plot_error_by_displacement")
+    },
+    "gdiv.figures.learning": {"plot_drawn_pairs": Adapted("", "retired_velocity.plot_drawn_pairs")},
     "gdiv.flow.blocks": {
         "horn_schunck_blocks": Adapted(
             "gdiv.flow.horn_schunck.solver.solve_in_blocks", "matching.horn_schunck_blocks"
@@ -358,7 +367,9 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "score_zero": "gdiv.flow.training.scores.score_zero_motion",
         "train": "gdiv.train_network",
     },
+    "gdiv.flow.training.samples": {"split_samples": Adapted("", "retired_flow.split_samples")},
     "gdiv.imagery.archive": {"patiently": "gdiv.base.files.retry"},
+    "gdiv.imagery.bands": {"NEAR_INFRARED": Adapted("", "retired_imagery.NEAR_INFRARED")},
     "gdiv.imagery.coregistration": {
         "image_shift": "gdiv.measure_shift",
         "nmad": _with_keywords("gdiv.images.statistics.nmad", middle="centre"),
@@ -373,6 +384,10 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
     },
     "gdiv.imagery.folder": {"write_items": "gdiv.imagery.local.folder_items.write_items"},
     "gdiv.imagery.geotiffs": {"PairError": "gdiv.imagery.files.rasters.PairError"},
+    "gdiv.imagery.image_files": {
+        "names_band": Adapted("", "retired_imagery.names_band"),
+        "find_classifications": Adapted("", "retired_imagery.find_classifications"),
+    },
     "gdiv.imagery.items": {
         "Told": Adapted("gdiv.imagery.stac.items.OffsetMetadata", "imagery.Told"),
         "day_of": Adapted("gdiv.imagery.stac.items.read_moment", "imagery.day_of"),
@@ -385,8 +400,12 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "sun_of": Adapted("gdiv.imagery.stac.items.parse_item", "imagery.sun_of"),
         "tile_of": Adapted("gdiv.imagery.stac.items.read_tile", "imagery.tile_of"),
     },
-    "gdiv.imagery.outlines": {"masks": "gdiv.make_masks"},
+    "gdiv.imagery.outlines": {
+        "polygon_parts": Adapted("", "retired_imagery.polygon_parts"),
+        "masks": "gdiv.make_masks",
+    },
     "gdiv.imagery.pairs": {"sobel": "gdiv.images.contrast.sobel_gradient"},
+    "gdiv.imagery.pixel_checks": {"check_pixels": Adapted("", "retired_imagery.check_pixels")},
     "gdiv.imagery.scenes": {
         "as_stored": "gdiv.imagery.judging.verdicts.mark_unreadable",
         "require_enough": "gdiv.imagery.judging.verdicts.require_enough",
@@ -396,7 +415,11 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "TRUST": "gdiv.imagery.stac.collections.TRUST",
         "link_reason": "gdiv.imagery.stac.collections.link_reason",
     },
-    "gdiv.imagery.single_image": {"PairError": "gdiv.imagery.files.rasters.PairError"},
+    "gdiv.imagery.single_image": {
+        "open_image": Adapted("", "retired_imagery.open_image"),
+        "PairError": "gdiv.imagery.files.rasters.PairError",
+    },
+    "gdiv.imagery.tables": {"read_table": Adapted("", "retired_imagery.read_table")},
     "gdiv.imagery.twin": {
         "Acquisition": Adapted("gdiv.twin.acquisitions.Acquisition", "imagery.Acquisition"),
         "acquisitions": Adapted("gdiv.twin.acquisitions.plan_acquisitions", "imagery.acquisitions"),
@@ -407,8 +430,8 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "comparison": Adapted("gdiv.figures.plot_speeds", "figures.comparison"),
         "differences": _with_keywords("gdiv.figures.plot_differences", than="matcher"),
         "displacement": _with_keywords("gdiv.figures.plot_pair", most="max_displacement"),
-        "drawn_pairs": "gdiv.figures.plot_drawn_pairs",
-        "error_by_displacement": "gdiv.figures.plot_error_by_displacement",
+        "drawn_pairs": Adapted("", "retired_velocity.plot_drawn_pairs"),
+        "error_by_displacement": Adapted("", "retired_velocity.plot_error_by_displacement"),
         "fewer_pairs": _with_keywords("gdiv.figures.plot_subsampling", against="reference_name"),
         "glaciers": "gdiv.figures.plot_glaciers",
         "images": "gdiv.figures.plot_images",
@@ -452,8 +475,11 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "split_source": "gdiv.study.stored.workspace.split_source",
     },
     "gdiv.study.announcement": {"NOTICE": "gdiv.study.runner.notebook.SYNTHETIC_NOTICE"},
+    "gdiv.study.claims": {"format_claims": Adapted("", "retired_study.format_claims")},
     "gdiv.study.declared_claims": {"CLAIMS": "gdiv.study.claims.DECLARED"},
+    "gdiv.study.dependencies": {"fingerprint": Adapted("", "retired_study.fingerprint")},
     "gdiv.study.execution": {"environment": "gdiv.study.stored.cluster.environment"},
+    "gdiv.study.facts": {"Facts": "gdiv.study.study.Study"},
     "gdiv.study.integrity": {"RECORD": "gdiv.study.stored.run_record.RECORD"},
     "gdiv.study.provenance": {
         "PACKAGES": "gdiv.base.installation.PACKAGES",
@@ -462,6 +488,8 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "code_hash": "gdiv.base.installation.code_hash",
         "versions": "gdiv.base.installation.versions",
     },
+    "gdiv.study.publishing": {"Publishing": "gdiv.study.study.Study"},
+    "gdiv.study.saved_results": {"SavedResults": "gdiv.study.study.Study"},
     "gdiv.study.scrubbing": {"EMBEDDED_PAGE": "gdiv.study.stored.workspace.EMBEDDED_PAGE"},
     "gdiv.study.study.Study": {
         "claims_frame": Adapted("gdiv.study.study.Study.tabulate_claims", "study.claims_frame"),
@@ -510,6 +538,9 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "write_points": Adapted("gdiv.velocity.export.write_points", "products.write_points"),
         "write_zarr": "gdiv.velocity.export.write_zarr",
     },
+    "gdiv.velocity.scores": {
+        "error_by_displacement": Adapted("", "retired_validation.error_by_displacement")
+    },
     "gdiv.velocity.series_equations": {
         name: Adapted("gdiv.velocity.time_series.Equations", f"series.{name}")
         for name in ("normal_matrix", "solve_series", "steadiness_matrix")
@@ -536,7 +567,7 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "stable_ground_velocity": "gdiv.velocity.filters.stable_ground_velocity",
         "CLAIMS": Adapted("gdiv.study.claims.row_claims", "study.CLAIMS"),
         "closure": Adapted("gdiv.validation.pairs.triplet_closure", "velocity.closure"),
-        "error_by_displacement": "gdiv.validation.pairs.error_by_displacement",
+        "error_by_displacement": Adapted("", "retired_validation.error_by_displacement"),
         "off_ice": Adapted("gdiv.velocity.filters.stable_ground_velocity", "velocity.off_ice"),
         "planted": "gdiv.validation.pairs.with_true_motion",
         "read_truth": "gdiv.twin.truth.read_truth",
