@@ -58,7 +58,7 @@ def own_signatures(tmp_path_factory):
 
 
 def pytest_addoption(parser):
-    """Add the option of tests/study/test_steps.py."""
+    """Add the option of tests/study/runner/test_steps.py."""
     parser.addoption("--record-steps", action="store_true", help="record the numbers of each step")
 
 

@@ -102,6 +102,17 @@ def without_nested_threads() -> AbstractContextManager[Any]:
     return ThreadpoolController().select(user_api="openmp").limit(limits=1)
 
 
+def map_on_idle_cores(function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
+    """Map on OpenCV's number of threads; on one in a task, as Dask runs one on each core."""
+    import cv2
+
+    threads = min(cv2.getNumThreads(), len(items))
+    if threads < 2 or threading.current_thread() is not threading.main_thread():
+        return [function(item) for item in items]
+    with _reused_pool(threads) as pool:
+        return list(pool.map(function, items))
+
+
 def count_threads() -> int:
     """Count the threads of the cluster's workers, or else the cores, at most `MAX_THREADS`."""
     if client := _client():

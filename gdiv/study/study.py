@@ -9,7 +9,7 @@ import re
 import shlex
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -599,14 +599,18 @@ class Study:
         **words : str
             Words that complete the declared meaning.
         """
-        claim = find_claim(key)
+        self._record_all([(key, value, words)])
+
+    def _record_all(self, claims: Iterable[tuple[str, float, dict[str, str]]]) -> None:
         recorded = read_claims(self.folder)
-        if np.isfinite(value):
-            meaning = claim.meaning.format(**words)
-            rounded = float(f"{value:.4g}")
-            recorded[key] = {"value": rounded, "unit": claim.unit, "meaning": meaning}
-        else:
-            recorded.pop(key, None)
+        for key, value, words in claims:
+            claim = find_claim(key)
+            if np.isfinite(value):
+                meaning = claim.meaning.format(**words)
+                rounded = float(f"{value:.4g}")
+                recorded[key] = {"value": rounded, "unit": claim.unit, "meaning": meaning}
+            else:
+                recorded.pop(key, None)
         write_claims(self.folder, recorded)
 
     def record_range(self, key: str, value: float, low: float, high: float) -> None:
@@ -632,13 +636,15 @@ class Study:
         table : pandas.DataFrame
             Values by row and column. Fractions are recorded as percentages if the unit is %.
         """
+        claims = []
         for name, row in table.iterrows():
             label = str(name).replace(", ", "-").replace(" ", "-")  # one part of the key
-            title = matcher_label(str(name))
+            words = {"row": matcher_label(str(name))}
             for column, claim in row_claims(prefix).items():
                 if column in table:
                     factor = 100 if claim.unit == "%" else 1
-                    self.record(f"{prefix}.{label}.{column}", factor * row[column], row=title)
+                    claims.append((f"{prefix}.{label}.{column}", factor * row[column], words))
+        self._record_all(claims)
 
     def tabulate_claims(self, start: str, pattern: str = "") -> "Styler":
         """Tabulate the claims whose keys begin with `start`, if `pattern` is found in the rest."""

@@ -25,11 +25,14 @@ Displacements are in pixels, float32 and finite everywhere.
 
 import math
 from collections.abc import Iterator, Sequence
+from functools import partial
+from itertools import product
 from typing import Any
 
 import cv2
 import numpy as np
 
+from gdiv.base.parallel import map_on_idle_cores
 from gdiv.flow.horn_schunck.pyramid import (
     Level,
     compare_level,
@@ -124,19 +127,20 @@ def find_start(
             return []
         return [search_patches(contrasts[0], contrasts[1], start, (side, side // 2))]
 
-    proposals = [flow, (zero, zero), *(follow_patches(PATCH_SIDE, None) if thorough else [])]
-    for number, level in enumerate(levels):
+    def search_level(number: int) -> tuple[FloatArray, FloatArray]:
         pixel = 2**number
-        if number > 0 and reach <= RADIUS * pixel / 2:
-            break
-        radius = min(math.ceil(reach / pixel), RADIUS)
-        nodes = search_lattice(*level, radius, PENALTIES)
+        nodes = search_lattice(*levels[number], min(math.ceil(reach / pixel), RADIUS), PENALTIES)
         u, v = (repeat_nodes(pixel * part, STEP * pixel, zero.shape) for part in nodes)
-        proposals.append((u, v))
+        return u, v
+
+    proposals = [flow, (zero, zero), *(follow_patches(PATCH_SIDE, None) if thorough else [])]
+    searched = [n for n in range(len(levels)) if not n or reach > RADIUS * 2**n / 2]
+    proposals += map_on_idle_cores(search_level, searched)
     chosen = fuse(*full, proposals)
     sides = THOROUGH_SIDES if thorough else (PATCH_SIDE,)
-    u, v = fuse(*full, [chosen, *(each for side in sides for each in follow_patches(side, chosen))])
-    return median_filter(u, MEDIAN), median_filter(v, MEDIAN)
+    followed = [each for side in sides for each in follow_patches(side, chosen)]
+    u, v = map_on_idle_cores(partial(median_filter, size=MEDIAN), fuse(*full, [chosen, *followed]))
+    return u, v
 
 
 def repeat_nodes(field: FloatArray, step: int, shape: tuple[int, int]) -> FloatArray:
@@ -156,21 +160,21 @@ def fuse(
 ) -> tuple[FloatArray, FloatArray]:
     """Choose the best proposal ``(u, v)`` at each pixel; `handicaps` are added to their costs."""
     padded = pad_for_bicubic(second.image)
-    costs = np.stack([_cost(first, second, padded, u, v) for u, v in proposals])
+    costs = np.stack(map_on_idle_cores(lambda flow: _cost(first, second, padded, *flow), proposals))
     if handicaps is not None:
         costs += np.asarray(handicaps, np.float32)[:, None, None]
     u = np.stack([flow[0] for flow in proposals])
     v = np.stack([flow[1] for flow in proposals])
-    totals = np.zeros_like(costs)
-    for upwards in (False, True):
-        for right in (-1, 0, 1):
-            _add_paths(costs, u, v, totals, upwards, right)
-    # Paths along rows are paths along columns of the transposed images.
-    costs, u_across, v_across = map(_transpose, (costs, u, v))
-    across = np.zeros_like(costs)
-    for upwards in (False, True):
-        _add_paths(costs, u_across, v_across, across, upwards, 0)
-    totals += _transpose(across)
+
+    def add_paths(along_rows: bool) -> FloatArray:
+        # Paths along rows are paths along columns of the transposed images.
+        layers = [_transpose(each) if along_rows else each for each in (costs, u, v)]
+        totals = np.zeros_like(layers[0])
+        for upwards, right in product((False, True), (0,) if along_rows else (-1, 0, 1)):
+            _add_paths(layers[0], layers[1], layers[2], totals, upwards, right)
+        return _transpose(totals) if along_rows else totals
+
+    totals = np.add(*map_on_idle_cores(add_paths, (False, True)))
     chosen = totals.argmin(0)[None]
     return np.take_along_axis(u, chosen, 0)[0], np.take_along_axis(v, chosen, 0)[0]
 

@@ -1,12 +1,10 @@
 """A search, and least squares whose weights small networks predict (`gdiv.flow.learned.solver`)."""
 
-import threading
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import cv2
 import numpy as np
 
+from gdiv.base.parallel import map_on_idle_cores
 from gdiv.flow.blocks import BlockWindow, block_windows
 from gdiv.flow.learned.solver import SHIPPED, open_networks, predict
 from gdiv.images.arrays import Component, Image
@@ -42,12 +40,7 @@ class LearnedSolverMatcher:
             for whole, layer in zip(found, layers, strict=True):
                 whole[window.inner] = layer[window.kept]
 
-        windows = list(block_windows(reference.shape, BLOCK, HALO))
-        # In other threads, Dask already runs one task per core.
-        is_alone = threading.current_thread() is threading.main_thread()
-        threads = min(cv2.getNumThreads(), len(windows)) if is_alone else 1
-        with ThreadPoolExecutor(threads) as pool:
-            list((pool.map if threads > 1 else map)(match_block, windows))
+        map_on_idle_cores(match_block, list(block_windows(reference.shape, BLOCK, HALO)))
         u, v, sigma_u, sigma_v = found
         return u, v, sigma_u, sigma_v
 

@@ -64,8 +64,8 @@ from gdiv.velocity.mosaic import ROWS
 MARK = "synthetic"
 #: Columns read as text, even if all their values look like numbers.
 TEXT_COLUMNS = ("id", "reference", "secondary", "name", "baseline")
-#: Maximum number of values of a variable whose pairs are read whole. For so few, the tasks of
-#: smaller chunks take longer than the computation.
+#: Maximum number of values of a variable whose pairs are stored and read whole. For so few, the
+#: tasks of smaller chunks take longer than the computation.
 MAX_SMALL = 2**23
 #: Environment variable with a hash of all inputs of a notebook. If an interrupted run is repeated
 #: with the same hash, its finished stores are kept.
@@ -313,7 +313,8 @@ def _write_template(dataset: xr.Dataset, partial: Location, journal: Path) -> No
     encoding = _checksum_encoding(dataset)
     for name, variable in dataset.data_vars.items():
         if variable.dims == ("pair", "y", "x"):
-            chunks = (1, min(ROWS, dataset.sizes["y"]), variable.chunksizes["x"][0])
+            rows = variable.chunksizes["y"][0] if variable.size <= MAX_SMALL else ROWS
+            chunks = (1, min(rows, dataset.sizes["y"]), variable.chunksizes["x"][0])
             encoding[name] = encoding.get(name, {}) | {"chunks": chunks}
     dataset.to_zarr(**zarr_target(partial), mode="w", compute=False, encoding=encoding, **_OPTIONS)
 
