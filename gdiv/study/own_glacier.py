@@ -30,12 +30,10 @@ SHORTEST_GAP = 60
 #: Minimum time between the scenes of a pair within one season, days, where the scenes span twice as
 #: long: the error of a velocity is inversely proportional to the time.
 LONG_INTERVAL = 30
-#: Days added to a season before its first and after its last scene.
-SEASON_MARGIN = 5
+#: Time added to a season before its first and after its last scene.
+SEASON_MARGIN = timedelta(days=5)
 #: Any year without 29 February.
 COMMON_YEAR = 2001
-#: First line of a catalog.
-HEADER = "# Written by gdiv from the scenes and the outline ({}); edit it as you like.\n"
 
 
 def describe_glacier(
@@ -68,24 +66,21 @@ def write_catalog(folder: Path, key: str, entry: dict[str, Any]) -> Path:
     path = folder / "catalog.yaml"
     catalog = {FORMAT_KEY: FORMAT, "glaciers": {key: entry}}
     content = yaml.safe_dump(catalog, sort_keys=False, allow_unicode=True)
-    if path.exists() and _was_edited(read_text(path), content):
-        raise StudyError(
-            f"{path} exists and would be overwritten; to use it: gdiv run {key} --catalog {path} "
-            f"--source {folder / 'items.json'}; to recreate it, remove it"
-        )
+    if path.exists():
+        first, _, rest = read_text(path).replace("\r\n", "\n").partition("\n")
+        if rest != content and f"{first}\n" != _header(rest):
+            raise StudyError(
+                f"{path} exists and would be overwritten; to use it: gdiv run {key} "
+                f"--catalog {path} --source {folder / 'items.json'}; to recreate it, remove it"
+            )
     path.write_text(_header(content) + content, encoding="utf-8", newline="\n")
     return path
 
 
 def _header(content: str) -> str:
     """First line of a catalog, with a hash of the rest, so that edits can be detected."""
-    return HEADER.format(hashlib.sha256(content.encode()).hexdigest()[:8])
-
-
-def _was_edited(existing: str, content: str) -> bool:
-    """Check whether a catalog differs from `content` and was not written by gdiv."""
-    first, _, rest = existing.replace("\r\n", "\n").partition("\n")
-    return rest != content and f"{first}\n" != _header(rest)
+    digest = hashlib.sha256(content.encode()).hexdigest()[:8]
+    return f"# Written by gdiv from the scenes and the outline ({digest}); edit it as you like.\n"
 
 
 def key_of(name: str) -> str:
@@ -140,11 +135,10 @@ def _timing(days: Sequence[date], longest: int) -> dict[str, Any]:
                 "pairing": {"rule": "annual"},
                 "years": sets | ({"annual": years} if len(pairs) > 1 else {}),
             }
-    margin = timedelta(days=SEASON_MARGIN)
-    end = days[-1] + margin
+    end = days[-1] + SEASON_MARGIN
     shortest = max(min(longest // 2, LONG_INTERVAL), 1)
     return {
-        "season": _bounds(days[0] - margin, end),
+        "season": _bounds(days[0] - SEASON_MARGIN, end),
         "pairing": {"rule": "interval", "days": [shortest, (days[-1] - days[0]).days]},
         "years": {"train": [end.year], "validation": [end.year]},
     }
@@ -161,10 +155,8 @@ def _season(days: Sequence[date]) -> dict[str, str]:
             "the scenes cover the whole year, so no season can be derived; write a catalog entry "
             "with the season to compare, and pass it with --catalog"
         )
-    margin = timedelta(days=SEASON_MARGIN)
-    start = following[longest].replace(year=COMMON_YEAR) - margin
-    end = in_year[longest] + margin
-    return _bounds(start, end)
+    start = following[longest].replace(year=COMMON_YEAR) - SEASON_MARGIN
+    return _bounds(start, in_year[longest] + SEASON_MARGIN)
 
 
 def _bounds(start: date, end: date) -> dict[str, str]:

@@ -72,9 +72,8 @@ def load_published(name: str = "claims") -> Any:
     >>> load_published()["mosaic.raft.rmse"]["unit"]
     'm/yr'
     """
-    folder = shipped_path("published")
     log_access("read", f"published/{name}")
-    return json.loads((folder / f"{name}.json").read_text(encoding="utf-8"))
+    return json.loads((shipped_path("published") / f"{name}.json").read_text(encoding="utf-8"))
 
 
 def published_picture(name: str) -> Path:
@@ -95,18 +94,7 @@ def published_picture(name: str) -> Path:
 
 
 def published_findings() -> str:
-    """Format the findings with their numbers and 95 % intervals.
-
-    Returns
-    -------
-    str
-        A numbered list in Markdown.
-
-    Examples
-    --------
-    >>> published_findings().splitlines()[0][:25]
-    '1. **Accuracy.** The aver'
-    """
+    """Format the findings with their numbers and 95 % intervals, as a numbered Markdown list."""
     claims = load_published()
     rows = {
         row["matcher"]: row
@@ -194,7 +182,6 @@ def _rmse(estimate: Sequence[float]) -> str:
 
 
 def _fraction(estimate: tuple[float, float, float]) -> str:
-    """Format a fraction as a percentage with its interval."""
     value, low, high = estimate
     return f"{100 * value:.0f} % ({100 * low:.0f} to {100 * high:.0f})"
 
@@ -208,16 +195,8 @@ def _lost_motion(row: Mapping[str, Any]) -> str:
 def paper_stakes() -> pd.DataFrame:
     """List the speeds of the paper in the form of a study's table ``stakes``.
 
-    Returns
-    -------
-    pandas.DataFrame
-        One row per stake and method: ``name``, ``matcher``, and the ``measured`` and ``estimated``
-        speed in m/yr. ``error`` is NaN, because the paper states none.
-
-    Examples
-    --------
-    >>> paper_stakes().values[-1].tolist()
-    ['stake 4', 31.28, 'RAFT of the paper', 25.05, nan]
+    One row per stake and method: ``name``, ``matcher``, and the ``measured`` and ``estimated``
+    speed in m/yr. ``error`` is NaN, because the paper states none.
     """
     labels = {"horn-schunck": "Horn-Schunck of the paper", "raft": "RAFT of the paper"}
     speeds = STAKES.rename(columns=labels).reset_index(names="name")

@@ -93,10 +93,6 @@ UNSTABLE_FILE = "unstable.geojson"
 INTACT = "GDIV_INTACT"
 #: Displacement of the training seasons by matcher.
 OTHER_SEASONS = {"horn-schunck": "labels", "dis": "displacement-second-season"}
-#: Resolution of PNG figures, dots per inch.
-DPI = 150
-#: Size of the title that names a twin, points.
-TITLE_SIZE = 9
 #: Pairs, and pixels per side, from which the colour limit of speeds is estimated.
 SAMPLED_PAIRS = 3
 SAMPLED_SIDE = 300
@@ -437,11 +433,6 @@ class Study:
         -------
         Any
             A lazy dataset, a table, STAC items, a network, or what else `save` has stored.
-
-        Raises
-        ------
-        StudyError
-            If there is no such result, no notebook has made it yet, or it is damaged.
         """
         path = self.path(name)
         if not path.exists():
@@ -568,7 +559,6 @@ class Study:
         return xr.concat(parts, "pair", combine_attrs="override")
 
     def _pairs_of(self, year: int | None) -> pd.DataFrame:
-        """Pairs of the mosaic of one year."""
         pairs = self.open("pairs")
         years = self.glacier.years
         if year in (None, years.validation[-1]):
@@ -702,9 +692,9 @@ class Study:
             if not figure.get_suptitle():  # figures of other subjects have their own title
                 name_of_twin = f"Synthetic {escape_figure(self.glacier.label)}"
                 title = f"{name_of_twin} (rendered by gdiv, not satellite imagery)"
-                figure.suptitle(title, x=0.01, ha="left", fontsize=TITLE_SIZE)
+                figure.suptitle(title, x=0.01, ha="left", fontsize=9)
         options: dict[str, dict[str, Any]] = {
-            "png": {"dpi": DPI, "metadata": metadata},
+            "png": {"dpi": 150, "metadata": metadata},
             "svg": {"metadata": metadata | {"Date": None}},
         }
         with plt.rc_context({"svg.hashsalt": "gdiv"}):  # the same figure gives the same file
@@ -766,9 +756,8 @@ class Study:
         if year in (None, self.glacier.years.validation[-1]):
             mosaic = self.open(f"mosaic-{matcher}")
         else:
-            mosaic = (
-                self.open(f"annual-{matcher}").sel(year=year).drop_vars(["year", "start", "end"])
-            )
+            annual = self.open(f"annual-{matcher}")
+            mosaic = annual.sel(year=year).drop_vars(["year", "start", "end"])
         mosaic = mosaic.drop_vars(["spatial_ref", "mapping"], errors="ignore").load()
         measured = masks.glacier | masks.stable
         for name in list(mosaic):  # one by one, because a large mosaic takes a gigabyte

@@ -102,7 +102,6 @@ def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
 
 
 def _describe_chain(values: dict[str, float]) -> Iterator[str]:
-    """Sentence on the network of the paper's method."""
     if rmse := values.get("mosaic.paper-raft.rmse"):
         yield f"RMSE of the paper's RAFT: {rmse:.1f} m/yr."
     elif misfit := values.get("mosaic.paper-raft.stakes"):

@@ -85,7 +85,6 @@ FORMATS = {
     "m/yr": "{:z.1f}",
     "0 to 1": "{:.2f}",
 }
-OTHER_FORMAT = "{:.4g}"
 #: Texts of up to this number of characters are not wrapped.
 SHORT_TEXT = 20
 #: Style of headings: those above several columns are centred, those of rows are not wrapped.
@@ -109,13 +108,6 @@ def tabulate(table: pd.DataFrame, quantity: str = "") -> "Styler":
     -------
     pandas.io.formats.style.Styler
         The table with readable names and rounded numbers, without empty rows and columns.
-
-    Examples
-    --------
-    >>> scores = pd.DataFrame({"along": [-0.031], "closure": [None]}, index=["raft"])
-    >>> print(tabulate(scores).to_string(delimiter=" | "), end="")
-     | bias along flow (%)
-    RAFT hybrid | -3
     """
     filled = table.replace("", None).dropna(how="all").dropna(axis=1, how="all")
     shown = filled.rename(index=_label, columns=lambda name: HEADINGS.get(name, _label(name)))
@@ -132,7 +124,7 @@ def tabulate(table: pd.DataFrame, quantity: str = "") -> "Styler":
             formats[heading] = "{:%Y-%m-%d}"
             styles[heading] = [{"selector": "", "props": "white-space: nowrap"}]
         elif pd.api.types.is_float_dtype(values):
-            formats[heading] = FORMATS.get(unit, OTHER_FORMAT)
+            formats[heading] = FORMATS.get(unit, "{:.4g}")
             if unit == "%":
                 shown[heading] = 100 * values
         elif not pd.api.types.is_numeric_dtype(values):
@@ -154,7 +146,6 @@ def tabulate(table: pd.DataFrame, quantity: str = "") -> "Styler":
 
 
 def _label(name: Any) -> Any:
-    """Label of a row or column if it is a matcher, else its name."""
     return matcher_label(name) if isinstance(name, str) else name
 
 

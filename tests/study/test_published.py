@@ -1,5 +1,6 @@
 """Published results: their provenance, their findings, and the numbers of the paper."""
 
+import math
 import re
 
 import pytest
@@ -50,8 +51,15 @@ def test_published_claims_have_value_unit_and_meaning():
 
 def test_the_difference_between_the_two_errors_is_significant():
     accuracy = published_findings().splitlines()[0]
+    assert accuracy.startswith("1. **Accuracy.** The aver")
     *_, (low, high) = re.findall(r"\(([\d.-]+) to ([\d.-]+)\)", accuracy)
     assert 0 < float(low) < float(high)
+
+
+def test_the_speeds_of_the_paper_have_one_row_per_stake_and_method():
+    *row, error = published.paper_stakes().values[-1]
+    assert row == ["stake 4", 31.28, "RAFT of the paper", 25.05]
+    assert math.isnan(error)
 
 
 def test_sentences_whose_claims_a_run_lacks_are_omitted():

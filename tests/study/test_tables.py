@@ -54,3 +54,8 @@ def test_labels_from_files_are_not_markup():
     table = pd.DataFrame({"<i>": [1.0]}, index=["<script>"])
     html = tabulate(table).to_html()
     assert "<script>" not in html and "<i>" not in html
+
+
+def test_a_negative_fraction_is_shown_in_per_cent():
+    scores = pd.DataFrame({"along": [-0.031], "closure": [None]}, index=["raft"])
+    assert cells(tabulate(scores)) == [["", "bias along flow (%)"], ["RAFT hybrid", "-3"]]

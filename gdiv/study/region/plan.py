@@ -95,7 +95,11 @@ def describe_glaciers(
         if key in entries or key == folder.name:  # identifiers may differ by case or signs alone
             key += f"-{row.Index + 1}"
         entry = _entry(row, years, season)
-        _check(key, entry)
+        try:
+            Glacier(**entry)
+        except ValidationError as error:
+            reasons = "; ".join(each["msg"] for each in error.errors())
+            raise StudyError(f"glacier {key} is not a valid catalog entry: {reasons}") from None
         around = ice[ice.intersects(box_polygon(entry["bbox"]))]
         file = folder / f"{key}.gpkg"
         columns = {"RGIId": around.identifier, "geometry": around.geometry}
@@ -125,9 +129,8 @@ def _entry(row: Any, years: Sequence[int], season: tuple[str, str] | None) -> di
     names = [getattr(row, column) for column in row._fields if column.lower() in NAME_COLUMNS]
     named = next((str(name) for name in names if name and str(name) != "nan"), row.identifier)
     start, end = season or SEASONS[point.y >= 0]
-    label = re.sub(r"\s+", " ", named)
     return {
-        "label": label,
+        "label": re.sub(r"\s+", " ", named),
         "country": "",
         "rgi": str(row.identifier),
         "bbox": [round(side, 5) for side in box],
@@ -137,15 +140,6 @@ def _entry(row: Any, years: Sequence[int], season: tuple[str, str] | None) -> di
         "years": {"train": list(years), "validation": list(years)},
         "speed": SPEED,
     }
-
-
-def _check(key: str, entry: dict[str, Any]) -> None:
-    """Raise a StudyError if an entry is not valid in a catalog."""
-    try:
-        Glacier(**entry)
-    except ValidationError as error:
-        reasons = "; ".join(each["msg"] for each in error.errors())
-        raise StudyError(f"glacier {key} is not a valid catalog entry: {reasons}") from None
 
 
 def _projection(longitude: float, latitude: float) -> int:
@@ -194,7 +188,6 @@ class _Counts(NamedTuple):
 
 
 def _count_rendered(entry: Glacier, profile: Profile, pixels: int) -> _Counts:
-    """Count the scenes and pairs of a twin."""
     if entry.twin is None:
         return _Counts(pixels, reason=NO_TWIN)
     rendered = entry.twin.years
@@ -207,7 +200,6 @@ def _count_rendered(entry: Glacier, profile: Profile, pixels: int) -> _Counts:
 
 
 def _count_found(entry: Glacier, plan: Plan) -> _Counts:
-    """Count the scenes and pairs that a search has found."""
     compared = plan.scenes.season_year.isin(entry.years.validation)
     scenes = int((compared & (plan.scenes.verdict == "use")).sum())
     pairs = plan.pairs["validation"]
@@ -223,8 +215,7 @@ def _estimate(counts: _Counts, grid: GeoBox, matcher: str) -> dict[str, object]:
     stored = 0.0
     if pairs:
         cost = scenes * STACK_COST if matcher == STACK else pairs * get_matcher(matcher).cost
-        matching = DIS_SECONDS * cost
-        seconds = GLACIER_SECONDS + pixels / MEGA * (scenes * SCENE_SECONDS + matching)
+        seconds = GLACIER_SECONDS + pixels / MEGA * (scenes * SCENE_SECONDS + DIS_SECONDS * cost)
         stored = pixels * (scenes * SCENE_BYTES + pairs * PAIR_BYTES + PRODUCT_BYTES)
     return {
         "box": round(grid.width * grid.height * abs(grid.resolution.x) ** 2 / MEGA, 2),

@@ -62,7 +62,6 @@ from gdiv.velocity.standard_errors import add_errors
 SUMMARY = "summary.json"
 #: File of the outline among the products.
 OUTLINE = "outline.geojson"
-#: Folder of the products.
 PRODUCTS = "products"
 #: Notebooks whose methods the steps use.
 NOTEBOOKS = ("01", "02", "05", "06", "07")
@@ -179,7 +178,7 @@ def _compute(
             traceback.print_exc()
             kind = type(error).__name__
             reason = CLUSTER_FAILURES.get(kind) or " ".join(str(error).split()) or kind
-            return {"status": "failed", "reason": reason}
+            return _failure(key, reason)
 
 
 def _line(row: dict[str, Any]) -> str:
@@ -231,12 +230,11 @@ class _Steps:
         self.past = read_run(study.folder)
         self.state: dict[str, Any] = {"recipe": recipe, SHARED: self.past.get(SHARED, {})}
         self.changed = self.past.get("recipe") != recipe
-        if self.changed and self.replaced.set_aside([*recorded_sizes(study.folder), SUMMARY]):
+        recorded = recorded_sizes(study.folder)
+        if self.changed and self.replaced.set_aside([*recorded, SUMMARY]):
             print(f"the inputs or methods have changed; results are kept in {self.replaced.name}")
         # Before a step is repeated, which makes the record forget those after it.
-        self.damage = (
-            {} if self.changed else find_damage(study.folder, recorded_sizes(study.folder))
-        )
+        self.damage = {} if self.changed else find_damage(study.folder, recorded)
         self.replaced.set_aside(self.damage)
 
     def run(self, name: str, step: Callable[[], None]) -> None:
@@ -305,7 +303,6 @@ def _outlined(study: Study) -> xr.Dataset:
 
 
 def _pair(study: Study) -> None:
-    """Choose and register the pairs."""
     cube = study.open("cube")
     judged = mark_unreadable(study.open("scenes"), cube.scene.values)
     years = study.glacier.years.validation
@@ -324,7 +321,6 @@ def _match(study: Study, matcher: str) -> None:
 
 
 def _combine(study: Study, matcher: str) -> None:
-    """Combine the pairs into a mosaic with errors."""
     masks = study.open("masks").load()
     mosaic = combine_displacements(study.open(f"displacement-{matcher}"))
     mosaic = add_errors(mosaic, masks.glacier.values, masks.stable.values)
@@ -377,9 +373,15 @@ def write_summary(table: pd.DataFrame, folder: Path) -> None:
 def _collection(items: dict[str, dict[str, Any]], folder: Path) -> dict[str, Any]:
     """STAC collection of the products, with relative links."""
     boxes = [box_polygon(item["bbox"]) for item in items.values()]
+    dates = [
+        datetime.fromisoformat(item["properties"][name]).astimezone(UTC)
+        for item in items.values()
+        for name in ("start_datetime", "end_datetime")
+    ]
+    span: list[datetime | None] = [min(dates), max(dates)]
     extent = pystac.Extent(
         pystac.SpatialExtent([list(shapely.union_all(boxes).bounds)]),
-        pystac.TemporalExtent([_span(items)]),
+        pystac.TemporalExtent([span]),
     )
     collection = pystac.Collection(
         id=folder.resolve().name, description="Glacier velocity from gdiv", extent=extent
@@ -390,16 +392,6 @@ def _collection(items: dict[str, dict[str, Any]], folder: Path) -> dict[str, Any
         for key in items
     ]
     return content
-
-
-def _span(items: dict[str, dict[str, Any]]) -> list[datetime | None]:
-    """First and last date of all items."""
-    dates = [
-        datetime.fromisoformat(item["properties"][name]).astimezone(UTC)
-        for item in items.values()
-        for name in ("start_datetime", "end_datetime")
-    ]
-    return [min(dates), max(dates)]
 
 
 @styled()

@@ -1,8 +1,4 @@
-"""Execute one notebook with papermill, and make the executed copy fit to be read and shared.
-
-Each error is reported in one sentence, and progress bars are shown in the terminal or log. The copy
-gets working links and trusted outputs, and contains no paths of this machine.
-"""
+"""Execute one notebook with papermill, and make the executed copy fit to be read and shared."""
 
 import errno
 import json
@@ -216,9 +212,8 @@ def _describe_last_cell(output: Path) -> str:
     ]
     if not started:
         return ""
-    last = started[-1]
-    first_line = "".join(cells[last]["source"]).strip().split("\n")[0]
-    return f" in cell {last} ({first_line!r})"
+    first_line = "".join(cells[started[-1]]["source"]).strip().split("\n")[0]
+    return f" in cell {started[-1]} ({first_line!r})"
 
 
 def _describe_memory() -> str:
@@ -261,10 +256,7 @@ def scrub_notebook(path: Path) -> None:
 
 
 def _folder_labels(workspace: Path) -> dict[str, str]:
-    """Labels that replace folders of this machine, longest folder first.
-
-    Root folders are excluded, since every path contains them.
-    """
+    """Labels of folders of this machine, longest first; not of roots, which are in every path."""
     labels = {workspace: ".", Path(sys.prefix): "env", checkout() or PACKAGE: "gdiv"}
     with suppress(RuntimeError):  # no home directory at all
         labels.setdefault(Path.home(), "~")
@@ -289,10 +281,7 @@ def _scrub(value: Any, labels: dict[str, str]) -> Any:
 
 
 def _replace_folder(text: str, folder: str, label: str) -> str:
-    """Replace a folder in a text, but not inside a longer name.
-
-    A short home such as ``/t`` may be part of other words.
-    """
+    """Replace a folder in a text, but not inside a longer name, as with a home such as ``/t``."""
     # Terminal colour codes end with a letter, directly before a path.
     pattern = rf"(?:(?<![\w.~-])|(?<=\[3\dm)|(?<=\[0m)){re.escape(folder)}(?![\w-]|\.\w)"
     # Use a function, since backslashes in a replacement string would be interpreted.
@@ -314,19 +303,14 @@ def prepare_for_jupyter(path: Path) -> None:
     write_json(path, notebook)
     # The home directory may be full, or Python may lack SQLite. The results are still complete.
     with suppress(Exception):
-        _sign(path)
+        import nbformat
+        from jupyter_core.paths import jupyter_data_dir
+        from nbformat.sign import NotebookNotary
 
-
-def _sign(path: Path) -> None:
-    """Add the signature of a notebook to Jupyter's database of trusted notebooks."""
-    import nbformat
-    from jupyter_core.paths import jupyter_data_dir
-    from nbformat.sign import NotebookNotary
-
-    Path(jupyter_data_dir()).mkdir(mode=0o700, parents=True, exist_ok=True)
-    notary = NotebookNotary(data_dir=jupyter_data_dir())
-    with closing(notary.store):
-        notary.sign(nbformat.read(path, as_version=4))
+        Path(jupyter_data_dir()).mkdir(mode=0o700, parents=True, exist_ok=True)
+        notary = NotebookNotary(data_dir=jupyter_data_dir())
+        with closing(notary.store):
+            notary.sign(nbformat.read(path, as_version=4))
 
 
 def _link_template(folder: Path) -> str:

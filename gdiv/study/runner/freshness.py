@@ -47,8 +47,6 @@ VERSIONS = {
 COMPANIONS = (
     "outline.geojson", "stakes.geojson", *STABLE_FILES, UNSTABLE_FILE, TERRAIN_FILE, "NOTE.md"
 )  # fmt: skip
-#: Results identified by their content; others are identified by the notebook that made them.
-TEXTS = (".csv", ".json")
 
 
 def outline_code(source: str) -> Any:
@@ -204,7 +202,7 @@ def _claims_hash(folder: Path, start: str, state: State, number: str) -> str:
 
 def _result_signature(path: Location, state: State) -> str:
     """Signature of a result by its content, or by the notebook that made it."""
-    if isinstance(path, Path) and path.suffix in TEXTS:
+    if isinstance(path, Path) and path.suffix in (".csv", ".json"):
         return hash_content(path)
     try:
         maker = find_result(path.stem).maker

@@ -35,8 +35,6 @@ PUBLISHING = "07"
 METHOD = "the method in gdiv"
 #: Why results of formats 0 and 1 are out of date; their record does not say what they depend on.
 EARLIER = "an earlier release of gdiv made its results"
-#: Glacier whose published results notebook 00 shows, on its synthetic twin.
-DESCRIBED = "mer-de-glace"
 #: Notebook that summarises the demo.
 OVERVIEW = "00"
 #: Notebook that does not depend on the run, and its notice.
@@ -230,7 +228,6 @@ class Notebook:
         return freshness.recipe_hash(self._base(), signed, earlier)
 
     def _inputs(self, state: State, reads: list[str], signed: dict[str, str]) -> dict[str, str]:
-        """Signature of every input of the notebook, by its name."""
         return self._base() | freshness.sign_reads(self.study, state, reads, signed, self.number)
 
     def _base(self) -> dict[str, str]:
@@ -245,7 +242,6 @@ class Notebook:
         }
 
     def _cells(self) -> list[dict[str, Any]]:
-        """Cells of the notebook without outputs."""
         return list(read_notebook(self.path)["cells"])
 
     def _text_hash(self) -> str:
@@ -268,7 +264,7 @@ def is_described(glacier: str, synthetic: bool) -> bool:
     bool
         True for the synthetic Mer de Glace.
     """
-    return synthetic and glacier == DESCRIBED
+    return synthetic and glacier == "mer-de-glace"
 
 
 def announce(output: Path, study: Study, claims: Claims) -> None:

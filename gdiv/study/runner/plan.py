@@ -84,13 +84,6 @@ def plan_run(
     Plan
         ``scenes``, ``pairs``, ``bytes_read``, ``bytes_stored``, ``seconds`` on one core, and
         ``notes``. Only pixels show clouds, shadow and snow, so the run will use fewer scenes.
-
-    Raises
-    ------
-    CatalogError
-        For an unknown name, or a twin, whose scenes are rendered and not searched.
-    SceneError
-        If the source cannot be read or has no scene in the seasons.
     """
     entry, chosen, archive = resolve_study(glacier, profile, source, matchers)
     if archive.kind == "twin":
@@ -105,25 +98,23 @@ def plan_run(
     except ValueError as error:
         raise SceneError(str(error)) from None
     pixels = grid.width * grid.height
-    pairs = {
-        "training" if name == "train" else name: _pairs_or_reason(
-            table, entry, wanted, chosen.max_pairs
-        )
-        for name, wanted in entry.years.sets.items()
-    }
+    pairs: dict[str, pd.DataFrame | str] = {}
+    for name, wanted in entry.years.sets.items():
+        label = "training" if name == "train" else name
+        try:
+            pairs[label] = choose_pairs(table, entry, wanted, chosen.max_pairs)
+        except ValueError as error:
+            pairs[label] = str(error)
+    found = {name: each for name, each in pairs.items() if not isinstance(each, str)}
     used = int((table.verdict == "use").sum())
-    matched = sum(len(each) for each in pairs.values() if not isinstance(each, str))
+    matched = sum(len(each) for each in found.values())
     cost = sum(get_matcher(name).cost for name in chosen.matchers)
     seconds = matched * pixels / 1e6 * DIS_SECONDS * cost
     notes = _notes(items, archive)
     if absent := [year for year in entry.years.seasons if not (table.season_year == year).any()]:
         notes.append(f"no scene of {absent}; {suggest_sources(entry.years.seasons, archive)}")
     notes.append(f"training: {describe_training(chosen)}")
-    notes += [
-        f"{name}: {note}"
-        for name, each in pairs.items()
-        if not isinstance(each, str) and (note := terrain_note(each))
-    ]
+    notes += [f"{name}: {note}" for name, each in found.items() if (note := terrain_note(each))]
     read = _bytes_read(items, table, archive, entry, grid, measure)
     stored = pixels * used * SCENE_BYTES + estimate_size(pixels, matched, len(chosen.matchers))
     return Plan(table, pairs, pixels, read, stored, seconds, notes, estimate_training(chosen, 1))
@@ -154,15 +145,6 @@ def _bytes_read(
     colours = [size[name] for name in source.colour.values()]
     picture = sum(colours) if len(colours) == len(COLOURS) and all(colours) else 0
     return float(passes * (size[source.image] + mask) + picture)
-
-
-def _pairs_or_reason(
-    table: pd.DataFrame, glacier: Glacier, years: list[int], most: int | None
-) -> pd.DataFrame | str:
-    try:
-        return choose_pairs(table, glacier, years, most)
-    except ValueError as error:
-        return str(error)
 
 
 def _notes(items: list[dict[str, Any]], source: Source) -> list[str]:
@@ -230,17 +212,13 @@ def training_device(profile: Profile, train_on_cpu: bool = False) -> str:
     profile : Profile
         Profile of the study.
     train_on_cpu : bool, optional
-        Accept the CPU even if it needs more than an hour. A GPU is still used if there is one.
+        Accept the CPU even if it needs more than an hour, which otherwise raises a StudyError.
+        A GPU is still used if there is one.
 
     Returns
     -------
     {"cuda", "mps", "cpu"}
         Device, from `gdiv.flow.training.device.choose_device`.
-
-    Raises
-    ------
-    StudyError
-        If there is no GPU, the training takes more than an hour, and `train_on_cpu` is False.
     """
     with requires("train", "training"):
         from gdiv.flow.training.device import choose_device

@@ -96,82 +96,68 @@ def run_study(
         At the first cell that fails.
     """
     require_installed("study", "running notebooks", "papermill", "ipykernel", "hvplot", "torch")
-    own = own_catalog()
+    catalog_file = own_catalog()
     # Use its full path, since kernels start in the workspace.
-    catalog = environment(**{OWN_CATALOG: str(own) if own else None})
+    catalog = environment(**{OWN_CATALOG: str(catalog_file) if catalog_file else None})
     given = (parameters or {}) | ({ON_CPU: True} if train_on_cpu else {})
     with usable_home(), use_cluster(cluster), catalog:
-        return _run(glacier, profile, source, workspace, only, given, matchers, store, overwrite)
-
-
-def _run(
-    glacier: str,
-    profile: str,
-    source: str,
-    workspace: str | Path,
-    only: str,
-    parameters: dict[str, Any],
-    matchers: str | Sequence[str],
-    store: str,
-    overwrite: bool,
-) -> Path:
-    """Check all arguments, then bring the notebooks up to date."""
-    chosen = notebooks(only)
-    consent = {name: value for name, value in parameters.items() if name == ON_CPU}
-    consent = check_parameters(consent, notebooks())
-    others = {name: value for name, value in parameters.items() if name != ON_CPU}
-    checked = check_parameters(others, chosen)
-    compared = resolve_matchers(matchers or load_catalog().pick("profiles", profile).matchers)
-    for name in compared:
-        # Fails before a folder is created if a package is missing.
-        if not is_installed(get_matcher(name)):
+        chosen = notebooks(only)
+        consent = {name: value for name, value in given.items() if name == ON_CPU}
+        consent = check_parameters(consent, notebooks())
+        others = {name: value for name, value in given.items() if name != ON_CPU}
+        checked = check_parameters(others, chosen)
+        compared = resolve_matchers(matchers or load_catalog().pick("profiles", profile).matchers)
+        for name in compared:
+            # Fails before a folder is created if a package is missing.
+            if not is_installed(get_matcher(name)):
+                raise StudyError(
+                    f"the matcher {name} is registered only in this process, but each notebook "
+                    f"runs in its own; provide it through an entry point "
+                    f"(docs/howto/add_a_matcher.md)"
+                )
+        study = open_study(glacier, profile, source, workspace)
+        # Results of an earlier release may belong to another entry; new ones follow the catalog.
+        study = replace(study, glacier=resolve_study(glacier, profile, source, "")[0])
+        if checked.get("matcher", compared[0]) not in compared:
             raise StudyError(
-                f"the matcher {name} is registered only in this process, but each notebook runs "
-                f"in its own; provide it through an entry point (docs/howto/add_a_matcher.md)"
+                f"parameter matcher={checked['matcher']}: this study compares {', '.join(compared)}"
             )
-    study = open_study(glacier, profile, source, workspace)
-    # Results of an earlier release may belong to another entry; new ones follow the catalog.
-    study = replace(study, glacier=resolve_study(glacier, profile, source, "")[0])
-    if checked.get("matcher", compared[0]) not in compared:
-        raise StudyError(
-            f"parameter matcher={checked['matcher']}: this study compares {', '.join(compared)}"
-        )
-    if compared != study.profile.matchers:
-        checked[MATCHERS] = ",".join(compared)
-    if study.caution:
-        print(f"note: {study.caution}")
-    if stakes := study.check_stakes():
-        print(stakes)
-    folder = study.folder.resolve()
-    common = {
-        "glacier": glacier,
-        "profile": profile,
-        "source": _relative_source(study, source),
-        "workspace": "..",  # as seen from its notebooks, so that they also run in JupyterLab
-    }
-    (folder / "notebooks").mkdir(exist_ok=True)
-    time_left = TimeLeft(path.name[:2] for path in chosen)
-    replaced = Replaced(folder, overwrite)
+        if compared != study.profile.matchers:
+            checked[MATCHERS] = ",".join(compared)
+        if study.caution:
+            print(f"note: {study.caution}")
+        if stakes := study.check_stakes():
+            print(stakes)
+        folder = study.folder.resolve()
+        common = {
+            "glacier": glacier,
+            "profile": profile,
+            "source": _relative_source(study, source),
+            "workspace": "..",  # as seen from its notebooks, so that they also run in JupyterLab
+        }
+        (folder / "notebooks").mkdir(exist_ok=True)
+        time_left = TimeLeft(path.name[:2] for path in chosen)
+        replaced = Replaced(folder, overwrite)
 
-    def prepared(path: Path) -> Notebook:
-        names = notebook_parameters(path)
-        own = {name: value for name, value in checked.items() if name in names}
-        hashed = source_hash(compared) if MATCHERS in names else ""
-        unhashed = (common | consent) if ON_CPU in names else common
-        return Notebook(path, study, folder, unhashed, own, hashed, time_left, replaced)
+        def prepared(path: Path) -> Notebook:
+            names = notebook_parameters(path)
+            own = {name: value for name, value in checked.items() if name in names}
+            hashed = source_hash(compared) if MATCHERS in names else ""
+            unhashed = (common | consent) if ON_CPU in names else common
+            return Notebook(path, study, folder, unhashed, own, hashed, time_left, replaced)
 
-    with locked(folder):
-        repair_record(replaced)
-        choose_storage(folder, store)
-        if notebooks(TRAINING)[0] in chosen:
-            _plan_training(prepared(notebooks(TRAINING)[0]), forced=bool(only))
-        if only:
-            skipped = [path for path in notebooks() if path < chosen[-1] and path not in chosen]
-            _warn_of_stale(map(prepared, skipped))
-        for path in chosen:
-            prepared(path).bring_up_to_date(forced=bool(only))
-            if path.name.startswith(PAIRING):
-                print(_describe_space(study, compared))
+        with locked(folder):
+            repair_record(replaced)
+            choose_storage(folder, store)
+            if notebooks(TRAINING)[0] in chosen:
+                _plan_training(prepared(notebooks(TRAINING)[0]), forced=bool(only))
+            if only:
+                skipped = [path for path in notebooks() if path < chosen[-1] and path not in chosen]
+                _warn_of_stale(map(prepared, skipped))
+            for path in chosen:
+                prepared(path).bring_up_to_date(forced=bool(only))
+                if path.name.startswith(PAIRING):
+                    print(_describe_space(study, compared))
     return folder
 
 
@@ -228,11 +214,6 @@ def notebooks(only: str = "") -> list[Path]:
     -------
     list of Path
         Files of the notebooks.
-
-    Raises
-    ------
-    RunError
-        If no notebook has this number.
     """
     numbered = sorted(NOTEBOOKS.glob("[0-9][0-9]_*.ipynb"))
     numbers = [path.name[:2] for path in numbered]

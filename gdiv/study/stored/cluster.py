@@ -57,19 +57,14 @@ def use_cluster(named: str) -> Iterator[None]:
         try:
             yield
         finally:
-            if address:  # otherwise the client of this process is the user's
-                _disconnect()
+            # Close the client before its scheduler ends. Without an address, it is the user's.
+            if address and "distributed" in sys.modules:
+                with suppress(ValueError):  # no client
+                    sys.modules["distributed"].default_client().close()
 
 
 def _has_no_traceback(record: logging.LogRecord) -> bool:
     return not record.exc_info
-
-
-def _disconnect() -> None:
-    """Close the client of this process, if there is one, before its scheduler ends."""
-    if "distributed" in sys.modules:
-        with suppress(ValueError):  # no client
-            sys.modules["distributed"].default_client().close()
 
 
 def connect() -> "Client | None":
@@ -83,10 +78,8 @@ def connect() -> "Client | None":
     with requires("study", "a cluster"):
         from distributed import Client, default_client
 
-    try:
+    with suppress(ValueError):  # no client yet
         return default_client()
-    except ValueError:
-        pass
     fix = f"check {ADDRESS} or --cluster, or omit both to compute locally"
     try:
         client = Client(address, timeout=PATIENCE)

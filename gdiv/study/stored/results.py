@@ -49,8 +49,7 @@ KINDS: dict[str, Kind] = {suffix: kind for kind, suffix in SUFFIXES.items() if k
 
 _DISPLACEMENT = ("u", "v", "quality", "bias_x", "bias_y", "nmad_x", "nmad_y")
 _MOSAIC = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
-_HISTORY = ("network", "step", "loss", "validation")
-_CHECKS = ("matcher", "rmse", "median", "p95", "along", "valid")
+_CHECKS = ("rmse", "median", "p95", "along", "valid")
 #: Entry of the record with the results that were saved outside a run.
 OWN = "own"
 #: Files with the metadata of a store, in both formats of Zarr.
@@ -86,7 +85,7 @@ RESULTS = (
     Result("paper-labels", "dataset", "03", _DISPLACEMENT),
     Result("labels", "dataset", "03", (*_DISPLACEMENT, "residual")),
     Result("tiles", "table", "04", ("pair", "row", "column", "turns", "set")),
-    Result("history", "table", "04", _HISTORY),
+    Result("history", "table", "04", ("network", "step", "loss", "validation")),
     Result("training", "table", "04", ("network", "labels", "truth")),
     Result("weights", "weights", "04"),
     Result("displacement-*", "dataset", "05", _DISPLACEMENT),
@@ -96,12 +95,12 @@ RESULTS = (
     Result("stakes", "table", "06", ("name", "measured", "estimated", "difference", "matcher")),
     Result("annual-*", "dataset", "06", _MOSAIC),
     Result("surveys", "table", "06", ("name", "measured", "estimated", "difference", "matcher")),
-    Result("validation", "table", "06", (*_CHECKS, "stakes", "nmad")),
+    Result("validation", "table", "06", ("matcher", *_CHECKS, "stakes", "nmad")),
     Result("reliability", "table", "06", ("matcher", "speed", "stated", "found")),
     Result("blocks", "table", "06", ("side", "blocks", "ratio")),
     Result("series-*", "dataset", "06", ("vx", "vy", "error", "closure")),
     Result("fewer-pairs", "table", "08", ("pairs", "mosaic", "rmse")),
-    Result("choices", "table", "08", ("variant", "rmse", "median", "p95", "along", "valid")),
+    Result("choices", "table", "08", ("variant", *_CHECKS)),
     Result("stack", "dataset", "11", (*_MOSAIC, "flags", "annual_vx", "annual_vy")),
 )
 

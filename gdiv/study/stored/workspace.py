@@ -20,7 +20,6 @@ from gdiv.catalog import load_catalog
 
 #: Environment variable that names the journal of the run that executes this process.
 JOURNAL = "GDIV_JOURNAL"
-#: Kind of access.
 Action: TypeAlias = Literal["read", "wrote"]
 #: Free bytes below which a disk counts as full.
 MIN_FREE_SPACE = 2**20
@@ -68,9 +67,8 @@ def prepare(folder: Path) -> None:
         raise StudyError(
             f"the workspace {folder} has a brace in its path; choose another: --workspace DIR"
         )
-    data = folder / "data"
     try:
-        data.mkdir(parents=True, exist_ok=True)
+        (folder / "data").mkdir(parents=True, exist_ok=True)
         probe = folder / f".writable-{os.getpid()}"
         probe.touch()
         probe.unlink()

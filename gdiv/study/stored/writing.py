@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from functools import partial
 from itertools import groupby
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 from uuid import uuid4
 
 import geopandas as gpd
@@ -70,8 +70,6 @@ MAX_SMALL = 2**23
 #: Environment variable with a hash of all inputs of a notebook. If an interrupted run is repeated
 #: with the same hash, its finished stores are kept.
 ATTEMPT = "GDIV_ATTEMPT"
-#: Dimensions along which a lazy dataset is written in parts.
-Dimension = Literal["pair", "scene"]
 _OPTIONS: dict[str, Any] = {"consolidated": False, "zarr_format": 3}
 #: Index of a scene, or indices of a pair and of a block of it.
 Part = tuple[int, ...]
@@ -197,8 +195,10 @@ def write_dataset(
     dataset = with_crs(dataset.assign_attrs(stamps), crs)
     partial = path.with_suffix(".part")
     journal = journal or Path(str(path)).with_suffix(".journal.json")
-    dimension = _dimension_of_parts(dataset)
-    if dimension and attempt and _is_complete(path, journal, recipe):
+    along = [name for name in ("pair", "scene") if name in dataset.dims]
+    dimension = along[0] if dataset.chunks and along else None  # one in memory is written whole
+    complete = _read_progress(journal, recipe).get("complete") if dimension and attempt else None
+    if complete is not None and not describe_damage(path, complete):
         print(f"{path.stem}: finished before the interruption, kept")
         return []
     check_space(dataset, path)
@@ -225,22 +225,13 @@ def write_dataset(
     return [f"{dataset.scene.values[index]} {reason}" for index, reason in failed.items()]
 
 
-def _dimension_of_parts(dataset: xr.Dataset) -> Dimension | None:
-    """Dimension along which a lazy dataset is written in parts; None for one in memory."""
-    if dataset.chunks:
-        if "pair" in dataset.dims:
-            return "pair"
-        if "scene" in dataset.dims:
-            return "scene"
-    return None
-
-
 def _write_parts(
-    dataset: xr.Dataset, dimension: Dimension, partial: Location, journal: Path, recipe: str
+    dataset: xr.Dataset, dimension: str, partial: Location, journal: Path, recipe: str
 ) -> dict[int, str]:
     """Write the missing parts; return the scenes that failed, by index, with the reason."""
     dataset = _chunk_parts(dataset, dimension)
-    done = _resume(journal, partial, recipe)
+    progress = _read_progress(journal, recipe) if (partial / ZARR_ROOT).exists() else {}
+    done: set[Part] = {tuple(part) for part in progress.get("done", [])}
     if not done:
         _write_template(dataset, partial, journal)
     plan_tasks = pair_tasks if dimension == "pair" else scene_tasks
@@ -266,7 +257,7 @@ def _write_parts(
     return dict(sorted(failed.items()))
 
 
-def _chunk_parts(dataset: xr.Dataset, dimension: Dimension) -> xr.Dataset:
+def _chunk_parts(dataset: xr.Dataset, dimension: str) -> xr.Dataset:
     """Give each part its own chunks, and load the rest, so that it is stored with the template."""
     parts = {}
     for name, array in dataset.items():
@@ -285,24 +276,10 @@ def _block_sizes(dataset: xr.Dataset, axis: Hashable) -> int | tuple[int, ...]:
     return sizes if set(sizes[:-1]) <= {regular} else regular
 
 
-def _is_complete(path: Location, journal: Path, recipe: str) -> bool:
-    """Check whether an earlier call with the same recipe finished the store undamaged."""
+def _read_progress(journal: Path, recipe: str) -> dict[str, Any]:
+    """Journal of an earlier call with the same recipe: the parts done, or the complete store."""
     content = read_record(journal)
-    complete = content.get("complete")
-    return (
-        content.get("recipe") == recipe
-        and complete is not None
-        and not describe_damage(path, complete)
-    )
-
-
-def _resume(journal: Path, partial: Location, recipe: str) -> set[Part]:
-    """Parts that an interrupted call with the same recipe has written."""
-    if not (partial / ZARR_ROOT).exists():
-        return set()
-    content = read_record(journal)
-    done = content.get("done", []) if content.get("recipe") == recipe else []
-    return {tuple(part) for part in done}
+    return content if content.get("recipe") == recipe else {}
 
 
 def _write_template(dataset: xr.Dataset, partial: Location, journal: Path) -> None:
