@@ -1,7 +1,4 @@
-"""Load scenes as one lazy cube: reflectance, snow and water on the grid of the study.
-
-Pixels on the grid are cropped and never resampled; others are resampled once.
-"""
+"""Load scenes as one lazy cube: reflectance, snow and water on the grid of the study."""
 
 from typing import Any
 
@@ -54,9 +51,7 @@ def load_picture(item: dict[str, Any], source: Source, grid: GeoBox) -> xr.DataA
 def load_cube(
     items: list[dict[str, Any]], scenes: pd.DataFrame, source: Source, grid: GeoBox
 ) -> xr.Dataset:
-    """Load the usable scenes as a lazy cube.
-
-    No pixel is read until the cube is computed or saved.
+    """Load the usable scenes as a lazy cube; no pixel is read until it is computed or saved.
 
     Parameters
     ----------
@@ -112,10 +107,17 @@ def load_cube(
         }
     )
     cube = cube.drop_vars("time", errors="ignore").rename(time="scene")
-    # Store the source, so that an interrupted load resumes only with the same inputs. A twin has
-    # no map scale, because its map plane is its ground.
-    scale = {} if is_synthetic(chosen) else {"map_scale": map_scale(grid).variable}
-    return cube.assign_coords(_scene_coordinates(used) | scale).assign_attrs(
+    cube = cube.assign_coords(
+        scene=np.array(list(used.id), dtype=np.dtypes.StringDType()),
+        time=("scene", used.date.to_numpy("datetime64[ns]")),
+        season_year=("scene", used.season_year.to_numpy(np.int32)),
+        orbit=("scene", used.orbit.fillna(0).to_numpy(np.int32)),
+        offset=("scene", used.offset.to_numpy(float)),
+    )
+    if not is_synthetic(chosen):  # the map plane of a twin is its ground
+        cube = cube.assign_coords(map_scale=map_scale(grid).variable)
+    # Store the source, so that an interrupted load resumes only with the same inputs.
+    return cube.assign_attrs(
         spacing=abs(grid.resolution.x),
         source=source.model_dump_json(exclude={"path", "label", "url"}),
     )
@@ -147,13 +149,3 @@ def scene_items(items: list[dict[str, Any]], scenes: pd.DataFrame) -> dict[str, 
         tiles = [marked[part] for part in parts.split(SEPARATOR) if part]
         joined[name] = marked[name] | {PARTS: tiles}
     return joined
-
-
-def _scene_coordinates(used: pd.DataFrame) -> dict[str, Any]:
-    return {
-        "scene": np.array(list(used.id), dtype=np.dtypes.StringDType()),
-        "time": ("scene", used.date.to_numpy("datetime64[ns]")),
-        "season_year": ("scene", used.season_year.to_numpy(np.int32)),
-        "orbit": ("scene", used.orbit.fillna(0).to_numpy(np.int32)),
-        "offset": ("scene", used.offset.to_numpy(float)),
-    }

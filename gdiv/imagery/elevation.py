@@ -58,7 +58,6 @@ def read_elevation(location: str | Path, glacier: Glacier | None, grid: GeoBox) 
 
 
 def _read_file(location: str, grid: GeoBox) -> Image:
-    """Elevation from one file; without a declared no-data value, -32768 is no data."""
     with (
         rasterio.Env(**bucket_options(location)),
         open_raster(location) as file,
@@ -89,16 +88,15 @@ def _read_collection(location: str, glacier: Glacier, grid: GeoBox) -> Image:
             f"{redacted(location)} has more than {MAX_TILES} tiles over {glacier.label}; use a "
             f"GeoTIFF of the whole area"
         )
-    asset = next(iter(tiles[0]["assets"]))
-    signed = "planetarycomputer" in service
+    assets = tiles[0]["assets"]
     source = Source(
         label="elevation model",
         kind="stac",
         url=service,
         collection=collection.strip("/"),
-        image="data" if "data" in tiles[0]["assets"] else asset,
+        image="data" if "data" in assets else next(iter(assets)),
         nodata=NO_ELEVATION,
-        signing="planetary-computer" if signed else "none",
+        signing="planetary-computer" if "planetarycomputer" in service else "none",
         licence="",
     )
     first, *others = [tile | {RESAMPLED: True} for tile in tiles]

@@ -9,7 +9,7 @@ import re
 import warnings
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any, TypeAlias, cast
 
 import numpy as np
@@ -71,11 +71,6 @@ def grid_of_items(items: list[dict[str, Any]], asset: str, glacier: Glacier) -> 
     -------
     odc.geo.geobox.GeoBox
         Grid, as from `study_grid`.
-
-    Raises
-    ------
-    ValueError
-        If no item has `asset`, or a transform of it with square, north-up pixels.
     """
     steps = [(step, item) for item in items if (step := _usable_step(item, asset))]
     if not steps:
@@ -168,15 +163,13 @@ def read_epsg(item: dict[str, Any]) -> int | None:
     if code is not None:
         return _with_matching_half(code, item)
     wkt, projjson = properties.get("proj:wkt2"), dictionary(properties.get("proj:projjson"))
-    try:
+    with suppress(pyproj.exceptions.CRSError):
         if isinstance(wkt, str) and wkt:
             return pyproj.CRS.from_wkt(wkt).to_epsg()
         # pyproj takes a dictionary with these keys for parameters of PROJ, which can name a file.
         if projjson and not {"init", "proj"} & projjson.keys():
             return pyproj.CRS.from_json_dict(projjson).to_epsg()
-        return None
-    except pyproj.exceptions.CRSError:
-        return None
+    return None
 
 
 def _stated_code(fields: Any) -> int | None:
@@ -318,9 +311,7 @@ def meridian_convergence(grid: GeoBox) -> xr.DataArray:
 
 def _projection_factors(grid: GeoBox) -> tuple[Image, Image, Any]:
     """Coordinates of points over a grid, and pyproj's factors of the projection there."""
-    centres = pixel_centres(grid)
-    columns = centres["x"]
-    rows = centres["y"]
+    rows, columns = pixel_centres(grid).values()
     x = np.linspace(columns[0], columns[-1], max(len(columns) // STEP, 1) + 1)
     y = np.linspace(rows[0], rows[-1], max(len(rows) // STEP, 1) + 1)
     crs = grid_crs(grid).proj

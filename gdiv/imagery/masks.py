@@ -98,8 +98,7 @@ def leave_out_water(masks: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
     """
     data_count = cube.reflectance.notnull().sum("scene").values
     often = cube.water.sum("scene").values >= np.maximum(MIN_WATER_FRACTION * data_count, 1)
-    stable = masks.stable.copy(data=masks.stable.values & ~often)
-    return masks.assign(stable=stable)
+    return masks.assign(stable=masks.stable.copy(data=masks.stable.values & ~often))
 
 
 def ice_window(glacier: Mask, side: int = 1536) -> dict[str, slice]:
@@ -118,13 +117,6 @@ def ice_window(glacier: Mask, side: int = 1536) -> dict[str, slice]:
     -------
     dict of str to slice
         Rows ``y`` and columns ``x``, for `xarray.Dataset.isel`.
-
-    Examples
-    --------
-    >>> glacier = np.zeros((40, 100), bool)
-    >>> glacier[:, 70:80] = True
-    >>> ice_window(glacier, 50)
-    {'y': slice(0, 40, None), 'x': slice(40, 90, None)}
     """
     height, width = (min(length, side) for length in glacier.shape)
     sums = cv2.integral(glacier.astype(np.uint8))
@@ -136,7 +128,6 @@ def ice_window(glacier: Mask, side: int = 1536) -> dict[str, slice]:
 
 
 def _merge(polygons: gpd.GeoDataFrame, grid: GeoBox) -> shapely.Geometry:
-    """Union of polygons, in the projection of a grid."""
     if polygons.crs is not None:
         polygons = polygons.to_crs(grid_crs(grid).to_wkt())
     return polygons.make_valid().union_all()
@@ -159,5 +150,4 @@ def _rasterize(geometry: shapely.Geometry, grid: GeoBox) -> Mask:
     """Pixels whose centre lies within a geometry."""
     if geometry.is_empty:
         return np.zeros(grid.shape, bool)
-    burnt = features.rasterize([geometry], grid.shape, transform=grid.affine)
-    return burnt.astype(bool)
+    return features.rasterize([geometry], grid.shape, transform=grid.affine).astype(bool)

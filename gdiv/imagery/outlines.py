@@ -309,8 +309,7 @@ def _within_zip(path: Path) -> list[str]:
     with zipfile.ZipFile(path) as archive:
         names = [name for name in sorted(archive.namelist()) if not name.startswith("__MACOSX")]
     for suffix in VECTOR_SUFFIXES:
-        found = [name for name in names if name.lower().endswith(suffix)]
-        if found:
+        if found := [name for name in names if name.lower().endswith(suffix)]:
             return [f"/vsizip/{{{path.resolve()}}}/{name}" for name in found]
     raise VectorError(f"{path} contains no vector file ({', '.join(VECTOR_SUFFIXES)})")
 
@@ -378,7 +377,6 @@ def _content(layer: str) -> str:
 
 
 def _columns(shapes: pd.DataFrame, pattern: str) -> list[pd.Series]:
-    """Columns whose name in lower case matches a pattern."""
     return [values for name, values in shapes.items() if re.fullmatch(pattern, str(name).lower())]
 
 

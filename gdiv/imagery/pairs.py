@@ -226,10 +226,8 @@ def read_pair(cube: xr.Dataset, pair: Any) -> tuple[Image, Image]:
     reference, secondary : ndarray of float32, shape (H, W)
         Reflectance; NaN where there is no data.
     """
-    cube = with_scene_ids(cube)
-    reference = cube.reflectance.sel(scene=pair.reference).values
-    secondary = cube.reflectance.sel(scene=pair.secondary).values
-    return reference, secondary
+    images = with_scene_ids(cube).reflectance
+    return images.sel(scene=pair.reference).values, images.sel(scene=pair.secondary).values
 
 
 def terrain_note(pairs: pd.DataFrame) -> str:

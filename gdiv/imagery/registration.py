@@ -77,8 +77,7 @@ def register_pairs(
 ) -> pd.DataFrame:
     """Measure the shift of every pair and drop pairs that cannot be registered.
 
-    The images are read from the cube. Pairs without enough stable ground take their shifts from the
-    network of pairs.
+    Pairs without enough stable ground take their shifts from the network of pairs.
 
     Parameters
     ----------
@@ -144,8 +143,7 @@ def _register_pair(cube: xr.Dataset, stable: Mask, ice: Mask, scenes: list[str])
             f"the shifts on stable ground have a spread of {shift['shift_spread']:.2f} px "
             f"(limit {MAX_SPREAD} px)"
         )
-    verdict = "drop" if reason else "use"
-    return shift | {"common": common, "verdict": verdict, "reason": reason}
+    return shift | {"common": common, "verdict": "drop" if reason else "use", "reason": reason}
 
 
 def measure_shift(reference: Image, secondary: Image, stable: Mask) -> dict[str, float]:
@@ -303,25 +301,21 @@ def network_shifts(cube: xr.Dataset, scenes: list[str], ice: Mask) -> pd.DataFra
     measured = _measure_pairs(chosen.reflectance.variable, pairs, ice)
     outliers = find_outliers(measured, seasons)
     measured = {pair: shift for pair, shift in measured.items() if not outliers & set(pair)}
-    equations = []
-    for first, second in measured:
-        row = np.zeros(count + 1)  # the last unknown is the motion per year
+    # A scene without a pair would be constrained only by the equation of its season.
+    connected = np.isin(np.arange(count), list(measured))
+    _, sizes = np.unique(seasons[connected], return_counts=True)
+    columns = ["shift_x", "shift_y", "shift_spread"]
+    if sizes.max(initial=0) < 2:
+        return pd.DataFrame(columns=columns, dtype=float)
+    equations = np.zeros((len(measured), count + 1))  # the last unknown is the motion per year
+    for row, (first, second) in zip(equations, measured, strict=True):
         row[[first, second]] = -1, 1
         row[-1] = (days[second] - days[first]) / DAYS_PER_YEAR
-        equations.append(row)
-    columns = ["shift_x", "shift_y", "shift_spread"]
-    if not equations:
-        return pd.DataFrame(columns=columns, dtype=float)
-    # A scene without a pair would be constrained only by the equation of its season.
-    connected = np.abs(np.array(equations))[:, :-1].sum(0) > 0
-    _, sizes = np.unique(seasons[connected], return_counts=True)
-    if sizes.max() < 2:
-        return pd.DataFrame(columns=columns, dtype=float)
     means = [
         np.append((seasons == year) & connected, 0.0) for year in np.unique(seasons[connected])
     ]
     prior = PRIOR_WEIGHT * np.append(np.zeros(count), 1)
-    matrix = np.vstack([*equations, *means, prior])
+    matrix = np.vstack([equations, *means, prior])
     shifts = [(shift["shift_x"], shift["shift_y"]) for shift in measured.values()]
     right = np.vstack([*shifts, np.zeros((len(means) + 1, 2))])
     solution, *_ = np.linalg.lstsq(matrix, right, rcond=None)

@@ -134,14 +134,11 @@ def describe_undated(stem: str) -> str:
 def _find_date(name: str) -> datetime | None:
     """Date of the first pattern that has one; a DateError if it is in doubt."""
     for pattern in NAMES:
-        dates = {}
-        for match in re.finditer(pattern, name):
-            if _readings(match):
-                dates[match] = _read_match(match)
-        if not dates:
-            continue
-        _reject_rivals(name, dates)
-        return next(iter(dates.values()))
+        matches = filter(_readings, re.finditer(pattern, name))
+        dates = {match: _read_match(match) for match in matches}
+        if dates:
+            _reject_rivals(name, dates)
+            return next(iter(dates.values()))
     return None
 
 

@@ -124,18 +124,13 @@ def _without_position_warning() -> Iterator[None]:
 
 
 class GuardedReader(AutoParallelRioReader):
-    """Reader restricted to GeoTIFF and JPEG 2000, whose errors contain no secrets.
-
-    Other formats, such as VRT, are text files that make GDAL read any file they name. The positions
-    of resampled pixels are computed exactly.
-    """
+    """Reader of `DRIVERS` only, with exact resampling, whose errors contain no secrets."""
 
     url: str
     spec: RasterSpec
     gdal_env: LayeredEnv
 
     def _open(self) -> Any:
-        """Open the file after checking its format."""
         if "://" not in self.url:
             self.gdal_env = self.gdal_env.updated(always=LOCAL_OPTIONS, open=LOCAL_OPTIONS)
         try:
@@ -156,7 +151,6 @@ class SigningReader(GuardedReader):
     """
 
     def _open(self) -> Any:
-        """Open the file with a signed link and restore the unsigned one."""
         with requires("study", "this source"):
             import planetary_computer
 

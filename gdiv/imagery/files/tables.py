@@ -242,8 +242,7 @@ def _read_workbook(path: Path) -> dict[str, Iterator[tuple[int, list[object]]]]:
     """Rows of each visible sheet, with the values of formulas."""
     import openpyxl  # takes a moment, and most tables are text
 
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore")  # of styles and extensions that it does not support
+    with warnings.catch_warnings(action="ignore"):  # of unsupported styles and extensions
         book = openpyxl.load_workbook(io.BytesIO(path.read_bytes()), read_only=True, data_only=True)
         sheets = {}
         for sheet in book.worksheets:
@@ -255,7 +254,6 @@ def _read_workbook(path: Path) -> dict[str, Iterator[tuple[int, list[object]]]]:
 
 
 def _split_text(text: str) -> dict[str, Iterator[tuple[int, list[object]]]]:
-    """Rows of a text for each separator."""
     # UTF-16 without a byte order mark has a zero beside each letter.
     text = re.sub(r"\r\n?", "\n", text.replace("\0", ""))
     text = re.sub(r"\A(\s*)sep=.*", r"\1", text, flags=re.IGNORECASE)  # a line for Excel
@@ -314,7 +312,6 @@ def _name_columns(
 
 
 def _are_units(row: list[object]) -> bool:
-    """Check whether a row has units and no values."""
     texts = [str(cell).lower() for cell in row]
     has_values = any(re.match(r"[+-]?\d", text) for text in texts)
     return not has_values and any(UNIT_CELL.fullmatch(text) for text in texts if text != "-")

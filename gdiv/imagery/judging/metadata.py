@@ -102,8 +102,7 @@ def drop_equal_ids(candidates: list[Candidate]) -> None:
 
 def drop_duplicates(candidates: list[Candidate]) -> None:
     """Keep one scene per acquisition: the newest among those with the best glacier coverage."""
-    groups = group_acquisitions([each for each in candidates if not each.reason])
-    for group in groups:
+    for group in group_acquisitions([each for each in candidates if not each.reason]):
         max_visible = max(_visible_fraction(candidate) for candidate in group)
         rivals = [
             candidate

@@ -135,7 +135,11 @@ def inspect_scene(
     clear_share = float((clear & valid)[glacier_mask].mean())
     ground = beside_mask & clear & valid
     snow_share = float(snow[ground].mean()) if ground.any() else np.nan
-    reason = _visibility_reason(clear_share, snow_share)
+    reason = ""
+    if clear_share < MIN_CLEAR:
+        reason = f"only {clear_share:.0%} of the glacier is clear ({MIN_CLEAR:.0%} required)"
+    elif snow_share > MAX_SNOW:
+        reason = f"snow on {snow_share:.0%} of the ground beside the glacier (limit {MAX_SNOW:.0%})"
     return replace(measured, clear=clear_share, snow=snow_share, reason=reason)
 
 
@@ -175,15 +179,6 @@ def _reason_without_mask(data: float, cloud_cover: float, max_cloud: float) -> s
     return ""
 
 
-def _visibility_reason(clear: float, snow: float) -> str:
-    """Reason based on the clear and snow-covered fractions; snow may be NaN."""
-    if clear < MIN_CLEAR:
-        return f"only {clear:.0%} of the glacier is clear ({MIN_CLEAR:.0%} required)"
-    if snow > MAX_SNOW:
-        return f"snow on {snow:.0%} of the ground beside the glacier (limit {MAX_SNOW:.0%})"
-    return ""
-
-
 def sample_glacier(image: Image, glacier: Mask) -> Image:
     """Crop reflectance on pixels of about 40 m to the ice, NaN beside it; thin a large image."""
     (bounds,) = ndimage.find_objects(glacier.astype(np.uint8))
@@ -209,8 +204,7 @@ def judge_appearance(samples: Sequence[Image], days: Sequence[int]) -> list[Appe
     brightness = brightness[:, ice]
     above_bare = brightness - np.nanquantile(brightness, BARE_QUANTILE, axis=0)
     above_median = brightness - np.nanmedian(brightness, axis=0)
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", RuntimeWarning)  # ice that only one scene shows
+    with warnings.catch_warnings(action="ignore", category=RuntimeWarning):  # ice in one scene only
         cloud_limit = np.fmax(CLOUD_RATIO * np.nanmedian(novelty, axis=0), MIN_CLOUD_DIFFERENCE)
     shadow = (above_median < np.log(SHADOW_RATIO)) & (above_bare < np.log(SHADOW_RATIO_TO_BARE))
     snow = above_bare > np.log(SNOW_RATIO)

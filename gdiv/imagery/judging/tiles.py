@@ -5,7 +5,7 @@ of Landsat are rectified separately, and tiles of other zones are resampled: `me
 the shift between them where they overlap.
 """
 
-from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 
 import numpy as np
@@ -43,22 +43,15 @@ def join_tiles(candidates: list[Candidate], glacier: Glacier) -> None:
             main, *rest = rest
             covered = _footprint(main.item, box)
             for other in list(rest):
+                # Sentinel-2 may send a tile in two parts, both with the footprint of the whole.
+                is_part = main.baseline and main.scene.tile and main.scene.tile == other.scene.tile
                 added = _footprint(other.item, box).difference(covered)
-                gains = _is_same_tile(main, other) or added.area > MIN_GAIN * box.area
+                gains = is_part or added.area > MIN_GAIN * box.area
                 if other.scene.offset == main.scene.offset and gains:
                     main.parts.append(other)
                     other.reason = f"joined to {main.scene.id}"
                     covered = covered.union(added)
                     rest.remove(other)
-
-
-def _is_same_tile(one: Candidate, other: Candidate) -> bool:
-    """Check whether two Sentinel-2 scenes belong to the same tile.
-
-    It may be received in two parts, both with the footprint of the whole tile.
-    """
-    tile = one.scene.tile
-    return tile != "" and one.baseline != "" and tile == other.scene.tile
 
 
 def _preference(
@@ -72,12 +65,10 @@ def _preference(
 
 def _footprint(item: dict[str, Any], box: shapely.Geometry) -> shapely.Geometry:
     """Part of a box inside the footprint of an item, in degrees."""
-    try:
+    with suppress(Exception):  # an archive may write anything as a geometry
         shape = shapely.make_valid(shapely.geometry.shape(item["geometry"])).intersection(box)
-    except Exception:  # an archive may write anything as a geometry
-        shape = None
-    if shape is not None and not shape.is_empty:
-        return shape
+        if not shape.is_empty:
+            return shape
     extent = read_box(item)
     return box if extent is None else box_polygon(extent).intersection(box)
 
@@ -89,32 +80,28 @@ def measure_seam(item: dict[str, Any], source: Source, grid: GeoBox) -> float:
     """
     first, *others = parts_of(item)
     shifts = [_shift_between(first, other, source, grid) for other in others]
-    valid_shifts = [shift for shift in shifts if np.isfinite(shift)]
-    return max(valid_shifts) if valid_shifts else float("nan")
+    return max((shift for shift in shifts if np.isfinite(shift)), default=float("nan"))
 
 
 def _shift_between(
     one: dict[str, Any], other: dict[str, Any], source: Source, grid: GeoBox
 ) -> float:
     """Shift between two tiles in the middle of their overlap, pixels."""
-    coarse = grid.zoom_out(COARSENING)
-    both = _images([one, other], source, coarse)
+
+    def read(part: GeoBox) -> list[np.ndarray]:
+        return [load_asset([tile], source, "image", part)[0].values for tile in (one, other)]
+
+    both = read(grid.zoom_out(COARSENING))
     rows, columns = np.nonzero(np.isfinite(both).all(0))
     if not rows.size:
         return float("nan")
     window = grid[_window_around(rows, grid.height), _window_around(columns, grid.width)]
-    first, second = _images([one, other], source, window)
+    first, second = read(window)
     overlap = binary_erosion(np.isfinite(first) & np.isfinite(second), iterations=RIM)
     shift = measure_shift(first, second, overlap)
     if shift["blocks"] < MIN_BLOCKS:
         return float("nan")
     return float(np.hypot(shift["shift_x"], shift["shift_y"]))
-
-
-def _images(items: Sequence[dict[str, Any]], source: Source, grid: GeoBox) -> np.ndarray:
-    """Images of several tiles on a grid, ``(tile, y, x)``."""
-    layers = [load_asset([item], source, "image", grid)[0].compute().values for item in items]
-    return np.stack(layers)
 
 
 def _window_around(coarse: np.ndarray, size: int) -> slice:

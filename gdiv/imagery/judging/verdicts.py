@@ -1,9 +1,4 @@
-"""Judge scenes by their items and their pixels, in a table with a reason for each verdict.
-
-The steps are: parse the items, check their metadata, join the tiles of an acquisition, inspect the
-pixels, and drop duplicates, obscured scenes without a classification, and scenes without a partner.
-Each step skips the scenes that an earlier step has dropped.
-"""
+"""Judge scenes by their items and their pixels, in a table with a reason for each verdict."""
 
 import itertools
 from concurrent.futures import ThreadPoolExecutor
@@ -188,8 +183,7 @@ def _join(candidates: list[Candidate], glacier: Glacier) -> None:
     join_tiles(candidates, glacier)
     for candidate in candidates:
         if candidate.parts:
-            parts = [part.item for part in candidate.parts]
-            candidate.item = candidate.item | {PARTS: parts}
+            candidate.item = candidate.item | {PARTS: [part.item for part in candidate.parts]}
 
 
 def _with_seams(
@@ -259,8 +253,7 @@ def drop_obscured(candidates: list[Candidate], glacier: Glacier) -> None:
     if appearances is None:
         return
     for candidate, appearance in zip(judged, appearances, strict=True):
-        fractions = appearance._asdict()
-        candidate.inspection = replace(candidate.inspection, sample=None, **fractions)
+        candidate.inspection = replace(candidate.inspection, sample=None, **appearance._asdict())
     sets = [_possible_pairs(usable, glacier, years) for years in glacier.years.sets.values()]
     for candidate in sorted(judged, key=lambda each: each.inspection.clear):
         if candidate.inspection.clear >= glacier.min_clear:
@@ -294,7 +287,6 @@ def _possible_pairs(usable: list[Candidate], glacier: Glacier, years: list[int])
 
 
 def _describe(candidate: Candidate, glacier: Glacier) -> str:
-    """State the clear fraction of a scene and the main cause of its loss."""
     inspection = candidate.inspection
     causes = {
         "fresh snow": inspection.fresh_snow,
@@ -317,7 +309,7 @@ def tabulate_scenes(items: list[dict[str, Any]], outcomes: list[Candidate | str]
 
 
 def require_enough(table: pd.DataFrame, glacier: Glacier, years: list[int]) -> None:
-    """Check that the usable scenes can make a pair, before long work begins.
+    """Raise a SceneError that lists the dropped scenes if too few remain, before long work.
 
     Parameters
     ----------
@@ -327,12 +319,6 @@ def require_enough(table: pd.DataFrame, glacier: Glacier, years: list[int]) -> N
         Glacier whose pairing rule determines the number of scenes needed.
     years : list of int
         Season years to pair.
-
-    Raises
-    ------
-    SceneError
-        If a season has too few usable scenes; the message lists the usable and dropped scenes of
-        each season and the number needed.
     """
     usable = table[table.verdict == "use"]
     lost = table[table.verdict == "drop"]
@@ -385,10 +371,9 @@ def _listed_reasons(dropped: pd.DataFrame) -> str:
     return "".join(f"; {row.id}: {row.reason}" for row in dropped.itertuples())
 
 
-def _row(item: dict[str, Any], outcome: Candidate | str) -> dict[str, Any]:
-    if isinstance(outcome, str):
-        return _EMPTY_ROW | {"id": read_id(item), "verdict": "drop", "reason": outcome}
-    candidate = outcome
+def _row(item: dict[str, Any], candidate: Candidate | str) -> dict[str, Any]:
+    if isinstance(candidate, str):
+        return _EMPTY_ROW | {"id": read_id(item), "verdict": "drop", "reason": candidate}
     scene = candidate.scene
     tiles = [part.scene.tile for part in candidate.parts]
     return vars(candidate.inspection) | {
@@ -413,7 +398,6 @@ def _row(item: dict[str, Any], outcome: Candidate | str) -> dict[str, Any]:
 
 
 def _reason_to_use(candidate: Candidate) -> str:
-    """Reason for using a scene, with the processing applied first."""
     resampled = [each.resampled for each in (candidate, *candidate.parts) if each.resampled]
     parts = [candidate.remark or "clear"]
     if filled := candidate.item["properties"].get(FILLED):

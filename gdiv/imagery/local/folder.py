@@ -128,7 +128,6 @@ def read_folder(folder: Path, band: str = "") -> tuple[list[SceneFile], dict[str
 
 
 def _listed(faults: list[str]) -> str:
-    """The first faults, one per line."""
     more = [f"and {len(faults) - MAX_FAULTS} more"] if len(faults) > MAX_FAULTS else []
     return "".join(f"\n  {line}" for line in faults[:MAX_FAULTS] + more)
 
@@ -243,16 +242,12 @@ def _with_classifications(scenes: list[SceneFile], fates: dict[str, str]) -> lis
         )
         found = masks.get(_scene_key(path)) or list(planet)
         # Of equally near ones, 20 m is sorted before 60 m.
-        nearest = max(found, key=lambda name: _depth_in_common(name, scene.name), default="")
+        shared_folders = {name: len(set(Path(name).parents) & set(path.parents)) for name in found}
+        nearest = max(found, key=shared_folders.__getitem__, default="")
         if nearest:
             fates[nearest] = "used as the cloud mask of its scene"
         classified.append(replace(scene, classification=scene.classification or nearest))
     return classified
-
-
-def _depth_in_common(one: str, other: str) -> int:
-    """Number of folders that contain both paths."""
-    return len(set(Path(one).parents) & set(Path(other).parents))
 
 
 def _scene_key(path: Path) -> str:

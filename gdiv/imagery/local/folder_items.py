@@ -106,11 +106,12 @@ def _make_item(scene: SceneFile, name: str, folder: Path) -> dict[str, Any]:
         properties["proj:wkt2"] = crs.to_wkt()
     if scene.orbit is not None:
         properties["sat:relative_orbit"] = scene.orbit
+    nodata = 0 if scene.nodata is None else scene.nodata
     band = {
         "data_type": scene.dtype,
         "scale": scene.scale,
         "offset": scene.offset,
-        "nodata": 0 if scene.nodata is None else _json_number(scene.nodata),
+        "nodata": nodata if math.isfinite(nodata) else str(nodata),  # as the raster extension asks
     }
     if baseline := BASELINE_IN_NAME.search(scene.name):
         properties["s2:processing_baseline"] = ".".join(baseline.groups())
@@ -153,11 +154,6 @@ def _asset(name: str, grid: GeoBox) -> dict[str, Any]:
         "proj:shape": list(grid.shape),
         "proj:transform": list(grid.affine)[:6],
     }
-
-
-def _json_number(value: float) -> float | str:
-    """Convert a number to JSON for the raster extension, with NaN and infinity as strings."""
-    return value if math.isfinite(value) else str(value)
 
 
 def format_files(scenes: Sequence[SceneFile]) -> str:

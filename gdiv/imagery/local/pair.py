@@ -124,8 +124,7 @@ def open_pair(
         options = {"outline": outline, "stable": stable, "dates": dates, "margin": margin}
         opening = partial(open_pair, reference, secondary, nodata=nodata, geobox=geobox, **options)  # type: ignore[arg-type]
         return _merged(opening, [name.strip() for name in band.split(",")])
-    given = (reference, secondary)
-    chosen = (None, None) if dates is None else find_dates(given, dates)
+    chosen = (None, None) if dates is None else find_dates((reference, secondary), dates)
     with (
         open_lazily(reference, band, nodata, geobox, chosen[0]) as one,
         open_lazily(secondary, band, nodata, geobox, chosen[1]) as other,
@@ -140,7 +139,12 @@ def open_pair(
         grid = common_grid(grids, names, ice)
         first, second = (image.to_xarray(grid) for image in images)
     orbits = [image.attrs[ORBIT] for image in images]
-    _warn_of_two_orbits({orbit for orbit in orbits if orbit})
+    if all(orbits) and orbits[0] != orbits[1]:
+        warnings.warn(
+            f"the images are from the orbits {min(orbits)} and {max(orbits)}, which "
+            f"displaces steep ground and looks like motion; use images of one orbit",
+            stacklevel=2,
+        )
     if not (np.isfinite(first.values) & np.isfinite(second.values)).any():
         raise PairError(
             "no pixel has data in both images; check their band, their no-data value and the "
@@ -154,8 +158,7 @@ def open_pair(
     if ice is not None or stable is not None:
         ice = None if ice is None else ice.to_crs(grid_crs(grid).to_wkt())
         ground = None if stable is None else read_within(stable, grid, "stable ground", middle)
-        masks = masks_of(ice, ground, grid, margin)
-        for name, mask in masks.items():
+        for name, mask in masks_of(ice, ground, grid, margin).items():
             pair[name] = (("y", "x"), mask.values, mask.attrs)
     return pair.assign_coords(map_scale=map_scale(grid).variable).assign_attrs(
         reference_date=start.isoformat(),
@@ -202,15 +205,6 @@ def _describe_resampling(images: Sequence[PairImage], grid: GeoBox) -> str:
     ]
     target = f"pixels of {grid.affine.a:g} m in {crs_name(grid)}"
     return f"{' and '.join(reasons)} once to {target}, by cubic convolution" if reasons else ""
-
-
-def _warn_of_two_orbits(orbits: set[int]) -> None:
-    if len(orbits) > 1:
-        warnings.warn(
-            f"the images are from the orbits {' and '.join(map(str, sorted(orbits)))}, which "
-            f"displaces steep ground and looks like motion; use images of one orbit",
-            stacklevel=3,
-        )
 
 
 def masks_of(

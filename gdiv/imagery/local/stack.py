@@ -121,7 +121,6 @@ def _pass_of(scene: SceneFile) -> tuple[pd.Timestamp, int]:
 
 
 def _read_bands(folder: Path, names: list[str]) -> dict[str, list[SceneFile]]:
-    """Scenes of each band, by its name."""
     if names:
         return {name: read_folder(folder, name)[0] for name in dict.fromkeys(names)}
     first = read_folder(folder)[0]
@@ -180,7 +179,6 @@ def _load_band(
 
 
 def _visible(folder: Path, scene: SceneFile, grid: GeoBox) -> xr.DataArray:
-    """Clear pixels in the cloud mask of a scene."""
     kind, path = mask_kind(scene.classification), folder / scene.classification
     settings = (grid, np.dtype(np.uint16), MASK_VOID[kind])
     if kind == "udm2":

@@ -78,10 +78,8 @@ def find_items(source: Source, glacier: Glacier, years: list[int]) -> list[dict[
 
     Raises
     ------
-    SceneError
-        If the file or service cannot be read, or has no scenes in the seasons.
-    UnreachableError
-        If the service does not respond.
+    SceneError, UnreachableError
+        If the source cannot be read, has no scenes in the seasons, or does not respond.
     """
     location = redacted(str(source.path or source.url))
     try:
@@ -314,7 +312,6 @@ def _fill_season(
 
 
 def _day_of(item: dict[str, Any]) -> date | None:
-    """Day of an item; None if it cannot be read."""
     try:
         return read_moment(item).date()
     except ValueError:
@@ -371,29 +368,24 @@ def open_client(source: Source, items: list[dict[str, Any]]) -> "Client":
     """
     if source.kind == "stac":
         return open_service(str(source.url))
-    from pystac_client import Client  # slow to import, as in `open_service`
+    from pystac_client import Client, ConformanceClasses  # slow to import, as in `open_service`
     from pystac_client.stac_api_io import StacApiIO
+
+    link = {"rel": "search", "href": OFFLINE, "type": "application/geo+json", "method": "POST"}
+    landing = {"type": "Catalog", "stac_version": "1.0.0", "id": "offline", "description": "-"}
+    page = landing | {"links": [link], "conformsTo": [ConformanceClasses.ITEM_SEARCH.valid_uri]}
 
     class OfflineSearch(StacApiIO):
         """Transport of pystac-client that replies from the items instead of sending requests."""
 
         def request(self, href: str, *_: Any, **options: Any) -> str:
-            """Reply as JSON."""
-            return json.dumps(_reply(items, href, options.get("parameters")))
+            query = options.get("parameters")
+            if query is None:
+                return json.dumps(page)
+            matching = [item for item in items if _matches(item, query)]
+            return json.dumps({"type": "FeatureCollection", "features": matching})
 
     return Client.open(OFFLINE, stac_io=OfflineSearch())
-
-
-def _reply(items: list[dict[str, Any]], href: str, query: dict[str, Any] | None) -> dict[str, Any]:
-    """Items of a query, or the landing page if there is no query."""
-    from pystac_client import ConformanceClasses
-
-    if query is not None:
-        matching = [item for item in items if _matches(item, query)]
-        return {"type": "FeatureCollection", "features": matching}
-    link = {"rel": "search", "href": href, "type": "application/geo+json", "method": "POST"}
-    landing = {"type": "Catalog", "stac_version": "1.0.0", "id": "offline", "description": "-"}
-    return landing | {"links": [link], "conformsTo": [ConformanceClasses.ITEM_SEARCH.valid_uri]}
 
 
 def _matches(item: dict[str, Any], query: dict[str, Any]) -> bool:

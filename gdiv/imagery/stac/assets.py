@@ -126,7 +126,6 @@ def _load_alike(
     tiles: list[dict[str, Any]], source: Source, role: str, asset: str, grid: GeoBox
 ) -> xr.DataArray:
     """Digital numbers of tiles that are resampled and accessed in the same way."""
-    box = grid.boundingbox
     epsg = grid_crs(grid).epsg
     resampled = tiles[0].get(RESAMPLED)
     options = bucket_options(tiles[0]["assets"][asset]["href"])
@@ -148,7 +147,7 @@ def _load_alike(
         assets=[asset],
         epsg=epsg,
         resolution=abs(grid.resolution.x),
-        bounds=(box.left, box.bottom, box.right, box.top),
+        bounds=grid.boundingbox.bbox,
         snap_bounds=False,  # the grid is pinned already; snapping assumes an origin of zero
         dtype=dtype,
         fill_value=dtype.type(role_nodata),
