@@ -21,6 +21,9 @@ from sphinx.domains.python import PyObject
 
 import gdiv
 
+sys.path.insert(0, str(Path(__file__).parent))
+from public import public_names
+
 #: Lines in which a running notebook reports its progress.
 PROGRESS = re.compile(r"^(saved |published |.*%\|).*\n?", re.MULTILINE)
 #: Start of a link from an executed notebook to a page of results in the checkout.
@@ -69,7 +72,7 @@ html_theme_options = {
     "use_download_button": False,
     "use_fullscreen_button": False,
     "show_toc_level": 2,
-    # Each page lists only the pages beside it; with all 300, the site takes twice as long to build.
+    # Each page lists only the pages beside it; listing all doubles the time of a build.
     "collapse_navbar": True,
     "navbar_persistent": [],  # the sidebar has the search field
 }
@@ -79,9 +82,9 @@ def setup(app):
     """Connect the functions below to Sphinx."""
     app.add_config_value("study", "../runs/mer-de-glace-demo", "env")
     app.connect("config-inited", copy_study)
+    app.connect("config-inited", write_module_pages)
     app.connect("source-read", link_notebooks)
     app.connect("autodoc-process-signature", drop_empty_signature)
-    app.connect("autodoc-process-docstring", rejoin_colon, priority=600)  # napoleon has 500
     app.connect("autodoc-skip-member", skip_members)
     app.connect("doctree-read", resolve_types)
     # Formulas as MathML, which browsers draw themselves; MathJax would be fetched from the web.
@@ -117,6 +120,24 @@ def copy_study(app, config):
     config.html_extra_path = ["extra"]
 
 
+def write_module_pages(app, config):
+    """Write a page for each module that has public names, with these names alone."""
+    folder = Path(app.srcdir, "modules")
+    folder.mkdir()
+    members = defaultdict(list)
+    for module, _, name in (each.rpartition(".") for each in public_names()):
+        members[module].append(name)
+    for module, names in members.items():
+        directives = (
+            f".. autoclass:: {name}\n   :members:"
+            if inspect.isclass(getattr(import_module(module), name))
+            else f".. autofunction:: {name}"
+            for name in names
+        )
+        parts = [f"{module}\n{'=' * len(module)}", f".. automodule:: {module}", *directives]
+        (folder / f"{module}.rst").write_text("\n\n".join(parts) + "\n", encoding="utf-8")
+
+
 def tidy_cell(cell):
     """Adapt a cell to the site: fix its links, drop progress lines, add alt text to images."""
     cell["source"] = RESULTS_LINK.sub("](../results/", "".join(cell["source"]))
@@ -144,27 +165,10 @@ def drop_empty_signature(app, what, name, value, options, signature, returns):
     return ("", returns) if what == "class" and signature == "(*args, **kwargs)" else None
 
 
-def rejoin_colon(app, what, name, value, options, lines):
-    """Restore the text of a constant, whose words before a colon napoleon reads as a type."""
-    if what == "data" and lines[-1:] and (words := lines[-1].removeprefix(":type: ")) != lines[-1]:
-        lines[:] = [f"{words}: {lines[0]}", *lines[1:-1]]
-
-
 def skip_members(app, what, name, value, skip, options):
-    """Leave out members that a reader cannot use.
-
-    These are the fields of named tuples, which the docstring lists, local paths, old names, and
-    constants that a module does not list as public.
-    """
-    if what == "class":
-        if "gdiv.old_names" in f"{type(value)} {getattr(value, '__module__', '')}":
-            return True
-        return True if "Alias for field number" in (inspect.getdoc(value) or "") else None
-    routine = inspect.isclass(value) or inspect.isroutine(value) or hasattr(value, "py_func")
-    if what != "module" or routine:
-        return None
-    public = getattr(sys.modules.get(app.env.docname.rpartition("/")[2]), "__all__", [name])
-    return True if isinstance(value, Path) or name not in public else None
+    """Leave out old names, and the fields of named tuples, which the docstring lists."""
+    is_old = "gdiv.old_names" in f"{type(value)} {getattr(value, '__module__', '')}"
+    return True if is_old or "Alias for field number" in (inspect.getdoc(value) or "") else None
 
 
 def resolve_types(app, doctree):

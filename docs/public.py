@@ -15,8 +15,13 @@ import gdiv
 from gdiv import catalog, figures
 
 ROOT = Path(__file__).parent.parent
-#: Classes whose objects users receive without importing them.
-RECEIVED = ("gdiv.accessor.GdivAccessor", "gdiv.study.study.Study")
+#: Classes whose objects users receive or pass without importing them.
+RECEIVED = (
+    "gdiv.accessor.GdivAccessor",
+    "gdiv.flow.horn_schunck.settings.Settings",
+    "gdiv.flow.matching.Match",
+    "gdiv.study.study.Study",
+)
 
 
 def _names_in(code: str) -> Iterator[str]:

@@ -10,6 +10,7 @@ import inspect
 import json
 import pkgutil
 import re
+import runpy
 import sys
 import warnings
 from functools import cached_property
@@ -58,6 +59,10 @@ def list_members(kind):
 
 def list_published(root):
     """Yield module and name of everything on the reference pages of the site."""
+    if (public := root / "docs" / "public.py").exists():
+        yield from (("gdiv", name) for name in import_module("gdiv").__all__)
+        yield from (name.rpartition(".")[::2] for name in runpy.run_path(public)["public_names"]())
+        return
     reference = root / "docs" / "reference.md"  # version 0.1.0 had pages for some modules only
     if reference.exists():
         modules = re.findall(r"automodule:: (\S+)", reference.read_text(encoding="utf-8"))

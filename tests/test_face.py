@@ -1,10 +1,14 @@
 """Public names: importable and listed in the API."""
 
+import inspect
 import re
+import runpy
 import subprocess
 import sys
+from pkgutil import resolve_name
 
 import pytest
+from numpydoc.docscrape import NumpyDocString
 from places import ROOT
 
 import gdiv
@@ -23,6 +27,19 @@ def test_public_names_are_few_and_come_from_their_modules():
     for name in NAMES:
         value = getattr(gdiv, name)
         assert getattr(sys.modules[value.__module__], name) is value, name
+
+
+def test_what_notebooks_and_guides_call_explains_every_parameter():
+    unexplained = []
+    for name in runpy.run_path(str(ROOT / "docs" / "public.py"))["public_names"]():
+        function = resolve_name(name)
+        if inspect.isfunction(function):
+            documented = NumpyDocString(inspect.getdoc(function))["Parameters"]
+            names = {word for each in documented for word in re.findall(r"\w+", each.name)}
+            unexplained += [
+                (name, p) for p in inspect.signature(function).parameters.keys() - names
+            ]
+    assert unexplained == []
 
 
 @pytest.mark.parametrize("module", ["gdiv", "gdiv.command"])

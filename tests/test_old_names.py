@@ -9,6 +9,7 @@ import subprocess
 import sys
 import warnings
 from pkgutil import resolve_name
+from unittest import mock
 
 import cloudpickle
 import matplotlib.pyplot as plt
@@ -109,13 +110,15 @@ def test_old_names_and_their_modules_can_be_sent_to_workers():
 
 
 @quietly
-def test_a_constant_that_is_set_on_an_old_module_is_set_in_todays(monkeypatch):
+def test_a_constant_that_is_set_on_an_old_module_is_set_in_todays():
     from gdiv.benchmark import twins
 
     from gdiv.validation.benchmark import suite
 
-    monkeypatch.setattr(twins, "SIDE", 7)
-    assert (suite.TWIN_SIDE, twins.SIDE) == (7, 7)
+    side = suite.TWIN_SIDE
+    with mock.patch.object(twins, "SIDE", 7):
+        assert (suite.TWIN_SIDE, twins.SIDE) == (7, 7)
+    assert side == suite.TWIN_SIDE
 
 
 @quietly

@@ -1,6 +1,7 @@
 """The site builds without warnings, works offline and has no broken links."""
 
 import re
+import runpy
 import subprocess
 import sys
 from urllib.parse import unquote
@@ -66,19 +67,11 @@ def test_every_public_name_has_its_page(site):
         assert f'id="gdiv.{name}"' in page
 
 
-def test_every_module_is_listed(site):
-    without_page = {
-        "gdiv",
-        "gdiv.accessor",
-        "gdiv.base.installation",
-    }  # the accessor is a page of the API
-    for path in (ROOT / "gdiv").rglob("*.py"):
-        parts = path.relative_to(ROOT).with_suffix("").parts
-        module = ".".join(part for part in parts if part != "__init__")
-        # The old names have one page, and their adapters are not offered.
-        if module not in without_page and parts[-1] != "__main__" and "old_names" not in parts:
-            page = (site / "modules" / f"{module}.html").read_text(encoding="utf-8")
-            assert f'id="module-{module}"' in page
+def test_the_site_has_the_public_names_and_no_internal_function(site):
+    text = "".join(path.read_text(encoding="utf-8") for path in (site / "modules").glob("*.html"))
+    shown = re.findall(r'<dt class="sig sig-object py" id="([\w.]+)"', text)
+    names = {name for name in shown if not name.split(".")[-2][0].isupper()}  # without members
+    assert names == set(runpy.run_path(str(ROOT / "docs" / "public.py"))["public_names"]())
 
 
 def test_the_old_names_have_their_page(site):

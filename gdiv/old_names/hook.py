@@ -140,7 +140,14 @@ class _OldModule(_Module):
         if not name.isupper() or isinstance(ROWS.get(f"{self.__name__}.{name}"), Adapted):
             return super().__setattr__(name, value)
         holder, _, new = today(f"{self.__name__}.{name}").rpartition(".")
+        vars(self).setdefault("_replaced", {}).setdefault(name, getattr(_load(holder), new, None))
         setattr(_load(holder), new, value)
+
+    def __delattr__(self, name: str) -> None:
+        """Restore a constant; this is how `unittest.mock` undoes a patch."""
+        if name not in vars(self).get("_replaced", {}):
+            return super().__delattr__(name)
+        setattr(self, name, self._replaced[name])
 
 
 class BothForms(inspect.Signature):
