@@ -8,7 +8,6 @@ import re
 
 import geopandas as gpd
 import numpy as np
-import numpy.typing as npt
 import pandas as pd
 import pyproj
 import requests
@@ -128,24 +127,17 @@ def read_map(
     west, south, east, north = to_cube.transform_bounds(*box)
     cube = cube.sel(x=slice(west, east), y=slice(north, south))
     first, last = (np.datetime64(pd.Timestamp(day)) for day in dates)
-    chosen = _choose_pairs(cube, first, last, days)
+    separation = cube.acquisition_date_img2 - cube.acquisition_date_img1
+    separation_days = separation.values / np.timedelta64(1, "D")
+    in_time = (cube.mid_date.values >= first) & (cube.mid_date.values <= last)
+    of_length = (separation_days >= days[0]) & (separation_days <= days[1])
+    chosen = np.flatnonzero(in_time & of_length)
     if not chosen.size or cube.x.size < 2 or cube.y.size < 2:
         span = f"{days[0]:.0f} to {days[1]:.0f} days"
         raise ValueError(f"{url} has no pair of {span} between {first} and {last} in the box")
     pairs = cube[["vx", "vy"]].isel(mid_date=chosen).load()
     count = pairs.vx.notnull().sum("mid_date")
     return with_crs(pairs.median("mid_date").assign(count=count), crs.to_wkt())
-
-
-def _choose_pairs(
-    cube: xr.Dataset, first: np.datetime64, last: np.datetime64, days: tuple[float, float]
-) -> npt.NDArray[np.integer]:
-    """Indices of the pairs whose middle and time separation lie within the bounds."""
-    separation = cube.acquisition_date_img2 - cube.acquisition_date_img1
-    separation_days = separation.values / np.timedelta64(1, "D")
-    in_time = (cube.mid_date.values >= first) & (cube.mid_date.values <= last)
-    of_length = (separation_days >= days[0]) & (separation_days <= days[1])
-    return np.flatnonzero(in_time & of_length)
 
 
 def compare_velocities(

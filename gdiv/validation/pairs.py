@@ -1,12 +1,13 @@
 """Score the displacement of single pairs, with and without the true motion."""
 
+from itertools import product
 from typing import TypeAlias
 
 import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.images.arrays import Component, Flow, Mask
+from gdiv.images.arrays import Component, Mask
 from gdiv.images.sampling import compose_flows
 from gdiv.images.statistics import along_flow_ratio, pool_components
 from gdiv.twin.truth import true_pairs
@@ -45,24 +46,6 @@ def score_pairs(
         highest error of a pair. ``bias`` and ``nmad`` of stable ground, and ``closure``, from
         `triplet_closure`. ``quality``, the mean local correlation on ice, and ``valid``, the
         fraction of ice with a displacement. No vector is removed for its quality or its error.
-
-    Examples
-    --------
-    A match that underestimates a motion of two pixels by 10 %:
-
-    >>> axes = ("pair", "y", "x")
-    >>> full = np.ones((1, 2, 2))
-    >>> displacements = xr.Dataset(
-    ...     {"u": (axes, 1.8 * full), "v": (axes, 0 * full), "quality": (axes, full)},
-    ...     {"years": ("pair", [1.0]), "reference": ("pair", ["a"]), "secondary": ("pair", ["b"])},
-    ...     {"spacing": 10.0},
-    ... )
-    >>> for name in ("bias_x", "bias_y", "nmad_x", "nmad_y"):
-    ...     displacements[name] = ("pair", [0.1])
-    >>> motion = (2 * full[0], 0 * full[0])
-    >>> scores = score_pairs(displacements, [motion], ice=np.ones((2, 2), bool))
-    >>> {name: round(scores[name], 2) for name in ("error", "along", "nmad", "valid")}
-    {'error': 0.2, 'along': -0.1, 'nmad': 0.1, 'valid': 1.0}
     """
     rows = []
     for index in range(displacements.sizes["pair"]):
@@ -89,7 +72,6 @@ def score_pairs(
 def _score_pair(
     pair: xr.Dataset, motion: Motion | None, ice: Mask, spacing: float
 ) -> dict[str, float]:
-    """Score the displacement of one pair on ice; NaN where a score cannot be computed."""
     flow = np.stack([pair.u.values[ice], pair.v.values[ice]])
     valid = np.isfinite(flow[0])
     scores = {
@@ -102,16 +84,12 @@ def _score_pair(
         truth = np.stack([component[ice] for component in motion])
         valid &= np.isfinite(truth[0])
         if valid.any():
-            scores["error"] = float(_distance(flow, truth)[valid].mean())
+            scores["error"] = float(np.hypot(*(flow - truth))[valid].mean())
         true_speed = np.hypot(*truth) * spacing / float(pair.years)
         moving = valid & (true_speed > MIN_SPEED)
         if moving.any():
             scores["along"] = float(np.median(along_flow_ratio(flow, truth, moving)) - 1)
     return scores
-
-
-def _distance(flow: Flow, truth: Flow) -> Component:
-    return np.hypot(flow[0] - truth[0], flow[1] - truth[1])
 
 
 def triplet_closure(displacements: xr.Dataset, ice: Mask) -> float:
@@ -122,21 +100,17 @@ def triplet_closure(displacements: xr.Dataset, ice: Mask) -> float:
     references = displacements.reference.values.tolist()
     secondaries = displacements.secondary.values.tolist()
     index_of = {ids: i for i, ids in enumerate(zip(references, secondaries, strict=True))}
+    flows = displacements[["u", "v"]]
     residuals = []
-    for (a, b), first in index_of.items():
-        for (start, c), second in index_of.items():
-            if start == b and (a, c) in index_of:
-                legs = (first, second, index_of[a, c])
-                residuals.append(_closure_error(displacements, legs)[ice])
+    for (a, b), (start, c) in product(index_of, repeat=2):
+        if start == b and (a, c) in index_of:
+            first, second, direct = (
+                flows.isel(pair=index_of[ids]).load().to_array().values
+                for ids in ((a, b), (b, c), (a, c))
+            )
+            composed = compose_flows(first, second, outside=np.nan)
+            residuals.append(np.hypot(*(composed - direct))[ice])
     return float(np.nanmedian(np.concatenate(residuals))) if residuals else float("nan")
-
-
-def _closure_error(displacements: xr.Dataset, legs: tuple[int, int, int]) -> Component:
-    """Distance between the composed and the direct displacement, NaN outside the frame."""
-    first, second, direct = (
-        displacements[["u", "v"]].isel(pair=index).load().to_array().values for index in legs
-    )
-    return _distance(compose_flows(first, second, outside=np.nan), direct)
 
 
 def subsample_pairs(
@@ -171,16 +145,13 @@ def subsample_pairs(
         if count in (1, size):  # there are no more subsets than these
             subsets = np.arange(size).reshape(-1, count)
         for method in MOSAIC_METHODS:
-            mosaics = [combine_pairs(velocity.isel(pair=subset), method) for subset in subsets]
-            rmse = float(np.mean([_rmse(mosaic, reference, ice) for mosaic in mosaics]))
-            rows.append({"pairs": count, "mosaic": method, "rmse": rmse})
+            errors = []
+            for subset in subsets:
+                mosaic = combine_pairs(velocity.isel(pair=subset), method)
+                distance = np.hypot(mosaic.vx - reference.vx, mosaic.vy - reference.vy).values[ice]
+                errors.append(np.sqrt(np.nanmean(distance**2)))
+            rows.append({"pairs": count, "mosaic": method, "rmse": float(np.mean(errors))})
     return pd.DataFrame(rows)
-
-
-def _rmse(mosaic: xr.Dataset, reference: xr.Dataset, ice: Mask) -> np.floating:
-    """Root mean square distance between two mosaics, m/yr."""
-    distance = np.hypot(mosaic.vx - reference.vx, mosaic.vy - reference.vy).values[ice]
-    return np.sqrt(np.nanmean(distance**2))
 
 
 def with_true_motion(truth: xr.Dataset | None, displacements: xr.Dataset) -> xr.Dataset | None:
@@ -202,7 +173,5 @@ def with_true_motion(truth: xr.Dataset | None, displacements: xr.Dataset) -> xr.
     if truth is None:
         return None
     motions = np.array(true_pairs(truth, displacements), np.float32)
-    components = {
-        name: displacements[name].copy(data=motions[:, i]) for i, name in enumerate(("u", "v"))
-    }
-    return displacements.assign(components)
+    u, v = displacements.u.copy(data=motions[:, 0]), displacements.v.copy(data=motions[:, 1])
+    return displacements.assign(u=u, v=v)

@@ -50,17 +50,6 @@ def sample_along(velocity: xr.Dataset, centre: gpd.GeoSeries) -> pd.DataFrame:
     pandas.DataFrame
         ``distance`` (km from the start of the line), ``speed`` and ``error`` (1 sigma), m/yr; NaN
         where it is not known. Points outside the mosaic are omitted.
-
-    Examples
-    --------
-    >>> coordinates = {"y": [30.0, 0.0], "x": [0.0, 30.0]}
-    >>> values = {"vx": [[0.0, 30.0]] * 2, "vy": [[0.0, 0.0]] * 2, "v_error": [[1.0, 1.0]] * 2}
-    >>> layers = {name: (("y", "x"), value) for name, value in values.items()}
-    >>> centre = gpd.GeoSeries([shapely.LineString([(0, 15), (100, 15)])], crs=32632)
-    >>> sample_along(xr.Dataset(layers, coordinates), centre)
-       distance  speed  error
-    0      0.00    0.0    1.0
-    1      0.02   20.0    1.0
     """
     line = centre.iloc[0]
     distance = np.arange(0, line.length, STEP)

@@ -4,13 +4,12 @@ from collections.abc import Mapping
 from itertools import pairwise
 
 import numpy as np
-import numpy.typing as npt
 import pandas as pd
 import xarray as xr
 from scipy.special import ndtri
 
 from gdiv.flow.calibration import FAILED
-from gdiv.images.arrays import Image, Mask
+from gdiv.images.arrays import Image, Mask, Series
 from gdiv.twin.truth import true_pairs
 from gdiv.validation.mosaics import true_mosaic
 from gdiv.velocity.filters import match_error
@@ -112,9 +111,7 @@ def coverage_of_pairs(
     return _coverage_table(np.concatenate(normalised, axis=1), np.concatenate(speeds))
 
 
-def _coverage_table(
-    normalised: npt.NDArray[np.floating], speed: npt.NDArray[np.floating]
-) -> pd.DataFrame:
+def _coverage_table(normalised: np.ndarray, speed: Series) -> pd.DataFrame:
     """Coverage by class of speed of errors ``(2, N)`` in units of their sigma."""
     rows = []
     for low, high in [(0, np.inf), *pairwise(SPEEDS)]:
@@ -166,17 +163,11 @@ def block_ratios(mosaic: xr.Dataset, truth: xr.Dataset | None, ice: Mask) -> pd.
     rows = []
     for side in BLOCKS:
         pixels = max(int(side / spacing), 1)
-        normalised = [
-            value
-            for name in ("vx", "vy")
-            for value in _block_errors(
-                np.where(ice, mosaic[name] - reference[name], np.nan),
-                mosaic[f"{name}_error"].values,
-                pixels,
-                spacing,
-                length,
-            )
-        ]
+        normalised: list[float] = []
+        for name in ("vx", "vy"):
+            error = np.where(ice, mosaic[name] - reference[name], np.nan)
+            sigma = mosaic[f"{name}_error"].values
+            normalised += _block_errors(error, sigma, pixels, spacing, length)
         if len(normalised) >= 2 * MIN_BLOCKS:
             ratio = float(np.sqrt(np.mean(np.square(normalised))))
             rows.append({"side": pixels * spacing, "blocks": len(normalised) // 2, "ratio": ratio})

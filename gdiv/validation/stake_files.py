@@ -293,7 +293,6 @@ def _join_positions(positions: gpd.GeoDataFrame, file: str) -> gpd.GeoDataFrame:
 
 
 def _warn(stakes: pd.DataFrame, file: str, fate: str) -> None:
-    """Name stakes and their rows in a warning, if there are any."""
     if len(stakes):
         rows = listed(f"{name} (row {row})" for row, name in stakes.name.fillna("").items())
         warnings.warn(f"{file}: {fate}: {rows}", stacklevel=2)
@@ -392,7 +391,6 @@ def _course(stakes: gpd.GeoDataFrame, x: Series, y: Series, crs: Any) -> tuple[S
 
 
 def _reject(stakes: pd.DataFrame, wrong: Any, fault: str) -> None:
-    """Raise a StakeError that names the first stake with a fault."""
     if wrong.any():
         first = stakes[np.asarray(wrong)].iloc[0]
         raise StakeError(f"the stake {first['name']}, surveyed from {first.start}, {fault}")

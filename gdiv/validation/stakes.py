@@ -62,16 +62,9 @@ def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:
         One row per stake and year: ``name``, ``year`` of the second survey, ``speed`` (m/yr) and
         the position of the first survey. Stakes with dates and a direction also have ``start``,
         ``end``, ``v_east`` and ``v_north`` (m/yr).
-
-    Raises
-    ------
-    ValueError
-        If the file lacks a column or a position, a value is not a number, or no stake is on the
-        study's map.
     """
-    if Path(folder).is_file():
-        return read_stake_file(Path(folder), glacier.bbox, glacier.crs)
-    if path := find_companion(Path(folder), STAKES):
+    path = Path(folder) if Path(folder).is_file() else find_companion(Path(folder), STAKES)
+    if path:
         return read_stake_file(path, glacier.bbox, glacier.crs)
     rows = [
         (stake.name, year, value, stake.lon, stake.lat)
@@ -171,12 +164,10 @@ def compare_with_stakes(
         return _compare_speeds(velocity, chosen, map_crs)
     if "year" not in chosen:
         raise StakeError("the velocity has several years; add the column year to the stakes")
-    tables = [
-        _compare_speeds(velocity.sel(year=each), chosen[chosen.year == each], map_crs).assign(
-            year=each
-        )
-        for each in velocity.year.values
-    ]
+    tables = []
+    for each in velocity.year.values:
+        table = _compare_speeds(velocity.sel(year=each), chosen[chosen.year == each], map_crs)
+        tables.append(table.assign(year=each))
     return pd.concat([table for table in tables if len(table)] or tables, ignore_index=True)
 
 

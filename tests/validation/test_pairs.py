@@ -43,3 +43,19 @@ def test_mosaics_of_more_pairs_are_closer_to_the_truth():
     rmse = table.set_index(["mosaic", "pairs"]).rmse
     for method in set(table.mosaic):
         assert rmse[method, 16] < 0.6 * rmse[method, 2]
+
+
+def test_a_match_that_loses_a_tenth_of_the_motion_has_that_error_and_bias():
+    axes = ("pair", "y", "x")
+    full = np.ones((1, 2, 2))
+    displacements = xr.Dataset(
+        {"u": (axes, 1.8 * full), "v": (axes, 0 * full), "quality": (axes, full)},
+        {"years": ("pair", [1.0]), "reference": ("pair", ["a"]), "secondary": ("pair", ["b"])},
+        {"spacing": 10.0},
+    )
+    for name in ("bias_x", "bias_y", "nmad_x", "nmad_y"):
+        displacements[name] = ("pair", [0.1])
+    motion = (2 * full[0], 0 * full[0])
+    scores = pairs.score_pairs(displacements, [motion], ice=np.ones((2, 2), bool))
+    expected = {"error": 0.2, "along": -0.1, "nmad": 0.1, "valid": 1.0}
+    assert {name: scores[name] for name in expected} == pytest.approx(expected)

@@ -1,7 +1,9 @@
 """Profiles along the centreline."""
 
+import geopandas as gpd
 import numpy as np
 import pytest
+import shapely
 import xarray as xr
 
 from gdiv.twin.truth import read_truth
@@ -37,3 +39,13 @@ def test_profiles_sample_the_centreline_and_its_stakes(twin_folder, glacier):
         "Tacul" in set(near.name)
         and profiles.centreline(glacier.model_copy(update={"twin": None})) is None
     )
+
+
+def test_speed_is_interpolated_every_20_m_inside_the_mosaic():
+    values = {"vx": [[0.0, 30.0]] * 2, "vy": [[0.0, 0.0]] * 2, "v_error": [[1.0, 1.0]] * 2}
+    layers = {name: (("y", "x"), value) for name, value in values.items()}
+    velocity = xr.Dataset(layers, {"y": [30.0, 0.0], "x": [0.0, 30.0]})
+    centre = gpd.GeoSeries([shapely.LineString([(0, 15), (100, 15)])], crs=32632)
+    table = profiles.sample_along(velocity, centre)
+    assert list(table) == ["distance", "speed", "error"]
+    assert table.to_numpy() == pytest.approx(np.array([[0, 0, 1], [0.02, 20, 1]]))

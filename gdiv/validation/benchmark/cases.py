@@ -1,10 +1,6 @@
 """Cases of the benchmark, and the pairs in which a drawn field moves a texture.
 
-Cases of kind "moved" and "drawn" follow one recipe. A field is drawn and rounded to 1/2000 px. The
-reference is the texture sampled once at ``x + flow(x)`` with a fifth-order spline; the secondary is
-the texture itself, so ``secondary(x + u, y + v) = reference(x, y)`` holds without an inversion.
-Then part of the texture is replaced, a condition is applied, and light and noise change
-(`gdiv.validation.benchmark.textures`).
+See docs/benchmark.md, "Exact truth", for the recipe and why its truth needs no inversion.
 """
 
 import hashlib
@@ -122,7 +118,8 @@ def moved_cases(split: Split) -> Iterator[Case]:
                 reach = round(min(reach, MAX_REACH * half_width), 2)
                 is_drawn = number % 3 == 2
                 moved_before = number - number // 3  # number of earlier cases with a real texture
-                texture = None if is_drawn else _choose_texture(split, reach, moved_before)
+                fitting = [each for each in TEXTURES[split] if each.max_reach >= reach]
+                texture = None if is_drawn else fitting[moved_before % len(fitting)]
                 kind = "drawn" if is_drawn else "moved"
                 yield Case(
                     name=f"{split}-{kind}-{family}-{number:02d}",
@@ -138,19 +135,18 @@ def moved_cases(split: Split) -> Iterator[Case]:
                 number += 1
 
 
-def _choose_texture(split: Split, reach: float, number: int) -> Texture:
-    """Cycle through the textures that are large enough for a displacement."""
-    fitting = [texture for texture in TEXTURES[split] if texture.max_reach >= reach]
-    return fitting[number % len(fitting)]
-
-
 def make_moved(case: Case, scenes: Path | None) -> Pair:
     """Make the pair of a case of kind "drawn", or of kind "moved" from a folder of real scenes."""
     rng = np.random.default_rng([case.seed, 1])
     field = draw_field(case.family, SIDE, case.half_width, case.reach, rng)
     flow = np.round(field.flow * STEPS) / STEPS
     margin = int(np.ceil(np.abs(flow).max())) + SPLINE_MARGIN
-    image, other = (_texture(case, SIDE + 2 * margin, scenes, rng) for _ in range(2))
+    side = SIDE + 2 * margin
+    if case.texture is None:
+        image, other = (draw_texture(side, rng) for _ in range(2))
+    else:
+        folder = require_folder(scenes)
+        image, other = (read_window(folder, case.texture, side, rng) for _ in range(2))
     inner = slice(margin, margin + SIDE)
     points = pixel_grid((SIDE, SIDE), np.float64) + flow + margin
     reference = ndimage.map_coordinates(
@@ -164,13 +160,6 @@ def make_moved(case: Case, scenes: Path | None) -> Pair:
     reference, secondary = change_light(reference, secondary, rng)
     flow = flow.astype(np.float32)
     return Pair(reference, secondary, flow, field.ice, scored_pixels(flow))
-
-
-def _texture(case: Case, side: int, scenes: Path | None, rng: np.random.Generator) -> Image:
-    """Texture of a case: drawn, or a window of its scene."""
-    if case.texture is None:
-        return draw_texture(side, rng)
-    return read_window(require_folder(scenes), case.texture, side, rng)
 
 
 def scored_pixels(flow: Flow) -> Mask:

@@ -80,7 +80,7 @@ def evaluate(
                     warm.add(contestant.name)
                     match_contestant(contestant, *(image[:WARM_UP, :WARM_UP] for image in pair[:2]))
                 try:
-                    _write(file, _score(contestant, pair))
+                    _store_scores(contestant, pair, file)
                 except Exception as error:
                     raise BenchmarkError(
                         f"{contestant.name} failed on case {case.name}: "
@@ -129,22 +129,17 @@ def match_contestant(
     return check_components(contestant.name, found, reference.shape)
 
 
-def _score(contestant: Contestant, pair: Pair) -> CaseScores:
+def _store_scores(contestant: Contestant, pair: Pair, file: Path) -> None:
     start = time.perf_counter()
     flow, sigma = match_contestant(contestant, pair.reference, pair.secondary)
     seconds = time.perf_counter() - start
     ause = float("nan") if sigma is None else sparsification(pair, flow, sigma)
     megapixels = pair.reference.size / 1e6
-    return CaseScores(score_blocks(pair, flow, sigma), seconds / megapixels, ause)
-
-
-def _write(file: Path, scores: CaseScores) -> None:
+    sums = score_blocks(pair, flow, sigma)
+    blocks = {key: value.astype(np.float32) for key, value in sums._asdict().items()}
     file.parent.mkdir(parents=True, exist_ok=True)
-    blocks = {key: value.astype(np.float32) for key, value in scores.blocks._asdict().items()}
     with replacing(file) as partial, partial.open("wb") as stream:
-        np.savez_compressed(
-            stream, seconds=scores.seconds_per_megapixel, ause=scores.ause, **blocks
-        )
+        np.savez_compressed(stream, seconds=seconds / megapixels, ause=ause, **blocks)
 
 
 def _read(file: Path) -> CaseScores:
@@ -191,7 +186,6 @@ def evaluate_real(
 
 
 def _score_real(contestant: Contestant, real: RealScenes) -> dict[str, Any]:
-    """Match all pairs of a site and score them."""
     flows = {
         (first, second): match_contestant(contestant, real.images[first], real.images[second])[0]
         for first, second in needed_pairs(real.site)

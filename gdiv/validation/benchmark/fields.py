@@ -11,7 +11,6 @@ from functools import partial
 from typing import NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 from scipy import ndimage
 from scipy.interpolate import make_interp_spline
 from scipy.spatial import cKDTree
@@ -54,11 +53,8 @@ class Field(NamedTuple):
 
 
 class _Tongue(NamedTuple):
-    """Speed and direction of one tongue."""
-
     speed: Image  # 1 where it is fastest
-    column: Image  # unit vector of motion
-    row: Image
+    direction: Flow  # unit vector of motion
     ice: Mask
 
 
@@ -79,7 +75,8 @@ def draw_field(
 def unfold(flow: Flow) -> Flow:
     """Smooth a displacement where ``det(1 + grad flow)`` is below `MIN_DETERMINANT`."""
     for _ in range(UNFOLDING_ROUNDS):
-        folded = _determinant(flow) < MIN_DETERMINANT
+        (u_row, u_column), (v_row, v_column) = (np.gradient(part) for part in flow)
+        folded = (1 + u_column) * (1 + v_row) - u_row * v_column < MIN_DETERMINANT
         if not folded.any():
             break
         weight = ndimage.gaussian_filter(
@@ -88,12 +85,6 @@ def unfold(flow: Flow) -> Flow:
         smooth = np.stack([ndimage.gaussian_filter(part, UNFOLDING_SIGMA) for part in flow])
         flow = (1 - weight) * flow + weight * smooth
     return flow.astype(np.float32)
-
-
-def _determinant(flow: Flow) -> Image:
-    """Area that a pixel of the reference has in the secondary."""
-    (u_row, u_column), (v_row, v_column) = (np.gradient(part) for part in flow)
-    return (1 + u_column) * (1 + v_row) - u_row * v_column
 
 
 def _draw_centreline(side: int, sideways: float, rng: np.random.Generator) -> Series:
@@ -114,17 +105,15 @@ def _wave(count: int, spread: float, rng: np.random.Generator) -> Series:
 
 
 def _draw_tongue(
-    line: npt.NDArray[np.floating],
+    line: Series,
     side: int,
     half_width: float,
     slips: tuple[float, float],
     rng: np.random.Generator,
     fall: bool = False,
 ) -> _Tongue:
-    """One tongue along a centreline."""
-    columns, rows = pixel_grid((side, side), np.float64)
-    tree = cKDTree(line)
-    distance, nearest = tree.query(np.stack([columns.ravel(), rows.ravel()], 1))
+    pixels = np.moveaxis(pixel_grid((side, side), np.float64), 0, -1)
+    distance, nearest = cKDTree(line).query(pixels)
     width = half_width * np.clip(_wave(len(line), WIDTH_WAVE, rng), 0.5, 1)[nearest]
     along_speed = np.clip(_wave(len(line), SPEED_WAVE, rng), 0.3, 1)
     if fall:
@@ -141,16 +130,9 @@ def _draw_tongue(
     tangent = np.gradient(line, axis=0)
     tangent /= np.hypot(*tangent.T)[:, None]
     # In a bend, the direction of the nearest point jumps. Smooth it over one half-width.
-    column, row = (
-        ndimage.gaussian_filter(part[nearest].reshape(side, side), max(half_width / 3, 1))
-        for part in tangent.T
-    )
-    return _Tongue(
-        (speed / along_speed.max()).reshape(side, side),
-        column,
-        row,
-        (distance < width).reshape(side, side),
-    )
+    sigma = max(half_width / 3, 1)
+    direction = [ndimage.gaussian_filter(part[nearest], sigma) for part in tangent.T]
+    return _Tongue(speed / along_speed.max(), np.stack(direction), distance < width)
 
 
 def _join(tongues: list[_Tongue]) -> Field:
@@ -158,10 +140,9 @@ def _join(tongues: list[_Tongue]) -> Field:
     total = np.sum([tongue.speed for tongue in tongues], axis=0)
     fastest = np.max([tongue.speed for tongue in tongues], axis=0)
     weight = fastest / np.maximum(total, 1e-6)
-    column = weight * np.sum([tongue.speed * tongue.column for tongue in tongues], axis=0)
-    row = weight * np.sum([tongue.speed * tongue.row for tongue in tongues], axis=0)
+    flow = weight * np.sum([tongue.speed * tongue.direction for tongue in tongues], axis=0)
     ice = np.any([tongue.ice for tongue in tongues], axis=0)
-    return Field(np.stack([column, row]), ice)
+    return Field(flow, ice)
 
 
 def _tongue(
@@ -202,8 +183,7 @@ def _stagnant(side: int, half_width: float, rng: np.random.Generator) -> Field:
     wide = half_width * (1 + STAGNANT_WIDTH) + EDGE
     slow = _draw_tongue(line, side, wide, SLIPS, rng)
     slow = slow._replace(speed=slow.speed * rng.uniform(*SLOW))
-    field = _join([fast, slow])
-    return field._replace(ice=fast.ice | slow.ice)
+    return _join([fast, slow])
 
 
 #: Families of fields by name. A sliding tongue also moves at its margins, and an icefall is several

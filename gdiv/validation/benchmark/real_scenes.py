@@ -131,8 +131,10 @@ class RealScenes:
         self.site = site
         self.caveat = site.caveat
         dates = sorted({date for pair in needed_pairs(site) for date in pair})
-        stack = _find_stack(require_folder(scenes), site)
-        self.folder = stack or require_folder(scenes) / site.folder
+        scenes = require_folder(scenes)
+        stacks = [root / site.stack for root in (scenes, scenes.resolve().parent) if site.stack]
+        stack = next((folder for folder in stacks if folder.is_dir()), None)
+        self.folder = stack or scenes / site.folder
         if stack:
             self.images = {date: _read_stacked(stack / f"{date}.tif") for date in dates}
             first = stack / f"{dates[0]}.tif"
@@ -149,8 +151,12 @@ class RealScenes:
             self._transform = file.transform
             self._shape = (file.height, file.width)
         self.ice = self._rasterise("outline.geojson")
-        has_data = np.all([np.isfinite(image) for image in self.images.values()], axis=0)
-        self.stable = self._stable_ground() & has_data
+        self.stable: Mask = np.zeros(self._shape, bool)
+        if site.stable == "around":
+            self.stable = ndimage.distance_transform_edt(~self.ice) > STABLE_DISTANCE
+        elif site.stable:
+            self.stable = self._rasterise(site.stable)
+        self.stable &= np.all([np.isfinite(image) for image in self.images.values()], axis=0)
         ratios = [max(block_edge_ratios(image)) for image in self.images.values()]
         self.block_grid = float(np.mean(ratios))
 
@@ -165,16 +171,8 @@ class RealScenes:
         }
 
     def _rasterise(self, name: str) -> Mask:
-        """Pixels inside the polygons of a file."""
         polygons = gpd.read_file(self.folder / name).to_crs(self._crs).geometry
         return geometry_mask(polygons, self._shape, self._transform, invert=True)
-
-    def _stable_ground(self) -> Mask:
-        if self.site.stable == "around":
-            return ndimage.distance_transform_edt(~self.ice) > STABLE_DISTANCE
-        if self.site.stable:
-            return self._rasterise(self.site.stable)
-        return np.zeros(self._shape, bool)
 
     def published_field(self, pair: Dates) -> Flow:
         """Convert the published velocity to a pair's flow in pixels, relative to stable ground."""
@@ -193,12 +191,6 @@ class RealScenes:
             [ndimage.map_coordinates(part, points, order=0, cval=np.nan) for part in parts]
         )
         return relative_to(field, self.stable)
-
-
-def _find_stack(scenes: Path, site: Site) -> Path | None:
-    """Folder of the site's stack, if it has one and it is present."""
-    folders = [root / site.stack for root in (scenes, scenes.resolve().parent) if site.stack]
-    return next((folder for folder in folders if folder.is_dir()), None)
 
 
 def _read_stacked(path: Path) -> Image:
@@ -321,41 +313,33 @@ def score_site(scenes: RealScenes, flows: Mapping[Dates, Flow]) -> dict[str, Est
         numbers = [block + i * (blocks.max() + 1) for i, (_, block) in enumerate(residuals)]
         return np.concatenate([each for each, _ in residuals], 1), np.concatenate(numbers)
 
-    scores = {}
-    chips = [_from_chips(scenes, pair, flows[pair], blocks) for pair in place.pairs]
-    scores["agreement"] = _bootstrap(all_of(chips), _median_length)
+    def from_chips(pair: Dates) -> Residuals:
+        chips = scenes.chips[pair]
+        rows, columns = chips[:, :2].astype(int).T
+        difference = flows[pair][:, rows, columns] - chips[:, 2:].T
+        is_valid = np.isfinite(difference).all(0)
+        return difference[:, is_valid], blocks[rows, columns][is_valid]
+
+    scores = {"agreement": _bootstrap(all_of([from_chips(pair) for pair in place.pairs]))}
     if scenes.stable.any():
         stable = all_of([centred(within(flows[pair], scenes.stable)) for pair in place.pairs])
         scores["stable"] = _bootstrap(stable, _spread)
     if place.null:
         null = [centred(within(flows[pair], scenes.ice)) for pair in place.null]
-        scores["null"] = _bootstrap(all_of(null), _median_length)
+        scores["null"] = _bootstrap(all_of(null))
     if place.triplet:
         first, middle, last = place.triplet
         joined = compose_flows(flows[first, middle], flows[middle, last], outside=np.nan)
         closure = within(joined - flows[first, last], scenes.ice)
-        scores["closure"] = _bootstrap(closure, _median_length)
+        scores["closure"] = _bootstrap(closure)
     if place.field:
         pair = place.pairs[0]
         field = scenes.published_field(pair)
         moving = scenes.ice & (np.hypot(*field) > MIN_FIELD)
         difference = within(relative_to(flows[pair], scenes.stable) - field, moving)
-        scores["field"] = _bootstrap(difference, _median_length)
-    missing_fraction = float(
-        np.mean([np.isnan(flows[pair][0])[scenes.ice].mean() for pair in place.pairs])
-    )
-    return scores | {"missing": Estimate(missing_fraction, missing_fraction, missing_fraction)}
-
-
-def _from_chips(
-    scenes: RealScenes, pair: Dates, flow: Flow, blocks: npt.NDArray[np.intp]
-) -> Residuals:
-    """Differences from the reliably matched chips of a pair."""
-    chips = scenes.chips[pair]
-    rows, columns = chips[:, :2].astype(int).T
-    difference = flow[:, rows, columns] - chips[:, 2:].T
-    is_valid = np.isfinite(difference).all(0)
-    return difference[:, is_valid], blocks[rows, columns][is_valid]
+        scores["field"] = _bootstrap(difference)
+    missing = float(np.mean([np.isnan(flows[pair][0])[scenes.ice].mean() for pair in place.pairs]))
+    return scores | {"missing": Estimate(missing, missing, missing)}
 
 
 def _median_length(vectors: npt.NDArray[np.float64]) -> float:
@@ -363,14 +347,12 @@ def _median_length(vectors: npt.NDArray[np.float64]) -> float:
 
 
 def _spread(vectors: npt.NDArray[np.float64]) -> float:
-    """NMAD of both components of vectors ``(2, N)``."""
     return float(pool_components(nmad(vectors[0]), nmad(vectors[1])))
 
 
 def _bootstrap(
-    residuals: Residuals, statistic: Callable[[npt.NDArray[np.float64]], float]
+    residuals: Residuals, statistic: Callable[[npt.NDArray[np.float64]], float] = _median_length
 ) -> Estimate:
-    """Statistic of vectors, and its interval from resampled blocks."""
     vectors, blocks = residuals
     if vectors.shape[1] == 0:
         return Estimate(float("nan"), float("nan"), float("nan"))

@@ -31,9 +31,8 @@ def summarise_benchmark(
     rows = []
     groups = {"ice": [case for case in scored if case.kind != "smooth"]}
     groups |= {kind: [case for case in scored if case.kind == kind] for kind in KINDS}
+    groups = {group: members for group, members in groups.items() if members}
     for group, members in groups.items():
-        if not members:
-            continue
         names = [case.name for case in members]
         blocks = {name: len(scores[contestants[0].name][name].blocks.pixels) for name in names}
         resampling = Resampling(blocks)
@@ -52,7 +51,7 @@ def summarise_benchmark(
     return {
         "split": cases[0].split,
         "hash": split_hash(cases),
-        "cases": {group: len(members) for group, members in groups.items() if members},
+        "cases": {group: len(members) for group, members in groups.items()},
         "skipped": dict(skipped),
         "rows": rows,
     }
@@ -61,9 +60,9 @@ def summarise_benchmark(
 def _row(
     contestant: Contestant, group: str, scores: Mapping[str, CaseScores], resampling: Resampling
 ) -> dict[str, Any]:
-    """Scores of one matcher in one group of cases."""
     blocks = {name: each.blocks for name, each in scores.items()}
     ause = [each.ause for each in scores.values() if np.isfinite(each.ause)]
+    seconds = [each.seconds_per_megapixel for each in scores.values()]
     return {
         "matcher": contestant.name,
         "group": group,
@@ -71,9 +70,7 @@ def _row(
             name: {key: _rounded(each) for key, each in values.items()}
             for name, values in summarise(blocks, resampling).items()
         },
-        "seconds_per_megapixel": _round(
-            np.median([e.seconds_per_megapixel for e in scores.values()])
-        ),
+        "seconds_per_megapixel": _round(np.median(seconds)),
         "ause": _round(np.mean(ause)) if ause else None,
         "trained_on": sum(name.startswith(contestant.trained_on) for name in scores),
     }
@@ -164,7 +161,6 @@ def format_results(results: Mapping[str, Any], group: str = "ice") -> str:
 
 
 def _format_score(row: Mapping[str, Any], pixels: str, score: str, template: str) -> str:
-    """One score of a class of pixels as text; a dash if there is none."""
     value = row["classes"].get(pixels, {}).get(score, [None])[0]
     return "-" if value is None else template.format(value)
 
@@ -215,13 +211,6 @@ def best_rows(results: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     -------
     list of dict
         Rows, the smallest relative error first; that with tuned settings if a matcher has two.
-
-    Examples
-    --------
-    >>> from gdiv import load_published
-    >>> rows = best_rows(load_published("benchmark"))
-    >>> label_row(rows[0]["matcher"])
-    'Learned solver'
     """
     rows = sorted_rows(results, "ice")
     names = {row["matcher"] for row in rows}

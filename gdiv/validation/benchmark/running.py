@@ -167,7 +167,6 @@ def _contestants(matchers: list[MatcherLike]) -> list[Contestant]:
 
 
 def _prepare_store(store: str | Path | None) -> Path:
-    """Folder for scores, which exists and can be written to."""
     try:
         folder = Path(store) if store is not None else cache_folder()
         folder.mkdir(parents=True, exist_ok=True)

@@ -1,8 +1,7 @@
 """Scores of a displacement against the truth by class of pixels, with bootstrap intervals.
 
 Errors are correlated over some tens of pixels, so intervals come from resampling cases and blocks
-of `BLOCK` pixels, not pixels. `score_blocks` keeps the sums of each block; `summarise` resamples
-them.
+of `BLOCK` pixels, not pixels.
 """
 
 from collections.abc import Mapping
@@ -93,7 +92,6 @@ def _opening(inside: Image, radius: float) -> Mask:
 
 
 def _most_sheared(flow: Flow, ice: Mask) -> Mask:
-    """Tenth of the ice with the largest shear strain."""
     if not ice.any():
         return ice
     (u_row, u_column), (v_row, v_column) = (np.gradient(part) for part in flow)
@@ -117,21 +115,24 @@ def score_blocks(pair: Pair, flow: Flow, sigma: Flow | None = None) -> BlockScor
     sums = {name: np.zeros(shape) for name in BlockScores._fields if name != "histogram"}
     histogram = np.zeros((*shape, len(ERROR_EDGES) - 1))
     found = np.isfinite(error)
-    filled = error.copy()
-    filled[~found] = length[~found]
+    filled = np.where(found, error, length)
     classes = pixel_classes(pair)
+
+    def total(mask: Mask, values: Image | None = None) -> npt.NDArray[np.number]:
+        return np.bincount(blocks[mask], None if values is None else values[mask], count)
+
     for number, name in enumerate(CLASSES):
         here = classes[name] & found
         has_no_match = classes[name] & ~found & np.isfinite(length)
         moving = here if name in DISPLACEMENT_CLASSES else here & (length > FAST)
-        sums["pixels"][:, number] = _sum(blocks, here, count)
-        sums["missing"][:, number] = _sum(blocks, has_no_match, count)
-        sums["error"][:, number] = _sum(blocks, here, count, error)
-        sums["filled"][:, number] = _sum(blocks, here | has_no_match, count, filled)
-        sums["large"][:, number] = _sum(blocks, here & (error > 2), count)
-        sums["along"][:, number] = _sum(blocks, moving, count, along)
-        sums["length"][:, number] = _sum(blocks, moving, count, length)
-        sums["covered"][:, number] = _sum(blocks, here, count, covered)
+        sums["pixels"][:, number] = total(here)
+        sums["missing"][:, number] = total(has_no_match)
+        sums["error"][:, number] = total(here, error)
+        sums["filled"][:, number] = total(here | has_no_match, filled)
+        sums["large"][:, number] = total(here & (error > 2))
+        sums["along"][:, number] = total(moving, along)
+        sums["length"][:, number] = total(moving, length)
+        sums["covered"][:, number] = total(here, covered)
         np.add.at(histogram[:, number], (blocks[here], bins[here]), 1)
     return BlockScores(**sums, histogram=histogram)
 
@@ -140,14 +141,6 @@ def block_numbers(shape: tuple[int, ...]) -> npt.NDArray[np.intp]:
     """Number of the block of `BLOCK` pixels that each pixel is in, ``(H, W)``."""
     rows, columns = np.indices(shape) // BLOCK
     return rows * (columns.max() + 1) + columns
-
-
-def _sum(
-    blocks: npt.NDArray[np.intp], mask: Mask, count: int, values: Image | None = None
-) -> npt.NDArray[np.float64]:
-    """Sum of values, or number of pixels, of a mask in each block."""
-    weights = None if values is None else values[mask]
-    return np.bincount(blocks[mask], weights, minlength=count).astype(float)
 
 
 def sparsification(pair: Pair, flow: Flow, sigma: Flow) -> float:
@@ -240,18 +233,6 @@ def summarise(
     ``error``, ``median`` and ``p95`` are in pixels, the others are fractions. Median and percentile
     are those of the pixels, with each case of equal weight.
     """
-    samples = _replicates(scores, resampling)
-    return {
-        name: {key: estimate(values[:, number]) for key, values in samples.items()}
-        for number, name in enumerate(CLASSES)
-        if np.isfinite(samples["error"][0, number])
-    }
-
-
-def _replicates(
-    scores: Mapping[str, BlockScores], resampling: Resampling
-) -> dict[str, npt.NDArray[np.float64]]:
-    """Replicates ``(replicates, classes)`` of each score, the sample first."""
 
     def mean(above: str, below: str) -> npt.NDArray[np.float64]:
         return resampling.mean_over_cases(
@@ -265,7 +246,7 @@ def _replicates(
         {name: each.histogram for name, each in scores.items()},
         {name: each.pixels[..., None] for name, each in scores.items()},
     )
-    return {
+    samples = {  # (replicates, classes), the sample first
         "error": mean("error", "pixels"),
         "median": _quantile(histogram, 0.5),
         "p95": _quantile(histogram, 0.95),
@@ -273,6 +254,11 @@ def _replicates(
         "large": mean("large", "pixels"),
         "missing": resampling.mean_over_cases(missing, present),
         "coverage": mean("covered", "pixels"),
+    }
+    return {
+        name: {key: estimate(values[:, number]) for key, values in samples.items()}
+        for number, name in enumerate(CLASSES)
+        if np.isfinite(samples["error"][0, number])
     }
 
 

@@ -4,8 +4,6 @@ These are the easy cases, without margins or narrow ice. They isolate the effect
 shadow and decorrelation on a matcher.
 """
 
-from collections.abc import Callable
-
 import numpy as np
 import numpy.typing as npt
 from scipy import ndimage
@@ -73,41 +71,28 @@ def smooth_cases(split: Split) -> list[Case]:
 
 
 def _degrade(
-    reference: Image,
-    secondary: Image,
-    case: str,
-    rng: np.random.Generator,
-    draw_texture: Callable[[], Image],
+    reference: Image, secondary: Image, case: str, rng: np.random.Generator
 ) -> tuple[Image, Image]:
-    """Add the difference of a synthetic case to two images of unit spread.
-
-    `draw_texture` returns a texture that is not in the reference.
-    """
+    """Add the difference of a synthetic case to two images of unit spread."""
     if case == "illumination":
         gain = smooth_field(secondary.shape, SHADE_LENGTH, rng)
         offset = smooth_field(secondary.shape, SHADE_LENGTH, rng)
         brightness = rng.uniform(*MEAN_BRIGHTNESS) * np.exp(SHADE_GAIN * gain)
         secondary = brightness * secondary + SHADE_OFFSET * offset
     if case == "shadow":
-        # Shadows multiply the light, so the darkest value must be zero.
-        reference = reference - reference.min()
-        secondary = secondary - secondary.min()
-        reference = reference * (1 - SHADOW_DEPTH * _cast_shadow(reference.shape, rng))
-        secondary = secondary * (1 - SHADOW_DEPTH * _cast_shadow(secondary.shape, rng))
+        reference, secondary = _add_shadow(reference, rng), _add_shadow(secondary, rng)
     if case == "decorrelation":
-        kept = np.sqrt(1 - DECORRELATION) * secondary
-        secondary = kept + np.sqrt(DECORRELATION) * draw_texture()
+        other = _sample_texture(_draw_texture(len(secondary), rng), pixel_grid(secondary.shape))
+        secondary = np.sqrt(1 - DECORRELATION) * secondary + np.sqrt(DECORRELATION) * other
     level = STRONG_NOISE if case == "noise" else NOISE
-    return _add_noise(reference, level, rng), _add_noise(secondary, level, rng)
+    noisy = [image + level * rng.normal(size=image.shape) for image in (reference, secondary)]
+    return noisy[0].astype(np.float32), noisy[1].astype(np.float32)
 
 
-def _add_noise(image: Image, level: float, rng: np.random.Generator) -> Image:
-    return (image + level * rng.normal(size=image.shape)).astype(np.float32)
-
-
-def _cast_shadow(shape: tuple[int, int], rng: np.random.Generator) -> Image:
-    """Shadow of a ridge: 1 in the shadow, 0 outside."""
-    return (smooth_field(shape, SHADOW_LENGTH, rng) > SHADOW_LEVEL).astype(np.float32)
+def _add_shadow(image: Image, rng: np.random.Generator) -> Image:
+    """Add the shadow of a ridge. Shadows multiply the light, so the darkest value must be zero."""
+    shadow = (smooth_field(image.shape, SHADOW_LENGTH, rng) > SHADOW_LEVEL).astype(np.float32)
+    return (image - image.min()) * (1 - SHADOW_DEPTH * shadow)
 
 
 def synthetic(case: str, size: int, seed: int, reach: float = 10.0) -> Pair:
@@ -119,13 +104,10 @@ def synthetic(case: str, size: int, seed: int, reach: float = 10.0) -> Pair:
     rng = np.random.default_rng([size, seed])
     shape = (size, size)
     flow = _draw_flow(shape, reach, rng)
-    grid = pixel_grid(shape)
     texture = _draw_texture(size, rng)
-    reference = _sample_texture(texture, grid)
+    reference = _sample_texture(texture, pixel_grid(shape))
     secondary = _sample_texture(texture, invert_flow(flow))
-    reference, secondary = _degrade(
-        reference, secondary, case, rng, lambda: _sample_texture(_draw_texture(size, rng), grid)
-    )
+    reference, secondary = _degrade(reference, secondary, case, rng)
     counted: Mask = np.zeros(shape, bool)
     counted[RIM:-RIM, RIM:-RIM] = True
     return Pair(reference, secondary, flow, np.ones(shape, bool), counted)

@@ -4,10 +4,6 @@ A case of kind "published" is real texture moved by a published velocity field, 
 for tuning or training. It is a file ``*.npz`` outside the package, with the arrays ``reference``
 and ``secondary`` (uint16, 0 is no data), ``u`` and ``v`` (int16, 1/q pixels), ``q``, and ``ice``
 (packed bits of ``shape``).
-
-A case of kind "twin" is the central part of the synthetic twin of a glacier of the catalog. Its
-dates are a year or some days apart, according to the pairing rule of the glacier. Twins on which a
-network was trained are only in the dev split.
 """
 
 import itertools
@@ -22,7 +18,6 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.files import locked
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.imagery.grid import study_grid
-from gdiv.images.arrays import Image
 from gdiv.twin.acquisitions import plan_acquisitions
 from gdiv.twin.scenes import render_twin
 from gdiv.twin.truth import read_truth, true_displacement
@@ -210,7 +205,7 @@ def twin_cases(split: Split) -> list[Case]:
 
 
 def make_twin(case: Case, cache: Path) -> Pair:
-    """Render a twin's near-infrared pair in `cache`; its flow includes the shift of the scenes."""
+    """Render the middle of a twin in `cache`, near infrared; the flow includes scene shifts."""
     glacier = load_catalog().glaciers[case.family]
     folder = cache / case.split / case.family
     seed = SEEDS[case.split]
@@ -222,7 +217,10 @@ def make_twin(case: Case, cache: Path) -> Pair:
     reference, secondary = _choose_pairs(glacier, seed)[case.seed]  # the number of the pair
     flow = np.stack(true_displacement(truth, reference, secondary)).astype(np.float32)
     ice = np.hypot(truth.vx, truth.vy).values > 0
-    images = [_read_image(folder / name / "nir.tif") for name in (reference, secondary)]
+    images = []
+    for name in (reference, secondary):
+        with rasterio.open(folder / name / "nir.tif") as band:
+            images.append(band.read(1).astype(np.float32))
     return Pair(images[0], images[1], flow, ice, scored_pixels(flow))
 
 
@@ -249,9 +247,3 @@ def _choose_pairs(glacier: Glacier, seed: int) -> list[tuple[str, str]]:
         if wanted[0] <= days[secondary] - days[reference] <= wanted[1]
     ]
     return [pairs[0], pairs[-1]]
-
-
-def _read_image(file: Path) -> Image:
-    """Digital numbers of the near infrared."""
-    with rasterio.open(file) as band:
-        return band.read(1).astype(np.float32)

@@ -1,9 +1,5 @@
 """Textures of the benchmark's pairs, drawn or cut from real scenes, and their change with time.
 
-A folder of scenes holds an ItemCollection ``items.json`` and GeoTIFFs. No scene is part of gdiv; a
-case whose scene is absent is skipped, with the reason.
-
-Every pair has partly new texture, different light and noise; `CONDITIONS` are added on top.
 Images have no unit; all amplitudes are relative to `brightness_range`.
 """
 

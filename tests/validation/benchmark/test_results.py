@@ -3,8 +3,15 @@
 import numpy as np
 from block_scores import make_scores
 
+from gdiv import load_published
 from gdiv.validation.benchmark.evaluation import CaseScores, Contestant
-from gdiv.validation.benchmark.results import UNIT, shared_ranks, summarise_benchmark
+from gdiv.validation.benchmark.results import (
+    UNIT,
+    best_rows,
+    label_row,
+    shared_ranks,
+    summarise_benchmark,
+)
 from gdiv.validation.benchmark.suite import list_cases
 
 
@@ -34,3 +41,8 @@ def test_a_rank_is_shared_until_its_first_matcher_is_better():
     behind = {"a": [], "b": [], "c": ["a"], "d": ["a", "b"]}
     rows = [{"matcher": name, "behind": better} for name, better in behind.items()]
     assert shared_ranks(rows) == [1, 1, 3, 3]
+
+
+def test_the_best_published_row_is_that_of_the_learned_solver():
+    rows = best_rows(load_published("benchmark"))
+    assert label_row(rows[0]["matcher"]) == "Learned solver"
