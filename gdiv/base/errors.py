@@ -85,7 +85,6 @@ def require_installed(extra: str, task: str, *packages: str) -> None:
 
 
 def _missing(name: str, extra: str, task: str) -> MissingPackageError:
-    """Error for a missing package, with the command that installs it."""
     package = f'"gdiv[{extra}]"' if extra else name
     return MissingPackageError(
         f"{task} needs {name}, which is not installed; install it with: pip install {package}",

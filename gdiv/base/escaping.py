@@ -37,7 +37,6 @@ def read_csv(path: Path, text_columns: Sequence[str] = ()) -> pd.DataFrame:
 
 
 def _replace_in_text(table: pd.DataFrame, pattern: str, replacement: str) -> pd.DataFrame:
-    """Replace a pattern in the text cells and the column names of a table."""
 
     def replace(cell: object) -> object:
         return re.sub(pattern, replacement, cell) if isinstance(cell, str) else cell
@@ -60,11 +59,6 @@ def escape_markdown(text: str) -> str:
     -------
     str
         One line without HTML, links, emphasis or mathematics.
-
-    Examples
-    --------
-    >>> print(escape_markdown("<b>*x*"))
-    &lt;b&gt;\\*x\\*
     """
     return html.escape(MARKUP.sub(r"\\\g<0>", CONTROLS.sub(" ", text)), quote=False)
 

@@ -250,10 +250,9 @@ def _clear(file: TextIO) -> None:
 
 def _holder(path: Path) -> str:
     """Describe the process that holds the lock, if it can be read, and the fix."""
-    fix = "; wait for it, stop it, or name another folder: --workspace DIR"
     try:
         record = json.loads(path.read_text(encoding="utf-8"))
         holder = " (process {process} on {host}, since {since})".format(**record)
     except (OSError, ValueError, KeyError, TypeError):
         holder = ""
-    return holder + fix
+    return f"{holder}; wait for it, stop it, or name another folder: --workspace DIR"

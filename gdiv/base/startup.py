@@ -41,9 +41,7 @@ def reuse_freed_memory() -> bool:
     tunables = os.environ.get("GLIBC_TUNABLES", "")
     if "glibc.malloc" in tunables or any(name in os.environ for name in VARIABLES):
         return False
-    if os.name != "posix":
-        return False
-    mallopt = getattr(ctypes.CDLL(None), "mallopt", None)
+    mallopt = getattr(ctypes.CDLL(None), "mallopt", None) if os.name == "posix" else None
     # With the second parameter alone, blocks above 128 kB would be returned, so it comes second.
     return bool(
         mallopt is not None

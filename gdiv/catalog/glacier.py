@@ -39,7 +39,6 @@ class Entry(BaseModel):
     @model_validator(mode="before")
     @classmethod
     def _check_keys(cls, value: Any) -> Any:
-        """Check that the value is a map with all required keys and no unknown ones."""
         allowed = ", ".join(cls.model_fields)
         if not isinstance(value, dict):
             raise ValueError(f"must be a mapping with the keys {allowed}, got {value!r}")
@@ -71,7 +70,6 @@ class Season(Entry):
 
     @model_validator(mode="after")
     def _check_days(self) -> Self:
-        """Check that both days exist in every year."""
         for key in ("start", "end"):
             day = getattr(self, key)
             try:
@@ -143,7 +141,6 @@ class Pairing(Entry):
 
     @model_validator(mode="after")
     def _check_days(self) -> Self:
-        """Check that pairs at an interval have a range of days."""
         if self.rule == "interval" and (self.days is None or self.days[0] > self.days[1]):
             raise ValueError(
                 f"rule interval needs days: [min, max] with min <= max, got {self.days}"
@@ -394,7 +391,6 @@ class Glacier(Entry):
 
     @model_validator(mode="after")
     def _check_projection(self) -> Self:
-        """Check that there is one projection, in metres."""
         if (self.epsg is None) == (self.wkt is None):
             raise ValueError("give exactly one projection: epsg, or wkt if it has no EPSG code")
         name = self._projection_name
@@ -421,11 +417,8 @@ class Glacier(Entry):
                 f"got {list(self.bbox)}"
             )
         longitude, latitude = self.centre
-        width = (
-            (east - west + (360 if crosses else 0))
-            * math.cos(math.radians(latitude))
-            * KM_PER_DEGREE
-        )
+        degrees = east - west + (360 if crosses else 0)
+        width = degrees * math.cos(math.radians(latitude)) * KM_PER_DEGREE
         height = (north - south) * KM_PER_DEGREE
         if max(width, height) > LARGEST_BOX or min(width, height) < SMALLEST_BOX:
             raise ValueError(

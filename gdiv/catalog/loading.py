@@ -1,8 +1,6 @@
 """Load ``data_catalog.yaml`` and merge the user's own catalog into it.
 
-Every fact about a glacier or an archive is in that file. The environment variable
-``GDIV_CATALOG`` names a file in the same format, with further entries. ``python -m gdiv.catalog``
-writes the JSON schema, which editors use to complete and check entries.
+``python -m gdiv.catalog`` writes the JSON schema, which editors use to complete and check entries.
 """
 
 import os
@@ -71,11 +69,6 @@ def own_catalog() -> Path | None:
     -------
     Path or None
         Absolute path; None unless the environment variable ``GDIV_CATALOG`` is set.
-
-    Raises
-    ------
-    CatalogError
-        If the path begins with ``~`` and there is no home directory.
     """
     name = os.environ.get(OWN_CATALOG)
     if not name:

@@ -110,13 +110,10 @@ def make_parser() -> argparse.ArgumentParser:
         )
     for command in (search, region):
         command.add_argument("--profile", default="full", help="extent of the study; default full")
-        command.add_argument(
-            "--source",
-            default="",
-            metavar="NAME|FILE|URL",
-            help="as for gdiv run; default: the profile's source",
+        _add_text(
+            command, "--source", "NAME|FILE|URL", "as for gdiv run; default: the profile's source"
         )
-    search.add_argument("--matchers", default="", metavar="NAME,...", help="as for gdiv run")
+    _add_text(search, "--matchers", "NAME,...", "as for gdiv run")
     for command in (run, check, clean):
         add_study_options(command)
     add_run_options(run)
@@ -139,6 +136,11 @@ def make_parser() -> argparse.ArgumentParser:
     return parser
 
 
+def _add_text(command: argparse.ArgumentParser, option: str, metavar: str, meaning: str) -> None:
+    """Add an option whose value is text, and empty by default."""
+    command.add_argument(option, default="", metavar=metavar, help=meaning)
+
+
 def _add_bench_options(command: argparse.ArgumentParser) -> None:
     command.add_argument(
         "--matchers",  # also --matcher, as in version 0.2.0, because argparse accepts abbreviations
@@ -153,26 +155,26 @@ def _add_bench_options(command: argparse.ArgumentParser) -> None:
         default="dev",
         help="dev (default) to choose settings; test to score once",
     )
-    command.add_argument(
+    _add_text(
+        command,
         "--cases",
-        default="",
-        metavar="NAME,...",
-        help=f"kinds of cases ({', '.join(KINDS)}) or prefixes of their names; default all",
+        "NAME,...",
+        f"kinds of cases ({', '.join(KINDS)}) or prefixes of their names; default all",
     )
-    command.add_argument(
+    _add_text(
+        command,
         "--scenes",
-        default="",
-        metavar="DIR",
-        help="folder with a subfolder per site of real scenes; their cases are skipped by default",
+        "DIR",
+        "folder with a subfolder per site of real scenes; their cases are skipped by default",
     )
-    command.add_argument(
+    _add_text(
+        command,
         "--store",
-        default="",
-        metavar="DIR",
-        help="folder for scores and rendered twins, used to resume a benchmark; default in the "
+        "DIR",
+        "folder for scores and rendered twins, used to resume a benchmark; default in the "
         "user's cache",
     )
-    command.add_argument("--output", default="", metavar="FILE", help="write the results as JSON")
+    _add_text(command, "--output", "FILE", "write the results as JSON")
 
 
 def _add_catalog_option(command: argparse.ArgumentParser, default: str | None) -> None:
@@ -191,33 +193,26 @@ def add_study_options(command: argparse.ArgumentParser) -> None:
         default="demo",
         help="extent of the study: smoke, demo (default), full or paper",
     )
-    command.add_argument(
+    _add_text(
+        command,
         "--source",
-        default="",
-        metavar="NAME|FILE|URL",
-        help="source of the scenes: a name from `gdiv sources`, an ItemCollection or a STAC API; "
+        "NAME|FILE|URL",
+        "source of the scenes: a name from `gdiv sources`, an ItemCollection or a STAC API; "
         "prefix it with NAME@ if its assets are named as in the source NAME",
     )
-    command.add_argument(
-        "--workspace",
-        default="",
-        metavar="DIR",
-        help="folder of the run; default runs/GLACIER-PROFILE",
-    )
+    _add_text(command, "--workspace", "DIR", "folder of the run; default runs/GLACIER-PROFILE")
 
 
 def add_run_options(command: argparse.ArgumentParser) -> None:
     """Add the options that apply only to a run."""
-    command.add_argument(
+    _add_text(
+        command,
         "--scenes",
-        default="",
-        metavar="FOLDER",
-        help="folder of your own GeoTIFFs or *.SAFE products, instead of GLACIER and --source; "
+        "FOLDER",
+        "folder of your own GeoTIFFs or *.SAFE products, instead of GLACIER and --source; "
         "needs --outline",
     )
-    command.add_argument(
-        "--outline", default="", metavar="FILE", help="polygons of the ice; required with --scenes"
-    )
+    _add_text(command, "--outline", "FILE", "polygons of the ice; required with --scenes")
     command.add_argument(
         "--speed",
         type=float,
@@ -226,31 +221,26 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
         help="maximum expected speed with --scenes, for the colour limits; default 100",
     )
     add_scene_options(command)
-    command.add_argument(
-        "--only",
-        default="",
-        metavar="NN,...",
-        help="run these notebooks, even if nothing has changed",
-    )
-    command.add_argument(
+    _add_text(command, "--only", "NN,...", "run these notebooks, even if nothing has changed")
+    _add_text(
+        command,
         "--cluster",
-        default="",
-        metavar="ADDRESS|local:N",
-        help="Dask scheduler to use, or N worker processes on this machine; default: environment "
+        "ADDRESS|local:N",
+        "Dask scheduler to use, or N worker processes on this machine; default: environment "
         "variable DASK_SCHEDULER_ADDRESS, else threads on this machine",
     )
-    command.add_argument(
+    _add_text(
+        command,
         "--store",
-        default="",
-        metavar="URL",
-        help="where to store the datasets, such as s3://bucket/run, for workers without access to "
+        "URL",
+        "where to store the datasets, such as s3://bucket/run, for workers without access to "
         "the folder of the run; default in that folder",
     )
-    command.add_argument(
+    _add_text(
+        command,
         "--matchers",
-        default="",
-        metavar="NAME,...",
-        help="matchers to compare, from `gdiv matchers`; default from the profile; horn-schunck, "
+        "NAME,...",
+        "matchers to compare, from `gdiv matchers`; default from the profile; horn-schunck, "
         "raft and dis are always included",
     )
     command.add_argument(
@@ -270,11 +260,11 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
 
 def add_scene_options(command: argparse.ArgumentParser) -> None:
     """Add the options that describe the scenes of a folder."""
-    command.add_argument(
+    _add_text(
+        command,
         "--band",
-        default="",
-        metavar="N|NAME",
-        help="band to match: number or name in multi-band files, or part of the file names of "
+        "N|NAME",
+        "band to match: number or name in multi-band files, or part of the file names of "
         "single-band files; default near infrared, found by name",
     )
     command.add_argument(
@@ -315,8 +305,8 @@ def add_region_options(command: argparse.ArgumentParser) -> None:
     command.add_argument(
         "--workers", type=int, default=1, metavar="N", help="glaciers run in parallel; default 1"
     )
-    command.add_argument("--cluster", default="", metavar="ADDRESS|local:N", help="as for gdiv run")
-    command.add_argument("--store", default="", metavar="URL", help="as for gdiv run")
+    _add_text(command, "--cluster", "ADDRESS|local:N", "as for gdiv run")
+    _add_text(command, "--store", "URL", "as for gdiv run")
     command.add_argument(
         "--core-hour",
         type=float,
@@ -344,11 +334,8 @@ def add_pair_options(command: argparse.ArgumentParser) -> None:
     """Add the options of a single pair."""
     command.add_argument("reference", metavar="REFERENCE", help="image of the earlier date")
     command.add_argument("secondary", metavar="SECONDARY", help="image of the later date")
-    command.add_argument(
-        "--outline",
-        default="",
-        metavar="FILE",
-        help="polygons of moving terrain; ground outside them is stable",
+    _add_text(
+        command, "--outline", "FILE", "polygons of moving terrain; ground outside them is stable"
     )
     command.add_argument(
         "--dates",
@@ -358,7 +345,6 @@ def add_pair_options(command: argparse.ArgumentParser) -> None:
     )
     command.add_argument(
         "--band",
-        default=None,
         metavar="N|NAME",
         help="band of the files, by number or by a name such as red or B04; default near infrared "
         "if so labelled, else the first. Several, separated by commas, are merged",
@@ -368,11 +354,11 @@ def add_pair_options(command: argparse.ArgumentParser) -> None:
         metavar="NAME",
         help="a matcher from `gdiv matchers`, or your own as module:object; default learned-solver",
     )
-    command.add_argument(
+    _add_text(
+        command,
         "--network",
-        default="",
-        metavar="FILE",
-        help="weights of your own network for the matcher raft, from gdiv.save_weights",
+        "FILE",
+        "weights of your own network for the matcher raft, from gdiv.save_weights",
     )
     command.add_argument(
         "--min-quality",
@@ -394,17 +380,17 @@ def add_pair_options(command: argparse.ArgumentParser) -> None:
 def add_stack_options(command: argparse.ArgumentParser) -> None:
     """Add the options of a stack."""
     command.add_argument("folder", metavar="FOLDER", help="folder of scenes, as for gdiv items")
-    command.add_argument(
+    _add_text(
+        command,
         "--outline",
-        default="",
-        metavar="FILE",
-        help="polygons of the ice; default: the file named outline in the folder",
+        "FILE",
+        "polygons of the ice; default: the file named outline in the folder",
     )
-    command.add_argument(
+    _add_text(
+        command,
         "--bands",
-        default="",
-        metavar="N|NAME,...",
-        help="bands, each weighted by what it shows; default near infrared, blue and red",
+        "N|NAME,...",
+        "bands, each weighted by what it shows; default near infrared, blue and red",
     )
     command.add_argument(
         "--max-speed",
@@ -412,27 +398,17 @@ def add_stack_options(command: argparse.ArgumentParser) -> None:
         metavar="M/YR",
         help="largest speed that is searched for; default 200",
     )
-    command.add_argument(
-        "--dem",
-        default="",
-        metavar="FILE",
-        help="elevation model, to flag vectors that point uphill",
-    )
+    _add_text(command, "--dem", "FILE", "elevation model, to flag vectors that point uphill")
     command.add_argument(
         "--no-fill", action="store_true", help="leave out the vectors that come from the prior"
     )
-    command.add_argument(
-        "--cluster",
-        default="",
-        metavar="ADDRESS",
-        help="Dask cluster for the blocks, as for gdiv run",
-    )
+    _add_text(command, "--cluster", "ADDRESS", "Dask cluster for the blocks, as for gdiv run")
     _add_shared_options(command)
 
 
 def _add_shared_options(command: argparse.ArgumentParser) -> None:
     """Add the options of stable ground and of the results."""
-    command.add_argument("--stable", default="", metavar="FILE", help="polygons of stable ground")
+    _add_text(command, "--stable", "FILE", "polygons of stable ground")
     command.add_argument(
         "--margin",
         type=float,

@@ -97,13 +97,10 @@ def _compute_pair(arguments: argparse.Namespace) -> None:
         band=arguments.band,
         margin=arguments.margin,
     )
-    if min(images.reference.shape) < MIN_SIDE:
-        raise PairError(
-            f"the images overlap by {images.sizes['x']} x {images.sizes['y']} pixels; each side "
-            f"needs at least {MIN_SIDE}"
-        )
-    folder = _make_folder(arguments.output)
     size = f"{images.sizes['x']} x {images.sizes['y']} pixels"
+    if min(images.reference.shape) < MIN_SIDE:
+        raise PairError(f"the images overlap by {size}; each side needs at least {MIN_SIDE}")
+    folder = _make_folder(arguments.output)
     print(f"matching {size} with {matcher.label}", flush=True)
     with show_progress(has_bar=is_large(*images.reference.shape)) as report:
         velocity = gdiv.velocity_from_pair(

@@ -52,8 +52,7 @@ DAY = re.compile(MONTH_DAY)
 def run_named(arguments: argparse.Namespace) -> None:
     """Run a study, and print its main results and their location."""
     if arguments.scenes:
-        own = own_catalog()
-        if own is not None:
+        if own := own_catalog():
             raise StudyError(
                 f"--scenes writes its own catalog; omit {own}, or name one of its glaciers and "
                 f"--source FOLDER/items.json"
@@ -183,14 +182,9 @@ def check(arguments: argparse.Namespace) -> None:
             f"that made them, which keeps whatever it replaces:\n  {listed}"
         )
     print(f"{len(found)} results in {folder} are undamaged")
-    if any(_is_of_earlier_format(run) for run in _runs_in(folder)):
+    states = map(read_run, _runs_in(folder))
+    if any(FORMAT_KEY not in state or any(map(is_earlier, state.values())) for state in states):
         print("note: an earlier release recorded no hashes of some of them, so they were only read")
-
-
-def _is_of_earlier_format(run: Path) -> bool:
-    """Check whether format 0 or 1 has written a part of a run."""
-    state = read_run(run)
-    return FORMAT_KEY not in state or any(map(is_earlier, state.values()))
 
 
 def clean(arguments: argparse.Namespace) -> None:
@@ -249,7 +243,10 @@ def plan_or_run(arguments: argparse.Namespace) -> None:
         with use_cluster(arguments.cluster):
             connect()  # an unusable cluster ends the command before the glaciers are planned
     with environment(**{OWN_CATALOG: str(catalog)}):
-        keys = _keys(catalog)
+        load_catalog()  # checks the file and every entry
+        keys = list(yaml.safe_load(read_text(catalog)).get("glaciers") or ())
+        if not keys:
+            raise StudyError(f"{catalog} has no glaciers; add entries under glaciers:")
         refused = _plan(arguments, folder, keys)
         if arguments.run:
             _run_glaciers(arguments, folder, keys, refused)
@@ -332,14 +329,6 @@ def _write_catalog(arguments: argparse.Namespace, outlines: Path, folder: Path) 
         )
     print(f"catalog: {catalog}")
     return catalog
-
-
-def _keys(catalog: Path) -> list[str]:
-    load_catalog()  # checks the file and every entry
-    glaciers = yaml.safe_load(read_text(catalog)).get("glaciers")
-    if not glaciers:
-        raise StudyError(f"{catalog} has no glaciers; add entries under glaciers:")
-    return list(glaciers)
 
 
 def _run_glaciers(

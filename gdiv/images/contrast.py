@@ -61,12 +61,6 @@ def local_contrast(image: Image, sigma: float = 5.0) -> Image:
     local variance of the image after removing its local mean
     (`gdiv.flow.horn_schunck.pyramid.level_contrast`). The two are not interchangeable: weights
     trained with one yield a 40 % larger error with the other.
-
-    Examples
-    --------
-    >>> image = np.random.default_rng(0).normal(size=(64, 64))
-    >>> bool(np.allclose(local_contrast(image), local_contrast(7 * image + 100), atol=1e-3))
-    True
     """
     image = np.asarray(image, np.float32)
     valid = np.abs(image) < MAX_BRIGHTNESS
@@ -74,20 +68,18 @@ def local_contrast(image: Image, sigma: float = 5.0) -> Image:
         return np.full_like(image, np.nan)
     # Variances are differences of large numbers: centre on a global value first.
     centred = np.where(valid, image - np.median(image[valid]), 0).astype(np.float32)
-
-    def blur(values: Image) -> Image:
-        # OpenCV keeps the type of the pixels; its stubs leave it open.
-        return cv2.GaussianBlur(  # type: ignore[return-value]
-            values, (0, 0), sigma, borderType=cv2.BORDER_REFLECT
-        )
-
-    coverage = np.maximum(blur(valid.astype(np.float32)), MIN_VALID)
-    mean = blur(centred) / coverage
-    variance = blur(centred**2) / coverage - mean**2
+    coverage = np.maximum(_blur(valid.astype(np.float32), sigma), MIN_VALID)
+    mean = _blur(centred, sigma) / coverage
+    variance = _blur(centred**2, sigma) / coverage - mean**2
     spread = np.sqrt(np.maximum(variance, 0))
     floor = SPREAD_FLOOR * np.median(spread[valid]) + 1e-6
     contrast = np.clip((centred - mean) / (spread + floor), -LIMIT, LIMIT)
     return np.where(valid, contrast, np.nan).astype(np.float32)
+
+
+def _blur(image: Any, sigma: float) -> Image:
+    blurred = cv2.GaussianBlur(image, (0, 0), sigma, borderType=cv2.BORDER_REFLECT)
+    return np.asarray(blurred, np.float32)
 
 
 class Neighbourhoods:
@@ -106,8 +98,7 @@ class Neighbourhoods:
         if height % 2 or width % 2:
             masked = cv2.copyMakeBorder(masked, 0, height % 2, 0, width % 2, cv2.BORDER_REPLICATE)
         cells = cv2.resize(masked, None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA)
-        blurred = cv2.GaussianBlur(cells, (0, 0), self._sigma, borderType=cv2.BORDER_REFLECT)
-        return np.asarray(blurred, np.float32)
+        return _blur(cells, self._sigma)
 
     def mean(self, values: Image) -> Image:
         """Mean around each cell."""
@@ -152,12 +143,6 @@ def sobel_gradient(image: Image) -> tuple[Image, Image]:
     -------
     gradient_x, gradient_y : ndarray, shape (H, W)
         Derivatives in the unit of `image` per pixel: a ramp of one unit per pixel yields 1.
-
-    Examples
-    --------
-    >>> ramp = np.tile(np.arange(5.0), (5, 1))
-    >>> [float(part[2, 2]) for part in sobel_gradient(ramp)]
-    [1.0, 0.0]
     """
     dtype = np.result_type(image, np.float32)  # unsigned integers cannot hold negative slopes
     gradient_x = ndimage.sobel(image, axis=1, output=dtype, mode="nearest") / SOBEL_SCALE

@@ -36,7 +36,11 @@ def local_contrast(image: torch.Tensor, widths: tuple[float, ...]) -> torch.Tens
     """
     valid = image.isfinite()
     count = valid.sum((2, 3), keepdim=True).clamp(min=1)
-    centred = _standardise(image, valid, count)
+    # Without removing the mean first, local variances would be differences of large numbers.
+    total = torch.where(valid, image, 0).sum((2, 3), keepdim=True)
+    centred = torch.where(valid, image - total / count, 0)
+    variance = centred.square().sum((2, 3), keepdim=True) / count
+    centred = centred / (variance + 1e-12).sqrt()
     weighted = torch.cat([valid.float(), centred, centred**2], dim=1)
     bands = []
     for width in widths:
@@ -48,17 +52,6 @@ def local_contrast(image: torch.Tensor, widths: tuple[float, ...]) -> torch.Tens
         contrast = ((centred - mean) / (spread + floor)).clamp(-LIMIT, LIMIT)
         bands.append(torch.where(valid, contrast, 0))
     return torch.cat(bands, dim=1).contiguous(memory_format=torch.channels_last)
-
-
-def _standardise(image: torch.Tensor, valid: torch.Tensor, count: torch.Tensor) -> torch.Tensor:
-    """Scale brightness to zero mean and unit spread over the frame; no data becomes zero.
-
-    Without removing the mean first, local variances would be differences of large numbers.
-    """
-    total = torch.where(valid, image, 0).sum((2, 3), keepdim=True)
-    centred = torch.where(valid, image - total / count, 0)
-    variance = centred.square().sum((2, 3), keepdim=True) / count
-    return centred / (variance + 1e-12).sqrt()
 
 
 def blur(images: torch.Tensor, width: float) -> torch.Tensor:

@@ -121,7 +121,13 @@ def measure_speed(scale: Scale, device: str, seconds: float = MEASURED) -> list[
     loops: list[tuple[str, torch.nn.Module, int]] = [
         (name, Raft(PRESETS[name]), 1) for name in TRAINED
     ]
-    loops += [(f"torchvision {name}", network, 3) for name, network in _torchvision_networks()]
+    try:
+        optical_flow = importlib.import_module("torchvision.models.optical_flow")
+    except (ImportError, RuntimeError):
+        pass  # torchvision is optional
+    else:
+        for name in ("raft_small", "raft_large"):
+            loops.append((f"torchvision {name}", getattr(optical_flow, name)(), 3))
     compiles = (False, True) if device == "cuda" else (False,)
     rows = []
     for name, network, bands in tqdm(loops, desc="speed"):
@@ -154,15 +160,6 @@ def _training_step(
         synchronise(device)
 
     return step
-
-
-def _torchvision_networks() -> list[tuple[str, torch.nn.Module]]:
-    """Untrained networks of torchvision; none if it is not installed."""
-    try:
-        optical_flow = importlib.import_module("torchvision.models.optical_flow")
-    except (ImportError, RuntimeError):
-        return []
-    return [(name, getattr(optical_flow, name)()) for name in ("raft_small", "raft_large")]
 
 
 def main() -> None:

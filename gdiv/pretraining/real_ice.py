@@ -209,7 +209,7 @@ class MovedIce:
 
     def draw(
         self, numbers: Sequence[int], side: int, reach: float, far: bool = False
-    ) -> tuple[torch.Tensor, ...]:
+    ) -> tuple[torch.Tensor, torch.Tensor]:
         """Draw images ``(B, 2, side, side)`` and their flows of at most about `reach` px.
 
         With `far`, the ice is wide and the longest motion is at least a third of the reach.

@@ -48,6 +48,12 @@ GOOD_ENOUGH = 0.05
 GROUND, ERRORS, CHOICE, PHOTOMETRIC, CONSISTENCY = 0.25, 0.1, 0.5, 2.0, 0.4
 
 
+def _windows(
+    images: np.ndarray, pairs: list[tuple[int, int]], flows: np.ndarray, ice: np.ndarray
+) -> Samples:
+    return Samples(images, pairs, flows, sources.list_windows(ice, len(pairs), USUAL[0]), USUAL[0])
+
+
 class Batches:
     """Batches of each source; the last of a batch is a twin, and the first two may be real."""
 
@@ -57,21 +63,12 @@ class Batches:
             real_ice.open_real_ice(scenes / name, folder / "stacks") for name in names
         ]
         self.moved = MovedIce(self._glaciers)
-        self._twins = [
-            self._windows(*sources.twin_pairs(folder / "twin", n)) for n in sources.GLACIERS
-        ]
-
-    @staticmethod
-    def _windows(images: np.ndarray, pairs: list[tuple[int, int]], *rest: np.ndarray) -> Samples:
-        flows, ice = rest
-        return Samples(
-            images, pairs, flows, sources.list_windows(ice, len(pairs), USUAL[0]), USUAL[0]
-        )
+        self._twins = [_windows(*sources.twin_pairs(folder / "twin", n)) for n in sources.GLACIERS]
 
     @cached_property
     def real(self) -> list[Samples]:
         """Cut windows from the labelled pairs of each glacier that has any."""
-        parts = [self._windows(*real_ice.label_pairs(g), g.reliable) for g in self._glaciers]
+        parts = [_windows(*real_ice.label_pairs(g), g.reliable) for g in self._glaciers]
         return [part for part in parts if len(part)]
 
     def draw(self, source: str) -> Draw:
@@ -80,11 +77,9 @@ class Batches:
         def draw(numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
             step = numbers[0] // BATCH
             if step % FAST_EVERY == FAST_EVERY - 1:
-                pairs, flows = self.moved.draw(numbers, *FAST)
-                return pairs, flows
+                return self.moved.draw(numbers, *FAST)
             if step >= FAR_FROM and step % FAR_EVERY == 2:
-                pairs, flows = self.moved.draw(numbers, FAR_SIDE, FAST[1], far=True)
-                return pairs, flows
+                return self.moved.draw(numbers, FAR_SIDE, FAST[1], far=True)
             parts = []
             if source != "exact":
                 sizes = np.array([len(each) for each in self.real]) ** 0.5
@@ -94,7 +89,7 @@ class Batches:
                     pairs, flows = torch.stack([pairs[0], pairs[0].flip(0)]), flows * torch.nan
                 parts.append((pairs, flows))
             moved = self.moved.draw(numbers[2 * len(parts) : -1], *USUAL)
-            parts += [(moved[0], moved[1]), self._twins[step % len(self._twins)].draw([step // 2])]
+            parts += [moved, self._twins[step % len(self._twins)].draw([step // 2])]
             pairs, flows = (torch.cat(each) for each in zip(*parts, strict=True))
             return pairs, flows
 

@@ -1,16 +1,11 @@
-"""Training and validation pairs of the RAFT weights shipped with gdiv.
-
-Textures, random or from real scenes, are moved by a drawn flow; the synthetic twins of two glaciers
-provide further pairs with their displacement. The twin of Mer de Glace and all scenes of Mer de
-Glace and Perito Moreno are reserved for scoring.
-"""
+"""Training and validation pairs of the RAFT weights; `gdiv.pretraining.stages` describes them."""
 
 import hashlib
-import json
 from collections.abc import Mapping
 from functools import cached_property, partial
+from itertools import product
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -29,6 +24,7 @@ from gdiv.imagery.grid import study_grid
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.twin.scenes import render_twin
 from gdiv.twin.truth import read_truth, true_displacement
+from gdiv.validation.benchmark.textures import read_items
 
 #: Side of a texture, in pixels.
 TEXTURE_SIDE = 512
@@ -141,7 +137,7 @@ def _read_scene_textures(folder: Path) -> npt.NDArray[np.float32]:
 def read_scenes(folder: Path, asset: str) -> dict[str, npt.NDArray[np.float32]]:
     """Read the digital numbers of a band by scene id, from the first item with that id and band."""
     images: dict[str, npt.NDArray[np.float32]] = {}
-    for item in _read_items(folder):
+    for item in read_items(folder):
         if asset in item["assets"] and item["id"] not in images:
             with rasterio.open(folder / item["assets"][asset]["href"]) as file:
                 images[item["id"]] = file.read(1).astype(np.float32)
@@ -150,13 +146,9 @@ def read_scenes(folder: Path, asset: str) -> dict[str, npt.NDArray[np.float32]]:
 
 def hash_scenes(folder: Path) -> dict[str, str]:
     """Hash the files whose textures are used for training, by their path, for the model card."""
-    assets = [item["assets"] for item in _read_items(folder)]
+    assets = [item["assets"] for item in read_items(folder)]
     files = [each["nir08"]["href"] for each in assets if "nir08" in each]
     return {file: hashlib.sha256((folder / file).read_bytes()).hexdigest()[:16] for file in files}
-
-
-def _read_items(folder: Path) -> list[dict[str, Any]]:
-    return json.loads((folder / "items.json").read_text(encoding="utf-8"))["features"]
 
 
 def render_glacier(folder: Path, glacier: str) -> Path:
@@ -182,21 +174,14 @@ def twin_pairs(folder: Path, glacier: str) -> TwinPairs:
     assert truth is not None, "the twin was rendered above together with its truth"
     images = read_scenes(twin, "nir")
     names = list(images)
-    pairs = _choose_pairs(truth.day.sel(scene=names).values)
+    days = truth.day.sel(scene=names).values
+    every_pair = product(range(len(days)), repeat=2)
+    pairs = [(i, j) for i, j in every_pair if MIN_DAYS < days[j] - days[i] < MAX_DAYS][::PAIR_STEP]
     flows = np.stack([np.stack(true_displacement(truth, names[i], names[j])) for i, j in pairs])
     too_long = np.hypot(flows[:, 0], flows[:, 1]) > REACH
     flows[np.broadcast_to(too_long[:, None], flows.shape)] = np.nan
     ice = np.hypot(truth.vx, truth.vy).values > 0
     return TwinPairs(np.stack(list(images.values())), pairs, flows, ice)
-
-
-def _choose_pairs(days: npt.NDArray[np.number]) -> list[tuple[int, int]]:
-    """Choose one in three pairs of scenes about a year apart, from the day of each scene."""
-    scenes = range(len(days))
-    a_year_apart = [
-        (i, j) for i in scenes for j in scenes if MIN_DAYS < days[j] - days[i] < MAX_DAYS
-    ]
-    return a_year_apart[::PAIR_STEP]
 
 
 def list_windows(ice: Mask, pairs: int, size: int) -> list[Tile]:

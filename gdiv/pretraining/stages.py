@@ -80,7 +80,28 @@ STAGES = {
 
 def main() -> None:
     """Run the command line of ``python -m gdiv.pretraining``."""
-    parser = _parser()
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--preset", default="gdiv", choices=PRESETS, help="sizes of the network")
+    parser.add_argument(
+        "--folder",
+        type=Path,
+        default=Path("runs/pretrain"),
+        help="folder of checkpoints, weights and twins",
+    )
+    parser.add_argument(
+        "--scenes",
+        type=Path,
+        help="folder of an ItemCollection whose scenes provide additional textures",
+    )
+    parser.add_argument(
+        "--stages", default="drawn,twin", help="comma-separated list of: " + ", ".join(STAGES)
+    )
+    parser.add_argument("--begin", type=Path, help="initial weights, instead of random ones")
+    parser.add_argument(
+        "--ship", action="store_true", help="replace the weights shipped with gdiv with the result"
+    )
     arguments = parser.parse_args()
     stages = arguments.stages.split(",")
     unknown = [name for name in stages if name not in STAGES]
@@ -106,32 +127,6 @@ def main() -> None:
         dist.destroy_process_group()
 
 
-def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--preset", default="gdiv", choices=PRESETS, help="sizes of the network")
-    parser.add_argument(
-        "--folder",
-        type=Path,
-        default=Path("runs/pretrain"),
-        help="folder of checkpoints, weights and twins",
-    )
-    parser.add_argument(
-        "--scenes",
-        type=Path,
-        help="folder of an ItemCollection whose scenes provide additional textures",
-    )
-    parser.add_argument(
-        "--stages", default="drawn,twin", help="comma-separated list of: " + ", ".join(STAGES)
-    )
-    parser.add_argument("--begin", type=Path, help="initial weights, instead of random ones")
-    parser.add_argument(
-        "--ship", action="store_true", help="replace the weights shipped with gdiv with the result"
-    )
-    return parser
-
-
 def pretrain(
     preset: str,
     folder: Path,
@@ -153,16 +148,21 @@ def pretrain(
     _render_twins(folder / "twin", stages)
     sources = Sources(folder, scenes, device)
     for number, name in enumerate(stages):
-        hard, clean = _held_out_pairs(STAGES[name])
+        stage = STAGES[name]
+        hard, clean = _held_out_pairs(stage)
+        draw = sources.mix(stage.counts)
         checkpoint = folder / f"{preset}-{name}.safetensors"
-        _train_stage(network, name, sources, hard, checkpoint)
+        silent = not _is_first_process()
+        with tqdm(total=stage.train.steps, desc=name, unit="step", disable=silent) as bar:
+            report = partial(show_progress, bar)
+            train_network(network, draw, hard, stage.train, checkpoint, device, report)
         if _is_first_process():
             finished = stages[: number + 1]
             save_weights(
                 network,
                 _weights_path(folder, preset, name),
                 stages=finished,
-                steps={stage: STAGES[stage].train.steps for stage in finished},
+                steps={each: STAGES[each].train.steps for each in finished},
                 begin=begin_card,
                 scenes=scenes.name if scenes else "",
                 scene_hashes=hash_scenes(scenes) if scenes else {},
@@ -189,17 +189,6 @@ def _render_twins(folder: Path, stages: Sequence[str]) -> None:
             render_glacier(folder, glacier)
     if dist.is_initialized():
         dist.barrier()
-
-
-def _train_stage(
-    network: Raft, name: str, sources: Sources, validation: Sequence[Sample], checkpoint: Path
-) -> None:
-    stage = STAGES[name]
-    draw = sources.mix(stage.counts)
-    silent = not _is_first_process()
-    with tqdm(total=stage.train.steps, desc=name, unit="step", disable=silent) as bar:
-        report = partial(show_progress, bar)
-        train_network(network, draw, validation, stage.train, checkpoint, sources.device, report)
 
 
 def show_progress(bar: "tqdm[NoReturn]", row: Mapping[str, float]) -> None:

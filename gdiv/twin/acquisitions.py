@@ -122,50 +122,31 @@ def plan_acquisitions(glacier: Glacier, usable: list[int], seed: int) -> list[Ac
     plan: list[Acquisition] = []
     for index, year in enumerate(years):
         count = usable[min(index, len(usable) - 1)]
-        calendar = _calendar(glacier, year)
-        clear, cloudy = _choose_days(glacier, calendar.clear, count, rng)
+        first, last = (day.toordinal() for day in glacier.season.dates(year))
+        melted = first + int(SNOWY_FRACTION * (last - first))
+        snowy, snow_free = _passes(first, melted), _passes(melted, last + 1)
+        clear, cloudy = _choose_days(glacier, snow_free, count, rng)
         plan += _clear_scenes(clear, rng)
         offset = plan[-1].offset
         if cloudy is not None:
             plan.append(Acquisition(cloudy, "cloud", offset, CLOUDY_COVER))
         planned = {acquisition.day for acquisition in plan}
-        spare = [day for day in calendar.clear if day not in planned]
-        if calendar.snowy:
-            plan.append(Acquisition(calendar.snowy[0], "snow", offset))
+        spare = [day for day in snow_free if day not in planned]
+        if snowy:
+            plan.append(Acquisition(snowy[0], "snow", offset))
         if index == 0:
             plan.append(Acquisition(plan[0].day, "duplicate", offset))
         if index == 1 and spare:
             plan.append(Acquisition(spare[0], "missing-asset", offset))
         if index == len(years) - 1:
-            plan.append(Acquisition(calendar.other_orbit[0], "other-orbit", offset))
+            other_orbit = _passes(melted + OTHER_ORBIT_DELAY, last, OTHER_ORBIT_DAY)
+            plan.append(Acquisition(other_orbit[0], "other-orbit", offset))
     return sorted(plan, key=lambda acquisition: (acquisition.day, acquisition.kind))
-
-
-class _Calendar(NamedTuple):
-    """Days of one season on which a satellite passes."""
-
-    snowy: list[date]  # early days, when snow still covers the ice
-    clear: list[date]  # later days
-    other_orbit: list[date]  # later days, from the other orbit
-
-
-def _calendar(glacier: Glacier, year: int) -> _Calendar:
-    """Split the passes of a season year at the day when the snow has melted."""
-    first_day, last_day = glacier.season.dates(year)
-    first = first_day.toordinal()
-    last = last_day.toordinal()
-    start = first + int(SNOWY_FRACTION * (last - first))
-    return _Calendar(
-        snowy=_passes(first, start),
-        clear=_passes(start, last + 1),
-        other_orbit=_passes(start + OTHER_ORBIT_DELAY, last, OTHER_ORBIT_DAY),
-    )
 
 
 def _passes(start: int, stop: int, phase: int = 0) -> list[date]:
     """Days of passes between two ordinals, excluding the last."""
-    days = [day for day in range(start, stop) if day % REVISIT == phase]
-    return [date.fromordinal(day) for day in days]
+    return [date.fromordinal(day) for day in range(start, stop) if day % REVISIT == phase]
 
 
 def _choose_days(

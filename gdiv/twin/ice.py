@@ -10,7 +10,6 @@ and averaged over 100 m. Grids are in metres, with rows running south.
 from typing import NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 import shapely
 from odc.geo.geobox import GeoBox
 from pyproj import Transformer
@@ -240,7 +239,7 @@ def _stream(
     Streamlines keep their relative distance from the centreline, so ice converges where the
     channel narrows.
     """
-    nearest = _nearest_points(line, east, north)
+    _, nearest = cKDTree(np.c_[line.x, line.y]).query(np.stack([east, north], axis=-1))
     tangent_x = line.tangent_x[nearest]
     tangent_y = line.tangent_y[nearest]
     # Distance from the centreline in half widths, positive on the left of the flow.
@@ -263,13 +262,6 @@ def _stream(
         thickness=depth[nearest] * np.clip(1 - across**2, 0, None),
         age=_travel_time(line)[nearest] / np.maximum(profile, MIN_PROFILE),
     )
-
-
-def _nearest_points(line: _Centreline, east: Image, north: Image) -> npt.NDArray[np.intp]:
-    """Index of the point of the centreline nearest to each point of the grid."""
-    tree = cKDTree(np.c_[line.x, line.y])
-    _, nearest = tree.query(np.c_[east.ravel(), north.ravel()])
-    return nearest.reshape(east.shape)
 
 
 def _travel_time(line: _Centreline) -> Series:

@@ -21,7 +21,6 @@ from gdiv.twin.acquisitions import SCENE_KEY, Acquisition, Distortion, require_d
 from gdiv.twin.ice import advect
 from gdiv.twin.surface import (
     ICE_MIN,
-    Clouds,
     Surface,
     classify_surface,
     confuse_classes,
@@ -146,7 +145,8 @@ def image_world(
         reflectance = reflectance * np.exp(contrast)
     reflectance = reflectance * np.stack([view.sample(band) for band in lit.light])
     clouds = draw_clouds(snow.shape, acquisition.cover, world.spacing, sun.azimuth, rng)
-    reflectance = _cover_with_clouds(reflectance, clouds)
+    shaded = reflectance * (1 - CLOUD_SHADOW * clouds.shadow)
+    reflectance = shaded * (1 - clouds.opacity) + spectrum("cloud") * clouds.opacity
     reflectance = _measure(reflectance, conditions, rng)
     if conditions.masked:
         reflectance = np.where(world.cut(world.ice.distance) > 0, 0, reflectance)
@@ -166,7 +166,6 @@ def _season_progress(glacier: Glacier, day: date) -> float:
 
 
 def _sun_position(glacier: Glacier, day: date) -> Sun:
-    """Position of the sun at the time of the satellite's pass."""
     progress = _season_progress(glacier, day)
     elevation = SUN_ELEVATION - SUN_DESCENT * abs(progress - SUN_PEAK) ** SUN_EXPONENT
     if glacier.bbox[1] > 0:
@@ -261,11 +260,6 @@ def _cover_with_snow(
     grain = rng.normal(size=snow.shape)
     white = spectrum("snow") * np.exp(SNOW_PATCHES * patchiness + SNOW_GRAIN * grain + buried)
     return reflectance * (1 - snow) + white * snow
-
-
-def _cover_with_clouds(reflectance: Image, clouds: Clouds) -> Image:
-    shaded = reflectance * (1 - CLOUD_SHADOW * clouds.shadow)
-    return shaded * (1 - clouds.opacity) + spectrum("cloud") * clouds.opacity
 
 
 def _measure(reflectance: Image, conditions: TwinConditions, rng: np.random.Generator) -> Image:

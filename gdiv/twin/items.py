@@ -65,22 +65,6 @@ def write_scene(
     coarse = geobox.zoom_out(2)
     _write_cog(folder / identifier / "scl.tif", image.classes, coarse, "MODE")
     assets["scl"] = _asset(f"./{identifier}/scl.tif", coarse, {"data_type": "uint8"})
-    return _item(glacier, geobox, acquisition, image) | {"links": [], "assets": assets}
-
-
-def _to_numbers(
-    reflectance: npt.NDArray[np.floating[Any]], offset: Offset
-) -> npt.NDArray[np.uint16]:
-    """Convert reflectance to digital numbers; 0 is reserved for no data."""
-    added = ADDED_NUMBER if offset == "left-in" else 0
-    numbers = np.round(reflectance * NUMBERS_PER_REFLECTANCE + added)
-    return np.where(reflectance > 0, numbers.clip(1, MAX_NUMBER), 0).astype(np.uint16)
-
-
-def _item(
-    glacier: Glacier, geobox: GeoBox, acquisition: Acquisition, image: TwinImage
-) -> dict[str, Any]:
-    """STAC item without links and assets."""
     outline = gpd.GeoSeries([geobox.extent.geom], crs=require_epsg(geobox))
     footprint = outline.to_crs(4326).iloc[0]
     return {
@@ -94,7 +78,18 @@ def _item(
         "geometry": shapely.geometry.mapping(footprint),
         "bbox": list(footprint.bounds),
         "properties": _properties(glacier, geobox, acquisition, image),
+        "links": [],
+        "assets": assets,
     }
+
+
+def _to_numbers(
+    reflectance: npt.NDArray[np.floating[Any]], offset: Offset
+) -> npt.NDArray[np.uint16]:
+    """Convert reflectance to digital numbers; 0 is reserved for no data."""
+    added = ADDED_NUMBER if offset == "left-in" else 0
+    numbers = np.round(reflectance * NUMBERS_PER_REFLECTANCE + added)
+    return np.where(reflectance > 0, numbers.clip(1, MAX_NUMBER), 0).astype(np.uint16)
 
 
 def _properties(

@@ -56,7 +56,14 @@ def render_twin(
     folder = Path(folder)
     items_file = folder / "items.json"
     recipe_file = folder / "recipe.json"
-    recipe = _recipe(glacier, geobox, usable, seed)
+    recipe = {
+        "synthetic": True,
+        "version": VERSION,
+        "glacier": glacier.model_dump(mode="json", exclude_defaults=True),
+        "grid": str(geobox),
+        "usable": usable,
+        "seed": seed,
+    }
     if items_file.exists() and read_record(recipe_file) == recipe:
         return items_file
     require_description(glacier)
@@ -64,7 +71,8 @@ def render_twin(
     # Remove the items first, so that an interrupted rendering is recognised as incomplete.
     items_file.unlink(missing_ok=True)
     progress_file = folder / "progress.json"
-    items = _rendered_before(progress_file, recipe)
+    interrupted = read_record(progress_file)
+    items = interrupted["items"] if interrupted.get("recipe") == recipe else {}
     plan = plan_acquisitions(glacier, usable, seed)
     # The world is large, so it is built where the scenes are rendered.
     world = delayed(partial(_build_world, glacier, geobox, plan, seed))()
@@ -112,28 +120,9 @@ def _render_scene(
 
 
 def _write_companions(folder: Path, world: World, distortions: Distortions) -> None:
-    """Write the truth, the outline and the stakes."""
     write_truth(folder, world, distortions)
     write_outline(folder, world)
     write_stakes(folder, world)
-
-
-def _rendered_before(progress_file: Path, recipe: dict[str, Any]) -> dict[str, dict[str, Any]]:
-    """Items by id of the scenes that an interrupted call with the same recipe has rendered."""
-    content = read_record(progress_file)
-    return content["items"] if content.get("recipe") == recipe else {}
-
-
-def _recipe(glacier: Glacier, geobox: GeoBox, usable: list[int], seed: int) -> dict[str, Any]:
-    """Describe all inputs that determine a twin."""
-    return {
-        "synthetic": True,
-        "version": VERSION,
-        "glacier": glacier.model_dump(mode="json", exclude_defaults=True),
-        "grid": str(geobox),
-        "usable": usable,
-        "seed": seed,
-    }
 
 
 def _build_world(glacier: Glacier, geobox: GeoBox, plan: list[Acquisition], seed: int) -> World:

@@ -131,9 +131,8 @@ def _ridged_noise(shape: tuple[int, int], length: float, rng: np.random.Generato
     """Fractal noise with erosion-like creases: the absolute value of smooth noise."""
     total: Image = np.zeros(shape, np.float32)
     for octave in range(RIDGE_OCTAVES):
-        scale = 2.0**-octave
         field = smooth_field(shape, length / 2**octave, rng)
-        total = total + scale * (RIDGE_LEVEL - np.abs(field))
+        total = total + 2.0**-octave * (RIDGE_LEVEL - np.abs(field))
     return total
 
 

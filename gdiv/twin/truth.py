@@ -220,13 +220,11 @@ def match_perfectly(truth: xr.Dataset, displacements: xr.Dataset) -> xr.Dataset:
 
 
 def _clock(truth: xr.Dataset) -> Clock:
-    """Time in which the ice of a twin moves."""
     # A truth without a clock is steady.
     return Clock(*(truth.attrs.get(f"clock_{name}", 0.0) for name in Clock._fields))
 
 
 def _distortion(scene: xr.Dataset) -> Distortion:
-    """Geolocation errors of a scene, from the truth of a twin."""
     return Distortion(
         scene["shift"].values,
         float(scene.relief_shift),

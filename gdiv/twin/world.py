@@ -112,7 +112,9 @@ class World:
         rough = draw_texture(self.shape, ROUGH_SLOPE, rng)
         self.plants = self._plants(rough, twin.relief)
         self.ground = self._ground(rough)
-        self.patterns = Patterns(self._relief_pattern(), self.cut(self.ice.thinning_pattern))
+        height = ndimage.gaussian_filter(self.cut(self.elevation), RELIEF_SMOOTHING / self.spacing)
+        relief = (height - height.min()) / np.ptp(height)
+        self.patterns = Patterns(relief, self.cut(self.ice.thinning_pattern))
         self._draw_ice_look(rng)
         # Textures of unit spread that appear and disappear year by year.
         self.ageing = [
@@ -148,12 +150,6 @@ class World:
             ROUGH_CONTRAST * rough + PATCH_CONTRAST * self.patchiness + TILL_CONTRAST * till
         )
         return mix({"plants": self.plants, "rock": 1 - self.plants}) * tone
-
-    def _relief_pattern(self) -> Image:
-        """Smooth elevation on the grid of the scenes, scaled to 0 to 1."""
-        height = self.cut(self.elevation)
-        height = ndimage.gaussian_filter(height, RELIEF_SMOOTHING / self.spacing)
-        return (height - height.min()) / np.ptp(height)
 
     def _draw_ice_look(self, rng: np.random.Generator) -> None:
         """Draw the log-brightness and the debris of the ice on the reference date."""

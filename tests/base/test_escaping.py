@@ -37,6 +37,7 @@ def test_no_cell_is_a_formula_and_all_read_back_equal(tmp_path):
 
 
 def test_markdown_shows_the_characters_of_the_text():
+    assert escaping.escape_markdown("<b>*x*") == r"&lt;b&gt;\*x\*"
     for text in TEXTS + random_texts(200):
         shown = MarkdownIt().renderInline(f"a {escaping.escape_markdown(text)} z")
         assert "<" not in shown

@@ -42,3 +42,8 @@ def test_an_undeclared_fill_value_affects_only_its_own_pixel():
     contrast = local_contrast(filled)
     assert np.isnan(contrast[30, 30]) and np.isnan(contrast).sum() == 1
     assert np.nanmax(np.abs(contrast - local_contrast(image))) < 0.5
+
+
+def test_local_contrast_does_not_depend_on_gain_and_offset():
+    image = np.random.default_rng(0).normal(size=(64, 64))
+    assert np.allclose(local_contrast(image), local_contrast(7 * image + 100), atol=1e-3)
