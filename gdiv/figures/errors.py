@@ -60,15 +60,8 @@ def plot_reliability(pairs: pd.DataFrame, mosaic: pd.DataFrame, blocks: pd.DataF
         axis.plot([0, 1], [0, 1], color=INK, lw=0.8)
         classes = table.groupby("speed", sort=False)
         for colour, marker, (name, rows) in zip(cycle(PALETTE), cycle(MARKERS), classes):
-            axis.plot(
-                rows.stated,
-                rows.found,
-                color=colour,
-                marker=marker,
-                markersize=3,
-                lw=2 if name == "all" else 1,
-                label=name,
-            )
+            line = {"color": colour, "marker": marker, "lw": 2 if name == "all" else 1}
+            axis.plot(rows.stated, rows.found, markersize=3, label=name, **line)
         axis.set(xlabel="nominal coverage", xlim=(0, 1), ylim=(0, 1), title=title)
     axes[0].set_ylabel("observed coverage")
     lines, labels = axes[1].get_legend_handles_labels()
@@ -77,12 +70,9 @@ def plot_reliability(pairs: pd.DataFrame, mosaic: pd.DataFrame, blocks: pd.DataF
     axes[2].axhspan(0.9, 1.1, color=INK, alpha=0.1, lw=0)
     axes[2].axhline(1, color=INK, lw=0.8)
     axes[2].plot(blocks.side, blocks.ratio, color=INK, marker="o")
-    axes[2].set(
-        title="means over blocks",
-        xlabel="side of the block (m)",
-        ylim=(0, max(2.0, 1.1 * blocks.ratio.max() if len(blocks) else 0)),
-    )
-    axes[2].set_ylabel("true / stated error")
+    top = max(2.0, 1.1 * blocks.ratio.max() if len(blocks) else 0)
+    axes[2].set(title="means over blocks", xlabel="side of the block (m)")
+    axes[2].set(ylabel="true / stated error", ylim=(0, top))
     return figure
 
 
@@ -137,15 +127,9 @@ def plot_glaciers(table: pd.DataFrame) -> Figure:
     # Points of one row are offset, so that equal errors stay visible.
     offsets = np.linspace(-ROW_SPREAD, ROW_SPREAD, len(table.columns))
     for name, offset, marker in zip(table, offsets, cycle(MARKERS), strict=False):
-        axis.scatter(
-            table[name],
-            np.arange(len(table)) + offset,
-            color=matcher_colour(name),
-            marker=marker,
-            s=34,
-            label=matcher_label(name),
-            alpha=0.8,
-        )
+        places = np.arange(len(table)) + offset
+        colour, label = matcher_colour(name), matcher_label(name)
+        axis.scatter(table[name], places, color=colour, marker=marker, s=34, label=label, alpha=0.8)
     axis.set_yticks(range(len(table)), table.index.map(escape_figure))
     axis.invert_yaxis()
     axis.grid(axis="y", lw=0.4, alpha=0.5)
@@ -170,10 +154,8 @@ def plot_case(
     ----------
     images : sequence of ndarray, shape (H, W)
         Reference and secondary; empty to leave them out.
-    truth : ndarray, shape (2, H, W)
-        True displacement in pixels.
-    flows : mapping of str to ndarray, shape (2, H, W)
-        Displacement by label of the matcher.
+    truth, flows : ndarray, mapping of str to ndarray
+        Displacement ``(2, H, W)`` in pixels: the true one, and that of each matcher by its label.
     ice, counted : ndarray of bool, shape (H, W)
         Ice, and the pixels that are scored.
     title : str
@@ -187,8 +169,7 @@ def plot_case(
     panels = {"truth": truth, **flows}
     figure, axes = make_panels(len(images) + len(panels), xr.DataArray(ice, dims=("y", "x")))
     figure.suptitle(title)
-    for axis in axes:
-        axis.set(xticks=[], yticks=[], facecolor=NO_VALUE)
+    plt.setp(axes, xticks=[], yticks=[], facecolor=NO_VALUE)
     for axis, image, name in zip(axes, images, ("reference", "secondary"), strict=False):
         low, high = np.nanpercentile(image, [1, 99])
         axis.imshow(image, cmap=GREY, vmin=low, vmax=high)

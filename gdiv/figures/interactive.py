@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from html import escape
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import geopandas as gpd
@@ -56,34 +57,7 @@ HEADROOM = 1.05  # the speed axis ends at least this factor above the band
 FAST = 0.99  # quantile of the speed of the pixel drawn first; the fastest are often outliers
 MAX_VALUES = 400_000  # total of all time series, so that the saved page stays below 5 MB
 REACH = 2  # maximum distance from a click to its time series, in steps between the series
-# JavaScript that runs on a click and when the tab changes. It shows the time series nearest to the
-# last click, if there is one within reach.
-ON_CHANGE = r"""
-if (cb_obj.event_name == "tap") plot.tags = [cb_obj.x, cb_obj.y]
-const m = of_tab[tabs.active], [px, py] = plot.tags
-let nearest = -1, least = reach[m] * reach[m]
-for (let i = 0; i < x[m].length; i++) {
-  const distance = (x[m][i] - px) ** 2 + (y[m][i] - py) ** 2
-  if (distance < least) { least = distance; nearest = i }
-}
-const found = nearest >= 0
-mark.data = {x: [found ? x[m][nearest] : px], y: [found ? y[m][nearest] : py]}
-if (found) {
-  const n = start[m].length
-  const speed = Array.from(speeds[m].slice(nearest * n, (nearest + 1) * n))
-  const error = Array.from(errors[m].slice(nearest * n, (nearest + 1) * n))
-  lines.data = {
-    start: Array.from(start[m]), end: Array.from(end[m]), speed: speed,
-    low: speed.map((v, i) => v - error[i]), high: speed.map((v, i) => v + error[i]),
-  }
-  plot.y_range.end = Math.max(max_speed, ...lines.data.high.filter(isFinite).map(v => headroom * v))
-  const [east, north] = [x[m][nearest].toFixed(0), y[m][nearest].toFixed(0)]
-  plot.title.text = `${labels[m]}: speed between scenes\nat ${east} E, ${north} N`
-} else {
-  lines.data = {start: [], end: [], speed: [], low: [], high: []}
-  plot.title.text = `${labels[m]}: no time series here`
-}
-"""
+ON_CHANGE = Path(__file__).with_name("on_change.js").read_text("utf-8")
 
 
 class _Thinned(NamedTuple):
@@ -121,10 +95,9 @@ def interactive_map(
         ``matcher``. The attributes ``title`` and ``description`` are printed above the map.
     others : dict of str to xarray.DataArray
         Speed ``(y, x)`` in m/yr by name of the matcher; may be empty.
-    stake_table : pandas.DataFrame
-        ``name``, ``measured`` and ``estimated`` speed (m/yr) of the stakes; may be empty.
-    stakes : geopandas.GeoDataFrame
-        Positions of the stakes, with ``name``, in any projection.
+    stake_table, stakes : pandas.DataFrame, geopandas.GeoDataFrame
+        By ``name`` of the stake: its ``measured`` and ``estimated`` speed (m/yr; may be empty), and
+        its geometry in any projection.
     crs : int or str
         Code of the projection of the map.
     max_speed : float
@@ -187,10 +160,10 @@ def _draw_background(image: Image, grid: xr.Dataset) -> "ImageLayer":
     import holoviews as hv
 
     black, white = np.nanpercentile(image, STRETCH)
-    grey = np.clip(
-        (np.nan_to_num(image, nan=black) - black) / max(white - black, MIN_CONTRAST), 0, 1
-    )
-    levels = (255 * grey).astype(np.uint8)  # one byte per pixel keeps the saved page small
+    grey = (np.nan_to_num(image, nan=black) - black) / max(white - black, MIN_CONTRAST)
+    levels = (255 * grey.clip(0, 1)).astype(
+        np.uint8
+    )  # one byte per pixel keeps the saved page small
     picture = hv.Image((grid.x.values, grid.y.values, levels), ["x", "y"], "brightness")
     return picture.opts(cmap="gray", alpha=BACKGROUND_OPACITY, clim=(0, 255), **MAP_OPTIONS)
 
@@ -297,7 +270,6 @@ def _draw_arrows(product: xr.Dataset, max_speed: float) -> "VectorField":
 
 
 def _draw_stakes(table: pd.DataFrame, stakes: gpd.GeoDataFrame, crs: int | str) -> Any:
-    """Draw the stakes as points with their measured and estimated speed on hover."""
     import hvplot
 
     speeds = ["measured", "estimated"]
@@ -327,16 +299,9 @@ def draw_series(series: xr.Dataset, max_speed: float) -> tuple["BokehFigure", "C
         fast = order[int(FAST * len(order))]
         speed, error = thinned.speed[fast], thinned.error[fast]
         position = (float(thinned.x[fast]), float(thinned.y[fast]))
-    lines = ColumnDataSource(
-        {
-            "start": thinned.start,
-            "end": thinned.end,
-            "speed": speed,
-            "low": speed - error,
-            "high": speed + error,
-        }
-    )
-    top = max(max_speed, HEADROOM * float(np.nanmax(speed + error, initial=0)))
+    band = {"low": speed - error, "high": speed + error}
+    lines = ColumnDataSource({"start": thinned.start, "end": thinned.end, "speed": speed, **band})
+    top = max(max_speed, HEADROOM * float(np.nanmax(band["high"], initial=0)))
     plot = figure(
         height=HEIGHT,
         x_axis_type="datetime",
@@ -404,7 +369,6 @@ def connect_series(
 
 
 def _thin_series(series: xr.Dataset, max_values: int) -> _Thinned:
-    """Subsample the time series, so that there are at most `max_values` values."""
     known = np.isfinite(series.vx).any("interval").values
     values = 2 * np.count_nonzero(known) * series.sizes["interval"]
     step = int(np.ceil(np.sqrt(values / max_values))) or 1

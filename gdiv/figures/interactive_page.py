@@ -2,6 +2,7 @@
 
 import re
 from html import escape
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -37,27 +38,7 @@ HEAD = """
 FRAME_HEIGHT = 700
 #: Text that JupyterLab shows instead of a frame, which it removes from an untrusted notebook.
 UNTRUSTED = "To see the map, run this cell or trust the notebook, or open products/map.html."
-# JavaScript that runs once the map is drawn.
-WHEN_READY = """
-// Screen readers and the keyboard.
-document.querySelector("[data-root-id]").role = "main"
-document.addEventListener("keydown", event => {
-  if (event.key == "Enter") event.composedPath()[0].closest(".bk-tab")?.click()
-})
-for (const slider of sliders) {
-  const handle = Bokeh.index.find_one(slider).shadow_el.querySelector("[role=slider]")
-  handle.setAttribute("aria-label", slider.title)
-}
-// A mouse drags the map. A finger scrolls the page, which it could otherwise not leave.
-if (matchMedia("(pointer: fine)").matches)
-  for (const tool of pan_tools) tool.active = true
-// A frame takes the height of the page. A page from another file must ask its parent for that.
-new ResizeObserver(() => {
-  const height = `${Math.ceil(document.body.getBoundingClientRect().height)}px`
-  if (frameElement) frameElement.style.height = height
-  else parent.postMessage({mapHeight: height}, "*")
-}).observe(document.body)
-"""
+WHEN_READY = Path(__file__).with_name("when_ready.js").read_text("utf-8")
 
 
 def opacity_slider(tabs: "Tabs") -> "Slider":
@@ -130,8 +111,7 @@ def _show_whole(bokeh_range: Any, centres: npt.NDArray[np.floating]) -> None:
     """Set a range of an axis to the outer edges of the pixels."""
     half = abs(centres[1] - centres[0]) / 2
     start, end = centres.min() - half, centres.max() + half
-    limits = {"start": start, "end": end, "reset_start": start, "reset_end": end}
-    bokeh_range.update(**limits, bounds=(start, end))
+    bokeh_range.update(start=start, end=end, reset_start=start, reset_end=end, bounds=(start, end))
 
 
 def _free_corners(grid: xr.Dataset) -> list[str]:
@@ -139,9 +119,7 @@ def _free_corners(grid: xr.Dataset) -> list[str]:
     measured = grid.v.notnull().transpose("y", "x").values
     if grid.y[0] < grid.y[-1]:
         measured = measured[::-1]
-    width, height = (
-        int(part * size) for part, size in zip(CORNER, measured.shape[::-1], strict=True)
-    )
+    width, height = int(CORNER[0] * grid.sizes["x"]), int(CORNER[1] * grid.sizes["y"])
     rows = {"top": slice(0, height), "bottom": slice(-height, None)}
     columns = {"left": slice(0, width), "right": slice(-width, None)}
     taken = {f"{y}_{x}": measured[rows[y], columns[x]].mean() for y in rows for x in columns}

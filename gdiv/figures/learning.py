@@ -120,8 +120,7 @@ def plot_tiles(
     matplotlib.figure.Figure
         One row per sample. The label below the last panel gives the RMS difference.
     """
-    # Imported here, because the other figures do not need PyTorch.
-    from gdiv.flow.training.scores import rms_differences
+    from gdiv.flow.training.scores import rms_differences  # the other figures need no PyTorch
 
     differences = rms_differences(predictions, samples, factor)
     largest = DIFFERENCE_SCALE * np.nanmax(differences)
@@ -131,21 +130,18 @@ def plot_tiles(
     for number, (pair, label) in enumerate(samples):
         images, horn_schunck, raft, error = axes[number]
         images.imshow(pair[1] - pair[0], cmap=GREY)
-        images.set_facecolor(NO_DATA)
         predicted = np.where(np.isfinite(label), predictions[number], np.nan)
         for axis, flow in ((horn_schunck, label), (raft, predicted)):
-            axis.set_facecolor(NO_VALUE)
             speeds = axis.imshow(factor * np.hypot(*flow), cmap=SPEED, vmin=0, vmax=max_speed)
         distance = factor * np.hypot(*(predicted - label))
-        error.set_facecolor(NO_VALUE)
         errors = error.imshow(distance, cmap=QUANTITY, vmin=0, vmax=largest)
         error.set_xlabel(f"RMS {differences[number]:.2f} m/yr")
     draw_pixel_scale(axes[0, 0])
     titles = ("secondary − reference", "Horn-Schunck (label)", "RAFT", "difference")
     for axis, title in zip(axes[0], titles, strict=True):
         axis.set_title(title)
-    for axis in axes.flat:
-        axis.set(xticks=[], yticks=[])
+    plt.setp(axes, xticks=[], yticks=[], facecolor=NO_VALUE)
+    plt.setp(axes[:, 0], facecolor=NO_DATA)
     draw_colour_bar(figure, speeds, axes[:, 1:3], "speed (m/yr)", "max", 0.6, "bottom")
     draw_colour_bar(figure, errors, axes[:, 3], "difference (m/yr)", "max", 0.9, "bottom")
     return figure

@@ -8,7 +8,7 @@ import matplotlib.pyplot as plt
 import numpy as np
 import pandas as pd
 import xarray as xr
-from matplotlib.axes import Axes
+from matplotlib.colors import Normalize
 from matplotlib.figure import Figure
 
 from gdiv.base.errors import counted
@@ -44,10 +44,9 @@ def plot_pair_network(scenes: pd.DataFrame, pairs: pd.DataFrame) -> Figure:
 
     Parameters
     ----------
-    scenes : pandas.DataFrame
-        One row per scene, with ``id``, ``date``, ``orbit`` and ``verdict``.
-    pairs : pandas.DataFrame
-        One row per pair: ``set`` (such as "train"), ``reference``, ``secondary`` and ``verdict``.
+    scenes, pairs : pandas.DataFrame
+        Each with ``verdict``. Scenes have ``id``, ``date`` and ``orbit``; pairs have ``set`` (such
+        as "train"), ``reference`` and ``secondary``.
 
     Returns
     -------
@@ -62,13 +61,16 @@ def plot_pair_network(scenes: pd.DataFrame, pairs: pd.DataFrame) -> Figure:
     points = dict(zip(used.id, zip(x, y, strict=True), strict=True))
     figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 1.6 + 0.9 * len(levels)))
     sets = pairs.groupby("set", sort=False)
+    steps = np.linspace(0, 1, ARC_POINTS)
     for number, (colour, (name, table)) in enumerate(zip(cycle(PALETTE), sets)):
         height = ARC_HEIGHT * FLATTER**number  # so that sets with the same pairs stay visible
         kept_line = "--" if number % 2 else "-"
         for pair in table.itertuples():
             line = kept_line if pair.verdict == "use" else ":"
-            ends = points[pair.reference], points[pair.secondary]
-            _draw_arc(axis, *ends, height / np.ptp(x), color=colour, ls=line)
+            start, level = points[pair.reference]
+            days = points[pair.secondary][0] - start
+            arc = level + 4 * (height / np.ptp(x) * days) * steps * (1 - steps)  # a parabola
+            axis.plot(start + steps * days, arc, color=colour, ls=line, lw=0.8, alpha=0.7)
         count = (table.verdict == "use").sum()
         axis.plot([], [], color=colour, ls=kept_line, label=f"{name} ({counted(count, 'pair')})")
     if (pairs.verdict != "use").any():
@@ -82,22 +84,6 @@ def plot_pair_network(scenes: pd.DataFrame, pairs: pd.DataFrame) -> Figure:
     axis.xaxis.set_major_formatter(mdates.ConciseDateFormatter(axis.xaxis.get_major_locator()))
     axis.legend(loc="lower left", ncols=3, bbox_to_anchor=(0, 1))
     return figure
-
-
-def _draw_arc(
-    axis: Axes,
-    start: tuple[float, float],
-    end: tuple[float, float],
-    height_per_day: float,
-    **style: str,
-) -> None:
-    """Draw a parabola between two points, with a height proportional to its length."""
-    steps = np.linspace(0, 1, ARC_POINTS)
-    length = end[0] - start[0]
-    height = height_per_day * length
-    x = start[0] + steps * length
-    y = start[1] + 4 * height * steps * (1 - steps)
-    axis.plot(x, y, lw=0.8, alpha=0.7, **style)  # type: ignore[arg-type]
 
 
 @styled()
@@ -126,9 +112,8 @@ def plot_pair(pair: xr.Dataset, image: Image, max_displacement: float) -> Figure
         picture = draw_image(axis, component.values, pair, title, SIGNED, limits)
         draw_signs(axis, component, max_displacement)
         draw_colour_bar(figure, picture, axis)
-    quality = draw_image(
-        axes[3], pair.quality.values, pair, "match quality (0 to 1)", QUANTITY, (0, 1)
-    )
+    title = "match quality (0 to 1)"
+    quality = draw_image(axes[3], pair.quality.values, pair, title, QUANTITY, (0, 1))
     draw_colour_bar(figure, quality, axes[3])
     draw_scale_bar(axes[0])
     return figure
@@ -160,26 +145,17 @@ def plot_pyramid(
     levels = list(levels)
     size = (FIGURE_WIDTH, 0.3 + 2 * FIGURE_WIDTH / (len(levels) + 0.5))
     figure, axes = plt.subplots(2, len(levels), figsize=size, squeeze=False)
+    contrast = Normalize(-CONTRAST_LIMIT, CONTRAST_LIMIT)
     for index, (image, u, v) in enumerate(levels):
+        above, below = axes[:, index]
         scale = 2 ** (len(levels) - 1 - index)
         inside = (slice(-(-shape[0] // scale)), slice(-(-shape[1] // scale)))
-        axes[0, index].imshow(
-            image[inside],
-            cmap=GREY,
-            vmin=-CONTRAST_LIMIT,
-            vmax=CONTRAST_LIMIT,
-            interpolation="nearest",
-        )
-        picture = axes[1, index].imshow(
-            scale * np.hypot(u[inside], v[inside]),
-            cmap=SPEED,
-            vmin=0,
-            vmax=max_displacement,
-            interpolation="nearest",
-        )
-        axes[0, index].set_title(f"1/{scale} resolution" if scale > 1 else "full resolution")
-        for axis in axes[:, index]:
-            axis.set(xticks=[], yticks=[])
+        length = scale * np.hypot(u[inside], v[inside])
+        above.imshow(image[inside], GREY, contrast, interpolation="nearest")
+        motion = Normalize(0, max_displacement)
+        picture = below.imshow(length, SPEED, motion, interpolation="nearest")
+        above.set_title(f"1/{scale} resolution" if scale > 1 else "full resolution")
+    plt.setp(axes, xticks=[], yticks=[])
     draw_pixel_scale(axes[0, -1])
     axes[0, 0].set_ylabel("local contrast")
     axes[1, 0].set_ylabel("displacement")
@@ -221,13 +197,10 @@ def plot_stripes(pair: xr.Dataset, stable: Mask) -> Figure:
     """
     after = np.where(stable, pair.u.values, np.nan)
     before = after + pair.stripe_u.values
-    images = {
-        "before: u on stable ground (px)": before,
-        "after: u on stable ground (px)": after,
-    }
     limit = float(np.nanpercentile(np.abs(before), MOTION_PERCENTILE)) or 1.0
-    figure, axes = make_panels(len(images), pair)
-    for axis, (title, image) in zip(axes, images.items(), strict=True):
+    figure, axes = make_panels(2, pair)
+    for axis, name, image in zip(axes, ("before", "after"), (before, after), strict=True):
+        title = f"{name}: u on stable ground (px)"
         picture = draw_image(axis, image, pair, title, SIGNED, (-limit, limit))
     draw_colour_bar(figure, picture, axes, extend="both")
     draw_scale_bar(axes[0])

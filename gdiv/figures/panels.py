@@ -5,6 +5,7 @@ Panels with a grid have coordinates in kilometres; grids and outlines are given 
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from typing import Any, Literal, TypeAlias, cast
 
 import geopandas as gpd
@@ -192,23 +193,15 @@ def draw_image(
     values = thin_image(values)
     if background is not None:
         background = thin_image(background)
-        black, white = np.nanpercentile(background, STRETCH)
-        axis.imshow(
-            background,
-            cmap=GREY,
-            extent=extent,
-            vmin=black,
-            vmax=white,
-            alpha=BACKGROUND_OPACITY,
-        )
+        grey = Normalize(*np.nanpercentile(background, STRETCH))
+        axis.imshow(background, cmap=GREY, extent=extent, norm=grey, alpha=BACKGROUND_OPACITY)
     if not isinstance(limits, Normalize):
         limits = Normalize(*(limits or np.nanpercentile(values, STRETCH)))
     picture = axis.imshow(values, cmap=colours, extent=extent, norm=limits, interpolation="nearest")
     if background is None:
         axis.set_facecolor(NO_DATA if colours == GREY else NO_VALUE)
     axis.set_title(title, loc="left", color=INK)
-    axis.set_xticks([])
-    axis.set_yticks([])
+    axis.set(xticks=[], yticks=[])
     return picture
 
 
@@ -255,23 +248,13 @@ def draw_colour_bar(
     location: Literal["right", "bottom"] = "right",
 ) -> Colorbar:
     """Draw a colour bar in an empty panel, or beside `axes` along `shrink` of their length."""
+    draw = partial(figure.colorbar, picture, label=label, extend=extend)
     empty = [axis for axis in figure.axes if not axis.axison]
     if empty and isinstance(axes, np.ndarray):
-        bar_axes = empty[0].inset_axes(EMPTY_PANEL_BAR)
-        bar = figure.colorbar(
-            picture, cax=bar_axes, orientation="horizontal", label=label, extend=extend
-        )
+        bar = draw(cax=empty[0].inset_axes(EMPTY_PANEL_BAR), orientation="horizontal")
         bar.ax.xaxis.set_major_locator(MaxNLocator(MAX_TICKS))
         return bar
-    bar = figure.colorbar(
-        picture,
-        ax=axes,
-        location=location,
-        shrink=shrink,
-        aspect=BAR_ASPECT,
-        label=label,
-        extend=extend,
-    )
+    bar = draw(ax=axes, location=location, shrink=shrink, aspect=BAR_ASPECT)
     if isinstance(picture.norm, PowerNorm):  # its first step fills almost half of the bar
         ticks = [tick for tick in bar.get_ticks() if tick <= picture.get_clim()[1]]
         bar.set_ticks(sorted([*ticks, STRETCHED_TICK * ticks[1]]))
@@ -331,6 +314,5 @@ def _draw_length(
     )
 
 
-def _length_label(length: float) -> str:
-    """Format a length in kilometres, or in metres below 0.1 km."""
-    return f"{length:g} km" if length >= SMALLEST_KM else f"{length * METRES_PER_KM:.3g} m"
+def _length_label(km: float) -> str:
+    return f"{km:g} km" if km >= SMALLEST_KM else f"{km * METRES_PER_KM:.3g} m"

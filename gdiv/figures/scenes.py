@@ -85,10 +85,8 @@ def plot_site(
         Reflectance; three bands are red, green and blue.
     data : xarray.DataArray or xarray.Dataset
         Grid of `picture`.
-    outline : geopandas.GeoDataFrame
-        Glacier outline in the projection of the grid.
-    stakes : geopandas.GeoDataFrame
-        Stakes with ``name``, in any projection; may be empty.
+    outline, stakes : geopandas.GeoDataFrame
+        Outline in the projection of the grid; stakes with ``name`` in any projection, or empty.
     title : str
         Title of the figure.
 
@@ -105,7 +103,11 @@ def plot_site(
     axis.imshow(stretched, extent=extent, cmap=GREY)
     draw_outline_patch(axis, outline, fill=False, edgecolor=ORANGE, lw=1.2, joinstyle="round")
     if len(stakes):
-        _draw_named_stakes(axis, stakes.drop_duplicates("name").to_crs(outline.crs))
+        points = stakes.drop_duplicates("name").to_crs(outline.crs)
+        x, y = points.geometry.x / METRES_PER_KM, points.geometry.y / METRES_PER_KM
+        axis.scatter(x, y, s=34, color=VERMILION, edgecolor="white", zorder=3)
+        for name, east, north in zip(map(escape_figure, points.name), x, y, strict=True):
+            axis.annotate(name, (east, north), (6, 4), textcoords="offset points", **white_text())
     left, right, bottom, top = extent
     axis.set(xlim=(left, right), ylim=(bottom, top))
     axis.set(xlabel="easting (km)", ylabel="northing (km)")
@@ -117,22 +119,8 @@ def plot_site(
     return figure
 
 
-def _draw_named_stakes(axis: Axes, points: gpd.GeoDataFrame) -> None:
-    """Draw stakes with their names, from a table in the projection of the panel."""
-    x = points.geometry.x / METRES_PER_KM
-    y = points.geometry.y / METRES_PER_KM
-    axis.scatter(x, y, s=34, color=VERMILION, edgecolor="white", zorder=3)
-    style = white_text()
-    for name, easting, northing in zip(points.name, x, y, strict=True):
-        place = (easting, northing)
-        axis.annotate(escape_figure(name), place, (6, 4), textcoords="offset points", **style)
-
-
 def _draw_globe(axis: Axes, longitude: float, latitude: float) -> None:
-    """Mark a position in degrees on a globe, to the right of the panel.
-
-    The relief is included in cartopy; no web tiles are loaded.
-    """
+    """Mark a position in degrees on a globe; its relief is part of cartopy, not from the web."""
     require_installed("maps", "the globe", "cartopy")
     import cartopy.crs as ccrs
 
@@ -185,13 +173,10 @@ def plot_timeline(scenes: pd.DataFrame) -> Figure:
         for number, row in enumerate(dropped.itertuples()):
             # Stagger labels, which would overlap for scenes a few days apart.
             lift = LABEL_LIFT + LABEL_STEP * (number % 2)
+            labels = (label for key, label in REASON_LABELS.items() if key in row.reason)
+            text = next(labels, "other")
             axis.annotate(
-                _reason_label(row.reason),
-                (row.date, 1),
-                (0, lift),
-                textcoords="offset points",
-                ha="center",
-                fontsize=7,
+                text, (row.date, 1), (0, lift), textcoords="offset points", ha="center", fontsize=7
             )
         axis.set_yticks([0, 1], ["used", "dropped"])
         axis.set_ylim(-0.5, 2.3)
@@ -201,14 +186,6 @@ def plot_timeline(scenes: pd.DataFrame) -> Figure:
         axis.xaxis.set_major_formatter(mdates.DateFormatter("%d %b"))
         axis.set_xlim(starts[year] + first, starts[year] + last)
     return figure
-
-
-def _reason_label(reason: str) -> str:
-    """Shorten the reason for dropping a scene to one or two words."""
-    for key, label in REASON_LABELS.items():
-        if key in reason:
-            return label
-    return "other"
 
 
 @styled()
@@ -247,12 +224,9 @@ class OutlineDrawing:
 
     def to_frame(self) -> gpd.GeoDataFrame:
         """Return one row per polygon drawn so far, in the CRS of the image."""
-        stream_data = self._stream.data or {}
-        rings = [
-            np.column_stack([x, y])
-            for x, y in zip(stream_data.get("xs", []), stream_data.get("ys", []), strict=True)
-            if len(x) > 2
-        ]
+        drawn = self._stream.data or {}
+        corners = zip(drawn.get("xs", []), drawn.get("ys", []), strict=True)
+        rings = [np.column_stack([x, y]) for x, y in corners if len(x) > 2]
         if not rings:
             raise ValueError(f"no polygon has been drawn yet: {HOW_TO_DRAW}")
         polygons = [shapely.make_valid(shapely.Polygon(ring)) for ring in rings]

@@ -114,35 +114,24 @@ def plot_profile(tables: dict[str, pd.DataFrame], stakes: pd.DataFrame, highligh
     if len(stakes):
         above.scatter(stakes.distance, stakes.speed, color=INK, zorder=5, s=22, label="stakes")
     for row in stakes.itertuples():
-        above.annotate(
-            escape_figure(row.name),
-            (row.distance, row.speed),
-            (5, 6),
-            textcoords="offset points",
-            fontsize=7,
-            color=INK,
-        )
+        name, place = escape_figure(row.name), (row.distance, row.speed)
+        above.annotate(name, place, (5, 6), textcoords="offset points", fontsize=7, color=INK)
     above.set(ylabel="speed (m/yr)", ylim=(0, None))
     above.legend(loc="upper right")
     for strip, name in zip(strips, compared, strict=True):
         strip.sharey(strips[0])
-        _draw_difference(strip, tables[name], known.speed, name)
+        table, colour = tables[name], matcher_colour(name)
+        difference = table.speed - known.speed
+        low, high = difference - table.error, difference + table.error
+        strip.axhline(0, color=INK, lw=0.6)
+        strip.fill_between(table.distance, low, high, color=colour, alpha=0.2, lw=0)
+        strip.plot(table.distance, difference, color=colour, lw=1)
+        strip.set_ylabel(matcher_label(name), rotation=0, ha="right", va="center")
     if strips:
         title = f"difference from {matcher_label(baseline)} (m/yr), with 1 sigma"
         strips[0].set_title(title, loc="left")
     figure.axes[-1].set_xlabel("distance along the centreline (km)")
     return figure
-
-
-def _draw_difference(axis: Axes, table: pd.DataFrame, baseline: pd.Series, matcher: str) -> None:
-    """Draw the speed of one matcher minus a baseline, with a band of one sigma."""
-    colour = matcher_colour(matcher)
-    difference = table.speed - baseline
-    low, high = difference - table.error, difference + table.error
-    axis.axhline(0, color=INK, lw=0.6)
-    axis.fill_between(table.distance, low, high, color=colour, alpha=0.2, lw=0)
-    axis.plot(table.distance, difference, color=colour, lw=1)
-    axis.set_ylabel(matcher_label(matcher), rotation=0, ha="right", va="center")
 
 
 @styled()
@@ -180,9 +169,7 @@ def plot_series(table: pd.DataFrame, measured: pd.DataFrame, season: Season) -> 
         edges = [*start, end[-1]]
         axis.stairs(high, edges, baseline=low, fill=True, color=colour, alpha=0.15, lw=0)
         for row in measured[measured.name == name].itertuples():
-            first = season.dates(row.year - 1)[1]
-            last = season.dates(row.year)[1]
-            year = mdates.date2num([first, last])
+            year = mdates.date2num([season.dates(each)[1] for each in (row.year - 1, row.year)])
             axis.plot(year, [row.speed] * 2, color=colour, ls="--", lw=1)
             surveyed = True
     axis.plot([], [], color=INK, lw=2, label="from the images")

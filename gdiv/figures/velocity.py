@@ -88,17 +88,6 @@ def plot_velocity(
     -------
     matplotlib.figure.Figure
         Three panels, or two without ``count`` and ``quality``.
-
-    Examples
-    --------
-    >>> values = np.linspace(0, 50, 10_000).reshape(100, 100)
-    >>> names = ("v", "vx", "vy", "v_error", "quality")
-    >>> velocity = xr.Dataset(
-    ...     {name: (("y", "x"), values) for name in names},
-    ...     coords={"y": np.arange(1000.0, 0, -10), "x": np.arange(0.0, 1000, 10)},
-    ... )
-    >>> [axis.get_title("left") for axis in plot_velocity(velocity).axes[:3]]
-    ['speed (m/yr)', '1-sigma error (m/yr)', 'quality (0 to 1)']
     """
     panels = 3 if {"count", "quality"} & set(velocity) else 2
     figure, axes = make_panels(panels, velocity, bars=panels)
@@ -147,16 +136,6 @@ def plot_speed_map(
     -------
     matplotlib.figure.Figure
         The map.
-
-    Examples
-    --------
-    >>> values = np.linspace(0, 50, 10_000).reshape(100, 100)
-    >>> velocity = xr.Dataset(
-    ...     {name: (("y", "x"), values) for name in ("v", "vx", "vy", "v_error")},
-    ...     coords={"y": np.arange(1000.0, 0, -10), "x": np.arange(0.0, 1000, 10)},
-    ... )
-    >>> plot_speed_map(velocity).axes[0].get_xlabel()
-    'easting (km)'
     """
     shown = velocity[["v", "vx", "vy", "v_error"]]
     if "flags" in velocity:
@@ -193,16 +172,14 @@ def _draw_flags(figure: Figure, axis: Axes, velocity: xr.Dataset) -> None:
     handles = []
     for name, label in describe_doubts(share_flagged(velocity)).items():
         flagged = has_flag(flags, name).values & ~outside
-        hatched = axis.contourf(
-            flagged, [0.5, 1.5], colors="none", hatches=[HATCHES[name]], **place
-        )
+        hatch = HATCHES[name]
+        hatched = axis.contourf(flagged, [0.5, 1.5], colors="none", hatches=[hatch], **place)
         hatched.set(edgecolor="white", linewidth=0, rasterized=True)
-        hatch = HATCHES[name].ljust(4, HATCHES[name][0])  # dense enough for a small patch
-        handles.append(Patch(facecolor=INK, edgecolor="white", hatch=hatch, label=label))
+        dense = hatch.ljust(4, hatch[0])  # for a small patch
+        handles.append(Patch(facecolor=INK, edgecolor="white", hatch=dense, label=label))
     if handles:
-        figure.set_figheight(
-            figure.get_figheight() + LEGEND_HEIGHT * (1 + (len(handles) - 1) // 2 / 2)
-        )
+        further_rows = (len(handles) - 1) // 2
+        figure.set_figheight(figure.get_figheight() + LEGEND_HEIGHT * (1 + further_rows / 2))
         figure.legend(
             handles=handles,
             title="vectors in doubt",
@@ -240,12 +217,11 @@ def _draw_arrows(
     """Draw equal-length arrows along the flow, where the speed exceeds `min_speed` and 2 sigma."""
     step = max(product.sizes["x"] // per_row, 1)
     every = slice(step // 2, None, step)
-    thinned = product[["vx", "vy", "v_error"]].isel(x=every, y=every)
+    thinned = product[["vx", "vy", "v_error"]].isel(x=every, y=every).transpose("y", "x", ...)
     x, y = np.meshgrid(thinned.x / METRES_PER_KM, thinned.y / METRES_PER_KM)
-    vx = thinned.vx.transpose("y", "x").values
-    vy = thinned.vy.transpose("y", "x").values
+    vx, vy = thinned.vx.values, thinned.vy.values
     length = np.hypot(vx, vy)
-    moving = length > np.fmax(min_speed, 2 * thinned.v_error.transpose("y", "x").values)
+    moving = length > np.fmax(min_speed, 2 * thinned.v_error.values)
     axis.quiver(
         x[moving],
         y[moving],
@@ -302,10 +278,8 @@ def plot_mosaics(
     ----------
     speeds : dict of str to xarray.DataArray
         Speed ``(y, x)`` in m/yr by name of the matcher, all on one grid.
-    stakes : geopandas.GeoDataFrame or None
-        Stakes with ``name``, in any projection; may be empty.
-    outline : geopandas.GeoDataFrame
-        Glacier outline in the projection of the grid.
+    stakes, outline : geopandas.GeoDataFrame
+        Stakes with ``name`` in any projection, empty or None; outline in that of the grid.
     image : ndarray, shape (H, W)
         Scene for the first panel and below the maps.
     max_speed : float
@@ -326,37 +300,25 @@ def plot_mosaics(
     draw_image(axes[0], image, grid, title, limits=scene_norm(image))
     norm = speed_norm([values.values for values in speeds.values()], max_speed)
     for axis, (name, values) in zip(axes[1:], speeds.items(), strict=True):
-        title = _title_of(name, notes)
+        title = matcher_label(name)
+        if notes and notes.get(name):
+            title = title.replace(", ", ",\n") + f"\n{notes[name]}"
         picture = draw_image(axis, values.values, grid, title, SPEED, norm, image)
         # Between the scene and the speed, so that it shows where the ice has no match.
         draw_outline_patch(axis, outline, zorder=0.5, **NO_MATCH)
         picture.set_zorder(0.6)
-    points = stakes.drop_duplicates("name").to_crs(outline.crs) if len(stakes) else stakes
+    left, right, bottom, top = compute_extent(grid)
     for axis in axes:
-        _draw_outline_and_stakes(axis, outline, points, grid, "white" if axis is axes[0] else INK)
+        colour = "white" if axis is axes[0] else INK
+        draw_outline_patch(axis, outline, fill=False, edgecolor=colour, lw=0.7, zorder=2)
+        if len(stakes):
+            points = stakes.drop_duplicates("name").to_crs(outline.crs).geometry
+            x, y = points.x / METRES_PER_KM, points.y / METRES_PER_KM
+            axis.scatter(x, y, s=26, facecolor="none", edgecolor=VERMILION, lw=1.5)
+        axis.set(xlim=(left, right), ylim=(bottom, top))
     draw_colour_bar(figure, picture, axes, "speed (m/yr); hatched: no vector kept", "max")
     draw_scale_bar(axes[0])
     return figure
-
-
-def _title_of(name: str, notes: dict[str, str] | None) -> str:
-    """Label of a matcher, with its note on a second line if there is one."""
-    note = (notes or {}).get(name, "")
-    label = matcher_label(name)
-    return "\n".join([label.replace(", ", ",\n"), note]) if note else label
-
-
-def _draw_outline_and_stakes(
-    axis: Axes, outline: gpd.GeoDataFrame, points: gpd.GeoDataFrame, grid: xr.DataArray, colour: str
-) -> None:
-    """Draw an outline and stakes, both in metres, without changing the limits of the panel."""
-    draw_outline_patch(axis, outline, fill=False, edgecolor=colour, lw=0.7, zorder=2)
-    if len(points):
-        x = points.geometry.x / METRES_PER_KM
-        y = points.geometry.y / METRES_PER_KM
-        axis.scatter(x, y, s=26, facecolor="none", edgecolor=VERMILION, lw=1.5)
-    left, right, bottom, top = compute_extent(grid)
-    axis.set(xlim=(left, right), ylim=(bottom, top))
 
 
 @styled()
@@ -381,10 +343,8 @@ def plot_differences(speeds: dict[str, xr.DataArray], matcher: str, image: Image
     differences = {
         name: values - speeds[baseline] for name, values in speeds.items() if name != baseline
     }
-    percentiles = [
-        np.nanpercentile(np.abs(values), DIFFERENCE_PERCENTILE) for values in differences.values()
-    ]
-    limit = float(max(percentiles))
+    sizes = (np.abs(values) for values in differences.values())
+    limit = float(max(np.nanpercentile(size, DIFFERENCE_PERCENTILE) for size in sizes))
     figure, axes = make_panels(len(differences), speeds[baseline])
     for axis, (name, values) in zip(axes, differences.items(), strict=True):
         title = f"{matcher_label(name)} − {matcher_label(baseline)}"
@@ -405,10 +365,8 @@ def plot_years(
     ----------
     annual : xarray.Dataset
         Speed ``v`` (m/yr) on ``(year, y, x)``, from `gdiv.study.annual.combine_years`.
-    stakes : geopandas.GeoDataFrame
-        Stakes with ``year`` and ``speed``; may be empty.
-    outline : geopandas.GeoDataFrame
-        Glacier outline in the projection of the grid.
+    stakes, outline : geopandas.GeoDataFrame
+        Stakes with ``year`` and ``speed``, or empty; outline in the projection of the grid.
     max_speed : float
         Upper colour limit in m/yr.
 

@@ -77,10 +77,8 @@ def label_pairs(images: xr.Dataset, pairs: pd.DataFrame, stable: Mask, chain: Ch
 
     Parameters
     ----------
-    images : xarray.Dataset
-        From `prepare_images`.
-    pairs, stable : pandas.DataFrame, ndarray
-        As in `gdiv.match_pairs`.
+    images, pairs, stable : xarray.Dataset, pandas.DataFrame, ndarray
+        As in `gdiv.match_pairs`, with the images from `prepare_images`.
     chain : gdiv.catalog.Chain
         Settings; ``labels`` and ``registration`` apply.
 
@@ -124,7 +122,6 @@ def predict_pairs(
 def _match(
     images: xr.Dataset, pairs: pd.DataFrame, stable: Mask, chain: Chain, name: str, **options: Any
 ) -> xr.Dataset:
-    """Match every pair, with or without its registration."""
     if not chain.registration:
         pairs = pairs.assign(shift_x=0.0, shift_y=0.0, registered_on="nothing")
     return match_pairs(images, pairs, stable, name, **options)
@@ -161,12 +158,8 @@ def training_arrays(
     They include the registration shift, because the network receives the unregistered images.
     """
     position = {name: index for index, name in enumerate(with_scene_ids(cube).scene.values)}
-    references = labels.reference.values.tolist()
-    secondaries = labels.secondary.values.tolist()
-    scenes = [
-        (position[reference], position[secondary])
-        for reference, secondary in zip(references, secondaries, strict=True)
-    ]
+    names = zip(labels.reference.values.tolist(), labels.secondary.values.tolist(), strict=True)
+    scenes = [(position[reference], position[secondary]) for reference, secondary in names]
     u = (labels.u + labels.shift_x).values
     v = (labels.v + labels.shift_y).values
     flow = np.stack([u, v], axis=1)

@@ -125,10 +125,13 @@ def match_pairs(
     # Resolve the matcher now, to raise errors early and to send workers the matcher, not its name.
     main_matcher = get_matcher(matcher)
     check_options(main_matcher, options)
-    if isinstance(options.get("network"), str | Path):
-        from gdiv.flow.raft.checkpoints import load_weights
+    weights = ""
+    if options.get("network") is not None:
+        from gdiv.flow.raft.checkpoints import fingerprint, load_weights
 
-        options["network"], _ = load_weights(Path(options["network"]))
+        if isinstance(options["network"], str | Path):
+            options["network"], _ = load_weights(Path(options["network"]))
+        weights = fingerprint(options["network"])
     given = {name: value for name, value in options.items() if value is not None}
     option_texts = {name: _as_attribute(value) for name, value in given.items()}
     if prewarp is not None:
@@ -160,13 +163,11 @@ def match_pairs(
             result[name].attrs = attributes
     # Load it, since a lazy coordinate would not be stored with the pairs.
     scale = {"map_scale": cube.map_scale.compute().variable} if "map_scale" in cube.coords else {}
-    return result.assign_coords(
-        _pair_coordinates(pairs) | _doubts(cube, pairs) | scale
-    ).assign_attrs(
+    return result.assign_coords(_pair_coordinates(cube, pairs) | scale).assign_attrs(
         matcher=matcher,
         matcher_code=source_hash([matcher] if prewarp is None else [matcher, prewarp]),
         cube_written=cube.attrs.get("written", ""),
-        network=_network_fingerprint(options),
+        network=weights,
         options=json.dumps(option_texts),
         spacing=cube.attrs["spacing"],
     )
@@ -182,9 +183,8 @@ def _match_whole(
     ) -> tuple[npt.NDArray[Any], ...]:
         # Arrays have a first dimension of one pair.
         snow = snow_before[0] | snow_after[0]
-        matched, statistics = subtract_shift(
-            match(reference[0], secondary[0]), stable, snow, shift[0]
-        )
+        found = match(reference[0], secondary[0])
+        matched, statistics = subtract_shift(found, stable, snow, shift[0])
         return tuple(field[None] for field in (*matched, statistics))
 
     images = [image.chunk(y=-1, x=-1) for image in _images_of_pairs(cube, pairs)]
@@ -205,18 +205,12 @@ def _match_large(
     match: Callable[..., RatedMatch], cube: xr.Dataset, pairs: pd.DataFrame, stable: Mask
 ) -> Sequence[xr.DataArray]:
     """The same as `_match_whole`, one task per block."""
-    images = [image.data for image in _images_of_pairs(cube, pairs)]
-    found = [
-        match_large_pair(
-            match,
-            [image[index] for image in images[:2]],
-            [snow[index] for snow in images[2:]],
-            stable,
-            shift,
-            len(RatedMatch._fields),
-        )
-        for index, shift in enumerate(_shifts(pairs).values)
-    ]
+    stacks = [image.data for image in _images_of_pairs(cube, pairs)]
+    found = []
+    for index, shift in enumerate(_shifts(pairs).values):
+        images = [stack[index] for stack in stacks[:2]]
+        snow = [stack[index] for stack in stacks[2:]]
+        found.append(match_large_pair(match, images, snow, stable, shift, len(RatedMatch._fields)))
     fields = da.stack([each for each, _ in found])
     ground = xr.DataArray(da.stack([each for _, each in found]), dims=("pair", "statistic"))
     coords = {name: cube[name].variable for name in ("y", "x")}
@@ -228,7 +222,6 @@ def _match_large(
 
 
 def _shifts(pairs: pd.DataFrame) -> xr.DataArray:
-    """Registration shift of every pair, pixels."""
     return xr.DataArray(pairs[["shift_x", "shift_y"]].to_numpy(np.float32), dims=("pair", "axis"))
 
 
@@ -261,8 +254,7 @@ def _images_of_pairs(cube: xr.Dataset, pairs: pd.DataFrame) -> list[xr.DataArray
     ]
 
 
-def _pair_coordinates(pairs: pd.DataFrame) -> dict[str, Any]:
-    """Coordinates of the dimension ``pair``."""
+def _pair_coordinates(cube: xr.Dataset, pairs: pd.DataFrame) -> dict[str, Any]:
     coordinates: dict[str, Any] = {"pair": np.arange(len(pairs))}
     for name in ("reference", "secondary"):
         ids = np.array(list(pairs[name]), dtype=np.dtypes.StringDType())
@@ -271,11 +263,6 @@ def _pair_coordinates(pairs: pd.DataFrame) -> dict[str, Any]:
         coordinates[name] = ("pair", pairs[name].to_numpy("datetime64[ns]"))
     for name in ("days", "years", "shift_x", "shift_y"):
         coordinates[name] = ("pair", pairs[name].to_numpy())
-    return coordinates
-
-
-def _doubts(cube: xr.Dataset, pairs: pd.DataFrame) -> dict[str, Any]:
-    """Coordinates that mark pairs without registration on stable ground, or from two orbits."""
     unregistered, other_orbit = np.zeros((2, len(pairs)), bool)
     if "registered_on" in pairs:
         unregistered = (pairs.registered_on != "stable ground").to_numpy(bool)
@@ -284,17 +271,8 @@ def _doubts(cube: xr.Dataset, pairs: pd.DataFrame) -> dict[str, Any]:
             cube.orbit.sel(scene=list(pairs[name])).values for name in ("reference", "secondary")
         )
         other_orbit = (first != second) & (first > 0) & (second > 0)
-    return {"unregistered": ("pair", unregistered), "other_orbit": ("pair", other_orbit)}
-
-
-def _network_fingerprint(options: dict[str, Any]) -> str:
-    """Fingerprint of the weights among the options of a matcher; empty if there are none."""
-    network = options.get("network")
-    if network is None:
-        return ""
-    from gdiv.flow.raft.checkpoints import fingerprint
-
-    return fingerprint(network)
+    doubts = {"unregistered": ("pair", unregistered), "other_orbit": ("pair", other_orbit)}
+    return coordinates | doubts
 
 
 def _as_attribute(option: Any) -> int | str:
@@ -480,7 +458,6 @@ def summarise_pairs(displacement: xr.Dataset, glacier: Mask) -> pd.DataFrame:
 
 
 def _summary(pair: xr.Dataset, glacier: Mask, spacing: float) -> dict[str, Any]:
-    """One row of the table of `summarise_pairs`."""
     scale = float(pair.map_scale.mean()) if "map_scale" in pair.coords else 1.0
     reliable = glacier & is_reliable(pair)
     length = np.hypot(pair.u, pair.v).values[reliable]

@@ -109,7 +109,8 @@ def write_zarr(dataset: xr.Dataset, path: str | Path, packed: bool = False) -> P
     `packed` rounds velocities to int16 (`int16_encoding`), which takes less than half the space.
     """
     path = Path(path)
-    if path.is_file() or (path.is_dir() and not _is_replaceable(path)):
+    content = {each.name for each in path.iterdir()} if path.is_dir() else set()
+    if path.is_file() or (content and content.isdisjoint(STORE_FILES)):
         raise FileExistsError(
             f"{path} exists and is not a Zarr store; choose another name, such as "
             f"{path.with_name('velocity.zarr')}"
@@ -125,18 +126,11 @@ def write_zarr(dataset: xr.Dataset, path: str | Path, packed: bool = False) -> P
             variable.encoding["_FillValue"] = None
     if packed:
         for name, encoding in int16_encoding(dataset).items():
-            # Update the encoding of the variable, which contains its grid mapping; an encoding
-            # passed to `to_zarr` would discard the grid mapping.
+            # An encoding passed to `to_zarr` would discard the grid mapping.
             dataset[name].encoding |= encoding
     with replacing(path) as partial:
         dataset.to_zarr(partial, mode="w", consolidated=True, zarr_format=2)
     return path
-
-
-def _is_replaceable(folder: Path) -> bool:
-    """Check that a folder is a Zarr store, or empty."""
-    names = {path.name for path in folder.iterdir()}
-    return not names or not names.isdisjoint(STORE_FILES)
 
 
 def int16_encoding(dataset: xr.Dataset) -> dict[str, dict[str, Any]]:
@@ -203,11 +197,10 @@ def write_stac_item(
 def _add_layer(item: pystac.Item, path: Path, folder: Path, layer: xr.DataArray) -> None:
     """Add one GeoTIFF with its size and checksum to the assets of an item."""
     name = path.stem
-    attributes = layer.attrs
-    band = {"data_type": str(layer.dtype), "unit": attributes.get("units", "")}
+    band = {"data_type": str(layer.dtype), "unit": layer.attrs.get("units", "")}
     if np.issubdtype(layer.dtype, np.floating):
         band["nodata"] = "nan"
-    title = attributes.get("long_name", attributes.get("standard_name", name))
+    title = layer.attrs.get("long_name", layer.attrs.get("standard_name", name))
     asset = pystac.Asset(
         href=f"./{path.relative_to(folder).as_posix()}",
         title=title,
@@ -218,8 +211,7 @@ def _add_layer(item: pystac.Item, path: Path, folder: Path, layer: xr.DataArray)
     item.add_asset(name, asset)
     content = path.read_bytes()
     checksum = SHA256_PREFIX + hashlib.sha256(content).hexdigest()
-    file = FileExtension.ext(item.assets[name], add_if_missing=True)
-    file.apply(checksum=checksum, size=len(content))
+    FileExtension.ext(asset, add_if_missing=True).apply(checksum=checksum, size=len(content))
 
 
 def write_points(

@@ -161,11 +161,6 @@ def track_azimuth(longitude: float, latitude: float, crs: int | str) -> float:
     float
         Azimuth of the line of the descending track in degrees clockwise from grid north, between
         -90 and 90; the satellite flies in the opposite direction.
-
-    Examples
-    --------
-    >>> round(track_azimuth(9.0, 45.9, 32632), 1)
-    14.9
     """
     turning = EQUATOR_SPEED * np.cos(np.radians(latitude))
     sine = np.sin(np.radians(INCLINATION - 90)) / np.cos(np.radians(latitude))
@@ -198,7 +193,9 @@ def remove_stripes(displacement: xr.Dataset, stable: Mask, azimuth: float) -> xr
         (pixel). Where there is too little ground along the track, the stripe is interpolated from
         its neighbours.
     """
-    across = _across_track(stable.shape, azimuth)
+    rows, columns = np.indices(stable.shape)
+    distance = columns * np.cos(np.radians(azimuth)) + rows * np.sin(np.radians(azimuth))
+    across = np.round(distance - distance.min()).astype(np.intp)  # index of the along-track line
     if displacement.chunks:  # stripes are computed over the whole pair
         displacement = displacement.chunk(y=-1, x=-1)
     changed = {}
@@ -219,15 +216,6 @@ def remove_stripes(displacement: xr.Dataset, stable: Mask, azimuth: float) -> xr
     return displacement.assign(changed).assign_attrs(destriped_azimuth=azimuth)
 
 
-def _across_track(shape: tuple[int, ...], azimuth: float) -> npt.NDArray[np.intp]:
-    """Index of the along-track line of each pixel."""
-    rows, columns = np.indices(shape)
-    angle = np.radians(azimuth)
-    distance = columns * np.cos(angle) + rows * np.sin(angle)
-    lines: npt.NDArray[np.intp] = np.round(distance - distance.min()).astype(np.intp)
-    return lines
-
-
 def _stripes(component: Component, stable: Mask, across: npt.NDArray[np.intp]) -> Component:
     """Stripe at every pixel, with zero median on stable ground."""
     ground = stable & np.isfinite(component)
@@ -235,10 +223,9 @@ def _stripes(component: Component, stable: Mask, across: npt.NDArray[np.intp]) -
     profile = np.full(count, np.nan)
     order = np.argsort(across[ground], kind="stable")
     lines, values = across[ground][order], component[ground][order]
+    half = STRIPE_WIDTH // 2
     for line in range(count):
-        first, last = np.searchsorted(
-            lines, [line - STRIPE_WIDTH // 2, line + STRIPE_WIDTH // 2 + 1]
-        )
+        first, last = np.searchsorted(lines, [line - half, line + half + 1])
         if last - first >= MIN_PIXELS:
             profile[line] = np.median(values[first:last])
     is_valid = np.flatnonzero(np.isfinite(profile))

@@ -130,11 +130,6 @@ def share_within(errors: xr.DataArray, limit: float) -> float:
     -------
     float
         Fraction, 0 to 1; NaN if there are no errors.
-
-    Examples
-    --------
-    >>> share_within(xr.DataArray([1.0, 4.0, 6.0, np.nan, 60.0]), GCOS_GOAL)
-    0.5
     """
     valid_errors = errors.values[np.isfinite(errors.values)]
     return float((2 * valid_errors <= limit).mean()) if valid_errors.size else float("nan")

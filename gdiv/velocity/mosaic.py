@@ -102,16 +102,10 @@ def to_velocity(
     if "match_error" in displacement:
         velocity["large_error"] = displacement.match_error > limit
         reliable = reliable & ~velocity.large_error
-    velocity = velocity.assign(
-        vx=(displacement.u * factor).where(reliable),
-        vy=(-displacement.v * factor).where(reliable),
-    )
-    for name, direction in (("vx", "east"), ("vy", "north")):
-        velocity[name] = (
-            velocity[name]
-            .astype(np.float32)
-            .assign_attrs(units="meter/year", long_name=f"velocity, {direction}")
-        )
+    components = (("vx", displacement.u, "east"), ("vy", -displacement.v, "north"))
+    for name, pixels, direction in components:
+        kept = (pixels * factor).where(reliable).astype(np.float32)
+        velocity[name] = kept.assign_attrs(units="meter/year", long_name=f"velocity, {direction}")
     if "sigma_u" in displacement:
         for component, axis in (("u", "x"), ("v", "y")):
             sigma = (displacement[f"sigma_{component}"] * factor).astype(np.float32)
@@ -191,26 +185,22 @@ def combine_pairs(
         output_dtypes=[np.float32] * (len(outputs) - 1) + [np.int16],
     )
     mosaic = xr.Dataset(dict(zip(outputs, parts, strict=True)))
-    for axis, direction in (("x", "east"), ("y", "north")):
-        mosaic[f"v{axis}"].attrs = {"units": "meter/year", "long_name": f"velocity, {direction}"}
-        mosaic[f"spread_{axis}"].attrs = {
-            "units": "meter/year",
-            "long_name": f"spread (NMAD) of v{axis} over the pairs",
-        }
-        if sigmas:
-            mosaic[f"sigma_{axis}"].attrs = {
-                "units": "meter/year",
-                "long_name": f"standard error of v{axis} of one pair",
-            }
+    long_names = {"vx": "velocity, east", "vy": "velocity, north"}
+    for axis in "xy":
+        long_names[f"spread_{axis}"] = f"spread (NMAD) of v{axis} over the pairs"
+        long_names[f"sigma_{axis}"] = f"standard error of v{axis} of one pair"
+    for name in outputs[:-1]:
+        mosaic[name].attrs = {"units": "meter/year", "long_name": long_names[name]}
     mosaic["count"].attrs = {"units": "1", "long_name": "number of pairs"}
     mosaic["v"] = speed(mosaic)
     if removed or set(PAIR_DOUBTS) & set(components.coords):
         mosaic[PAIR_FLAGS] = _inherit_flags(components)
-    longest = float(velocity.years.max())
-    period = _mean_period(velocity)
-    return mosaic.assign_attrs(
-        {**velocity.attrs, "mosaic": method, "longest_years": longest, **period}
-    )
+    attributes = {**velocity.attrs, "mosaic": method, "longest_years": float(velocity.years.max())}
+    for name, key in (("first_date", "reference_date"), ("last_date", "secondary_date")):
+        if key in velocity.coords:
+            minutes = velocity[key].values.astype("datetime64[m]").astype(np.int64)
+            attributes[name] = str(np.datetime64(int(minutes.mean()), "m"))
+    return mosaic.assign_attrs(attributes)
 
 
 def combine_displacements(
@@ -225,11 +215,9 @@ def combine_displacements(
     Parameters
     ----------
     displacement : xarray.Dataset
-        Displacement from `gdiv.match_pairs`.
-    method : {"robust", "median", "mean"}, optional
-        As in `combine_pairs`.
-    min_quality, max_error : optional
-        As in `to_velocity`. With ``min_quality=0, max_error=None``, no vector is removed.
+        From `gdiv.match_pairs`.
+    method, min_quality, max_error : optional
+        As in `combine_pairs` and `to_velocity`; ``min_quality=0`` alone keeps every vector.
 
     Returns
     -------
@@ -268,11 +256,8 @@ def stack_pairs(velocity: xr.Dataset | Sequence[xr.Dataset]) -> xr.Dataset:
     if not velocity:
         raise ValueError("at least one pair is needed, got none")
     for single in velocity:
-        if (
-            "pair" in single.dims
-            or "date_start" not in single.attrs
-            or not set(NAMES) <= set(single)
-        ):
+        is_pair = "pair" not in single.dims and "date_start" in single.attrs
+        if not is_pair or not set(NAMES) <= set(single):
             raise ValueError(
                 "only velocities of pairs can be combined, not mosaics; pass a list of datasets "
                 "from gdiv.velocity_from_pair"
@@ -347,9 +332,8 @@ def _combine(
         for _ in range(ROUNDS):
             dx, dy = values - estimate[..., None]
             weights = robust_weight(np.sqrt(dx * dx + dy * dy), prior)
-            estimate = sum_pairs(weights * values) / np.maximum(
-                sum_pairs(weights), MIN_TOTAL_WEIGHT
-            )
+            total = np.maximum(sum_pairs(weights), MIN_TOTAL_WEIGHT)
+            estimate = sum_pairs(weights * values) / total
     deviations = np.abs(values - median[..., None])
     spread = NORMAL_CONSISTENCY * np.stack([valid_median(part, valid) for part in deviations])
     shares = valid if method == "mean" else prior
@@ -396,13 +380,3 @@ def _inherit_flags(pairs: xr.Dataset) -> xr.DataArray:
         conditions["large_error"] = (pairs.large_error == 1).any("pair") & ~used.any("pair")
     flags = sum(FLAGS[name] * where.astype(np.int16) for name, where in conditions.items())
     return xr.DataArray(flags, attrs={"long_name": "flags inherited from the pairs"})
-
-
-def _mean_period(velocity: xr.Dataset) -> dict[str, str]:
-    """Mean dates of the references and of the secondaries, if the pairs have dates."""
-    period = {}
-    for name, key in (("first_date", "reference_date"), ("last_date", "secondary_date")):
-        if key in velocity.coords:
-            minutes = velocity[key].values.astype("datetime64[m]").astype(np.int64)
-            period[name] = str(np.datetime64(int(minutes.mean()), "m"))
-    return period

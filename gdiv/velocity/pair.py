@@ -85,13 +85,10 @@ def velocity_from_pair(
         Matcher, as in `gdiv.match_images`; `gdiv.list_matchers` lists the names. The default is
         ``"learned-solver"``. A matcher of your own is first tried on a small pair, and a warning is
         given if its sign or scale is wrong.
-    min_quality : float, optional
-        Minimum local correlation of a vector, 0 to 1; 0.3 by default. A larger value trades
-        coverage for fewer outliers.
-    max_error : float, None or "auto", optional
-        Maximum standard error of a match in pixels, before errors of registration are added; None
-        or infinity sets no limit. The default is 0.5, except that ``min_quality=0`` alone keeps
-        every vector. Vectors above the limit have the flag ``large_error``.
+    min_quality, max_error : float, optional
+        Minimum local correlation of a vector (0 to 1), and maximum standard error of its match in
+        pixels, before errors of registration are added; as in `gdiv.to_velocity`. Vectors above
+        that limit have the flag ``large_error``.
     **options
         Options of the matcher, as in `gdiv.match_images`.
 
@@ -178,7 +175,9 @@ def velocity_from_pair(
     shifts = np.array([shift["shift_x"], shift["shift_y"]], np.float32)
     match, _ = subtract_shift(match, stable, np.zeros_like(stable), shifts)
     spacing = abs(float(pair.x[1] - pair.x[0]))  # the attribute is outdated in a coarsened pair
-    factor = spacing / _years_between(pair) / pair.map_scale.values
+    start, end = pair.attrs["reference_date"], pair.attrs["secondary_date"]
+    years = (pd.Timestamp(end) - pd.Timestamp(start)) / pd.Timedelta(days=DAYS_PER_YEAR)
+    factor = spacing / years / pair.map_scale.values
     components = {
         # Rows run towards lower y, unless the pair was sorted by y.
         "vx": match.u * factor * np.sign(float(pair.x[1] - pair.x[0])),
@@ -191,12 +190,13 @@ def velocity_from_pair(
         "unregistered": shift["blocks"] < MIN_BLOCKS or shift["shift_spread"] > MAX_SPREAD,
         "other_orbit": len(set(orbits.split()) - {"unknown"}) > 1,
     }
-    velocity = _as_dataset(components, match, min_quality, limit, doubts, pair)
+    velocity = _as_dataset(components, match, min_quality, limit, doubts, pair, spacing / years)
+    kind = " (synthetic images)" if SYNTHETIC_MARK in pair.attrs else ""
     velocity.attrs = {
         **CF_ATTRIBUTES,
-        "title": _title(pair, matcher.label),
-        "date_start": pair.attrs["reference_date"],
-        "date_end": pair.attrs["secondary_date"],
+        "title": f"Surface velocity from {matcher.label}, {format_dates(start, end)}{kind}",
+        "date_start": start,
+        "date_end": end,
         "matcher": matcher.name,
         "min_quality": min_quality,
         "max_error": limit if np.isfinite(limit) else "none",
@@ -209,7 +209,7 @@ def velocity_from_pair(
         **{name: pair.attrs[name] for name in ("resampled", "bands") if name in pair.attrs},
         **(MARKS if SYNTHETIC_MARK in pair.attrs else {}),
     }
-    return with_crs(_with_attributes(velocity), pair.attrs["crs"])
+    return with_crs(velocity, pair.attrs["crs"])
 
 
 def _try_matcher(matcher: Matcher, options: dict[str, Any]) -> None:
@@ -246,13 +246,6 @@ def _warn_if_unregistered(shift: dict[str, float]) -> None:
     )
 
 
-def _title(pair: xr.Dataset, label: str) -> str:
-    """Title with the matcher and the dates of both images."""
-    dates = format_dates(pair.attrs["reference_date"], pair.attrs["secondary_date"])
-    kind = " (synthetic images)" if SYNTHETIC_MARK in pair.attrs else ""
-    return f"Surface velocity from {label}, {dates}{kind}"
-
-
 def _as_dataset(
     components: dict[str, Image],
     match: RatedMatch,
@@ -260,6 +253,7 @@ def _as_dataset(
     limit: float,
     doubts: dict[str, bool],
     pair: xr.Dataset,
+    pixel_speed: float,
 ) -> xr.Dataset:
     """Velocity, its error, quality and flags on the grid of a pair; poor matches are removed."""
     large_error = match.match_error > limit
@@ -275,21 +269,10 @@ def _as_dataset(
     ice = velocity.v.copy(data=pair.glacier.values >= HALF) if "glacier" in pair else None
     known = {name: velocity.vx.notnull() & applies for name, applies in doubts.items()}
     if ice is not None:
-        pixel_speed = abs(float(pair.x[1] - pair.x[0])) / _years_between(pair)
         velocity, known["stationary"] = doubt_still_ice(velocity, ice.values, pixel_speed)
     velocity["v_error"] = speed_error(velocity)
     known["large_error"] = velocity.vx.copy(data=large_error)
-    return velocity.assign(flags=flag_pixels(velocity, ice, **known))
-
-
-def _years_between(pair: xr.Dataset) -> float:
-    start = pd.Timestamp(pair.attrs["reference_date"])
-    end = pd.Timestamp(pair.attrs["secondary_date"])
-    return (end - start) / pd.Timedelta(days=DAYS_PER_YEAR)
-
-
-def _with_attributes(velocity: xr.Dataset) -> xr.Dataset:
-    """Add units, standard names and long names."""
+    velocity = velocity.assign(flags=flag_pixels(velocity, ice, **known))
     for name in ("v", "vx", "vy", "v_error", "vx_error", "vy_error", "x", "y"):
         velocity[name].attrs = layer_attributes(name)
     velocity["quality"].attrs = ATTRIBUTES["quality"]

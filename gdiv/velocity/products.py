@@ -7,7 +7,6 @@ few degrees in UTM, and by any angle on polar grids, so other axes need a rotati
 from typing import Any
 
 import numpy as np
-import numpy.typing as npt
 import odc.geo.xr  # noqa: F401  (registers .odc)
 import pandas as pd
 import pyproj
@@ -114,12 +113,16 @@ def pair_cube(
     cube = velocity[["vx", "vy"]].isel(pair=order)
     cube = cube.assign(v=np.hypot(cube.vx, cube.vy))
     cube = cube.drop_vars([name for name in cube.coords if name not in ("x", "y")])
-    cube = cube.rename(pair="mid_date").assign_coords(mid_date=_distinct_times(middle[order]))
+    # Five-day repeats share mid-dates; microseconds separate them, for an index.
+    repetition = pd.Series(middle).groupby(middle).cumcount().to_numpy()
+    distinct = middle + repetition * np.timedelta64(1, "us")
+    cube = cube.rename(pair="mid_date").assign_coords(mid_date=distinct[order])
     cube.mid_date.attrs = {"standard_name": "time", "long_name": "middle of the pair", "axis": "T"}
     for name in ("v", "vx", "vy", "x", "y"):
         cube[name].attrs = layer_attributes(name)
-    errors = _pair_errors(velocity, ice)[order]
-    for axis, error in zip("xy", errors.T, strict=True):
+    for axis in "xy":
+        sigmas = (velocity[f"sigma_{axis}"].isel(pair=index).load() for index in order)
+        error = np.array([float(sigma.where(ice).median()) for sigma in sigmas], np.float32)
         long_name = f"uncertainty (1 sigma) of v{axis}, median on ice"
         attributes = {"units": "meter/year", "long_name": long_name}
         for name in (f"v{axis}_error", f"error{axis}"):
@@ -137,24 +140,6 @@ def pair_cube(
     return with_crs(cube.drop_encoding(), crs, ITSLIVE_MAPPING).reset_coords(ITSLIVE_MAPPING)
 
 
-def _distinct_times(times: npt.NDArray[np.datetime64]) -> npt.NDArray[np.datetime64]:
-    """Separate equal times by microseconds, for an index; five-day repeats share mid-dates."""
-    repetition = pd.Series(times).groupby(times).cumcount().to_numpy()
-    return times + repetition * np.timedelta64(1, "us")
-
-
-def _pair_errors(velocity: xr.Dataset, ice: Mask) -> npt.NDArray[np.float32]:
-    """Median standard error of both components of each pair on ice, ``(pair, 2)``, m/yr."""
-    errors = [
-        [
-            float(velocity[name].isel(pair=index).load().where(ice).median())
-            for name in ("sigma_x", "sigma_y")
-        ]
-        for index in range(velocity.sizes["pair"])
-    ]
-    return np.array(errors, np.float32)
-
-
 def _image_variables(velocity: xr.Dataset) -> dict[str, Any]:
     """Dates and ids of both images of each pair, and the days between them."""
     variables: dict[str, Any] = {}
@@ -164,11 +149,8 @@ def _image_variables(velocity: xr.Dataset) -> dict[str, Any]:
             variables[name] = ("mid_date", dates, {"long_name": f"date of the {image}"})
         # Convert ids to fixed-length strings, which Zarr format 2 can store.
         ids = np.array(velocity[image].values.tolist(), dtype=str)
-        variables[f"id_img{number}"] = (
-            "mid_date",
-            ids,
-            {"long_name": f"identifier of the {image}"},
-        )
+        long_name = f"identifier of the {image}"
+        variables[f"id_img{number}"] = ("mid_date", ids, {"long_name": long_name})
     separation = velocity.secondary_date.values - velocity.reference_date.values
     attributes = {"units": "1", "long_name": "days between the images"}
     variables["date_dt"] = ("mid_date", separation / np.timedelta64(1, "D"), attributes)
@@ -224,9 +206,8 @@ def reproject_velocity(velocity: xr.Dataset, crs: int | str, resolution: float) 
     others = [name for name in ("count", "quality") if name in velocity]
     components = ("v_east", "v_north", "v_east_error", "v_north_error")
     names = [name for name in components if name in rotated]
-    measured = rotated[[*names, *others]].assign(
-        covered=rotated.v_east.notnull().astype(np.float32)
-    )
+    covered = rotated.v_east.notnull().astype(np.float32)
+    measured = rotated[[*names, *others]].assign(covered=covered)
     coarser = resolution > abs(rotated.rio.resolution()[0])
     resampling = "average" if coarser else "bilinear"
     on_grid = measured.odc.reproject(crs, resolution=resolution, resampling=resampling)

@@ -79,11 +79,9 @@ def add_errors(
     mosaic : xarray.Dataset
         From `gdiv.combine_pairs`. Without ``sigma_x`` and ``sigma_y``, the standard errors of one
         pair, the part of the errors that is common to all pairs is missing.
-    ice : xarray.DataArray or ndarray of bool, shape (H, W), optional
-        Ice: pixels outside it are flagged, and `repeat` is compared on it. A DataArray may cover
-        more than the mosaic, such as the mask of one of its pairs.
-    stable : xarray.DataArray or ndarray of bool, shape (H, W), optional
-        Stable ground, from which errors are estimated if the pairs state none.
+    ice, stable : xarray.DataArray or ndarray of bool, shape (H, W), optional
+        Pixels outside the ice are flagged, and `repeat` is compared on it. Errors are estimated
+        from stable ground if the pairs state none. A DataArray may cover more than the mosaic.
     repeat : xarray.Dataset, optional
         Mosaic of another season pair with errors, preferably from a matcher with independent
         errors.
@@ -173,7 +171,6 @@ def _crop_mask(mask: Mask | xr.DataArray, mosaic: xr.Dataset) -> npt.NDArray[Any
 
 
 def _check_grids(mosaic: xr.Dataset, ice: Mask, stable: Mask, repeat: xr.Dataset | None) -> None:
-    """Raise a ValueError unless masks and the second mosaic have the shape of the mosaic."""
     shapes = {"ice": ice.shape, "stable": stable.shape}
     if repeat is not None:
         if "vx_error" not in repeat:
@@ -187,11 +184,13 @@ def _check_grids(mosaic: xr.Dataset, ice: Mask, stable: Mask, repeat: xr.Dataset
 
 
 def _component_error(mosaic: xr.Dataset, axis: str, stable: Mask) -> Image:
-    """Standard error of one component, m/yr."""
+    """Standard error of one component, m/yr; pixels with few pairs take the median spread."""
     count = mosaic["count"].fillna(0).astype(int).values  # floats after `where`
     # By number of pairs, because arrays as large as a scene take a gigabyte.
     independent = np.maximum(np.arange(count.max() + 1, dtype=np.float32) / 2, 1)
-    spread = _component_spread(mosaic, axis) * _spread_correction(independent)[count]
+    enough, own = mosaic["count"] >= MIN_SPREAD_PAIRS, mosaic[f"spread_{axis}"]
+    typical = float(own.where(enough).median()) if bool(enough.any()) else 0.0
+    spread = own.where(enough, typical).values * _spread_correction(independent)[count]
     variance = spread**2 / independent[count]
     if f"sigma_{axis}" in mosaic:
         # These include the excess error on stable ground of each pair.
@@ -199,14 +198,6 @@ def _component_error(mosaic: xr.Dataset, axis: str, stable: Mask) -> Image:
         return np.sqrt(variance + common)
     ground = nmad(mosaic[f"v{axis}"].values[stable], 0)
     return np.sqrt(variance + np.nan_to_num(ground) ** 2)
-
-
-def _component_spread(mosaic: xr.Dataset, axis: str) -> Image:
-    """Spread of one component; pixels with too few pairs take the median of the others."""
-    enough = mosaic["count"] >= MIN_SPREAD_PAIRS
-    spread = mosaic[f"spread_{axis}"]
-    typical = float(spread.where(enough).median()) if bool(enough.any()) else 0.0
-    return spread.where(enough, typical).values
 
 
 def _spread_correction(count: npt.NDArray[np.floating]) -> npt.NDArray[np.floating]:

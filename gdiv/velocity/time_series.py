@@ -289,8 +289,7 @@ def invert_network(
     separation = median_separation(velocity)
     sigmas = [name for name in ("sigma_x", "sigma_y") if name in velocity]
     blocks = velocity[["vx", "vy", *sigmas]].assign(prior=prior_weight(velocity))
-    values = max(design.shape)
-    blocks = blocks.chunk(pair=-1, y=rows_at_once(blocks.sizes["x"], values), x=-1)
+    blocks = blocks.chunk(pair=-1, y=rows_at_once(blocks.sizes["x"], max(design.shape)), x=-1)
     inputs = ["vx", "vy", "prior", *sigmas]
     vx, vy, error, closure = xr.apply_ufunc(
         _solve,

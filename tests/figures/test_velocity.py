@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from figure_data import make_map, make_outline, make_stakes, make_velocity, titles_of
 
-from gdiv.figures import plot_differences, plot_mosaics, plot_speeds, plot_velocity
+from gdiv.figures import plot_differences, plot_mosaics, plot_speed_map, plot_speeds, plot_velocity
 
 pytestmark = pytest.mark.usefixtures("close_figures")
 
@@ -91,3 +91,8 @@ def test_differences_have_symmetric_colour_limits():
     assert high == pytest.approx(9.5, abs=0.5)
     assert panels[0].images[-1].get_array().min() == -10, "DIS is slower"
     assert bar.get_ylabel() == "speed difference (m/yr)"
+
+
+def test_the_large_map_needs_no_flags_and_no_projection():
+    velocity = make_velocity()[["v", "vx", "vy", "v_error"]]
+    assert plot_speed_map(velocity).axes[0].get_xlabel() == "easting (km)"

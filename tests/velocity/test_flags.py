@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import xarray as xr
 
-from gdiv.velocity.flags import FLAGS, describe_doubts, flag_pixels
+from gdiv.velocity.flags import FLAGS, GCOS_GOAL, describe_doubts, flag_pixels, share_within
 
 
 @pytest.mark.parametrize(
@@ -29,3 +29,7 @@ def test_each_fault_of_a_pixel_has_its_flag(name, value, flag):
 def test_only_doubts_that_occur_are_labelled():
     labels = describe_doubts({"unregistered": 0.001, "other_orbit": 1.0, "uncertain": 0.0})
     assert labels == {"unregistered": "< 1 % unregistered", "other_orbit": "100 % other orbit"}
+
+
+def test_the_share_within_a_limit_counts_two_sigma_and_ignores_gaps():
+    assert share_within(xr.DataArray([1.0, 4.0, 6.0, np.nan, 60.0]), GCOS_GOAL) == 0.5

@@ -121,12 +121,10 @@ def solve_in_blocks(images: Any, ice: Mask, stable: Mask, problem: Problem) -> t
 
 def _windows(ice: Mask) -> list[Window]:
     """Overlapping blocks over the ice and its surroundings."""
-    ends = [
-        (max(found[0] - SURROUNDINGS, 0), min(found[-1] + 1 + SURROUNDINGS, side))
-        for found, side in zip(
-            map(np.flatnonzero, (ice.any(1), ice.any(0))), ice.shape, strict=True
-        )
-    ]
+    ends = []
+    for has_ice in (ice.any(1), ice.any(0)):
+        first, last = np.flatnonzero(has_ice)[[0, -1]]
+        ends.append((max(first - SURROUNDINGS, 0), min(last + 1 + SURROUNDINGS, len(has_ice))))
     is_whole = np.prod(np.diff(ends)) <= WHOLE
     slices = []
     for start, stop in ends:
@@ -219,7 +217,10 @@ def assess(state: Solution, years: list[Pairs]) -> Assessment:
     unknown = state.cells.snow * np.exp(-(speed**2) / STILL)
     unknown = np.maximum(unknown, UNSEEN * np.exp(-support / SUPPORTED) * (ice & (speed >= STILL)))
     hidden = np.mean(np.append(moving, 1) ** 2) / 2 * unknown
-    shared = (SEASONS**2 + weak**2) * speed**2 + hidden + _drift_variance(state)
+    # The shifts of the scenes may hide a uniform velocity.
+    lever = ((scenes.times - scenes.times.mean()) ** 2).sum()
+    drift = 0.0 if has_stable_ground(scenes) else float(SHIFT**2 / lever + DRIFT**2)
+    shared = (SEASONS**2 + weak**2) * speed**2 + hidden + drift
     variance = _fit_variance(state, equations, pulls) + shared[..., None]
     for axis in (0, 1):
         slopes = np.array(np.gradient(local_mean(velocity[..., axis], ice, 0.5), CELL))
@@ -242,13 +243,6 @@ def _fit_variance(state: Solution, equations: Image, pulls: Image) -> Image:
     moves = solver.solve(np.hstack([scatter, rows.T @ noise]))
     variance[zones > 0] = (moves**2).sum(1).reshape(-1, 2)
     return variance
-
-
-def _drift_variance(state: Solution) -> float:
-    """Variance of the uniform velocity that the shifts of the scenes may hide."""
-    times = state.scenes.times
-    lever = ((times - times.mean()) ** 2).sum()
-    return 0.0 if has_stable_ground(state.scenes) else float(SHIFT**2 / lever + DRIFT**2)
 
 
 def _change(velocity: Image, equations: Image, ice: Mask) -> Image:

@@ -273,9 +273,8 @@ def _solve_maps(state: Solution, equations: Image) -> Image:
     for field, fine in zip(maps[1:], equations[1:], strict=True):
         rows = smoothness(seen.astype(np.uint8), MAP_SMOOTHNESS, MAP_SMOOTHNESS)
         coarse = np.stack([factor**2 * pool(part, factor) for part in np.moveaxis(fine, -1, 0)], -1)
-        field[seen] += _solve_field(coarse[seen], rows, field[seen]).clip(
-            -LONGEST_STEP, LONGEST_STEP
-        )
+        step = _solve_field(coarse[seen], rows, field[seen])
+        field[seen] += step.clip(-LONGEST_STEP, LONGEST_STEP)
         field[:] = field[tuple(nearest)]
     return maps
 

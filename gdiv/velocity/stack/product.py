@@ -223,7 +223,8 @@ def _as_dataset(layers: Image, cube: xr.Dataset, factor: float, fill: bool) -> x
     velocity = xr.Dataset({"vx": right * scaled.u, "vy": down * scaled.v})
     velocity = velocity.assign(vx_error=scaled.sigma_u, vy_error=scaled.sigma_v)
     velocity["v"] = np.hypot(velocity.vx, velocity.vy)
-    velocity["v_error"] = _speed_error(velocity)
+    least = np.minimum(velocity.vx_error, velocity.vy_error)  # a zero vector has no direction
+    velocity["v_error"] = np.maximum(speed_error(velocity), least)
     velocity["count"] = found["count"].fillna(0).round().astype(np.int16)
     uphill = None
     if "elevation" in cube and (right, down) == (1, -1):
@@ -233,11 +234,6 @@ def _as_dataset(layers: Image, cube: xr.Dataset, factor: float, fill: bool) -> x
     for name in (*ANNUAL, "count", "x", "y"):
         velocity[name].attrs = layer_attributes(name)
     return velocity
-
-
-def _speed_error(velocity: xr.Dataset) -> xr.DataArray:
-    """Error of the speed; a vector of length zero has no direction to project on."""
-    return np.maximum(speed_error(velocity), np.minimum(velocity.vx_error, velocity.vy_error))
 
 
 def _with_years(

@@ -267,14 +267,12 @@ class Placement:
         grids = [np.ascontiguousarray(grid + np.moveaxis(each, -1, 0)) for each in maps]
 
         def resample(scene: int) -> Image:
-            x, y = grids[scenes.orbits[scene]] + self.shifts[scene, :, None, None].astype(
-                np.float32
-            )
+            shift = self.shifts[scene].astype(np.float32)
+            x, y = grids[scenes.orbits[scene]] + shift[:, None, None]
             return np.asarray(cv2.remap(scenes.images[scene], x, y, cv2.INTER_CUBIC), np.float32)
 
-        return replace(
-            scenes, images=np.stack(list(in_parallel(resample, range(len(self.shifts)))))
-        )
+        images = in_parallel(resample, range(len(self.shifts)))
+        return replace(scenes, images=np.stack(list(images)))
 
 
 def find_placement(scenes: Scenes, pairs: Pairs) -> Placement:
