@@ -80,10 +80,14 @@ def estimate_errors(
     xx, xy, yy = map(around.sum, (gradient_x**2, gradient_x * gradient_y, gradient_y**2))
     noise = around.mean(residual**2)
     determinant = np.maximum(xx * yy - xy**2, _MIN_DETERMINANT)
+    # Magnitude of the gradient of the displacement, pixels per pixel.
+    smooth = (
+        cv2.GaussianBlur(np.nan_to_num(part).astype(np.float32), (0, 0), _FLOW_SIGMA)
+        for part in (u, v)
+    )
+    slope = np.sqrt(sum(gradient**2 for part in smooth for gradient in np.gradient(part)))
     common = (
-        _SCALE
-        * (1 + _OFFSETS[1] - correlation) ** _POWERS[1]
-        * (_slope(u, v) + _OFFSETS[2]) ** _POWERS[2]
+        _SCALE * (1 + _OFFSETS[1] - correlation) ** _POWERS[1] * (slope + _OFFSETS[2]) ** _POWERS[2]
     )
     sigma_u, sigma_v = (
         common
@@ -91,15 +95,6 @@ def estimate_errors(
         for across in (yy, xx)
     )
     return sigma_u.astype(np.float32), sigma_v.astype(np.float32)
-
-
-def _slope(u: Component, v: Component) -> Image:
-    """Magnitude of the gradient of the displacement, pixels per pixel."""
-    smooth = [
-        cv2.GaussianBlur(np.nan_to_num(part).astype(np.float32), (0, 0), _FLOW_SIGMA)
-        for part in (u, v)
-    ]
-    return np.sqrt(sum(gradient**2 for part in smooth for gradient in np.gradient(part)))
 
 
 @cache

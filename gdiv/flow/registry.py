@@ -1,15 +1,7 @@
 """The interface of a matcher, and the registry of matchers by name.
 
 Each module of `gdiv.flow.matchers` that defines ``MATCHER`` provides one. Other packages provide
-matchers through the entry point group ``gdiv.matchers``:
-
-.. code-block:: toml
-
-    [project.entry-points."gdiv.matchers"]
-    my-matcher = "my_package:MATCHER"
-
-It is then available to ``gdiv run --matchers my-matcher``, the notebooks, the benchmark and the
-figures.
+matchers through the entry point group ``gdiv.matchers`` (docs/howto/add_a_matcher.md).
 """
 
 import difflib
@@ -73,9 +65,6 @@ class Matcher(Protocol):
     Further arguments of `match` are options of the matcher; `gdiv.match_images` passes them by
     name. A matcher with the attribute ``baseline = True`` serves only for comparison: its vectors
     are never rejected for a poor match.
-
-    A matcher that estimates its errors may return ``sigma_u`` and ``sigma_v``, the standard error
-    of each component in pixels, after ``u`` and ``v``. For other matchers, gdiv estimates them.
     """
 
     name: str
@@ -98,7 +87,7 @@ class Matcher(Protocol):
             Displacement along columns and rows in pixels, with
             ``secondary(x + u, y + v) = reference(x, y)``; NaN where there is no match.
         sigma_u, sigma_v : ndarray, shape (H, W), optional
-            Their standard errors in pixels.
+            Their standard errors in pixels. Without them, gdiv estimates the errors.
         """
         ...
 
@@ -228,18 +217,13 @@ def _matchers() -> dict[str, Matcher]:
     with _loading:
         if not _loaded:
             _loaded = True  # set first: a package may register a matcher while it is imported
-            _load_own()
+            for module in pkgutil.iter_modules(gdiv.flow.matchers.__path__):
+                own = importlib.import_module(f"gdiv.flow.matchers.{module.name}")
+                if hasattr(own, "MATCHER"):
+                    _registered[own.MATCHER.name] = own.MATCHER
             _load_installed()
             _installed.update(_registered)
     return _registered
-
-
-def _load_own() -> None:
-    """Register the matchers of gdiv, one per module of `gdiv.flow.matchers`."""
-    for module in pkgutil.iter_modules(gdiv.flow.matchers.__path__):
-        loaded = importlib.import_module(f"gdiv.flow.matchers.{module.name}")
-        if hasattr(loaded, "MATCHER"):
-            _registered[loaded.MATCHER.name] = loaded.MATCHER
 
 
 def _load_installed() -> None:

@@ -109,15 +109,15 @@ def finest_level(image: Image, multiple: int) -> Level:
     valid = finite.astype(np.float32)
     below, right = (-side % multiple for side in image.shape)
     if below or right:
-        brightness = _pad(brightness, below, right, cv2.BORDER_REPLICATE)
-        valid = _pad(valid, below, right, cv2.BORDER_CONSTANT)
+        brightness = pad(brightness, (0, below, 0, right), cv2.BORDER_REPLICATE)
+        valid = pad(valid, (0, below, 0, right))
     return Level(brightness, valid, full and not below and not right)
 
 
 def pad_mask(mask: Mask, level: Level) -> FloatArray:
     """Pad a boolean mask with zeros to the shape of a level."""
     below, right = (large - small for large, small in zip(level.shape, mask.shape, strict=True))
-    return _pad(np.asarray(mask, np.float32), below, right, cv2.BORDER_CONSTANT)
+    return pad(np.asarray(mask, np.float32), (0, below, 0, right))
 
 
 def halve_mask(mask: FloatArray) -> FloatArray:
@@ -179,9 +179,10 @@ def _divide(
     return blurred
 
 
-def _pad(image: FloatArray, below: int, right: int, border: int) -> FloatArray:
-    """Pad an image at the bottom and at the right, with the OpenCV border type `border`."""
-    return np.asarray(cv2.copyMakeBorder(image, 0, below, 0, right, border), np.float32)
+def pad(image: FloatArray, margins: Sequence[int], border: int = cv2.BORDER_CONSTANT) -> FloatArray:
+    """Pad an image above, below, on the left and on the right; by default with zeros."""
+    top, bottom, left, right = margins
+    return np.asarray(cv2.copyMakeBorder(image, top, bottom, left, right, border), np.float32)
 
 
 def blur(image: FloatArray, kernel: FloatArray) -> FloatArray:
@@ -225,7 +226,6 @@ def level_contrast(level: Level, sigma: float, floor: float) -> Level:
 def _centre(
     image: FloatArray, mean: FloatArray, valid: FloatArray
 ) -> tuple[FloatArray, FloatArray]:
-    """Subtract the mean where valid; return the difference and its square."""
     centred = np.empty_like(image)
     squared = np.empty_like(image)
     for y in range(image.shape[0]):

@@ -42,7 +42,15 @@ class Workspace:
         self.stencil = np.asarray(stencil, np.float32)
         self.padded_reference = pad_for_bicubic(reference.image)
         self.padded_secondary = pad_for_bicubic(secondary.image)
-        (self.a, self.b, self.c), (self.u, self.v) = _allocate_colours(height, width)
+        half = (width + 1) // 2
+        row = -(-half // FLOATS) * FLOATS
+        # Rows spaced by a power of two would compete for the same cache sets. An odd number of
+        # cache lines per row avoids that.
+        even = row // FLOATS % 2 == 0
+        coefficient_row = row + FLOATS * even
+        flow_row = row + 2 * EDGE + FLOATS * (not even)
+        self.a, self.b, self.c = (allocate_aligned(2, height, coefficient_row) for _ in range(3))
+        self.u, self.v = (allocate_aligned(2, height, flow_row) for _ in range(2))
         self.mean = np.empty((height, width + 2 * STENCIL_REACH), np.float32)
         # Each warped image, and its valid pixels.
         self.moved_reference = [np.empty(reference.shape, np.float32) for _ in range(2)]
@@ -82,25 +90,6 @@ class Workspace:
         relax(self.a, self.b, self.c, self.u, self.v, u.shape[1], omegas)
         merge_colours(self.u, u)
         merge_colours(self.v, v)
-
-
-def _allocate_colours(height: int, width: int) -> tuple[list[FloatArray], list[FloatArray]]:
-    """Allocate the arrays in which the pixels of each colour of a chessboard are contiguous.
-
-    The first three are for coefficients. The other two, for the displacement, have `EDGE` values of
-    padding at both sides of a row.
-    """
-    half = (width + 1) // 2
-    row = -(-half // FLOATS) * FLOATS
-    # Rows spaced by a power of two would compete for the same cache sets. An odd number of cache
-    # lines per row avoids that.
-    even = row // FLOATS % 2 == 0
-    coefficient_row = row + FLOATS * even
-    flow_row = row + 2 * EDGE + FLOATS * (not even)
-    return (
-        [allocate_aligned(2, height, coefficient_row) for _ in range(3)],
-        [allocate_aligned(2, height, flow_row) for _ in range(2)],
-    )
 
 
 def allocate_aligned(*shape: int) -> FloatArray:

@@ -66,10 +66,7 @@ class RobustWorkspace:
     def update_flow(
         self, u: FloatArray, v: FloatArray, weight: float, omegas: FloatArray, slope: float
     ) -> None:
-        """Linearise at a displacement ``(H, W)`` in pixels, and overwrite it with the solution.
-
-        `omegas` are the relaxation factors of the Jacobi steps; `Settings` explains the others.
-        """
+        """Update in place as `quadratic.Workspace.update_flow` does; `Settings` has `slope`."""
         warp(
             self.padded_secondary, self.secondary.valid, u, v, f32(1), self.moved, self.moved_valid
         )
@@ -85,7 +82,9 @@ class RobustWorkspace:
             self.products,
             self.squares,
         )
-        variance = self._variance()
+        around = gaussian(NOISE_SIGMA)
+        fraction = blur(self.counts * self.moved_valid, around)
+        variance = blur(self.squares, around) / np.maximum(fraction, _MIN_FRACTION)
         # Where the images differ after the warp, the data term is weak and only steep slopes of the
         # displacement are margins.
         certainty = np.asarray(_NOISE_SCALE / (variance + _NOISE_FLOOR), np.float32)
@@ -100,12 +99,6 @@ class RobustWorkspace:
         relax(self.links, self.system, self.flow, u.shape[1], omegas)
         merge_columns(self.flow[0], u)
         merge_columns(self.flow[1], v)
-
-    def _variance(self) -> FloatArray:
-        """Variance of the difference between the warped images in the neighbourhood."""
-        kernel = gaussian(NOISE_SIGMA)
-        part = blur(self.counts * self.moved_valid, kernel)
-        return np.divide(blur(self.squares, kernel), np.maximum(part, _MIN_FRACTION))
 
 
 @compile_kernel

@@ -20,7 +20,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from gdiv.flow.horn_schunck.pyramid import Level
+from gdiv.flow.horn_schunck.pyramid import Level, pad
 from gdiv.images.compilation import FloatArray, compile_kernel, f32, inline_kernel
 
 #: Pixels between the nodes of a search, and half the side of its chips. Larger chips are more
@@ -72,13 +72,13 @@ def search_nodes(
     rows, columns = (height + down) // STEP, (width + right) // STEP
     row_length = 2 * radius + 1 + MARGIN
     costs = np.empty((rows, columns, count_costs(radius)), np.uint8)
-    padded = _pad(secondary, beyond_frame)
+    padded = pad(secondary, beyond_frame)
     _fill_costs(
         costs,
-        _pad(reference, within_frame),
+        pad(reference, within_frame),
         padded,
-        _pad(UNIT * _inverse_norm(reference, side) * first.valid, within_frame),
-        _pad(_inverse_norm(secondary, side) * second.valid, beyond_frame),
+        pad(UNIT * _inverse_norm(reference, side) * first.valid, within_frame),
+        pad(_inverse_norm(secondary, side) * second.valid, beyond_frame),
         np.where(np.arange(costs.shape[2]) % row_length > 2 * radius, OUTSIDE, 0).astype(np.uint8),
         np.zeros((2, len(padded) * row_length), np.float32),
         np.zeros((rows + 2, costs.shape[2]), np.float32),
@@ -109,14 +109,8 @@ def _chip_sum(values: FloatArray, side: int) -> FloatArray:
 
 
 def _inverse_norm(image: FloatArray, side: int) -> FloatArray:
-    """Reciprocal norm of the chip around each pixel."""
     energy = np.maximum(_chip_sum(image * image, side), 0)
     return np.asarray(1 / np.sqrt(energy + _MIN_ENERGY * side**2), np.float32)
-
-
-def _pad(image: FloatArray, margins: tuple[int, int, int, int]) -> FloatArray:
-    """Pad an image with zeros above, below, on the left and on the right."""
-    return np.asarray(cv2.copyMakeBorder(image, *margins, cv2.BORDER_CONSTANT), np.float32)
 
 
 @compile_kernel
@@ -273,7 +267,6 @@ def _extend(
 
 @inline_kernel
 def _less(first: np.uint8, second: np.uint8) -> np.uint8:
-    """The smaller of two bytes."""
     return first if first < second else second
 
 

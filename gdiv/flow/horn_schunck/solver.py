@@ -67,6 +67,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import numpy as np
+from numpy.ma import MaskedArray
 
 from gdiv.base.conventions import MAX_BRIGHTNESS
 from gdiv.flow.blocks import BlockWindow, block_spans, block_windows
@@ -92,8 +93,8 @@ def solve_horn_schunck(
     Parameters
     ----------
     reference, secondary : ndarray
-        ``(H, W)`` of any real type, the earlier and the later image on any brightness scale. Masked
-        elements, NaN, infinity and values beyond 1e15 count as no data.
+        ``(H, W)``, at least 2 x 2, of any real type: the earlier and the later image on any
+        brightness scale. Masked elements, NaN, infinity and values beyond 1e15 count as no data.
     settings : Settings
         Settings of the solver. The default suits images of different dates.
     mask : ndarray, optional
@@ -109,32 +110,8 @@ def solve_horn_schunck(
     u, v : ndarray
         float32 ``(H, W)``, displacement in pixels along columns (to the right)
         and along rows (down). Finite everywhere: the smoothness term fills pixels without data.
-
-    Raises
-    ------
-    ValueError
-        If the images or the mask differ in shape, are not two-dimensional or have a side of fewer
-        than two pixels.
-
-    See Also
-    --------
-    solve_in_blocks : Solve a large pair block by block.
-
-    Examples
-    --------
-    Shift a smooth random texture by one pixel to the right and estimate the displacement.
-
-    >>> from scipy import ndimage
-    >>> noise = np.random.default_rng(0).normal(size=(64, 65))
-    >>> texture = ndimage.gaussian_filter(noise, sigma=1.5)
-    >>> u, v = solve_horn_schunck(texture[:, 1:], texture[:, :-1])
-    >>> u.shape
-    (64, 64)
-    >>> print(f"{np.median(u):.1f} pixel right, {abs(np.median(v)):.1f} pixel down")
-    1.0 pixel right, 0.0 pixel down
     """
-    *_, finest = coarse_to_fine(reference, secondary, settings, mask, grain)
-    _, u, v = finest
+    *_, (_, u, v) = coarse_to_fine(reference, secondary, settings, mask, grain)
     height, width = reference.shape
     u = u[:height, :width]
     v = v[:height, :width]
@@ -155,7 +132,7 @@ def coarse_to_fine(
     Parameters
     ----------
     reference, secondary, settings, mask, grain : various
-        As in `solve_horn_schunck`, which also lists the errors.
+        As in `solve_horn_schunck`.
 
     Yields
     ------
@@ -165,8 +142,19 @@ def coarse_to_fine(
     u, v : ndarray
         float32 ``(h, w)``, displacement in pixels of the level, before the final median filter.
     """
-    reference, secondary = _without_mask(reference), _without_mask(secondary)
-    _check_shapes(reference, secondary, mask)
+    reference, secondary = (
+        np.ma.filled(each.astype(np.float32), np.nan) if isinstance(each, MaskedArray) else each
+        for each in (reference, secondary)
+    )
+    shape = reference.shape
+    if len(shape) != 2 or shape != secondary.shape:
+        raise ValueError(
+            f"both images must have the same (H, W) shape, got {shape} and {secondary.shape}"
+        )
+    if min(shape) < 2:
+        raise ValueError(f"images must have at least 2 x 2 pixels, got {shape}")
+    if mask is not None and mask.shape != shape:
+        raise ValueError(f"the mask's shape {mask.shape} differs from the images' {shape}")
     pyramid, floors = prepare_levels(reference, secondary, settings, mask, grain)
     if settings.penalty == "quadratic":
         yield from _quadratic_levels(pyramid, floors, settings)
@@ -184,7 +172,6 @@ def coarse_to_fine(
 def _quadratic_levels(
     pyramid: list[tuple[Level, Level, FloatArray]], floors: list[float] | None, settings: Settings
 ) -> Iterator[tuple[FloatArray, FloatArray, FloatArray]]:
-    """Yield the displacement at each level, solved with quadratic penalties."""
     omegas = settings.relaxation_factors()
     u, v = np.zeros((2, *pyramid[-1][0].shape), np.float32)
     for first, second, level_mask in reversed(pyramid):
@@ -200,27 +187,7 @@ def _quadratic_levels(
         yield first.image, u, v
 
 
-def _without_mask(image: Image) -> Image:
-    if isinstance(image, np.ma.MaskedArray):
-        return np.ma.filled(image.astype(np.float32), np.nan)
-    return image
-
-
-def _check_shapes(reference: Image, secondary: Image, mask: Mask | None) -> None:
-    """Raise `ValueError` unless the images and the mask have one shape that can be solved."""
-    shape = reference.shape
-    if len(shape) != 2 or shape != secondary.shape:
-        raise ValueError(
-            f"both images must have the same (H, W) shape, got {shape} and {secondary.shape}"
-        )
-    if min(shape) < 2:
-        raise ValueError(f"images must have at least 2 x 2 pixels, got {shape}")
-    if mask is not None and mask.shape != shape:
-        raise ValueError(f"the mask's shape {mask.shape} differs from the images' {shape}")
-
-
 def _filter_flow(u: FloatArray, v: FloatArray, size: int) -> tuple[FloatArray, FloatArray]:
-    """Apply the median filter to both components; a window of one pixel changes nothing."""
     if size == 1:
         return u, v
     return median_filter(u, size), median_filter(v, size)

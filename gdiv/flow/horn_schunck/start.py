@@ -298,9 +298,8 @@ class FinestLevel:
     def __init__(self, reference: Image, secondary: Image) -> None:
         self.shape = reference.shape
         pyramid, floors = prepare_levels(reference, secondary, DEFAULT)
-        pair = pyramid[0][:2]
-        self.first, self.second = compare_level(pair, floors, DEFAULT)
-        self.mask = pyramid[0][2]
+        first, second, self.mask = pyramid[0]
+        self.first, self.second = compare_level((first, second), floors, DEFAULT)
 
     def choose(self, proposals: Sequence[Flow], handicaps: Sequence[float]) -> Flow:
         """Choose the best proposal at each pixel, as `fuse` does."""
@@ -328,6 +327,5 @@ class FinestLevel:
         return u, v
 
     def _crop(self, u: FloatArray, v: FloatArray) -> Flow:
-        """Both components without the extension."""
         height, width = self.shape
         return np.stack([u[:height, :width], v[:height, :width]])

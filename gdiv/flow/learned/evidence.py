@@ -11,7 +11,7 @@ import numpy as np
 import numpy.typing as npt
 
 from gdiv.base.conventions import MAX_BRIGHTNESS
-from gdiv.flow.horn_schunck.pyramid import Level
+from gdiv.flow.horn_schunck.pyramid import Level, pad
 from gdiv.flow.horn_schunck.search import PENALTIES, search_nodes
 from gdiv.images.arrays import Image
 from gdiv.images.compilation import FloatArray, compile_kernel, f32, inline_kernel
@@ -83,10 +83,7 @@ def _standardise(image: Image) -> tuple[FloatArray, FloatArray]:
     centred *= f32(1 / grain if grain > 1e-30 else 0)
     filled = centred if is_full else _fill_gaps(centred, valid)
     margins = (0, -image.shape[0] % MULTIPLE, 0, -image.shape[1] % MULTIPLE)
-    return (
-        np.asarray(cv2.copyMakeBorder(filled, *margins, cv2.BORDER_REFLECT), np.float32),
-        np.asarray(cv2.copyMakeBorder(valid, *margins, cv2.BORDER_CONSTANT), np.float32),
-    )
+    return pad(filled, margins, cv2.BORDER_REFLECT), pad(valid, margins)
 
 
 def _contrast_levels(image: FloatArray, valid: FloatArray) -> list[Level]:

@@ -57,8 +57,6 @@ class _UNet(nn.Module):
             self.weights.get_parameter("bias").copy_(torch.tensor(first).repeat_interleave(4))
 
     def forward(self, features: torch.Tensor, state: torch.Tensor) -> tuple[torch.Tensor, ...]:
-        """Predict the weights, and the next state."""
-
         def block(number: int, values: torch.Tensor) -> torch.Tensor:
             return torch.relu(values + self.blocks[number](values))
 

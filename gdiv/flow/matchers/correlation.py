@@ -64,8 +64,7 @@ def _match_on_lattice(first: Image, second: Image, window: int) -> Flow:
                 continue
             chip = chips[row : row + window, column : column + window]
             search = area[row : row + side, column : column + side]
-            displacement = match_chip(chip, search, REACH, MIN_PEAK)
-            if displacement is not None:
+            if displacement := match_chip(chip, search, REACH, MIN_PEAK):
                 field[:, i, j] = displacement
     return field
 

@@ -29,11 +29,7 @@ class HornSchunck:
         settings: Settings | None = None,
         regions: Mask | None = None,
     ) -> tuple[Component, Component]:
-        """Solve for the displacement.
-
-        Pixels inside and outside the mask `regions` are matched independently, so that smoothing
-        does not mix the motion of ice and stable ground.
-        """
+        """Solve inside and outside `regions` independently, so that ice and ground do not mix."""
         settings = settings or DEFAULT
 
         def solve(mask: Mask | None) -> tuple[Component, Component]:

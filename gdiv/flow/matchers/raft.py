@@ -35,11 +35,7 @@ class RaftMatcher:
     def match(
         self, reference: Image, secondary: Image, *, network: "Raft | str | Path | None" = None
     ) -> tuple[Component, Component, Image, Image]:
-        """Predict the displacement and its error.
-
-        `network`, or a file of `gdiv.save_weights`, replaces the shipped network that proposes a
-        displacement in addition to Horn-Schunck.
-        """
+        """Predict with errors; `network`, or its file, replaces the one that proposes a start."""
         with requires("train", "RAFT"):
             from gdiv.flow.raft.checkpoints import load_weights
             from gdiv.flow.raft.hybrid import predict_hybrid

@@ -81,7 +81,11 @@ def load_weights(path: str | Path | None = None) -> tuple[Raft, dict[str, Any]]:
         with safe_open(path, "pt") as file:
             metadata = file.metadata() or {}
             check_format(metadata.get(FORMAT_KEY), path)
-            network = Raft(_read_config(metadata["config"]))
+            sizes: dict[str, Any] = {  # JSON has lists in place of tuples
+                key: tuple(value) if isinstance(value, list) else value
+                for key, value in json.loads(metadata["config"]).items()
+            }
+            network = Raft(RaftConfig(**sizes))
             network.load_state_dict({key: file.get_tensor(key) for key in file.keys()})
     except FormatError:
         raise
@@ -90,15 +94,6 @@ def load_weights(path: str | Path | None = None) -> tuple[Raft, dict[str, Any]]:
             f"{path} holds no gdiv weights ({error}); write them with gdiv.save_weights"
         ) from error
     return network.eval(), json.loads(metadata.get("card", "{}"))
-
-
-def _read_config(text: str) -> RaftConfig:
-    """Read the sizes of a network from JSON, which has lists in place of tuples."""
-    values: dict[str, Any] = json.loads(text)
-    for key, value in values.items():
-        if isinstance(value, list):
-            values[key] = tuple(value)
-    return RaftConfig(**values)
 
 
 def transfer(source: Raft, target: Raft) -> None:
@@ -145,16 +140,11 @@ def save_state(
     _write(tensors, path, metadata | {"seconds": str(seconds)})
 
 
-def read_seconds(path: Path) -> float:
-    """Read the CPU time of a run so far from its state."""
+def read_progress(path: Path) -> tuple[list[float], float]:
+    """Read the `losses` and `seconds` that `save_state` wrote."""
     with safe_open(path, "pt") as file:
-        return float(file.metadata().get("seconds", 0))
-
-
-def read_losses(path: Path) -> list[float]:
-    """Read the loss of each step since the last validation from a state."""
-    with safe_open(path, "pt") as file:
-        return list(json.loads(file.metadata().get("losses", "[]")))
+        metadata = file.metadata()
+    return list(json.loads(metadata.get("losses", "[]"))), float(metadata.get("seconds", 0))
 
 
 def round_moments(optimiser: torch.optim.Optimizer) -> None:
@@ -191,33 +181,24 @@ def resume(
             stacklevel=3,
         )
         return 0, []
-    with safe_open(path, "pt") as file:
-        # AdamW counts its steps on the CPU, whatever the device.
-        tensors = {
-            key: file.get_tensor(key).to("cpu" if key.endswith(".step") else device)
-            for key in file.keys()
-        }
-    _restore(network, optimiser, tensors)
-    history = json.loads(metadata["history"])
-    validated = history[-1]["step"] if history else 0
-    return validated + len(read_losses(path)), history
-
-
-def _restore(
-    network: torch.nn.Module, optimiser: torch.optim.Optimizer, tensors: dict[str, torch.Tensor]
-) -> None:
-    """Set the weights and the state of the optimiser from the tensors that `save_state` wrote."""
     state = optimiser.state_dict()
     weights = {}
-    for key, value in tensors.items():
-        owner, name = key.split(".", maxsplit=1)
-        if owner == "network":
-            weights[name] = value
-        else:
-            index, name = name.split(".")
-            state["state"].setdefault(int(index), {})[name] = value
+    with safe_open(path, "pt") as file:
+        for key in file.keys():
+            # AdamW counts its steps on the CPU, whatever the device.
+            value = file.get_tensor(key).to("cpu" if key.endswith(".step") else device)
+            owner, name = key.split(".", maxsplit=1)
+            if owner == "network":
+                weights[name] = value
+            else:
+                index, name = name.split(".")
+                state["state"].setdefault(int(index), {})[name] = value
     network.load_state_dict(weights)
     optimiser.load_state_dict(state)
+    history = json.loads(metadata["history"])
+    validated = history[-1]["step"] if history else 0
+    losses, _ = read_progress(path)
+    return validated + len(losses), history
 
 
 def _write(tensors: dict[str, torch.Tensor], path: Path, metadata: dict[str, str]) -> None:

@@ -2,9 +2,8 @@
 
 After Lucas and Kanade (1981) and Baker and Matthews (2004, doi:10.1023/B:VISI.0000011205.11775.fd).
 The weight of a pixel decreases with its difference, relative to a learned scale (Geman and
-McClure), so that snow, shadow and a changed surface have little influence.
-
-Shapes: B batch, C channels, H x W pixels, h x w cells. Flows and positions are (column, row).
+McClure), so that snow, shadow and a changed surface have little influence. Shapes are named as in
+`gdiv.flow.raft.network`.
 """
 
 from collections.abc import Callable
@@ -48,7 +47,9 @@ class GaussNewton(nn.Module):
         """
         first, second = self.features(torch.cat([reference, secondary])).float().chunk(2)
         second = torch.cat([second, secondary_valid], dim=1)
-        along, down = _gradients(first)
+        padded = F.pad(first, (1, 1, 1, 1), mode="replicate")
+        along = (padded[..., 1:-1, 2:] - padded[..., 1:-1, :-2]) / 2
+        down = (padded[..., 2:, 1:-1] - padded[..., :-2, 1:-1]) / 2
         products = torch.stack(
             [(along * along).sum(1), (along * down).sum(1), (down * down).sum(1)], dim=1
         )
@@ -94,11 +95,3 @@ class GaussNewton(nn.Module):
         texture = determinant.clamp(min=1e-8).log() / 4
         misfit = (square / (weight + 1e-3) + 1e-6).log() / 2
         return step / self.stride, torch.stack([texture, misfit], dim=1)
-
-
-def _gradients(features: torch.Tensor) -> tuple[torch.Tensor, torch.Tensor]:
-    """Central differences along columns and along rows, ``(B, C, H, W)`` each."""
-    padded = F.pad(features, (1, 1, 1, 1), mode="replicate")
-    along = (padded[..., 1:-1, 2:] - padded[..., 1:-1, :-2]) / 2
-    down = (padded[..., 2:, 1:-1] - padded[..., :-2, 1:-1]) / 2
-    return along, down

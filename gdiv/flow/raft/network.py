@@ -242,7 +242,6 @@ class Raft(nn.Module):
         return reference, secondary, compute_steps
 
     def _match(self, reference: torch.Tensor, secondary: torch.Tensor) -> "CostVolume":
-        """Costs between the cells of two images."""
         config = self.config
         first, second = self.matching(torch.cat([reference, secondary])).chunk(2)
         volume = HalfStepCosts if config.half_steps else CostVolume
@@ -254,7 +253,6 @@ class Raft(nn.Module):
         return self.upsampling(self.config.stride * flow.float(), state)[..., :height, :width]
 
     def _pad(self, image: torch.Tensor) -> torch.Tensor:
-        """Pad an image with NaN at its right and bottom edges to whole cells."""
         height, width = image.shape[-2:]
         side = self.config.padded_side
         return F.pad(image, (0, -width % side, 0, -height % side), value=float("nan"))
@@ -351,13 +349,17 @@ class CostVolume:
     ):
         self.radius = radius
         self.reach = reach
-        batch, _, rows, columns = first.shape
+        batch, features, rows, columns = first.shape
         self.shape = (batch, rows // self.steps, columns // self.steps)
         if reach:
             assert sharpness is not None, "costs near zero displacement need a sharpness"
             self.planes = [_compare_nearby(first, second, reach, sharpness, self.steps)]
         else:
-            self.planes = _compare_all_pairs(first, second, levels)
+            # From fine to coarse, each ``(B h w, 1, h / 2^level, w / 2^level)``.
+            products = torch.einsum("bchw,bcij->bhwij", first, second).reshape(-1, 1, rows, columns)
+            self.planes = [products.float() / features**0.5]
+            for _ in range(levels - 1):
+                self.planes.append(F.avg_pool2d(self.planes[-1], 2))
 
     def _origin(self) -> torch.Tensor:
         """Position of zero displacement on the plane of each cell, ``(B, 2, h, w)``."""
@@ -461,18 +463,6 @@ def _unit_features(features: torch.Tensor) -> torch.Tensor:
     return F.normalize(features.float() - mean, dim=1)
 
 
-def _compare_all_pairs(
-    first: torch.Tensor, second: torch.Tensor, levels: int
-) -> list[torch.Tensor]:
-    """Planes of all cells from fine to coarse, each ``(B h w, 1, h / 2^level, w / 2^level)``."""
-    _, features, rows, columns = first.shape
-    products = torch.einsum("bchw,bcij->bhwij", first, second).reshape(-1, 1, rows, columns)
-    planes = [products.float() / features**0.5]
-    for _ in range(levels - 1):
-        planes.append(F.avg_pool2d(planes[-1], 2))
-    return planes
-
-
 class Update(nn.Module):
     """A convolutional GRU that updates a flow from costs and Gauss-Newton steps."""
 
@@ -559,7 +549,6 @@ class Update(nn.Module):
 
 
 def _flow_layers(config: RaftConfig) -> nn.Sequential:
-    """Layers that process the flow and the Gauss-Newton steps."""
     # One layer has a kernel of 5 x 5 cells; two have 7 x 7 and then 3 x 3, as in the original.
     first, *others = config.flow_layers
     side = 7 if others else 5

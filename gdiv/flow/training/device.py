@@ -29,11 +29,6 @@ def choose_device() -> str:
     -------
     {"cuda", "mps", "cpu"}
         Device. Under ``torchrun``, ``"cuda"`` is the GPU of this process.
-
-    Raises
-    ------
-    DeviceError
-        If ``GDIV_DEVICE`` names a device that this machine does not have.
     """
     present = {"cuda": torch.cuda.is_available(), "mps": torch.backends.mps.is_available()}
     gpus = [name for name, is_present in present.items() if is_present]

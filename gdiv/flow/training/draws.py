@@ -136,7 +136,6 @@ class RandomDraws:
         ]
 
     def _draw_each(self, draw: Callable[[np.random.Generator], Any]) -> torch.Tensor:
-        """Stack the draws of all generators, float32."""
         values = np.stack([draw(rng) for rng in self.generators]).astype(np.float32)
         return torch.from_numpy(values).to(self.device)
 
@@ -249,7 +248,6 @@ def draw_tongues(size: int, reach: float, draws: RandomDraws) -> torch.Tensor:
 
 
 def _draw_tongue(size: int, half_width: torch.Tensor, draws: RandomDraws) -> Tongue:
-    """Draw one tongue across the frame, in any direction."""
     angle = draws.uniform(0, 2 * math.pi)
     cosine, sine = angle.cos(), angle.sin()
     centred = (pixel_grid(size, size, draws.device) - (size - 1) / 2) / size

@@ -26,8 +26,7 @@ from gdiv.flow.learned.network import SolverConfig
 from gdiv.flow.raft.checkpoints import (
     FINGERPRINT_DIGITS,
     fingerprint,
-    read_losses,
-    read_seconds,
+    read_progress,
     resume,
     round_moments,
     save_state,
@@ -68,10 +67,8 @@ class TrainConfig:
 
     Attributes
     ----------
-    steps : int
-        Number of weight updates.
-    batch : int
-        Samples per step, of all processes together.
+    steps, batch : int
+        Number of weight updates, and of samples per step in all processes together.
     rate : float
         Largest learning rate, between a linear warm-up and a cosine decay to zero.
     decay : float
@@ -201,21 +198,6 @@ class Training:
         Stop at the first validation after this many seconds.
     step : int
         Number of steps done.
-
-    Examples
-    --------
-    >>> import tempfile
-    >>> from gdiv.flow.training.recipe import new_network, training_config
-    >>> from gdiv.flow.training.renderer import PairRenderer, fractal_textures
-    >>> drawn = PairRenderer(fractal_textures(4, 0), 48, reach=4)
-    >>> path = f"{tempfile.mkdtemp()}/state.safetensors"
-    >>> network, config = new_network("small"), training_config(2)
-    >>> training = Training(network, drawn.draw, drawn.samples(1), config, path)
-    >>> for pair, flow in training:
-    ...     flows = training.predict(pair)
-    ...     training.update(sequence_loss(flows, flow, valid_pixels(pair, flow)))
-    >>> [row["step"] for row in training.history]
-    [1, 2]
     """
 
     def __init__(
@@ -245,8 +227,7 @@ class Training:
         self._optimiser = optimiser(network.parameters(), lr=config.rate, weight_decay=config.decay)
         self._run = _run_identity(network, draw, config)
         self.step, self.history = resume(network, self._optimiser, self._run, self._path, device)
-        self._losses = read_losses(self._path) if self.step else []
-        self._seconds = read_seconds(self._path) if self.step else 0.0
+        self._losses, self._seconds = read_progress(self._path) if self.step else ([], 0.0)
         self._learner = DistributedDataParallel(network) if _process_count() > 1 else network
         self.report: Callable[[dict[str, float]], None] | None = None
         self.time_limit = math.inf
@@ -255,13 +236,15 @@ class Training:
     def __iter__(self) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
         """Yield the batch of each remaining step; validate and save between them."""
         config = self._config
+        own_batch = config.batch // _process_count()
         self._network.train()
         begun = saved = time.monotonic()
         origin = time.process_time() - self._seconds
         for step in _steps(self.step, config.steps, self._title):
             for group in self._optimiser.param_groups:
                 group["lr"] = learning_rate(step, config)
-            pair, flow = self._draw(self._sample_numbers(step))
+            first = config.seed * SEED_STRIDE + step * config.batch + self._rank * own_batch
+            pair, flow = self._draw(range(first, first + own_batch))
             yield pair.to(self._device), flow.to(self._device)
             if self.step != step + 1:
                 raise RuntimeError("call training.update(loss) once for each batch")
@@ -312,14 +295,7 @@ class Training:
         self._losses.append(_sum_over_processes(loss.detach() / _process_count()).item())
         self.step += 1
 
-    def _sample_numbers(self, step: int) -> range:
-        """Numbers of this process's samples in a step."""
-        size = self._config.batch // _process_count()
-        first = self._config.seed * SEED_STRIDE + step * self._config.batch + self._rank * size
-        return range(first, first + size)
-
     def _validate(self) -> None:
-        """Add a row to the history, save the state, and report the row."""
         row = {
             "step": self.step,
             "loss": float(np.mean(self._losses)),
@@ -335,7 +311,6 @@ class Training:
             self.report(row)
 
     def _save(self, compact: bool) -> None:
-        """Write the checkpoint, in the first process."""
         if self._rank == 0:
             state = (self._network, self._optimiser, self._run, self.history)
             save_state(*state, self._path, compact, self._losses, self._seconds)
@@ -367,7 +342,6 @@ def _process_count() -> int:
 
 
 def _run_identity(network: Network, draw: Draw, config: TrainConfig) -> str:
-    """Identity of a run: its settings, initial weights and samples, as JSON."""
     first = config.seed * SEED_STRIDE
     batch = draw(range(first, first + config.batch))
     parts = {

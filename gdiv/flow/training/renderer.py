@@ -91,20 +91,15 @@ class PairRenderer:
         grid = pixel_grid(self.size, self.size, device).expand(len(numbers), -1, -1, -1)
         reference = degrade(scene.read(grid + flow, 0), difficulty, draws)
         secondary = degrade(scene.read(grid, 1), difficulty, draws)
-        known_flow = torch.where(_folds(flow), float("nan"), flow)
+        down, along = torch.gradient(flow, dim=(2, 3))
+        area = (1 + along[:, :1]) * (1 + down[:, 1:]) - along[:, 1:] * down[:, :1]
+        known_flow = torch.where(area <= 0, float("nan"), flow)
         return torch.cat([reference, secondary], dim=1), known_flow
 
     def samples(self, count: int) -> list[Sample]:
         """Draw the first pairs as arrays."""
         pairs, flows = self.draw(range(count))
         return list(zip(pairs.cpu().numpy(), flows.cpu().numpy(), strict=True))
-
-
-def _folds(flow: torch.Tensor) -> torch.Tensor:
-    """Mask of pixels where a flow folds the surface, ``(B, 1, H, W)``."""
-    down, along = torch.gradient(flow, dim=(2, 3))
-    area = (1 + along[:, :1]) * (1 + down[:, 1:]) - along[:, 1:] * down[:, :1]
-    return area <= 0
 
 
 class _Scene:
@@ -124,7 +119,10 @@ class _Scene:
     ):
         self.size = size
         # Rotate, scale and shift the texture, so that no two crops are alike.
-        self.transform = _draw_transform(draws)
+        angle = draws.uniform(0, 2 * math.pi)
+        scale = draws.uniform(*SCALES)
+        rotation = torch.cat([angle.cos(), -angle.sin(), angle.sin(), angle.cos()], dim=1)
+        self.transform = (scale * rotation).view(-1, 2, 2)
         half_side = textures.shape[-1] / 2
         room = half_side - 1 - SCALES[1] * (size / 2**0.5 + reach)
         self.center = half_side + max(room, 0) * draws.uniform(-1, 1, 2)
@@ -157,14 +155,6 @@ class _Scene:
         """Positions in the texture of positions in the frame."""
         centered = points - (self.size - 1) / 2
         return torch.einsum("bij,bjhw->bihw", self.transform, centered) + self.center
-
-
-def _draw_transform(draws: RandomDraws) -> torch.Tensor:
-    """Draw a rotation and scaling from the frame to the texture, ``(B, 2, 2)``."""
-    angle = draws.uniform(0, 2 * math.pi)
-    scale = draws.uniform(*SCALES)
-    rotation = torch.cat([angle.cos(), -angle.sin(), angle.sin(), angle.cos()], dim=1)
-    return (scale * rotation).view(-1, 2, 2)
 
 
 def spline_coefficients(texture: Image) -> npt.NDArray[np.float32]:

@@ -81,7 +81,6 @@ class Samples:
         return samples
 
     def _cut(self, index: int, mirrored: bool = False) -> tuple[torch.Tensor, torch.Tensor]:
-        """Images and flow of one tile, rotated."""
         tile = self.tiles[index]
         scenes = self.scenes[tile.pair]
         images = [self._crop(self.images[scene], tile, self.margin) for scene in scenes]

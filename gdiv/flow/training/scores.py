@@ -82,13 +82,6 @@ def rms_differences(
     -------
     list of float
         One difference per sample, in m/yr, over the pixels whose flow in the sample is finite.
-
-    Examples
-    --------
-    >>> flow = np.array([[[0.0, np.nan]], [[0.0, np.nan]]])
-    >>> prediction = np.array([[[3.0, 9.0]], [[4.0, 9.0]]])
-    >>> rms_differences([prediction], [(np.zeros((2, 1, 2)), flow)], factor=10.0)
-    [50.0]
     """
     differences = []
     for prediction, (_, flow) in zip(predictions, samples, strict=True):

@@ -74,7 +74,11 @@ def list_tiles(
     rng = np.random.default_rng(seed)
     cuts = list(itertools.product(range(len(scenes)), windows, range(TURNS)))
     if split == "random":
-        names = _draw_sets(len(cuts), rng)
+        # Rounding up, and choosing test before validation, gives the counts of the paper.
+        test = int(np.ceil(len(cuts) * HELD_OUT))
+        validation = int(np.ceil((len(cuts) - test) * HELD_OUT))
+        train = len(cuts) - test - validation
+        names: list[str] = rng.permutation(np.repeat(SETS, (train, validation, test))).tolist()
     elif split == "space":
         window_sets = _hold_out_windows(windows, ice, size)
         names = [window_sets.get(window, "") for _, window, _ in cuts]
@@ -125,24 +129,12 @@ def _ice_fractions(glacier: Mask, size: int) -> dict[Window, float]:
     }
 
 
-def _draw_sets(count: int, rng: np.random.Generator) -> list[str]:
-    """Set of each tile, drawn at random."""
-    # Rounding up, and choosing test before validation, gives the counts of the paper.
-    test = int(np.ceil(count * HELD_OUT))
-    validation = int(np.ceil((count - test) * HELD_OUT))
-    train = count - test - validation
-    return rng.permutation(np.repeat(SETS, (train, validation, test))).tolist()
-
-
 def _hold_out_windows(
     windows: list[Window], ice: dict[Window, float], size: int
 ) -> dict[Window, str]:
-    """Assign windows to sets: one for validation, one for test, and the rest for training.
+    """Hold out two disjoint windows, and train on those that overlap neither; empty if impossible.
 
-    The two held-out windows do not overlap, and windows that overlap either are dropped. Among the
-    choices that leave at least half of the maximum number of training windows, the function takes
-    the one that maximises the ice in the poorer held-out window. The result is empty if there is
-    no valid choice.
+    Among the choices that leave enough training windows, the poorer held-out one has the most ice.
     """
     corners = np.array(windows, int).reshape(-1, 2)
     fraction = np.array([ice[window] for window in windows])
@@ -164,11 +156,7 @@ def _hold_out_windows(
 
 
 def _hold_out_scenes(scenes: Sequence[tuple[int, int]], rng: np.random.Generator) -> dict[int, str]:
-    """Assign pairs to sets by random divisions of the scenes, a quarter each for the held-out sets.
-
-    Among the divisions that leave no set empty, the function takes the one with most training
-    pairs. The result is empty if there is none.
-    """
+    """Sets of pairs, by the division that fills all sets and trains on most; empty without one."""
     best: dict[int, str] = {}
     for _ in range(DIVISIONS):
         sets = _divide_scenes(scenes, rng)
