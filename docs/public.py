@@ -12,12 +12,16 @@ from pathlib import Path
 from pkgutil import resolve_name
 
 import gdiv
-from gdiv import catalog, figures
+from gdiv import figures
 
 ROOT = Path(__file__).parent.parent
 #: Classes whose objects users receive or pass without importing them.
 RECEIVED = (
     "gdiv.accessor.GdivAccessor",
+    "gdiv.catalog.Catalog",
+    "gdiv.catalog.Glacier",
+    "gdiv.catalog.Profile",
+    "gdiv.catalog.Source",
     "gdiv.flow.horn_schunck.settings.Settings",
     "gdiv.flow.matching.Match",
     "gdiv.study.study.Study",
@@ -57,7 +61,7 @@ def _used_names() -> Iterator[str]:
 def public_names() -> list[str]:
     """Functions and classes of the public boundary, by the modules that define them."""
     names = {*RECEIVED, *_used_names()}
-    for package in (gdiv, catalog, figures):
+    for package in (gdiv, figures):
         names |= {f"{package.__name__}.{name}" for name in package.__all__}
     values = (resolve_name(name) for name in names)
     own = (

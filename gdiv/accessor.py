@@ -184,7 +184,6 @@ class GdivAccessor:
         return dataset
 
     def _require_map(self, *names: str) -> xr.Dataset:
-        """Check that the dataset has variables, and a single map of each."""
         dataset = self._require(*names)
         for name in set(dataset.v.dims) - {"y", "x"}:
             raise ValueError(f"the dataset has several maps; choose one, such as isel({name}=0)")

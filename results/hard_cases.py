@@ -4,13 +4,17 @@ Run `python results/hard_cases.py --scenes FOLDER`, with the folder of real scen
 """
 
 import argparse
+from collections.abc import Mapping
 from pathlib import Path
 
+import matplotlib.pyplot as plt
 import numpy as np
+from matplotlib.figure import Figure
 from pictures import save_picture
 
 import gdiv
-from gdiv.figures.errors import plot_case, plot_error_and_time
+from gdiv.figures.errors import BENCHMARK_TITLE, OWN, RATIO_TICKS, plot_case
+from gdiv.figures.panels import FIGURE_WIDTH, INK, VERMILION, styled
 from gdiv.flow.matching import match_images
 from gdiv.flow.registry import matcher_label
 from gdiv.validation.benchmark.cases import Case
@@ -20,6 +24,7 @@ __all__ = ["main"]
 
 PUBLISHED = Path(__file__).parent / "published"
 MATCHERS = ("learned-solver", "raft", "horn-schunck", "correlation", "dis")
+TIME_TICKS = (0.1, 0.3, 1, 3, 10, 30)
 
 
 def _draw_case(case: Case, scenes: Path, title: str, target: Path) -> None:
@@ -33,6 +38,25 @@ def _draw_case(case: Case, scenes: Path, title: str, target: Path) -> None:
     images = (pair.reference, pair.secondary) if case.kind == "drawn" else ()
     figure = plot_case(images, pair.flow, flows, pair.ice, pair.counted, title)
     save_picture(figure, target)
+
+
+@styled()
+def plot_error_and_time(rows: Mapping[str, tuple[float, float, float, float]], unit: str) -> Figure:
+    """Plot error against time, relative to `unit`, from ``(time, error, low, high)`` by label."""
+    figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 4.6))
+    for number, (name, (time, value, low, high)) in enumerate(rows.items(), 1):
+        colour, marker = (VERMILION, "s") if name.startswith(OWN) else (INK, "o")
+        axis.plot([time, time], [low, high], color=colour, linewidth=0.8, alpha=0.5)
+        axis.plot(time, value, marker, color=colour, label=f"{number}  {name}")
+        axis.annotate(str(number), (time, value), (5, 2), textcoords="offset points", size=8)
+    axis.set(xscale="log", xlabel=f"time relative to {unit}, one thread")
+    axis.set(yscale="log", ylabel=f"error on ice relative to {unit}, with 95 % interval")
+    axis.set_xticks(TIME_TICKS, [f"{tick:g}" for tick in TIME_TICKS])
+    axis.set_yticks(RATIO_TICKS, [f"{tick:g}" for tick in RATIO_TICKS])
+    axis.minorticks_off()
+    axis.legend(loc="upper left", bbox_to_anchor=(1, 1), frameon=False, fontsize=8)
+    figure.suptitle(BENCHMARK_TITLE)
+    return figure
 
 
 def main() -> None:

@@ -140,7 +140,7 @@ def test_old_attributes_are_not_stored(tmp_path):
 
 def test_one_row_moves_a_package_with_its_old_names_and_forms(tmp_path):
     """The package is a copy, in which ``velocity`` has become ``motion``."""
-    for path in [*(ROOT / "gdiv").rglob("*.py"), ROOT / "gdiv" / "__init__.pyi"]:
+    for path in [*(ROOT / "gdiv").rglob("*.py"), *(ROOT / "gdiv").rglob("*.pyi")]:
         text = path.read_text(encoding="utf-8")
         if path.name == "table.py":
             text = text.replace("MODULES = {", 'MODULES = {"gdiv.velocity": "gdiv.motion",')

@@ -1,12 +1,13 @@
 """Keep users' text as text in CSV files, Markdown, figures and file names."""
 
-import hashlib
 import html
 import re
 from collections.abc import Sequence
 from pathlib import Path
 
 import pandas as pd
+
+from gdiv.base.files import hash_parts
 
 #: Place where a spreadsheet would begin a formula: at the start of a cell, or after a semicolon,
 #: which separates cells in many languages. Apostrophes count, so that the escape can be reversed.
@@ -77,4 +78,4 @@ def escape_file_name(text: str) -> str:
     encoded = name.encode()
     if len(encoded) <= MAX_NAME and not DEVICES.fullmatch(name):
         return name
-    return f"{encoded[:MAX_NAME].decode(errors='ignore')}-{hashlib.sha256(encoded).hexdigest()[:8]}"
+    return f"{encoded[:MAX_NAME].decode(errors='ignore')}-{hash_parts(encoded)[:8]}"

@@ -171,6 +171,12 @@ def list_files(path: Location) -> dict[str, int]:
     return dict(sorted(sizes.items()))
 
 
+def hash_parts(*parts: bytes | str) -> str:
+    """Compute the SHA-256 of bytes and of texts in UTF-8, in hexadecimal digits."""
+    content = (part.encode() if isinstance(part, str) else part for part in parts)
+    return hashlib.sha256(b"".join(content)).hexdigest()
+
+
 def hash_file(path: Location) -> str:
     """Compute the hexadecimal SHA-256 of a file, without holding it in memory."""
     with path.open("rb") as file:

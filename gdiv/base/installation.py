@@ -14,7 +14,7 @@ PACKAGE = Path(__file__).parents[1]
 #: Packages whose versions results may depend on.
 PACKAGES = ("numpy", "numba", "scipy", "rasterio", "xarray", "torch", "scikit-image")
 #: Files that results may depend on.
-SOURCES = (".py", ".safetensors", ".json")
+SOURCES = (".py", ".safetensors", ".onnx", ".json")
 #: Folder of the published results in an installed package.
 PUBLISHED = "published"
 

@@ -442,7 +442,6 @@ class Glacier(Entry):
 
     @model_validator(mode="after")
     def _check_years(self) -> Self:
-        """Check that there are as many season years as the pairing rule compares."""
         rule = self.pairing.rule
         needed = 1 if rule == "interval" else 2
         for key in ("train", "validation"):

@@ -52,24 +52,12 @@ def load_catalog() -> Catalog:
 
 
 def built_in_catalog() -> Catalog:
-    """Load the built-in catalog alone.
-
-    Returns
-    -------
-    Catalog
-        Catalog without the user's entries.
-    """
+    """Load the built-in catalog, without the user's entries."""
     return _load_merged(None, 0)
 
 
 def own_catalog() -> Path | None:
-    """Return the path of the user's own catalog.
-
-    Returns
-    -------
-    Path or None
-        Absolute path; None unless the environment variable ``GDIV_CATALOG`` is set.
-    """
+    """Return the absolute path of the user's own catalog; None unless ``GDIV_CATALOG`` is set."""
     name = os.environ.get(OWN_CATALOG)
     if not name:
         return None
@@ -80,20 +68,10 @@ def own_catalog() -> Path | None:
 
 
 def services_of(glacier: str, source: Source) -> Services:
-    """Select the services that a study may contact.
+    """Select the services that a study of a glacier, given by its key, may contact.
 
-    Parameters
-    ----------
-    glacier : str
-        Key of the glacier.
-    source : Source
-        Source of the scenes.
-
-    Returns
-    -------
-    Services
-        All services for scenes of a remote archive. For scenes on this machine, only those that
-        the user's own catalog names, and the outlines if it describes the glacier.
+    Scenes of a remote archive allow all. Scenes on this machine allow only those that the user's
+    own catalog names, and the outlines if it describes the glacier.
     """
     services = load_catalog().services
     if source.is_remote:
@@ -135,7 +113,6 @@ def _anchor_paths(entry: Any, keys: tuple[str, ...], folder: Path) -> None:
 
 
 def _read_own(own: Path) -> dict[str, dict[str, Any]]:
-    """Read the user's own catalog as mappings of unchecked entries."""
     try:
         content = _parse(read_text(own), own.name)
     except OSError as error:

@@ -137,7 +137,6 @@ def make_parser() -> argparse.ArgumentParser:
 
 
 def _add_text(command: argparse.ArgumentParser, option: str, metavar: str, meaning: str) -> None:
-    """Add an option whose value is text, and empty by default."""
     command.add_argument(option, default="", metavar=metavar, help=meaning)
 
 
@@ -407,7 +406,6 @@ def add_stack_options(command: argparse.ArgumentParser) -> None:
 
 
 def _add_shared_options(command: argparse.ArgumentParser) -> None:
-    """Add the options of stable ground and of the results."""
     _add_text(command, "--stable", "FILE", "polygons of stable ground")
     command.add_argument(
         "--margin",

@@ -163,7 +163,6 @@ def _make_folder(name: str) -> Path:
 
 
 def _write_pair(velocity: xr.Dataset, image: Image, summary: dict[str, Any], folder: Path) -> str:
-    """Write the results, and return the message that names their files."""
     try:
         written = velocity.gdiv.to_geotiff(folder)
         velocity.gdiv.to_zarr(folder / "velocity.zarr")

@@ -1,7 +1,6 @@
 """Commands that plan, run, check or remove the study of a glacier or of a region."""
 
 import argparse
-import hashlib
 import re
 import shlex
 import shutil
@@ -12,7 +11,7 @@ import yaml
 
 from gdiv.base.errors import StudyError, counted
 from gdiv.base.escaping import write_csv
-from gdiv.base.files import locked, read_text
+from gdiv.base.files import hash_parts, locked, read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.installation import checkout
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
@@ -112,7 +111,7 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
     arguments.glacier = key
     arguments.source = str(write_items(folder, scenes, arguments.aligned))
     if not arguments.workspace:
-        name = f"{key}-{hashlib.sha256(str(folder).encode()).hexdigest()[:6]}"
+        name = f"{key}-{hash_parts(str(folder))[:6]}"
         arguments.workspace = str(default_workspace(name, arguments.profile, ""))
     catalog = write_catalog(folder, key, entry)
     print(f"\ncatalog entry in {catalog}:\n{catalog.read_text(encoding='utf-8')}")
@@ -123,7 +122,6 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
 
 
 def _report(folder: Path, glacier: str) -> None:
-    """Print the main results of a run and where to find the others."""
     claims = read_claims(folder)
     if summary := summarise_run(claims):
         print(f"\n{summary}")
@@ -201,7 +199,6 @@ def clean(arguments: argparse.Namespace) -> None:
 
 
 def _folder_of_run(arguments: argparse.Namespace) -> Path:
-    """Return the existing run folder that the arguments select."""
     if arguments.glacier not in load_catalog().glaciers and _runs_in(Path(arguments.glacier)):
         return Path(arguments.glacier).resolve()
     load_catalog().pick("glaciers", arguments.glacier)
@@ -334,7 +331,6 @@ def _write_catalog(arguments: argparse.Namespace, outlines: Path, folder: Path) 
 def _run_glaciers(
     arguments: argparse.Namespace, folder: Path, keys: list[str], refused: dict[str, str]
 ) -> None:
-    """Run the glaciers and print the location of the results."""
     from gdiv.study.region.running import run_region
 
     with use_cluster(arguments.cluster):

@@ -32,7 +32,6 @@ ROW_SPREAD = 0.18  # largest offset of a point from its row, in rows
 COLUMN_SPREAD = 0.25  # the same for columns
 MATCHER_HEIGHT = 0.27  # inch, of a matcher
 RATIO_TICKS = (0.3, 0.4, 0.5, 0.7, 1, 1.5, 2, 3, 4)
-TIME_TICKS = (0.1, 0.3, 1, 3, 10, 30)
 OWN = ("RAFT", "Horn-Schunck", "Learned")  # first words of the matchers that are drawn as squares
 BENCHMARK_TITLE = "Pairs with known displacement (synthetic); squares: gdiv's own"
 
@@ -217,24 +216,5 @@ def plot_relative_errors(errors: Mapping[str, tuple[float, float, float]], unit:
     )
     axis.set_xticks(RATIO_TICKS, [f"{tick:g}" for tick in RATIO_TICKS])
     axis.minorticks_off()
-    figure.suptitle(BENCHMARK_TITLE)
-    return figure
-
-
-@styled()
-def plot_error_and_time(rows: Mapping[str, tuple[float, float, float, float]], unit: str) -> Figure:
-    """Plot error against time, relative to `unit`, from ``(time, error, low, high)`` by label."""
-    figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 4.6))
-    for number, (name, (time, value, low, high)) in enumerate(rows.items(), 1):
-        colour, marker = (VERMILION, "s") if name.startswith(OWN) else (INK, "o")
-        axis.plot([time, time], [low, high], color=colour, linewidth=0.8, alpha=0.5)
-        axis.plot(time, value, marker, color=colour, label=f"{number}  {name}")
-        axis.annotate(str(number), (time, value), (5, 2), textcoords="offset points", size=8)
-    axis.set(xscale="log", xlabel=f"time relative to {unit}, one thread")
-    axis.set(yscale="log", ylabel=f"error on ice relative to {unit}, with 95 % interval")
-    axis.set_xticks(TIME_TICKS, [f"{tick:g}" for tick in TIME_TICKS])
-    axis.set_yticks(RATIO_TICKS, [f"{tick:g}" for tick in RATIO_TICKS])
-    axis.minorticks_off()
-    axis.legend(loc="upper left", bbox_to_anchor=(1, 1), frameon=False, fontsize=8)
     figure.suptitle(BENCHMARK_TITLE)
     return figure

@@ -127,7 +127,6 @@ def _free_corners(grid: xr.Dataset) -> list[str]:
 
 
 def _place_keys(plot: Any, corners: list[str]) -> None:
-    """Move the colour bar and the scale to free corners."""
     from bokeh.models.annotations import ColorBar, ScaleBar
 
     for bar in plot.select(ColorBar):

@@ -58,7 +58,6 @@ def plot_stakes(table: pd.DataFrame, paper: pd.DataFrame | None = None) -> Figur
 
 
 def _draw_residuals(axis: Axes, table: pd.DataFrame, markers: dict[str, str]) -> None:
-    """Draw one column per stake, with one point per matcher."""
     measured = table.groupby("name").measured.first().sort_values()
     matchers = list(table.matcher.unique())
     axis.axhline(0, color=INK, lw=0.8)

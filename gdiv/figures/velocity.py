@@ -198,7 +198,6 @@ def _colour_limit(values: Image, percentile: float) -> float:
 def _draw_counts(
     figure: Figure, axis: Axes, count: Image, data: Gridded, image: Image | None
 ) -> None:
-    """Draw the number of pairs, with one colour per number."""
     max_count = int(np.nanmax(count, initial=1))
     edges = np.arange(0.5, max_count + 1)
     colours = plt.get_cmap(QUANTITY).N

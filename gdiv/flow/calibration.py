@@ -23,11 +23,10 @@ from functools import cache
 from importlib.resources import files
 from typing import NamedTuple
 
-import cv2
 import numpy as np
 
 from gdiv.images.arrays import Component, Image, Layers, Mask
-from gdiv.images.contrast import Neighbourhoods
+from gdiv.images.contrast import Neighbourhoods, gaussian_blur
 
 # Scale of the image-based error, and powers of its three parts.
 _SCALE = 1.10
@@ -81,10 +80,7 @@ def estimate_errors(
     noise = around.mean(residual**2)
     determinant = np.maximum(xx * yy - xy**2, _MIN_DETERMINANT)
     # Magnitude of the gradient of the displacement, pixels per pixel.
-    smooth = (
-        cv2.GaussianBlur(np.nan_to_num(part).astype(np.float32), (0, 0), _FLOW_SIGMA)
-        for part in (u, v)
-    )
+    smooth = (gaussian_blur(np.nan_to_num(part).astype(np.float32), _FLOW_SIGMA) for part in (u, v))
     slope = np.sqrt(sum(gradient**2 for part in smooth for gradient in np.gradient(part)))
     common = (
         _SCALE * (1 + _OFFSETS[1] - correlation) ** _POWERS[1] * (slope + _OFFSETS[2]) ** _POWERS[2]
@@ -99,7 +95,6 @@ def estimate_errors(
 
 @cache
 def _read_calibrations() -> dict[str, dict[str, Calibration]]:
-    """Calibrations by matcher, with and without a second predictor."""
     text = files("gdiv.flow.matchers").joinpath(CALIBRATIONS).read_text(encoding="utf-8")
     return {
         matcher: {kind: Calibration(**values) for kind, values in kinds.items()}
@@ -148,8 +143,8 @@ def local_rms(residual: Image) -> Image:
     Where the whole neighbourhood is NaN, the result is the maximum of the image.
     """
     is_valid = np.isfinite(residual)
-    weight = cv2.GaussianBlur(is_valid.astype(np.float32), (0, 0), NEIGHBOURHOOD)
+    weight = gaussian_blur(is_valid.astype(np.float32), NEIGHBOURHOOD)
     square = np.where(is_valid, residual, 0).astype(np.float32) ** 2
-    mean = cv2.GaussianBlur(square, (0, 0), NEIGHBOURHOOD) / np.maximum(weight, 1e-6)
+    mean = gaussian_blur(square, NEIGHBOURHOOD) / np.maximum(weight, 1e-6)
     largest = residual[is_valid].max() if is_valid.any() else np.float32(0)
     return np.where(weight > 1e-3, np.sqrt(mean), largest).astype(np.float32)

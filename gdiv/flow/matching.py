@@ -1,7 +1,6 @@
 """Match two images with any matcher, and give each vector a quality and an error."""
 
 import logging
-import warnings
 from collections.abc import Iterable, Mapping
 from contextlib import nullcontext
 from typing import Any, NamedTuple
@@ -144,14 +143,6 @@ def match_images(
     >>> round(float(np.nanmedian(match.u)), 1), round(float(np.nanmedian(match.v)), 1)
     (2.0, 1.0)
     """
-    given: Any = (reference, secondary, matcher)
-    if isinstance(given[0], str) or hasattr(given[0], "match"):  # the order of gdiv 0.2
-        warnings.warn(
-            "match_images takes the images first: match_images(reference, secondary, matcher)",
-            DeprecationWarning,
-            stacklevel=2,
-        )
-        matcher, reference, secondary = given
     rated = rate_match(
         reference,
         secondary,

@@ -90,7 +90,6 @@ def as_matcher(matcher: object) -> Matcher:
 
 
 def _import_matcher(name: str) -> Matcher:
-    """Import ``package.module:object``, also from the current folder."""
     module, _, attribute = name.partition(":")
     if module.endswith(".py"):
         raise MatcherImportError(f"name the module without .py: {module[:-3]}:{attribute}")

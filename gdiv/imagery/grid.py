@@ -119,7 +119,6 @@ def _year(item: dict[str, Any]) -> str:
 
 
 def _common_box(items: list[dict[str, Any]], bbox: Box) -> Box:
-    """Part of a box within the extent of all items."""
     boxes = [box_polygon(box) for box in map(read_box, items) if box is not None]
     if not boxes or bbox[0] > bbox[2]:  # longitudes are not ordered across 180 degrees
         return bbox

@@ -4,7 +4,6 @@ Files may include older outlines, rock or lakes; the ice of one survey is select
 from the first address that has them, and are kept in the user's cache.
 """
 
-import hashlib
 import io
 import json
 import os
@@ -29,7 +28,7 @@ from odc.geo.geobox import GeoBox
 from tqdm import tqdm
 
 from gdiv.base.errors import LIMITS, FixableError, LimitError, check_limit, counted, listed
-from gdiv.base.files import hash_file, read_text, redacted, retry, short_message
+from gdiv.base.files import hash_file, hash_parts, read_text, redacted, retry, short_message
 from gdiv.catalog import Glacier, Services, built_in_catalog, load_catalog
 from gdiv.imagery.files.dates import DateError, parse_date
 from gdiv.imagery.files.locations import VECTOR_SUFFIXES
@@ -220,7 +219,6 @@ def _check_vertices(count: int, name: str) -> None:
 
 
 def _name(source: object, kind: str) -> str:
-    """Kind and file of shapes, for messages."""
     return f"{kind} {redacted(str(source))}" if isinstance(source, str | Path) else kind
 
 
@@ -445,7 +443,6 @@ def _nearest_surveys(
 
 
 def _overlapping(outlines: np.ndarray) -> list[tuple[int, int]]:
-    """Positions of the pairs of outlines that cover the same ice."""
     inner_points = shapely.STRtree(shapely.point_on_surface(outlines))
     outer, inner = inner_points.query(outlines, "contains")
     outer, inner = outer[outer != inner], inner[outer != inner]
@@ -489,7 +486,6 @@ def fetch_outlines(addresses: Sequence[str], sha256: str | None = None) -> str:
 
 
 def _is_url(address: str) -> bool:
-    """Check whether an address is one file on the web."""
     return address.startswith(("http://", "https://")) and not address.endswith(".shp")
 
 
@@ -500,7 +496,7 @@ def _verify(path: Path, sha256: str | None) -> None:
 
 def _cache_of(address: str) -> Path:
     """Folder for the file of one address; it is temporary if the user's cache is not writable."""
-    name = Path("outlines", hashlib.sha256(address.encode()).hexdigest()[:16])
+    name = Path("outlines", hash_parts(address)[:16])
     try:
         folder = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "gdiv", name)
         folder.mkdir(parents=True, exist_ok=True)

@@ -6,6 +6,7 @@ spread. It keeps the texture that moves with the ice and removes most of the eff
 """
 
 from collections.abc import Iterable
+from functools import partial
 from itertools import pairwise
 from typing import Any
 
@@ -77,9 +78,12 @@ def local_contrast(image: Image, sigma: float = 5.0) -> Image:
     return np.where(valid, contrast, np.nan).astype(np.float32)
 
 
-def _blur(image: Any, sigma: float) -> Image:
-    blurred = cv2.GaussianBlur(image, (0, 0), sigma, borderType=cv2.BORDER_REFLECT)
-    return np.asarray(blurred, np.float32)
+def gaussian_blur(image: Any, sigma: float, border: int = cv2.BORDER_DEFAULT) -> Image:
+    """Blur with a Gaussian of `sigma` pixels, and convert to float32."""
+    return np.asarray(cv2.GaussianBlur(image, (0, 0), sigma, borderType=border), np.float32)
+
+
+_blur = partial(gaussian_blur, border=cv2.BORDER_REFLECT)
 
 
 class Neighbourhoods:
@@ -186,7 +190,6 @@ def describe_weights(names: Iterable[str], weights: Series) -> str:
 
 
 def _busiest(valid: Image) -> tuple[slice, ...]:
-    """Window around the centre of the data."""
     totals = (np.cumsum(valid.sum(axis)) for axis in (1, 0))
     starts = (max(int(np.searchsorted(each, each[-1] / 2)) - SIDE // 2, 0) for each in totals)
     return tuple(slice(start, start + SIDE) for start in starts)

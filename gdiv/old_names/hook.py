@@ -85,7 +85,7 @@ def find_attribute(module: str, name: str) -> Any:
     if _is_old_module(old):
         return import_module(old)
     if name == "__all__":  # for ``from module import *``
-        present = (each for each in vars(import_module(today(module))) if not each.startswith("_"))
+        present = (each for each in dir(import_module(today(module))) if not each.startswith("_"))
         return list(NAMES.get(module, {}) | dict.fromkeys(present))
     is_forwarded = today(module) != module and (name == "__version__" or not name.startswith("__"))
     if is_forwarded and hasattr(import_module(today(module)), name):
@@ -198,7 +198,12 @@ def _overload(function: Callable[..., Any], name: str, row: Changed) -> Callable
 def _attach(module: ModuleType) -> None:
     """Give one of today's modules, and its classes, their rows."""
     path = module.__name__
-    vars(module).setdefault("__getattr__", partial(find_attribute, path))
+    lazy = vars(module).get("__getattr__")
+
+    def find(name: str) -> Any:
+        return lazy(name) if lazy and name in module.__all__ else find_attribute(path, name)
+
+    vars(module)["__getattr__"] = find
     for name, row in CHANGED.items():
         if _module_of(name) == path:
             *owners, last = today(name).removeprefix(f"{path}.").split(".")

@@ -175,3 +175,8 @@ def choose_displacements(
     rounded = np.where(costs < OUTSIDE_COST, np.minimum(steps, search.MAX_COST), search.OUTSIDE)
     u, v, _ = search.cheapest_paths(rounded.astype(np.uint8), radius, penalties)
     return u, v
+
+
+def matcher_first(matcher: Any, reference: Image, secondary: Image, **options: Any) -> Any:
+    """Match two images, in the order of arguments of version 0.2."""
+    return match_images(reference, secondary, matcher, **options)

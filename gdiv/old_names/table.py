@@ -140,6 +140,7 @@ MODULES = {
     "gdiv.flow.raft.config": "gdiv.flow.raft.network",
     "gdiv.flow.raft.costs": "gdiv.flow.raft.network",
     "gdiv.flow.raft.encoders": "gdiv.flow.raft.network",
+    "gdiv.flow.raft.gauss_newton": "gdiv.flow.raft.network",
     "gdiv.flow.raft.growth": "gdiv.flow.raft.hybrid",
     "gdiv.flow.raft.update": "gdiv.flow.raft.network",
     "gdiv.flow.renderer": "gdiv.flow.training.renderer",
@@ -586,6 +587,11 @@ _CLAIMS = "claims that were renamed answer to their old keys"
 
 #: Functions and methods that have kept their name.
 CHANGED = {
+    "gdiv.flow.matching.match_images": Changed(
+        "it takes the images first: match_images(reference, secondary, matcher)",
+        adapter="matching.matcher_first",
+        when=lambda args, _: bool(args) and (isinstance(args[0], str) or hasattr(args[0], "match")),
+    ),
     "gdiv.imagery.cube.load_cube": Changed(
         "pass the scene table of gdiv.judge_scenes; scene_ids is now the coordinate scene",
         adapter="imagery.load_cube",

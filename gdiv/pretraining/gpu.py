@@ -147,7 +147,6 @@ def measure_speed(scale: Scale, device: str, seconds: float = MEASURED) -> list[
 def _training_step(
     network: Callable[..., Any], bands: int, bits: int, scale: Scale, device: str
 ) -> Callable[[], None]:
-    """Return a function that runs one training step on noise."""
     images = torch.randn(2, scale.batch, 1, scale.size, scale.size, device=device)
     reference, secondary = images.expand(-1, -1, bands, -1, -1).unbind(0)
     flow = torch.zeros(scale.batch, 2, scale.size, scale.size, device=device)

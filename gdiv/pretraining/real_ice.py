@@ -11,7 +11,7 @@ import warnings
 from collections.abc import Sequence
 from itertools import combinations
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import cv2
 import numpy as np
@@ -26,6 +26,7 @@ from gdiv.flow.training.draws import RandomDraws, degrade, draw_motion
 from gdiv.imagery.local.stack import open_stack
 from gdiv.imagery.registration import MAX_SPREAD, MIN_BLOCKS, measure_shift
 from gdiv.images.arrays import Flow, Image, Mask
+from gdiv.images.contrast import gaussian_blur
 from gdiv.images.sampling import pixel_grid
 from gdiv.images.textures import fractal_texture
 from gdiv.images.warping import remove_motion
@@ -137,16 +138,12 @@ def _between(low: float, high: float, rng: Generator) -> float:
     return float(low * (high / low) ** rng.random())
 
 
-def _blur(image: npt.NDArray[Any], sigma: float) -> Image:
-    return np.asarray(cv2.GaussianBlur(image, (0, 0), sigma), np.float32)
-
-
 def _waves(side: int, length: float, rng: Generator) -> Image:
     """Smooth noise of about unit spread, with independent values `length` pixels apart."""
     nodes = rng.standard_normal((int(side / length) + 6,) * 2, np.float32)
     x, y = pixel_grid((side, side), np.float32) / np.float32(length) + np.float32(2 + rng.random())
-    waves = cv2.remap(2 * _blur(nodes, 0.6), x, y, cv2.INTER_CUBIC)
-    return _blur(waves, min(length / 8, 2))
+    waves = cv2.remap(2 * gaussian_blur(nodes, 0.6), x, y, cv2.INTER_CUBIC)
+    return gaussian_blur(waves, min(length / 8, 2))
 
 
 def _branches(side: int, reach: float, rng: Generator) -> Flow:
@@ -181,7 +178,7 @@ def _glacier_field(glacier: RealIce, side: int, reach: float, rng: Generator) ->
         cv2.warpAffine(each, mapping, (side, side), flags=cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP)
         for each in np.nan_to_num(glacier.velocity)
     )
-    flow = np.tensordot(turn.T, [_blur(u, 0.7), _blur(v, 0.7)], 1)
+    flow = np.tensordot(turn.T, [gaussian_blur(u, 0.7), gaussian_blur(v, 0.7)], 1)
     fastest = min(_between(0.7, 1.5 * reach, rng), 40 * zoom, reach)
     return np.asarray(flow * fastest / (np.hypot(*flow).max() + 1e-6), np.float32)
 
@@ -265,16 +262,16 @@ class MovedIce:
         grid = pixel_grid((side, side), np.float32)
         moving, still = np.stack([grid + motion + shift, grid]), np.stack([grid + shift, grid])
         is_ice = (np.hypot(*motion) > 1e-3).astype(np.float32)
-        ice = _blur(is_ice, 0.7)
+        ice = gaussian_blur(is_ice, 0.7)
         scene = self._read(self._surfaces, moving, rng)
         if rng.random() < 0.4:  # rock does not look like ice
             rock = _between(0.5, 3, rng) * self._read(self._surfaces, still, rng) + rng.normal()
             scene = (ice * scene + (1 - ice) * rock) / (ice * scene + (1 - ice) * rock).std()
-        detail = np.sqrt(_blur((scene[1] - _blur(scene[1], 2)) ** 2, 12))
+        detail = np.sqrt(gaussian_blur((scene[1] - gaussian_blur(scene[1], 2)) ** 2, 12))
 
         def like_scene(layers: Image, low: float, high: float) -> Image:
             """Scale layers to a varying fraction of the scene's detail."""
-            own = np.sqrt(np.mean((layers[0] - _blur(layers[0], 2)) ** 2)) + 1e-6
+            own = np.sqrt(np.mean((layers[0] - gaussian_blur(layers[0], 2)) ** 2)) + 1e-6
             varied = np.exp(rng.uniform(0, 0.7) * _waves(side, _between(15, 60, rng), rng))
             return np.asarray(layers * (_between(low, high, rng) / own * varied * detail), "f4")
 
@@ -283,16 +280,16 @@ class MovedIce:
             change = np.concatenate([self._read(source, still[1:], rng) for _ in range(2)])
             if rng.random() < 0.5:  # only fine detail changes
                 sigma = _between(1, 5, rng)
-                change -= np.stack([_blur(each, sigma) for each in change])
+                change -= np.stack([gaussian_blur(each, sigma) for each in change])
             scene += like_scene(change, 0.1, 0.9) * np.maximum(ice, rng.random() ** 2)
         if rng.random() < 0.3:  # shading stays in place
             sigma = _between(0.5, 2.5, rng)
             shading = np.stack(
-                [_blur(each, sigma) for each in self._read(self._surfaces, still, rng)]
+                [gaussian_blur(each, sigma) for each in self._read(self._surfaces, still, rng)]
             )
             scene += like_scene(shading, 0.2, 1.2)
         if rng.random() < 0.1:  # the scenes are masked to the ice
-            scene[:, _blur(is_ice, _between(1, 6, rng)) < 0.05] = np.nan
+            scene[:, gaussian_blur(is_ice, _between(1, 6, rng)) < 0.05] = np.nan
         return scene, motion + shift
 
     @staticmethod

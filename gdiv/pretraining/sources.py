@@ -1,6 +1,5 @@
 """Training and validation pairs of the RAFT weights; `gdiv.pretraining.stages` describes them."""
 
-import hashlib
 from collections.abc import Mapping
 from functools import cached_property, partial
 from itertools import product
@@ -12,6 +11,7 @@ import numpy.typing as npt
 import rasterio
 from tqdm import tqdm
 
+from gdiv.base.files import hash_parts
 from gdiv.catalog import load_catalog
 from gdiv.flow.matchers.raft import shipped_network
 from gdiv.flow.raft.hybrid import find_start
@@ -148,7 +148,7 @@ def hash_scenes(folder: Path) -> dict[str, str]:
     """Hash the files whose textures are used for training, by their path, for the model card."""
     assets = [item["assets"] for item in read_items(folder)]
     files = [each["nir08"]["href"] for each in assets if "nir08" in each]
-    return {file: hashlib.sha256((folder / file).read_bytes()).hexdigest()[:16] for file in files}
+    return {file: hash_parts((folder / file).read_bytes())[:16] for file in files}
 
 
 def render_glacier(folder: Path, glacier: str) -> Path:

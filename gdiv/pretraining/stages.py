@@ -177,7 +177,6 @@ def pretrain(
 
 
 def _is_first_process() -> bool:
-    """Check whether this is the process that renders, reports and writes."""
     return not dist.is_initialized() or dist.get_rank() == 0
 
 

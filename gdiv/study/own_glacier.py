@@ -1,6 +1,5 @@
 """Make the catalog entry of a glacier from user-supplied scenes and an outline."""
 
-import hashlib
 from collections import Counter
 from collections.abc import Sequence
 from datetime import date, datetime, timedelta
@@ -15,7 +14,7 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import StudyError
 from gdiv.base.escaping import escape_file_name
-from gdiv.base.files import read_text
+from gdiv.base.files import hash_parts, read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.catalog import Season
 from gdiv.imagery.grid import grid_crs, utm_half
@@ -79,7 +78,7 @@ def write_catalog(folder: Path, key: str, entry: dict[str, Any]) -> Path:
 
 def _header(content: str) -> str:
     """First line of a catalog, with a hash of the rest, so that edits can be detected."""
-    digest = hashlib.sha256(content.encode()).hexdigest()[:8]
+    digest = hash_parts(content)[:8]
     return f"# Written by gdiv from the scenes and the outline ({digest}); edit it as you like.\n"
 
 
@@ -160,7 +159,6 @@ def _season(days: Sequence[date]) -> dict[str, str]:
 
 
 def _bounds(start: date, end: date) -> dict[str, str]:
-    """First and last day of a season in the format of the catalog."""
     return {"start": f"{_without_leap_day(start):%m-%d}", "end": f"{_without_leap_day(end):%m-%d}"}
 
 

@@ -171,7 +171,6 @@ def stack_finding() -> str:
 
 
 def _estimate(claims: Mapping[str, Any], key: str) -> tuple[float, float, float]:
-    """Value of a claim and both ends of its interval."""
     value, low, high = (claims[key + end]["value"] for end in ("", "_low", "_high"))
     return value, low, high
 

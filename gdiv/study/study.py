@@ -269,7 +269,6 @@ class Study:
         return outlines.read_outline(self._outline_file(), self.glacier, grid or self.grid)
 
     def _outline_file(self) -> str | Path:
-        """Outlines beside the scenes, else those of the catalog."""
         log_access("read", "outline.geojson")
         own = self.companion("outline.geojson")
         named = self.glacier.outline
@@ -480,7 +479,6 @@ class Study:
         print(f"saved {shown}, {size:.1f} MB, {seconds:.1f} s")
 
     def _note_written(self, name: str) -> None:
-        """Record a file of the run, given by its path below the folder."""
         log_access("wrote", name)
         update_size(self.folder, name)
 

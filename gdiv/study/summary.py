@@ -123,7 +123,6 @@ def _describe_stack(values: dict[str, float]) -> Iterator[str]:
 def _format_scores(
     values: dict[str, float], kind: str, scores: dict[str, tuple[str, str, str]]
 ) -> str:
-    """Table with one row per matcher and one column per recorded score."""
     columns: dict[tuple[str, str], dict[str, str]] = {}
     for score, (heading, unit, number_format) in scores.items():
         for key, value in values.items():

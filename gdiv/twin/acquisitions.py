@@ -169,7 +169,6 @@ def _choose_days(
 
 
 def _clear_scenes(days: list[date], rng: np.random.Generator) -> list[Acquisition]:
-    """Clear scenes of one season on the given days, some with a few clouds."""
     scenes = []
     for number, day in enumerate(days):
         offset: Offset = "removed"

@@ -272,7 +272,6 @@ def _travel_time(line: _Centreline) -> Series:
 
 
 def _channel_polygon(line: _Centreline) -> shapely.Geometry:
-    """Outline of one stream, with an undulating margin."""
     ripple = 1 + _wave(line.distance, *LONG_RIPPLE) + _wave(line.distance, *SHORT_RIPPLE)
     east_offset = line.tangent_y * line.half_width
     north_offset = line.tangent_x * line.half_width

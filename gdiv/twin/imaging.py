@@ -158,7 +158,6 @@ def image_world(
 
 
 def _season_progress(glacier: Glacier, day: date) -> float:
-    """Fraction of the melt season that has passed on a day."""
     year = glacier.season.year_of(day)
     assert year is not None, "acquisitions are planned within the season"
     first, last = glacier.season.dates(year)
@@ -234,7 +233,6 @@ def _blend_ground_and_ice(
 
 
 def _snow_cover(world: World, view: _View, acquisition: Acquisition) -> Image:
-    """Fraction of each pixel under snow."""
     fresh = acquisition.kind == "snow"
     progress = _season_progress(world.glacier, acquisition.day)
     line = (

@@ -118,7 +118,6 @@ def _properties(
 
 
 def _asset(href: str, geobox: GeoBox, numbers: dict[str, Any]) -> dict[str, Any]:
-    """STAC asset of one GeoTIFF; `numbers` describes its digital numbers."""
     resolution = int(abs(geobox.resolution.x))
     return {
         "href": href,
@@ -137,7 +136,6 @@ def _write_cog(
     geobox: GeoBox,
     resampling: Literal["AVERAGE", "MODE"],
 ) -> None:
-    """Write a cloud-optimized GeoTIFF whose overviews are resampled as given."""
     with rasterio.open(
         path,
         "w",

@@ -56,7 +56,6 @@ def write_sample(folder: Path) -> list[Path]:
 
 
 def _write_true_speed(twin: Path, crs: int | str, file: Path) -> None:
-    """Write the mean speed between both dates as a GeoTIFF."""
     truth = read_truth(twin)
     assert truth is not None, "a twin is rendered together with its truth"
     start, end = (acquisition.day for acquisition in ACQUISITIONS)

@@ -114,7 +114,6 @@ def render_acquisitions(
 def _render_scene(
     folder: Path, world: World, distortions: Distortions, acquisition: Acquisition, seed: int
 ) -> dict[str, Any]:
-    """Render and write one scene; return its item."""
     image = image_world(world, acquisition, distortions[acquisition], seed)
     return write_scene(folder, world.glacier, world.geobox, acquisition, image)
 

@@ -269,7 +269,6 @@ def _position_fault(table: Table, row: int, problem: str) -> TableError:
 
 
 def _inside(points: gpd.GeoSeries, box: Box) -> pd.Series:
-    """True for the points within a box in degrees."""
     return points.to_crs(4326).intersects(box_polygon(box))
 
 
@@ -440,5 +439,4 @@ def length_factor(unit: str) -> float:
 
 
 def _plain(text: str) -> str:
-    """Text in lower case, with plain digits and minus signs."""
     return re.sub("[−–]", "-", unicodedata.normalize("NFKC", text).lower())

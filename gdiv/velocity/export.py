@@ -1,6 +1,5 @@
 """Write products as Zarr, cloud-optimised GeoTIFF, GeoPackage and STAC item."""
 
-import hashlib
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -17,7 +16,7 @@ import xarray as xr
 from pystac.extensions.file import FileExtension
 from pystac.extensions.projection import ProjectionExtension
 
-from gdiv.base.files import ZARR_ROOT, replacing, write_json
+from gdiv.base.files import ZARR_ROOT, hash_parts, replacing, write_json
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.installation import __version__
 from gdiv.imagery.grid import box_polygon, require_crs
@@ -195,7 +194,6 @@ def write_stac_item(
 
 
 def _add_layer(item: pystac.Item, path: Path, folder: Path, layer: xr.DataArray) -> None:
-    """Add one GeoTIFF with its size and checksum to the assets of an item."""
     name = path.stem
     band = {"data_type": str(layer.dtype), "unit": layer.attrs.get("units", "")}
     if np.issubdtype(layer.dtype, np.floating):
@@ -210,7 +208,7 @@ def _add_layer(item: pystac.Item, path: Path, folder: Path, layer: xr.DataArray)
     )
     item.add_asset(name, asset)
     content = path.read_bytes()
-    checksum = SHA256_PREFIX + hashlib.sha256(content).hexdigest()
+    checksum = SHA256_PREFIX + hash_parts(content)
     FileExtension.ext(asset, add_if_missing=True).apply(checksum=checksum, size=len(content))
 
 

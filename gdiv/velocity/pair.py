@@ -213,7 +213,6 @@ def velocity_from_pair(
 
 
 def _try_matcher(matcher: Matcher, options: dict[str, Any]) -> None:
-    """Warn if a user's matcher has a common mistake, such as a reversed sign."""
     try:
         match = match_images(*make_trial_pair(), matcher, **options)
     except Exception:  # it may accept only the user's images; other errors recur with those
@@ -386,7 +385,6 @@ def format_summary(summary: dict[str, Any]) -> str:
 
 
 def _format_orbits(orbits: list[str]) -> str:
-    """Orbits of both images, with a note unless they are known to be equal."""
     names = " and ".join(dict.fromkeys(orbits))
     if "unknown" in orbits:
         return f"{names}. Two orbits cause false motion;\n  {ORBIT_ADVICE}"

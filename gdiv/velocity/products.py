@@ -141,7 +141,6 @@ def pair_cube(
 
 
 def _image_variables(velocity: xr.Dataset) -> dict[str, Any]:
-    """Dates and ids of both images of each pair, and the days between them."""
     variables: dict[str, Any] = {}
     for number, image in enumerate(("reference", "secondary"), start=1):
         dates = velocity[f"{image}_date"].values

@@ -162,7 +162,6 @@ def add_errors(
 
 
 def _crop_mask(mask: Mask | xr.DataArray, mosaic: xr.Dataset) -> npt.NDArray[Any]:
-    """Crop a mask with coordinates to those of a mosaic, if it contains them."""
     if isinstance(mask, xr.DataArray) and {"x", "y"} <= set(mask.indexes):
         tolerance = GRID_TOLERANCE * abs(float(mask.x[1] - mask.x[0]))
         with suppress(KeyError):

@@ -211,7 +211,6 @@ class Equations:
 
 
 def _multiply(matrix: sparse.csr_array, values: Array) -> Array:
-    """Product of a sparse matrix with the first axis of an array."""
     flat = values.reshape(len(values), values[0].size)
     return (matrix @ flat).reshape(matrix.shape[0], *values.shape[1:])
 
@@ -243,11 +242,6 @@ def invert_network(
         weighted root mean square difference between the pairs and the series (m/yr). Coordinates
         ``start`` and ``end`` per interval; the attribute ``smooth``.
 
-    Raises
-    ------
-    ValueError
-        If there is no pair.
-
     Notes
     -----
     Errors are the posterior standard errors of the least squares, scaled by the residuals, or by
@@ -256,11 +250,6 @@ def invert_network(
     treated as common to all pairs, as in `gdiv.add_errors`, or to the pairs of each scene,
     whichever gives the larger error. The errors do not include the bias of the smoothing, which
     flattens peaks that the pairs hardly resolve.
-
-    The time grows with the number of scenes, and with the square of the number of intervals that
-    the longest pair spans. From 18 to 180 synthetic scenes, it grows 8 times if each is paired with
-    the next four, and 22 times with all pairs of consecutive summers, of which there are 19 times
-    as many (CPU time on one core, ``python bench/series.py``).
 
     Examples
     --------

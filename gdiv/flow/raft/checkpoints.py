@@ -3,7 +3,6 @@
 A weights file contains the sizes of its network and a card that documents its training.
 """
 
-import hashlib
 import json
 import warnings
 from collections.abc import Sequence
@@ -15,7 +14,7 @@ import torch
 from safetensors import safe_open
 from safetensors.torch import save
 
-from gdiv.base.files import free_name, replacing
+from gdiv.base.files import free_name, hash_parts, replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.flow.precision import torch_in_float32
 from gdiv.flow.raft.network import Raft, RaftConfig
@@ -109,10 +108,8 @@ def transfer(source: Raft, target: Raft) -> None:
 
 def fingerprint(network: torch.nn.Module) -> str:
     """Compute a hash that changes with any weight."""
-    digest = hashlib.sha256()
-    for tensor in network.state_dict().values():
-        digest.update(tensor.detach().cpu().contiguous().numpy().tobytes())
-    return digest.hexdigest()[:FINGERPRINT_DIGITS]
+    tensors = network.state_dict().values()
+    return hash_parts(*(tensor.cpu().numpy().tobytes() for tensor in tensors))[:FINGERPRINT_DIGITS]
 
 
 def save_state(

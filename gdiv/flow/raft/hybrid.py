@@ -31,7 +31,6 @@ import math
 from itertools import product
 from typing import TypeAlias
 
-import cv2
 import numpy as np
 from scipy import ndimage
 
@@ -41,7 +40,7 @@ from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.horn_schunck.start import FinestLevel
 from gdiv.flow.raft.network import Raft, predict_flow
 from gdiv.images.arrays import Component, Flow, Image, Layers, Mask
-from gdiv.images.contrast import local_contrast
+from gdiv.images.contrast import gaussian_blur, local_contrast
 from gdiv.images.sampling import compose_flows
 from gdiv.images.warping import remove_motion, warp_back
 
@@ -121,7 +120,6 @@ def find_start(network: Raft, reference: Image, secondary: Image) -> Flow:
 
 
 def _choose_start(level: FinestLevel, network: Raft, reference: Image, secondary: Image) -> Flow:
-    """The better of the two proposals, smoothed."""
     solved = np.stack(solve_horn_schunck(reference, secondary, Settings(thorough=True)))
     predicted = predict_flow(network, reference, secondary)[:2]
     chosen = level.choose([solved, predicted], (HORN_SCHUNCK_HANDICAP, 0))
@@ -169,7 +167,7 @@ def _search_nearby(contrasts: Contrasts, flow: Flow, correlation: Component) -> 
     """The mean motion of fast ice nearby, improved by a search of the residual motion."""
     reliable = np.maximum(correlation - RELIABLE, 0) ** 2
     weight = np.where(np.hypot(*flow) > FAST, reliable, 0).astype(np.float32)
-    near = _smooth(weight, REACH)
+    near = gaussian_blur(weight, REACH)
     total = smooth_flow(weight * flow, REACH)
     nearby = np.where(near > MIN_WEIGHT, total / np.maximum(near, MIN_WEIGHT), flow)
     mean = smooth_flow(nearby, 1.5)
@@ -180,7 +178,7 @@ def _search_nearby(contrasts: Contrasts, flow: Flow, correlation: Component) -> 
 def _extrapolate(contrasts: Contrasts, flow: Flow, correlation: Component) -> Flow:
     """The displacement extrapolated from the neighbour that gives the highest correlation."""
     weight = np.maximum(correlation, 0) ** 2 + MIN_WEIGHT
-    total = _smooth(weight, SIGMA)
+    total = gaussian_blur(weight, SIGMA)
 
     def average(field: Flow) -> Flow:
         return smooth_flow(weight * field, SIGMA) / total
@@ -224,8 +222,4 @@ def _area_change(flow: Flow, sigma: float) -> Component:
 
 def smooth_flow(flow: Flow, sigma: float) -> Flow:
     """Smooth both components of a finite displacement with a Gaussian of `sigma` pixels."""
-    return np.stack([_smooth(part, sigma) for part in flow])
-
-
-def _smooth(field: Component, sigma: float) -> Component:
-    return np.asarray(cv2.GaussianBlur(field, (0, 0), sigma), np.float32)
+    return np.stack([gaussian_blur(part, sigma) for part in flow])

@@ -33,7 +33,6 @@ from gdiv.base.conventions import MAX_BRIGHTNESS
 from gdiv.base.parallel import without_nested_threads
 from gdiv.flow.blocks import predict_in_blocks
 from gdiv.flow.precision import torch_in_float32
-from gdiv.flow.raft.gauss_newton import GaussNewton
 from gdiv.images.tensors import box_mean, local_contrast, pixel_grid, sample
 
 #: Images are padded to sides divisible by this, which `gdiv.images.tensors.blur` needs.
@@ -45,6 +44,12 @@ HALF_STEP_CHIP = 3
 HALF_STEP_SCALE = 0.3
 #: Cells of a row that are compared in one matrix product.
 RUN = 16
+#: Minimum fraction of a bilinear sample that must come from valid pixels.
+MIN_VALID = 0.99
+#: Longest step, in pixels: the linearisation holds for a pixel or two.
+MAX_STEP = 2
+#: Added to the sums of squared gradients, so that the equations stay solvable without texture.
+RIDGE = 1e-4
 #: Channels of the motion features that hold the flow itself.
 FLOW_CHANNELS = 2
 #: Factor of the upsampling's weights before the softmax, which balances their gradients (Teed and
@@ -259,7 +264,6 @@ class Raft(nn.Module):
 
 
 def _error_layers(hidden: int) -> nn.Sequential:
-    """Layers that predict the scale of the error from the state."""
     last = nn.Conv2d(hidden, 2, 3, padding=1)
     nn.init.constant_(last.get_parameter("bias"), FIRST_ERROR)
     return nn.Sequential(nn.Conv2d(hidden, hidden, 3, padding=1), nn.ReLU(inplace=True), last)
@@ -461,6 +465,85 @@ def _unit_features(features: torch.Tensor) -> torch.Tensor:
     """Features minus their mean over the image, scaled to unit length in each cell."""
     mean = features.float().mean((2, 3), keepdim=True)
     return F.normalize(features.float() - mean, dim=1)
+
+
+class GaussNewton(nn.Module):
+    """Steps solved in windows of several widths around each cell; `RaftConfig` has the sizes.
+
+    The weight of a pixel decreases with its difference, relative to a learned scale (Geman and
+    McClure), so that snow, shadow and a changed surface have little influence.
+    """
+
+    def __init__(self, inputs: int, channels: int, stride: int, windows: tuple[int, ...]):
+        super().__init__()
+        self.stride = stride
+        self.windows = windows
+        self.features = nn.Conv2d(inputs, channels, 5, padding=2, bias=False)
+        self.scale = nn.Parameter(torch.zeros(()))
+        self.damping = nn.Parameter(torch.tensor(-4.0))
+
+    def prepare(
+        self,
+        reference: torch.Tensor,
+        secondary: torch.Tensor,
+        reference_valid: torch.Tensor,
+        secondary_valid: torch.Tensor,
+    ) -> Callable[[torch.Tensor], torch.Tensor]:
+        """Compute the terms that all refinements share, from local contrast and its valid pixels.
+
+        The result maps a flow ``(B, 2, h, w)`` in cells to ``(B, 4 windows, h, w)``: the steps of
+        all windows in cells, two channels each, and then their texture and misfit.
+        """
+        first, second = self.features(torch.cat([reference, secondary])).float().chunk(2)
+        second = torch.cat([second, secondary_valid], dim=1)
+        padded = F.pad(first, (1, 1, 1, 1), mode="replicate")
+        along = (padded[..., 1:-1, 2:] - padded[..., 1:-1, :-2]) / 2
+        down = (padded[..., 2:, 1:-1] - padded[..., :-2, 1:-1]) / 2
+        products = torch.stack(
+            [(along * along).sum(1), (along * down).sum(1), (down * down).sum(1)], dim=1
+        )
+        grid = pixel_grid(first.shape[2], first.shape[3], first.device)
+
+        def compute_steps(flow: torch.Tensor) -> torch.Tensor:
+            displacement = F.interpolate(
+                self.stride * flow, scale_factor=self.stride, mode="bilinear", align_corners=False
+            )
+            moved = sample(second, grid + displacement, "zeros")
+            difference = first - moved[:, :-1]
+            valid = moved[:, -1:] > MIN_VALID
+            square = difference.square().sum(1, keepdim=True)
+            weight = reference_valid * valid / (1 + square * torch.exp(self.scale)) ** 2
+            pull = torch.stack([(along * difference).sum(1), (down * difference).sum(1)], dim=1)
+            sums = torch.cat([products * weight, pull * weight, square * weight, weight], dim=1)
+            return self._solve_windows(sums)
+
+        return compute_steps
+
+    def _solve_windows(self, sums: torch.Tensor) -> torch.Tensor:
+        """Steps and then certainties of all windows, ``(B, 4 windows, h, w)``."""
+        sums = F.avg_pool2d(sums, self.stride).contiguous(memory_format=torch.channels_last)
+        steps = []
+        certainties = []
+        # Narrow windows resolve margins; wide ones find a step where little texture matches.
+        for side in self.windows:
+            sums = box_mean(sums, side)
+            step, certainty = self._solve(sums)
+            steps.append(step)
+            certainties.append(certainty)
+        return torch.cat([*steps, *certainties], dim=1)
+
+    def _solve(self, sums: torch.Tensor) -> tuple[torch.Tensor, torch.Tensor]:
+        """Step in cells, and logarithms of texture and misfit, ``(B, 2, h, w)`` each."""
+        xx, xy, yy, x, y, square, weight = sums.unbind(1)
+        damping = torch.exp(self.damping)
+        xx = xx + damping * weight + RIDGE
+        yy = yy + damping * weight + RIDGE
+        determinant = xx * yy - xy**2
+        step = torch.stack([yy * x - xy * y, xx * y - xy * x], dim=1) / determinant[:, None]
+        step = MAX_STEP * torch.tanh(step / MAX_STEP)
+        texture = determinant.clamp(min=1e-8).log() / 4
+        misfit = (square / (weight + 1e-3) + 1e-6).log() / 2
+        return step / self.stride, torch.stack([texture, misfit], dim=1)
 
 
 class Update(nn.Module):

@@ -278,7 +278,6 @@ def _draw_tongue(size: int, half_width: torch.Tensor, draws: RandomDraws) -> Ton
 
 
 def _draw_wave(along: torch.Tensor, draws: RandomDraws) -> torch.Tensor:
-    """Draw one wave between 0 and 1 along a tongue."""
     phase = 2 * math.pi * along / draws.uniform(*WAVE_LENGTHS) + draws.uniform(0, 2 * math.pi)
     return (1 + phase.sin()) / 2
 

@@ -6,7 +6,6 @@ where unknown. `gdiv.flow.training.samples` cuts them from scenes, `gdiv.flow.tr
 draws them. Samples are checked before the training, which may take hours.
 """
 
-import hashlib
 import json
 import math
 import sys
@@ -22,6 +21,7 @@ import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 from tqdm import tqdm
 
+from gdiv.base.files import hash_parts
 from gdiv.flow.learned.network import SolverConfig
 from gdiv.flow.raft.checkpoints import (
     FINGERPRINT_DIGITS,
@@ -458,8 +458,7 @@ def hash_batch(batch: Sequence[torch.Tensor], count: int, bands: int) -> str:
             "no pixel of the first batch has data in both images and a displacement, in pixels, "
             "that stays inside the frame"
         )
-    content = b"".join(part.cpu().numpy().tobytes() for part in batch)
-    return hashlib.sha256(content).hexdigest()[:FINGERPRINT_DIGITS]
+    return hash_parts(*(part.cpu().numpy().tobytes() for part in batch))[:FINGERPRINT_DIGITS]
 
 
 class Muon(torch.optim.AdamW):

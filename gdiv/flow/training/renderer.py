@@ -152,7 +152,6 @@ class _Scene:
         return light + self.banded * bands + self.shadings[date]
 
     def _to_texture(self, points: torch.Tensor) -> torch.Tensor:
-        """Positions in the texture of positions in the frame."""
         centered = points - (self.size - 1) / 2
         return torch.einsum("bij,bjhw->bihw", self.transform, centered) + self.center
 

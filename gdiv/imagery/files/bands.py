@@ -98,7 +98,6 @@ def open_band(link: str, name: str, band: str, any_format: bool = False) -> Iter
 
 
 def _choose(file: DatasetReader, name: str, band: str) -> FileBand:
-    """Choose a band among those of one time."""
     by_time: dict[datetime | None, list[int]] = {}
     for number, time in enumerate(band_times(file), 1):
         by_time.setdefault(time, []).append(number)

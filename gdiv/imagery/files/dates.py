@@ -192,7 +192,6 @@ def _readings(match: re.Match[str]) -> list[datetime]:
 
 
 def _month(text: str) -> int:
-    """Number of a month, from digits or the beginning of its name."""
     if text.isdecimal():
         return int(text)
     (number,) = (n for n, names in enumerate(MONTHS, 1) if f" {text}" in f" {names}")

@@ -237,7 +237,6 @@ def metric_grid(grid: GeoBox, name: str = "the image") -> GeoBox:
 
 
 def _centre(grid: GeoBox, name: str) -> tuple[float, float]:
-    """Longitude and latitude of the centre of a grid."""
     centre = point(*grid.affine @ (grid.width / 2, grid.height / 2), grid.crs)
     with suppress(ProjError):
         longitude, latitude = centre.to_crs("EPSG:4326").coords[0]

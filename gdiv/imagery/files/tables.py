@@ -239,7 +239,6 @@ def _is_workbook(path: Path) -> bool:
 
 
 def _read_workbook(path: Path) -> dict[str, Iterator[tuple[int, list[object]]]]:
-    """Rows of each visible sheet, with the values of formulas."""
     import openpyxl  # takes a moment, and most tables are text
 
     with warnings.catch_warnings(action="ignore"):  # of unsupported styles and extensions

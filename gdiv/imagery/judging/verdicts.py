@@ -164,7 +164,6 @@ def _parse_candidate(item: dict[str, Any], source: Source, glacier: Glacier) -> 
 
 
 def _place_on_grid(candidates: list[Candidate], source: Source, grid: GeoBox) -> None:
-    """Mark the scenes to resample, and drop those that cannot be resampled."""
     for candidate in candidates:
         if candidate.reason:
             continue
@@ -179,7 +178,6 @@ def _place_on_grid(candidates: list[Candidate], source: Source, grid: GeoBox) ->
 
 
 def _join(candidates: list[Candidate], glacier: Glacier) -> None:
-    """Join the tiles of each acquisition, and their items."""
     join_tiles(candidates, glacier)
     for candidate in candidates:
         if candidate.parts:

@@ -209,7 +209,6 @@ def format_fates(folder: Path, fates: dict[str, str]) -> str:
 
 
 def _companions(folder: Path) -> dict[str, str]:
-    """Use of the files that a study reads beside the scenes, by name."""
     uses = {TERRAIN_FILE: "used for the hillshade, and to flag velocities that point uphill"}
     uses |= dict.fromkeys(("items.json", "catalog.yaml"), "written for the study")
     for name in (*COMPANION_NAMES, "NOTE.md"):

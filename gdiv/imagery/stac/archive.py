@@ -153,7 +153,6 @@ def _with_unique_ids(items: list[dict[str, Any]]) -> list[dict[str, Any]]:
 
 
 def _items_of_file(source: Source, glacier: Glacier, years: list[int]) -> list[dict[str, Any]]:
-    """Items of an ItemCollection file over the glacier, with absolute links."""
     path = Path(str(source.path))
     collection = read_collection(path)
     if not isinstance(collection, dict) or not isinstance(collection.get("features"), list):
@@ -260,7 +259,6 @@ def _items_of_service(source: Source, glacier: Glacier, years: list[int]) -> lis
 def _search_season(
     client: "Client", source: Source, collection: str, glacier: Glacier, year: int
 ) -> dict[str, dict[str, Any]]:
-    """Items of one collection and season by their identifiers."""
     location = redacted(str(source.url))
     first, last = glacier.season.dates(year)
     search = client.search(
@@ -319,7 +317,6 @@ def _day_of(item: dict[str, Any]) -> date | None:
 
 
 def _relink(item: dict[str, Any], source: Source) -> None:
-    """Correct the links that a source is known to state wrongly, in place."""
     for asset in dictionary(item.get("assets")).values():
         for wrong, right in source.relink.items():
             if str(dictionary(asset).get("href")).startswith(wrong):

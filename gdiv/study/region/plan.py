@@ -109,7 +109,6 @@ def describe_glaciers(
 
 
 def _identifiers(ice: gpd.GeoDataFrame) -> list[str]:
-    """Identifier of each glacier: that of the inventory, or a number."""
     for name in ice.columns:
         if name.lower() in RGI_COLUMNS and ice[name].notna().all():
             values = ice[name].astype(str)
@@ -209,7 +208,6 @@ def _count_found(entry: Glacier, plan: Plan) -> _Counts:
 
 
 def _estimate(counts: _Counts, grid: GeoBox, matcher: str) -> dict[str, object]:
-    """Estimate the cost of one glacier: columns of the plan."""
     pixels, scenes, pairs, reason = counts
     seconds = 0.0
     stored = 0.0

@@ -257,7 +257,6 @@ class _Steps:
         record_step(folder, self.state, name, {"measures": results})
 
     def _results(self, name: str) -> list[str]:
-        """Results of a step, as paths within the folder of the study."""
         if name != PRODUCTS:
             has_twin = name == "items" and (self.study.folder / "twin").exists()
             return [f"data/{self.study.path(name).name}", *(["twin"] if has_twin else [])]
@@ -371,7 +370,6 @@ def write_summary(table: pd.DataFrame, folder: Path) -> None:
 
 
 def _collection(items: dict[str, dict[str, Any]], folder: Path) -> dict[str, Any]:
-    """STAC collection of the products, with relative links."""
     boxes = [box_polygon(item["bbox"]) for item in items.values()]
     dates = [
         datetime.fromisoformat(item["properties"][name]).astimezone(UTC)
@@ -396,7 +394,6 @@ def _collection(items: dict[str, dict[str, Any]], folder: Path) -> dict[str, Any
 
 @styled()
 def _plot(mapped: gpd.GeoDataFrame) -> Figure:
-    """Map of the median speeds and of their errors."""
     figure, axes = plt.subplots(1, 2, figsize=(9, 4), sharex=True, sharey=True)
     points = mapped.geometry.representative_point()
     synthetic = "synthetic glaciers: " if mapped.synthetic.any() else ""

@@ -7,13 +7,12 @@ an upgrade keeps every result whose numbers it does not change.
 
 import ast
 import glob
-import hashlib
 import json
 from pathlib import Path
 from typing import Any
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import Location, hash_file
+from gdiv.base.files import Location, hash_file, hash_parts
 from gdiv.base.installation import shipped_path
 from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.files.locations import stored_file
@@ -83,7 +82,7 @@ def _outline(node: Any) -> Any:
 def recipe_hash(*parts: Any) -> str:
     """Hash values to sixteen hexadecimal digits; those that are not JSON count as text."""
     text = json.dumps(parts, sort_keys=True, default=str)
-    return hashlib.sha256(text.encode()).hexdigest()[:16]
+    return hash_parts(text)[:16]
 
 
 def hash_content(path: Path) -> str:

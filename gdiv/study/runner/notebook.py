@@ -71,7 +71,6 @@ class Notebook:
 
     @property
     def _executed(self) -> str:
-        """Path of the executed copy below the folder."""
         return f"notebooks/{self.path.name}"
 
     def bring_up_to_date(self, forced: bool) -> None:
@@ -131,7 +130,6 @@ class Notebook:
         return f"{', '.join(changed)} changed" if changed else ""
 
     def _earlier_results(self, past: State, change: str) -> list[str]:
-        """Results that the notebook may replace, also those of a run by hand."""
         state = read_run(self.folder)
         found = stored_results(self.folder, self.number)
         if self.number == PUBLISHING:
@@ -166,7 +164,6 @@ class Notebook:
     def _finish(
         self, seconds: float, reads: list[str], outputs: list[str], signed: dict[str, str]
     ) -> None:
-        """Complete the executed notebook, and record its success."""
         folders = [name for name in FOLDERS.get(self.number, []) if (self.folder / name).exists()]
         outputs = [*outputs, *folders, self._executed]
         reads = [name for name in reads if name not in outputs]
@@ -245,7 +242,6 @@ class Notebook:
         return list(read_notebook(self.path)["cells"])
 
     def _text_hash(self) -> str:
-        """Hash of all cells, as they are written."""
         return freshness.recipe_hash([cell["source"] for cell in self._cells()])
 
 

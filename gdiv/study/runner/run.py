@@ -176,7 +176,6 @@ def _plan_training(notebook: Notebook, forced: bool) -> None:
 
 
 def _describe_space(study: Study, matchers: Sequence[str]) -> str:
-    """Estimate the size of all displacements, now that the pairs are known."""
     pixels = study.grid.width * study.grid.height
     needed = estimate_size(pixels, len(study.open("pairs")), len(matchers))
     return describe_space(needed, dataset_folder(study.folder))

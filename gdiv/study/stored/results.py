@@ -7,7 +7,6 @@ still detected when it is read.
 """
 
 import difflib
-import hashlib
 import os
 from contextlib import suppress
 from dataclasses import dataclass
@@ -21,7 +20,15 @@ import rasterio
 import xarray as xr
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import ZARR_ROOT, Location, hash_file, list_files, locked, short_message
+from gdiv.base.files import (
+    ZARR_ROOT,
+    Location,
+    hash_file,
+    hash_parts,
+    list_files,
+    locked,
+    short_message,
+)
 from gdiv.study.stored.run_record import (
     STORAGE,
     State,
@@ -193,7 +200,7 @@ def measure_size(path: Location, length: int = WHOLE) -> list[Any]:
     if length >= WHOLE and isinstance(path, Path):
         hashed.append(list(sizes))
     texts = (repr([sizes, [hash_file(path / name)[:16] for name in names]]) for names in hashed)
-    digests = [hashlib.sha256(text.encode()).hexdigest()[:16] for text in texts]
+    digests = [hash_parts(text)[:16] for text in texts]
     return [len(sizes), sum(sizes.values()), *digests]
 
 

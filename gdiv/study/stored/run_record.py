@@ -8,7 +8,6 @@ what it lacks is optional. Format 0 is recognised by its content, because one ru
 of several formats.
 """
 
-import hashlib
 import json
 import re
 from collections.abc import Iterable
@@ -24,7 +23,15 @@ import pyproj
 import xarray as xr
 
 from gdiv.base.errors import MissingPackageError, StudyError, requires
-from gdiv.base.files import ZARR_ROOT, Location, read_record, remove, short_message, write_json
+from gdiv.base.files import (
+    ZARR_ROOT,
+    Location,
+    hash_parts,
+    read_record,
+    remove,
+    short_message,
+    write_json,
+)
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
 from gdiv.catalog import Glacier
 from gdiv.imagery.grid import GRID_MAPPING, ITSLIVE_MAPPING
@@ -85,7 +92,7 @@ def write_sealed(path: Path, state: State) -> None:
 
 
 def _checksum(state: State) -> str:
-    return hashlib.sha256(json.dumps(state, sort_keys=True).encode()).hexdigest()[:16]
+    return hash_parts(json.dumps(state, sort_keys=True))[:16]
 
 
 def write_shared(folder: Path, name: str, content: dict[str, Any]) -> None:
@@ -200,7 +207,6 @@ def _absolute(url: str) -> str:
 
 
 def _open(url: str) -> Location:
-    """Path of a folder or at a URL."""
     if "://" not in url:
         return Path(url)
     with requires("cloud", f"the store {url}"):

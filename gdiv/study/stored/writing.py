@@ -106,7 +106,6 @@ def _read_dataset(path: Location) -> xr.Dataset:
 
 
 def _read_table(path: Path) -> pd.DataFrame:
-    """Read a table with its dates, and without the synthetic-data marker."""
     table = read_csv(path, TEXT_COLUMNS)
     dates = [column for column in table if column == "date" or column.endswith("_date")]
     table = table.astype(dict.fromkeys(dates, "datetime64[ns]"))
@@ -303,7 +302,6 @@ def _checksum_encoding(dataset: xr.Dataset) -> dict[Any, dict[str, Any]]:
 
 
 def _without_scenes(failed: set[int], partial: Location, whole: Location) -> Location:
-    """Copy the store `partial` to `whole` without the scenes that failed."""
     remove(whole)
     with xr.open_zarr(**zarr_target(partial), consolidated=False) as written:
         kept = [index for index in range(written.sizes["scene"]) if index not in failed]

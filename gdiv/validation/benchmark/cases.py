@@ -3,7 +3,6 @@
 See docs/benchmark.md, "Exact truth", for the recipe and why its truth needs no inversion.
 """
 
-import hashlib
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
@@ -14,6 +13,7 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.base.errors import FixableError
+from gdiv.base.files import hash_parts
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.sampling import pixel_grid, stays_inside
 from gdiv.validation.benchmark.fields import FAMILIES, draw_field
@@ -170,4 +170,4 @@ def scored_pixels(flow: Flow) -> Mask:
 def split_hash(cases: Sequence[Case]) -> str:
     """Hash the recipes of cases, so that a changed case changes the hash."""
     text = json.dumps([asdict(case) for case in cases], sort_keys=True)
-    return hashlib.sha256(text.encode()).hexdigest()
+    return hash_parts(text)

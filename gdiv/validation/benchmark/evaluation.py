@@ -1,6 +1,5 @@
 """Match every case with a matcher and store its scores, so that a benchmark can resume."""
 
-import hashlib
 import json
 import time
 import traceback
@@ -14,7 +13,7 @@ import numpy.typing as npt
 from tqdm import tqdm
 
 from gdiv.base.errors import counted
-from gdiv.base.files import replacing, write_json
+from gdiv.base.files import hash_parts, replacing, write_json
 from gdiv.base.installation import PACKAGE
 from gdiv.flow.matching import Match, check_components
 from gdiv.images.arrays import Flow, Image
@@ -105,14 +104,11 @@ def describe_failure(error: Exception) -> str:
 
 def hash_arrays(arrays: Iterable[npt.NDArray[Any]]) -> str:
     """Hash the content of arrays to eight hexadecimal digits."""
-    digest = hashlib.sha256()
-    for array in arrays:
-        digest.update(np.ascontiguousarray(array, np.float32).tobytes())
-    return digest.hexdigest()[:8]
+    return hash_parts(*(np.asarray(array, np.float32).tobytes() for array in arrays))[:8]
 
 
 def _score_file(store: Path, contestant: Contestant, name: str) -> Path:
-    identity = hashlib.sha256(f"{contestant.name} {contestant.identity}".encode()).hexdigest()[:12]
+    identity = hash_parts(f"{contestant.name} {contestant.identity}")[:12]
     return store / "scores" / identity / name
 
 

@@ -158,7 +158,6 @@ def _tongue(
 
 
 def _confluence(side: int, half_width: float, rng: np.random.Generator) -> Field:
-    """A tongue and a narrower tributary that joins it."""
     trunk = _draw_centreline(side, LATERAL_SPREAD, rng)
     # The tributary comes from the side and ends on the trunk, in its direction.
     junction = int(len(trunk) * rng.uniform(0.45, 0.65))
@@ -177,7 +176,6 @@ def _confluence(side: int, half_width: float, rng: np.random.Generator) -> Field
 
 
 def _stagnant(side: int, half_width: float, rng: np.random.Generator) -> Field:
-    """A fast tongue between slow and stagnant ice."""
     line = _draw_centreline(side, LATERAL_SPREAD, rng)
     fast = _draw_tongue(line, side, half_width, SLIDING_SLIPS, rng)
     wide = half_width * (1 + STAGNANT_WIDTH) + EDGE

@@ -1,6 +1,5 @@
 """Run the benchmark for registered matchers or user-defined functions."""
 
-import hashlib
 import tempfile
 from collections import Counter
 from collections.abc import Sequence
@@ -10,6 +9,7 @@ from typing import Any
 
 from dask.base import tokenize
 
+from gdiv.base.files import hash_parts
 from gdiv.base.installation import code_hash
 from gdiv.flow import plugins
 from gdiv.flow.matching import match_images
@@ -51,7 +51,7 @@ def contestant(matcher: MatcherLike) -> Contestant:
     identity = code_hash() + _try_matcher(entry)
     # After the trial, which loads the modules that the matcher imports only when it is called.
     files = sorted({*plugins.source_files(package), *plugins.neighbouring_modules(package)})
-    identity += hashlib.sha256(b"".join(path.read_bytes() for path in files)).hexdigest()[:16]
+    identity += hash_parts(*(path.read_bytes() for path in files))[:16]
     if not isinstance(matcher, str):
         identity += tokenize(matcher)  # its settings, which no file contains
     return entry._replace(identity=identity)
@@ -150,7 +150,6 @@ def run_benchmark(
 
 
 def _as_list(values: Any) -> list[Any]:
-    """Convert one value, a sequence, or names separated by commas to a list."""
     if isinstance(values, str):
         return values.split(",")
     return list(values) if isinstance(values, Sequence) else [values]

@@ -5,7 +5,7 @@ of `BLOCK` pixels, not pixels.
 """
 
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -118,7 +118,7 @@ def score_blocks(pair: Pair, flow: Flow, sigma: Flow | None = None) -> BlockScor
     filled = np.where(found, error, length)
     classes = pixel_classes(pair)
 
-    def total(mask: Mask, values: Image | None = None) -> npt.NDArray[np.number]:
+    def total(mask: Mask, values: Any = None) -> npt.NDArray[np.number]:
         return np.bincount(blocks[mask], None if values is None else values[mask], count)
 
     for number, name in enumerate(CLASSES):

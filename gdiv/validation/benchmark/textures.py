@@ -164,7 +164,6 @@ def _none(reference: Image, secondary: Image, rng: np.random.Generator) -> tuple
 
 
 def _shadow(reference: Image, secondary: Image, rng: np.random.Generator) -> tuple[Image, Image]:
-    """Add cast shadows that move between the dates."""
     ridges = smooth_field(reference.shape, SHADOW_LENGTH, rng)
     distance = rng.uniform(*SHADOW_SHIFT)
     angle = rng.uniform(0, 2 * np.pi)
@@ -180,7 +179,6 @@ def _shadow(reference: Image, secondary: Image, rng: np.random.Generator) -> tup
 
 
 def _snow_line(reference: Image, secondary: Image, rng: np.random.Generator) -> tuple[Image, Image]:
-    """Add a snow line that moves up or down between the dates."""
     height, width = reference.shape
     rows, columns = np.mgrid[:height, :width]
     angle = rng.uniform(0, 2 * np.pi)
@@ -197,7 +195,6 @@ def _snow_line(reference: Image, secondary: Image, rng: np.random.Generator) -> 
 
 
 def _cloud(reference: Image, secondary: Image, rng: np.random.Generator) -> tuple[Image, Image]:
-    """Add thin cloud to the secondary."""
     field: Image = np.zeros(secondary.shape, np.float32)
     for number, length in enumerate(CLOUD_LENGTHS):
         field = field + 2.0**-number * smooth_field(secondary.shape, length, rng)
@@ -208,7 +205,6 @@ def _cloud(reference: Image, secondary: Image, rng: np.random.Generator) -> tupl
 
 
 def _stripes(reference: Image, secondary: Image, rng: np.random.Generator) -> tuple[Image, Image]:
-    """Add stripes along the satellite track, different on each date."""
     height, width = reference.shape
     rows, columns = np.mgrid[:height, :width]
     angle = rng.uniform(-0.3, 0.3)

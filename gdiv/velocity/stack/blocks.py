@@ -120,11 +120,10 @@ def solve_in_blocks(images: Any, ice: Mask, stable: Mask, problem: Problem) -> t
 
 
 def _windows(ice: Mask) -> list[Window]:
-    """Overlapping blocks over the ice and its surroundings."""
     ends = []
-    for has_ice in (ice.any(1), ice.any(0)):
+    for has_ice, side in zip((ice.any(1), ice.any(0)), ice.shape, strict=True):
         first, last = np.flatnonzero(has_ice)[[0, -1]]
-        ends.append((max(first - SURROUNDINGS, 0), min(last + 1 + SURROUNDINGS, len(has_ice))))
+        ends.append((max(first - SURROUNDINGS, 0), min(last + 1 + SURROUNDINGS, side)))
     is_whole = np.prod(np.diff(ends)) <= WHOLE
     slices = []
     for start, stop in ends:
@@ -137,7 +136,6 @@ def _windows(ice: Mask) -> list[Window]:
 
 
 def _solve_block(problem: Problem, block: tuple[Any, Mask, Mask]) -> tuple[Image, Series]:
-    """Layers of one block, and the weights of its bands."""
     lazy, ice, stable = block
     images, bands = merge_bands(np.asarray(load_in_task(lazy), np.float32))
     layers = np.full((*ice.shape, len(LAYERS) + 2 * len(problem.years)), np.nan, np.float32)

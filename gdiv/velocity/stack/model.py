@@ -179,7 +179,6 @@ def for_velocity(equations: Image, interval: float) -> Image:
 
 
 def _step(state: Solution) -> Solution:
-    """Improve the velocity, the shifts and the maps of the orbits once."""
     scenes, zones, velocity = state.scenes, state.cells.zones, state.velocity.copy()
     speed = np.hypot(velocity[..., 0], velocity[..., 1])
     is_grounded = has_stable_ground(scenes)

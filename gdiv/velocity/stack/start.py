@@ -299,7 +299,6 @@ def _trust(scenes: Scenes, first: int, second: int) -> float:
 
 
 def _find_shifts(scenes: Scenes, pairs: Pairs, target: Mask) -> Series:
-    """Shifts that best explain those of the pairs."""
     unit = np.eye(len(scenes.times))
     cells = pool(target, CELL) > 0
     rows, values = [*unit / SHIFT_SPREAD], [np.zeros(2)] * len(unit)
