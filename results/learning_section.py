@@ -165,47 +165,38 @@ def full_size_lines(results: Mapping[str, Any], question: Mapping[str, Any]) -> 
     list of str
         Lines of Markdown.
     """
-    curve, stages = results["curve"], results["stages"]
+    curve, zoom = results["curve"], results["zoom"]
     lines = [
         "## A RAFT of the original size",
         "",
         "`python bench/full_size.py` trains the preset `paper` from random weights on the labels "
-        "of the synthetic twin, with one seed, one core and eight tiles of 64 px per step. Ice "
-        "moves by less than one of its cells of 8 px, which its features learn slowly. The script "
-        "therefore adds a loss on the cost volume and trains the features alone at first. It "
-        "rotates, enlarges and moves the tiles, and trains three of the 16 refinements in each "
-        "step. The learning rate falls to zero at the end of each stage. Without the enlarging, "
-        "and with mostly the first three refinements trained, the network was 2.8 px from its "
-        "labels after 0.5 core-hours.",
+        "of the synthetic twin, with one seed and one core. Ice moves by less than one of its "
+        f"cells of 8 px, so **it sees the images enlarged {zoom} times**; all distances are in "
+        "pixels of the scene. On images of the original size, a similar training ends 1.5 px from "
+        "the labels after one core-hour. The script adds a loss on the cost volume and trains the "
+        "features alone at first. It rotates and moves crops of 64 and then 128 enlarged pixels, "
+        "and trains three of the 16 refinements in each step. The learning rate falls to zero at "
+        "the end of each stage.",
         "",
     ]
-    if not curve:
-        return [*lines, "**The training has not yet reached its first validation.**", ""]
-    last = curve[-1]
-    summary = (
-        f"**After {last['seconds'] / 3600:.1f} core-hours, it is {last['validation']:.2f} px from "
-        f"its labels on held-out ice**; zero motion is {results['zero']:.2f} px from them."
-    )
-    small = [row["validation"] for row in question["rows"] if row["name"] == "split by space"]
-    if small:
+    if final := results.get("final"):
+        small = [row["validation"] for row in question["rows"] if row["name"] == "split by space"]
         mean = sum(small) / len(small)
-        summary += (
-            f" That is {last['validation'] / mean:.1f} times the distance of the small RAFT on the "
-            f"same pixels ({mean:.2f} px); the aim is at most twice."
-        )
-    ends = {stage["step"] for stage in stages} | {last["step"]}
+        lines += [
+            f"**After {final['seconds'] / 3600:.1f} core-hours, it is {final['validation']:.2f} px "
+            f"from its labels on held-out ice**; zero motion is {results['zero']:.2f} px from "
+            f"them. That is {final['validation'] / mean:.1f} times the distance of the small RAFT "
+            f"on the same pixels ({mean:.2f} px); the aim is at most twice.",
+            "",
+        ]
+        if "test" in final:
+            lines[-2] += (
+                f" These pixels end the training; on test tiles it is {final['test']:.2f} px."
+            )
     every = max(len(curve) // POINTS, 1)
     cells = [
         (f"{row['step']:,}", f"{row['seconds'] / 3600:.2f}", f"{row['validation']:.2f}")
-        for index, row in enumerate(curve)
-        if index % every == 0 or row["step"] in ends
+        for row in curve[::-every][::-1]
     ]
-    lines += [summary, "", *format_table(("step", "core-hours", "from labels, px"), cells), ""]
-    if stages:
-        lines += [
-            f"After {stages[-1]['step']:,} steps, these weights are {stages[-1]['enlarged']:.2f} "
-            "px from the same labels if they see the images enlarged twice, so that a cell covers "
-            "4 px of the scene.",
-            "",
-        ]
-    return lines
+    titles = ("step", "core-hours", "from labels on a fifth of those pixels, px")
+    return [*lines, *format_table(titles, cells), ""]

@@ -255,7 +255,6 @@ def _clear(file: TextIO) -> None:
 
 
 def _holder(path: Path) -> str:
-    """Describe the process that holds the lock, if it can be read, and the fix."""
     try:
         record = json.loads(path.read_text(encoding="utf-8"))
         holder = " (process {process} on {host}, since {since})".format(**record)

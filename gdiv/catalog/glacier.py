@@ -408,7 +408,6 @@ class Glacier(Entry):
 
     @model_validator(mode="after")
     def _check_box(self) -> Self:
-        """Check the sides of the box, and that it lies in the area of the projection."""
         west, south, east, north = self.bbox
         crosses = west > 0 > east  # 180 degrees
         if (west >= east and not crosses) or south >= north:

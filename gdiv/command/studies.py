@@ -213,7 +213,6 @@ def _folder_of_run(arguments: argparse.Namespace) -> Path:
 
 
 def _runs_in(folder: Path) -> list[Path]:
-    """The folder itself if it is a run folder, or the run folders of a region's glaciers."""
     if _is_run(folder):
         return [folder]
     if not (folder / PLAN).exists():

@@ -255,7 +255,6 @@ def _draw_layer(values: dict[str, xr.DataArray], **options: Any) -> "ImageLayer"
 
 
 def _draw_arrows(product: xr.Dataset, max_speed: float) -> "VectorField":
-    """Draw arrows along the flow, where it is faster than a tenth of `max_speed`."""
     import holoviews as hv
 
     every = slice(None, None, ARROW_STEP)

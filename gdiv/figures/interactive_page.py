@@ -115,7 +115,6 @@ def _show_whole(bokeh_range: Any, centres: npt.NDArray[np.floating]) -> None:
 
 
 def _free_corners(grid: xr.Dataset) -> list[str]:
-    """Corners of the map, starting with the one that has the fewest velocities."""
     measured = grid.v.notnull().transpose("y", "x").values
     if grid.y[0] < grid.y[-1]:
         measured = measured[::-1]

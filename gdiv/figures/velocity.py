@@ -161,7 +161,6 @@ def plot_speed_map(
 
 
 def _draw_flags(figure: Figure, axis: Axes, velocity: xr.Dataset) -> None:
-    """Draw the outline, and hatch and count the vectors inside it that are in doubt."""
     if "flags" not in velocity:
         return
     flags = xr.DataArray(thin_image(velocity["flags"].transpose("y", "x").values))

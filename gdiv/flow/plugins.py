@@ -188,7 +188,6 @@ def neighbouring_modules(package: str) -> list[Path]:
 
 
 def _is_own_source(file: Path) -> bool:
-    """Check that a file exists and belongs neither to gdiv nor to Python or installed packages."""
     is_installed = not {"site-packages", "dist-packages"}.isdisjoint(file.parts)
     others = (PACKAGE, Path(sysconfig.get_path("stdlib")))
     is_foreign = is_installed or any(file.is_relative_to(folder) for folder in others)

@@ -212,7 +212,6 @@ def check_matcher(matcher: Any) -> None:
 
 
 def _matchers() -> dict[str, Matcher]:
-    """Matchers by name: first those of gdiv, then those of installed packages."""
     global _loaded
     with _loading:
         if not _loaded:

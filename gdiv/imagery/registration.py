@@ -127,7 +127,6 @@ def parallel_pairs(pixels: int) -> int:
 
 
 def _register_pair(cube: xr.Dataset, stable: Mask, ice: Mask, scenes: list[str]) -> dict[str, Any]:
-    """Shift from the first to the second scene, with the verdict of the pair and its reason."""
     pair = load_in_task(cube[["reflectance", "snow"]].reset_coords(drop=True).sel(scene=scenes))
     reference, secondary = pair.reflectance.values
     snow = pair.snow.any("scene").values

@@ -123,7 +123,6 @@ def draw_textures(scenes: Path | None) -> npt.NDArray[np.float32]:
 
 
 def _read_scene_textures(folder: Path) -> npt.NDArray[np.float32]:
-    """Textures from the upper left and the lower right corner of each near-infrared scene."""
     textures = []
     for image in read_scenes(folder, "nir08").values():
         upper_left = image[:TEXTURE_SIDE, :TEXTURE_SIDE]

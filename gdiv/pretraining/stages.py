@@ -181,7 +181,6 @@ def _is_first_process() -> bool:
 
 
 def _render_twins(folder: Path, stages: Sequence[str]) -> None:
-    """Render the twins needed by the stages in the first process, while the others wait."""
     used = {source for name in stages for source in STAGES[name].counts}
     if _is_first_process() and used & TWIN_SOURCES:
         for glacier in tqdm(GLACIERS, desc="rendering twins", unit="glacier"):

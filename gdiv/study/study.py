@@ -239,7 +239,6 @@ class Study:
         return next(iter(self._companions(*names)), self.companions / names[0])
 
     def _companions(self, *names: str) -> list[Path]:
-        """All files that have one of the names, in any format, the preferred one first."""
         folders = (self.companions, self.folder / "data")
         paths = [path for each in folders for name in names for path in find_companions(each, name)]
         results = [result_path(self.folder, name) for name in ("stakes", "scenes")]

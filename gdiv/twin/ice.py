@@ -212,7 +212,6 @@ def join_streams(twin: TwinDescription, branches: list[Branch], geobox: GeoBox) 
 
 
 def _centreline(branch: Branch, to_grid: Transformer) -> _Centreline:
-    """Interpolate the centreline of a branch between the points of the catalog."""
     points = np.array(branch.points)
     x, y = to_grid.transform(points[:, 0], points[:, 1])
     length = np.concatenate([[0], np.cumsum(np.hypot(np.diff(x), np.diff(y)))])

@@ -10,6 +10,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.parallel import map_on_idle_cores
 from gdiv.imagery.stac.items import MARKS
 from gdiv.images.arrays import Component
 from gdiv.images.sampling import pixel_grid, sample_at
@@ -214,7 +215,7 @@ def match_perfectly(truth: xr.Dataset, displacements: xr.Dataset) -> xr.Dataset:
         `displacements` with the exact ``u`` and ``v`` of the images, minus the subtracted shifts.
     """
     scenes = zip(displacements.reference.values, displacements.secondary.values, strict=True)
-    found = np.array([true_displacement(truth, *pair) for pair in scenes])
+    found = np.array(map_on_idle_cores(lambda ids: true_displacement(truth, *ids), list(scenes)))
     u, v = (displacements[name].copy(data=found[:, i]) for i, name in enumerate(("u", "v")))
     return displacements.assign(u=u - displacements.shift_x, v=v - displacements.shift_y)
 

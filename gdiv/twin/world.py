@@ -152,7 +152,6 @@ class World:
         return mix({"plants": self.plants, "rock": 1 - self.plants}) * tone
 
     def _draw_ice_look(self, rng: np.random.Generator) -> None:
-        """Draw the log-brightness and the debris of the ice on the reference date."""
         smooth, grain = (draw_texture(self.shape, slope, rng) for slope in FINE_SLOPES)
         patches = smooth_field(self.shape, DEBRIS_LENGTH / self.spacing, rng)
         ogives = self._draw_ogives(rng)

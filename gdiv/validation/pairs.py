@@ -139,6 +139,8 @@ def subsample_pairs(
     """
     rng = np.random.default_rng(seed)
     size = velocity.sizes["pair"]
+    velocity = velocity.assign(vx=velocity.vx.where(xr.DataArray(ice, dims=("y", "x"))))
+    velocity = velocity.drop_vars(["sigma_x", "sigma_y", "large_error"], errors="ignore")
     rows = []
     for count in counts:
         subsets = np.array([np.sort(rng.permutation(size)[:count]) for _ in range(SUBSETS)])

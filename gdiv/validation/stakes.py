@@ -172,7 +172,6 @@ def compare_with_stakes(
 
 
 def _compare_speeds(velocity: xr.Dataset, chosen: gpd.GeoDataFrame, crs: int | str) -> pd.DataFrame:
-    """Compare one map with the speeds of the stakes inside it, at their first positions."""
     points = chosen.to_crs(crs).geometry
     pixels, inside = to_pixels(velocity, points.x.to_numpy(), points.y.to_numpy())
     positions = pixels[:, inside]

@@ -28,12 +28,15 @@ Images are ``(H, W)``, NaN no data. Flows are float32 ``(2, H, W)`` in pixels, f
 """
 
 import math
+import threading
 from itertools import product
 from typing import TypeAlias
 
 import numpy as np
 from scipy import ndimage
 
+from gdiv.base.parallel import count_cores
+from gdiv.base.startup import return_freed_memory
 from gdiv.flow.horn_schunck.search import chip_correlation
 from gdiv.flow.horn_schunck.settings import DEFAULT, Settings
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
@@ -90,6 +93,8 @@ MAX_MEDIAN_CHANGE = 0.45
 MIN_PIXELS = 300
 MIN_CORRELATION = 0.2
 MIN_GAIN = 0.05
+#: The refining network takes most of the memory, in under half of the time, so threads take turns.
+_REFINERS = threading.Semaphore(math.ceil(count_cores() / 2))
 Contrasts: TypeAlias = tuple[Image, Image]
 
 
@@ -106,7 +111,9 @@ def complete_start(
     refining: Raft, level: FinestLevel, reference: Image, secondary: Image, start: Flow
 ) -> Layers:
     """Refine a start with a network, and average it with a solution from there (steps 3 and 4)."""
-    refined = refine_start(refining, reference, secondary, start)
+    with _REFINERS:
+        refined = refine_start(refining, reference, secondary, start)
+        return_freed_memory()
     solved = level.solve(refined[:2], WARPS)
     sigma = ERROR_OF_MEAN * SIGMA_PER_SCALE * np.exp(refined[2:])
     flow = WEIGHT * solved + (1 - WEIGHT) * refined[:2]
@@ -164,7 +171,6 @@ def _correlate(contrasts: Contrasts, flow: Flow) -> Component:
 
 
 def _search_nearby(contrasts: Contrasts, flow: Flow, correlation: Component) -> Flow:
-    """The mean motion of fast ice nearby, improved by a search of the residual motion."""
     reliable = np.maximum(correlation - RELIABLE, 0) ** 2
     weight = np.where(np.hypot(*flow) > FAST, reliable, 0).astype(np.float32)
     near = gaussian_blur(weight, REACH)
@@ -176,7 +182,6 @@ def _search_nearby(contrasts: Contrasts, flow: Flow, correlation: Component) -> 
 
 
 def _extrapolate(contrasts: Contrasts, flow: Flow, correlation: Component) -> Flow:
-    """The displacement extrapolated from the neighbour that gives the highest correlation."""
     weight = np.maximum(correlation, 0) ** 2 + MIN_WEIGHT
     total = gaussian_blur(weight, SIGMA)
 

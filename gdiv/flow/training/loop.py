@@ -317,7 +317,6 @@ class Training:
 
 
 def _steps(start: int, end: int, title: str) -> Iterable[int]:
-    """Numbers of the remaining steps, with a progress bar if there is a title."""
     steps = range(start, end)
     if not title:
         return steps
@@ -489,7 +488,6 @@ class Muon(torch.optim.AdamW):
 
 
 def _is_hidden(weight: torch.Tensor) -> bool:
-    """Check whether a weight belongs to a hidden convolution and has a gradient."""
     if weight.ndim != 4 or weight.grad is None:
         return False
     return weight.shape[0] > FEW_OUTPUTS and weight.shape[1] > FEW_INPUTS

@@ -266,7 +266,6 @@ def _kinds(name: str, attributes: Mapping[Any, Any]) -> set[str]:
 
 
 def _read_axes(file: DatasetReader) -> dict[str, tuple[Any, str]]:
-    """Values and unit of the coordinates x and y of a netCDF file, where it has them."""
     tags = file.tags()
     described = sorted({key.partition("#")[0] for key in tags if "#" in key})
     axes: dict[str, tuple[Any, str]] = {}

@@ -164,7 +164,6 @@ def _reject_rivals(name: str, dates: dict[re.Match[str], datetime]) -> None:
 
 
 def _read_match(match: re.Match[str], day_first: bool | None = None) -> datetime:
-    """The only reading of a match, or the one in a known order of day and month."""
     readings = _readings(match)
     if not readings:
         raise DateError("is not a date")

@@ -153,7 +153,6 @@ def _parse_all(
 
 
 def _parse_candidate(item: dict[str, Any], source: Source, glacier: Glacier) -> Candidate | str:
-    """Make a candidate from an item, or return the reason why it cannot be parsed."""
     try:
         scene = parse_item(item, source.image)
         return Candidate(item, scene, glacier.season.year_of(scene.day))
@@ -266,7 +265,6 @@ def drop_obscured(candidates: list[Candidate], glacier: Glacier) -> None:
 
 
 def _possible_pairs(usable: list[Candidate], glacier: Glacier, years: list[int]) -> list[set[str]]:
-    """Identifiers of both scenes of every pair that the rule allows for some season years."""
     rows = [
         {
             "id": each.scene.id,

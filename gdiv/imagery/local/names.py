@@ -241,7 +241,6 @@ def parse_orbit(value: object) -> int:
 
 
 def _files_by_name(folder: Path) -> dict[str, list[str]]:
-    """Paths of the images below a folder, by each name that a table may use for them."""
     files: dict[str, list[str]] = {}
     for path in folder.rglob("*"):
         if path.suffix.lower() in SUFFIXES:

@@ -244,7 +244,6 @@ def _with_position_of_file(item: dict[str, Any], source: Source) -> dict[str, An
 
 
 def _items_of_service(source: Source, glacier: Glacier, years: list[int]) -> list[dict[str, Any]]:
-    """Items of a STAC service for the glacier's box and seasons, without duplicates."""
     client = open_service(str(source.url))
     items: dict[str, dict[str, Any]] = {}
     for year in years:

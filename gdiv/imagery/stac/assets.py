@@ -125,7 +125,6 @@ def _load_tiles(
 def _load_alike(
     tiles: list[dict[str, Any]], source: Source, role: str, asset: str, grid: GeoBox
 ) -> xr.DataArray:
-    """Digital numbers of tiles that are resampled and accessed in the same way."""
     epsg = grid_crs(grid).epsg
     resampled = tiles[0].get(RESAMPLED)
     options = bucket_options(tiles[0]["assets"][asset]["href"])

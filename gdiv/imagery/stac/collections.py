@@ -116,7 +116,6 @@ def adapt_to_items(source: Source, path: Path) -> Source:
 
 
 def _repeats_image(assets: dict[str, Any], source: Source) -> bool:
-    """Check whether the image asset of a source is the same file as the asset "image"."""
     one, other = (dictionary(assets.get(name)).get("href") for name in (source.image, "image"))
     return bool(one == other)
 

@@ -142,7 +142,6 @@ def _entry(row: Any, years: Sequence[int], season: tuple[str, str] | None) -> di
 
 
 def _projection(longitude: float, latitude: float) -> int:
-    """EPSG code of the projection at a position: its UTM zone, or polar stereographic."""
     if latitude >= NORTHERN:
         return ARCTIC
     if latitude <= SOUTHERN:

@@ -5,11 +5,12 @@ import json
 import logging
 import os
 import re
+import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -19,12 +20,19 @@ from tqdm import tqdm
 from gdiv.base.errors import FixableError
 from gdiv.base.files import redacted, write_json
 from gdiv.base.installation import PACKAGE, checkout
-from gdiv.base.parallel import CLUSTER_FAILURES
+from gdiv.base.parallel import CLUSTER_FAILURES, count_cores
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.workspace import EMBEDDED_PAGE, JOURNAL, is_full, read_journal, relative
 
 #: Kernel that every notebook runs in.
 KERNEL = "python3"
+#: Calls that compile the solvers, in the order in which the notebooks need them.
+COMPILE = """import os; getattr(os, "nice", int)(10)
+import gdiv, numpy
+from gdiv.validation.benchmark.stacks import make_stack, stack_cases
+for name in ("horn-schunck", "learned-solver"):
+    gdiv.match_images(*numpy.random.default_rng(0).random((2, 64, 64)), name)
+gdiv.velocity_from_stack(make_stack(stack_cases("dev")[0], side=64)[0], max_speed=60)"""
 #: Maximum length of a kernel's error message, characters.
 REASON_LENGTH = 200
 #: State of a bar of tqdm: title and percentage, the drawing, then counts and times.
@@ -129,6 +137,17 @@ def run_notebook(
 
 
 @contextmanager
+def compiling_ahead() -> Iterator[None]:
+    """Fill Numba's empty cache in another process, on the core that notebooks often leave idle."""
+    with ExitStack() as stack:
+        if count_cores() > 1 and not any(PACKAGE.glob("velocity/stack/__pycache__/*.nbi")):
+            command = [sys.executable, "-P", "-c", COMPILE]
+            process = stack.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL))
+            stack.callback(process.kill)
+        yield
+
+
+@contextmanager
 def _kernel_settings() -> Iterator[None]:
     """Keep the user's settings out of the kernel, so that they cannot change the notebooks.
 
@@ -188,7 +207,6 @@ def _full_disk_error(path: Path, folder: Path) -> RunError:
 
 
 def _kernel_error(path: Path, output: Path, error: Exception) -> RunError:
-    """Error for a kernel that could not start or, if any cell was executed, has stopped."""
     message = " ".join(str(error).split()) or type(error).__name__
     reason = message[:REASON_LENGTH]
     if getattr(error, "errno", None) == errno.ENOSPC:

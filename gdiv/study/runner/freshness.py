@@ -61,7 +61,6 @@ def outline_code(source: str) -> Any:
 
 
 def _imports_gdiv(statement: ast.stmt) -> bool:
-    """Check whether a statement only imports names of gdiv, without renaming them."""
     return (
         isinstance(statement, ast.ImportFrom)
         and (statement.module or "").partition(".")[0] == "gdiv"

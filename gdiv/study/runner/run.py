@@ -2,6 +2,7 @@
 
 import ast
 from collections.abc import Iterable, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -14,7 +15,7 @@ from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.flow.plugins import source_hash
 from gdiv.flow.registry import get_matcher, is_installed
 from gdiv.study.opening import open_study, resolve_matchers, resolve_study
-from gdiv.study.runner.execution import RunError, usable_home
+from gdiv.study.runner.execution import RunError, compiling_ahead, usable_home
 from gdiv.study.runner.notebook import Notebook
 from gdiv.study.runner.plan import (
     MAX_CPU_SECONDS,
@@ -146,7 +147,7 @@ def run_study(
             unhashed = (common | consent) if ON_CPU in names else common
             return Notebook(path, study, folder, unhashed, own, hashed, time_left, replaced)
 
-        with locked(folder):
+        with locked(folder), nullcontext() if only else compiling_ahead():
             repair_record(replaced)
             choose_storage(folder, store)
             if notebooks(TRAINING)[0] in chosen:
@@ -182,7 +183,6 @@ def _describe_space(study: Study, matchers: Sequence[str]) -> str:
 
 
 def _warn_of_stale(earlier: Iterable[Notebook]) -> None:
-    """Print the notebooks whose stored results would change if they ran again."""
     changes = {notebook.number: notebook.describe_change() for notebook in earlier}
     if stale := {number: change for number, change in changes.items() if change}:
         reasons = "; ".join(dict.fromkeys(stale.values()))

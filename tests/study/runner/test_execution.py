@@ -11,8 +11,10 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import nbformat
+import psutil
 import pytest
 
+from gdiv.study.runner import execution
 from gdiv.study.runner.execution import RunError, read_notebook, run_notebook, usable_home
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.workspace import JOURNAL
@@ -220,3 +222,24 @@ future.result(timeout=600)"""
     path, run = write_notebook(tmp_path, cell)
     with pytest.raises(RunError, match=r"^00_a_test.ipynb: the cluster has lost its scheduler.*$"):
         run_notebook(path, run, {})
+
+
+@pytest.mark.run
+def test_the_calls_that_compile_ahead_succeed():
+    subprocess.run([sys.executable, "-c", execution.COMPILE], check=True)
+
+
+@pytest.mark.parametrize(("cores", "is_compiled", "started"), [(2, 0, 1), (2, 1, 0), (1, 0, 0)])
+def test_compiling_ahead_needs_a_core_and_ends_with_the_run(
+    tmp_path, monkeypatch, cores, is_compiled, started
+):
+    cache = tmp_path / "velocity" / "stack" / "__pycache__"
+    cache.mkdir(parents=True)
+    (cache / ("kernel.nbi" if is_compiled else "module.pyc")).touch()
+    monkeypatch.setattr(execution, "PACKAGE", tmp_path)
+    monkeypatch.setattr(execution, "count_cores", lambda: cores)
+    monkeypatch.setattr(execution, "COMPILE", "import time; time.sleep(600)")
+    before = set(psutil.Process().children())
+    with execution.compiling_ahead():
+        processes = set(psutil.Process().children()) - before
+    assert len(processes) == started and not any(each.is_running() for each in processes)
