@@ -36,7 +36,7 @@ from gdiv.flow.raft.checkpoints import save_weights
 from gdiv.flow.raft.network import PRESETS, Raft
 from gdiv.flow.training.loop import Draw, Training, sequence_loss, valid_pixels
 from gdiv.flow.training.recipe import training_config
-from gdiv.flow.training.scores import Sample, score_network, score_zero_motion
+from gdiv.flow.training.scores import Sample, predict_samples, score_flows, score_zero_motion
 from gdiv.images.tensors import local_contrast, pixel_grid, sample
 
 
@@ -67,6 +67,8 @@ TRAINED = 3
 SKIPPED = (0, 3, 0, 6, 0, 1, 0, 13)
 #: Enlargement of the images.
 ZOOM = 4
+#: Side of the windows in which held-out tiles are matched, pixels of the scene.
+WINDOW = STAGES[-1].size // ZOOM
 #: Largest mean motion of a crop along each axis, as a fraction of its side.
 MOVE = 0.2
 #: Factor of the costs before their softmax, and weight of their loss.
@@ -155,6 +157,17 @@ def cut_windows(tiles: Sequence[Sample], size: int) -> list[Sample]:
     return [(pair, label) for pair, label in windows if np.isfinite(label).any()]
 
 
+def score_tiles(network: Raft, tiles: Sequence[Sample]) -> float:
+    """Mean distance from the labels of tiles, weighted as if they were not cut into windows."""
+    means = []
+    for tile in tiles:
+        windows = cut_windows([tile], WINDOW)
+        pair, label = (np.concatenate(each, axis=-1) for each in zip(*windows, strict=True))
+        flow = np.concatenate(predict_samples(network, windows), axis=-1)
+        means.append(score_flows([flow], [(pair, label)]))
+    return float(np.nanmean(means))
+
+
 def _train_stage(network: Raft, training: Training, only_features: bool) -> None:
     """Run the remaining steps of a stage."""
     latest: dict[str, torch.Tensor] = {}
@@ -192,10 +205,8 @@ def main() -> None:
     twin = open_twin(arguments.twin, arguments.folder)
     steps = Chain(split="space", network="paper")
     sets = twin.tiles(steps, 0, [twin.pairs.year.max()])
-    validation, test = (
-        cut_windows(sets[name].spread(12), STAGES[-1].size // ZOOM)
-        for name in ("validation", "test")
-    )
+    validation, test = (sets[name].spread(12) for name in ("validation", "test"))
+    windows = cut_windows(validation, WINDOW)[::THINNED]
     torch.manual_seed(0)
     network = Enlarging(PRESETS["paper"])
     curve: list[dict[str, float]] = []
@@ -214,17 +225,17 @@ def main() -> None:
         draw = partial(draw_crops, sets["train"].draw, stage.size)
         path = arguments.folder / f"full-size-{number}.safetensors"
         title = f"stage {number + 1} of {len(STAGES)}"
-        training = Training(network, draw, validation[::THINNED], config, path, title=title)
+        training = Training(network, draw, windows, config, path, title=title)
         training.report = lambda _, history=training.history: publish(history)
         _train_stage(network, training, only_features=not number)
         curve += publish(training.history)
         if stage.size == STAGES[-1].size:
             save_weights(network, arguments.folder / "full-size.safetensors", **curve[-1])
-            results["final"] = curve[-1] | {"validation": score_network(network, validation)}
+            results["final"] = curve[-1] | {"validation": score_tiles(network, validation)}
             publish([])
             if results["final"]["validation"] <= GOAL:
                 break
-    results["final"]["test"] = score_network(network, test)
+    results["final"]["test"] = score_tiles(network, test)
     publish([])
     print(f"wrote {TARGET.relative_to(ROOT)}; run python results/render.py to update the page")
 

@@ -127,6 +127,7 @@ def write_module_pages(app, config):
     members = defaultdict(list)
     for module, _, name in (each.rpartition(".") for each in public_names()):
         members[module].append(name)
+    del members["gdiv.accessor"]  # a page of the API
     for module, names in members.items():
         directives = (
             f".. autoclass:: {name}\n   :members:"

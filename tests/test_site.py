@@ -28,7 +28,7 @@ EXCESS_WIDTH_OF_ARTICLES = f"""pages => pages.map(text => {{
 def site(smoke, tmp_path_factory):
     """The site of the smoke run, built from a copy of its sources."""
     source, target = tmp_path_factory.mktemp("source"), tmp_path_factory.mktemp("site")
-    for name in ("docs", "gdiv", "results", "README.md", "CONTRIBUTING.md"):
+    for name in ("docs", "gdiv", "notebooks", "results", "README.md", "CONTRIBUTING.md"):
         subprocess.run(["cp", "-r", str(ROOT / name), str(source)], check=True)
     command = [
         sys.executable,
@@ -71,7 +71,8 @@ def test_the_site_has_the_public_names_and_no_internal_function(site):
     text = "".join(path.read_text(encoding="utf-8") for path in (site / "modules").glob("*.html"))
     shown = re.findall(r'<dt class="sig sig-object py" id="([\w.]+)"', text)
     names = {name for name in shown if not name.split(".")[-2][0].isupper()}  # without members
-    assert names == set(runpy.run_path(str(ROOT / "docs" / "public.py"))["public_names"]())
+    public = runpy.run_path(str(ROOT / "docs" / "public.py"))["public_names"]()
+    assert names == set(public) - {"gdiv.accessor.GdivAccessor"}
 
 
 def test_the_old_names_have_their_page(site):

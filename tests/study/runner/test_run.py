@@ -208,9 +208,9 @@ def test_a_study_stays_up_to_date_if_comments_change_and_modules_move(smoke, tmp
         shutil.copytree(ROOT / name, tmp_path / name)
     shutil.copy(ROOT / "data_catalog.yaml", tmp_path)
     package = tmp_path / "gdiv"
-    (package / "velocity" / "annual.py").rename(package / "velocity" / "yearly.py")
-    for path in [*package.rglob("*.py"), *tmp_path.glob("notebooks/*.ipynb")]:
-        text = path.read_text(encoding="utf-8").replace("velocity.annual ", "velocity.yearly ")
+    (package / "velocity" / "mosaic.py").rename(package / "velocity" / "yearly.py")
+    for path in [*package.rglob("*.py"), package / "__init__.pyi", *tmp_path.glob("*/*.ipynb")]:
+        text = path.read_text(encoding="utf-8").replace("velocity.mosaic ", "velocity.yearly ")
         path.write_text(text + ("# A comment.\n" if path.suffix == ".py" else ""), encoding="utf-8")
     command = [sys.executable, "-m", "gdiv", "run", "mer-de-glace", "--profile", "smoke"]
     command += ["--matchers", MATCHERS, "--workspace", str(run)]
