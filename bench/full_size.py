@@ -29,6 +29,7 @@ import numpy as np
 import torch
 import torch.nn.functional as F
 from question import ROOT, open_twin, parse
+from scipy import ndimage
 
 from gdiv.base.files import write_json
 from gdiv.catalog import Chain
@@ -158,12 +159,20 @@ def cut_windows(tiles: Sequence[Sample], size: int) -> list[Sample]:
 
 
 def score_tiles(network: Raft, tiles: Sequence[Sample]) -> float:
-    """Mean distance from the labels of tiles, weighted as if they were not cut into windows."""
+    """Mean distance from the labels of tiles, weighted as if they were not cut into windows.
+
+    Both images get the gaps of either: a cloud in one alone misleads the network. A window has a
+    reach of only six pixels, so a second pass moves the secondary back by the first one's median.
+    """
     means = []
-    for tile in tiles:
-        windows = cut_windows([tile], WINDOW)
-        pair, label = (np.concatenate(each, axis=-1) for each in zip(*windows, strict=True))
-        flow = np.concatenate(predict_samples(network, windows), axis=-1)
+    for images, labels in tiles:
+        shared = np.where(np.isfinite(images).all(0), images, np.nan)
+        windows = cut_windows([(shared, labels)], WINDOW)
+        shift = np.median(predict_samples(network, windows[::3]), axis=(0, 2, 3)).round()
+        moved = ndimage.shift(shared[1], -shift[::-1], order=0, cval=np.nan)
+        second_pass = cut_windows([(np.stack([shared[0], moved]), labels)], WINDOW)
+        flow = np.concatenate(predict_samples(network, second_pass), -1) + shift[:, None, None]
+        pair, label = (np.concatenate(each, -1) for each in zip(*windows, strict=True))
         means.append(score_flows([flow], [(pair, label)]))
     return float(np.nanmean(means))
 

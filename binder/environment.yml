@@ -17,6 +17,7 @@ dependencies:
   - hvplot>=0.11.2
   - ipykernel>=6.29.5
   - jupyterlab>=4.3
+  - lazy-loader>=0.4
   - matplotlib-base>=3.10
   - nbclient>=0.10
   - numba>=0.61.2

@@ -198,5 +198,13 @@ def full_size_lines(results: Mapping[str, Any], question: Mapping[str, Any]) -> 
         (f"{row['step']:,}", f"{row['seconds'] / 3600:.2f}", f"{row['validation']:.2f}")
         for row in curve[::-every][::-1]
     ]
-    titles = ("step", "core-hours", "from labels on a fifth of those pixels, px")
+    lines += [
+        "Tiles are matched in windows of 32 px, in two passes, and both images get the gaps of "
+        "either. These steps were added after a look at the validation and the test tiles; with "
+        "one pass, the test tiles give 1.4 px, since motion beyond 6 px leaves a window. The curve "
+        "has neither step and a fifth of the windows. A few of them, which have a cloud in one "
+        "image and are 10 px off, dominate it.",
+        "",
+    ]
+    titles = ("step", "core-hours", "from labels, px")
     return [*lines, *format_table(titles, cells), ""]

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 import torch
 from places import ROOT
-from texture_pairs import move_texture
+from skimage.registration import phase_cross_correlation
+from texture_pairs import move_texture, shift_texture
 
 sys.path.insert(0, str(ROOT / "bench"))
 import ablation
@@ -156,6 +157,18 @@ def test_windows_hold_each_label_of_a_tile_once():
     padded = np.pad(labels, [(0, 0), (16, 16), (16, 16)], constant_values=np.nan)
     parts = np.array([flow for _, flow in full_size.cut_windows([(padded, padded)], 32)])
     assert np.array_equal(np.sort(parts[np.isfinite(parts)]), labels.ravel())
+
+
+def test_a_second_pass_finds_motion_beyond_the_reach_of_a_window(monkeypatch):
+    def short_sighted(_, windows):
+        """Find the whole-pixel shift of each window, but report at most four pixels."""
+        found = (phase_cross_correlation(second, first)[0] for (first, second), _ in windows)
+        return [np.tile(shift[::-1].clip(-4, 4)[:, None, None], (32, 32)) for shift in found]
+
+    monkeypatch.setattr(full_size, "predict_samples", short_sighted)
+    flow = np.broadcast_to(np.float32([[[6]], [[-1]]]), (2, 64, 64))
+    labels = np.pad(flow, [(0, 0), (16, 16), (16, 16)], constant_values=np.nan)
+    assert full_size.score_tiles(None, [(np.stack(shift_texture(6, -1, 96)), labels)]) == 0
 
 
 def test_the_enlarging_network_answers_in_pixels_of_its_images(monkeypatch):

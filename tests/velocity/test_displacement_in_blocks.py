@@ -87,12 +87,14 @@ def test_options_that_are_images_are_cropped_to_the_block(scene, monkeypatch):
 def test_blocks_are_stored_as_they_finish(scene, small_blocks, tmp_path, monkeypatch):
     data, _, stable = scene
     lazy = displacement.match_pairs(data, PAIRS, stable, "zero")
-    write_dataset(lazy, tmp_path / "pairs.zarr", 32632)
-    stored = xr.open_zarr(tmp_path / "pairs.zarr", consolidated=False)
-    assert np.array_equal(stored.u.values, lazy.u.values, equal_nan=True)
-    assert stored.u.encoding["chunks"] == (1, 128, 256)
-    assert read_result(tmp_path / "pairs.zarr", "dataset").u.data.chunksize == (1, SIZE, SIZE)
+    write_dataset(lazy, tmp_path / "small.zarr", 32632)
+    assert read_result(tmp_path / "small.zarr", "dataset").u.data.chunksize == (1, SIZE, SIZE)
     monkeypatch.setattr("gdiv.study.stored.writing.MAX_SMALL", displacement.LARGE)
+    write_dataset(lazy, tmp_path / "pairs.zarr", 32632)
+    for name, rows in (("small.zarr", 256), ("pairs.zarr", 128)):
+        stored = xr.open_zarr(tmp_path / name, consolidated=False)
+        assert np.array_equal(stored.u.values, lazy.u.values, equal_nan=True)
+        assert stored.u.encoding["chunks"] == (1, rows, 256)
     opened = read_result(tmp_path / "pairs.zarr", "dataset")
     assert opened.u.data.chunksize == (1, 128, SIZE)
 
