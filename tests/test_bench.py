@@ -2,11 +2,11 @@
 
 import sys
 
+import cv2
 import numpy as np
 import pytest
 import torch
 from places import ROOT
-from skimage.registration import phase_cross_correlation
 from texture_pairs import move_texture, shift_texture
 
 sys.path.insert(0, str(ROOT / "bench"))
@@ -162,8 +162,10 @@ def test_windows_hold_each_label_of_a_tile_once():
 def test_a_second_pass_finds_motion_beyond_the_reach_of_a_window(monkeypatch):
     def short_sighted(_, windows):
         """Find the whole-pixel shift of each window, but report at most four pixels."""
-        found = (phase_cross_correlation(second, first)[0] for (first, second), _ in windows)
-        return [np.tile(shift[::-1].clip(-4, 4)[:, None, None], (32, 32)) for shift in found]
+        inner = np.s_[8:24, 8:24]
+        costs = (cv2.matchTemplate(b, a[inner], cv2.TM_SQDIFF) for (a, b), _ in windows)
+        found = (np.array(cv2.minMaxLoc(cost)[2]) - 8.0 for cost in costs)
+        return [np.tile(shift.clip(-4, 4)[:, None, None], (32, 32)) for shift in found]
 
     monkeypatch.setattr(full_size, "predict_samples", short_sighted)
     flow = np.broadcast_to(np.float32([[[6]], [[-1]]]), (2, 64, 64))

@@ -3,7 +3,6 @@
 The flow is that of scikit-image's ``optical_flow_tvl1``, in a seventh of its time.
 """
 
-import cv2
 import numpy as np
 
 from gdiv.flow.matchers.ilk import refine_on_pyramid, warp_linearly
@@ -58,7 +57,7 @@ def _smooth(component: Component, dual: Flow) -> None:
         np.subtract(component[1:], component[:-1], out=slope[1, :-1])
         slope *= STEP
         dual -= slope
-        dual /= 1 + cv2.magnitude(slope[0], slope[1]) / TIGHTNESS
+        dual /= 1 + np.sqrt(slope[0] ** 2 + slope[1] ** 2) / TIGHTNESS
         np.subtract(target, dual[0] + dual[1], out=component)
         component[:, 1:] += dual[0, :, :-1]
         component[1:] += dual[1, :-1]
