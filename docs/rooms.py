@@ -74,10 +74,10 @@ def upward(imports: Arrows) -> list[str]:
 
 def count(package: Path) -> None:
     """Print rooms, arrows, circles and the longest module of a package and of its folders."""
-    modules = sorted(package.rglob("*.py"))
+    modules = sorted(path for path in package.rglob("*.py") if "old_names" not in path.parts)
     lines = {path: len(path.read_text(encoding="utf-8").splitlines()) for path in modules}
     longest = max(lines, key=lambda path: lines[path])
-    print(f"{len(modules)} modules, {sum(lines.values())} lines", end="; ")
+    print(f"{len(modules)} modules, {sum(lines.values())} lines without old_names", end="; ")
     print(f"longest {longest.relative_to(package)}, {lines[longest]}")
     folders = sorted({path.parent for path in modules})
     for folder in folders:

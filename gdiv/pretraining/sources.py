@@ -33,7 +33,8 @@ RANDOM_TEXTURES = 40
 REAL_TEXTURES = 8
 #: Seed of the random textures.
 SEED = 1
-#: Glaciers whose twins are used for training.
+#: Glaciers whose twins are used for training. The twin of Mer de Glace, and all scenes of it and of
+#: Perito Moreno, are reserved for scoring.
 GLACIERS = ("argentiere", "tasman")
 #: Seed of their twins, different from that of studies.
 TWIN_SEED = 11
