@@ -3,8 +3,10 @@
 Each glacier is a folder that `gdiv.open_stack` reads. Its stack's velocity is the label of its
 real pairs. Synthetic pairs are its textures, moved by drawn fields of four kinds, one of which is
 that velocity. Between the dates, part of the texture is replaced by real changes of other places,
-shading stays in place while the ice moves, and `gdiv.flow.training.draws` adds weather. All ranges
-were chosen by eye. The benchmark draws its fields and changes with other code, from other textures.
+shading stays in place while the ice moves, and `gdiv.flow.training.draws` adds weather. Hard pairs
+also have faster ice, weak texture, shadows and snow that move, and the defects of sensors and
+files. All ranges were chosen by eye. The benchmark draws its fields and changes with other code,
+from other textures.
 """
 
 import warnings
@@ -146,6 +148,13 @@ def _waves(side: int, length: float, rng: Generator) -> Image:
     return gaussian_blur(waves, min(length / 8, 2))
 
 
+def _read_at(image: Image, points: Image) -> Image:
+    """Interpolate an image, mirrored at its borders, at the points ``(dates, 2, H, W)``."""
+    return np.stack(
+        [cv2.remap(image, x, y, cv2.INTER_LANCZOS4, None, cv2.BORDER_REFLECT) for x, y in points]
+    )
+
+
 def _branches(side: int, reach: float, rng: Generator) -> Flow:
     """Ice that follows the contours of smooth fields, with margins from sharp to soft."""
     half_width = _between(2.5, 40, rng)
@@ -191,12 +200,52 @@ def _moving_frame(side: int, reach: float, rng: Generator) -> Flow:
     return np.asarray(amplitude * waves + length * rng.uniform(-0.8, 0.8, (2, 1, 1)), np.float32)
 
 
+def _hasten(motion: Flow, reach: float, rng: Generator) -> Flow:
+    """Scale a field until its strongest shear is near the limit of what can be matched."""
+    shear = np.linalg.norm(np.gradient(motion[:, ::4, ::4], 4, axis=(1, 2)), axis=(0, 1)).max()
+    factor = min(_between(0.5, 2.5, rng) / (shear + 1e-6), reach / (np.hypot(*motion).max() + 1e-6))
+    return motion * np.float32(max(factor, 1))
+
+
+def _move_covers(scene: Image, rng: Generator) -> Image:
+    """Add shadows and snow whose edges move between the dates, and not as the ice does."""
+    side = scene.shape[-1]
+    for is_snow in np.flatnonzero(rng.random(2) < (0.2, 0.08)):
+        ridges = _waves(side + 48, _between(25, 120, rng), rng) - rng.uniform(-0.3, 1.2)
+        ridges += rng.uniform(0, 0.15) * _waves(side + 48, _between(3, 12, rng), rng)
+        top, left = 24 + (_between(2, 24, rng) * rng.uniform(-1, 1, 2)).astype(int)
+        edges = np.stack([ridges[y:, x:][:side, :side] for y, x in ((24, 24), (top, left))])
+        cover = rng.uniform(0.3, 0.9) * np.clip(edges * _between(3, 60, rng), 0, 1)
+        scene = scene + cover * ((1 if is_snow else -1) * _between(1.5, 6, rng) - scene)
+    return scene
+
+
+def _add_defects(pair: Image, rng: Generator) -> Image:
+    """Add stripes of a detector, the blur of an enlargement, and the blocks of JPEG."""
+    has_stripes, is_enlarged, is_compressed = rng.random(3) < (0.08, 0.12, 0.1)
+    sigma, quality, side = rng.uniform(0.5, 1.3), int(rng.integers(30, 95)), pair.shape[-1]
+    images = []
+    for image in np.nan_to_num(pair):
+        if has_stripes:
+            stripes = _waves(side, _between(1.5, 8, rng), rng)[0]
+            image = image + _between(0.02, 0.2, rng) * image.std() * stripes
+        if is_enlarged:
+            image = gaussian_blur(image, sigma)
+        if is_compressed:
+            levels = 128 + _between(6, 40, rng) * (image - image.mean()) / (image.std() + 1e-9)
+            settings = [cv2.IMWRITE_JPEG_QUALITY, quality]
+            file = cv2.imencode(".jpg", levels.clip(0, 255).astype(np.uint8), settings)[1]
+            image = cv2.imdecode(file, cv2.IMREAD_GRAYSCALE)
+        images.append(image)
+    return np.where(np.isnan(pair), pair, np.array(images, np.float32))
+
+
 class MovedIce:
     """Pairs with exact motion; a pair is a pure function of its number and its size."""
 
-    def __init__(self, glaciers: list[RealIce], seed: int = 0) -> None:
+    def __init__(self, glaciers: list[RealIce], seed: int = 0, hard: bool = False) -> None:
         rng = np.random.default_rng(seed)
-        self._glaciers, self._seed = glaciers, seed
+        self._glaciers, self._seed, self._hard = glaciers, seed, hard
         self._surfaces = [patchwork(glaciers, TEXTURE, False, rng) for _ in range(SURFACES)]
         self._surfaces += [
             fractal_texture(TEXTURE, rng.uniform(0.4, 2.2), rng, rng.uniform(1, 1.8))
@@ -213,7 +262,12 @@ class MovedIce:
         """
         generators = [np.random.default_rng([self._seed, number]) for number in numbers]
         move = self._far_motion if far else self._motion
-        parts = [self._scene(move(side, reach, rng), rng) for rng in generators]
+        parts = []
+        for rng in generators:
+            motion = move(side, reach, rng)
+            if self._hard and rng.random() < 0.3:
+                motion = _hasten(motion, reach, rng)
+            parts.append(self._scene(motion, rng))
         scenes, flows = zip(*parts, strict=True)
         draws = RandomDraws(generators, "cpu")
         difficulty = draws.uniform(0, 1) ** 1.5
@@ -221,6 +275,8 @@ class MovedIce:
         gaps = [date.isnan() for date in dates]
         images = [degrade(date.nan_to_num(), difficulty, draws) for date in dates]
         pairs = torch.cat(images, 1).masked_fill(torch.cat(gaps, 1), torch.nan)
+        if self._hard:
+            pairs = torch.from_numpy(np.stack(list(map(_add_defects, pairs.numpy(), generators))))
         return pairs, torch.from_numpy(np.stack(flows))
 
     def _motion(self, side: int, reach: float, rng: Generator) -> Flow:
@@ -288,6 +344,11 @@ class MovedIce:
                 [gaussian_blur(each, sigma) for each in self._read(self._surfaces, still, rng)]
             )
             scene += like_scene(shading, 0.2, 1.2)
+        if self._hard:
+            if rng.random() < 0.2:  # firn and water have little texture
+                weak = np.clip(_waves(side, _between(25, 90, rng), rng) + rng.normal(), 0, 1)
+                scene *= _between(0.07, 0.6, rng) ** _read_at(weak, moving)
+            scene = _move_covers(scene, rng)
         if rng.random() < 0.1:  # the scenes are masked to the ice
             scene[:, gaussian_blur(is_ice, _between(1, 6, rng)) < 0.05] = np.nan
         return scene, motion + shift
@@ -300,9 +361,4 @@ class MovedIce:
         turn = scale * np.array([[np.cos(angle), -np.sin(angle)], [np.sin(angle), np.cos(angle)]])
         places = np.einsum("ij,djhw->dihw", turn.astype("f4"), points - points.shape[-1] / 2)
         places += rng.uniform(0.3, 0.7, (2, 1, 1)).astype("f4") * TEXTURE
-        return np.stack(
-            [
-                cv2.remap(texture, x, y, cv2.INTER_LANCZOS4, None, cv2.BORDER_REFLECT)
-                for x, y in places
-            ]
-        )
+        return _read_at(texture, places)

@@ -9,7 +9,8 @@ Three further stages each continue it on the same budget, with one source in a t
 - photometric: the same pairs without labels, with the losses of UnFlow (Meister et al. 2018,
   doi:10.1609/aaai.v32i1.12276): the warped images agree, and the backward flow undoes the forward.
 
-Each stage writes its networks to a folder of its name, and an interrupted one resumes.
+The last stage continues the best of these, exact motion, on hard pairs, and also learns not to miss
+fast motion. Each stage writes its networks to a folder of its name, and an interrupted one resumes.
 """
 
 import argparse
@@ -35,6 +36,7 @@ BATCH = 6
 SOURCES = ("exact", "stack", "photometric")
 FIRST = TrainConfig(6000, BATCH, 2.5e-3, validate_every=500, bf16=False, muon=True)
 FURTHER = TrainConfig(500, BATCH, 3e-4, seed=1, validate_every=250, bf16=False, muon=True)
+LAST = TrainConfig(13000, BATCH, 1.5e-3, seed=2, validate_every=500, bf16=False, muon=True)
 #: Side and reach of most pairs, and of those of one step in `FAST_EVERY`; pixels.
 USUAL, FAST = (112, 20.0), (176, 64.0)
 FAST_EVERY = 10
@@ -46,6 +48,8 @@ STEP_WEIGHTS = (0.1, 0.3, 0.2, 0.3, 1.0)
 GOOD_ENOUGH = 0.05
 #: Weights of stable ground, of stated errors, of the choice, and of the two losses without labels.
 GROUND, ERRORS, CHOICE, PHOTOMETRIC, CONSISTENCY = 0.25, 0.1, 0.5, 2.0, 0.4
+#: Weight of the bias along flow, and the shortest motion that counts in it, pixels.
+BIAS, SHORTEST = 1.5, 1.5
 
 
 def _windows(
@@ -57,12 +61,12 @@ def _windows(
 class Batches:
     """Batches of each source; the last of a batch is a twin, and the first two may be real."""
 
-    def __init__(self, scenes: Path, folder: Path) -> None:
+    def __init__(self, scenes: Path, folder: Path, hard: bool = False) -> None:
         names = tqdm(real_ice.GLACIERS, "real glaciers", unit="glacier")
         self._glaciers = [
             real_ice.open_real_ice(scenes / name, folder / "stacks") for name in names
         ]
-        self.moved = MovedIce(self._glaciers)
+        self.hard, self.moved = hard, MovedIce(self._glaciers, int(hard), hard)
         self._twins = [_windows(*sources.twin_pairs(folder / "twin", n)) for n in sources.GLACIERS]
 
     @cached_property
@@ -122,8 +126,22 @@ def choice_loss(solution: Solution, truth: torch.Tensor) -> torch.Tensor:
     The error of the blend gives no gradient to a proposal whose share is nearly zero.
     """
     target = F.avg_pool2d(truth, 2)[:, None]
-    is_near = (solution.proposals - target).norm(dim=2) < 1 + 0.1 * target.norm(dim=2)
+    distance = torch.hypot(*(solution.proposals - target).unbind(2))
+    is_near = distance < 1 + 0.1 * torch.hypot(*target.unbind(2))
     return -(solution.shares * is_near).sum(1)[is_near.any(1)].log().mean()
+
+
+def bias_loss(flows: torch.Tensor, truth: torch.Tensor, valid: torch.Tensor) -> torch.Tensor:
+    """Fraction of each pair's fast motion that is missed or added.
+
+    Where the images are in doubt, the error alone is least with too little motion.
+    """
+    truth = truth.nan_to_num()
+    length = torch.hypot(*truth.unbind(1))
+    is_fast = valid & (length > SHORTEST)
+    along = ((flows - truth) * truth).sum(1) / length.clamp(min=SHORTEST)
+    # A few fast pixels count less than a glacier.
+    return ((is_fast * along).sum((1, 2)) / ((is_fast * length).sum((1, 2)) + 100)).abs().mean()
 
 
 def photometric_loss(pairs: torch.Tensor, flows: torch.Tensor) -> torch.Tensor:
@@ -154,7 +172,10 @@ def train_stage(
     training = Training(network, draw, validation, config, checkpoint, title=folder.name)
     for pair, truth in training:
         solution = network.solve(*pair.chunk(2, dim=1))
-        loss = label_loss(solution, truth, valid_pixels(pair, truth))
+        valid = valid_pixels(pair, truth)
+        loss = label_loss(solution, truth, valid)
+        if batches.hard:
+            loss = loss + BIAS * bias_loss(enlarge(solution.flows[-1]), truth, valid)
         if pair.shape[-1] == FAR_SIDE:
             loss = loss + CHOICE * choice_loss(solution, truth)
         if source == "photometric" and truth[:2].isnan().all():
@@ -170,7 +191,7 @@ def main() -> None:
     parser.add_argument("scenes", type=Path, help="folder with a folder for each glacier")
     parser.add_argument("--folder", type=Path, default=Path("runs/solver"), help="of the results")
     parser.add_argument("--sources", nargs="*", choices=SOURCES, default=SOURCES)
-    parser.add_argument("--ship", choices=SOURCES, help="replace gdiv's networks with this stage's")
+    parser.add_argument("--ship", choices=(*SOURCES, "last"), help="ship this stage's networks")
     arguments = parser.parse_args()
     batches = Batches(arguments.scenes, arguments.folder)
     for source in arguments.sources or [None]:
@@ -179,6 +200,9 @@ def main() -> None:
         train_stage(network, batches, "exact", FIRST, arguments.folder / "first")
         if source:
             train_stage(network, batches, source, FURTHER, arguments.folder / source)
+        if source == "exact":
+            hard = Batches(arguments.scenes, arguments.folder, hard=True)
+            train_stage(network, hard, source, LAST, arguments.folder / "last")
     for name in FILES if arguments.ship else ():
         shutil.copyfile(arguments.folder / arguments.ship / name, SHIPPED / name)
 
