@@ -243,6 +243,9 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
         "raft and dis are always included",
     )
     command.add_argument(
+        "--serial", action="store_true", help="run one notebook at a time, which takes less memory"
+    )
+    command.add_argument(
         "--train-on-cpu",
         action="store_true",
         help="if there is no GPU, train on the CPU even if that takes more than an hour",

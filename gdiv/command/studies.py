@@ -83,6 +83,7 @@ def _run(arguments: argparse.Namespace) -> Path:
         arguments.store,
         getattr(arguments, "train_on_cpu", False),  # absent from the arguments of older callers
         getattr(arguments, "overwrite", False),
+        getattr(arguments, "serial", False),
     )
 
 

@@ -23,6 +23,7 @@ from matplotlib.patches import PathPatch
 from matplotlib.path import Path
 from matplotlib.patheffects import AbstractPathEffect, withStroke
 from matplotlib.ticker import MaxNLocator, StrMethodFormatter
+from matplotlib.transforms import Bbox
 from shapely.geometry.polygon import orient
 
 from gdiv.images.arrays import Image
@@ -316,3 +317,16 @@ def _draw_length(
 
 def _length_label(km: float) -> str:
     return f"{km:g} km" if km >= SMALLEST_KM else f"{km * METRES_PER_KM:.3g} m"
+
+
+@contextmanager
+def fixed_layout(figure: Figure) -> Iterator[Bbox]:
+    """Arrange a figure once and give its tight box; Matplotlib would do both for every file."""
+    engine = figure.get_layout_engine()
+    if engine is not None:
+        engine.execute(figure)
+    figure.set_layout_engine("none")
+    try:
+        yield figure.get_tightbbox().padded(plt.rcParams["savefig.pad_inches"])
+    finally:
+        figure.set_layout_engine(engine or "none")

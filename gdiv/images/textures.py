@@ -53,6 +53,10 @@ def smooth_field(shape: tuple[int, int], length: float, rng: np.random.Generator
     noise = ndimage.gaussian_filter(rng.normal(size=nodes), NODE_SMOOTHING)
     rows = np.arange(height) / length + NODE_MARGIN
     columns = np.arange(width) / length + NODE_MARGIN
-    y, x = np.meshgrid(rows, columns, indexing="ij")
-    field = ndimage.map_coordinates(noise, [y, x], order=3)
+    # A cubic spline, as one matrix for each axis.
+    down, across = (
+        np.array([ndimage.map_coordinates(unit, [places], order=3) for unit in np.eye(count)])
+        for places, count in zip((rows, columns), nodes, strict=True)
+    )
+    field = down.T @ noise @ across
     return ((field - field.mean()) / (field.std() + MIN_SPREAD)).astype(np.float32)

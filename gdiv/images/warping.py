@@ -3,7 +3,7 @@
 import cv2
 import numpy as np
 
-from gdiv.images.arrays import Flow, Image, Mask
+from gdiv.images.arrays import Component, Flow, Image, Mask, Series
 from gdiv.images.compilation import FloatArray, compile_kernel, f32
 
 # Pixels. The bicubic kernel reads one pixel before and two after the pixel it starts from.
@@ -148,3 +148,24 @@ def warp(
             square = f32(2) * column0[x] - f32(5) * column1[x] + f32(4) * column2[x] - column3[x]
             slope = column2[x] - column0[x]
             moved[y, x] = column1[x] + f32(0.5) * t * (slope + t * (square + t * cubic))
+
+
+def interpolate(field: Component, columns: Component, rows: Component) -> Component:
+    """Sample at finite positions as `gdiv.images.sampling.sample_at` does, but much faster."""
+    places = (np.ascontiguousarray(each, float).ravel() for each in (columns, rows))
+    values = np.empty(columns.size)
+    _interpolate(np.ascontiguousarray(field, float), *places, values)
+    return values.reshape(columns.shape).astype(field.dtype)
+
+
+@compile_kernel
+def _interpolate(field: Component, columns: Series, rows: Series, values: Series) -> None:
+    height, width = field.shape
+    for n in range(values.size):
+        column = min(columns[n] if columns[n] > 0 else 0.0, width - 1.0)
+        row = min(rows[n] if rows[n] > 0 else 0.0, height - 1.0)
+        left, top = int(column), int(row)
+        right, bottom = min(left + 1, width - 1), min(top + 1, height - 1)
+        upper = field[top, left] + (column - left) * (field[top, right] - field[top, left])
+        lower = field[bottom, left] + (column - left) * (field[bottom, right] - field[bottom, left])
+        values[n] = upper + (row - top) * (lower - upper)

@@ -10,9 +10,12 @@ from typing import NamedTuple, TypeAlias, TypedDict
 import yaml
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import write_json
+from gdiv.base.files import read_record, write_json
 from gdiv.study.stored.run_record import CLAIMS, SHARED, read_run, write_shared
 from gdiv.study.stored.workspace import JOURNAL
+
+#: Environment variable with the file that takes the claims of a notebook that runs beside others.
+OWN_CLAIMS = "GDIV_OWN_CLAIMS"
 
 
 class Claim(TypedDict):
@@ -58,10 +61,11 @@ def row_claims(prefix: str) -> dict[str, DeclaredClaim]:
 def read_claims(folder: Path) -> Claims:
     """Read the claims of a run, if it has any; raise a StudyError if their file is damaged."""
     file = folder / CLAIMS
+    own = read_record(Path(os.environ[OWN_CLAIMS])) if OWN_CLAIMS in os.environ else {}
     if not file.exists():
-        return {}
+        return own
     try:
-        return json.loads(file.read_text(encoding="utf-8"))
+        return {**json.loads(file.read_text(encoding="utf-8")), **own}
     except ValueError as error:
         raise StudyError(
             f"{file} is damaged ({error}); repeat the command that made it. If that fails too, "
@@ -73,7 +77,7 @@ def write_claims(folder: Path, claims: Claims) -> None:
     """Write all claims of a run."""
     claims = dict(sorted(claims.items()))
     if JOURNAL in os.environ:  # the run adopts them when the notebook has succeeded
-        write_json(folder / CLAIMS, claims)
+        write_json(Path(os.environ.get(OWN_CLAIMS, folder / CLAIMS)), claims)
     else:
         write_shared(folder, CLAIMS, claims)
 

@@ -52,6 +52,7 @@ from gdiv.study.published import PLACEHOLDER, fill_in_claims
 from gdiv.study.stored.results import (
     BRIEF,
     KINDS,
+    await_result,
     describe_damage,
     find_result,
     kind_of,
@@ -66,6 +67,7 @@ from gdiv.study.stored.workspace import (
     log_access,
     relative,
     split_source,
+    wait_for_earlier,
 )
 from gdiv.study.stored.writing import move_links, read_result, write_result
 from gdiv.study.summary import describe_stakes
@@ -402,6 +404,7 @@ class Study:
 
     def path(self, name: str) -> Location:
         """Return the file or store of a result, which need not exist yet."""
+        await_result(name)
         return result_path(self.folder, name)
 
     def checkpoint(self, name: str) -> Path:
@@ -636,6 +639,7 @@ class Study:
     def tabulate_claims(self, start: str, pattern: str = "") -> "Styler":
         """Tabulate the claims whose keys begin with `start`, if `pattern` is found in the rest."""
         log_access("read", f"claims/{start}")
+        wait_for_earlier()
         chosen = {
             key: claim
             for key, claim in read_claims(self.folder).items()
@@ -663,6 +667,8 @@ class Study:
 
         for key, _ in PLACEHOLDER.findall(text):
             log_access("read", f"claims/{key}")
+            if key not in read_claims(self.folder):
+                wait_for_earlier()
         return Markdown(fill_in_claims(text, read_claims(self.folder)))
 
     # Figures
@@ -681,6 +687,8 @@ class Study:
         """
         import matplotlib.pyplot as plt
 
+        from gdiv.figures.panels import fixed_layout
+
         folder = self.folder / "figures"
         folder.mkdir(exist_ok=True)
         metadata: dict[str, Any] = {"Title": f"{self.subject}: {name}"}
@@ -694,10 +702,11 @@ class Study:
             "png": {"dpi": 150, "metadata": metadata},
             "svg": {"metadata": metadata | {"Date": None}},
         }
-        with plt.rc_context({"svg.hashsalt": "gdiv"}):  # the same figure gives the same file
+        # With the salt, the same figure gives the same file.
+        with plt.rc_context({"svg.hashsalt": "gdiv"}), fixed_layout(figure) as box:
             for suffix, settings in options.items():
                 path = folder / f"{name}.{suffix}"
-                figure.savefig(path, bbox_inches="tight", **settings)
+                figure.savefig(path, bbox_inches=box, **settings)
                 self._note_written(f"figures/{path.name}")
         return_freed_memory()
         if "inline" in plt.get_backend():  # a notebook, which would draw the figure once more
@@ -789,6 +798,7 @@ class Study:
         scenes = self.open("scenes")
         used = products.scene_provenance(scenes, self._pairs_of(year), matched)
         log_access("read", "claims/stakes.")
+        wait_for_earlier()
         verdict = " ".join(describe_stakes(read_claims(self.folder), matcher))
         return self.provenance() | used | ({"validation": verdict} if verdict else {})
 

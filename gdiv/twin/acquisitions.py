@@ -19,7 +19,6 @@ from typing import Literal, NamedTuple, TypeAlias
 import numpy as np
 import numpy.typing as npt
 from odc.geo.geobox import GeoBox
-from scipy import ndimage
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import Glacier, TwinConditions, TwinDescription
@@ -252,11 +251,11 @@ class Distortion(NamedTuple):
         self, patterns: Patterns, columns: Component, rows: Component
     ) -> tuple[Component, Component]:
         """Shift of positions of the scene, linear between pixels."""
-        points = [rows, columns]
-        relief = ndimage.map_coordinates(patterns.relief, points, order=1, mode="nearest")
-        thinning = ndimage.map_coordinates(patterns.thinning, points, order=1, mode="nearest")
-        along_columns, along_rows = (
-            ndimage.map_coordinates(part, [rows], order=1, mode="nearest") for part in self.jitter
+        from gdiv.images.warping import interpolate  # loads a compiler, which few callers need
+
+        relief, thinning, along_columns, along_rows = (
+            interpolate(field, columns, rows)
+            for field in (patterns.relief, patterns.thinning, *self.jitter[..., None])
         )
         column_shift = self.shift[0] + self.relief_shift * relief + self.thinning_shift * thinning
         return column_shift + along_columns, self.shift[1] + along_rows

@@ -17,6 +17,7 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import Glacier, TwinConditions
 from gdiv.images.arrays import Component, Image, Mask, Series
 from gdiv.images.sampling import pixel_grid
+from gdiv.images.warping import interpolate
 from gdiv.twin.acquisitions import SCENE_KEY, Acquisition, Distortion, require_description
 from gdiv.twin.ice import advect
 from gdiv.twin.surface import (
@@ -104,6 +105,8 @@ class _View:
 
     def sample(self, lattice: Component, order: int = 1) -> Image:
         """Sample a lattice of stable ground, light or snow."""
+        if order == 1:
+            return interpolate(lattice, self.columns, self.rows)
         points = [self.rows, self.columns]
         return ndimage.map_coordinates(lattice, points, order=order, mode="nearest")
 
@@ -177,9 +180,8 @@ def _view(world: World, distortion: Distortion, day: float) -> _View:
     height, width = world.geobox.shape
     columns, rows = distortion.to_world(world.patterns, *pixel_grid((height, width), np.float64))
     columns, rows = columns + world.pad, rows + world.pad
-    pixels = [rows, columns]
-    fraction = ndimage.map_coordinates(world.ice.fraction, pixels, order=1, mode="nearest")
-    along = ndimage.map_coordinates(world.ice.along, pixels, order=1, mode="nearest")
+    fraction = interpolate(world.ice.fraction, columns, rows)
+    along = interpolate(world.ice.along, columns, rows)
     melange = (fraction > ICE_MIN) & (along > world.front.state(day).limit)
     on_ice = (fraction > MIN_FRACTION) & ~melange
     # For scenes after the reference date, the material was upstream of its pixel.

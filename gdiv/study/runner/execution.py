@@ -5,34 +5,48 @@ import json
 import logging
 import os
 import re
+import signal
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from concurrent.futures import Executor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, TypeAlias
 
 from tqdm import tqdm
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import redacted, write_json
+from gdiv.base.files import read_record, redacted, write_json
 from gdiv.base.installation import PACKAGE, checkout
 from gdiv.base.parallel import CLUSTER_FAILURES, count_cores
+from gdiv.study.claims import OWN_CLAIMS, read_claims
 from gdiv.study.stored.cluster import environment
-from gdiv.study.stored.workspace import EMBEDDED_PAGE, JOURNAL, is_full, read_journal, relative
+from gdiv.study.stored.run_record import CLAIMS
+from gdiv.study.stored.workspace import (
+    EMBEDDED_PAGE,
+    JOURNAL,
+    SHARED_JOURNAL,
+    is_full,
+    read_journal,
+    relative,
+)
 
 #: Kernel that every notebook runs in.
 KERNEL = "python3"
 #: Calls that compile the solvers, in the order in which the notebooks need them.
-COMPILE = """import os; getattr(os, "nice", int)(10)
-import gdiv, numpy
-from gdiv.validation.benchmark.stacks import make_stack, stack_cases
+COMPILE = """import gdiv, numpy
 for name in ("horn-schunck", "learned-solver"):
-    gdiv.match_images(*numpy.random.default_rng(0).random((2, 64, 64)), name)
-gdiv.velocity_from_stack(make_stack(stack_cases("dev")[0], side=64)[0], max_speed=60)"""
+    gdiv.match_images(*numpy.random.default_rng(0).random((2, 64, 64)), name)"""
+#: Options of a kernel. Python's default of collecting garbage every 700 objects slows imports and
+#: the graphs of Dask.
+ARGUMENTS = (
+    "--log-level=CRITICAL",
+    "--IPKernelApp.exec_lines=__import__('gc').set_threshold(10**5)",
+)
 #: Maximum length of a kernel's error message, characters.
 REASON_LENGTH = 200
 #: State of a bar of tqdm: title and percentage, the drawing, then counts and times.
@@ -43,6 +57,8 @@ LOG_SECONDS = 60.0
 PAGE_LINK = re.compile(r"\[(?P<text>[^\]]+)\]\(\.\./(?P<page>[^)]+\.md)\)")
 #: Row of a stored notebook that links to its published copy, whose outputs are of another run.
 PUBLISHED_ROW = re.compile(r"^\| with outputs \|.*\n", re.MULTILINE)
+#: Seconds that a notebook took, and the names that it read and wrote through the study.
+Outcome: TypeAlias = tuple[float, list[str], list[str]]
 
 
 class RunError(FixableError, RuntimeError):
@@ -73,14 +89,103 @@ def usable_home() -> Iterator[None]:
         yield
 
 
-def run_notebook(
-    path: Path, folder: Path, parameters: dict[str, Any]
-) -> tuple[float, list[str], list[str]]:
+def run_notebook(path: Path, folder: Path, parameters: dict[str, Any]) -> Outcome:
     """Execute a notebook in ``notebooks`` of a workspace, where the executed copy is written.
 
     Returns the seconds taken, and the names that it has read and written through the study. Raises
     a RunError if a cell fails, or if the kernel dies or cannot start.
     """
+    journal = (folder / "notebooks" / "journal.part").resolve()
+    # Cells done and time left on a terminal.
+    bar = {"desc": path.stem, "leave": False} if sys.stderr.isatty() else False
+    journal.write_text("", encoding="utf-8")
+    try:
+        with kernel_settings(), environment(**{JOURNAL: str(journal)}), relay_progress() as relay:
+            return _execute(path, folder, parameters, journal, relay, progress_bar=bar)
+    finally:
+        journal.unlink(missing_ok=True)
+
+
+class Kernel:
+    """A notebook that a thread of `pool` executes, within `kernel_settings` and beside others."""
+
+    def __init__(
+        self,
+        pool: Executor,
+        path: Path,
+        folder: Path,
+        parameters: dict[str, Any],
+        variables: dict[str, str],
+    ) -> None:
+        self._folder = folder
+        self._journal = (folder / "notebooks" / f"{path.name[:2]}{SHARED_JOURNAL}").resolve()
+        self._claims = self._journal.with_name(f"{path.name[:2]}.claims.part")
+        self._journal.write_text("", encoding="utf-8")
+        self._claims.unlink(missing_ok=True)
+        self._variables = variables | {JOURNAL: str(self._journal), OWN_CLAIMS: str(self._claims)}
+        self._relay = SimpleNamespace(write=len, flush=lambda: None)
+        self._process, self._is_stopped = 0, False
+        self._future = pool.submit(self._run, path, parameters)
+
+    def _run(self, path: Path, parameters: dict[str, Any]) -> Outcome:
+        from jupyter_client.manager import AsyncKernelManager
+        from jupyter_core.utils import ensure_event_loop
+
+        async def start_kernel(manager: Any, **options: Any) -> None:
+            variables = os.environ | self._variables
+            await AsyncKernelManager.start_kernel(manager, env=variables, **options)
+            self._process = manager.provisioner.pid
+            if self._is_stopped:
+                self._kill()
+
+        manager = type("Manager", (AsyncKernelManager,), {"start_kernel": start_kernel})
+        options = {"progress_bar": False, "kernel_manager_class": manager}
+        try:
+            with closing(ensure_event_loop()):
+                return _execute(
+                    path, self._folder, parameters, self._journal, self._relay, **options
+                )
+        finally:
+            self._process = 0
+
+    def wait(self) -> Outcome:
+        """Show the progress until the end, and add the claims; seconds are those of the wait."""
+        start = time.perf_counter()
+        with relay_progress() as relay:
+            self._relay.write = relay.write
+            try:
+                _, reads, outputs = self._future.result()
+            finally:
+                self._relay.write = len
+        claims = read_claims(self._folder) | read_record(self._claims)
+        write_json(self._folder / CLAIMS, dict(sorted(claims.items())))
+        self.stop()  # later notebooks wait for the end of the journal
+        return time.perf_counter() - start, reads, outputs
+
+    def stop(self) -> None:
+        """End the notebook if it runs, which loses only what an interruption would."""
+        self._is_stopped = True
+        if not self._future.cancel():
+            self._kill()
+            self._future.exception()  # waits for its thread
+        for file in (self._journal, self._claims):
+            file.unlink(missing_ok=True)
+
+    def _kill(self) -> None:
+        if process := self._process:
+            with suppress(ProcessLookupError):
+                os.killpg(process, signal.SIGKILL)
+
+
+def _execute(
+    path: Path,
+    folder: Path,
+    parameters: dict[str, Any],
+    journal: Path,
+    relay: SimpleNamespace,
+    **options: Any,
+) -> Outcome:
+    """Call papermill with further `options`, and explain its errors."""
     import papermill
     from jupyter_client.kernelspec import NoSuchKernel
     from nbclient.exceptions import DeadKernelError
@@ -88,27 +193,22 @@ def run_notebook(
     # papermill logs failures in addition to raising them.
     logging.getLogger("papermill").setLevel(logging.CRITICAL)
     output = folder / "notebooks" / path.name
-    journal = (folder / "notebooks" / "journal.part").resolve()
     start = time.perf_counter()
-    # Cells done and time left on a terminal.
-    bar: Any = {"desc": path.stem, "leave": False} if sys.stderr.isatty() else False
-    journal.write_text("", encoding="utf-8")
     try:
         try:
-            journalled = environment(**{JOURNAL: str(journal)})
-            with _kernel_settings(), journalled, relay_progress() as relay:
-                papermill.execute_notebook(
-                    str(path),
-                    str(output),
-                    parameters,
-                    kernel_name=KERNEL,
-                    progress_bar=bar,
-                    stdout_file=relay,
-                    stderr_file=relay,
-                    cwd=str(output.parent),
-                    extra_arguments=["--log-level=CRITICAL"],
-                    coalesce_streams=True,  # keeps only the last state of a progress bar
-                )
+            papermill.execute_notebook(
+                str(path),
+                str(output),
+                parameters,
+                kernel_name=KERNEL,
+                stdout_file=relay,
+                stderr_file=relay,
+                # papermill's cwd would change the folder of all threads.
+                resources={"metadata": {"path": str(output.parent)}},
+                extra_arguments=list(ARGUMENTS),
+                coalesce_streams=True,  # keeps only the last state of a progress bar
+                **options,
+            )
         finally:
             scrub_notebook(output)  # fails on a full disk, which is reported below
         seconds = time.perf_counter() - start
@@ -132,15 +232,13 @@ def run_notebook(
         ) from None
     except (NoSuchKernel, RuntimeError, OSError) as error:
         raise _kernel_error(path, output, error) from None
-    finally:
-        journal.unlink(missing_ok=True)
 
 
 @contextmanager
 def compiling_ahead() -> Iterator[None]:
-    """Fill Numba's empty cache in another process, on the core that notebooks often leave idle."""
+    """Fill Numba's empty cache in another process, on the core that notebook 01 leaves idle."""
     with ExitStack() as stack:
-        if count_cores() > 1 and not any(PACKAGE.glob("velocity/stack/__pycache__/*.nbi")):
+        if count_cores() > 1 and not any(PACKAGE.glob("flow/horn_schunck/__pycache__/robust*.nbi")):
             command = [sys.executable, "-P", "-c", COMPILE]
             process = stack.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL))
             stack.callback(process.kill)
@@ -148,7 +246,7 @@ def compiling_ahead() -> Iterator[None]:
 
 
 @contextmanager
-def _kernel_settings() -> Iterator[None]:
+def kernel_settings() -> Iterator[None]:
     """Keep the user's settings out of the kernel, so that they cannot change the notebooks.
 
     These are the startup files of Python and IPython, the backend and style of Matplotlib, and

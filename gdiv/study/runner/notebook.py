@@ -1,6 +1,7 @@
 """Bring one notebook of a run up to date: decide whether it runs, and record its success."""
 
-from dataclasses import dataclass, replace
+from concurrent.futures import Executor
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -9,7 +10,13 @@ from gdiv.base.files import write_json
 from gdiv.imagery.stac.items import NOTICE
 from gdiv.study.claims import Claims, adopt_claims, forget_claims, read_claims
 from gdiv.study.runner import freshness
-from gdiv.study.runner.execution import prepare_for_jupyter, read_notebook, run_notebook
+from gdiv.study.runner.execution import (
+    Kernel,
+    Outcome,
+    prepare_for_jupyter,
+    read_notebook,
+    run_notebook,
+)
 from gdiv.study.runner.freshness import VERSIONS, outline_code
 from gdiv.study.runner.plan import TimeLeft
 from gdiv.study.stored.cluster import environment
@@ -63,6 +70,8 @@ class Notebook:
     time_left: TimeLeft
     #: Receives the results that the notebook replaces; by default a new folder.
     replaced: Replaced | None = None
+    #: Of a notebook that was started ahead: its kernel, its external inputs then, and its attempt.
+    _ahead: tuple[Kernel, dict[str, str], str] | None = field(default=None, init=False)
 
     @property
     def number(self) -> str:
@@ -72,6 +81,26 @@ class Notebook:
     @property
     def _executed(self) -> str:
         return f"notebooks/{self.path.name}"
+
+    def is_new(self) -> bool:
+        """Check whether the notebook has neither a success nor results that it would replace."""
+        state = read_run(self.folder)
+        names = self._earlier_results({}, "")
+        names += state.get(UNFINISHED, {}).get(self.number, {}).get("names", [])
+        is_stored = any(locate(self.folder, name).exists() for name in names)
+        return self.number not in state and not is_stored
+
+    def start_ahead(self, pool: Executor) -> Kernel:
+        """Let a pool execute a new notebook, before the earlier ones in that pool have ended."""
+        signed = freshness.signatures(self.study)
+        attempt = self._attempt(signed)
+        self._begin({}, [], is_repair=False)
+        state = read_run(self.folder)
+        state[UNFINISHED][self.number]["attempt"] = attempt
+        write_run(self.folder, state)
+        kernel = Kernel(pool, self.path, self.folder, self.common | self.own, {ATTEMPT: attempt})
+        self._ahead = kernel, signed, attempt
+        return kernel
 
     def bring_up_to_date(self, forced: bool) -> None:
         """Run the notebook if it is `forced` or not up to date; print the reason and the time.
@@ -97,15 +126,11 @@ class Notebook:
         is_repair = is_current and not forced
         replaced, names = self._begin(past, names, is_repair)
         intact = [name for name in past["outputs"] if name not in damage] if is_repair else []
-        signed = freshness.signatures(self.study)  # before the notebook reads its inputs
-        attempt = "" if forced else self._attempt(signed)
         try:
-            with environment(**{ATTEMPT: attempt or None, INTACT: "\n".join(intact) or None}):
-                ran = run_notebook(self.path, self.folder, self.common | self.own)
+            (seconds, reads, outputs), signed = self._execute(forced, intact)
         except BaseException:
             replaced.put_back([] if is_current else names)
             raise
-        seconds, reads, outputs = ran
         # These only resembled results of this notebook.
         replaced.put_back(set(names) - {*past.get("outputs", []), TWIN, CHECKPOINTS})
         if self.study.source.kind == "twin":  # the first notebook renders the scenes
@@ -114,6 +139,15 @@ class Notebook:
         left = self.time_left.finish(self.number, seconds)
         ending = f"; {left}" if left else ""
         print(f"{self.path.stem}: {seconds:.0f} s{ending}", flush=True)
+
+    def _execute(self, forced: bool, intact: list[str]) -> tuple[Outcome, dict[str, str]]:
+        """Run or await the notebook; also return its external inputs from before it read them."""
+        if self._ahead:
+            return self._ahead[0].wait(), self._ahead[1]
+        signed = freshness.signatures(self.study)
+        attempt = "" if forced else self._attempt(signed)
+        with environment(**{ATTEMPT: attempt or None, INTACT: "\n".join(intact) or None}):
+            return run_notebook(self.path, self.folder, self.common | self.own), signed
 
     def is_stale(self) -> bool:
         """Check whether the inputs have changed since the last success; False without one."""
@@ -184,6 +218,7 @@ class Notebook:
             "outputs": outputs,
             "measures": {name: measure_size(locate(self.folder, name)) for name in outputs},
             "claims": made,
+            **({"attempt": self._ahead[2]} if self._ahead else {}),
         }
         record_step(self.folder, state, self.number, entry)
         for name in outputs:
@@ -216,10 +251,14 @@ class Notebook:
         write_run(self.folder, read_run(self.folder) | {self.number: entry})
 
     def _attempt(self, signed: dict[str, str]) -> str:
-        """Hash of all possible inputs of the notebook, whether or not it reads them."""
+        """Hash of all possible inputs of the notebook, whether or not it reads them.
+
+        A notebook that is started ahead has no fingerprint yet, so its attempt stands for it.
+        """
+        state = read_run(self.folder)
         earlier = {
-            number: entry.get("fingerprint")
-            for number, entry in read_run(self.folder).items()
+            number: entry.get("attempt") or entry.get("fingerprint")
+            for number, entry in (state.get(UNFINISHED, {}) | state).items()
             if number < self.number
         }
         return freshness.recipe_hash(self._base(), signed, earlier)

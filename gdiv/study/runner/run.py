@@ -1,8 +1,9 @@
 """Run the numbered notebooks of a study; repeat a notebook only if its inputs have changed."""
 
 import ast
+import os
 from collections.abc import Iterable, Sequence
-from contextlib import nullcontext
+from contextlib import ExitStack, nullcontext
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import Any
 from gdiv.base.errors import StudyError, require_installed
 from gdiv.base.files import locked
 from gdiv.base.installation import shipped_path
+from gdiv.base.parallel import count_cores
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.flow.plugins import source_hash
 from gdiv.flow.registry import get_matcher, is_installed
@@ -24,10 +26,17 @@ from gdiv.study.runner.plan import (
     estimate_training,
     training_device,
 )
+from gdiv.study.runner.side_by_side import AT_ONCE, has_room, side_by_side
 from gdiv.study.stored.cluster import environment, use_cluster
 from gdiv.study.stored.replaced import Replaced, repair_record
 from gdiv.study.stored.run_record import choose_storage, dataset_folder, read_run
-from gdiv.study.stored.workspace import describe_space, estimate_size, relative, split_source
+from gdiv.study.stored.workspace import (
+    SHARED_JOURNAL,
+    describe_space,
+    estimate_size,
+    relative,
+    split_source,
+)
 from gdiv.study.study import Study
 
 #: Numbers of the notebooks that choose the pairs and train the networks.
@@ -54,6 +63,7 @@ def run_study(
     store: str = "",
     train_on_cpu: bool = False,
     overwrite: bool = False,
+    serial: bool = False,
 ) -> Path:
     """Run the notebooks of a study and return its folder.
 
@@ -80,6 +90,9 @@ def run_study(
         Accept a training of more than an hour if there is no GPU.
     overwrite : bool, optional
         Discard the results that are replaced.
+    serial : bool, optional
+        Run one notebook at a time. By default, those that have not run yet run side by side if the
+        machine has the cores and the memory.
 
     Returns
     -------
@@ -155,11 +168,32 @@ def run_study(
             if only:
                 skipped = [path for path in notebooks() if path < chosen[-1] and path not in chosen]
                 _warn_of_stale(map(prepared, skipped))
-            for path in chosen:
-                prepared(path).bring_up_to_date(forced=bool(only))
-                if path.name.startswith(PAIRING):
-                    print(_describe_space(study, compared))
+            _run_all(list(map(prepared, chosen)), compared, bool(only), serial)
     return folder
+
+
+def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, serial: bool) -> None:
+    """Bring notebooks up to date, side by side from the first after which all are new."""
+    study = chosen[0].study
+    for journal in (chosen[0].folder / "notebooks").glob(f"*{SHARED_JOURNAL}"):
+        journal.unlink()  # of a run that was killed
+    with ExitStack() as stack:
+        is_shared = is_started = False
+        for index, notebook in enumerate(chosen):
+            if not is_shared and notebook.number >= PAIRING and has_room(study):
+                # Also if they run one at a time, since training rounds by its number of threads.
+                threads = os.environ.get("OMP_NUM_THREADS", str(count_cores() // 2))
+                stack.enter_context(environment(OMP_NUM_THREADS=threads))
+                is_shared = True
+            later = chosen[index:]
+            may_start = is_shared and len(later) > 1 and not (is_started or forced or serial)
+            if may_start and all(each.is_new() for each in later):
+                print(f"up to {AT_ONCE} notebooks run side by side; their times are those waited")
+                stack.enter_context(side_by_side(later))
+                is_started = True
+            notebook.bring_up_to_date(forced)
+            if notebook.number == PAIRING:
+                print(_describe_space(study, matchers))
 
 
 def _plan_training(notebook: Notebook, forced: bool) -> None:

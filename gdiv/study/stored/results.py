@@ -39,7 +39,7 @@ from gdiv.study.stored.run_record import (
     write_run,
     zarr_target,
 )
-from gdiv.study.stored.workspace import JOURNAL
+from gdiv.study.stored.workspace import JOURNAL, wait_for_earlier
 
 Kind = Literal["dataset", "items", "table", "weights", "shapes", "json"]
 #: Suffix of the file or store of each kind of result.
@@ -121,6 +121,16 @@ def find_result(name: str) -> Result:
     close = difflib.get_close_matches(name, names, n=1)
     hint = f"did you mean {close[0]!r}?" if close else f"choose from: {', '.join(names)}"
     raise StudyError(f"a study has no result {name!r}; {hint}")
+
+
+def await_result(name: str) -> None:
+    """Wait for a result if the notebook that makes it is running beside this one."""
+    try:
+        result = find_result(name)
+    except StudyError:  # one of the user's, which any notebook may make
+        wait_for_earlier()
+    else:
+        wait_for_earlier(result.maker, f"data/{name}{SUFFIXES[result.kind]}")
 
 
 def result_path(folder: Path, name: str, kind: Kind | None = None) -> Location:

@@ -1,12 +1,15 @@
 """The folder of a run: its path, its disk space, and the journal of a running notebook.
 
 The journal lists the results and files that the notebook reads and writes, one per line.
-`gdiv.study.runner.notebook` uses it to decide whether the notebook must run again.
+`gdiv.study.runner.notebook` uses it to decide whether the notebook must run again, and notebooks
+that run side by side use it to wait for each other.
 """
 
 import errno
 import os
 import shutil
+import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Literal, TypeAlias
 
@@ -20,6 +23,10 @@ from gdiv.catalog import load_catalog
 
 #: Environment variable that names the journal of the run that executes this process.
 JOURNAL = "GDIV_JOURNAL"
+#: Ending of the journal of a notebook that runs beside others, after its number; and the seconds
+#: between two looks at it.
+SHARED_JOURNAL = ".journal.part"
+POLL = 0.1
 Action: TypeAlias = Literal["read", "wrote"]
 #: Free bytes below which a disk counts as full.
 MIN_FREE_SPACE = 2**20
@@ -101,6 +108,20 @@ def read_journal(path: Path, action: Action) -> list[str]:
     lines = path.read_text(encoding="utf-8").splitlines()
     entries = [line.partition(" ") for line in lines]
     return sorted({name for verb, _, name in entries if verb == action})
+
+
+def wait_for_earlier(maker: str = "", result: str = "") -> None:
+    """Wait until the earlier notebooks that run beside this one have ended.
+
+    With the number of a `maker`, wait only for that one, and only until it has written `result`.
+    """
+    own = Path(os.environ.get(JOURNAL, ""))
+    if not own.name.endswith(SHARED_JOURNAL):
+        return
+    for other in own.parent.glob(f"{maker or '??'}{SHARED_JOURNAL}"):
+        with suppress(FileNotFoundError):
+            while other.name < own.name and result not in read_journal(other, "wrote"):
+                time.sleep(POLL)
 
 
 def estimate_size(pixels: int, pairs: int, matchers: int) -> float:

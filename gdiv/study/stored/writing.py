@@ -22,12 +22,13 @@ import numpy as np
 import numpy.typing as npt
 import pandas as pd
 import xarray as xr
+import zarr
 from dask.array.core import slices_from_chunks
 from dask.base import tokenize
 from dask.delayed import Delayed
 from dask.highlevelgraph import HighLevelGraph
 from tqdm import tqdm
-from zarr.codecs import ZstdCodec
+from zarr.codecs import BloscCodec, Crc32cCodec
 
 from gdiv.base.errors import requires
 from gdiv.base.escaping import read_csv, write_csv
@@ -99,7 +100,7 @@ def _read_dataset(path: Location) -> xr.Dataset:
     dataset = xr.open_zarr(**zarr_target(path), consolidated=False)
     pairs = [array for array in dataset.variables.values() if {"pair", "x"} <= set(array.dims)]
     if pairs and all(array.size <= MAX_SMALL for array in pairs):
-        return xr.open_zarr(**zarr_target(path), consolidated=False, chunks={"y": -1, "x": -1})
+        return xr.open_zarr(**zarr_target(path), consolidated=False, chunks=-1)
     if any(len(array.chunksizes["x"]) > 1 for array in pairs):
         return xr.open_zarr(**zarr_target(path), consolidated=False, chunks={"x": -1})
     return dataset
@@ -297,8 +298,9 @@ def _write_template(dataset: xr.Dataset, partial: Location, journal: Path) -> No
 
 def _checksum_encoding(dataset: xr.Dataset) -> dict[Any, dict[str, Any]]:
     """Encoding that adds a checksum to each chunk, so that flipped bits are found."""
-    codec = ZstdCodec(level=0, checksum=True)
-    return {name: {"compressors": (codec,)} for name in dataset.variables}
+    # For measured floats, this is smaller than Zstandard and nearly four times as fast.
+    codecs = BloscCodec(cname="lz4", shuffle="shuffle"), Crc32cCodec()
+    return {name: {"compressors": codecs} for name in dataset.variables}
 
 
 def _without_scenes(failed: set[int], partial: Location, whole: Location) -> Location:
@@ -387,5 +389,10 @@ def _store_block(
     *arrays: npt.NDArray[Any],
 ) -> None:
     """Write arrays to a region of the store; `layout` has their names and dimensions."""
-    block = {name: (layout[name], array) for name, array in zip(layout, arrays, strict=True)}
-    xr.Dataset(block).to_zarr(region=region, **target)
+    location = {key: target.get(key) for key in ("store", "storage_options", "zarr_format")}
+    for (name, axes), array in zip(layout.items(), arrays, strict=True):
+        place = {axis: region[axis] for axis in axes}
+        if array.dtype.kind == "f":  # xarray has nothing to encode, and would open every variable
+            zarr.open_array(path=str(name), mode="r+", **location)[*place.values()] = array
+        else:
+            xr.Dataset({name: (axes, array)}).to_zarr(region=place, **target)
