@@ -103,14 +103,27 @@ def without_nested_threads() -> AbstractContextManager[Any]:
 
 
 def map_on_idle_cores(function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
-    """Map on OpenCV's number of threads; on one in a task, as Dask runs one on each core."""
+    """Collect the results of `in_parallel`."""
+    return list(in_parallel(function, items))
+
+
+def in_parallel(function: Callable[[Item], Result], items: Sequence[Item]) -> Iterator[Result]:
+    """Map in order and with few results in memory, on no more threads than OpenCV may use.
+
+    A task of Dask uses only its own thread, because Dask runs one on each core.
+    """
     import cv2
 
-    threads = min(cv2.getNumThreads(), len(items))
+    threads = min(cv2.getNumThreads(), count_cores(), MAX_THREADS, len(items))
     if threads < 2 or threading.current_thread() is not threading.main_thread():
-        return [function(item) for item in items]
+        yield from map(function, items)
+        return
     with _reused_pool(threads) as pool:
-        return list(pool.map(function, items))
+        waiting = [pool.submit(function, item) for item in items[:threads]]
+        for item in items[threads:]:
+            waiting.append(pool.submit(function, item))
+            yield waiting.pop(0).result()
+        yield from (each.result() for each in waiting)
 
 
 def count_threads() -> int:

@@ -19,6 +19,8 @@ SURROUNDINGS = 2000.0
 #: A pixel counts as water if it is water in at least this fraction of the scenes with data there.
 #: Masks occasionally misclassify shadow as water.
 MIN_WATER_FRACTION = 0.5
+#: Distance from the ice within which labels are matched, and their least stable ground; pixels.
+NEAR, ENOUGH_GROUND = 100, 50_000
 #: Number of vertices up to which an outline never counts as traced.
 MAX_PLAIN = 5000
 
@@ -99,6 +101,24 @@ def leave_out_water(masks: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
     data_count = cube.reflectance.notnull().sum("scene").values
     often = cube.water.sum("scene").values >= np.maximum(MIN_WATER_FRACTION * data_count, 1)
     return masks.assign(stable=masks.stable.copy(data=masks.stable.values & ~often))
+
+
+def around_ice(glacier: Mask, stable: Mask) -> Mask:
+    """Select the ice, its surroundings, and enough of the nearest stable ground to judge a pair.
+
+    Parameters
+    ----------
+    glacier, stable : ndarray of bool, shape (H, W)
+        Masks of `gdiv.make_masks`.
+
+    Returns
+    -------
+    ndarray of bool, shape (H, W)
+        Pixels within 100 pixels of the ice, or more if these have under 50,000 of stable ground.
+    """
+    distance = np.asarray(cv2.distanceTransform((~glacier).astype(np.uint8), cv2.DIST_L2, 3))
+    ground = np.sort(distance[stable])[:ENOUGH_GROUND]
+    return np.asarray(distance <= ground.max(initial=NEAR))
 
 
 def ice_window(glacier: Mask, side: int = 1536) -> dict[str, slice]:

@@ -72,7 +72,9 @@ def prepare_images(cube: xr.Dataset, ice: Mask, chain: Chain) -> xr.Dataset:
     return cube.assign(reflectance=images)
 
 
-def label_pairs(images: xr.Dataset, pairs: pd.DataFrame, stable: Mask, chain: Chain) -> xr.Dataset:
+def label_pairs(
+    images: xr.Dataset, pairs: pd.DataFrame, stable: Mask, chain: Chain, within: Mask | None = None
+) -> xr.Dataset:
     """Match every pair with Horn-Schunck, lazily.
 
     Parameters
@@ -81,13 +83,16 @@ def label_pairs(images: xr.Dataset, pairs: pd.DataFrame, stable: Mask, chain: Ch
         As in `gdiv.match_pairs`, with the images from `prepare_images`.
     chain : gdiv.catalog.Chain
         Settings; ``labels`` and ``registration`` apply.
+    within : ndarray of bool, shape (H, W), optional
+        Pixels to match, as in `gdiv.match_pairs`.
 
     Returns
     -------
     xarray.Dataset
         Displacement, as from `gdiv.match_pairs`.
     """
-    return _match(images, pairs, stable, chain, "horn-schunck", settings=SOLVERS[chain.labels])
+    settings = SOLVERS[chain.labels]
+    return _match(images, pairs, stable, chain, "horn-schunck", settings=settings, within=within)
 
 
 def predict_pairs(

@@ -73,6 +73,7 @@ def match_pairs(
     *,
     check_consistency: bool = False,
     prewarp: str | None = None,
+    within: Mask | None = None,
     **options: Any,
 ) -> xr.Dataset:
     """Match every pair with one matcher; nothing is computed until the result is loaded or saved.
@@ -94,6 +95,9 @@ def match_pairs(
         Also compute ``residual``, the forward-backward error in pixels. Takes twice as long.
     prewarp : str, optional
         Name of a matcher that is run first, as in `gdiv.match_images`.
+    within : ndarray of bool, shape (H, W), optional
+        Match only these pixels, such as those of `gdiv.imagery.masks.around_ice`. The others get no
+        vector and do not count as stable ground; blocks without any take no time.
     **options
         Options of the matcher, as in `gdiv.match_images`.
 
@@ -134,6 +138,11 @@ def match_pairs(
         weights = fingerprint(options["network"])
     given = {name: value for name, value in options.items() if value is not None}
     option_texts = {name: _as_attribute(value) for name, value in given.items()}
+    if within is not None:
+        within = np.asarray(within, bool)
+        if within.shape != stable.shape:
+            raise ValueError(f"within has the shape {within.shape}, but stable has {stable.shape}")
+        option_texts["within"] = _as_attribute(within)
     if prewarp is not None:
         option_texts["prewarp"] = prewarp
     prewarp_matcher = None if prewarp is None else get_matcher(prewarp)
@@ -152,7 +161,10 @@ def match_pairs(
         )
 
     match_all = _match_large if is_large(cube.sizes["y"], cube.sizes["x"]) else _match_whole
-    *fields, ground = match_all(match, cube, pairs, stable)
+    if within is None:
+        *fields, ground = match_all(match, cube, pairs, stable)
+    else:
+        *fields, ground = match_all(_only(within, match), cube, pairs, stable & within)
     result = xr.Dataset(dict(zip(RatedMatch._fields, fields, strict=True)))
     if not check_consistency:
         result = result.drop_vars("residual")
@@ -171,6 +183,34 @@ def match_pairs(
         options=json.dumps(option_texts),
         spacing=cube.attrs["spacing"],
     )
+
+
+def _only(within: Mask, match: Callable[..., RatedMatch]) -> Callable[..., RatedMatch]:
+    """Restrict a matching to the rectangle around some pixels, and its result to these."""
+
+    def restricted(
+        reference: Image, secondary: Image, window: tuple[slice, ...] | None = None
+    ) -> RatedMatch:
+        window = window or tuple(slice(0, side) for side in within.shape)
+        wanted = within[window]
+        fields = np.full((len(RatedMatch._fields), *wanted.shape), np.nan, np.float32)
+        found = RatedMatch(*fields)
+        if wanted.any():
+            ends = [np.flatnonzero(wanted.any(axis))[[0, -1]] for axis in (1, 0)]
+            box = tuple(
+                slice(max(first - HALO, 0), min(last + 1 + HALO, side))
+                for (first, last), side in zip(ends, wanted.shape, strict=True)
+            )
+            place = tuple(
+                slice(outer.start + own.start, outer.start + own.stop)
+                for outer, own in zip(window, box, strict=True)
+            )
+            fields[:, *box] = match(reference[box], secondary[box], place)
+            fields[:, ~wanted] = np.nan
+        found.quality[~wanted] = 0
+        return found
+
+    return restricted
 
 
 def _match_whole(

@@ -29,6 +29,8 @@ Images are ``(H, W)``, NaN no data. Flows are float32 ``(2, H, W)`` in pixels, f
 
 import math
 import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 from itertools import product
 from typing import TypeAlias
 
@@ -93,9 +95,17 @@ MAX_MEDIAN_CHANGE = 0.45
 MIN_PIXELS = 300
 MIN_CORRELATION = 0.2
 MIN_GAIN = 0.05
-#: The refining network takes most of the memory, in under half of the time, so threads take turns.
-_REFINERS = threading.Semaphore(math.ceil(count_cores() / 2))
+_TURNS = threading.Semaphore(math.ceil(count_cores() / 2))
 Contrasts: TypeAlias = tuple[Image, Image]
+
+
+@contextmanager
+def _taking_turns() -> Iterator[None]:
+    """Let half of the cores run a network at once, because the networks take most of the memory."""
+    return_freed_memory()
+    with _TURNS:
+        yield
+        return_freed_memory()
 
 
 def predict_hybrid(network: Raft, refining: Raft, reference: Image, secondary: Image) -> Layers:
@@ -111,9 +121,8 @@ def complete_start(
     refining: Raft, level: FinestLevel, reference: Image, secondary: Image, start: Flow
 ) -> Layers:
     """Refine a start with a network, and average it with a solution from there (steps 3 and 4)."""
-    with _REFINERS:
+    with _taking_turns():
         refined = refine_start(refining, reference, secondary, start)
-        return_freed_memory()
     solved = level.solve(refined[:2], WARPS)
     sigma = ERROR_OF_MEAN * SIGMA_PER_SCALE * np.exp(refined[2:])
     flow = WEIGHT * solved + (1 - WEIGHT) * refined[:2]
@@ -128,7 +137,8 @@ def find_start(network: Raft, reference: Image, secondary: Image) -> Flow:
 
 def _choose_start(level: FinestLevel, network: Raft, reference: Image, secondary: Image) -> Flow:
     solved = np.stack(solve_horn_schunck(reference, secondary, Settings(thorough=True)))
-    predicted = predict_flow(network, reference, secondary)[:2]
+    with _taking_turns():
+        predicted = predict_flow(network, reference, secondary)[:2]
     chosen = level.choose([solved, predicted], (HORN_SCHUNCK_HANDICAP, 0))
     return smooth_flow(chosen, START_SIGMA)
 

@@ -41,11 +41,10 @@ KERNEL = "python3"
 COMPILE = """import gdiv, numpy
 for name in ("horn-schunck", "learned-solver"):
     gdiv.match_images(*numpy.random.default_rng(0).random((2, 64, 64)), name)"""
-#: Options of a kernel. Python's default of collecting garbage every 700 objects slows imports and
-#: the graphs of Dask.
+#: Options of a kernel. Frequent collections of all garbage would slow imports and Dask's graphs.
 ARGUMENTS = (
     "--log-level=CRITICAL",
-    "--IPKernelApp.exec_lines=__import__('gc').set_threshold(10**5)",
+    "--IPKernelApp.exec_lines=__import__('gc').set_threshold(20_000)",
 )
 #: Maximum length of a kernel's error message, characters.
 REASON_LENGTH = 200

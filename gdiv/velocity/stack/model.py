@@ -31,6 +31,7 @@ import numpy as np
 from scipy import ndimage, sparse
 from scipy.sparse.linalg import splu
 
+from gdiv.base.parallel import in_parallel
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.velocity.stack.scenes import (
     SEASON,
@@ -38,7 +39,6 @@ from gdiv.velocity.stack.scenes import (
     Scenes,
     blur,
     choose_pairs,
-    in_parallel,
     local_mean,
     pool,
     spread,

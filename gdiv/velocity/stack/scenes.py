@@ -3,23 +3,18 @@
 Time is counted in *periods*. A period is a year, unless the ice is too fast or the stack too short.
 """
 
-import threading
-from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias
 
 import cv2
 import numpy as np
 import numpy.typing as npt
 from scipy import ndimage
 
-from gdiv.base.parallel import count_cores
+from gdiv.base.parallel import in_parallel
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.images.contrast import DETAIL, local_contrast, log_brightness
 
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 #: Positions of the scene that is predicted and of the one that predicts it, for each pair.
 Pairs: TypeAlias = list[tuple[int, int]]
 #: Sigma of a blur that takes out the noise of single pixels.
@@ -107,18 +102,6 @@ def choose_pairs(times: Series) -> Pairs:
                 chosen |= {(min(first, each), max(first, each)) for each in partners.tolist()}
     # Every other pair looks back in time, so that no direction is preferred.
     return [(i, j) if number % 2 else (j, i) for number, (i, j) in enumerate(sorted(chosen))]
-
-
-def in_parallel(work: Callable[[Item], Result], items: Sequence[Item]) -> Iterator[Result]:
-    """Map in order and with few results in memory; a task of Dask uses only its own thread."""
-    is_main = threading.current_thread() is threading.main_thread()
-    threads = min(count_cores(), MAX_THREADS) if is_main else 1
-    with ThreadPoolExecutor(threads) as executor:
-        waiting = [executor.submit(work, item) for item in items[:threads]]
-        for item in items[threads:]:
-            waiting.append(executor.submit(work, item))
-            yield waiting.pop(0).result()
-        yield from (each.result() for each in waiting)
 
 
 def blur(image: Image, sigma: float) -> Image:

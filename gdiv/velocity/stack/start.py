@@ -14,10 +14,11 @@ import numpy.typing as npt
 from numba import uintp
 from scipy import ndimage
 
+from gdiv.base.parallel import in_parallel
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.images.compilation import FloatArray, compile_kernel, f32
 from gdiv.images.sampling import pixel_grid
-from gdiv.velocity.stack.scenes import SEASON, Pairs, Scenes, blur, in_parallel, pool, spread
+from gdiv.velocity.stack.scenes import SEASON, Pairs, Scenes, blur, pool, spread
 
 #: Position of each cell among the chosen ones; -1 for the others.
 Numbers = npt.NDArray[np.intp]
