@@ -59,8 +59,8 @@ weights: $(ENV)/study.ready  ## train both shipped networks (2.5 hours on two co
 	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining \
 		--preset refinement --stages rest --begin gdiv/flow/raft/weights/gdiv.safetensors --ship
 
-solver: $(ENV)/weights.ready  ## train the learned solver on the Swiss scenes, and ship it (one core-hour, resumable)
-	OMP_NUM_THREADS=1 $(RUN)/python -m gdiv.pretraining.solver $(SWISS) --ship exact
+solver: $(ENV)/weights.ready  ## train the learned solver on the Swiss scenes, and ship it (two core-hours, resumable)
+	OMP_NUM_THREADS=1 $(RUN)/python -m gdiv.pretraining.solver $(SWISS) --ship last
 
 bench: study $(ENV)/bench.ready  ## run all benchmarks and publish their results (six hours)
 	$(RUN)/python -m pip install -q --no-deps torchvision==0.28.0

@@ -1,14 +1,13 @@
-"""Measure the time, memory and disk space of a profile.
+"""Measure the time, memory and disk space of the first run of a profile, which compiles kernels.
 
-`python results/costs.py demo --cores 1` adds a row to `published/costs.json`. Peak memory is that
-of the largest process, the kernel of a notebook.
+`python results/costs.py demo --cores 1` adds a row to `published/costs.json`. `--before FOLDER`
+also measures a checkout of a2a72c4, directly before. Peak memory is that of the largest process,
+the kernel of a notebook.
 """
 
 import argparse
 import json
 import os
-import resource
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -20,42 +19,29 @@ from gdiv.base.files import write_json
 
 __all__ = ["main", "measure"]
 
-TARGET = Path(__file__).parent / "published" / "costs.json"
+ROOT = Path(__file__).parent.parent
+TARGET = ROOT / "results" / "published" / "costs.json"
 KIBIBYTES_PER_GIGABYTE = 1e9 / 1024  # Linux reports the memory of a process in kibibytes
 
 
-def measure(profile: str, glacier: str, cores: int) -> dict[str, Any]:
-    """Run a study in a new folder and measure its cost.
-
-    Parameters
-    ----------
-    profile, glacier : str
-        Keys of the catalog.
-    cores : int
-        Number of cores available to the run.
-
-    Returns
-    -------
-    dict
-        Row of the published file: ``minutes``, ``memory`` and ``disk`` (GB).
-    """
-    os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:cores])
-    folder = Path(tempfile.mkdtemp())
-    gdiv = str(Path(sys.executable).with_name("gdiv"))
-    start = time.perf_counter()
-    subprocess.run(
-        [gdiv, "run", glacier, "--profile", profile, "--workspace", str(folder)], check=True
-    )
-    seconds = time.perf_counter() - start
-    kibibytes = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss
+def measure(profile: str, glacier: str, checkout: Path, folder: Path) -> dict[str, Any]:
+    """Run a study with the gdiv of a checkout; return ``minutes``, ``memory`` and ``disk`` (GB)."""
+    command = [sys.executable, "-m", "gdiv", "run", glacier, "--profile", profile]
+    with tempfile.TemporaryDirectory() as kernels:
+        environment = os.environ | {"NUMBA_CACHE_DIR": kernels, "PYTHONPATH": str(checkout)}
+        start = time.perf_counter()
+        with subprocess.Popen(
+            [*command, "--workspace", folder], cwd=checkout, env=environment
+        ) as run:
+            _, status, usage = os.wait4(run.pid, 0)
+        seconds = time.perf_counter() - start
+    if status:
+        raise SystemExit(f"the run of {checkout} failed")
     size = sum(file.stat().st_size for file in folder.rglob("*") if file.is_file())
-    shutil.rmtree(folder)
     return {
-        "profile": profile,
-        "source": "twin",
-        "cores": cores,
-        "minutes": round(seconds / 60, 1),
-        "memory": round(kibibytes / KIBIBYTES_PER_GIGABYTE, 2),
+        "minutes": round(seconds / 60, 2),
+        "processor_minutes": round((usage.ru_utime + usage.ru_stime) / 60, 2),
+        "memory": round(usage.ru_maxrss / KIBIBYTES_PER_GIGABYTE, 2),
         "disk": round(size / 1e9, 2),
     }
 
@@ -68,14 +54,23 @@ def main() -> None:
     parser.add_argument("profile")
     parser.add_argument("--glacier", default="mer-de-glace")
     parser.add_argument("--cores", type=int, default=2)
+    parser.add_argument("--before", type=Path, help="a checkout of a2a72c4")
+    parser.add_argument("--keep", type=Path, help="a new folder that keeps this checkout's run")
     options = parser.parse_args()
-    row = measure(options.profile, options.glacier, options.cores)
+    if options.keep and options.keep.exists():
+        parser.error(f"{options.keep} exists; name a new folder")
+    os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[: options.cores])
     rows = json.loads(TARGET.read_text(encoding="utf-8")) if TARGET.exists() else []
-    run = (row["profile"], row["cores"])
-    rows = [old for old in rows if (old["profile"], old["cores"]) != run]
-    rows = sorted([*rows, row], key=lambda entry: (entry["profile"] != "smoke", -entry["cores"]))
-    write_json(TARGET, rows)
-    print(row)
+    checkouts = ({"a2a72c4": options.before} if options.before else {}) | {"": ROOT}
+    for commit, checkout in checkouts.items():
+        run = {"profile": options.profile, "cores": options.cores, "commit": commit}
+        with tempfile.TemporaryDirectory() as temporary:
+            folder = options.keep if options.keep and not commit else Path(temporary)
+            costs = measure(options.profile, options.glacier, checkout.resolve(), folder.resolve())
+        rows = [*(old for old in rows if not run.items() <= old.items()), run | costs]
+        rows.sort(key=lambda row: (row["profile"] != "smoke", -row["cores"], row["commit"]))
+        write_json(TARGET, rows)
+        print(run | costs)
 
 
 if __name__ == "__main__":

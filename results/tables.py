@@ -241,13 +241,20 @@ def _rmse_with_valid(claims: Claims, name: str) -> str:
 
 def cost_table(costs: Sequence[Mapping[str, Any]]) -> str:
     """Time, memory and disk space, one row per measured run."""
-    heads = ("profile", "source", "cores", "minutes", "peak memory of a notebook", "disk")
+    heads = (
+        "profile",
+        "cores",
+        "minutes",
+        "processor minutes",
+        "peak memory of a notebook",
+        "disk",
+    )
     rows = [
         (
-            f"`{run['profile']}`",
-            run["source"],
+            f"`{run['profile']}`" + (f" at {run['commit']}" if run["commit"] else ""),
             str(run["cores"]),
             f"{run['minutes']:.1f}",
+            f"{run['processor_minutes']:.1f}",
             f"{run['memory']:.2f} GB",
             f"{run['disk']:.1f} GB",
         )

@@ -2,6 +2,7 @@
 
 import geopandas as gpd
 import numpy as np
+import pytest
 import shapely
 import xarray as xr
 from scipy import ndimage
@@ -76,3 +77,12 @@ def test_a_traced_outline_has_the_same_margin_as_a_plain_one():
     )
     assert (plain.glacier == traced.glacier).all()
     assert (plain.stable != traced.stable).sum() <= 5
+
+
+def test_the_surroundings_of_ice_grow_until_they_have_enough_stable_ground():
+    ice = np.zeros((600, 600), bool)
+    ice[:, :50] = True
+    plenty, far = ~ice, np.broadcast_to(np.arange(600) >= 400, ice.shape)
+    assert masks.around_ice(ice, plenty).all(0).sum() == pytest.approx(150, abs=6)
+    assert (masks.around_ice(ice, far) & far).sum() == pytest.approx(50_000, abs=600)
+    assert (masks.around_ice(ice, np.zeros_like(ice)) == masks.around_ice(ice, plenty)).all()

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.images.contrast import local_contrast, sobel_gradient
+from gdiv.images.contrast import local_contrast, quick_contrast, sobel_gradient
 from gdiv.images.textures import fractal_texture
 
 
@@ -47,3 +47,11 @@ def test_an_undeclared_fill_value_affects_only_its_own_pixel():
 def test_local_contrast_does_not_depend_on_gain_and_offset():
     image = np.random.default_rng(0).normal(size=(64, 64))
     assert np.allclose(local_contrast(image), local_contrast(7 * image + 100), atol=1e-3)
+
+
+def test_quick_contrast_is_near_local_contrast_also_beside_gaps():
+    image = fractal_texture(128, 1.3, seed=0)
+    image[40:60, 30:90] = np.nan
+    quick, exact = quick_contrast(image), local_contrast(image)
+    assert (np.isnan(quick) == np.isnan(exact)).all()
+    assert np.sqrt(np.nanmean((quick - exact) ** 2)) < 0.01

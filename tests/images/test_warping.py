@@ -2,8 +2,9 @@
 
 import numpy as np
 
+from gdiv.images.sampling import sample_at
 from gdiv.images.textures import fractal_texture
-from gdiv.images.warping import pad_for_bicubic, warp
+from gdiv.images.warping import interpolate, pad_for_bicubic, warp
 
 SHAPE = (40, 56)
 
@@ -27,3 +28,9 @@ def test_whole_pixels_are_moved_exactly():
     assert moved_valid[2:, :-3].sum() == 38 * 53 - 1
     assert not moved_valid[:2].any()
     assert not moved_valid[:, -3:].any()
+
+
+def test_interpolation_equals_that_of_scipy_also_beyond_the_frame():
+    rng = np.random.default_rng(0)
+    field, points = rng.random((9, 7)), rng.uniform(-2, 11, (2, 5, 40))
+    np.testing.assert_allclose(interpolate(field, *points), sample_at(field, points), atol=1e-12)

@@ -21,12 +21,12 @@ def glacier():
     return real_ice.RealIce(images, np.arange(3.0), np.array([65, 65, 108]), velocity, ice)
 
 
-@pytest.fixture(scope="module")
-def moved(glacier):
+@pytest.fixture(scope="module", params=[False, True], ids=["plain", "hard"])
+def moved(glacier, request):
     with pytest.MonkeyPatch.context() as patch:
         for name in ("SURFACES", "FRACTALS", "CHANGES"):
             patch.setattr(real_ice, name, 2)
-        return real_ice.MovedIce([glacier])
+        return real_ice.MovedIce([glacier], hard=request.param)
 
 
 def test_a_label_is_the_motion_of_the_stack_plus_the_shift_of_its_pair(glacier):
@@ -43,7 +43,7 @@ def test_a_pair_depends_only_on_its_number(moved):
 
 @pytest.mark.parametrize(("reach", "far"), [(12, False), (30, True)])
 def test_the_drawn_motion_aligns_the_images(moved, reach, far):
-    pairs, flows = (each.numpy() for each in moved.draw(range(12), 96, reach, far))
+    pairs, flows = (each.numpy() for each in moved.draw(range(24), 96, reach, far))
 
     def correlation(pair, flow):
         first, second = map(local_contrast, pair)
@@ -77,3 +77,12 @@ def test_the_loss_without_labels_is_least_for_the_true_motion(glacier):
         solver.photometric_loss(pairs, f) for f in (true, 0 * true, true.abs())
     )
     assert right < 0.5 * min(still, one_way)
+
+
+def test_the_bias_is_the_missed_fraction_of_fast_motion():
+    truth = torch.zeros(1, 2, 100, 100)
+    truth[:, 0, :50], truth[:, 0, 50:] = 10, 1
+    valid = torch.ones(1, 100, 100, dtype=torch.bool)
+    assert solver.bias_loss(0.8 * truth, truth, valid) == pytest.approx(0.2, abs=0.001)
+    across_or_slow = truth + truth.flip(1) + (truth == 1)
+    assert solver.bias_loss(across_or_slow, truth, valid) == 0

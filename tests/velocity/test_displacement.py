@@ -44,6 +44,30 @@ def test_shifts_are_subtracted_and_snow_in_either_scene_is_not_stable_ground():
     assert displacement.match_pairs(snowy, table, stable, "zero").bias_x.isnull().all()
 
 
+@pytest.mark.parametrize("is_large", [False, True])
+def test_only_the_pixels_within_a_mask_are_matched(monkeypatch, is_large):
+    texture = fractal_texture(320, 1.2, seed=0)
+    axes, images = ("scene", "y", "x"), np.stack([texture, np.roll(texture, 2, 1)])
+    layers = {"reflectance": (axes, images), "snow": (axes, np.zeros(images.shape, bool))}
+    coords = {"scene": ["a", "b"], "y": np.arange(320), "x": np.arange(320)}
+    cube = xr.Dataset(layers, coords, {"spacing": 10.0})
+    within = np.zeros((320, 320), bool)
+    within[20:60, 230:290] = True
+    shapes, rate = [], displacement.rate_match
+    monkeypatch.setattr(
+        displacement, "rate_match", lambda *a, **k: shapes.append(a[0].shape) or rate(*a, **k)
+    )
+    monkeypatch.setattr(displacement, "is_large", lambda *_: is_large)
+    monkeypatch.setattr(displacement, "BLOCK", 160)
+    arguments = cube, make_pair_table(0, 0), np.ones_like(within), "dis"
+    found = displacement.match_pairs(*arguments, within=within).isel(pair=0).load()
+    assert (found.u.notnull() == within).all() and (found.quality.values[~within] == 0).all()
+    assert np.abs(found.u - 2).max() < 0.1 and found.bias_x == pytest.approx(2, abs=0.05)
+    assert max(map(np.prod, shapes)) <= 124 * 154 and len(shapes) <= 3
+    with pytest.raises(ValueError, match="within has the shape"):
+        displacement.match_pairs(*arguments, within=within[1:])
+
+
 def test_unreliable_vectors_on_stable_ground_do_not_count():
     zero = np.zeros((40, 40), np.float32)
     quality = np.where(np.arange(40) < 15, 1, 0.4) + zero

@@ -236,8 +236,9 @@ def _execute(
 @contextmanager
 def compiling_ahead() -> Iterator[None]:
     """Fill Numba's empty cache in another process, on the core that notebook 01 leaves idle."""
+    cache = Path(os.environ.get("NUMBA_CACHE_DIR") or PACKAGE)
     with ExitStack() as stack:
-        if count_cores() > 1 and not any(PACKAGE.glob("flow/horn_schunck/__pycache__/robust*.nbi")):
+        if count_cores() > 1 and not any(cache.rglob("robust.*.nbi")):
             command = [sys.executable, "-P", "-c", COMPILE]
             process = stack.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL))
             stack.callback(process.kill)

@@ -233,10 +233,10 @@ def test_the_calls_that_compile_ahead_succeed():
 def test_compiling_ahead_needs_a_core_and_ends_with_the_run(
     tmp_path, monkeypatch, cores, is_compiled, started
 ):
-    cache = tmp_path / "velocity" / "stack" / "__pycache__"
+    cache = tmp_path / "flow" / "horn_schunck" / "__pycache__"
     cache.mkdir(parents=True)
-    (cache / ("kernel.nbi" if is_compiled else "module.pyc")).touch()
-    monkeypatch.setattr(execution, "PACKAGE", tmp_path)
+    (cache / ("robust.relax.nbi" if is_compiled else "module.pyc")).touch()
+    monkeypatch.setenv("NUMBA_CACHE_DIR", str(tmp_path))
     monkeypatch.setattr(execution, "count_cores", lambda: cores)
     monkeypatch.setattr(execution, "COMPILE", "import time; time.sleep(600)")
     before = set(psutil.Process().children())

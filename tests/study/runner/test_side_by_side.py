@@ -1,0 +1,120 @@
+"""Notebooks that run side by side give the run that they would give one after the other."""
+
+import nbformat
+import pandas as pd
+import psutil
+import pytest
+
+from gdiv.study.claims import read_claims
+from gdiv.study.opening import open_study
+from gdiv.study.runner import side_by_side as module
+from gdiv.study.runner.execution import RunError
+from gdiv.study.runner.notebook import Notebook
+from gdiv.study.runner.plan import TimeLeft
+from gdiv.study.stored.cluster import ADDRESS
+from gdiv.study.stored.run_record import UNFINISHED, read_run
+
+OPEN = """import os, pathlib, time, gdiv, pandas
+study = gdiv.open_study("mer-de-glace", "smoke", workspace="..")
+def wait_for(name):
+    while not pathlib.Path(name).exists():
+        time.sleep(0.05)"""
+SAVE = "study.save('blocks', pandas.DataFrame({'side': [7], 'blocks': [1], 'ratio': [1.0]}))"
+CLAIM = "study.record('stakes.raft.compared', 2, row='RAFT')"
+
+
+@pytest.fixture
+def make_notebooks(tmp_path):
+    """Make notebooks of a new run from the code of each number."""
+    study = open_study("mer-de-glace", "smoke", workspace=tmp_path / "run")
+    (study.folder / "notebooks").mkdir()
+    kernel = {"kernelspec": {"name": "python3", "display_name": "Python 3", "language": "python"}}
+
+    def make(codes):
+        for number, code in codes.items():
+            cells = [nbformat.v4.new_code_cell(each) for each in (OPEN, code)]
+            content = nbformat.v4.new_notebook(cells=cells, metadata=kernel)
+            nbformat.write(content, tmp_path / f"{number}_test.ipynb")
+        paths = sorted(tmp_path.glob("*.ipynb"))
+        return [Notebook(path, study, study.folder, {}, {}, "", TimeLeft(codes)) for path in paths]
+
+    return make
+
+
+def run(notebooks):
+    with module.side_by_side(notebooks):
+        for notebook in notebooks:
+            notebook.bring_up_to_date(forced=False)
+
+
+@pytest.mark.run
+@pytest.mark.timeout(300)
+def test_a_notebook_waits_for_results_and_claims_and_keeps_its_own(make_notebooks):
+    """Each waits for a file of the other, so they cannot have run one after the other."""
+    maker = f"wait_for('begun'); {SAVE}; wait_for('read'); {CLAIM}"
+    reader = """study.record('pairs.train', 5); pathlib.Path('begun').touch()
+study.record('pairs.validation', study.open('blocks').side[0]); pathlib.Path('read').touch()
+assert len(study.tabulate_claims('stakes.').data) == 1"""
+    notebooks = make_notebooks({"06": maker, "07": reader})
+    assert all(each.is_new() for each in notebooks)
+    run(notebooks)
+    folder = notebooks[0].folder
+    state = read_run(folder)
+    assert state["06"]["claims"] == ["stakes.raft.compared"] and not state[UNFINISHED]
+    assert state["07"]["claims"] == ["pairs.train", "pairs.validation"]
+    assert read_claims(folder)["pairs.validation"]["value"] == 7
+    assert "data/blocks.csv" in state["07"]["reads"] and not list(folder.rglob("*.part"))
+    assert not any(each.is_new() or each.is_stale() for each in notebooks)
+
+
+@pytest.mark.run
+@pytest.mark.timeout(300)
+def test_a_failure_ends_later_notebooks_which_then_resume(make_notebooks):
+    codes = {
+        "05": "study.record('pairs.train', 1)",
+        "06": "wait_for('attempts'); assert pathlib.Path('mended').exists()",
+        "07": """study.record('pairs.validation', 1)
+print(os.environ['GDIV_ATTEMPT'], file=open('attempts', 'a'), flush=True); wait_for('mended')""",
+    }
+    before = set(psutil.Process().children())
+    notebooks = make_notebooks(codes)
+    with pytest.raises(RunError, match=r"06_test\.ipynb, cell 1"):
+        run(notebooks)
+    folder = notebooks[0].folder
+    assert set(psutil.Process().children()) <= before and not list(folder.rglob("*.part"))
+    assert list(read_claims(folder)) == ["pairs.train"]
+    (folder / "notebooks" / "mended").touch()
+    finished, *others = make_notebooks(codes)
+    assert not finished.is_new() and all(each.is_new() for each in others)
+    run(others)
+    first, second = (folder / "notebooks" / "attempts").read_text().split()
+    assert first == second, "stores of the interrupted attempt are kept"
+
+
+def test_a_notebook_with_results_of_the_user_is_not_started_ahead(make_notebooks):
+    (notebook,) = make_notebooks({"06": SAVE})
+    notebook.study.save("blocks", pd.DataFrame({"side": [7], "blocks": [1], "ratio": [1.0]}))
+    assert not notebook.is_new()
+
+
+@pytest.mark.parametrize(
+    ("cores", "gigabytes", "address", "profile", "expected"),
+    [
+        (2, 8, "", "smoke", True),
+        (1, 8, "", "smoke", False),
+        (2, 2, "", "smoke", False),
+        (2, 8, "tcp://127.0.0.1:9", "smoke", False),
+        (2, 8, "", "full", False),
+    ],
+)
+def test_only_short_studies_with_room_run_side_by_side(
+    tmp_path, twin, monkeypatch, cores, gigabytes, address, profile, expected
+):
+    study = open_study("mer-de-glace", profile, "twin", tmp_path)
+    assert not module.has_room(study), "its size is unknown"
+    study.save("items", twin["items"])
+    monkeypatch.setattr(module, "count_cores", lambda: cores)
+    monkeypatch.setattr("distributed.system.MEMORY_LIMIT", gigabytes * 1e9)
+    if address:
+        monkeypatch.setenv(ADDRESS, address)
+    assert module.has_room(study) == expected
