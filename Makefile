@@ -37,8 +37,8 @@ stack: study $(ENV)/bench.ready $(ENV)/autorift  ## publish the stack against GP
 	$(RUN)/python results/stack_maps.py --swiss $(SWISS)
 	$(RUN)/python results/render.py
 
-quick: $(ENV)/test.ready  ## run the tests that need no finished study
-	$(ONE_THREAD) $(RUN)/python -m pytest -n auto -m "not run"
+quick: $(ENV)/test.ready  ## run the tests that take under a second
+	$(ONE_THREAD) $(RUN)/python -m pytest -n auto -m "not run and not slow"
 
 lint: $(ENV)/test.ready  ## run linters and type checks
 	$(RUN)/ruff check .

@@ -22,17 +22,20 @@ FILES_AND_TABLES = {"xarray", "dask", "pandas", "geopandas", "rasterio", "stacks
 FOLDERS = sorted(path.parent.relative_to(ROOT) for path in (ROOT / "gdiv").rglob("__init__.py"))
 
 
+@pytest.mark.slow
 def test_packages_import_only_packages_below_them():
     arrows = rooms.arrows(ROOT / "gdiv", "gdiv")
     assert set(arrows) == set(rooms.ORDER), "docs/rooms.py orders all rooms"
     assert rooms.upward(arrows) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", FOLDERS, ids=Path.as_posix)
 def test_imports_have_no_cycle(folder):
     assert rooms.circular(rooms.arrows(ROOT / folder, ".".join(folder.parts))) == []
 
 
+@pytest.mark.slow
 def test_a_folder_can_be_taken_in_at_a_glance():
     for folder in FOLDERS:
         if folder.name != "old_names":
@@ -158,6 +161,7 @@ def test_links_in_documents_have_a_target():
                 )
 
 
+@pytest.mark.slow
 def test_the_readme_shows_the_published_results():
     subprocess.run([sys.executable, ROOT / "results" / "render.py", "--check"], check=True)
 

@@ -26,6 +26,7 @@ from gdiv.validation.benchmark import smooth
 from gdiv.validation.benchmark.scores import CLASSES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in peers.PEERS if name != "zero"])
 def test_every_matcher_finds_motion(name):
     pair = smooth.synthetic("clean", 128, 4, reach=3)
@@ -72,6 +73,7 @@ def test_ablation_variants_are_different_networks(name):
         assert network(*torch.randn(2, 1, 1, 64, 64))[-1].shape == (1, 2, 64, 64)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", designs.DESIGNS)
 def test_every_design_finds_motion(name):
     pair = smooth.synthetic("clean", 96, 4, reach=3)

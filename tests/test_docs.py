@@ -81,6 +81,7 @@ def run_examples(folder, page, then=""):
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=600)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("page", PAGES)
 def test_examples_of_a_page_run(folder, page):
     ran = run_examples(folder, page)
@@ -90,6 +91,7 @@ def test_examples_of_a_page_run(folder, page):
             assert speed.crs, file
 
 
+@pytest.mark.slow
 def test_flux_of_the_example_follows_from_the_motion(folder):
     ran = run_examples(folder, "docs/howto/strain_and_flux.md", "print(flux)")
     # 30 m/yr to the east, through a gate of 1800 m from south to north and 200 m of ice.

@@ -42,6 +42,7 @@ def test_what_notebooks_and_guides_call_explains_every_parameter():
     assert unexplained == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("module", ["gdiv", "gdiv.command"])
 def test_slow_packages_are_loaded_only_when_used(module):
     """Numba also creates its cache folder, in the current folder if the user has no home."""

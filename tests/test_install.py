@@ -102,6 +102,7 @@ def test_a_named_unsupported_python_gives_a_one_sentence_error(path):
     assert f"PYTHON={old} is 3.10.4; gdiv needs Python 3.11 to 3.14" in done.stderr
 
 
+@pytest.mark.slow
 @posix
 def test_listed_pythons_start_and_are_supported():
     listed = subprocess.run(

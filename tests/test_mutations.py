@@ -45,6 +45,7 @@ def changed(value, path, new):
     return content
 
 
+@pytest.mark.slow
 def test_every_mutation_of_an_item_leaves_the_other_scenes_unchanged(twin, glacier):
     items = twin["items"][::4]
     plain = screen_scenes(items, twin["source"], glacier)

@@ -46,6 +46,7 @@ def list_differences(old, new, place, exact=True):
     return [] if is_equal else [f"{place}: was {old}, is {new}"]
 
 
+@pytest.mark.slow
 @quietly
 @pytest.mark.parametrize("name", old_calls.CALLS)
 def test_old_calls_give_their_old_results(name, tmp_path):
@@ -138,6 +139,7 @@ def test_old_attributes_are_not_stored(tmp_path):
         assert opened.attrs["reference_ids"] == [1, 2, 1]
 
 
+@pytest.mark.slow
 def test_one_row_moves_a_package_with_its_old_names_and_forms(tmp_path):
     """The package is a copy, in which ``velocity`` has become ``motion``."""
     for path in [*(ROOT / "gdiv").rglob("*.py"), *(ROOT / "gdiv").rglob("*.pyi")]:
@@ -171,6 +173,7 @@ def test_gdiv_uses_no_old_name():
                     assert is_own or "old_names" not in name, path
 
 
+@pytest.mark.slow
 def test_adapters_are_loaded_only_when_used():
     code = "import sys, gdiv; gdiv.to_velocity; print(*[m for m in sys.modules if 'names.' in m])"
     loaded = subprocess.check_output([sys.executable, "-c", code], text=True).split()

@@ -42,6 +42,7 @@ def test_yahtse_landsat_scenes_are_registered_on_rock(real):
     assert -0.1 < low < high < 1.5, "scale and offset of the items"
 
 
+@pytest.mark.slow
 def test_zmutt_is_paired_within_an_orbit_and_registered_without_stable_ground(swiss, tmp_path):
     shutil.copytree(swiss / "zmutt", tmp_path / "zmutt", copy_function=shutil.copyfile)
     (tmp_path / "zmutt").chmod(0o755)
@@ -57,6 +58,7 @@ def test_zmutt_is_paired_within_an_orbit_and_registered_without_stable_ground(sw
     assert np.isfinite(cube.reflectance.values[:, masks.glacier.values]).mean() > 0.95
 
 
+@pytest.mark.slow
 def test_scenes_in_a_local_projection_are_resampled(real):
     table, _, _, pairs = prepare(real, "zmutt", "zmutt-2017-2018")
     assert table.resampled.all() and (pairs.verdict == "use").any()

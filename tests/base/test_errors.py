@@ -27,6 +27,7 @@ def run_core(code):
     return done.returncode, done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_the_command_and_the_classical_matchers_need_only_the_core():
     code, out = run_core(
         """
@@ -42,6 +43,7 @@ def test_the_command_and_the_classical_matchers_need_only_the_core():
     assert code == 0, out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("code", "package", "extra"),
     [
@@ -68,6 +70,7 @@ def test_a_missing_package_is_named_with_its_extra(code, package, extra):
     assert status == 1 and package in last and f'pip install "gdiv[{extra}]"' in last
 
 
+@pytest.mark.slow
 def test_a_run_without_its_packages_raises_a_one_sentence_error():
     code, out = run_core("from gdiv.command import main; sys.exit(main(['run', 'mer-de-glace']))")
     assert (

@@ -45,6 +45,7 @@ def run(code, **variables):
     return subprocess.run(command, env=inherited | variables, capture_output=True, text=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["PROJ_DATA", "PROJ_LIB"])
 def test_projections_are_found_whatever_another_installation_of_proj_has_set(name, tmp_path):
     (tmp_path / "proj.db").touch()
@@ -52,12 +53,14 @@ def test_projections_are_found_whatever_another_installation_of_proj_has_set(nam
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.slow
 def test_the_switch_leaves_rasterio_as_it_is(tmp_path):
     (tmp_path / "proj.db").touch()
     done = run(PROJECTIONS, PROJ_DATA=str(tmp_path), GDIV_PREPARE_PROCESS="0")
     assert "CRSError" in done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="only GNU's OpenMP is adjusted")
 def test_idle_threads_of_pytorch_sleep():
     shown = run("import gdiv, torch", OMP_DISPLAY_ENV="verbose").stderr
@@ -81,6 +84,7 @@ def test_a_freed_block_is_reused_where_the_library_allows_it():
     assert pages < 100
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows does not count pages")
 @pytest.mark.parametrize("name", VARIABLES)
 def test_an_environment_setting_is_kept(name):

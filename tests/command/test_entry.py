@@ -73,6 +73,7 @@ def test_help_shows_examples(capsys):
     assert "examples:" in out and "--profile smoke" in out and "ItemCollection" in out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "invocation",
     [["-m", "gdiv"], ["-c", "import sys; from gdiv.command import main; sys.exit(main())"]],
@@ -84,6 +85,7 @@ def test_python_m_gdiv_runs_the_command(invocation):
     assert done.returncode == 0 and done.stdout.startswith("gdiv ")
 
 
+@pytest.mark.slow
 def test_glaciers_are_listed_in_an_ascii_terminal():
     environment = {"PYTHONIOENCODING": "ascii", "PYTHONPATH": ""}
     done = subprocess.run(
@@ -92,6 +94,7 @@ def test_glaciers_are_listed_in_an_ascii_terminal():
     assert done.returncode == 0 and "Argenti?re" in done.stdout, done.stderr
 
 
+@pytest.mark.slow
 def test_a_closed_pipe_raises_no_error():
     code = """
 import os, sys
@@ -110,6 +113,7 @@ def test_a_closed_output_raises_no_error(monkeypatch):
     assert main(["glaciers"]) == 0
 
 
+@pytest.mark.slow
 def test_a_user_style_does_not_affect_the_figures_of_a_command(tmp_path):
     """LaTeX may be missing, and fails at the underscore of a file name."""
     (tmp_path / "style").write_text("text.usetex: True")

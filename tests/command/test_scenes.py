@@ -28,6 +28,7 @@ def images(tmp_path):
     return paths
 
 
+@pytest.mark.slow
 def test_a_pair_of_files_gives_products_a_map_and_a_summary(images, tmp_path, capsys):
     out = tmp_path / "out"
     assert main(["pair", *map(str, images), "--matcher", "dis", "-o", str(out)]) == 0

@@ -35,6 +35,7 @@ def draw_map(product, others, table):
     return [tab.title for tab in tabs.tabs], plot, title.text
 
 
+@pytest.mark.slow
 def test_the_map_has_one_tab_per_layer_and_a_time_series():
     product = make_velocity().assign_attrs(matcher="raft", title="A map", description="Synthetic.")
     others = {"dis": make_map(25), "horn-schunck": make_map(28)}
@@ -70,6 +71,7 @@ def test_arrows_images_and_differences_are_the_right_way_round():
     assert last[1]["image"][0] == pytest.approx(-5, abs=0.1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("max_speed", "middle"), [(40, 0.5), (400, 0.5**0.5)])
 def test_colours_resolve_slow_ice_beside_fast_ice(max_speed, middle):
     product = make_velocity().assign_attrs(matcher="raft")
@@ -89,6 +91,7 @@ def test_doubts_have_a_tab_and_are_counted_below_the_title():
     assert titles[-1] == "other orbit" and "100 % other orbit" in text
 
 
+@pytest.mark.slow
 def test_the_band_states_its_limit_and_the_tools_are_opposite_the_colour_bar():
     product = make_velocity().assign_attrs(matcher="raft")
     for side in (product.x < product.x.mean(), product.x > product.x.mean()):
@@ -107,6 +110,7 @@ def test_other_matchers_and_stakes_are_optional():
     assert titles == ["RAFT hybrid", "RAFT hybrid: error", "RAFT hybrid: pairs"]
 
 
+@pytest.mark.slow
 def test_titles_from_scenes_are_not_markup():
     product = make_velocity().assign_attrs(matcher="raft", title="<script>alert()</script>")
     _, _, text = draw_map(product, {}, make_stake_table()[:0])

@@ -63,6 +63,7 @@ def test_a_stake_has_a_legend_and_one_tooltip(page):
     assert labels.get_by_text("position").count() == 0
 
 
+@pytest.mark.slow
 def test_a_frame_shows_the_page_at_its_full_height(html, browser):
     page, _, errors = watch_page(browser, width=500, height=900)
     page.set_content(embed_page(html, "A map"))

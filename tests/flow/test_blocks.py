@@ -34,6 +34,7 @@ def test_short_remainders_extend_the_last_block():
     assert block_spans(10, 32) == [(0, 10)]
 
 
+@pytest.mark.slow
 def test_blocks_agree_with_the_whole_image(monkeypatch):
     # Use a pair that can be matched; otherwise every result would depend on all pixels.
     renderer = PairRenderer(fractal_textures(4, 5, 1024), 512, 5, seed=5, difficulty=0.3)

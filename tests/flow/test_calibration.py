@@ -57,6 +57,7 @@ def test_a_pixel_without_a_forward_backward_error_gets_that_of_its_neighbours():
     assert local_rms(residual) == pytest.approx(0.3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("matcher", "check"),
     [

@@ -56,6 +56,7 @@ def test_colours_and_labels_of_the_matchers_of_gdiv_are_unique(attribute):
     assert counts.most_common(1)[0][1] == 1, counts.most_common(3)
 
 
+@pytest.mark.slow
 def test_a_matcher_of_another_package_is_found_by_its_entry_point():
     assert "phase-correlation" in gdiv.list_matchers()
     assert type(get_matcher("phase-correlation")).__module__ == "phase_correlation"

@@ -45,6 +45,7 @@ def test_cloud_is_no_data_and_loading_is_lazy(twin):
     assert lazy.reflectance.dtype == np.float32 and lazy.snow.dtype == bool
 
 
+@pytest.mark.slow
 def test_signatures_are_renewed_and_never_stored(
     glacier, twin, archive_folder, tmp_path, monkeypatch
 ):

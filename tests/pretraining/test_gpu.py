@@ -17,6 +17,7 @@ def small(monkeypatch):
     return replace(gpu.REDUCED, samples=4)
 
 
+@pytest.mark.slow
 def test_interrupted_training_resumes_and_leaves_weights(tmp_path, small):
     first = gpu.train_slices(tmp_path, small, "cpu", seconds=1e-3)
     assert not first["gdiv"]["done"] and len(first["gdiv"]["history"]) == 1
@@ -36,6 +37,7 @@ def test_the_state_of_both_presets_fits_the_limit():
     assert 8 * max(sizes) + 2 * sum(sizes) < 60e6
 
 
+@pytest.mark.slow
 def test_speeds_are_measured_in_both_precisions(small):
     rows = gpu.measure_speed(small, "cpu", seconds=0)
     own = [row for row in rows if row["network"] == "gdiv"]
@@ -51,6 +53,7 @@ def test_without_a_gpu_the_command_names_the_remedy(monkeypatch, capsys, tmp_pat
     assert "--reduced" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_the_command_writes_its_results(monkeypatch, small, tmp_path):
     monkeypatch.setattr(gpu, "REDUCED", small)
     monkeypatch.setattr("sys.argv", ["gpu", "--reduced", "--folder", str(tmp_path)])

@@ -41,6 +41,7 @@ def test_a_pair_depends_only_on_its_number(moved):
         torch.testing.assert_close(batch[2:3], one, equal_nan=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("reach", "far"), [(12, False), (30, True)])
 def test_the_drawn_motion_aligns_the_images(moved, reach, far):
     pairs, flows = (each.numpy() for each in moved.draw(range(24), 96, reach, far))
@@ -53,6 +54,7 @@ def test_the_drawn_motion_aligns_the_images(moved, reach, far):
     assert np.nanmean(right) > max(2 * np.nanmean(reverse), 0.1)
 
 
+@pytest.mark.slow
 def test_a_short_training_lowers_the_loss(moved):
     torch.manual_seed(0)
     network = solver.LearnedSolver()

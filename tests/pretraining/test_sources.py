@@ -1,6 +1,7 @@
 """Textures and pairs of twins that train the shipped weights."""
 
 import numpy as np
+import pytest
 from scipy import ndimage
 
 from gdiv.images.contrast import local_contrast
@@ -8,6 +9,7 @@ from gdiv.pretraining import sources
 from gdiv.pretraining.sources import draw_textures
 
 
+@pytest.mark.slow
 def test_textures_of_real_scenes_are_added(real):
     drawn = draw_textures(real / "aletsch-2020-07")
     assert drawn.shape == (48, 512, 512) and np.isfinite(drawn).all()

@@ -23,6 +23,7 @@ def held_out(preset, difficulty, seed):
     return [prewarp(pair, sources.find_shipped_start) for pair in pairs]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("preset", "hard", "clean"), [("gdiv", 0.5, 0.17), ("refinement", 1.0, 0.95)]
 )

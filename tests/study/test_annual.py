@@ -79,6 +79,7 @@ def study(tmp_path_factory):
     return study
 
 
+@pytest.mark.slow
 def test_each_year_has_its_own_velocity_and_product(study):
     study.publish_years("dis")
     products = study.folder / "products"
@@ -94,6 +95,7 @@ def test_each_year_has_its_own_velocity_and_product(study):
         study.product("dis", 2017)
 
 
+@pytest.mark.slow
 def test_every_survey_counts_for_every_matcher(study):
     with pytest.warns(UserWarning, match="outside the study's box .* beside it"):
         scores = score_matchers(compare_years_with_stakes(study))

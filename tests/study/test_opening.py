@@ -73,6 +73,7 @@ def test_years_that_the_twin_does_not_render_are_rejected(tmp_path, monkeypatch)
         open_study("mine", "smoke", workspace=str(tmp_path / "run"))
 
 
+@pytest.mark.slow
 def test_notebooks_show_the_remedy_for_an_error_without_a_traceback(tmp_path):
     code = "import gdiv; gdiv.open_study('argentier')"
     command = [sys.executable, "-m", "IPython", "--colors=nocolor", "-c", code]

@@ -147,6 +147,7 @@ def test_services_of_an_archive_can_be_replaced_and_switched_off(
     assert study.services.outlines == service_study.services.outlines
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["beside items.json", "as named"])
 def test_following_the_advice_on_a_missing_outline_helps(
     place, twin, twin_folder, tmp_path, use_catalog

@@ -14,6 +14,7 @@ EPSG = 32632
 POINTS = [(6.94, 45.890 + 0.002 * step, 200, 30 + 10 * step) for step in range(5)]
 
 
+@pytest.mark.slow
 def test_stakes_move_at_their_published_speed():
     entry = load_catalog().glaciers["mer-de-glace"]
     grid = study_grid(entry.bbox, entry.epsg)

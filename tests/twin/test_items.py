@@ -70,6 +70,7 @@ def test_stakes_have_one_speed_per_year_after_the_first(stakes, glacier):
     assert stakes.synthetic.all()
 
 
+@pytest.mark.slow
 def test_the_outline_contains_the_moving_ice(twin_folder, truth, glacier):
     outline = gpd.read_file(twin_folder / "outline.geojson").to_crs(glacier.epsg)
     rows, columns = np.nonzero(np.hypot(truth.vx, truth.vy).values > 1)

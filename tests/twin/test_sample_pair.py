@@ -3,6 +3,7 @@
 import json
 import shlex
 
+import pytest
 import rioxarray
 
 from gdiv.command import main
@@ -14,6 +15,7 @@ def match(reference, secondary):
 """
 
 
+@pytest.mark.slow
 def test_a_user_function_finds_the_true_speed_of_the_sample(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "own_matcher.py").write_text(OWN_MATCHER)

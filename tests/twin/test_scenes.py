@@ -11,6 +11,7 @@ from gdiv.twin.items import write_scene
 from gdiv.twin.scenes import render_twin
 
 
+@pytest.mark.slow
 def test_an_interrupted_rendering_resumes_with_the_next_scene(
     glacier, twin_folder, items, tmp_path, monkeypatch
 ):

@@ -40,6 +40,7 @@ def test_fractions_and_reflectance_are_physical(world):
     assert 0 <= world.patterns.relief.min() <= world.patterns.relief.max() <= 1
 
 
+@pytest.mark.slow
 def test_the_seed_determines_textures_and_the_ice(world, glacier, grid):
     repeated = make_world(glacier, grid, seed=1)
     other = make_world(glacier, grid, seed=2)

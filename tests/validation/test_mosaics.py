@@ -47,6 +47,7 @@ def test_without_ice_or_stated_errors_there_is_no_interval(truth):
     assert bare["rmse_high"] == 0
 
 
+@pytest.mark.slow
 def test_an_error_that_both_mosaics_share_does_not_widen_the_interval_of_their_difference(truth):
     ice = np.ones((SIDE, SIDE), bool)
     first = with_errors(truth, 0)

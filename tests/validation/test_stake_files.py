@@ -161,6 +161,7 @@ def write_random_table(rng, path):
     return pd.DataFrame(values)
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:.*left out as a total")
 def test_random_tables_read_back_equal(tmp_path, glacier):
     for seed in range(50):
@@ -171,6 +172,7 @@ def test_random_tables_read_back_equal(tmp_path, glacier):
         pd.testing.assert_frame_equal(stakes[values.columns], values, rtol=1e-9, obj=f"seed {seed}")
 
 
+@pytest.mark.slow
 def test_damaged_tables_are_read_or_give_one_error(tmp_path, glacier):
     path = tmp_path / "stakes.csv"
     for seed in range(100):

@@ -51,6 +51,7 @@ def small_blocks(monkeypatch):
     monkeypatch.setattr(displacement, "BLOCK", 256)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("matcher", "alike"), [("horn-schunck", 0.05), ("dis", 0.1), ("correlation", 1e-3)]
 )
@@ -75,6 +76,7 @@ def test_blocks_give_the_displacement_of_the_whole_pair(matcher, alike, scene, s
     assert np.median(np.abs(blocks.u[0].values - u)[trusted]) < 0.1
 
 
+@pytest.mark.slow
 def test_options_that_are_images_are_cropped_to_the_block(scene, monkeypatch):
     monkeypatch.setattr(displacement, "LARGE", 0)
     monkeypatch.setattr(displacement, "BLOCK", 128)
@@ -84,6 +86,7 @@ def test_options_that_are_images_are_cropped_to_the_block(scene, monkeypatch):
     assert np.isfinite(regions.u.compute()).any()
 
 
+@pytest.mark.slow
 def test_blocks_are_stored_as_they_finish(scene, small_blocks, tmp_path, monkeypatch):
     data, _, stable = scene
     lazy = displacement.match_pairs(data, PAIRS, stable, "zero")
@@ -99,6 +102,7 @@ def test_blocks_are_stored_as_they_finish(scene, small_blocks, tmp_path, monkeyp
     assert opened.u.data.chunksize == (1, 128, SIZE)
 
 
+@pytest.mark.slow
 def test_an_interrupted_pair_resumes_with_the_missing_blocks(
     scene, small_blocks, tmp_path, monkeypatch
 ):
@@ -130,6 +134,7 @@ def test_a_scene_is_large_by_its_pixels():
     assert displacement.is_large(10980, 10980) and not displacement.is_large(2000, 2000)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["crop", "destripe", "lazy mask"])
 def test_changed_pairs_are_stored_with_all_their_values(change, scene, small_blocks, tmp_path):
     data, _, stable = scene

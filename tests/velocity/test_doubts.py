@@ -104,6 +104,7 @@ def test_the_summary_of_a_run_counts_doubts_and_unknown_orbits():
     assert "Unknown orbit of 4 scenes" in text
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:the images are from", "ignore:stable ground could not")
 def test_real_scenes_of_two_orbits_without_ground_are_flagged(tmp_path, capsys):
     folder = SHARED / "swiss" / "zmutt"

@@ -100,6 +100,7 @@ def test_stakes_and_profile_are_written_as_a_geopackage(tmp_path):
     assert export.write_points(table[:0], surveyed, None, tmp_path / "none.gpkg") is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fastest", "step"), [(90, 0.01), (1500, 0.1), (12000, 1.0), (40000, 10.0)]
 )

@@ -28,6 +28,7 @@ def falling_towards(azimuth, size=240, spacing=10.0, slope=0.2):
     return 2000 - slope * (columns * east - rows * north)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("azimuth", range(0, 360, 30))
 def test_motion_against_the_slope_is_flagged_in_every_direction(azimuth):
     elevation = falling_towards(azimuth)

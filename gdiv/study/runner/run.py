@@ -26,7 +26,7 @@ from gdiv.study.runner.plan import (
     estimate_training,
     training_device,
 )
-from gdiv.study.runner.side_by_side import AT_ONCE, has_room, side_by_side
+from gdiv.study.runner.side_by_side import AT_ONCE, has_room, running_ahead
 from gdiv.study.stored.cluster import environment, use_cluster
 from gdiv.study.stored.replaced import Replaced, repair_record
 from gdiv.study.stored.run_record import choose_storage, dataset_folder, read_run
@@ -189,7 +189,7 @@ def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, seri
             may_start = is_shared and len(later) > 1 and not (is_started or forced or serial)
             if may_start and all(each.is_new() for each in later):
                 print(f"up to {AT_ONCE} notebooks run side by side; their times are those waited")
-                stack.enter_context(side_by_side(later))
+                stack.enter_context(running_ahead(later))
                 is_started = True
             notebook.bring_up_to_date(forced)
             if notebook.number == PAIRING:

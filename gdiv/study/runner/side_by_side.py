@@ -39,7 +39,7 @@ def has_room(study: Study) -> bool:
 
 
 @contextmanager
-def side_by_side(notebooks: Sequence[Notebook]) -> Iterator[None]:
+def running_ahead(notebooks: Sequence[Notebook]) -> Iterator[None]:
     """Execute new notebooks in the background; `Notebook.bring_up_to_date` then awaits each."""
     kernels: list[Kernel] = []
     with kernel_settings(), ThreadPoolExecutor(AT_ONCE) as pool:

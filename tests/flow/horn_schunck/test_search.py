@@ -55,6 +55,7 @@ print(hashlib.sha256(displacement.tobytes()).hexdigest())
 """
 
 
+@pytest.mark.slow
 def test_the_process_that_compiles_gets_the_same_bits_as_the_next(tmp_path):
     command = [sys.executable, "-c", CODE]
     environment = {**os.environ, "NUMBA_CACHE_DIR": str(tmp_path)}

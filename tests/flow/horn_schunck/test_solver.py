@@ -125,6 +125,7 @@ def test_infinite_and_fill_values_count_as_no_data(clean_pairs):
     assert np.array_equal(median_filter(field, 9), np.ones((20, 20)))
 
 
+@pytest.mark.slow
 def test_arrays_of_any_type_and_layout_are_accepted(clean_pairs):
     counts = np.round(3000 + 500 * clean_pairs[2][0]).astype(np.uint16)
     plain = np.stack(solve_horn_schunck(*counts.astype(np.float32)))
@@ -251,6 +252,7 @@ def solve_by_equations(reference, secondary):
     return u, v
 
 
+@pytest.mark.slow
 def test_the_paper_setting_agrees_with_its_equations():
     y, x = np.mgrid[0:64, 0:72] / 64
     flow = np.zeros((2, 128, 128), np.float32)
@@ -281,6 +283,7 @@ def test_blocks_of_the_robust_solver_agree_with_the_whole_image(large_pair):
     assert np.quantile(difference, 0.9) < 0.01 and np.quantile(difference, 0.98) < 0.1
 
 
+@pytest.mark.slow
 def test_blocks_of_the_quadratic_solver_agree_with_the_whole_image(large_pair):
     pair, flow = large_pair
     settings = replace(QUADRATIC, levels=4)

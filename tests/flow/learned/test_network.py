@@ -1,6 +1,7 @@
 """The learned solver in PyTorch agrees with the one that matches, and has the right gradient."""
 
 import numpy as np
+import pytest
 import torch
 from texture_pairs import move_texture
 
@@ -8,6 +9,7 @@ from gdiv.flow.learned import network
 from gdiv.flow.matchers.learned_solver import MATCHER
 
 
+@pytest.mark.slow
 def test_pytorch_and_the_matcher_agree(tmp_path):
     torch.manual_seed(0)
     solver = network.LearnedSolver()

@@ -36,6 +36,7 @@ def inner(field):
     return field[..., RIM:-RIM, RIM:-RIM]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", ["dev-drawn-tongue-02", "dev-drawn-bend-08"])
 def test_narrow_ice_keeps_its_motion(case):
     """The hybrid is at least as close to the truth as the network alone and Horn-Schunck."""
@@ -50,6 +51,7 @@ def test_narrow_ice_keeps_its_motion(case):
     assert hybrid < 1.02 * solved
 
 
+@pytest.mark.slow
 def test_fast_ice_is_found():
     """A tongue moves by up to 36 px; Horn-Schunck misses much of this motion."""
     (case,) = list_cases("dev", "dev-drawn-tongue-02")
@@ -58,6 +60,7 @@ def test_fast_ice_is_found():
     assert np.hypot(*(flow - pair.flow))[pair.ice & pair.counted].mean() < 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("turns", "mirrored"), [(1, False), (2, False), (0, True)])
 def test_rotating_the_images_rotates_the_flow(predicted, turns, mirrored):
     """The median pixel of the median pair agrees to 0.05 px, as weights are not symmetric."""
@@ -69,6 +72,7 @@ def test_rotating_the_images_rotates_the_flow(predicted, turns, mirrored):
     assert np.median(differences) < 0.05
 
 
+@pytest.mark.slow
 def test_swapping_the_images_reverses_the_flow(predicted):
     """The forward-backward error is below 0.07 px in the median pixel of the median pair."""
     differences = []

@@ -41,6 +41,7 @@ def test_a_single_validation_follows_the_last_step(tmp_path):
     assert [row["step"] for row in history] == [3]
 
 
+@pytest.mark.slow
 def test_resumed_training_gives_the_same_result(tmp_path):
     pairs = make_renderer()
     validation = make_renderer(seed=9).samples(4)
@@ -230,6 +231,7 @@ def test_the_learning_rate_warms_up_and_decays_to_zero():
     assert rates[9:] == sorted(rates[9:], reverse=True) and rates[-1] < 1e-3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("killed_at", "compact"), [(2, False), (5, True)])
 def test_training_resumes_between_validations(tmp_path, monkeypatch, capsys, killed_at, compact):
     """Checkpoints follow the clock, without changing the weights or the history."""

@@ -17,6 +17,7 @@ def test_the_seed_alone_determines_the_weights():
     assert first == again != other and torch.equal(state, torch.get_rng_state())
 
 
+@pytest.mark.slow
 def test_the_small_network_fits_a_batch(tmp_path):
     texture = TEXTURES[0].astype(np.float32)
     pair = np.stack([texture[8:56, 8:56], texture[10:58, 5:53]])

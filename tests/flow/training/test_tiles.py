@@ -49,6 +49,7 @@ def test_sets_of_the_date_split_share_no_scene():
         assert sum(map(len, used.values())) == len(set.union(*used.values()))
 
 
+@pytest.mark.slow
 def test_all_glaciers_of_the_catalog_can_be_split_by_space():
     catalog = load_catalog()
     for key, entry in catalog.glaciers.items():

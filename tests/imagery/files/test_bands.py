@@ -30,6 +30,7 @@ def assert_is_the_pair(pair):
     assert np.array_equal(pair.secondary, render(moved=True))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_arrays_and_netcdf_files_give_the_same_pair(form, tmp_path):
     images = FORMS[form]()

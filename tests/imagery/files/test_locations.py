@@ -48,6 +48,7 @@ def test_the_public_elevation_model_is_read_without_a_signature(serve, twin_fold
     assert server.headers and not any("authorization" in each for each in server.headers)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("band", [{}, {"gdiv:band": 1}], ids=["stackstac", "warped"])
 def test_level_1c_is_read_from_its_own_bucket_at_the_readers_cost(
     band, serve, twin_folder, twin, glacier, tmp_path
@@ -94,6 +95,7 @@ def as_copernicus(item, source, target):
     return item | {"stac_version": "1.1.0", "collection": "sentinel-2-l2a", "assets": assets}
 
 
+@pytest.mark.slow
 def test_copernicus_data_space_gives_the_same_reflectance(
     serve, twin_folder, twin, twin_cube, glacier, tmp_path
 ):

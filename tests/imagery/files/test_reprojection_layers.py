@@ -75,6 +75,7 @@ def motion_error(first, second, spacing):
     return np.hypot(*np.subtract(found, MOTION)) / spacing
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_known_motion_is_found_within_a_twentieth_of_a_pixel(kind, tmp_path):
     """Without registration, which would hide a shift that resampling has added."""
@@ -162,6 +163,7 @@ def test_only_the_surroundings_of_the_outline_are_read(grid, tmp_path):
         gdiv.open_pair(file, file, dates=DATES)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_points", [False, True], ids=["no CRS", "control points"])
 def test_advised_commands_are_installed_and_can_be_pasted(has_points, tmp_path):
     file = tmp_path / "it's (raw).tif"

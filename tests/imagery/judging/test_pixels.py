@@ -30,6 +30,7 @@ def test_pixels_without_data_are_not_clear(twin, glacier, monkeypatch):
     assert "only 50% of the glacier is clear" in found.reason
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("faults", [[404, 500, "reset", "truncated"], ["slow"]], ids=str)
 def test_an_unreadable_file_drops_its_scene(faults, glacier, twin_folder, twin):
     used = twin["table"].query("verdict == 'use'").id.tolist()
@@ -57,6 +58,7 @@ def test_a_forbidden_file_is_not_requested_again_by_gdal(twin_folder):
         assert len(server.broken["nir.tif"]) == 8
 
 
+@pytest.mark.slow
 def test_failed_reads_are_repeated(glacier, twin_folder, twin):
     names = twin["table"].query("season_year < 2022 and verdict == 'use'").id
     faults = [429, 429], ["reset"], ["truncated"]
@@ -67,6 +69,7 @@ def test_failed_reads_are_repeated(glacier, twin_folder, twin):
     assert (table.set_index("id").verdict[names] == "use").all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("number", "reason"), [(0, "no data over the glacier"), (500, "the same value everywhere")]
 )

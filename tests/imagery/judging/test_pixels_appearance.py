@@ -27,6 +27,7 @@ def make_stack():
     return stack.astype(np.float32)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unit", [1, 10_000])
 def test_each_kind_of_loss_is_found_and_named(unit):
     *clear, snow, cloud, shadow, gap = judge_appearance(list(unit * make_stack()), range(200, 209))
@@ -49,6 +50,7 @@ def test_the_sample_of_a_large_glacier_is_small():
     assert 50_000 < sample.size <= 100_000 and (sample == 1).all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("site", "clear", "obscured"),
     [  # model-labelled from quick looks

@@ -149,6 +149,7 @@ def test_tiles_without_overlap_have_no_seam(tmp_path):
     assert np.isnan(mosaics.measure_seam(tiles[0] | {PARTS: tiles[1:]}, source, GRID))
 
 
+@pytest.mark.slow
 def test_a_study_across_two_tiles_equals_one_on_a_single_tile(
     twin, twin_cube, twin_folder, glacier, tmp_path
 ):
@@ -260,6 +261,7 @@ def _cut(item, tile, tenths, source, target):
     }
 
 
+@pytest.mark.slow
 def test_a_scene_with_different_pixels_is_resampled_and_reported(
     twin, twin_cube, glacier, tmp_path
 ):

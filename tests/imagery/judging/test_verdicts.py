@@ -27,6 +27,7 @@ def test_each_fault_is_reported_as_a_reason(twin):
     assert (table[table.verdict == "use"].reason == "clear").all()
 
 
+@pytest.mark.slow
 def test_faulty_items_do_not_affect_the_others(twin, glacier, tmp_path):
     """Items with nulls, missing dates or numbers as text leave the others unchanged."""
     features = copy.deepcopy(twin["items"])

@@ -53,6 +53,7 @@ def judge(tmp_path):
     return judge_with
 
 
+@pytest.mark.slow
 def test_obscured_scenes_are_dropped_unless_a_year_needs_them(judge):
     _, table = judge()
     rows = table.set_index("id")

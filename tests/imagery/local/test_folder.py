@@ -53,6 +53,7 @@ def test_a_folder_of_geotiffs_gives_the_same_pairs(twin, glacier, tmp_path):
     ) == len(ours)
 
 
+@pytest.mark.slow
 def test_sentinel_2_products_are_read_as_downloaded(twin, glacier, tmp_path):
     """Clouds are found in the scene classification, and scenes of one orbit are paired."""
     kept = twin["table"].query("verdict == 'use' or reason.str.contains('clear')")

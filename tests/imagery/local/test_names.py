@@ -48,6 +48,7 @@ def test_archives_are_read_in_place(form, tmp_path):
     assert len(list(scenes.iterdir())) == 5, "nothing is unpacked"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("band", "numbers"),
     [("", (4, 5)), ("red", (3, 4)), ("pan", (8, 8)), ("B03", (3, 3)), ("2", (2, 2))],

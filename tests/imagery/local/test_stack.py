@@ -33,6 +33,7 @@ def folder(tmp_path):
     return folder
 
 
+@pytest.mark.slow
 def test_the_command_writes_the_files_of_a_pair_and_every_year(folder, tmp_path, capsys):
     (folder / "notes.txt").write_text("not a scene")
     before, out = sorted(folder.iterdir()), tmp_path / "out"

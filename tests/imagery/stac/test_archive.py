@@ -25,6 +25,7 @@ from gdiv.study.opening import resolve_study
 pytestmark = pytest.mark.usefixtures("short_waits")
 
 
+@pytest.mark.slow
 def test_a_service_and_a_file_give_the_same_scenes(glacier, twin_folder, twin, twin_cube):
     with StacServer(twin_folder) as server:
         source, archive_items, table = judge_from(server, glacier, twin)
@@ -38,6 +39,7 @@ def test_a_service_and_a_file_give_the_same_scenes(glacier, twin_folder, twin, t
         assert np.array_equal(remote, twin_cube.reflectance[[0, -1]], equal_nan=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flavour", ["earth-search", "earth-search-c1", "planetary-computer"])
 def test_all_archives_give_equal_reflectance(flavour, glacier, twin, twin_cube, archive_folder):
     """Archives differ in names, fields, and whether the offset is applied."""
@@ -51,6 +53,7 @@ def test_all_archives_give_equal_reflectance(flavour, glacier, twin, twin_cube, 
     assert np.allclose(theirs, twin_cube.reflectance, rtol=0, atol=1e-6, equal_nan=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("flavour", "key", "orbits"),
     [
@@ -90,6 +93,7 @@ def test_other_archives_are_judged_and_loaded_like_sentinel_2(
     assert float(data.reflectance.median()) == pytest.approx(expected, rel=0.05)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("faults", [[429, 503], [500], ["reset"], ["slow"]], ids=str)
 def test_requests_to_a_busy_service_are_repeated(faults, glacier, twin_folder):
     with StacServer(twin_folder) as server:
@@ -98,6 +102,7 @@ def test_requests_to_a_busy_service_are_repeated(faults, glacier, twin_folder):
         assert not server.faults
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "message"),
     [
@@ -145,6 +150,7 @@ def test_a_missing_file_raises_an_error(glacier, tmp_path):
         archive.find_items(file_source(tmp_path / "none.json"), glacier, [2020])
 
 
+@pytest.mark.slow
 def test_local_images_are_located_by_their_files(glacier, twin, twin_folder, tmp_path):
     """Items may lack the projection, or describe the scene before its files were cropped."""
     content = json.loads((twin_folder / "items.json").read_text(encoding="utf-8"))
@@ -217,6 +223,7 @@ def test_scenes_are_found_over_a_box_across_180_degrees(box, found, glacier, tmp
             archive.find_items(source, wrapped, [2020])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("left", [0, 1])
 def test_a_season_that_collection_1_lacks_is_filled_and_marked(
     left, glacier, twin, twin_folder, twin_cube

@@ -44,6 +44,7 @@ def test_loaded_pixels_equal_the_pixels_of_the_file(twin):
     assert np.array_equal(mask.values, oracle.scl[0].values)
 
 
+@pytest.mark.slow
 def test_loading_fetches_few_bytes_with_a_small_graph(glacier, twin_folder, twin):
     """At most 10 % more bytes than odc-stac fetches for the same window."""
     with StacServer(twin_folder) as server:

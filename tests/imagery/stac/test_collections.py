@@ -74,6 +74,7 @@ def test_one_item_without_near_infrared_does_not_change_the_band(tmp_path):
     assert (source.image, source.mask) == ("B08", "SCL")
 
 
+@pytest.mark.slow
 def test_links_of_planetary_computer_are_signed_again(glacier, tmp_path, monkeypatch):
     """Its client saves items with signatures that expire."""
     file = "https://sentinel2l2a01.blob.core.windows.net/sentinel2-l2/B08.tif"

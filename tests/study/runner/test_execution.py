@@ -34,6 +34,7 @@ def write_notebook(folder, *cells):
     return path, folder / "run"
 
 
+@pytest.mark.slow
 def test_a_killed_kernel_raises_an_error_with_cell_and_likely_cause(tmp_path):
     path, run = write_notebook(
         tmp_path, "1 + 1", f"import os, signal\nos.kill(os.getpid(), {signal.SIGKILL:d})", "2 + 2"
@@ -66,6 +67,7 @@ def test_a_kernel_that_cannot_start_raises_a_one_sentence_error(tmp_path, monkey
         run_notebook(path, run, {})
 
 
+@pytest.mark.slow
 def test_settings_of_the_user_do_not_change_a_notebook(tmp_path, monkeypatch):
     """Another kernel, startup files, and Matplotlib with LaTeX and a backend that shows nothing."""
     home = tmp_path / "home"
@@ -97,6 +99,7 @@ def test_a_notebook_imports_from_the_same_folders_as_the_command(tmp_path, monke
     run_notebook(path, run, {})
 
 
+@pytest.mark.slow
 def test_reads_and_writes_of_a_notebook_are_listed(tmp_path):
     path, run = write_notebook(
         tmp_path,
@@ -212,6 +215,7 @@ def test_a_full_disk_is_reported_whatever_a_library_raises(tmp_path, monkeypatch
         run_notebook(path, run, {})
 
 
+@pytest.mark.slow
 def test_a_lost_scheduler_gives_one_sentence(tmp_path):
     cell = """
 import time, distributed

@@ -62,6 +62,7 @@ def write_tiles(source, target, names, margin):
     return items
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("names", "margin"),
     [(("nir", "blue"), 0), (("nir", "scl", "red", "green", "blue"), 4000)],
@@ -83,6 +84,7 @@ def test_the_bytes_to_read_are_those_that_the_server_counts(
     assert plan.bytes_read == pytest.approx(first.bytes + second.bytes, rel=0.3)
 
 
+@pytest.mark.slow
 def test_a_search_does_not_import_torch(twin_folder):
     arguments = ["search", "mer-de-glace", "--source", str(twin_folder / "items.json")]
     code = f"import sys, gdiv.command as c; sys.exit(c.main({arguments}) or 'torch' in sys.modules)"

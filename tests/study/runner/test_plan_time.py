@@ -31,6 +31,7 @@ def test_description_states_hours_or_minutes(monkeypatch):
     assert "about 1 min" in describe_training(load_catalog().profiles["smoke"])
 
 
+@pytest.mark.slow
 def test_estimate_does_not_import_torch():
     code = "import sys, gdiv.study.runner.plan; sys.exit('torch' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0

@@ -42,7 +42,7 @@ def make_notebooks(tmp_path):
 
 
 def run(notebooks):
-    with module.side_by_side(notebooks):
+    with module.running_ahead(notebooks):
         for notebook in notebooks:
             notebook.bring_up_to_date(forced=False)
 

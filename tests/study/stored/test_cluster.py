@@ -78,6 +78,7 @@ def test_every_step_runs_on_the_workers_and_equals_that_of_threads(
         xr.testing.assert_equal(first, second)
 
 
+@pytest.mark.slow
 def test_a_cube_that_is_persisted_on_the_workers_can_be_stored(workers, tmp_path):
     values = np.arange(48.0).reshape(3, 4, 4)
     cube = xr.Dataset({"nir": (("scene", "y", "x"), values)}, {"y": range(4), "x": range(4)})
@@ -86,6 +87,7 @@ def test_a_cube_that_is_persisted_on_the_workers_can_be_stored(workers, tmp_path
     assert np.array_equal(read_result(tmp_path / "cube.zarr", "dataset").nir, values + 1)
 
 
+@pytest.mark.slow
 def test_the_task_of_a_dead_worker_is_repeated_by_another(workers, tmp_path):
     def die_once(number):
         if number == 1 and not (tmp_path / "died").exists():
@@ -98,6 +100,7 @@ def test_the_task_of_a_dead_worker_is_repeated_by_another(workers, tmp_path):
     assert (tmp_path / "died").exists()
 
 
+@pytest.mark.slow
 def test_a_task_that_kills_its_workers_is_explained(workers):
     workers.scheduler.allowed_failures = 0
     connect()
@@ -106,18 +109,21 @@ def test_a_task_that_kills_its_workers_is_explained(workers):
     assert "memory limit" in CLUSTER_FAILURES[raised.typename]
 
 
+@pytest.mark.slow
 def test_workers_with_another_gdiv_are_refused(workers, monkeypatch):
     monkeypatch.setattr(installation, "code_hash", lambda: "edited")
     with pytest.raises(StudyError, match=r"same versions .* has gdiv \w{16}; here: gdiv edited"):
         connect()
 
 
+@pytest.mark.slow
 def test_a_study_connects_when_it_opens(workers, tmp_path, capsys):
     open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
     assert f"computing on 2 threads of {workers.scheduler_address}" in capsys.readouterr().out
     assert connect() is connect()
 
 
+@pytest.mark.slow
 def test_an_unreachable_scheduler_gives_one_message(monkeypatch, tmp_path, capsys):
     monkeypatch.setattr(cluster, "PATIENCE", 1.0)
     address = "tcp://127.0.0.1:9"
@@ -128,6 +134,7 @@ def test_an_unreachable_scheduler_gives_one_message(monkeypatch, tmp_path, capsy
     assert not (tmp_path / "run").exists()
 
 
+@pytest.mark.slow
 def test_a_cluster_without_workers_gives_one_message(monkeypatch):
     monkeypatch.setattr(cluster, "PATIENCE", 1.0)
     with LocalCluster(n_workers=0, dashboard_address=":0") as empty:
@@ -136,6 +143,7 @@ def test_a_cluster_without_workers_gives_one_message(monkeypatch):
             connect()
 
 
+@pytest.mark.slow
 def test_the_loss_of_all_workers_is_reported_and_aborts(workers, monkeypatch, capsys):
     monkeypatch.setattr(cluster, "REMINDER", 0.5)
     monkeypatch.setattr(cluster, "ABORT_AFTER", 1.0)
@@ -148,6 +156,7 @@ def test_the_loss_of_all_workers_is_reported_and_aborts(workers, monkeypatch, ca
     assert client.status == "closed"
 
 
+@pytest.mark.slow
 def test_a_local_cluster_is_started_and_closed_even_after_an_error():
     with pytest.raises(StudyError), use_cluster("local:1"):
         client = connect()

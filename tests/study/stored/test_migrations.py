@@ -144,6 +144,7 @@ def test_a_newer_catalog_is_refused_before_its_entries_are_read(use_catalog):
         gdiv.load_catalog()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", ["0.1.0", "a2a72c4"])
 def test_the_run_of_a_release_opens_whole_and_can_be_used(release, tmp_path):
     packed = SHARED / "releases" / f"stored-{release}.tar.gz"

@@ -65,6 +65,7 @@ def open_on(folder, url):
     return study
 
 
+@pytest.mark.slow
 def test_workers_write_and_read_an_object_store(bucket, tmp_path, monkeypatch, capsys):
     """Whole pairs, and pairs that are computed in blocks."""
     with LocalCluster(n_workers=2, threads_per_worker=1, dashboard_address=":0") as cluster:
@@ -83,6 +84,7 @@ def test_workers_write_and_read_an_object_store(bucket, tmp_path, monkeypatch, c
     ]
 
 
+@pytest.mark.slow
 def test_a_replaced_dataset_is_read_as_it_is_now(bucket, tmp_path):
     study = open_on(tmp_path, f"{bucket}/run")
     study.save(NAME, make_pairs())
@@ -91,6 +93,7 @@ def test_a_replaced_dataset_is_read_as_it_is_now(bucket, tmp_path):
     assert study.open(NAME).new.shape == (4, 256, 20)
 
 
+@pytest.mark.slow
 def test_a_lost_object_is_named_and_clean_removes_the_objects(bucket, tmp_path, capsys):
     study = open_on(tmp_path, f"{bucket}/run")
     study.save(NAME, make_pairs())
@@ -107,6 +110,7 @@ def test_a_lost_object_is_named_and_clean_removes_the_objects(bucket, tmp_path, 
     assert not path.exists() and not tmp_path.exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("allowed", [0, 1])
 @pytest.mark.parametrize("stopped", ["copy", "rm"])
 def test_a_save_that_is_killed_at_its_end_loses_nothing(
@@ -134,6 +138,7 @@ def test_a_save_that_is_killed_at_its_end_loses_nothing(
     assert not path.with_suffix(".part").exists()
 
 
+@pytest.mark.slow
 def test_an_interrupted_save_resumes_on_an_object_store(bucket, tmp_path, monkeypatch):
     calls = []
     monkeypatch.setattr("dask.system.cpu_count", lambda: 2)
@@ -183,6 +188,7 @@ def test_a_folder_with_other_files_is_not_used(tmp_path):
     assert other.exists() and not (tmp_path / "run").exists()
 
 
+@pytest.mark.slow
 def test_a_store_that_is_gone_gives_one_message(bucket, tmp_path, capsys):
     study = open_on(tmp_path, f"{bucket}/run")
     study.save(NAME, make_pairs())

@@ -29,6 +29,7 @@ def pair(tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_damage_to_any_file_is_found_and_repaired(pair, capsys):
     folder = pair()
     files = [path for path in folder.rglob("*") if path.is_file()]
@@ -44,6 +45,7 @@ def test_damage_to_any_file_is_found_and_repaired(pair, capsys):
     assert main(["clean", str(folder)]) == 1, "it may be any folder of the user"
 
 
+@pytest.mark.slow
 def test_other_results_are_kept_unless_the_user_says_otherwise(pair):
     first = (pair() / "vx.tif").read_bytes()
     folder = pair("--dates", "2020-08-01", "2022-08-01")

@@ -95,6 +95,7 @@ def test_without_an_attempt_nothing_is_kept(counted, tmp_path, monkeypatch):
     assert len(calls) == 6 and not (tmp_path / "labels.journal.json").exists()
 
 
+@pytest.mark.slow
 def test_a_scene_lost_while_storing_is_omitted_and_reported(glacier, twin_folder, twin, tmp_path):
     with StacServer(twin_folder) as server:
         data, table = load_lazily(server, glacier, twin, twin_folder)
@@ -114,6 +115,7 @@ def test_a_scene_lost_while_storing_is_omitted_and_reported(glacier, twin_folder
     assert after.verdict[lost] == "drop" and (after.verdict == "use").sum() == stored.sizes["scene"]
 
 
+@pytest.mark.slow
 def test_an_interrupted_load_reads_no_scene_twice(glacier, twin_folder, twin, tmp_path):
     def stop_before_the_last(path, content, indent):
         write_json(path, content, indent)

@@ -64,6 +64,7 @@ def score(scenes, name):
     return score_site(scenes, flows)
 
 
+@pytest.mark.slow
 def test_dis_agrees_with_chips_and_with_the_published_field(yahtse):
     dis, zero = score(yahtse, "dis"), score(yahtse, "zero")
     assert dis["agreement"].value < 0.25 < zero["agreement"].value
@@ -76,6 +77,7 @@ def test_the_field_is_relative_to_stable_ground_and_runs_east(yahtse):
     assert np.nanmedian(field[:, yahtse.stable], axis=1) == pytest.approx([0, 0], abs=0.01)
 
 
+@pytest.mark.slow
 def test_null_pairs_and_closure_are_scored_without_stable_ground(zmutt):
     scores = score(zmutt, "dis")
     assert "stable" not in scores

@@ -36,6 +36,7 @@ def test_an_unwritable_store_raises_an_error_at_once(tmp_path):
         gdiv.run_benchmark(["zero"], "dev", CASES, store=tmp_path / "file" / "store")
 
 
+@pytest.mark.slow
 def test_a_benchmark_resumes_without_matching_again(tmp_path, monkeypatch, capsys):
     first = gdiv.run_benchmark(["zero"], "dev", CASES, store=tmp_path)
     monkeypatch.setattr(evaluation, "match_contestant", lambda *_: pytest.fail("matched again"))
@@ -57,6 +58,7 @@ def test_a_setting_that_only_affects_large_motion_is_noticed(monkeypatch):
     assert running.contestant("fractions:match").identity != first
 
 
+@pytest.mark.slow
 def test_a_setting_that_only_affects_large_images_is_noticed():
     def match(reference, secondary, scale=1):
         return 0 * reference + scale * (len(reference) > side), 0 * reference
@@ -83,11 +85,13 @@ def test_an_edit_of_a_module_that_the_matcher_imports_is_noticed(tmp_path, monke
     assert running.contestant("wrapper:match").identity != first
 
 
+@pytest.mark.slow
 def test_a_reversed_sign_gives_a_warning():
     with pytest.warns(UserWarning, match=r"\(-2, -1\) for a displacement of \(2, 1\)"):
         running.contestant(lambda a, b: gdiv.match_images(b, a, "dis"))
 
 
+@pytest.mark.slow
 def test_new_weights_of_a_function_are_scored_again(tmp_path, monkeypatch):
     (tmp_path / "weighted.py").write_text(
         "from pathlib import Path\n"
@@ -133,6 +137,7 @@ def test_cases_are_given_by_name():
         gdiv.run_benchmark("zero", cases=gdiv.list_cases("dev", CASES))
 
 
+@pytest.mark.slow
 def test_functions_and_matcher_objects_are_scored_directly(tmp_path):
     def static(reference, secondary):
         return 0 * reference, 0 * reference
@@ -142,6 +147,7 @@ def test_functions_and_matcher_objects_are_scored_directly(tmp_path):
     assert rows[f"{__name__}:static"]["relative"] == rows["zero"]["relative"]
 
 
+@pytest.mark.slow
 def test_a_matcher_without_vectors_misses_all_ice(tmp_path):
     with pytest.warns(UserWarning, match="returns only NaN"):
         results = gdiv.run_benchmark(
@@ -150,6 +156,7 @@ def test_a_matcher_without_vectors_misses_all_ice(tmp_path):
     assert " 100 %" in format_results(results).splitlines()[-1]
 
 
+@pytest.mark.slow
 def test_matchers_of_the_same_name_are_rejected():
     with pytest.raises(BenchmarkError, match=r"2 matchers are named .*<lambda>"):
         gdiv.run_benchmark([lambda a, b: (0 * a, 0 * b), lambda a, b: (0 * a + 1, 0 * b)])
@@ -200,6 +207,7 @@ def test_invalid_arguments_are_rejected_before_work_starts(arguments, message, c
     assert message in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_the_command_prints_a_table_and_skipped_cases(tmp_path, capsys):
     target = tmp_path / "scores.json"
     command = ["bench", "--matchers", "zero", "--split", "dev", "--store", str(tmp_path / "store")]

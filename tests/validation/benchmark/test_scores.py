@@ -79,6 +79,7 @@ def test_quantiles_are_those_of_the_pixels():
     assert summary["p95"].value == pytest.approx(9.5, rel=0.03)
 
 
+@pytest.mark.slow
 def test_intervals_cover_the_true_mean():
     rng = np.random.default_rng(0)
     inside = 0

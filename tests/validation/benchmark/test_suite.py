@@ -62,6 +62,7 @@ def test_published_fields_are_read(real):
     assert not pair.counted[np.isnan(pair.reference)].any()
 
 
+@pytest.mark.slow
 def test_a_twin_is_rendered_for_its_case(tmp_path):
     pair = gdiv.load_case("dev-twin-argentiere-0", cache=tmp_path)
     speed = np.hypot(*pair.flow)

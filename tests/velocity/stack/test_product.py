@@ -59,6 +59,7 @@ def test_a_pair_reads_the_same_ice_as_still_and_says_so(cube):
     assert float(still.mean()) > 0.5 and float(found.v_error.where(still).min()) >= 7
 
 
+@pytest.mark.slow
 def test_still_ice_and_rock_get_no_motion_but_the_ice_gets_a_flag():
     cube = make_cube(speed=0, masked=False)
     velocity = solve(cube)
@@ -68,12 +69,14 @@ def test_still_ice_and_rock_get_no_motion_but_the_ice_gets_a_flag():
     assert float(velocity.v_error.isel(MIDDLE).median()) > 3
 
 
+@pytest.mark.slow
 def test_a_faster_year_is_found_along_the_time_axis():
     annual = gdiv.annual_velocity(solve(make_cube(later=1.2, masked=False))).isel(MIDDLE)
     assert annual.year.values.tolist() == [2021, 2022]
     assert annual.vx.mean(("y", "x")).values == pytest.approx([40, 48], abs=2.5)
 
 
+@pytest.mark.slow
 def test_ice_under_a_lasting_cloud_is_filled_and_can_be_left_out():
     cube = make_cube(width=160)
     images = cube.reflectance.copy()
@@ -87,6 +90,7 @@ def test_ice_under_a_lasting_cloud_is_filled_and_can_be_left_out():
     assert float((abs(inside.vx - 40) < 2.5 * inside.vx_error).mean()) > 0.8
 
 
+@pytest.mark.slow
 def test_order_names_and_direction_of_the_axes_do_not_matter(cube, velocity):
     other = cube.isel(scene=slice(None, None, -1), y=slice(None, None, -1)).swap_dims(scene="time")
     turned = solve(other.transpose("x", "time", "y").chunk())
@@ -95,6 +99,7 @@ def test_order_names_and_direction_of_the_axes_do_not_matter(cube, velocity):
     assert float(solve(southwards).vy[30:-30, 36:60].mean()) == pytest.approx(-40, abs=2)
 
 
+@pytest.mark.slow
 def test_blocks_agree_with_the_whole_and_leave_no_seam(monkeypatch):
     monkeypatch.setattr(blocks, "WHOLE", 100)
     monkeypatch.setattr(blocks, "BLOCK", 100)
@@ -152,6 +157,7 @@ def test_an_unusable_cube_raises_an_error_with_the_fix(cube, change, message):
         solve(change(cube))
 
 
+@pytest.mark.slow
 def test_on_the_twin_with_firn_a_pair_fails_and_the_stack_does_not():
     assert not {c.family for c in stack_cases("dev")} & {c.family for c in stack_cases("test")}
     cube, truth = make_stack(stack_cases("dev")[0], side=128)
