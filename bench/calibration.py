@@ -219,6 +219,23 @@ def fit(samples: Sequence[Sample], kind: str) -> Calibration:
     return Calibration(*(round(float(value), 4) for value in values))
 
 
+def _fitted_pixels(matcher: str, samples: Sequence[Sample]) -> Sequence[Sample]:
+    """All pixels, or the ice of glacier-like cases for a matcher that knows its errors.
+
+    Elsewhere its errors are below `MIN_SECOND`, and would bend the power for all others.
+    """
+    if matcher == ANY or not getattr(get_matcher(matcher), "knows_its_errors", False):
+        return samples
+    return [
+        replace(
+            each, image_error=each.image_error[ice], second=each.second[ice], error=each.error[ice]
+        )
+        for each in samples
+        if "-smooth-" not in each.case
+        for ice in [np.s_[:, each.classes[CLASSES.index("ice")]]]
+    ]
+
+
 def score(samples: Sequence[Sample], sigmas: Sequence[npt.NDArray[np.float64]]) -> dict[str, Any]:
     """Score stated errors.
 
@@ -303,7 +320,7 @@ def main() -> None:
     ]
     pooled = {ANY: together} if set(matchers) == set(MATCHERS) else {}
     calibrations = {
-        name: {kind: fit(samples, kind) for kind in FIRST}
+        name: {kind: fit(_fitted_pixels(name, samples), kind) for kind in FIRST}
         for name, samples in tqdm((dev | pooled).items(), desc="fit")
     }
     stored = {

@@ -152,9 +152,9 @@ def warp(
 
 def interpolate(field: Component, columns: Component, rows: Component) -> Component:
     """Sample at finite positions as `gdiv.images.sampling.sample_at` does, but much faster."""
-    places = (np.ascontiguousarray(each, float).ravel() for each in (columns, rows))
+    x, y = (np.ascontiguousarray(each, float).ravel() for each in (columns, rows))
     values = np.empty(columns.size)
-    _interpolate(np.ascontiguousarray(field, float), *places, values)
+    _interpolate(np.ascontiguousarray(field, float), x, y, values)
     return values.reshape(columns.shape).astype(field.dtype)
 
 

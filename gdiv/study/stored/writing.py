@@ -391,7 +391,7 @@ def _store_block(
     """Write arrays to a region of the store; `layout` has their names and dimensions."""
     location = {key: target.get(key) for key in ("store", "storage_options", "zarr_format")}
     for (name, axes), array in zip(layout.items(), arrays, strict=True):
-        place = {axis: region[axis] for axis in axes}
+        place = {str(axis): region[axis] for axis in axes}
         if array.dtype.kind == "f":  # xarray has nothing to encode, and would open every variable
             zarr.open_array(path=str(name), mode="r+", **location)[*place.values()] = array
         else:
