@@ -160,8 +160,12 @@ def _at_gps(swiss: Path, rhone: RealIce, match: Callable[..., Any]) -> dict[str,
 
 
 def score_sources(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Score each stage of the training, and two peers, on the dev split and on unseen glaciers."""
-    matchers = {name: partial(gdiv.match_images, weights=STAGES / name) for name in SOURCES}
+    """Score the stages of the training, and two peers, on the dev split and on unseen glaciers.
+
+    A stage that has not been trained here keeps its published row.
+    """
+    stages = [name for name in (*SOURCES, "last") if (STAGES / name).is_dir()]
+    matchers = {name: partial(gdiv.match_images, weights=STAGES / name) for name in stages}
     matchers |= {n: partial(gdiv.match_images, matcher=n) for n in ("horn-schunck", "dis")}
     kinds = ("drawn", "moved", "twin")
     twins = ROOT / "runs" / "benchmark" / "twins"
@@ -187,10 +191,11 @@ def score_sources(arguments: argparse.Namespace) -> dict[str, Any]:
             rows[name] |= {glacier: _with_interval(errors), f"{glacier}_pairs": len(pairs)}
         rows[name] |= _at_gps(arguments.swiss, glaciers["rhone"], match)
     unit = rows["dis"]["dev"]
-    return {
+    rows = read_record(TARGET).get("sources", {}) | {
         n: row | {"dev": np.exp(_with_interval(row["dev"] - unit)).tolist()}
         for n, row in rows.items()
     }
+    return {name: rows[name] for name in dict.fromkeys([*SOURCES, *matchers]) if name in rows}
 
 
 def measure_first_pair(_: argparse.Namespace) -> dict[str, float]:

@@ -14,6 +14,7 @@ SOURCES = {
     "exact": "exact motion alone",
     "stack": "plus real pairs, labelled by the stack",
     "photometric": "plus real pairs, with UnFlow's losses",
+    "last": "**shipped**: the first, and 13,000 steps on hard pairs",
 }
 
 
