@@ -490,7 +490,7 @@ profiles:
     matchers: [horn-schunck, raft, correlation, dis]
     chain: {split: space}
   demo:
-    label: the twin with all matchers of the study; takes about 9 minutes on two idle cores; the default
+    label: the twin with all matchers of the study; takes about 5 minutes on two idle cores; the default
     source: twin
     usable_scenes: [4, 6, 8]
     max_pairs: 12
