@@ -1,6 +1,6 @@
 """Measure the learned solver: its time, its profile, known shifts, and its sources of training.
 
-`python bench/learned.py` takes about ten minutes, needs an idle machine and the stages of
+`python bench/learned.py` takes about fifteen minutes, needs an idle machine and the stages of
 `python -m gdiv.pretraining.solver`, and writes `results/published/bench-learned.json`. `--part`
 repeats single parts. `--before FOLDER` also times the gdiv of another checkout, in the same run.
 """
@@ -14,7 +14,7 @@ import subprocess
 import sys
 import tempfile
 import timeit
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -159,12 +159,8 @@ def _at_gps(swiss: Path, rhone: RealIce, match: Callable[..., Any]) -> dict[str,
     }
 
 
-def score_sources(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Score the stages of the training, and two peers, on the dev split and on unseen glaciers.
-
-    A stage that has not been trained here keeps its published row.
-    """
-    stages = [name for name in (*SOURCES, "last") if (STAGES / name).is_dir()]
+def score_stages(stages: Sequence[str], arguments: argparse.Namespace) -> dict[str, Any]:
+    """Score stages of the training, and two peers, on the dev split and on unseen glaciers."""
     matchers = {name: partial(gdiv.match_images, weights=STAGES / name) for name in stages}
     matchers |= {n: partial(gdiv.match_images, matcher=n) for n in ("horn-schunck", "dis")}
     kinds = ("drawn", "moved", "twin")
@@ -191,11 +187,10 @@ def score_sources(arguments: argparse.Namespace) -> dict[str, Any]:
             rows[name] |= {glacier: _with_interval(errors), f"{glacier}_pairs": len(pairs)}
         rows[name] |= _at_gps(arguments.swiss, glaciers["rhone"], match)
     unit = rows["dis"]["dev"]
-    rows = read_record(TARGET).get("sources", {}) | {
+    return {
         n: row | {"dev": np.exp(_with_interval(row["dev"] - unit)).tolist()}
         for n, row in rows.items()
     }
-    return {name: rows[name] for name in dict.fromkeys([*SOURCES, *matchers]) if name in rows}
 
 
 def measure_first_pair(_: argparse.Namespace) -> dict[str, float]:
@@ -214,12 +209,13 @@ def measure_first_pair(_: argparse.Namespace) -> dict[str, float]:
     return seconds
 
 
-PARTS = {
+PARTS: dict[str, Callable[[argparse.Namespace], Any]] = {
     "times": measure_times,
     "profile": measure_profile,
     "first_pair": measure_first_pair,
     "shifts": score_shifts,
-    "sources": score_sources,
+    "sources": partial(score_stages, SOURCES),
+    "stages": partial(score_stages, ("exact", "hard", "last")),
 }
 
 

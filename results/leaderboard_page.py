@@ -32,12 +32,12 @@ RANKS = (
 DESIGNED = {
     "horn-schunck, default settings": "about 500",
     "RAFT hybrid": "hundreds",
-    "Learned solver": "3",
+    "Learned solver": "6",
 }
 DESIGN = (
     "The default settings of gdiv's own matchers were designed there too, with about 500 settings "
-    "of Horn-Schunck, hundreds of RAFT hybrid and three trainings of the learned solver, against "
-    "nine settings of autoRIFT. The test split was scored fifteen times, once with the learned "
+    "of Horn-Schunck, hundreds of RAFT hybrid and six trainings of the learned solver, against "
+    "nine settings of autoRIFT. The test split was scored seventeen times, three with the learned "
     "solver; for autoRIFT, it changed no setting."
 )
 TIMES = (

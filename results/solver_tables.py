@@ -14,7 +14,8 @@ SOURCES = {
     "exact": "exact motion alone",
     "stack": "plus real pairs, labelled by the stack",
     "photometric": "plus real pairs, with UnFlow's losses",
-    "last": "**shipped**: the first, and 13,000 steps on hard pairs",
+    "hard": "then hard pairs",
+    "last": "then also real pairs (**shipped**)",
 }
 
 
@@ -87,6 +88,6 @@ def solver_blocks(results: Mapping[str, Any]) -> dict[str, str]:
         ],
         "profile": _profile(results["profile"]),
         "shifts": format_table(("shift, px", *(f"{float(each):g}" for each in shifts)), errors),
-        "sources": _sources(results["sources"]),
+        **{name: _sources(results[name]) for name in ("sources", "stages")},
     }
     return {name: "\n".join(lines) for name, lines in blocks.items()}

@@ -22,7 +22,8 @@ def whole_tile_table(results: Rows, notebooks: Rows) -> str:
         f"a halo of {HALO} pixels, so memory depends on the size of a block and not on that of the "
         "scene. An interrupted run resumes with the missing blocks. "
         "The table is for a synthetic pair of whole Sentinel-2 tiles, 10,980 x 10,980 pixels, on "
-        "two shared cores, whose speed varies; the learned solver ran on another machine. "
+        "two shared cores, whose speed varies; DIS and the learned solver were measured in one "
+        "run, and the others on another machine. "
         "*Relative throughput* is the number of pixels per second relative to "
         "pairs of 1024 x 1024 pixels, which need no halo (`python bench/whole_tile.py`)."
     )

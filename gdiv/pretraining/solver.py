@@ -9,8 +9,12 @@ Three further stages each continue it on the same budget, with one source in a t
 - photometric: the same pairs without labels, with the losses of UnFlow (Meister et al. 2018,
   doi:10.1609/aaai.v32i1.12276): the warped images agree, and the backward flow undoes the forward.
 
-The last stage continues the best of these, exact motion, on hard pairs, and also learns not to miss
-fast motion. Each stage writes its networks to a folder of its name, and an interrupted one resumes.
+Two stages continue the best of these, exact motion, and also learn not to miss fast motion:
+
+- hard: hard pairs,
+- last: the same with real pairs, without which the network guesses where real scenes show nothing.
+
+Each stage writes its networks to a folder of its name, and an interrupted one resumes.
 """
 
 import argparse
@@ -36,7 +40,8 @@ BATCH = 6
 SOURCES = ("exact", "stack", "photometric")
 FIRST = TrainConfig(6000, BATCH, 2.5e-3, validate_every=500, bf16=False, muon=True)
 FURTHER = TrainConfig(500, BATCH, 3e-4, seed=1, validate_every=250, bf16=False, muon=True)
-LAST = TrainConfig(13000, BATCH, 1.5e-3, seed=2, validate_every=500, bf16=False, muon=True)
+HARD = TrainConfig(13000, BATCH, 1.5e-3, seed=2, validate_every=500, bf16=False, muon=True)
+LAST = TrainConfig(1200, BATCH, 4e-4, seed=3, validate_every=600, bf16=False, muon=True)
 #: Side and reach of most pairs, and of those of one step in `FAST_EVERY`; pixels.
 USUAL, FAST = (112, 20.0), (176, 64.0)
 FAST_EVERY = 10
@@ -78,11 +83,13 @@ class Batches:
     def draw(self, source: str) -> Draw:
         """The batches of a source."""
 
+        far_from = 0 if self.hard and source != "exact" else FAR_FROM
+
         def draw(numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
             step = numbers[0] // BATCH
             if step % FAST_EVERY == FAST_EVERY - 1:
                 return self.moved.draw(numbers, *FAST)
-            if step >= FAR_FROM and step % FAR_EVERY == 2:
+            if step >= far_from and step % FAR_EVERY == 2:
                 return self.moved.draw(numbers, FAR_SIDE, FAST[1], far=True)
             parts = []
             if source != "exact":
@@ -202,7 +209,8 @@ def main() -> None:
             train_stage(network, batches, source, FURTHER, arguments.folder / source)
         if source == "exact":
             hard = Batches(arguments.scenes, arguments.folder, hard=True)
-            train_stage(network, hard, source, LAST, arguments.folder / "last")
+            train_stage(network, hard, "exact", HARD, arguments.folder / "hard")
+            train_stage(network, hard, "stack", LAST, arguments.folder / "last")
     for name in FILES if arguments.ship else ():
         shutil.copyfile(arguments.folder / arguments.ship / name, SHIPPED / name)
 
