@@ -9,6 +9,8 @@ import torch
 from places import ROOT
 from texture_pairs import move_texture, shift_texture
 
+from gdiv.images.warping import remove_motion
+
 sys.path.insert(0, str(ROOT / "bench"))
 import ablation
 import calibration
@@ -20,7 +22,6 @@ import peers
 import question
 import real_errors
 
-import gdiv
 from gdiv.flow.calibration import IMAGES_ALONE, WITH_SECOND, calibrate
 from gdiv.validation.benchmark import smooth
 from gdiv.validation.benchmark.scores import CLASSES
@@ -136,9 +137,12 @@ def test_a_rotated_and_moved_pair_still_matches_its_label(number):
     batch = torch.tensor(np.array([move_texture(flow, size=64)])), torch.tensor(flow[None])
     crops = full_size.draw_crops(lambda _: batch, 128, [number])
     (pair,), (label,) = (each.numpy() for each in crops)
-    found = np.nanmedian(gdiv.match_images(*pair)[:2], (1, 2))
-    np.testing.assert_allclose(found, np.nanmedian(label, (1, 2)), atol=0.05 * full_size.ZOOM)
-    assert np.hypot(*(found - flow[:, 0, 0])) > 0.5
+    steps = 0.05 * full_size.ZOOM * np.float32([(0, 0), (1, 0), (-1, 0), (0, 1), (0, -1)])
+    vector = np.nanmedian(label, (1, 2))
+    flows = np.zeros_like(label) + (vector + steps)[..., None, None]
+    misfits = np.abs([remove_motion(each, pair[1]) - pair[0] for each in flows])
+    assert misfits[:, np.isfinite(misfits).all(0)].mean(1).argmin() == 0
+    assert np.hypot(*(vector - flow[:, 0, 0])) > 0.5
 
 
 def test_rows_of_a_later_run_join_the_leaderboard_on_its_scale_of_time():

@@ -48,6 +48,7 @@ def test_the_map_has_one_tab_per_layer_and_a_time_series():
     assert re.sub(" style=.*?>", ">", text) == "<h1>A map</h1>Synthetic."
 
 
+@pytest.mark.slow
 def test_arrows_images_and_differences_are_the_right_way_round():
     """The ice flows to the north-east, faster in the south-east, and DIS is slower."""
     product = make_velocity().assign_attrs(matcher="raft")

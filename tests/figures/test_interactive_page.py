@@ -38,6 +38,7 @@ def page(html, browser, tmp_path):
     assert not errors
 
 
+@pytest.mark.slow
 def test_ctrl_and_the_wheel_zoom_and_the_mouse_drags(page):
     west = page.evaluate(f"{MAP}.x_range.start")
     page.mouse.move(400, 400)
@@ -52,6 +53,7 @@ def test_ctrl_and_the_wheel_zoom_and_the_mouse_drags(page):
     page.wait_for_function(f"{MAP}.x_range.start > {zoomed}")
 
 
+@pytest.mark.slow
 def test_a_stake_has_a_legend_and_one_tooltip(page):
     assert page.get_by_text("● stake").is_visible()
     x, y = page.evaluate(STAKE)

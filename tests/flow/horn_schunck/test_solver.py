@@ -273,6 +273,7 @@ def large_pair():
     return pair[:, :, :590], flow[:, :, :590]
 
 
+@pytest.mark.slow
 def test_blocks_of_the_robust_solver_agree_with_the_whole_image(large_pair):
     """The search chooses between displacements, so a few pixels may differ."""
     pair = large_pair[0][:, :, :200]

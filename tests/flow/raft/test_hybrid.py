@@ -94,6 +94,7 @@ def test_a_step_of_the_motion_stays_a_step():
     assert np.median(u[middle + 4 : -RIM, columns]) == pytest.approx(0, abs=0.1)
 
 
+@pytest.mark.slow
 def test_the_stated_errors_cover_two_thirds_of_true_errors(predicted):
     covered = []
     for pair, flow, result in predicted:

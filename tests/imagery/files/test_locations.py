@@ -37,6 +37,7 @@ def serve(twin_folder, use_catalog, monkeypatch):
     return redirect
 
 
+@pytest.mark.slow
 def test_the_public_elevation_model_is_read_without_a_signature(serve, twin_folder, twin, glacier):
     with StacServer(twin_folder) as server:
         tile = server.items[0]

@@ -24,6 +24,7 @@ def test_scenes_of_another_tile_or_without_position_are_dropped(glacier, twin):
     assert "has no location" in nowhere.reason
 
 
+@pytest.mark.slow
 def test_scenes_with_equal_ids_are_kept_once(twin, twin_cube, glacier):
     """Ids are only unique within a collection; the first scene with an id is used."""
     used = twin["table"].query("verdict == 'use'").id.tolist()

@@ -75,6 +75,7 @@ def test_a_pair_merges_several_bands(folder):
     assert float(xr.corr(merged.secondary, single.secondary)) > 0.99
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "message"),
     [

@@ -165,6 +165,7 @@ def test_a_local_cluster_is_started_and_closed_even_after_an_error():
     assert client.status == "closed"
 
 
+@pytest.mark.slow
 def test_a_user_client_stays_open(workers, monkeypatch):
     monkeypatch.delenv(ADDRESS)
     with Client(workers.scheduler_address) as client:

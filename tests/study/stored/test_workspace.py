@@ -66,6 +66,7 @@ def test_a_killed_run_leaves_no_lock(holding_process, tmp_path):
     assert (tmp_path / "run.lock").read_text(encoding="utf-8") == "", "the lock file is empty"
 
 
+@pytest.mark.slow
 def test_a_lock_can_be_awaited(holding_process, tmp_path):
     threading.Timer(0.5, holding_process.kill).start()
     with locked(tmp_path, wait=True):

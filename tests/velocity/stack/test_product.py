@@ -34,6 +34,7 @@ def velocity(cube):
     return solve(cube)
 
 
+@pytest.mark.slow
 def test_motion_is_found_under_a_stronger_stationary_pattern(cube, velocity):
     assert middle_error(velocity) < 2
     assert middle_error(solve(cube, stationary=False)) > 30
