@@ -33,6 +33,8 @@ Item = TypeVar("Item")
 Result = TypeVar("Result")
 #: Maximum number of tasks computed in parallel by the threads of this machine.
 MAX_THREADS = 8
+#: The same for large results; in a stack, each thread holds the correlations of one pair.
+FEW_THREADS = 4
 #: Cause and fix by the name of Dask's error; the kernel of a notebook reports only the name.
 CLUSTER_FAILURES = {
     "KilledWorker": (
@@ -104,17 +106,19 @@ def without_nested_threads() -> AbstractContextManager[Any]:
 
 def map_on_idle_cores(function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
     """Collect the results of `in_parallel`."""
-    return list(in_parallel(function, items))
+    return list(in_parallel(function, items, MAX_THREADS))
 
 
-def in_parallel(function: Callable[[Item], Result], items: Sequence[Item]) -> Iterator[Result]:
+def in_parallel(
+    function: Callable[[Item], Result], items: Sequence[Item], max_threads: int = FEW_THREADS
+) -> Iterator[Result]:
     """Map in order and with few results in memory, on no more threads than OpenCV may use.
 
     A task of Dask uses only its own thread, because Dask runs one on each core.
     """
     import cv2
 
-    threads = min(cv2.getNumThreads(), count_cores(), MAX_THREADS, len(items))
+    threads = min(cv2.getNumThreads(), count_cores(), max_threads, len(items))
     if threads < 2 or threading.current_thread() is not threading.main_thread():
         yield from map(function, items)
         return

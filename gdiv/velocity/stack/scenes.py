@@ -30,8 +30,6 @@ SHORT_REACH = 15
 SNOW = 0.6
 #: Width of the ground around the ice that is used, pixels.
 SURROUNDINGS = 40
-#: Most threads; each holds the correlations of one pair.
-MAX_THREADS = 4
 
 
 @dataclass(frozen=True)
