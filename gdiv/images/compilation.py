@@ -17,6 +17,7 @@ f32 = np.float32
 # handling stays exact, because the `nnan` flag is not among the options.
 OPTIONS: dict[str, Any] = {
     "nogil": True,
+    "no_cfunc_wrapper": True,  # no kernel is passed as a pointer
     "error_model": "numpy",
     "fastmath": {"reassoc", "contract", "nsz", "arcp"},
 }

@@ -1,6 +1,7 @@
 """Robust statistics of displacements and velocities."""
 
 from collections.abc import Callable
+from functools import cache
 from typing import Any
 
 import numpy as np
@@ -12,6 +13,8 @@ from gdiv.images.arrays import Flow, Mask, Series
 NORMAL_CONSISTENCY = 1.4826
 #: Minimum length of a true vector, to avoid division by zero.
 MIN_LENGTH = 1e-6
+#: Most values per pixel for which a sorting network is faster than `numpy.sort`.
+MAX_NETWORK = 40
 
 
 def nmad(values: npt.NDArray[Any], centre: float | None = None) -> float:
@@ -25,6 +28,35 @@ def nmad(values: npt.NDArray[Any], centre: float | None = None) -> float:
         return float("nan")
     middle = np.median(values) if centre is None else centre
     return float(NORMAL_CONSISTENCY * np.median(np.abs(values - middle)))
+
+
+def valid_median(values: npt.NDArray[Any], valid: Mask) -> npt.NDArray[Any]:
+    """Median of the valid values along the last axis, or 0; fastest if it is first in memory."""
+    layers = np.moveaxis(np.where(valid, values, np.inf), -1, 0)
+    if len(layers) > MAX_NETWORK:
+        ranked = np.sort(layers, axis=0)
+    else:
+        rows = list(layers)
+        for i, j in _sorting_network(len(rows)):
+            rows[i], rows[j] = np.minimum(rows[i], rows[j]), np.maximum(rows[i], rows[j])
+        ranked = np.array(rows)
+    count = valid.sum(-1, np.int32)
+    pixel = np.arange(count.size).reshape(count.shape)
+    lower, upper = (
+        ranked.take(rank // 2 * np.intp(count.size) + pixel) for rank in (count - 1, count)
+    )
+    return np.where(count > 0, (lower + upper) / 2, 0)
+
+
+@cache
+def _sorting_network(size: int) -> list[tuple[int, int]]:
+    """Positions that merge exchange compares (Batcher 1968; Knuth's algorithm 5.2.2M)."""
+    powers = [1 << n for n in reversed(range((size - 1).bit_length()))]
+    network = []
+    for p in powers:
+        for distance, bit in [(p, 0), *((q - p, p) for q in powers if q > p)]:
+            network += [(i, i + distance) for i in range(size - distance) if i & p == bit]
+    return network
 
 
 def pool_components(x: npt.ArrayLike, y: npt.ArrayLike) -> npt.NDArray[Any] | float:

@@ -77,9 +77,11 @@ def box_mean(images: torch.Tensor, side: int) -> torch.Tensor:
 
     It is several times faster with channels last in memory.
     """
-    reach = side // 2
-    columns = F.avg_pool2d(images, (side, 1), 1, (reach, 0))
-    return F.avg_pool2d(columns, (1, side), 1, (0, reach))
+    channels = images.shape[1]
+    weights = images.new_full((channels, 1, side, 1), 1 / side)
+    with torch.autocast(images.device.type, enabled=False):
+        columns = F.conv2d(images, weights, padding=(side // 2, 0), groups=channels)
+        return F.conv2d(columns, weights.mT, padding=(0, side // 2), groups=channels)
 
 
 def pixel_grid(height: int, width: int, device: torch.device | str | None = None) -> torch.Tensor:

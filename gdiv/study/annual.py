@@ -9,7 +9,7 @@ import xarray as xr
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
-from gdiv.validation.comparison import SIGMAS, UNFILTERED, add_errors_to_all
+from gdiv.validation.comparison import ERRORS, UNFILTERED, add_errors_to_all
 from gdiv.validation.mosaics import check_mosaic
 from gdiv.validation.stakes import compare_with_stakes, score_stakes
 from gdiv.velocity.flags import PAIR_FLAGS
@@ -78,7 +78,7 @@ def compare_years_with_stakes(study: Study) -> pd.DataFrame:
     if tables[0].empty:  # no stake is on the map in these years, whatever the matcher
         return tables[0]
     for name in ("zero", *study.profile.matchers):
-        vectors = study.open(f"displacement-{name}").drop_vars(SIGMAS, errors="ignore")
+        vectors = study.open(f"displacement-{name}").drop_vars(ERRORS, errors="ignore")
         validation = combine_displacements(vectors, **UNFILTERED)
         mosaics = _further_mosaics(study, name, **UNFILTERED)
         mosaics[study.glacier.years.validation[-1]] = validation

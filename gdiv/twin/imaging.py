@@ -11,13 +11,12 @@ from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
-from scipy import ndimage
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import Glacier, TwinConditions
 from gdiv.images.arrays import Component, Image, Mask, Series
 from gdiv.images.sampling import pixel_grid
-from gdiv.images.warping import interpolate
+from gdiv.images.warping import interpolate, interpolate_spline
 from gdiv.twin.acquisitions import SCENE_KEY, Acquisition, Distortion, require_description
 from gdiv.twin.ice import advect
 from gdiv.twin.surface import (
@@ -103,20 +102,20 @@ class _View:
     ice_rows: Series
     melange: Mask  # pixels of ice mélange beyond a calving front
 
-    def sample(self, lattice: Component, order: int = 1) -> Image:
-        """Sample a lattice of stable ground, light or snow."""
-        if order == 1:
-            return interpolate(lattice, self.columns, self.rows)
-        points = [self.rows, self.columns]
-        return ndimage.map_coordinates(lattice, points, order=order, mode="nearest")
+    def sample(self, lattice: Component) -> Image:
+        """Sample a lattice of light or snow."""
+        return interpolate(lattice, self.columns, self.rows)
+
+    def sample_ground(self, coefficients: Image) -> Image:
+        """Sample spline textures ``(layers, H, W)`` that stay in place."""
+        return interpolate_spline(coefficients, self.columns, self.rows)
 
     def sample_material(self, coefficients: Image) -> Image:
         """Sample a spline texture that moves with the ice; 0 where there is no ice."""
         field = np.zeros(self.rows.shape, np.float32)
-        points = [self.ice_rows, self.ice_columns]
-        field[self.on_ice] = ndimage.map_coordinates(
-            coefficients, points, order=3, mode="nearest", prefilter=False
-        )
+        field[self.on_ice] = interpolate_spline(
+            coefficients[None], self.ice_columns, self.ice_rows
+        )[0]
         return field
 
 
@@ -144,7 +143,7 @@ def image_world(
     buried = conditions.firn_texture * ice.texture * ice.fraction
     reflectance = _cover_with_snow(reflectance, snow, view.sample(world.patchiness), buried, rng)
     if conditions.standing_crevasses:
-        contrast = view.sample(world.standing_crevasses, order=3) * (1 - SNOW_HIDES * snow)
+        contrast = view.sample_ground(world.standing_crevasses[None]) * (1 - SNOW_HIDES * snow)
         reflectance = reflectance * np.exp(contrast)
     reflectance = reflectance * np.stack([view.sample(band) for band in lit.light])
     clouds = draw_clouds(snow.shape, acquisition.cover, world.spacing, sun.azimuth, rng)
@@ -224,7 +223,7 @@ def _blend_ground_and_ice(
 
     Stable ground changes from day to day: wet rock, melting snow and plants.
     """
-    ground = np.stack([view.sample(band, order=3) for band in world.ground])
+    ground = view.sample_ground(world.ground_spline)
     daily = draw_texture(view.rows.shape, DAILY_SLOPE, rng)
     ground = ground * np.exp(world.conditions.ground_change * daily)
     reflectance = ground * (1 - ice.fraction) + ice.reflectance * ice.fraction

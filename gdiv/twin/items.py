@@ -148,6 +148,7 @@ def _write_cog(
         width=geobox.width,
         nodata=0,
         compress="deflate",
+        level=1,
         predictor="yes",
         blocksize=BLOCK_SIZE,
         overview_resampling=resampling,

@@ -6,6 +6,7 @@ and `spacing`, the size of a pixel, are in metres; azimuths are in degrees, cloc
 
 from typing import NamedTuple
 
+import cv2
 import numpy as np
 import numpy.typing as npt
 from scipy import ndimage
@@ -176,21 +177,13 @@ def _cast_shadow(
 ) -> Mask:
     """Find the ground that a ridge shades from a sun at `height` (radian) in a direction."""
     shadow = np.zeros(elevation.shape, bool)
-    padded = np.pad(elevation, SHADOW_REACH, mode="edge")
+    ground, size = elevation.astype(np.float32), elevation.shape[::-1]
     for step in range(SHADOW_STEP, SHADOW_REACH, SHADOW_STEP):
         # The ground `step` pixels towards the sun from each pixel.
-        column, row = (SHADOW_REACH + step * part for part in direction)
-        ridge = _interpolate_rows(padded, row, elevation.shape[0])
-        ridge = _interpolate_rows(ridge.T, column, elevation.shape[1]).T
-        shadow |= ridge - elevation > step * spacing * np.tan(height)
+        centre = (np.array(size) - 1) / 2 + step * np.array(direction)
+        ridge = cv2.getRectSubPix(ground, size, centre.tolist())
+        shadow |= ridge - ground > float(step * spacing * np.tan(height))
     return shadow
-
-
-def _interpolate_rows(field: Image, first: float, count: int) -> Image:
-    """Rows of a field from a position between two rows, by linear interpolation."""
-    whole = int(first)
-    part = first - whole
-    return (1 - part) * field[whole : whole + count] + part * field[whole + 1 : whole + 1 + count]
 
 
 class Clouds(NamedTuple):

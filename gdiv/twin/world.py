@@ -80,7 +80,7 @@ class World:
 
     Arrays are on a lattice, `grid`, that is `pad` pixels wider on each side than the scenes'
     `geobox`: material in a scene up to `span_years` from that date was then outside the frame.
-    Textures that move with the ice are stored as spline coefficients. Lengths are in metres.
+    Textures of the ice are stored as spline coefficients. Lengths are in metres.
     """
 
     def __init__(
@@ -112,6 +112,7 @@ class World:
         rough = draw_texture(self.shape, ROUGH_SLOPE, rng)
         self.plants = self._plants(rough, twin.relief)
         self.ground = self._ground(rough)
+        self.ground_spline = np.stack([_spline(band) for band in self.ground])
         height = ndimage.gaussian_filter(self.cut(self.elevation), RELIEF_SMOOTHING / self.spacing)
         relief = (height - height.min()) / np.ptp(height)
         self.patterns = Patterns(relief, self.cut(self.ice.thinning_pattern))
@@ -170,7 +171,7 @@ class World:
         texture = draw_texture(self.shape, CREVASSE_SLOPE, rng, CREVASSE_STRETCH, CREVASSE_ANGLE)
         fields = np.clip(0.5 + smooth_field(self.shape, FIELD_LENGTH / self.spacing, rng), 0, 1)
         contrast = self.conditions.standing_crevasses * fields * self.ice.fraction
-        self.standing_crevasses = contrast * texture
+        self.standing_crevasses = _spline(contrast * texture)
 
     def _draw_ogives(self, rng: np.random.Generator) -> Image:
         """Draw a light and a dark band of varying strength and width per period of motion."""

@@ -22,8 +22,8 @@ Mosaics = Mapping[str, xr.Dataset]
 RELATED = ("horn-schunck", "raft")
 #: Variables that comparisons need, a third of a mosaic.
 COMPONENTS = ["vx", "vy", "vx_error", "vy_error"]
-#: Variables that take time to read, and that a mosaic without errors does not need.
-SIGMAS = ["sigma_u", "sigma_v"]
+#: Variables that take time to read, and that an unfiltered mosaic without errors does not need.
+ERRORS = ["sigma_u", "sigma_v", "match_error"]
 #: Options of `combine_displacements` that keep every vector.
 UNFILTERED: dict[str, Any] = {"min_quality": 0, "max_error": None}
 
@@ -166,7 +166,7 @@ def score_all_ice(displacements: Mosaics, truth: xr.Dataset | None, ice: Mask) -
         return pd.DataFrame(index=list(displacements))
     rows = {}
     for name, displacement in displacements.items():
-        vectors = displacement.drop_vars(SIGMAS, errors="ignore")
+        vectors = displacement.drop_vars(ERRORS, errors="ignore")
         on_ice = vectors.assign(u=vectors.u.where(xr.DataArray(ice, dims=("y", "x"))))
         mosaic = combine_displacements(on_ice, **UNFILTERED)[["vx", "vy"]].compute()
         reference = true_mosaic(mosaic, truth)

@@ -139,8 +139,13 @@ def subsample_pairs(
     """
     rng = np.random.default_rng(seed)
     size = velocity.sizes["pair"]
-    velocity = velocity.assign(vx=velocity.vx.where(xr.DataArray(ice, dims=("y", "x"))))
-    velocity = velocity.drop_vars(["sigma_x", "sigma_y", "large_error"], errors="ignore")
+    # The pixels of the ice as one row, without all that the components do not need.
+    layers = {
+        name: (("pair", "y", "x"), velocity[name].transpose("pair", "y", "x").values[:, None, ice])
+        for name in ("vx", "vy", "quality")
+    }
+    velocity = xr.Dataset(layers, {"years": ("pair", velocity.years.values)})
+    vx, vy = reference.vx.values[ice], reference.vy.values[ice]
     rows = []
     for count in counts:
         subsets = np.array([np.sort(rng.permutation(size)[:count]) for _ in range(SUBSETS)])
@@ -150,7 +155,7 @@ def subsample_pairs(
             errors = []
             for subset in subsets:
                 mosaic = combine_pairs(velocity.isel(pair=subset), method)
-                distance = np.hypot(mosaic.vx - reference.vx, mosaic.vy - reference.vy).values[ice]
+                distance = np.hypot(mosaic.vx.values - vx, mosaic.vy.values - vy)
                 errors.append(np.sqrt(np.nanmean(distance**2)))
             rows.append({"pairs": count, "mosaic": method, "rmse": float(np.mean(errors))})
     return pd.DataFrame(rows)

@@ -12,7 +12,7 @@ import xarray as xr
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.flow.calibration import FAILED
 from gdiv.imagery.grid import GRID_TOLERANCE
-from gdiv.images.statistics import NORMAL_CONSISTENCY
+from gdiv.images.statistics import NORMAL_CONSISTENCY, valid_median
 from gdiv.velocity.filters import MaxError, error_limit
 from gdiv.velocity.flags import FLAGS, PAIR_DOUBTS, PAIR_FLAGS, has_flag
 
@@ -26,7 +26,9 @@ ROWS = 128
 MIN_ROWS = 16
 #: Number of values of one variable combined at once, to limit memory.
 MAX_VALUES = 2**22
-#: Values along the pairs, ``(H, W, pair)``.
+#: Pixels combined at once within a block, few enough for the cache of the processor.
+BATCH = 2**13
+#: Values of several pairs at each pixel.
 PairValues: TypeAlias = npt.NDArray[np.floating]
 #: Iterations of reweighting. Chosen by eye on the twin; more hardly change the mosaic.
 ROUNDS = 4
@@ -81,15 +83,15 @@ def to_velocity(
     >>> velocity.vx.item(), velocity.vy.item()
     (40.0, -20.0)
     """
-    factor = displacement.attrs["spacing"] / displacement.years
+    # Variables have no coordinates, which xarray would compare in each operation.
+    pixels = displacement.variables
+    factor = (displacement.attrs["spacing"] / pixels["years"]).astype(np.float32)
     if "map_scale" in displacement.coords:
-        # Without coordinates, which xarray would compare in each operation, and with the chunks of
-        # the displacement, which those of the stored scale would cut.
-        scale, chunks = displacement.map_scale.variable, displacement.u.variable.chunksizes
-        if chunks:
+        scale, chunks = pixels["map_scale"].astype(np.float32), pixels["u"].chunksizes
+        if chunks:  # those of the stored scale would cut them
             scale = scale.chunk({name: chunks[name] for name in scale.dims})
         factor = factor / scale
-    reliable = displacement.quality >= min_quality
+    reliable = pixels["quality"] >= min_quality
     limit = error_limit(min_quality, max_error)
     if "match_error" not in displacement and limit != error_limit(min_quality, "auto"):
         warnings.warn(
@@ -98,20 +100,22 @@ def to_velocity(
             "again, or pass min_quality=0 to keep every vector",
             stacklevel=2,
         )
-    velocity = displacement[["quality"]]
+    layers = {}
     if "match_error" in displacement:
-        velocity["large_error"] = displacement.match_error > limit
-        reliable = reliable & ~velocity.large_error
-    components = (("vx", displacement.u, "east"), ("vy", -displacement.v, "north"))
-    for name, pixels, direction in components:
-        kept = (pixels * factor).where(reliable).astype(np.float32)
-        velocity[name] = kept.assign_attrs(units="meter/year", long_name=f"velocity, {direction}")
+        layers["large_error"] = pixels["match_error"] > limit
+        reliable = reliable & ~layers["large_error"]
+    kept = xr.where(reliable, factor, np.float32(np.nan))
+    scaled = {
+        "vx": (pixels["u"] * kept, "velocity, east"),
+        "vy": (pixels["v"] * -kept, "velocity, north"),
+    }
     if "sigma_u" in displacement:
-        for component, axis in (("u", "x"), ("v", "y")):
-            sigma = (displacement[f"sigma_{component}"] * factor).astype(np.float32)
-            attributes = {"units": "meter/year", "long_name": f"standard error of v{axis}"}
-            velocity[f"sigma_{axis}"] = sigma.assign_attrs(attributes)
-    return velocity.assign_attrs(displacement.attrs)
+        scaled["sigma_x"] = pixels["sigma_u"] * factor, "standard error of vx"
+        scaled["sigma_y"] = pixels["sigma_v"] * factor, "standard error of vy"
+    for name, (values, long_name) in scaled.items():
+        layers[name] = values.astype(np.float32, copy=False)
+        layers[name].attrs = {"units": "meter/year", "long_name": long_name}
+    return displacement[["quality"]].assign(layers)
 
 
 def combine_pairs(
@@ -169,22 +173,22 @@ def combine_pairs(
     sigmas = [name for name in ("sigma_x", "sigma_y") if name in velocity]
     removed = ["large_error"] if "large_error" in velocity else []
     components = velocity[["vx", "vy", *sigmas, *removed]].assign(prior=prior_weight(velocity))
-    components = components.unify_chunks()
-    if components.chunks:
+    if any(each.chunks for each in components.variables.values()):
         rows = rows_at_once(components.sizes["x"], components.sizes["pair"])
         components = components.chunk(pair=-1, y=rows, x=-1)
     inputs = ["vx", "vy", "prior", *sigmas]
     outputs = ["vx", "vy", "spread_x", "spread_y", *sigmas, "count"]
     parts = xr.apply_ufunc(
         _combine,
-        *(components[name] for name in inputs),
+        *(components.variables[name] for name in inputs),
         kwargs={"method": method},
         input_core_dims=[["pair"]] * len(inputs),
         output_core_dims=[[]] * len(outputs),
         dask="parallelized",
         output_dtypes=[np.float32] * (len(outputs) - 1) + [np.int16],
     )
-    mosaic = xr.Dataset(dict(zip(outputs, parts, strict=True)))
+    grid = components.drop_dims("pair").coords
+    mosaic = xr.Dataset(dict(zip(outputs, parts, strict=True)), grid)
     long_names = {"vx": "velocity, east", "vy": "velocity, north"}
     for axis in "xy":
         long_names[f"spread_{axis}"] = f"spread (NMAD) of v{axis} over the pairs"
@@ -309,39 +313,46 @@ def prior_weight(velocity: xr.Dataset) -> xr.DataArray:
     The error of a match in pixels does not depend on the separation. In m/yr, a pair with half the
     separation has twice the error, so its weight is a quarter. Missing vectors weigh zero.
     """
-    separation = (velocity.years / velocity.years.max()).astype(np.float32)
-    weight = np.maximum(velocity.quality, MIN_PRIOR_QUALITY) * separation**2
-    return weight.where(velocity.vx.notnull() & velocity.vy.notnull(), 0)
+    years, quality, vx, vy = (velocity.variables[name] for name in ("years", "quality", "vx", "vy"))
+    separation = (years / years.max()).astype(np.float32)
+    weight = np.fmax(quality, MIN_PRIOR_QUALITY) * separation**2 * np.isfinite(vx + vy)
+    return xr.DataArray(weight, velocity.vx.coords)
 
 
-def _combine(
-    vx: PairValues, vy: PairValues, prior: PairValues, *sigmas: PairValues, method: MosaicMethod
-) -> tuple[npt.NDArray[Any], ...]:
-    """Reduce vectors ``(H, W, pair)`` to components, spreads, RMS of `sigmas`, and a count."""
-    count = sum_pairs(prior > 0).astype(np.int16)
-    any_pair = count > 0
-    # Only pixels with a vector, and with their pairs side by side in memory.
-    vx, vy, prior, *errors = (each[any_pair] for each in (vx, vy, prior, *sigmas))
+def _combine(*layers: PairValues, method: MosaicMethod) -> tuple[npt.NDArray[Any], ...]:
+    """Apply `_combine_pixels` to the pixels of ``(H, W, pair)`` with a vector, and count these."""
+    *shape, pairs = layers[0].shape
+    flat = [np.ascontiguousarray(np.moveaxis(each, -1, 0)).reshape(pairs, -1) for each in layers]
+    count = (flat[2] > 0).sum(0, np.int16)
+    maps = np.full((len(layers) + 1, count.size), np.nan, np.float32)
+    pixels = np.flatnonzero(count)
+    for start in range(0, len(pixels), BATCH):
+        batch = pixels[start : start + BATCH]
+        maps[:, batch] = _combine_pixels(method, *(each.take(batch, 1) for each in flat))
+    return *maps.reshape(len(maps), *shape), count.reshape(shape)
+
+
+def _combine_pixels(
+    method: MosaicMethod, vx: PairValues, vy: PairValues, prior: PairValues, *sigmas: PairValues
+) -> list[PairValues]:
+    """Reduce vectors ``(pair, N)`` to their components, spreads, and the RMS of `sigmas`."""
     valid = prior > 0
-    values = np.where(valid, np.stack([vx, vy]), 0)
-    median = np.stack([valid_median(component, valid) for component in values])
-    estimate = median
-    if method == "mean":
-        estimate = sum_pairs(values) / count[any_pair]
-    elif method == "robust":
-        for _ in range(ROUNDS):
-            dx, dy = values - estimate[..., None]
-            weights = robust_weight(np.sqrt(dx * dx + dy * dy), prior)
-            total = np.maximum(sum_pairs(weights), MIN_TOTAL_WEIGHT)
-            estimate = sum_pairs(weights * values) / total
-    deviations = np.abs(values - median[..., None])
-    spread = NORMAL_CONSISTENCY * np.stack([valid_median(part, valid) for part in deviations])
-    shares = valid if method == "mean" else prior
-    total = np.maximum(sum_pairs(shares), MIN_TOTAL_WEIGHT)
-    stated = [np.sqrt(sum_pairs(shares * np.where(valid, s, 0) ** 2) / total) for s in errors]
-    maps = np.full((4 + len(stated), *count.shape), np.nan, np.float32)
-    maps[:, any_pair] = [*estimate, *spread, *stated]
-    return *maps, count
+    shares = valid.astype(prior.dtype) if method == "mean" else prior
+    values = [np.where(valid, each, 0) for each in (vx, vy)]
+
+    def average(layers: list[PairValues], weights: PairValues) -> list[PairValues]:
+        total = np.maximum(weights.sum(0), MIN_TOTAL_WEIGHT)
+        return [np.einsum("pn,pn->n", weights, each) / total for each in layers]
+
+    median = [valid_median(each.T, valid.T) for each in values]
+    estimate = average(values, shares) if method == "mean" else median
+    for _ in range(ROUNDS if method == "robust" else 0):
+        residuals = np.sqrt((values[0] - estimate[0]) ** 2 + (values[1] - estimate[1]) ** 2)
+        estimate = average(values, robust_weight(residuals.T, prior.T).T)
+    deviations = (np.abs(each - middle) for each, middle in zip(values, median, strict=True))
+    spread = [NORMAL_CONSISTENCY * valid_median(each.T, valid.T) for each in deviations]
+    squares = average([np.where(valid, each, 0) ** 2 for each in sigmas], shares)
+    return [*estimate, *spread, *map(np.sqrt, squares)]
 
 
 def robust_weight(residuals: PairValues, prior: PairValues) -> PairValues:
@@ -357,26 +368,12 @@ def robust_weight(residuals: PairValues, prior: PairValues) -> PairValues:
     return prior / (1 + (scaled / cutoff) ** 2) ** 2
 
 
-def sum_pairs(values: npt.NDArray[Any]) -> npt.NDArray[Any]:
-    """Sum along the last axis; for a few pairs, several times faster than ``values.sum(-1)``."""
-    total: npt.NDArray[Any] = np.einsum("...i->...", values, dtype=np.result_type(values, "i2"))
-    return total
-
-
-def valid_median(values: PairValues, valid: npt.NDArray[np.bool_]) -> PairValues:
-    """Median of the valid values along the last axis, or 0; four times faster than `numpy.ma`."""
-    ranked = np.sort(np.where(valid, values, np.inf), axis=-1)
-    count = sum_pairs(valid)[..., None]
-    lower = np.take_along_axis(ranked, np.maximum(count - 1, 0) // 2, axis=-1)
-    upper = np.take_along_axis(ranked, count // 2, axis=-1)
-    return np.where(count > 0, (lower + upper) / 2, 0)[..., 0]
-
-
-def _inherit_flags(pairs: xr.Dataset) -> xr.DataArray:
+def _inherit_flags(pairs: xr.Dataset) -> xr.Variable:
     """Doubts about any pair that contributes to a pixel, and gaps caused by ``max_error``."""
-    used = pairs.prior > 0
-    conditions = {name: (used & pairs[name]).any("pair") for name in PAIR_DOUBTS if name in pairs}
-    if "large_error" in pairs:  # a float, once the pairs have been masked
-        conditions["large_error"] = (pairs.large_error == 1).any("pair") & ~used.any("pair")
-    flags = sum(FLAGS[name] * where.astype(np.int16) for name, where in conditions.items())
-    return xr.DataArray(flags, attrs={"long_name": "flags inherited from the pairs"})
+    layers = pairs.variables
+    used = layers["prior"] > 0
+    conditions = {name: (used & layers[name]).any("pair") for name in PAIR_DOUBTS if name in layers}
+    if "large_error" in layers:  # a float, once the pairs have been masked
+        conditions["large_error"] = (layers["large_error"] == 1).any("pair") & ~used.any("pair")
+    flags: Any = sum(FLAGS[name] * where.astype(np.int16) for name, where in conditions.items())
+    return xr.Variable(flags.dims, flags.data, {"long_name": "flags inherited from the pairs"})

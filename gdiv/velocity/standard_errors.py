@@ -22,7 +22,6 @@ import numpy as np
 import numpy.typing as npt
 import rioxarray  # noqa: F401  (registers .rio)
 import xarray as xr
-from scipy import optimize
 
 from gdiv.base.startup import return_freed_memory
 from gdiv.imagery.grid import GRID_TOLERANCE
@@ -229,6 +228,8 @@ def season_check(first: xr.Dataset, second: xr.Dataset, where: Mask) -> tuple[fl
     def difference(ratio: float) -> npt.NDArray[np.floating]:
         """Difference for a ratio of all speeds, in units of the combined errors."""
         return (one[:2] - ratio * other[:2]) / np.hypot(one[2:], ratio * other[2:])
+
+    from scipy import optimize  # takes a tenth of a second, and few callers need it
 
     # Both season pairs have errors, so neither is regressed on the other (Deming 1943).
     optimum = optimize.minimize_scalar(

@@ -7,6 +7,7 @@ import rioxarray
 import xarray as xr
 from velocity_fields import make_annual_pairs, make_displacement
 
+from gdiv.images.statistics import valid_median
 from gdiv.validation import mosaics, pairs
 from gdiv.velocity import (
     displacement as matched_pairs,
@@ -16,7 +17,6 @@ from gdiv.velocity import (
     standard_errors,
     time_series,
 )
-from gdiv.velocity.mosaic import valid_median
 
 
 def test_components_are_averaged_not_speeds():

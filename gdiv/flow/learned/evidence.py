@@ -15,6 +15,7 @@ from gdiv.flow.horn_schunck.pyramid import Level, pad
 from gdiv.flow.horn_schunck.search import PENALTIES, search_nodes
 from gdiv.images.arrays import Image
 from gdiv.images.compilation import FloatArray, compile_kernel, f32, inline_kernel
+from gdiv.images.warping import spline_weights
 
 Indices: TypeAlias = npt.NDArray[np.uint32]
 #: Sides are padded to a multiple of this many pixels, the coarsest step of the networks.
@@ -274,24 +275,15 @@ def _warp(
             is_inside = abs(to_x - at_x) + abs(to_y - at_y) < f32(0.5)
             seen[y, x] = f32(is_inside) * known[np.uint32(nearest)]
         for x in range(width):
-            a, b, c, d = _spline_weights(rows[1, x])
+            a, b, c, d = spline_weights(rows[1, x])
             for k in range(4):
                 at = np.uint64(corners[x]) + np.uint64(k)
                 upper = a * values[at] + b * values[at + stride]
                 at += stride + stride
                 rows[2 + k, x] = upper + c * values[at] + d * values[at + stride]
         for x in range(width):
-            a, b, c, d = _spline_weights(rows[0, x])
+            a, b, c, d = spline_weights(rows[0, x])
             moved[y, x] = a * rows[2, x] + b * rows[3, x] + c * rows[4, x] + d * rows[5, x]
-
-
-@inline_kernel
-def _spline_weights(t: np.float32) -> tuple[np.float32, ...]:
-    """Weights of the four coefficients around a position."""
-    s = f32(1) - t
-    near, far = f32(2 / 3) - t * t * (f32(1) - f32(0.5) * t), f32(1 / 6) * t * t * t
-    before = f32(1 / 6) * s * s * s
-    return before, near, f32(1) - before - near - far, far
 
 
 @compile_kernel

@@ -324,7 +324,7 @@ class _Residual(nn.Module):
         self.skip = nn.Identity() if same else nn.Conv2d(inputs, outputs, 1, stride)
 
     def forward(self, x: torch.Tensor) -> torch.Tensor:
-        return torch.relu(self.skip(x) + self.body(x))
+        return (self.skip(x) + self.body(x)).relu_()
 
 
 class CostVolume:
@@ -622,12 +622,11 @@ class Update(nn.Module):
         hidden = state.shape[1]
         for given, gates, candidate in zip(context, self.gates, self.candidate, strict=True):
             gates_given, candidate_given = given.split([2 * hidden, hidden], dim=1)
-            opened = torch.sigmoid(gates_given + gates(torch.cat([state, inputs], dim=1)))
+            # In place, because large images are limited by the speed of the memory.
+            opened = gates(torch.cat([state, inputs], dim=1)).add_(gates_given).sigmoid_()
             update, reset = opened.chunk(2, dim=1)
-            proposal = torch.tanh(
-                candidate_given + candidate(torch.cat([reset * state, inputs], dim=1))
-            )
-            state = (1 - update) * state + update * proposal
+            proposal = candidate(torch.cat([reset * state, inputs], dim=1)).add_(candidate_given)
+            state = torch.addcmul(state, update, proposal.tanh_() - state)
         return state
 
 
@@ -665,15 +664,10 @@ class Upsampling(nn.Module):
     def forward(self, coarse: torch.Tensor, state: torch.Tensor) -> torch.Tensor:
         """Interpolate values from cells ``(B, C, h, w)`` to pixels ``(B, C, H, W)``."""
         batch, _, rows, columns = coarse.shape
-        logits = (MASK_SCALE * self.weights(state)).float()
-        weights = logits.view(batch, 9, self.stride**2, rows, columns).softmax(dim=1)
-        padded = F.pad(coarse, (1, 1, 1, 1), mode="replicate")
-        neighbours = [
-            padded[:, :, None, j : j + rows, i : i + columns] for j in range(3) for i in range(3)
-        ]
-        fine = torch.zeros((), device=coarse.device)
-        for weight, cell in zip(weights.unbind(1), neighbours, strict=True):
-            fine = fine + weight[:, None] * cell  # (B, C, stride^2, h, w)
+        logits = (MASK_SCALE * self.weights(state)).float().contiguous()
+        weights = logits.view(batch, 1, 9, self.stride**2, rows, columns).softmax(dim=2)
+        neighbours = F.unfold(F.pad(coarse, (1, 1, 1, 1), mode="replicate"), 3)
+        fine = (weights * neighbours.view(batch, -1, 9, 1, rows, columns)).sum(2)
         return F.pixel_shuffle(fine.flatten(1, 2), self.stride)
 
 

@@ -5,13 +5,11 @@ import json
 import logging
 import os
 import re
-import signal
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from concurrent.futures import Executor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from types import SimpleNamespace
@@ -20,20 +18,11 @@ from typing import Any, TypeAlias
 from tqdm import tqdm
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import read_record, redacted, write_json
+from gdiv.base.files import redacted, write_json
 from gdiv.base.installation import PACKAGE, checkout
 from gdiv.base.parallel import CLUSTER_FAILURES, count_cores
-from gdiv.study.claims import OWN_CLAIMS, read_claims
 from gdiv.study.stored.cluster import environment
-from gdiv.study.stored.run_record import CLAIMS
-from gdiv.study.stored.workspace import (
-    EMBEDDED_PAGE,
-    JOURNAL,
-    SHARED_JOURNAL,
-    is_full,
-    read_journal,
-    relative,
-)
+from gdiv.study.stored.workspace import EMBEDDED_PAGE, JOURNAL, is_full, read_journal, relative
 
 #: Kernel that every notebook runs in.
 KERNEL = "python3"
@@ -100,83 +89,12 @@ def run_notebook(path: Path, folder: Path, parameters: dict[str, Any]) -> Outcom
     journal.write_text("", encoding="utf-8")
     try:
         with kernel_settings(), environment(**{JOURNAL: str(journal)}), relay_progress() as relay:
-            return _execute(path, folder, parameters, journal, relay, progress_bar=bar)
+            return execute(path, folder, parameters, journal, relay, progress_bar=bar)
     finally:
         journal.unlink(missing_ok=True)
 
 
-class Kernel:
-    """A notebook that a thread of `pool` executes, within `kernel_settings` and beside others."""
-
-    def __init__(
-        self,
-        pool: Executor,
-        path: Path,
-        folder: Path,
-        parameters: dict[str, Any],
-        variables: dict[str, str],
-    ) -> None:
-        self._folder = folder
-        self._journal = (folder / "notebooks" / f"{path.name[:2]}{SHARED_JOURNAL}").resolve()
-        self._claims = self._journal.with_name(f"{path.name[:2]}.claims.part")
-        self._journal.write_text("", encoding="utf-8")
-        self._claims.unlink(missing_ok=True)
-        self._variables = variables | {JOURNAL: str(self._journal), OWN_CLAIMS: str(self._claims)}
-        self._relay = SimpleNamespace(write=len, flush=lambda: None)
-        self._process, self._is_stopped = 0, False
-        self._future = pool.submit(self._run, path, parameters)
-
-    def _run(self, path: Path, parameters: dict[str, Any]) -> Outcome:
-        from jupyter_client.manager import AsyncKernelManager
-        from jupyter_core.utils import ensure_event_loop
-
-        async def start_kernel(manager: Any, **options: Any) -> None:
-            variables = os.environ | self._variables
-            await AsyncKernelManager.start_kernel(manager, env=variables, **options)
-            self._process = manager.provisioner.pid
-            if self._is_stopped:
-                self._kill()
-
-        manager = type("Manager", (AsyncKernelManager,), {"start_kernel": start_kernel})
-        options = {"progress_bar": False, "kernel_manager_class": manager}
-        try:
-            with closing(ensure_event_loop()):
-                return _execute(
-                    path, self._folder, parameters, self._journal, self._relay, **options
-                )
-        finally:
-            self._process = 0
-
-    def wait(self) -> Outcome:
-        """Show the progress until the end, and add the claims; seconds are those of the wait."""
-        start = time.perf_counter()
-        with relay_progress() as relay:
-            self._relay.write = relay.write
-            try:
-                _, reads, outputs = self._future.result()
-            finally:
-                self._relay.write = len
-        claims = read_claims(self._folder) | read_record(self._claims)
-        write_json(self._folder / CLAIMS, dict(sorted(claims.items())))
-        self.stop()  # later notebooks wait for the end of the journal
-        return time.perf_counter() - start, reads, outputs
-
-    def stop(self) -> None:
-        """End the notebook if it runs, which loses only what an interruption would."""
-        self._is_stopped = True
-        if not self._future.cancel():
-            self._kill()
-            self._future.exception()  # waits for its thread
-        for file in (self._journal, self._claims):
-            file.unlink(missing_ok=True)
-
-    def _kill(self) -> None:
-        if process := self._process:
-            with suppress(ProcessLookupError):
-                os.killpg(process, signal.SIGKILL)
-
-
-def _execute(
+def execute(
     path: Path,
     folder: Path,
     parameters: dict[str, Any],

@@ -30,7 +30,7 @@ from gdiv.twin.acquisitions import VERSION as TWIN_VERSION
 #: by themselves.
 VERSIONS = {
     "00": "1",
-    "01": f"1.{TWIN_VERSION}",
+    "01": f"2.{TWIN_VERSION}",
     "02": "1",
     "03": "3",
     "04": "1",

@@ -1,22 +1,16 @@
 """Bring one notebook of a run up to date: decide whether it runs, and record its success."""
 
-from concurrent.futures import Executor
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from gdiv.base.escaping import escape_markdown
 from gdiv.base.files import write_json
 from gdiv.imagery.stac.items import NOTICE
 from gdiv.study.claims import Claims, adopt_claims, forget_claims, read_claims
 from gdiv.study.runner import freshness
-from gdiv.study.runner.execution import (
-    Kernel,
-    Outcome,
-    prepare_for_jupyter,
-    read_notebook,
-    run_notebook,
-)
+from gdiv.study.runner.execution import Outcome, prepare_for_jupyter, read_notebook, run_notebook
 from gdiv.study.runner.freshness import VERSIONS, outline_code
 from gdiv.study.runner.plan import TimeLeft
 from gdiv.study.stored.cluster import environment
@@ -54,6 +48,14 @@ SYNTHETIC_NOTICE = (
 FINDING = "finding"
 
 
+class _Ahead(NamedTuple):
+    """How to await a notebook that was started ahead, and its external inputs and attempt then."""
+
+    wait: Callable[[], Outcome]
+    signed: dict[str, str]
+    attempt: str
+
+
 @dataclass
 class Notebook:
     """One notebook of a run: its parameters, and the record of its last success in ``run.json``."""
@@ -70,8 +72,7 @@ class Notebook:
     time_left: TimeLeft
     #: Receives the results that the notebook replaces; by default a new folder.
     replaced: Replaced | None = None
-    #: Of a notebook that was started ahead: its kernel, its external inputs then, and its attempt.
-    _ahead: tuple[Kernel, dict[str, str], str] | None = field(default=None, init=False)
+    _ahead: _Ahead | None = field(default=None, init=False)
 
     @property
     def number(self) -> str:
@@ -90,17 +91,17 @@ class Notebook:
         is_stored = any(locate(self.folder, name).exists() for name in names)
         return self.number not in state and not is_stored
 
-    def start_ahead(self, pool: Executor) -> Kernel:
-        """Let a pool execute a new notebook, before the earlier ones in that pool have ended."""
+    def begin_ahead(self, wait: Callable[[], Outcome]) -> str:
+        """Record that a new notebook starts before earlier ones have ended; return its attempt."""
         signed = freshness.signatures(self.study)
         attempt = self._attempt(signed)
         self._begin({}, [], is_repair=False)
         state = read_run(self.folder)
         state[UNFINISHED][self.number]["attempt"] = attempt
         write_run(self.folder, state)
-        kernel = Kernel(pool, self.path, self.folder, self.common | self.own, {ATTEMPT: attempt})
-        self._ahead = kernel, signed, attempt
-        return kernel
+        self._ahead = _Ahead(wait, signed, attempt)
+        self.time_left.overlap(self.number)
+        return attempt
 
     def bring_up_to_date(self, forced: bool) -> None:
         """Run the notebook if it is `forced` or not up to date; print the reason and the time.
@@ -143,7 +144,7 @@ class Notebook:
     def _execute(self, forced: bool, intact: list[str]) -> tuple[Outcome, dict[str, str]]:
         """Run or await the notebook; also return its external inputs from before it read them."""
         if self._ahead:
-            return self._ahead[0].wait(), self._ahead[1]
+            return self._ahead.wait(), self._ahead.signed
         signed = freshness.signatures(self.study)
         attempt = "" if forced else self._attempt(signed)
         with environment(**{ATTEMPT: attempt or None, INTACT: "\n".join(intact) or None}):
@@ -218,7 +219,7 @@ class Notebook:
             "outputs": outputs,
             "measures": {name: measure_size(locate(self.folder, name)) for name in outputs},
             "claims": made,
-            **({"attempt": self._ahead[2]} if self._ahead else {}),
+            **({"attempt": self._ahead.attempt} if self._ahead else {}),
         }
         record_step(self.folder, state, self.number, entry)
         for name in outputs:

@@ -43,6 +43,11 @@ USUAL_SECONDS = {
     "00": 5, "01": 60, "02": 22, "03": 109, "04": 150, "05": 325, "06": 155, "07": 30, "08": 20,
     "09": 9, "10": 13, "11": 45,
 }  # fmt: skip
+#: The same for notebooks that run side by side: the time that each is waited for.
+WAITED_SECONDS = {
+    "02": 25, "03": 120, "04": 95, "05": 120, "06": 130, "07": 25, "08": 0, "09": 0, "10": 0,
+    "11": 0,
+}  # fmt: skip
 #: Seconds assumed for any other notebook.
 OTHER_SECONDS = 10
 #: Usual seconds of finished notebooks below which no time is estimated: most of it is imports.
@@ -240,6 +245,11 @@ class TimeLeft:
         self._waiting = dict.fromkeys(numbers)
         self._spent: dict[str, float] = {}
         self._apart: dict[str, float | None] = {}
+        self._seconds = dict(USUAL_SECONDS)
+
+    def overlap(self, number: str) -> None:
+        """Expect a notebook to run beside others, so that less of its time is waited for."""
+        self._seconds[number] = WAITED_SECONDS.get(number, 0)
 
     def set_apart(self, number: str, seconds: float | None) -> None:
         """Give a notebook a time of its own, which does not follow the pace of the others.
@@ -258,14 +268,13 @@ class TimeLeft:
         if number not in self._apart:
             self._spent[number] = seconds
         own = [time for other, time in self._apart.items() if other in self._waiting]
-        if not self._waiting or None in own or _usual(self._spent) < MIN_SECONDS:
+        if not self._waiting or None in own or self._usual(self._spent) < MIN_SECONDS:
             return ""
-        pace = sum(self._spent.values()) / _usual(self._spent)
-        left = pace * _usual(self._waiting.keys() - self._apart) + sum(filter(None, own))
+        pace = sum(self._spent.values()) / self._usual(self._spent)
+        left = pace * self._usual(self._waiting.keys() - self._apart) + sum(filter(None, own))
         if left >= 3 * 3600:
             return f"about {left / 3600:.0f} h left"
         return "under a minute left" if left < 60 else f"about {left / 60:.0f} min left"
 
-
-def _usual(numbers: Iterable[str]) -> int:
-    return sum(USUAL_SECONDS.get(number, OTHER_SECONDS) for number in numbers)
+    def _usual(self, numbers: Iterable[str]) -> int:
+        return sum(self._seconds.get(number, OTHER_SECONDS) for number in numbers)

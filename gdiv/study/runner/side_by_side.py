@@ -6,15 +6,25 @@ the run is the same as if they had run one after the other.
 """
 
 import os
-from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+import signal
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Executor, ThreadPoolExecutor
+from contextlib import ExitStack, closing, contextmanager
+from types import SimpleNamespace
+from typing import Any
 
+from gdiv.base.files import read_record, write_json
 from gdiv.base.parallel import count_cores
-from gdiv.study.runner.execution import Kernel, kernel_settings
+from gdiv.study.claims import OWN_CLAIMS, read_claims
+from gdiv.study.runner.execution import Outcome, execute, kernel_settings, relay_progress
+from gdiv.study.runner.fork_server import Fork, Forked, fork_server
 from gdiv.study.runner.notebook import Notebook
 from gdiv.study.runner.plan import MAX_CPU_SECONDS, estimate_training
 from gdiv.study.stored.cluster import ADDRESS
+from gdiv.study.stored.run_record import CLAIMS
+from gdiv.study.stored.workspace import JOURNAL, SHARED_JOURNAL
+from gdiv.study.stored.writing import ATTEMPT
 from gdiv.study.study import Study
 
 #: Notebooks at the same time, including those that wait.
@@ -41,12 +51,91 @@ def has_room(study: Study) -> bool:
 @contextmanager
 def running_ahead(notebooks: Sequence[Notebook]) -> Iterator[None]:
     """Execute new notebooks in the background; `Notebook.bring_up_to_date` then awaits each."""
-    kernels: list[Kernel] = []
-    with kernel_settings(), ThreadPoolExecutor(AT_ONCE) as pool:
-        try:
-            for notebook in notebooks:
-                kernels.append(notebook.start_ahead(pool))
-            yield
-        finally:
-            for kernel in reversed(kernels):  # so that none starts in the place of another
-                kernel.stop()
+    with (
+        kernel_settings(),
+        fork_server() as fork,
+        ThreadPoolExecutor(AT_ONCE) as pool,
+        ExitStack() as kernels,  # the last is stopped first, so that none starts in a freed place
+    ):
+        for notebook in notebooks:
+            kernel = _Kernel(notebook, fork)
+            kernel.start(pool, notebook.begin_ahead(kernel.wait))
+            kernels.callback(kernel.stop)
+        yield
+
+
+class _Kernel:
+    """The execution of one notebook, with its own journal and its own file of claims."""
+
+    def __init__(self, notebook: Notebook, fork: Fork) -> None:
+        self._notebook, self._fork = notebook, fork
+        folder = notebook.folder.resolve() / "notebooks"
+        self._journal = folder / f"{notebook.number}{SHARED_JOURNAL}"
+        self._claims = folder / f"{notebook.number}.claims.part"
+        self._relay = SimpleNamespace(write=len, flush=lambda: None)
+        self._process: Forked | None = None
+        self._is_stopped = False
+
+    def start(self, pool: Executor, attempt: str) -> None:
+        """Let the next free thread of a pool execute the notebook."""
+        self._journal.write_text("", encoding="utf-8")
+        self._claims.unlink(missing_ok=True)
+        variables = {ATTEMPT: attempt, JOURNAL: str(self._journal), OWN_CLAIMS: str(self._claims)}
+        self._future = pool.submit(self._run, variables)
+
+    def _run(self, variables: dict[str, str]) -> Outcome:
+        from jupyter_core.utils import ensure_event_loop
+
+        def launch(command: list[str]) -> Forked:
+            arguments = command[command.index("-f") :]  # from the file with the connection on
+            self._process = self._fork(arguments, str(self._journal.parent), variables)
+            if self._is_stopped:
+                self._process.send_signal(signal.SIGKILL)
+            return self._process
+
+        notebook = self._notebook
+        inputs = notebook.path, notebook.folder, notebook.common | notebook.own, self._journal
+        manager = _manager_class(launch)
+        with closing(ensure_event_loop()):
+            return execute(*inputs, self._relay, progress_bar=False, kernel_manager_class=manager)
+
+    def wait(self) -> Outcome:
+        """Show the progress until the end, and add the claims; seconds are those of the wait."""
+        start, folder = time.perf_counter(), self._notebook.folder
+        with relay_progress() as relay:
+            self._relay.write = relay.write
+            try:
+                _, reads, outputs = self._future.result()
+            finally:
+                self._relay.write = len
+        claims = read_claims(folder) | read_record(self._claims)
+        write_json(folder / CLAIMS, dict(sorted(claims.items())))
+        self.stop()  # later notebooks wait for the end of the journal
+        return time.perf_counter() - start, reads, outputs
+
+    def stop(self) -> None:
+        """End the notebook if it runs, which loses only what an interruption would."""
+        self._is_stopped = True
+        if not self._future.cancel():
+            if self._process:
+                self._process.send_signal(signal.SIGKILL)
+            self._future.exception()  # waits for its thread
+        for file in (self._journal, self._claims):
+            file.unlink(missing_ok=True)
+
+
+def _manager_class(launch: Callable[[list[str]], Any]) -> type:
+    """Jupyter's manager of a kernel, whose process `launch` makes from the usual command."""
+    from jupyter_client.manager import AsyncKernelManager
+    from jupyter_client.provisioning.local_provisioner import LocalProvisioner
+
+    async def launch_kernel(provisioner: Any, cmd: list[str], **_: Any) -> Any:
+        provisioner.process = launch(cmd)
+        return provisioner.connection_info
+
+    async def start_kernel(manager: Any, **options: Any) -> None:
+        forking = type("Provisioner", (LocalProvisioner,), {"launch_kernel": launch_kernel})
+        manager.provisioner = forking(kernel_spec=manager.kernel_spec, parent=manager)
+        await AsyncKernelManager.start_kernel(manager, **options)
+
+    return type("Manager", (AsyncKernelManager,), {"start_kernel": start_kernel})

@@ -118,3 +118,25 @@ def test_only_short_studies_with_room_run_side_by_side(
     if address:
         monkeypatch.setenv(ADDRESS, address)
     assert module.has_room(study) == expected
+
+
+@pytest.mark.run
+@pytest.mark.timeout(300)
+def test_a_copied_kernel_is_like_a_new_one_and_its_death_is_reported(make_notebooks):
+    like_new = """import subprocess, matplotlib.pyplot as plt
+assert 'inline' in plt.get_backend() and pandas.get_option('display.max_columns') == 20
+assert subprocess.run(['false']).returncode == 1 and pathlib.Path.cwd().name == 'notebooks'"""
+    notebooks = make_notebooks({"06": like_new, "07": "os.kill(os.getpid(), 9)"})
+    with pytest.raises(RunError, match=r"07_test\.ipynb: its kernel was killed in cell 1"):
+        run(notebooks)
+    assert "06" in read_run(notebooks[0].folder)
+
+
+def test_less_time_is_left_if_notebooks_overlap():
+    def minutes(overlapping):
+        left = TimeLeft(["01", "05", "11"])
+        for number in overlapping:
+            left.overlap(number)
+        return int(left.finish("01", 60).split()[1])
+
+    assert minutes(["05", "11"]) < minutes([])
