@@ -1,4 +1,4 @@
-"""Measure the learned solver: its time, its profile, known shifts, and its sources of training.
+"""Measure the learned solver: its time, its profile, known shifts, bias, and sources of training.
 
 `python bench/learned.py` takes about fifteen minutes, needs an idle machine and the stages of
 `python -m gdiv.pretraining.solver`, and writes `results/published/bench-learned.json`. `--part`
@@ -15,6 +15,7 @@ import sys
 import tempfile
 import timeit
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -32,6 +33,8 @@ from gdiv.base.files import read_record, write_json
 from gdiv.flow.learned import evidence, solver
 from gdiv.pretraining.real_ice import RealIce, label_pairs, open_real_ice
 from gdiv.pretraining.solver import SOURCES
+from gdiv.validation.benchmark.cases import Case
+from gdiv.validation.benchmark.scores import CLASSES, FAST, WIDTH_CLASSES, estimate, score_blocks
 from gdiv.validation.benchmark.suite import list_cases, load_case
 
 __all__ = ["PARTS", "main", "score_shift"]
@@ -41,6 +44,8 @@ TARGET = ROOT / "results" / "published" / "bench-learned.json"
 STAGES = ROOT / "runs" / "solver"
 #: Known shifts, pixels.
 SHIFTS = (0.05, 0.1, 0.2, 0.3, 0.5, 16.0, 40.0, 64.0)
+#: New seeds of each case of the dev split, for the bias.
+DRAWS = 12
 #: Largest difference of a pair from one year, to be compared with the annual surveys; years.
 ANNUAL = 0.2
 #: Pixels of the profiled pair with the halos of its two blocks.
@@ -123,6 +128,31 @@ def score_shifts(arguments: argparse.Namespace) -> dict[str, Any]:
         str(shift): max(score_shift(image, shift, a, rng) for image in images for a in angles)
         for shift in SHIFTS
     }
+
+
+def _sum_motion(case: Case, scenes: Path) -> np.ndarray:
+    """Found and true motion along flow of the fast ice of each width, ``(2, classes)``."""
+    pair = load_case(case, scenes, ROOT / "runs" / "benchmark" / "twins")
+    scores = score_blocks(pair, np.array(gdiv.match_images(pair.reference, pair.secondary)[:2]))
+    columns = [CLASSES.index(name) for name in WIDTH_CLASSES]
+    return np.array([scores.along.sum(0)[columns], scores.length.sum(0)[columns]])
+
+
+def _pool_bias(cases: Sequence[Case], scenes: Path) -> dict[str, Any]:
+    """Bias of each width over all pixels of the cases, with its interval from resampled cases."""
+    sums = np.array([_sum_motion(case, scenes) for case in cases])
+    draws = np.random.default_rng(0).integers(0, len(sums), (1000, len(sums)))
+    along, length = np.concatenate([sums.sum(0)[None], sums[draws].sum(1)]).swapaxes(0, 1)
+    bias = along / length - 1
+    return dict(zip(WIDTH_CLASSES, map(estimate, bias.T), strict=True))
+
+
+def score_bias(arguments: argparse.Namespace) -> dict[str, Any]:
+    """Pool the bias on the test split, and on the cases of the dev split with new seeds."""
+    fast = [case for case in list_cases("dev", ("drawn", "moved")) if case.reach > FAST]
+    drawn = [replace(c, seed=c.seed + 10**6 * n) for c in fast for n in range(1, DRAWS + 1)]
+    splits = {"test split": list_cases("test"), f"{len(drawn)} new draws of dev cases": drawn}
+    return {name: _pool_bias(cases, arguments.scenes) for name, cases in splits.items()}
 
 
 def _with_interval(values: Any, statistic: Callable[..., Any] = np.mean) -> list[float]:
@@ -214,6 +244,7 @@ PARTS: dict[str, Callable[[argparse.Namespace], Any]] = {
     "profile": measure_profile,
     "first_pair": measure_first_pair,
     "shifts": score_shifts,
+    "bias": score_bias,
     "sources": partial(score_stages, SOURCES),
     "stages": partial(score_stages, ("exact", "hard", "last")),
 }

@@ -19,6 +19,14 @@ SOURCES = {
 }
 
 
+def _bias(splits: Mapping[str, Any]) -> list[str]:
+    def percent(values: list[float]) -> str:
+        return "{:+.1f} % ({:+.1f} to {:+.1f})".format(*(100 * each for each in values))
+
+    rows = [(name, *map(percent, widths.values())) for name, widths in splits.items()]
+    return format_table(("cases", *next(iter(splits.values()))), rows)
+
+
 def _times(times: Mapping[str, Any]) -> list[str]:
     """Time of each matcher relative to that of DIS, now and in the earlier checkout."""
     heads = ["matcher"]
@@ -86,6 +94,7 @@ def solver_blocks(results: Mapping[str, Any]) -> dict[str, str]:
             f"On the sample, `gdiv pair` takes {first['first']:.0f} s of processor time after "
             f"installing, when it compiles its kernels, and {first['second']:.0f} s from then on."
         ],
+        "bias": _bias(results["bias"]),
         "profile": _profile(results["profile"]),
         "shifts": format_table(("shift, px", *(f"{float(each):g}" for each in shifts)), errors),
         **{name: _sources(results[name]) for name in ("sources", "stages")},

@@ -12,7 +12,14 @@ import pytest
 import torch
 
 import gdiv
-from gdiv.base.parallel import count_cores, load_in_task, map_tasks, run_tasks, share_cores
+from gdiv.base.parallel import (
+    count_cores,
+    in_parallel,
+    load_in_task,
+    map_tasks,
+    run_tasks,
+    share_cores,
+)
 from gdiv.images.textures import fractal_texture
 
 
@@ -95,3 +102,13 @@ def test_each_task_is_reported_with_its_label():
     results = {}
     run_tasks({"sum": dask.delayed(sum)([1, 2])}, results.__setitem__)
     assert results == {"sum": 3}
+
+
+def test_large_results_are_computed_on_few_threads_however_many_cores(monkeypatch):
+    def name_thread(_):
+        time.sleep(0.01)
+        return threading.get_ident()
+
+    monkeypatch.setattr("cv2.getNumThreads", lambda: 64)
+    with dask.config.set(num_workers=64):
+        assert 1 < len(set(in_parallel(name_thread, range(40)))) <= 4
