@@ -57,7 +57,7 @@ Fork: TypeAlias = Callable[[Sequence[str], str, Mapping[str, str]], Forked]
 
 
 @contextmanager
-def fork_server() -> Iterator[Fork]:
+def serving_kernels() -> Iterator[Fork]:
     """Start the server in the present environment; any thread may then request kernels."""
     command = [sys.executable, "-P", __file__, *(MODULES if sys.platform == "linux" else ())]
     variables, lock, pipe = os.environ | {"MPLBACKEND": BACKEND}, threading.Lock(), subprocess.PIPE

@@ -18,7 +18,7 @@ from gdiv.base.files import read_record, write_json
 from gdiv.base.parallel import count_cores
 from gdiv.study.claims import OWN_CLAIMS, read_claims
 from gdiv.study.runner.execution import Outcome, execute, kernel_settings, relay_progress
-from gdiv.study.runner.fork_server import Fork, Forked, fork_server
+from gdiv.study.runner.fork_server import Fork, Forked, serving_kernels
 from gdiv.study.runner.notebook import Notebook
 from gdiv.study.runner.plan import MAX_CPU_SECONDS, estimate_training
 from gdiv.study.stored.cluster import ADDRESS
@@ -53,7 +53,7 @@ def running_ahead(notebooks: Sequence[Notebook]) -> Iterator[None]:
     """Execute new notebooks in the background; `Notebook.bring_up_to_date` then awaits each."""
     with (
         kernel_settings(),
-        fork_server() as fork,
+        serving_kernels() as fork,
         ThreadPoolExecutor(AT_ONCE) as pool,
         ExitStack() as kernels,  # the last is stopped first, so that none starts in a freed place
     ):
