@@ -251,3 +251,10 @@ def close_figures():
 def forget_old_names():
     """Let every test begin as a program that has used no old name."""
     WARNED.clear()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def without_earlier_figures():
+    """Close the figures of other files, since Matplotlib warns once more than 20 are open."""
+    if pyplot := sys.modules.get("matplotlib.pyplot"):
+        pyplot.close("all")
