@@ -238,23 +238,15 @@ def browser():
         chromium.close()
 
 
-@pytest.fixture
-def close_figures():
-    """Close all figures of Matplotlib at the end of a test."""
-    import matplotlib.pyplot as plt
-
-    yield
-    plt.close("all")
-
-
 @pytest.fixture(autouse=True)
 def forget_old_names():
     """Let every test begin as a program that has used no old name."""
     WARNED.clear()
 
 
-@pytest.fixture(scope="module", autouse=True)
-def without_earlier_figures():
-    """Close the figures of other files, since Matplotlib warns once more than 20 are open."""
+@pytest.fixture(autouse=True)
+def close_figures():
+    """Close the figures of a test, since Matplotlib warns once more than 20 are open."""
+    yield
     if pyplot := sys.modules.get("matplotlib.pyplot"):
         pyplot.close("all")

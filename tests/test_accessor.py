@@ -10,8 +10,6 @@ from figure_data import EPSG, make_velocity
 import gdiv  # noqa: F401  (registers .gdiv)
 from gdiv.imagery.grid import with_crs
 
-pytestmark = pytest.mark.usefixtures("close_figures")
-
 
 @pytest.fixture
 def velocity():

@@ -10,8 +10,6 @@ from small_networks import make_renderer
 from gdiv.figures import plot_learning, plot_schedule, plot_tiles
 from gdiv.old_names.retired_velocity import plot_drawn_pairs
 
-pytestmark = pytest.mark.usefixtures("close_figures")
-
 
 @pytest.fixture(scope="module")
 def samples():
@@ -55,7 +53,7 @@ def test_learning_curves_have_logarithmic_scales_and_baselines():
     assert legend_of(figure) == ["a", "b", "zero motion"]
 
 
-def test_tasks_are_bars_in_the_row_of_their_thread(close_figures):
+def test_tasks_are_bars_in_the_row_of_their_thread():
     times = [(100, 102, 7), (100, 103, 9), (102, 102.0001, 7), (102.5, 104, 7)]
     (axis,) = plot_schedule([TaskData("task", None, *each) for each in times]).axes
     bars = [(bar.get_x(), bar.get_width(), round(bar.get_center()[1])) for bar in axis.patches]

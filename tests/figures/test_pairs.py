@@ -14,8 +14,6 @@ from gdiv.figures import (
     plot_stripes,
 )
 
-pytestmark = pytest.mark.usefixtures("close_figures")
-
 
 def test_the_network_has_one_row_per_orbit_and_counts_used_pairs():
     scenes = pd.DataFrame(

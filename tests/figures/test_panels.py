@@ -22,8 +22,6 @@ from gdiv.figures.panels import (
     thin_image,
 )
 
-pytestmark = pytest.mark.usefixtures("close_figures")
-
 
 def test_the_extent_includes_whole_pixels_in_kilometres():
     data = make_map()

@@ -8,8 +8,6 @@ from figure_data import make_map, make_outline, make_stakes, titles_of
 
 from gdiv.figures import plot_images, plot_site, plot_timeline
 
-pytestmark = pytest.mark.usefixtures("close_figures")
-
 
 def test_the_site_has_named_stakes_coordinates_and_a_globe():
     data = make_map()

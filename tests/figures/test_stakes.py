@@ -10,8 +10,6 @@ from gdiv.catalog import load_catalog
 from gdiv.figures import plot_profile, plot_series, plot_stakes
 from gdiv.study.published import paper_stakes
 
-pytestmark = pytest.mark.usefixtures("close_figures")
-
 
 def test_stakes_show_the_difference_from_the_measured_speed_of_every_matcher():
     table = make_stake_table()

@@ -6,8 +6,6 @@ from figure_data import make_map, make_outline, make_stakes, make_velocity, titl
 
 from gdiv.figures import plot_differences, plot_mosaics, plot_speed_map, plot_speeds, plot_velocity
 
-pytestmark = pytest.mark.usefixtures("close_figures")
-
 
 def test_velocity_has_panels_for_speed_error_and_pairs_or_quality():
     velocity = make_velocity()
