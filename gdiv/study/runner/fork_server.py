@@ -34,7 +34,7 @@ class Forked:
 
     def poll(self) -> int | None:
         """Return None while the process runs, and then 0."""
-        self.send_signal(0)
+        self._signal(os.kill, 0)  # not its group, since a child may outlive it
         return 0 if self._has_ended else None
 
     def wait(self) -> int:
@@ -45,9 +45,12 @@ class Forked:
 
     def send_signal(self, number: int) -> None:
         """Signal the process and its children, unless it has ended."""
+        self._signal(os.killpg, number)
+
+    def _signal(self, send: Callable[[int, int], None], number: int) -> None:
         try:
             if not self._has_ended:
-                os.killpg(self.pid, number)
+                send(self.pid, number)
         except ProcessLookupError:
             self._has_ended = True
 

@@ -43,11 +43,8 @@ USUAL_SECONDS = {
     "00": 5, "01": 60, "02": 22, "03": 109, "04": 150, "05": 325, "06": 155, "07": 30, "08": 20,
     "09": 9, "10": 13, "11": 45,
 }  # fmt: skip
-#: The same for notebooks that run side by side: the time that each is waited for.
-WAITED_SECONDS = {
-    "02": 25, "03": 120, "04": 95, "05": 120, "06": 130, "07": 25, "08": 0, "09": 0, "10": 0,
-    "11": 0,
-}  # fmt: skip
+#: The same for notebooks that run side by side: the time that each is waited for, if any.
+WAITED_SECONDS = {"02": 25, "03": 120, "04": 95, "05": 120, "06": 130, "07": 25}
 #: Seconds assumed for any other notebook.
 OTHER_SECONDS = 10
 #: Usual seconds of finished notebooks below which no time is estimated: most of it is imports.

@@ -58,16 +58,14 @@ def running_ahead(notebooks: Sequence[Notebook]) -> Iterator[None]:
         ExitStack() as kernels,  # the last is stopped first, so that none starts in a freed place
     ):
         for notebook in notebooks:
-            kernel = _Kernel(notebook, fork)
-            kernel.start(pool, notebook.begin_ahead(kernel.wait))
-            kernels.callback(kernel.stop)
+            kernels.callback(_Kernel(notebook, fork, pool).stop)
         yield
 
 
 class _Kernel:
-    """The execution of one notebook, with its own journal and its own file of claims."""
+    """A notebook that a thread of a pool executes, with its own journal and file of claims."""
 
-    def __init__(self, notebook: Notebook, fork: Fork) -> None:
+    def __init__(self, notebook: Notebook, fork: Fork, pool: Executor) -> None:
         self._notebook, self._fork = notebook, fork
         folder = notebook.folder.resolve() / "notebooks"
         self._journal = folder / f"{notebook.number}{SHARED_JOURNAL}"
@@ -75,9 +73,7 @@ class _Kernel:
         self._relay = SimpleNamespace(write=len, flush=lambda: None)
         self._process: Forked | None = None
         self._is_stopped = False
-
-    def start(self, pool: Executor, attempt: str) -> None:
-        """Let the next free thread of a pool execute the notebook."""
+        attempt = notebook.begin_ahead(self.wait)
         self._journal.write_text("", encoding="utf-8")
         self._claims.unlink(missing_ok=True)
         variables = {ATTEMPT: attempt, JOURNAL: str(self._journal), OWN_CLAIMS: str(self._claims)}
