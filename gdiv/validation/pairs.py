@@ -139,6 +139,7 @@ def subsample_pairs(
     """
     rng = np.random.default_rng(seed)
     size = velocity.sizes["pair"]
+    reference = reference.reindex_like(velocity).transpose(..., "y", "x")
     # The pixels of the ice as one row, without all that the components do not need.
     layers = {
         name: (("pair", "y", "x"), velocity[name].transpose("pair", "y", "x").values[:, None, ice])

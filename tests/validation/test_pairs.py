@@ -45,6 +45,14 @@ def test_mosaics_of_more_pairs_are_closer_to_the_truth():
         assert rmse[method, 16] < 0.6 * rmse[method, 2]
 
 
+def test_a_reference_on_a_larger_and_transposed_grid_is_compared_at_the_same_places():
+    whole = mosaic.to_velocity(make_displacement(np.arange(40.0), 0, pairs=2))
+    truth = whole.isel(pair=0, drop=True).transpose("x", "y")
+    part = whole.isel(x=slice(10, None))
+    table = pairs.subsample_pairs(part, truth, np.ones((40, 30), bool), [2])
+    assert table.rmse.max() < 1e-3
+
+
 def test_a_match_that_loses_a_tenth_of_the_motion_has_that_error_and_bias():
     axes = ("pair", "y", "x")
     full = np.ones((1, 2, 2))
