@@ -428,17 +428,14 @@ def _compare_nearby(
 ) -> torch.Tensor:
     """Planes of nearby displacements, ``(B h w, 2, 2 reach + 1, 2 reach + 1)``."""
     side = 2 * reach + 1
-    cosines = _cosines(_unit_features(first), _unit_features(second), reach)
+    plane = sharpness.exp() * _cosines(_unit_features(first), _unit_features(second), reach, steps)
     # Displacements are the channels, and last in memory, which makes the means fast.
-    if steps > 1:
-        cosines = F.avg_pool2d(cosines.movedim(-1, 1), steps).movedim(1, -1)
-    plane = sharpness.exp() * cosines
     chips = box_mean(plane.movedim(-1, 1), HALF_STEP_CHIP if steps > 1 else CHIP).movedim(1, -1)
     return torch.stack([chips, plane], dim=3).view(-1, 2, side, side)
 
 
-def _cosines(first: torch.Tensor, second: torch.Tensor, reach: int) -> torch.Tensor:
-    """Products of unit features at nearby displacements, ``(B, h, w, (2 reach + 1)^2)``.
+def _cosines(first: torch.Tensor, second: torch.Tensor, reach: int, steps: int) -> torch.Tensor:
+    """Mean product of a cell's features at nearby displacements, ``(B, h, w, (2 reach + 1)^2)``.
 
     Each run of `RUN` cells of a row is multiplied with all cells that any of them can reach. A
     third of the products is not needed, but one matrix product is three times faster than a sum for
@@ -456,9 +453,10 @@ def _cosines(first: torch.Tensor, second: torch.Tensor, reach: int) -> torch.Ten
         # Cell t of a run is compared with cells t to t + 2 reach of the window: a diagonal band.
         *strides, along_run, along_window = product.stride()
         band = (*strides, along_run + along_window, along_window)
-        # A copy, so that the products outside the band do not stay in memory.
-        bands.append(product.as_strided((*product.shape[:-1], side), band).contiguous())
-    return torch.stack(bands, dim=-2).flatten(2, 3)[:, :, :columns].flatten(-2)
+        needed = product.as_strided((*product.shape[:-1], side), band).flatten(2, 3)[:, :, :columns]
+        # The means are copies, so that no product stays in memory.
+        bands.append(F.avg_pool2d(needed.movedim(-1, 1), steps).movedim(1, -1))
+    return torch.cat(bands, dim=-1)
 
 
 def _unit_features(features: torch.Tensor) -> torch.Tensor:
