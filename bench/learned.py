@@ -50,20 +50,22 @@ DRAWS = 12
 ANNUAL = 0.2
 #: Pixels of the profiled pair with the halos of its two blocks.
 PIXELS = 1024 * (1024 + 128)
-#: Costs of all searches per pixel, and steps of all solves per pixel.
+#: Costs of all searches per pixel, the solves, and steps of all solves per pixel.
 COSTS = sum((2 * r + 1) * (2 * r + 4) / 16 / 4**n for n, r in enumerate(evidence.RADII))
-JACOBI = (solver.REFINEMENTS + 1) * solver.ITERATIONS / 4
+SOLVES = len(solver.MEDIANS)
+JACOBI = SOLVES * solver.ITERATIONS / 4
 #: Kernels by the function that the profiler names: label, and operations and bytes per pixel,
 #: counted from the code. The networks have about 3,900 operations per pixel and pass.
 KERNELS = {
-    "run": ("networks", 3900 * (solver.REFINEMENTS + 1), 0),
+    "run": ("networks", 3900 * SOLVES, 0),
     "_fill_costs": ("costs of the searches", 38 * COSTS, COSTS),
     "_follow_paths": ("paths of the searches", 0, 9 * COSTS),
     "_compare_cells": ("comparison of proposals", 0, 4 * 16),
-    "_warp": ("warps", 0, 24 * solver.REFINEMENTS),
-    "_add_products": ("normal equations", 0, 75 * solver.REFINEMENTS),
+    "_warp": ("warps", 0, 24 * (SOLVES - 1)),
+    "_add_products": ("normal equations", 0, 75 * (SOLVES - 1)),
     "_relax": ("solves", 28 * JACOBI, 0),  # they run in the cache
     "GaussianBlur": ("blurs", 0, 0),
+    "medianBlur": ("medians", 0, 0),
 }
 
 

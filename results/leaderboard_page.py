@@ -37,7 +37,7 @@ DESIGNED = {
 DESIGN = (
     "The default settings of gdiv's own matchers were designed there too, with about 500 settings "
     "of Horn-Schunck, hundreds of RAFT hybrid and six trainings of the learned solver, against "
-    "nine settings of autoRIFT. The test split was scored eighteen times, four with the learned "
+    "nine settings of autoRIFT. The test split was scored nineteen times, five with the learned "
     "solver; for autoRIFT, it changed no setting."
 )
 TIMES = (

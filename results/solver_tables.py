@@ -21,7 +21,7 @@ SOURCES = {
 
 def _bias(splits: Mapping[str, Any]) -> list[str]:
     def percent(values: list[float]) -> str:
-        return "{:+.1f} % ({:+.1f} to {:+.1f})".format(*(100 * each for each in values))
+        return format_interval([100 * each for each in values], "+.1f")
 
     rows = [(name, *map(percent, widths.values())) for name, widths in splits.items()]
     return format_table(("cases", *next(iter(splits.values()))), rows)

@@ -129,7 +129,7 @@ class LearnedSolver(nn.Module):
             torch.from_numpy,
             lambda flow: flow.detach().contiguous().numpy(),
         )
-        return find_flows([Evidence(*pair) for pair in images], steps)
+        return find_flows([Evidence(*pair) for pair in images], steps, medians=not self.training)
 
     def export(self, folder: Path) -> None:
         """Write both networks as ONNX, which needs the package onnx."""

@@ -12,6 +12,9 @@
    This is one warp of Horn-Schunck, in which the network decides where the images can be trusted
    and where a margin lies. It never states a displacement itself, so it cannot invent one.
 
+A median follows each solve, as in Sun et al. (2010, doi:10.1109/CVPR.2010.5539939). Training leaves
+it out, because networks that were trained through it were no more accurate.
+
 The second network also states the error. The same steps run on NumPy arrays to match, and on
 tensors to train (`gdiv.flow.learned.network`). Shapes: B pairs, h x w cells.
 """
@@ -31,7 +34,9 @@ from gdiv.images.compilation import FloatArray, compile_kernel, f32
 #: Folder of the shipped networks, and the file of each.
 SHIPPED = Path(__file__).parent / "weights"
 FILES = ("choose.onnx", "refine.onnx")
-REFINEMENTS = 3
+#: Side of the median after the first solve and after each refinement, in cells. Chosen on dev
+#: cases; a last median of 5 cells takes more motion from narrow ice.
+MEDIANS = (5, 5, 5, 3)
 #: Jacobi steps of a solve, and the spectral radius for which they are accelerated.
 ITERATIONS = 32
 RADIUS = 0.995
@@ -69,12 +74,18 @@ def predict(steps: Steps, reference: Image, secondary: Image) -> list[FloatArray
     return [enlarge(each)[:height, :width] for each in (*flows[-1][0], *errors[0])]
 
 
-def find_flows(pairs: Sequence[Evidence], steps: Steps) -> Solution:
-    """Run all steps on pairs of one size."""
+def find_flows(pairs: Sequence[Evidence], steps: Steps, medians: bool = True) -> Solution:
+    """Run all steps on pairs of one size; no gradient passes through the medians."""
 
     def batch(parts: Sequence[Sequence[FloatArray]]) -> list[Any]:
         stacks = zip(*parts, strict=True)
         return [steps.wrap(np.stack(each) if len(each) > 1 else each[0][None]) for each in stacks]
+
+    def add(flow: Any, side: int) -> None:
+        if medians:
+            parts = [[cv2.medianBlur(each, side) for each in pair] for pair in steps.unwrap(flow)]
+            flow = steps.wrap(np.array(parts))
+        flows.append(flow)
 
     proposals, cells, nodes = batch([pair.propose() for pair in pairs])
     weights, state = steps.choose(cells, nodes)
@@ -82,8 +93,8 @@ def find_flows(pairs: Sequence[Evidence], steps: Steps) -> Solution:
     shares = trust / trust.sum(1)[:, None]
     flows = [steps.weigh(shares, proposals)]
     no_data = steps.wrap(np.zeros((len(pairs), 5, *cells.shape[2:]), np.float32))
-    flows.append(_step(flows[0], flows[0], no_data, weights[:, 4:], steps))
-    for _ in range(REFINEMENTS):
+    add(_step(flows[0], flows[0], no_data, weights[:, 4:], steps), MEDIANS[0])
+    for side in MEDIANS[1:]:
         # No gradient passes through the images, which makes training cheap.
         starts = steps.unwrap(flows[-1])
         measured = [
@@ -93,8 +104,7 @@ def find_flows(pairs: Sequence[Evidence], steps: Steps) -> Solution:
         equations, features, blurred = batch(measured)
         weights, state = steps.refine(features, state)
         data = steps.weigh(weights[:, :BANDS], equations)
-        flow = steps.wrap(starts)
-        flows.append(_step(flow, blurred, data, weights[:, BANDS : BANDS + 5], steps))
+        add(_step(steps.wrap(starts), blurred, data, weights[:, BANDS : BANDS + 5], steps), side)
     return Solution(proposals, shares, flows, weights[:, -2:])
 
 

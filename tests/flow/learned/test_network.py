@@ -12,7 +12,7 @@ from gdiv.flow.matchers.learned_solver import MATCHER
 @pytest.mark.slow
 def test_pytorch_and_the_matcher_agree(tmp_path):
     torch.manual_seed(0)
-    solver = network.LearnedSolver()
+    solver = network.LearnedSolver().eval()
     for part in (solver.choose, solver.refine):  # untrained, they ignore their features
         torch.nn.init.normal_(part.weights.weight, std=0.05)
     solver.export(tmp_path)
@@ -48,3 +48,10 @@ def test_the_gradient_of_the_solve_predicts_its_change(monkeypatch):
         ends = [[*system[:number], part + s, *system[number + 1 :]] for s in (step, -step)]
         high, low = ((network._solve(*each) * target).sum() for each in ends)
         torch.testing.assert_close((high - low) / 2, (step * part.grad).sum(), rtol=0.01, atol=0)
+
+
+def test_no_median_cuts_off_the_gradients_in_training():
+    solver = network.LearnedSolver().train()
+    images = [image[:48, :48] for image in move_texture(np.array([[[2.3]], [[-1.1]]]))]
+    flows = solver.solve(*torch.tensor(np.array(images))[:, None, None]).flows
+    assert all(flow.requires_grad for flow in flows)

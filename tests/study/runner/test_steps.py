@@ -39,7 +39,7 @@ def summarise(result):
     """Mean magnitude of each variable or column with numbers."""
     if not isinstance(result, xr.Dataset | pd.DataFrame):
         return {}
-    numeric = [name for name in result if result[name].dtype.kind in "biuf"]
+    numeric = [name for name in sorted(result) if result[name].dtype.kind in "biuf"]
     arrays = {name: np.asarray(result[name], float) for name in numeric if name != "seconds"}
     means = {
         name: np.abs(np.nan_to_num(values, posinf=0)).mean() for name, values in arrays.items()
