@@ -21,7 +21,7 @@ from gdiv.images.textures import fractal_texture
 __all__ = ["make_pair", "time_matchers"]
 
 #: Matchers, and how often each is timed; the shortest time counts.
-ROUNDS = {"learned-solver": 5, "horn-schunck": 2, "raft": 1}
+ROUNDS = {"learned-solver": 5, "horn-schunck": 5, "raft": 1}
 
 
 def make_pair(side: int) -> tuple[np.ndarray, np.ndarray]:
