@@ -1,7 +1,9 @@
 """Entry of the ``gdiv`` command, with the subcommands that only print lists and scores."""
 
 import argparse
+import atexit
 import errno
+import gc
 import os
 import sys
 import warnings
@@ -29,6 +31,8 @@ INTERRUPTED = 130
 #: Commands that resume after an interruption, and the note that is printed then.
 RESUMED = ("run", "region", "bench")
 RESUMES = "; the same command resumes from here"
+#: Thresholds of the garbage collector, which otherwise spends seconds on imports and on Numba.
+COLLECTIONS = (5000, 10, 100)
 
 
 def show_benchmark(arguments: argparse.Namespace) -> None:
@@ -116,6 +120,9 @@ COMMANDS = {
 
 def main(argv: list[str] | None = None) -> int:
     """Run the command and return its exit status; a `FixableError` prints no traceback."""
+    if argv is None:  # the process is that of the command, not of a user's program
+        gc.set_threshold(*COLLECTIONS)
+        atexit.register(gc.freeze)  # nothing needs to be collected at its end
     for stream in (sys.stdout, sys.stderr):
         if hasattr(stream, "reconfigure"):  # not every terminal can display accented names
             stream.reconfigure(errors="replace")

@@ -1,6 +1,7 @@
 """The command: errors, lists, help, terminals and pipes."""
 
 import errno
+import gc
 import os
 import subprocess
 import sys
@@ -83,6 +84,12 @@ def test_python_m_gdiv_runs_the_command(invocation):
         [sys.executable, *invocation, "--version"], capture_output=True, text=True
     )
     assert done.returncode == 0 and done.stdout.startswith("gdiv ")
+
+
+def test_a_call_from_a_program_leaves_its_garbage_collector_alone():
+    before = gc.get_threshold()
+    assert main(["glaciers"]) == 0
+    assert gc.get_threshold() == before
 
 
 @pytest.mark.slow
