@@ -12,7 +12,6 @@ from pkgutil import resolve_name
 from unittest import mock
 
 import cloudpickle
-import matplotlib.pyplot as plt
 import old_calls
 import pytest
 from places import ROOT
@@ -51,7 +50,6 @@ def list_differences(old, new, place, exact=True):
 @pytest.mark.parametrize("name", old_calls.CALLS)
 def test_old_calls_give_their_old_results(name, tmp_path):
     results = old_calls.summarise(old_calls.CALLS[name](tmp_path))
-    plt.close("all")
     differences = list_differences(RESULTS[name], results, name)
     assert not differences, "\n".join(differences)
 

@@ -82,7 +82,7 @@ def find_flows(pairs: Sequence[Evidence], steps: Steps, medians: bool = True) ->
         return [steps.wrap(np.stack(each) if len(each) > 1 else each[0][None]) for each in stacks]
 
     def add(flow: Any, side: int) -> None:
-        if medians:
+        if medians:  # `median_filter` would round the flow, and compile four more kernels
             parts = [[cv2.medianBlur(each, side) for each in pair] for pair in steps.unwrap(flow)]
             flow = steps.wrap(np.array(parts))
         flows.append(flow)
