@@ -80,10 +80,16 @@ def load_cube(
     numbers = load_asset(chosen, source, "image", grid)
     offset = xr.DataArray(used.offset.to_numpy(np.float32), dims="time")
     reflectance = numbers * np.float32(source.scale) + offset
-    visible = numbers.notnull()
+    has_mask = source.mask and all(source.mask in item["assets"] for item in chosen)
+    mask = load_asset(chosen, source, "mask", grid) if has_mask else None
+    return label_scenes(apply_mask(reflectance, mask, source), used, chosen, source, grid)
+
+
+def apply_mask(reflectance: xr.DataArray, mask: xr.DataArray | None, source: Source) -> xr.Dataset:
+    """Make the variables of a cube: reflectance without clouds, snow and water."""
+    visible = reflectance.notnull()
     snow = water = xr.zeros_like(visible)
-    if source.mask and all(source.mask in item["assets"] for item in chosen):
-        mask = load_asset(chosen, source, "mask", grid)
+    if mask is not None:
         classes = xr.apply_ufunc(
             classify,
             mask,
@@ -97,7 +103,7 @@ def load_cube(
         snow = snow.copy(data=classes[1].data)
         # Clouds and shadows may look like water, or have its bits set.
         water = water.copy(data=classes[2].data) & visible
-    cube = xr.Dataset(
+    return xr.Dataset(
         {
             "reflectance": reflectance.where(visible).assign_attrs(
                 units="1", long_name=f"surface reflectance, {source.image}"
@@ -106,7 +112,6 @@ def load_cube(
             "water": water.assign_attrs(units="1", long_name="water in the scene's mask"),
         }
     )
-    return label_scenes(cube, used, chosen, source, grid)
 
 
 def label_scenes(

@@ -17,34 +17,45 @@ from tqdm import tqdm
 from gdiv.base.errors import counted, listed
 from gdiv.base.files import hash_parts
 from gdiv.catalog import Glacier, Source
-from gdiv.imagery.cube import scene_items
+from gdiv.imagery.cube import apply_mask, label_scenes, scene_items
 from gdiv.imagery.fetching.cached import CachedAsset, UnreadableError, chunks_near, window_of
 from gdiv.imagery.fetching.stack_cube import choose_bands, find_useless, label_stack
-from gdiv.imagery.files.reprojection import CHUNK
+from gdiv.imagery.files.reprojection import CHUNK, Window
 from gdiv.imagery.grid import pixel_centres
 from gdiv.imagery.judging.verdicts import WORKERS, screen_acquisitions
 from gdiv.imagery.masks import MIN_WATER_FRACTION
 from gdiv.imagery.stac.archive import SceneError
-from gdiv.imagery.stac.assets import asset_bytes, classify
-from gdiv.imagery.stac.items import choose_offset, parse_item, parts_of
+from gdiv.imagery.stac.assets import MASK_VOID, asset_bytes, classify
+from gdiv.imagery.stac.items import choose_offset, parse_item, parts_of, read_id
 from gdiv.images.arrays import Image, Mask
 
 Result = TypeVar("Result")
 #: Part of the scenes that may be unreadable. Archives have single damaged files; more point to the
 #: network, and a result from the rest would be worse than one from a later attempt.
 MAX_UNREADABLE = 0.15
+#: Reason for dropping a scene that lies beside a glacier.
+NO_ICE = "has no data over the glacier"
 
 
 class ArchiveStack:
-    """Scenes over some ice. Each step drops scenes from `table`, that of `gdiv.judge_scenes`."""
+    """Scenes over some ice. Each step drops scenes from `table`, that of `gdiv.judge_scenes`.
+
+    Only chunks near the ice are read, or those near the `wanted` pixels.
+    """
 
     def __init__(
-        self, items: list[dict[str, Any]], source: Source, glacier: Glacier, grid: GeoBox, ice: Mask
+        self,
+        items: list[dict[str, Any]],
+        source: Source,
+        glacier: Glacier,
+        grid: GeoBox,
+        ice: Mask,
+        wanted: Mask | None = None,
     ) -> None:
         self.source = source
         self.grid = grid
         self.ice = ice
-        self.chunks = chunks_near(ice)
+        self.chunks = chunks_near(ice if wanted is None else wanted)
         self.table = screen_acquisitions(items, source, glacier, grid)
         self._require_two_dates()
         self.items = scene_items(items, self.table)
@@ -93,25 +104,41 @@ class ArchiveStack:
         """Bring all bands into the cache, and drop the scenes that show nothing."""
         for row, has_ice in self._each_scene(self._fetch_scene, "images"):
             if not has_ice:
-                self._drop(row, "has no data over the glacier")
+                self._drop(row, NO_ICE)
+                continue
+            image = self._asset(self.table.id[row], "image")
+            self.table.loc[row, ["offset", "offset_reason"]] = _find_offset(image)
         self._require_two_dates()
 
     def open(self) -> xr.Dataset:
         """Open the cube of `load_stack_cube`, NaN far from the ice; it reads through the cache."""
         rows = self.used
-        scenes = [[self._asset(name, role) for role in self.bands] for name in rows.id]
-        shape = (len(scenes), len(self.bands), *self.ice.shape)
-        token = hash_parts(*(asset.key for scene in scenes for asset in scene))
-        lazy = da.map_blocks(
-            partial(_read_reflectance, scenes),
-            name=f"scenes-{token}",
-            chunks=da.core.normalize_chunks((1, 1, CHUNK, CHUNK), shape),
-            meta=np.empty((0,) * len(shape), np.float32),
-        )
-        reflectance = xr.DataArray(lazy, pixel_centres(self.grid), ("time", "band", "y", "x"))
+        reflectance = self._open_assets(rows, list(self.bands))
         items = [self.items[name] for name in rows.id]
         cube = label_stack(reflectance, self.bands, rows, items, self.source, self.grid)
         return cube.drop_vars("offset")  # it is known only when a scene is read
+
+    def open_clear(self, rows: pd.DataFrame, window: Window) -> xr.Dataset:
+        """Open a window of some fetched scenes as the cube of `gdiv.load_cube`, from the cache."""
+        image = self._open_assets(rows, ["image"])[:, 0, *window]
+        mask = self._open_assets(rows, ["mask"])[:, 0, *window] if "mask" in self.assets else None
+        cube = apply_mask(image, mask, self.source)
+        items = [self.items[name] for name in rows.id]
+        return label_scenes(cube, rows, items, self.source, self.grid[window])
+
+    def _open_assets(self, rows: pd.DataFrame, roles: list[str]) -> xr.DataArray:
+        """Open either the mask, or the reflectance of the image and of further bands."""
+        is_mask = roles == ["mask"]
+        scenes = [[self._asset(name, role) for role in roles] for name in rows.id]
+        shape = (len(scenes), len(roles), *self.ice.shape)
+        token = hash_parts(*(asset.key for scene in scenes for asset in scene))
+        lazy = da.map_blocks(
+            partial(_read_chunk, scenes),
+            name=f"scenes-{token}",
+            chunks=da.core.normalize_chunks((1, 1, CHUNK, CHUNK), shape),
+            meta=np.empty((0,) * len(shape), np.uint16 if is_mask else np.float32),
+        )
+        return xr.DataArray(lazy, pixel_centres(self.grid), ("time", "band", "y", "x"))
 
     def _asset(self, name: str, role: str) -> CachedAsset:
         item = self.items[name]
@@ -174,16 +201,25 @@ class ArchiveStack:
             )
 
 
-def _read_reflectance(scenes: list[list[CachedAsset]], block_info: dict[None, Any]) -> Image:
-    scene, band, row, column = block_info[None]["chunk-location"]
-    image = scenes[scene][0]
-    if (row, column) not in image.chunks:
-        return np.full(block_info[None]["chunk-shape"], np.nan, np.float32)
-    source = image.source
-    record = parse_item(image.item, source.image)
+def _find_offset(image: CachedAsset) -> tuple[float, str]:
+    stated = parse_item(image.item, image.source.image).offset
+    return choose_offset(stated, image.source.offset, image.read_dark())
+
+
+def _read_chunk(scenes: list[list[CachedAsset]], block_info: dict[None, Any]) -> Image:
+    block = block_info[None]
+    scene, band, row, column = block["chunk-location"]
+    asset = scenes[scene][band]
+    is_mask = asset.role == "mask"
+    if (row, column) not in asset.chunks:
+        void = np.uint16(MASK_VOID[asset.source.mask_kind]) if is_mask else np.float32(np.nan)
+        return np.full(block["chunk-shape"], void)
     try:
-        offset, _ = choose_offset(record.offset, source.offset, image.read_dark())
-        numbers = scenes[scene][band].read((row, column))
+        numbers = asset.read((row, column))[None, None]
+        if is_mask:
+            return numbers
+        offset, _ = _find_offset(scenes[scene][0])
     except UnreadableError as error:
-        raise SceneError(f"{record.id} {error}; try again, or leave this scene out") from None
-    return (numbers * np.float32(source.scale) + np.float32(offset))[None, None]
+        name = read_id(asset.item)
+        raise SceneError(f"{name} {error}; try again, or leave this scene out") from None
+    return numbers * np.float32(asset.source.scale) + np.float32(offset)

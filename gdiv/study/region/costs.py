@@ -10,6 +10,7 @@ from gdiv.imagery.grid import box_polygon, read_box
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.imagery.stac.items import parts_of
 from gdiv.study.region.groups import Group
+from gdiv.study.runner.plan import SCENE_BYTES
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
 
 #: Reason why a glacier cannot run as a stack.
@@ -19,6 +20,8 @@ ONE_DATE = "a stack needs readable scenes of two dates; widen the years or the s
 GLACIER_SECONDS = 15.0
 PIXEL_SECONDS = 200e-6
 SCENE_SECONDS = 3e-6
+#: Processor time to store one scene in the cube of a glacier, seconds; the mean of that run.
+CUBE_SECONDS = 0.09
 #: Stored bytes: per glacier for its report and pictures, and per pixel of ice in each season.
 GLACIER_BYTES = 3e6
 PIXEL_BYTES = 100.0
@@ -36,12 +39,12 @@ class Cost(NamedTuple):
 
 def estimate_seconds(ice: float, scenes: int) -> float:
     """Estimate the processor time for a glacier with some pixels of `ice`."""
-    return GLACIER_SECONDS + ice * (PIXEL_SECONDS + SCENE_SECONDS * scenes)
+    return GLACIER_SECONDS + CUBE_SECONDS * scenes + ice * (PIXEL_SECONDS + SCENE_SECONDS * scenes)
 
 
-def estimate_stored(ice: float, seasons: int) -> float:
-    """Estimate the bytes of the results for a glacier with some pixels of `ice`."""
-    return GLACIER_BYTES + PIXEL_BYTES * ice * seasons
+def estimate_stored(ice: float, seasons: int, cube: float) -> float:
+    """Estimate the bytes of a glacier, from the pixels of its `ice` and of its whole `cube`."""
+    return GLACIER_BYTES + PIXEL_BYTES * ice * seasons + SCENE_BYTES * cube
 
 
 def estimate_member(group: Group, key: str) -> Cost:
@@ -55,12 +58,13 @@ def estimate_member(group: Group, key: str) -> Cost:
         raise SceneError(ONE_DATE)
     years = (used.date - used.date.min()).dt.days.to_numpy() / DAYS_PER_YEAR
     ice = outline.union_all().area / stack.grid.resolution.x**2
+    height, width = group.grid([key]).shape
     return Cost(
         scenes=len(used),
         pairs=len(choose_pairs(years)),
         seconds=estimate_seconds(ice, len(used)),
         read=group.missing_bytes * min(ice / max(stack.ice.sum(), 1), 1),
-        stored=estimate_stored(ice, used.season_year.nunique()),
+        stored=estimate_stored(ice, used.season_year.nunique(), height * width * len(used)),
     )
 
 

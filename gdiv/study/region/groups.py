@@ -142,7 +142,11 @@ class Group:
         """One scene of each acquisition, on the grid of the group."""
         grid = self.grid(list(self.studies))
         ice = make_masks(self.outline(list(self._shapes or self.studies)), grid, 0).glacier
-        return ArchiveStack(self.items, self.source, self.entry, grid, ice.values)
+        boxes = np.zeros(ice.shape, bool)  # each glacier stores the cube of its whole box
+        for key in self.studies:
+            with suppress(SceneError):  # a glacier without a grid fails alone, when it is solved
+                boxes[cover(grid, self.grid([key]))] = True
+        return ArchiveStack(self.items, self.source, self.entry, grid, ice.values, boxes)
 
     @cached_property
     def missing_bytes(self) -> float:

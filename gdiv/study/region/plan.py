@@ -298,7 +298,7 @@ def _estimate(counts: _Counts, grid: GeoBox, matcher: str) -> dict[str, object]:
         _, _, seconds, read, stored = cost
     elif pairs and matcher == STACK:
         seconds = estimate_seconds(TWIN_ICE * pixels, scenes)
-        stored = estimate_stored(TWIN_ICE * pixels, seasons=2)
+        stored = estimate_stored(TWIN_ICE * pixels, seasons=2, cube=pixels * scenes)
     elif pairs:
         matching = DIS_SECONDS * pairs * get_matcher(matcher).cost
         seconds = GLACIER_SECONDS + pixels / MEGA * (scenes * SCENE_SECONDS + matching)

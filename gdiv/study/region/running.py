@@ -65,7 +65,7 @@ from gdiv.velocity.standard_errors import add_errors
 #: Notebooks whose methods the steps use.
 NOTEBOOKS = ("01", "02", "05", "06", "07")
 #: Results that the step of a stack stores together.
-STACK_RESULTS = ("items", "scenes", "masks", STACK)
+STACK_RESULTS = ("items", "scenes", "cube", "masks", STACK)
 #: Columns of the summary of a region.
 COLUMNS = (
     "glacier", "name", "status", "reason", "scenes", "pairs", "area", "covered", "speed", "error",
@@ -263,7 +263,7 @@ def _run_steps(
 ) -> dict[str, Any]:
     inputs = ice.group.recipe if ice else hash_inputs(study)
     versions = [VERSIONS[number] for number in NOTEBOOKS]
-    methods = versions, VERSIONS["11"] if ice else source_hash([matcher])
+    methods = versions, (VERSIONS["11"], STACK_RESULTS) if ice else source_hash([matcher])
     recipe = recipe_hash(shared_hash(study), methods, matcher, source, inputs)
     with locked(study.folder):
         remove_parts(study.folder)
@@ -398,13 +398,12 @@ def _combine(study: Study, matcher: str) -> None:
 def _describe_stack(study: Study, product: xr.Dataset) -> Context:
     scenes = study.open("scenes")
     unused = scenes[~scenes.id.isin(product.attrs["scenes"].split())]
-    reasons = unused.reason.where(unused.verdict == "drop", "has no data over the glacier")
     background = study.open("masks").background
     return Context(
         name=study.subject,
         image=background.values,
         image_date=background.attrs["date"],
-        left_out=list(zip(unused.id, reasons, strict=True)),
+        left_out=list(zip(unused.id, unused.reason, strict=True)),
         credits=[f"Imagery: {study.source.label} ({study.source.licence})"],
     )
 

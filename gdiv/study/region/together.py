@@ -11,6 +11,7 @@ import xarray as xr
 
 from gdiv.base.errors import listed
 from gdiv.base.parallel import load_in_task
+from gdiv.imagery.fetching.archive_stack import NO_ICE
 from gdiv.imagery.grid import grid_crs
 from gdiv.imagery.masks import make_masks
 from gdiv.imagery.pairs import TERRAIN_ADVICE, terrain_models
@@ -113,9 +114,14 @@ class Complex:
             )
         background = with_background(Context(), cube)
         image = ("y", "x"), background.image, {"date": background.image_date}
+        table = self.group.scenes.table.copy()
+        is_beside = (table.verdict == "use") & ~table.id.isin(cube.scene.values.tolist())
+        table.loc[is_beside, ["verdict", "reason"]] = "drop", NO_ICE
+        used = table[table.verdict == "use"]
         return {
             "items": self.group.items,  # first, because they mark the others as synthetic
-            "scenes": self.group.scenes.table,
+            "scenes": table,
+            "cube": self.group.scenes.open_clear(used, self.group.window([key])),
             "masks": cube[["glacier", "stable"]].assign(background=image),
             "stack": velocity.assign_attrs(scenes=" ".join(cube.scene.values.tolist())),
         }

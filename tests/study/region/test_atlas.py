@@ -95,6 +95,19 @@ def test_neighbours_read_each_scene_once_and_connected_ice_is_one_stack(valley):
 
 
 @pytest.mark.run
+def test_each_glacier_stores_the_cube_of_its_box(valley, monkeypatch):
+    region, _, _ = valley
+    monkeypatch.setenv(OWN_CATALOG, str(region / "glaciers.yaml"))
+    source = str(region.parent / "scenes" / "items.json")
+    for key in ("steady", "slowing"):
+        study = gdiv.open_study(key, "full", source, region / key)
+        read = gdiv.load_cube(study.open("items"), study.open("scenes"), study.source, study.grid)
+        stored = study.open("cube").drop_vars("spatial_ref")
+        xr.testing.assert_allclose(stored, read)
+        assert stored.reflectance.notnull().any(("y", "x")).sum() == 9
+
+
+@pytest.mark.run
 def test_each_glacier_has_its_own_speed_change_and_verdict(valley):
     region, table, _ = valley
     ice = gpd.read_file(region.parent / "ice.gpkg")

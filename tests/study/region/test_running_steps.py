@@ -37,11 +37,19 @@ def test_a_glacier_gets_products_and_a_summary(finished, twin):
 
 
 def test_a_glacier_can_be_solved_as_a_stack(finished, tmp_path):
-    _, source, pairs = finished
+    folder, source, pairs = finished
     summary = compute_glacier("mer-de-glace", "smoke", source, "stack", tmp_path)
     assert summary["scenes"] > pairs["scenes"] and summary["covered"] >= pairs["covered"]
     assert summary["speed"] == pytest.approx(pairs["speed"], rel=0.2)
     assert main(["check", str(tmp_path)]) == 0
+    cube, of_pairs = (
+        xr.open_zarr(f / "data/cube.zarr", consolidated=False) for f in (tmp_path, folder)
+    )
+    # Of two versions of an acquisition, pairs choose by their pixels, and a stack by their items.
+    cube, of_pairs = xr.align(cube, of_pairs, exclude=["y", "x"])
+    assert cube.sizes["scene"] >= pairs["scenes"] - 1
+    xr.testing.assert_equal(cube, of_pairs)
+    assert cube.attrs.keys() == of_pairs.attrs.keys() and cube.snow.any()
 
 
 def test_lost_products_are_written_again(finished):
