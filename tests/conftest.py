@@ -19,7 +19,7 @@ from gdiv.imagery import outlines
 from gdiv.imagery.cube import load_cube
 from gdiv.imagery.grid import grid_of_items, study_grid
 from gdiv.imagery.masks import make_masks
-from gdiv.imagery.stac import archive, assets
+from gdiv.imagery.stac import archive, readers
 from gdiv.old_names.keys import WARNED
 from gdiv.twin.scenes import render_twin
 
@@ -225,8 +225,8 @@ def short_waits(monkeypatch, request):
         "GDAL_HTTP_RETRY_DELAY": "0.05",
         "GDAL_HTTP_TIMEOUT": str(seconds),
     }
-    environment = assets.GDAL_ENVIRONMENT.updated(always=options)
-    monkeypatch.setattr(assets, "GDAL_ENVIRONMENT", environment)
+    environment = readers.GDAL_ENVIRONMENT.updated(always=options)
+    monkeypatch.setattr(readers, "GDAL_ENVIRONMENT", environment)
 
 
 @pytest.fixture(scope="session")

@@ -389,6 +389,11 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "classify": Adapted("gdiv.imagery.stac.assets.classify", "imagery.classify"),
         "load_asset": Adapted("gdiv.imagery.stac.assets.load_asset", "imagery.load_asset"),
     },
+    "gdiv.imagery.files.rasters": {
+        "GuardedReader": "gdiv.imagery.stac.readers.GuardedReader",
+        "SigningReader": "gdiv.imagery.stac.readers.SigningReader",
+    },
+    "gdiv.imagery.stac.assets": {"GDAL_ENVIRONMENT": "gdiv.imagery.stac.readers.GDAL_ENVIRONMENT"},
     "gdiv.imagery.folder": {"write_items": "gdiv.imagery.local.folder_items.write_items"},
     "gdiv.imagery.geotiffs": {"PairError": "gdiv.imagery.files.rasters.PairError"},
     "gdiv.imagery.image_files": {

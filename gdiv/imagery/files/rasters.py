@@ -6,7 +6,6 @@ import warnings
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
-from dataclasses import replace
 from itertools import product
 from pathlib import Path
 from threading import Lock
@@ -21,20 +20,14 @@ from odc.geo.geobox import GeoBox
 from odc.geo.geom import point
 from pyproj import Proj
 from pyproj.exceptions import ProjError
-from rasterio.enums import ColorInterp, MaskFlags, Resampling
+from rasterio.enums import ColorInterp, MaskFlags
 from rasterio.env import getenv, hasenv
 from rasterio.errors import NotGeoreferencedWarning
 from rasterio.io import DatasetReader
-from rasterio.windows import Window
-from stackstac.raster_spec import RasterSpec
-from stackstac.rio_env import LayeredEnv
-from stackstac.rio_reader import AutoParallelRioReader
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import redacted
 from gdiv.imagery.files.connections import holding_connection
 from gdiv.imagery.files.locations import gdal_name, stored_file
-from gdiv.imagery.files.signing import sign_link
 from gdiv.imagery.grid import SQUARE_TOLERANCE, grid_crs
 from gdiv.images.arrays import Mask
 
@@ -143,47 +136,6 @@ def _without_position_warning() -> Iterator[None]:
     """Ignore that a netCDF file has no position; only its images have one."""
     with _FILTERS, warnings.catch_warnings(action="ignore", category=NotGeoreferencedWarning):
         yield
-
-
-class GuardedReader(AutoParallelRioReader):
-    """Reader of `DRIVERS` only, with exact resampling, whose errors contain no secrets."""
-
-    url: str
-    spec: RasterSpec
-    gdal_env: LayeredEnv
-
-    def read(self, window: Window, **kwargs: Any) -> Any:
-        """Read a window, once the bucket allows another connection."""
-        with holding_connection(self.url, self.gdal_env.always.options):
-            return super().read(window, **kwargs)
-
-    def _open(self) -> Any:
-        if "://" not in self.url:
-            self.gdal_env = self.gdal_env.updated(always=LOCAL_OPTIONS, open=LOCAL_OPTIONS)
-        try:
-            with self.gdal_env.open, open_raster(self.url) as opened:
-                if self.resampling != Resampling.nearest:
-                    spec: RasterSpec = replace(self.spec)
-                    spec.vrt_params = spec.vrt_params | exact_warp(opened)
-                    self.spec = spec
-            return super()._open()
-        except Exception as error:
-            raise RuntimeError(f"Error opening its file: {redacted(str(error))}") from None
-
-
-class SigningReader(GuardedReader):
-    """Reader that signs a link when its file is opened.
-
-    Graphs and stores therefore never contain signatures, and signatures do not expire before use.
-    """
-
-    def _open(self) -> Any:
-        unsigned = self.url
-        self.url = sign_link(unsigned)
-        try:
-            return super()._open()
-        finally:
-            self.url = unsigned
 
 
 def is_void(values: npt.NDArray[Any], nodata: float) -> Mask:

@@ -17,7 +17,6 @@ from urllib.parse import quote
 import numpy as np
 import numpy.typing as npt
 import rasterio
-import stackstac
 import xarray as xr
 from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
@@ -29,9 +28,6 @@ from gdiv.imagery.files.connections import connection_options
 from gdiv.imagery.files.locations import access_note, bucket_options, stored_file
 from gdiv.imagery.files.rasters import (
     OTHER_DRIVERS,
-    REMOTE_OPTIONS,
-    GuardedReader,
-    SigningReader,
     is_void,
     open_raster,
 )
@@ -57,15 +53,6 @@ MASK_VOID = {"scl": 0, "qa_pixel": 1, "fmask": 255, "udm2": 0}
 #: there. The number of the band is the class of a pixel.
 UDM2_CLEAR = 1
 UDM2_SNOW = 2
-#: Settings of GDAL while a file is read.
-GDAL_ENVIRONMENT = stackstac.DEFAULT_GDAL_ENV.updated(
-    # Setting an option of AWS also makes GDAL forget that a file could not be opened, without which
-    # no attempt could be repeated.
-    always=dict(REMOTE_OPTIONS, AWS_REQUEST_PAYER="requester"),
-    # Without settings of its own, this step enters the previous environment twice, which leaves the
-    # endpoint of one bucket in the thread for the next.
-    open_vrt={"VSI_CACHE": True},
-)
 #: Side of a block of Sentinel-2 in the archives, pixels.
 BLOCK = 1024
 #: Approximate bytes per pixel of a compressed band, and of its mask.
@@ -89,6 +76,8 @@ def load_asset(
     layers = _load_tiles(tiles, source, role, grid)
     if len(tiles) == len(items):
         return layers
+    import stackstac  # slow to import, as in `_load_alike`
+
     role_nodata = _nodata_of_role(source, role)
     scenes = []
     start = 0
@@ -145,6 +134,10 @@ def _load_alike(
         fills = [float(tile["assets"][asset].get("gdiv:nodata", 0)) for tile in tiles]
         settings = (grid, dtype, role_nodata, resampling, options, fills)
         return load_udm2(files, *settings) if is_udm2 else load_aligned(files, bands, *settings)
+    import stackstac  # it imports a web server, and commands on local scenes need neither
+
+    from gdiv.imagery.stac.readers import GDAL_ENVIRONMENT, GuardedReader, SigningReader
+
     stack = stackstac.stack(
         [_with_grid(tile, asset, grid, epsg) for tile in tiles],
         assets=[asset],
