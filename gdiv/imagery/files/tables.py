@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
+from string import ascii_uppercase
 from typing import Any
 
 import pandas as pd
@@ -140,7 +141,6 @@ def open_table(path: Path, columns: Mapping[str, str]) -> Table:
     `columns` gives patterns of the usual headings of each, best first and separated by spaces.
     They match letters and digits in lower case. Other columns keep their heading, in lower case.
     """
-    from openpyxl.utils import get_column_letter
 
     def score(row: list[object]) -> int:
         filled = [str(cell) for cell in row if cell != ""]
@@ -152,7 +152,7 @@ def open_table(path: Path, columns: Mapping[str, str]) -> Table:
     header = rows.pop(min(rows))
     table, places = _name_columns(path.name, [str(cell) for cell in header], columns)
     table.separator = separator
-    table.letters = {name: get_column_letter(place + 1) for name, place in places.items()}
+    table.letters = {name: _column_letters(place) for name, place in places.items()}
     for number, row in rows.items():
         if separator and any(row[len(header) :]) and not str(row[0]).startswith("#"):
             raise TableError(
@@ -169,6 +169,16 @@ def open_table(path: Path, columns: Mapping[str, str]) -> Table:
     cells = _without_remarks(cells, path.name)
     table.cells = pd.DataFrame(list(cells.values()), list(cells), list(places), object)
     return table
+
+
+def _column_letters(place: int) -> str:
+    """Name a column as a spreadsheet does.
+
+    >>> [_column_letters(place) for place in (0, 25, 26, 701, 702)]
+    ['A', 'Z', 'AA', 'ZZ', 'AAA']
+    """
+    rounds, last = divmod(place, len(ascii_uppercase))
+    return (_column_letters(rounds - 1) if rounds else "") + ascii_uppercase[last]
 
 
 def table_of_frame(frame: pd.DataFrame, name: str, columns: Mapping[str, str]) -> Table:
