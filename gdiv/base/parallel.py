@@ -16,6 +16,7 @@ from uuid import uuid4
 
 import dask.config
 import dask.system
+import dask.threaded
 from dask.base import compute, get_scheduler, is_dask_collection
 from dask.callbacks import local_callbacks
 from dask.delayed import Delayed, delayed
@@ -48,6 +49,8 @@ CLUSTER_FAILURES = {
         "command, which then resumes",
     ),
 }
+#: Dask's scheduler "threads". Given that name, Dask would import `distributed`, which is slow.
+THREADS = dask.threaded.get
 #: Pools that no call is using, by process ID and size. Threads do not survive a fork.
 _IDLE_POOLS: dict[tuple[int, int], ThreadPoolExecutor] = {}
 
@@ -148,7 +151,7 @@ def count_threads() -> int:
     """Count the threads of the cluster's workers, or else the cores, at most `MAX_THREADS`."""
     if client := _client():
         return max(sum(client.nthreads().values()), 1)
-    return 1 if get_scheduler() is get_sync else min(count_cores(), MAX_THREADS)
+    return 1 if _chosen_scheduler() is get_sync else min(count_cores(), MAX_THREADS)
 
 
 def map_tasks(
@@ -203,7 +206,7 @@ def run_tasks(
         with _reused_pool(threads) as pool, local_callbacks() as others:
             # Dask's hooks in their order: start, start_state, pretask, posttask, finish.
             hooks = [*others, (None, None, None, hand_over, None)]
-            compute(*tasks.values(), scheduler="threads", pool=pool, callbacks=hooks)
+            compute(*tasks.values(), scheduler=THREADS, pool=pool, callbacks=hooks)
 
 
 def stream_tasks(
@@ -245,7 +248,7 @@ def load_in_task(lazy: Result, threads: int = 1) -> Result:
         with distributed.worker_client() as client:  # the data are persisted on other workers
             return compute(lazy, scheduler=client)[0]
     with ThreadPoolExecutor(threads) if threads > 1 else SynchronousExecutor() as pool:
-        return compute(lazy, scheduler="threads", pool=pool)[0]
+        return compute(lazy, scheduler=THREADS, pool=pool)[0]
 
 
 @contextmanager
@@ -261,8 +264,14 @@ def _reused_pool(threads: int) -> Iterator[ThreadPoolExecutor]:
     _IDLE_POOLS[key] = pool
 
 
+def _chosen_scheduler() -> object:
+    """The user's scheduler, if any. Dask would import `distributed` only to find no client."""
+    may_exist = "distributed" in sys.modules or dask.config.get("scheduler", None)
+    return get_scheduler() if may_exist else None
+
+
 def _client() -> "Client | None":
     """Client of the cluster on which Dask computes; None for a local scheduler."""
     distributed = sys.modules.get("distributed")
-    owner = getattr(get_scheduler(), "__self__", None)
+    owner = getattr(_chosen_scheduler(), "__self__", None)
     return owner if distributed and isinstance(owner, distributed.Client) else None

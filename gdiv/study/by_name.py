@@ -217,7 +217,9 @@ def with_background(context: Context, cube: xr.Dataset, step: int = 1) -> Contex
     ice, images = cube.glacier.values, cube.reflectance.data[:, 0]
     tiles = list_tiles(ice.shape) if step > 1 else [whole_of(ice.shape)]
     tile = max(tiles, key=lambda each: ice[each].sum())
-    on_ice = xr.DataArray(images[:, *tile], dims=("scene", "y", "x")).where(ice[tile][None])
+    scenes = xr.DataArray(images[:, *tile], dims=("scene", "y", "x"))
+    # With other chunks for the mask, Dask would import `distributed` to change them.
+    on_ice = scenes.where(xr.DataArray(ice[tile], dims=("y", "x")).chunk(scenes[0].chunksizes))
     pixels, level = load_in_task((on_ice.count(("y", "x")), on_ice.mean(("y", "x"))))
     level = level.where(pixels >= NEARLY_ALL * pixels.max()).fillna(np.inf)
     scene = int(level.values.argmin())
