@@ -50,6 +50,15 @@ def test_slow_packages_are_loaded_only_when_used(module):
     assert subprocess.check_output([sys.executable, "-c", code], text=True).strip() == ""
 
 
+@pytest.mark.slow
+def test_local_scenes_need_no_packages_of_archives_or_clusters():
+    code = """import sys, dask.array, gdiv.command.stacks
+from gdiv.base import parallel
+assert parallel.load_in_task(dask.array.ones(2).sum()) == 2 and not parallel.has_cluster()
+print(*{'stackstac', 'distributed', 'openpyxl', 'scipy.optimize'} & set(sys.modules))"""
+    assert subprocess.check_output([sys.executable, "-c", code], text=True).strip() == ""
+
+
 def test_names_of_version_0_2_still_work():
     with pytest.warns(DeprecationWarning, match="use gdiv.velocity.export.write_zarr"):
         assert gdiv.write_zarr.__module__ == "gdiv.velocity.export"

@@ -12,7 +12,6 @@ from typing import NamedTuple
 
 import numpy as np
 from scipy import ndimage
-from scipy.interpolate import make_interp_spline
 from scipy.spatial import cKDTree
 
 from gdiv.images.arrays import Flow, Image, Mask, Series
@@ -95,12 +94,19 @@ def _draw_centreline(side: int, sideways: float, rng: np.random.Generator) -> Se
     turn = np.array([[np.cos(angle), -np.sin(angle)], [np.sin(angle), np.cos(angle)]])
     nodes = side * (0.5 + np.stack([along, across], 1) @ turn.T)
     count = int(side * (1 + 2 * OVERHANG) / CENTRELINE_STEP)
-    return make_interp_spline(np.arange(POINTS), nodes)(np.linspace(0, POINTS - 1, count))
+    return _interpolate(nodes, count)
 
 
 def _wave(count: int, spread: float, rng: np.random.Generator) -> Series:
     """Smooth random factor along a centreline, about 1 or less."""
     nodes = rng.uniform(1 - 2 * spread, 1, POINTS)
+    return _interpolate(nodes, count)
+
+
+def _interpolate(nodes: Series, count: int) -> Series:
+    # Slow to import, and the help of every command lists the kinds of cases.
+    from scipy.interpolate import make_interp_spline
+
     return make_interp_spline(np.arange(POINTS), nodes)(np.linspace(0, POINTS - 1, count))
 
 
