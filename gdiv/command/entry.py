@@ -132,6 +132,7 @@ def main(argv: list[str] | None = None) -> int:
     """Run the command and return its exit status; a `FixableError` prints no traceback."""
     if argv is None:  # the process is that of the command, not of a user's program
         save_addresses()
+        gc.freeze()  # the imported modules stay in use
         gc.set_threshold(*COLLECTIONS)
         atexit.register(gc.freeze)  # nothing needs to be collected at its end
     for stream in (sys.stdout, sys.stderr):
