@@ -1,6 +1,5 @@
 """The centreline, the profile and the pictures of a velocity, each made once for all files."""
 
-import io
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
@@ -16,6 +15,7 @@ from gdiv.figures.along_flow import plot_course, plot_profile_in_time, plot_spee
 from gdiv.figures.change import has_trend, plot_speed_in_time, plot_trend
 from gdiv.figures.panels import styled
 from gdiv.figures.report.context import Context
+from gdiv.figures.report.png import encode_png
 from gdiv.images.arrays import Image
 from gdiv.velocity.derived.along_line import sample_profile
 from gdiv.velocity.derived.field import Field, ProductError
@@ -83,7 +83,7 @@ def _upright_image(image: Image | None, velocity: xr.Dataset) -> Image | None:
 def as_png(figure: Figure, dpi: int = DPI) -> bytes:
     """Draw and close a figure, and return the content of its PNG file."""
     plt.close(figure)
-    content = io.BytesIO()
     figure.set_dpi(dpi)
-    FigureCanvasAgg(figure).print_png(content)  # savefig would draw the figure twice
-    return content.getvalue()
+    canvas = FigureCanvasAgg(figure)
+    canvas.draw()  # savefig would draw the figure twice
+    return encode_png(np.asarray(canvas.buffer_rgba()), dpi)
