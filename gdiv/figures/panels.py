@@ -199,6 +199,7 @@ def draw_image(
     if not isinstance(limits, Normalize):
         limits = Normalize(*(limits or np.nanpercentile(values, STRETCH)))
     picture = axis.imshow(values, cmap=colours, extent=extent, norm=limits, interpolation="nearest")
+    picture.set_interpolation_stage("data")  # the same pixels, from one band instead of four
     if background is None:
         axis.set_facecolor(NO_DATA if colours == GREY else NO_VALUE)
     axis.set_title(title, loc="left", color=INK)
