@@ -21,6 +21,8 @@ OPTIONS: dict[str, Any] = {
     "error_model": "numpy",
     "fastmath": {"reassoc", "contract", "nsz", "arcp"},
 }
+#: Without its runtime, Numba emits no counting of references, which LLVM would have to remove.
+WITHOUT_ALLOCATION = OPTIONS | {"_nrt": False}
 
 
 def compile_kernel(function: Kernel) -> Kernel:
@@ -29,10 +31,19 @@ def compile_kernel(function: Kernel) -> Kernel:
     Numba raises without a writable cache folder next to the code or in the user's home, as in a
     read-only container. Each process then compiles the kernel.
     """
+    return _cached(function, OPTIONS)
+
+
+def in_place_kernel(function: Kernel) -> Kernel:
+    """Compile like `compile_kernel`, but sooner, a kernel that makes and returns no array."""
+    return _cached(function, WITHOUT_ALLOCATION)
+
+
+def _cached(function: Kernel, options: dict[str, Any]) -> Kernel:
     try:
-        return njit(cache=True, **OPTIONS)(function)
+        return njit(cache=True, **options)(function)
     except RuntimeError:
-        return njit(**OPTIONS)(function)
+        return njit(**options)(function)
 
 
 def inline_kernel(function: Kernel) -> Kernel:
@@ -51,5 +62,5 @@ def small_kernel(function: Kernel) -> Kernel:
     It may take and return vectors, and compiles faster than an `inline_kernel` with several calls.
     """
     # It cannot allocate: counting the references to its arrays would take longer than its work.
-    options = OPTIONS | {"forceinline": True, "no_cpython_wrapper": True, "_nrt": False}
+    options = WITHOUT_ALLOCATION | {"forceinline": True, "no_cpython_wrapper": True}
     return njit(**options)(function)

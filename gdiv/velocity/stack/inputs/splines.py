@@ -9,7 +9,7 @@ import cv2
 import numpy as np
 
 from gdiv.images.arrays import Image
-from gdiv.images.compilation import FloatArray, compile_kernel, f32, small_kernel
+from gdiv.images.compilation import FloatArray, f32, in_place_kernel, small_kernel
 from gdiv.images.vectors import LANES, ROW, Vector, fill, if_equal, load_square, slide_down, store
 
 Taps = tuple[f32, f32, f32, f32]
@@ -64,7 +64,7 @@ def displace(image: Image, field: Image) -> Image:
     return out[: len(image), : image.shape[1]]
 
 
-@compile_kernel
+@in_place_kernel
 def _displace(
     image: FloatArray, spline: FloatArray, field: FloatArray, square: FloatArray, out: FloatArray
 ) -> None:

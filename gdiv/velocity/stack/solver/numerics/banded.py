@@ -5,7 +5,7 @@ from typing import Any
 import numpy as np
 from scipy import linalg
 
-from gdiv.images.compilation import FloatArray, compile_kernel
+from gdiv.images.compilation import FloatArray, in_place_kernel
 from gdiv.images.vectors import LANES, load, store
 
 
@@ -35,7 +35,7 @@ class Banded:
         return sides[self._place].reshape(right.shape)
 
 
-@compile_kernel
+@in_place_kernel
 def _substitute(columns: FloatArray, lengths: Any, sides: FloatArray) -> None:
     """Solve with a banded factor and with its transpose, for 16 right sides at once, in place."""
     for n in range(len(columns)):

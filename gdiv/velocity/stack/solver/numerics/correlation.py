@@ -10,7 +10,7 @@ import numpy as np
 from scipy import sparse
 
 from gdiv.images.arrays import Image, Mask, Series
-from gdiv.images.compilation import FloatArray, compile_kernel, f32, small_kernel
+from gdiv.images.compilation import FloatArray, f32, in_place_kernel, small_kernel
 from gdiv.images.vectors import LANES, fill, load, store
 from gdiv.velocity.stack.inputs.cells import PATCH, Numbers, number_cells, pool
 from gdiv.velocity.stack.inputs.scenes import VARIANCE
@@ -78,7 +78,7 @@ class Correlator:
         _add(flat, self._images[first], other, self._numbers, starts, taps, *weights, *work)
 
 
-@compile_kernel
+@in_place_kernel
 def _add(
     volume: FloatArray,
     first: FloatArray,

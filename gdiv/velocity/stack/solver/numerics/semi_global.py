@@ -4,7 +4,7 @@ import numpy as np
 
 from gdiv.base.parallel import in_parallel
 from gdiv.images.arrays import Image
-from gdiv.images.compilation import FloatArray, compile_kernel, f32, small_kernel
+from gdiv.images.compilation import FloatArray, f32, in_place_kernel, small_kernel
 from gdiv.images.vectors import LANES, Vector, fill, if_less, load, smallest, store
 from gdiv.velocity.stack.inputs.cells import Numbers
 
@@ -30,7 +30,7 @@ def sum_along_paths(cost: Image, numbers: Numbers, step: f32, jump: f32) -> Imag
     return np.add(forward, backward, out=forward).reshape(cost.shape)
 
 
-@compile_kernel
+@in_place_kernel
 def _follow(
     costs: FloatArray,
     numbers: Numbers,
@@ -57,7 +57,7 @@ def _follow(
                 for row in range(count):
                     for k in range(count):
                         turned[row, k] = work[k, row]
-                _spread(turned, 0, width, step, work)
+                _spread(turned, np.intp(0), width, step, work)  # a literal compiles it again
                 for row in range(count):
                     for k in range(count):
                         paths[own, np.uintp(row * count + k)] = work[k, row]
@@ -73,7 +73,9 @@ def _lesser(a: Vector, b: Vector) -> Vector:
 
 
 @small_kernel
-def _spread(costs: FloatArray, start: int, stride: int, step: f32, out: FloatArray) -> f32:
+def _spread(
+    costs: FloatArray, start: int | np.intp, stride: int, step: f32, out: FloatArray
+) -> f32:
     """Let each row of candidates be reached from others for a `step` per row; give the minimum."""
     count, width = out.shape
     lowest = fill(NEVER)
