@@ -11,11 +11,10 @@ import sys
 import time
 from collections import Counter
 from tempfile import TemporaryDirectory
-from traceback import walk_stack
 from types import FrameType
 
-#: Seconds between samples.
-INTERVAL = 0.005
+#: Seconds between samples. Each one disturbs the command, and a second still has fifty.
+INTERVAL = 0.02
 #: Parts by a piece of the name of a file. The first that occurs in a call stack counts.
 START_UP = {
     "importlib._bootstrap": "imports",
@@ -41,9 +40,13 @@ def sample_command() -> None:
     seconds: Counter[str] = Counter()
 
     def sample(_: int, frame: FrameType | None) -> None:
-        files = " ".join(each.f_code.co_filename for each, _ in walk_stack(frame))
-        part = next(part for piece, part in PARTS.items() if piece in files)
-        seconds[part] += time.process_time() - seconds.total()
+        spent = time.process_time() - seconds.total()
+        files = ""
+        while frame:
+            files += frame.f_code.co_filename
+            frame = frame.f_back
+        seconds[next(part for piece, part in PARTS.items() if piece in files)] += spent
+        seconds["this sampler"] += time.process_time() - seconds.total()
 
     signal.signal(signal.SIGPROF, sample)
     signal.setitimer(signal.ITIMER_PROF, INTERVAL, INTERVAL)
@@ -61,6 +64,7 @@ def main() -> None:
     """Run the command twice, each time in a new process."""
     with TemporaryDirectory() as folder:
         variables = os.environ | dict.fromkeys(THREADS, "1") | {"NUMBA_CACHE_DIR": folder}
+        variables["PYTHONDONTWRITEBYTECODE"] = ""  # an installed package has its bytecode
         for run in ("first", "later"):
             print(run, file=sys.stderr)
             command = [sys.executable, __file__, "stack", sys.argv[1], "-o", f"{folder}/{run}"]
