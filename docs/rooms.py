@@ -7,6 +7,7 @@ inside functions; type-only imports count.
 
 import ast
 import sys
+from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
@@ -20,6 +21,7 @@ ORDER = (
 )  # fmt: skip
 
 
+@cache
 def imported(path: Path) -> set[str]:
     """Dotted names that a module imports."""
     names: set[str] = set()
