@@ -1,5 +1,6 @@
 """Shared fixtures: a small twin, a smoke run, real scenes, a browser."""
 
+import gc
 import os
 import re
 import subprocess
@@ -99,6 +100,11 @@ def pytest_collection_modifyitems(items):
     # Otherwise one process would run the study alone at the end.
     first = {item.path for item in with_smoke} | {ROOT / "tests" / "test_landsat.py"}
     items.sort(key=lambda item: item.path not in first)
+
+
+def pytest_collection_finish():
+    """Keep the garbage collector from searching all modules and tests again and again."""
+    gc.freeze()
 
 
 @pytest.hookimpl(optionalhook=True)
