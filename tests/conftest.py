@@ -72,13 +72,43 @@ FURTHER = (
     "tests/study/runner/test_run.py",
     "tests/study/stored/test_cluster.py",
 )
-#: Faults of storage, sweeps and scores of networks, which take 15 to 80 core-seconds each.
+#: Faults of storage, sweeps and scores of networks, which take 5 to 80 core-seconds each.
 LONG = (
     "tests/study/stored/test_object_store.py",
     "tests/study/stored/test_outputs.py",
     "tests/pretraining/test_gpu.py",
     "tests/pretraining/test_stages.py::test_shipped_weights",
     "tests/test_mutations.py::test_every_mutation_of_an_item",
+    "tests/flow/raft/test_hybrid.py::test_rotating_the_images",
+    "tests/flow/training/test_tiles.py::test_all_glaciers",
+    "tests/imagery/files/test_connections.py::test_judging_and_loading",
+    "tests/imagery/files/test_locations.py::test_copernicus_data_space",
+    "tests/imagery/stac/test_archive.py::test_other_archives",
+    "tests/study/runner/test_plan.py::test_the_bytes_to_read",
+    "tests/study/stored/test_replaced.py",
+    "tests/study/stored/test_results_damage.py::test_damage_to_every_kind",
+    "tests/study/test_annual.py",
+    "tests/test_notebooks.py::test_executed_notebooks_are_published",
+    "tests/twin/test_sample_pair.py::test_a_user_function",
+    "tests/twin/test_scenes.py::test_an_interrupted_rendering",
+    "tests/validation/benchmark/test_running.py",
+    "tests/validation/benchmark/test_scores.py::test_intervals_cover",
+    "tests/validation/benchmark/test_suite.py::test_a_twin_is_rendered",
+    "tests/velocity/stack/large/test_tiled.py::test_the_command_writes",
+    "tests/velocity/test_displacement_in_blocks.py",
+)
+#: Tests of installations, terminals and workers, in which each new process imports gdiv again.
+PROCESSES = (
+    "tests/base/test_errors.py::test_a_missing_package",
+    "tests/base/test_errors.py::test_a_run_without_its_packages",
+    "tests/base/test_startup.py",
+    "tests/base/test_telemetry.py::test_the_variable_is_set",
+    "tests/command/test_entry.py::test_a_closed_pipe",
+    "tests/command/test_entry.py::test_a_user_style",
+    "tests/command/test_entry.py::test_glaciers_are_listed_in_an_ascii",
+    "tests/flow/horn_schunck/test_search.py::test_the_process_that_compiles",
+    "tests/study/runner/test_plan.py::test_a_search_does_not_import",
+    "tests/velocity/stack/test_checkpoints.py::test_a_single_block_is_solved_on_a_worker",
 )
 
 
@@ -88,7 +118,7 @@ def pytest_itemcollected(item):
     # Of all runs, `make test` keeps the smoke study and the stack against GPS.
     has_own_run = item.get_closest_marker("run") and not fixtures & {"smoke", "swiss"}
     needs_more = fixtures & {"browser", "wheel", "unprivileged_user"}
-    if has_own_run or needs_more or item.nodeid.startswith(FURTHER + LONG):
+    if has_own_run or needs_more or item.nodeid.startswith(FURTHER + LONG + PROCESSES):
         item.add_marker("further")
 
 
