@@ -29,7 +29,7 @@ def find_retreat(cells: Cells, velocity: Image, snow: Image) -> Image:
     distance = dijkstra(_neighbours(cells), False, sources, min_only=True)
     ends = _follow(cells, velocity)
     # Ice that leaves the images may turn anywhere.
-    leaves = ((places[ends] < STEP) | (places[ends] + STEP >= cells.zones.shape)).any(1)
+    leaves = ((places[ends] == 0) | (places[ends] + 1 == cells.zones.shape)).any(1)
     back = np.zeros(cells.count, bool)
     back[cells.ice] = (cover < BARE * cover.max()) & (distance[ends] < distance - NEARER) & ~leaves
     return (3 * cells.smooth(back, PATCH) - 0.6).clip(0, 1)
