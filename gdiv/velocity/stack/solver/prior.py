@@ -32,21 +32,24 @@ ALONG_Y: Stencil = [(0, 0, -0.5), (0, 1, -0.5), (1, 0, 0.5), (1, 1, 0.5)]
 class Weights:
     """Weights of the squared rows, for a velocity relative to the local speed.
 
-    They were chosen on drawn tongues, where a third of the first three changes the error by under
-    a twentieth. A wall of five times the weight slows narrow ice.
+    They were chosen on drawn tongues, and by how well they fill gaps that were cut into real stacks.
+    Five times the curvature flattens real streams; five times the wall slows narrow ice.
     """
 
-    slope: float = 30.0
-    curvature: float = 100.0  # per squared half-width in cells
-    divergence: float = 30.0  # without a thickness, continuous flux is a small divergence
+    slope: float = 20.0
+    curvature: float = 20.0  # per squared half-width in cells
+    divergence: float = 80.0  # without a thickness, continuous flux is a small divergence
     through_wall: float = 60.0
+    # Between parallel walls, the ice follows them and keeps its profile.
+    slope_across: float = 200.0
+    flow_across: float = 400.0  # divided by the squared half-width in cells
     speed_window: float = 16.0  # sigma of the local speed, pixels
     # The local speed includes this part of the mean square speed of all ice, or ice that seems
     # still could never start to move.
     shared: float = 0.25
     # Sigma of the window of the factor that restores the speed, pixels, and its expected size.
     factor_window: float = 32.0
-    factor_spread: float = 0.15
+    factor_spread: float = 0.1
     # Factor by which the equations overstate their precision, since neighbouring pixels and pairs
     # with a common scene share their noise. With 3, the prior became ever weaker.
     redundancy: float = 12.0
@@ -69,7 +72,8 @@ class Prior:
         slopes, curvatures = (
             differences(cells.numbers, cells.zones, each) for each in (SLOPES, CURVATURES)
         )
-        lengths = _mean_of_rows(curvatures) @ np.maximum(valley.half_width / CELL, 1)
+        widths = np.maximum(valley.half_width / CELL, 1)
+        lengths = _mean_of_rows(curvatures) @ widths
         smoothness = [
             WEIGHTS.slope**0.5 * slopes,
             WEIGHTS.curvature**0.5 * sparse.diags_array(lengths) @ curvatures,
@@ -77,15 +81,26 @@ class Prior:
         flattened = sparse.vstack(smoothness) @ sparse.diags_array(1 / self.valley.profile)
         rows = [sparse.kron(flattened, np.eye(2))]
         if physics:
-            rows += [self._divergence(), self._through_walls()]
+            gradient = [differences(cells.numbers, cells.zones, [n]) for n in (ALONG_X, ALONG_Y)]
+            crossing = block_diagonal((valley.channel / widths[:, None])[:, None]).tocsr()
+            rows += [
+                self._divergence(*gradient),
+                self._slope_across(*gradient),
+                WEIGHTS.flow_across**0.5 * crossing[cells.ice],
+                self._through_walls(),
+            ]
         self._rows = sparse.vstack(rows, "csr")
         self._rows.eliminate_zeros()
         self._means = _mean_of_rows(self._rows)
 
-    def _divergence(self) -> Any:
-        along_x, along_y = (
-            differences(self.cells.numbers, self.cells.zones, [each]) for each in (ALONG_X, ALONG_Y)
-        )
+    def _slope_across(self, along_x: Any, along_y: Any) -> Any:
+        # One corner stands for the four cells of a row, whose vectors may differ in sign.
+        channel = self.valley.channel[along_x.indices[along_x.indptr[:-1]]]
+        x, y = map(sparse.diags_array, channel.T)
+        slope = (x @ along_x + y @ along_y) @ sparse.diags_array(1 / self.valley.profile)
+        return WEIGHTS.slope_across**0.5 * sparse.kron(slope[channel.any(1)], np.eye(2))
+
+    def _divergence(self, along_x: Any, along_y: Any) -> Any:
         divergence = sparse.kron(along_x, [[1, 0]]) + sparse.kron(along_y, [[0, 1]])
         return WEIGHTS.divergence**0.5 * divergence
 
@@ -103,7 +118,7 @@ class Prior:
 
     def rows(self, speed: Image) -> Any:
         """Scale the rows by the local speed of each cell."""
-        return sparse.diags_array(1 / (self._means @ speed.repeat(2))) @ self._rows
+        return sparse.diags_array(1 / (self._means @ speed.repeat(2)).clip(1e-12)) @ self._rows
 
 
 def restore_speed(cells: Cells, equations: Equations, velocity: Image, step: Image) -> Image:

@@ -28,6 +28,11 @@ WIDTH_WINDOW = 8.0
 OUTFLOW = 0.7
 #: Width of the rim in which the edge of the ice may retreat, m, and at most in half-widths.
 RIM, RIM_PART = 120.0, 0.5
+#: Multiples of `WIDEST` between which a channel becomes a basin, with streams of its own.
+BASIN = (1.1, 1.6)
+#: Sigma of the window of the walls that guide a cell, half-widths, and those that are blended to
+#: it, pixels.
+CHANNEL_WINDOW, CHANNEL_WINDOWS = 0.7, (6.0, 12.0, 24.0, 48.0)
 
 
 class Valley(NamedTuple):
@@ -40,6 +45,7 @@ class Valley(NamedTuple):
     pixel_profile: Image  # (H, W)
     rim: Image  # 1 at the margin, 0 beyond the reach of its retreat
     across: Image  # (H, W); from 0 in the middle of the ice to 1 at a wall
+    channel: Image  # (cells, 2); across parallel walls, and zero in a basin
 
 
 def find_valley(cells: Cells, spacing: float, flow: Image | None = None) -> Valley:
@@ -67,7 +73,10 @@ def find_valley(cells: Cells, spacing: float, flow: Image | None = None) -> Vall
     profile = profile_at(across, GLEN, 0)
     reach = np.minimum(RIM / spacing, RIM_PART * half_width)
     rim = (2 - 2 * cells.average(depth) / (1.3 * reach)).clip(0, 1) * cells.ice
-    return Valley(half_width, cells.average(profile), wall, normal, profile, rim, across)
+    basin = _half_width(distance_from(edge) * ice, cells, BASIN[1] * widest) / widest
+    channel = _find_channel(cells, normal, wall, half_width)
+    channel *= np.interp(basin, BASIN, (1, 0))[:, None]
+    return Valley(half_width, cells.average(profile), wall, normal, profile, rim, across, channel)
 
 
 def profile_at(across: Image, power: Image | float, dead: Image | float) -> Image:
@@ -80,6 +89,20 @@ def reshaped(valley: Valley, cells: Cells, shapes: Image) -> Valley:
     pixels = spread(cells.to_grid(shapes), cells.zones == ICE, CELL, valley.across.shape)
     profile = np.where(valley.across > 0, profile_at(valley.across, *np.moveaxis(pixels, -1, 0)), 1)
     return valley._replace(profile=cells.average(profile), pixel_profile=profile)
+
+
+def _find_channel(cells: Cells, normal: Image, wall: Mask, half_width: Image) -> Image:
+    """Mean normal of the nearby walls, without its sign; it shrinks as they disagree."""
+    x, y = normal.T
+    doubled = np.column_stack([x * x - y * y, 2 * x * y])  # opposite walls agree at twice the angle
+    mean = np.zeros(cells.count, complex)
+    for sigma, unit in zip(CHANNEL_WINDOWS, np.eye(len(CHANNEL_WINDOWS)), strict=True):
+        part = np.interp(CHANNEL_WINDOW * half_width, CHANNEL_WINDOWS, unit)
+        near = cells.smooth(np.column_stack([doubled, wall]) * wall[:, None], sigma)
+        # A straight wall at a distance of two sigma counts half.
+        mean += part * (near[:, :2] @ [1, 1j]) / np.hypot(near[:, 2], 0.1 * CELL / sigma)
+    channel = np.abs(mean) ** 2 * np.exp(0.5j * np.angle(mean))
+    return np.column_stack([channel.real, channel.imag])
 
 
 def _half_width(inside: Image, cells: Cells, widest: float) -> Image:
