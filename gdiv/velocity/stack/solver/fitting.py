@@ -1,8 +1,10 @@
 """Fit many pairs for one velocity, and weigh each rung of intervals where it shows motion."""
 
 from collections.abc import Iterator
+from copy import copy
 from dataclasses import dataclass
 from functools import lru_cache
+from typing import Self
 
 import numpy as np
 
@@ -20,6 +22,7 @@ from gdiv.velocity.stack.inputs.pairs import (
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.inputs.splines import spline_coefficients
+from gdiv.velocity.stack.inputs.stripes import find_stripes
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.stationary_layer import Fit, Source, fit_pair, stationary_penalty
 
@@ -28,15 +31,18 @@ from gdiv.velocity.stack.solver.stationary_layer import Fit, Source, fit_pair, s
 FARTHEST = 45.0
 #: Sigma of the window in which the scores of a rung are averaged, pixels.
 RUNG_WINDOW = 12.0
-#: Mean square of the positive scores that chance gives a pair.
-CHANCE = 0.5
+#: Squared mean score at which a rung counts half; chance gives a single pair 0.5.
+CHANCE = 0.3
 #: Weight of the main pairs where no pair shows motion. Bare ice is then probably still, while snow
 #: hides its motion.
 ON_BARE_ICE, ON_SNOW = 0.3, 0.1
 #: Motion from which the score of a pair counts fully, pixels.
-DISTINCT = 1.0
+DISTINCT = 1.6
 #: Motion of the ice nearby from which a pair without a score has no weight, pixels.
 LASTING = 8.0
+#: Factor of the penalty of the stationary layer on striped ice. With 10, real stationary patterns
+#: begin to slow it.
+ON_STRIPES = 6.0
 
 
 class Stack:
@@ -56,6 +62,13 @@ class Stack:
         #: The same of each rung; zero if it has no pair.
         rungs = [[pair for pair in pairs if pair.rung == rung] for rung in range(len(LADDER))]
         self.intervals = np.array([typical_interval(each) if each else 0 for each in rungs])
+
+    def with_stripes(self, velocity: Image) -> Self:
+        """Give the stripes along a flow to the moving layer."""
+        stripes = find_stripes(self.scenes.images, self.cells, velocity)
+        stack = copy(self)
+        stack.penalty = self.penalty * (1 + (ON_STRIPES - 1) * self.cells.patch_mean(stripes))
+        return stack
 
     def span_of(self, pair: Pair) -> Span:
         """Name the earlier and the later season of a pair."""

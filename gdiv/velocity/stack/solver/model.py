@@ -69,7 +69,7 @@ FLOW_WINDOW = 12.0
 RESOLVED = 12.0
 #: Range of the factor of the prior. Real scenes share errors that the images would take for detail
 #: of the flow, so they always ask for less.
-STIFFNESS = (0.5, 2.0)
+STIFFNESS = (0.5, 3.0)
 #: Part of the information across a bare margin that is dropped; the rest keeps a solution.
 RIM = 0.99
 report = logging.getLogger(__name__).info
@@ -182,6 +182,26 @@ def solve(
 ) -> tuple[Solution, Support]:
     """Fit the model; return the solution, and its support before the held-out pairs joined."""
     fitted = [pair for pair in stack.pairs if not pair.held_out]
+    state = _search(stack, fitted, reach, limit, timeline)
+    state = replace(state, stack=stack.with_stripes(state.velocity))
+    report("solving")
+    for number in range(STEPS[1]):
+        state = _step(state, fitted, registers=number < STEPS[1] - 1, varies=not steady)
+        if number == 0 and stack.physics:
+            state = _with_margins(state)
+
+    report("checking the solution with pairs that were held out")
+    support = state.support(stack.pairs)
+    for number in range(STEPS[2]):
+        # The mean follows the pace one step later.
+        state = _step(state, stack.pairs, False, varies=not steady and number < STEPS[2] - 1)
+    return _without_retreat(state) if stack.physics else state, support
+
+
+def _search(
+    stack: Stack, fitted: Pairs, reach: Reach, limit: float, timeline: Timeline
+) -> Solution:
+    """Search, register the scenes with that motion, and search again."""
     report(f"registering {len(stack.scenes.years)} scenes in {len(stack.pairs)} pairs")
     state = _register(stack, fitted, timeline)
     report("searching")
@@ -195,19 +215,7 @@ def solve(
     report("searching again")
     support = state.support(early)
     reach = adapted(reach, stack, state.velocity, limit)
-    state = _start(state, find_start(stack, state.placed, reach, support.weigh_scenes()))
-    report("solving")
-    for number in range(STEPS[1]):
-        state = _step(state, fitted, registers=number < STEPS[1] - 1, varies=not steady)
-        if number == 0 and stack.physics:
-            state = _with_margins(state)
-
-    report("checking the solution with pairs that were held out")
-    support = state.support(stack.pairs)
-    for number in range(STEPS[2]):
-        # The mean follows the pace one step later.
-        state = _step(state, stack.pairs, False, varies=not steady and number < STEPS[2] - 1)
-    return _without_retreat(state) if stack.physics else state, support
+    return _start(state, find_start(stack, state.placed, reach, support.weigh_scenes()))
 
 
 def refine(state: Solution, scenes: Scenes, pairs: Pairs, start: Image) -> Image:
