@@ -48,16 +48,18 @@ def flag_pixels(
     velocity: xr.Dataset,
     ice: xr.DataArray | None,
     uphill: xr.DataArray | None = None,
+    limit: xr.DataArray | float = GCOS_THRESHOLD,
     **known: xr.DataArray,
 ) -> xr.DataArray:
     """Flag the pixels of a mosaic or of a pair: int16 ``(y, x)``, a sum of the bits of `FLAGS`.
 
     `uphill` and the further flags in `known` are boolean. A mosaic inherits flags from its pairs.
+    A vector is uncertain if two standard errors exceed the `limit`, m/yr.
     """
     missing = velocity.vx.isnull()
     conditions = {
         "no_vector": missing,
-        "uncertain": ~(2 * velocity.v_error <= GCOS_THRESHOLD) & ~missing,
+        "uncertain": ~(2 * velocity.v_error <= limit) & ~missing,
     }
     if "count" in velocity:
         conditions["few_pairs"] = ~(velocity["count"] >= MIN_PAIRS)

@@ -73,10 +73,9 @@ class Surface:
         uphill = None if self._slope is None else is_uphill(velocity, self._slope)
         masks = self.ice, motion.filled, motion.stationary
         ice, filled, stationary = (xr.DataArray(mask, dims=YX) for mask in masks)
-        limit = np.maximum(UNCERTAIN * velocity.v, GCOS_THRESHOLD)
-        uncertain = ~(2 * velocity.v_error <= limit) & velocity.vx.notnull()
+        limit = (UNCERTAIN * velocity.v).clip(GCOS_THRESHOLD)
         velocity["flags"] = flag_pixels(
-            velocity, ice, uphill, filled=filled, stationary=stationary, uncertain=uncertain
+            velocity, ice, uphill, limit, filled=filled, stationary=stationary
         )
         return velocity
 
