@@ -40,9 +40,11 @@ ON_BARE_ICE, ON_SNOW = 0.3, 0.1
 DISTINCT = 1.6
 #: Motion of the ice nearby from which a pair without a score has no weight, pixels.
 LASTING = 8.0
-#: Factor of the penalty of the stationary layer on striped ice. With 10, real stationary patterns
-#: begin to slow it.
-ON_STRIPES = 6.0
+#: Motion up to which the two layers mix, pixels.
+MIXED = 1.5
+#: Further penalty of the stationary layer there if bare ice has stripes, relative to the usual one.
+#: With more, real stationary patterns slow the ice.
+ON_STRIPES = 60.0
 
 
 class Stack:
@@ -55,6 +57,7 @@ class Stack:
         self.physics = physics
         self.cells = Cells(scenes.ice, scenes.seen)
         self.snow = self.cells.average(scenes.snow)
+        self.striped = np.zeros_like(self.snow)  # known once there is a flow
         self.penalty = stationary_penalty(self.cells, self.snow, stationary)
         self.main = main_pairs(pairs)
         #: Typical interval of the main pairs, years.
@@ -65,9 +68,11 @@ class Stack:
 
     def with_stripes(self, velocity: Image) -> Self:
         """Give the stripes along a flow to the moving layer."""
-        stripes = find_stripes(self.scenes.images, self.cells, velocity)
-        stack = copy(self)
-        stack.penalty = self.penalty * (1 + (ON_STRIPES - 1) * self.cells.patch_mean(stripes))
+        stack, cells = copy(self), self.cells
+        stack.striped = find_stripes(self.scenes.images, cells, velocity)
+        motion = cells.smooth(np.hypot(*velocity.T), RUNG_WINDOW) * self.interval
+        extra = ON_STRIPES * stack.striped * (1 - self.snow) * np.exp(-((motion / MIXED) ** 2))
+        stack.penalty = self.penalty * (1 + cells.patch_mean(extra))
         return stack
 
     def span_of(self, pair: Pair) -> Span:
