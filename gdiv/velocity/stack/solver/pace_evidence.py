@@ -6,7 +6,7 @@ import numpy as np
 from scipy import sparse, spatial
 
 from gdiv.images.arrays import Image, Series
-from gdiv.images.compilation import FloatArray, compile_kernel, f32
+from gdiv.images.compilation import FloatArray, f32, in_place_kernel
 from gdiv.velocity.stack.inputs.cells import CELL, Cells, Numbers
 from gdiv.velocity.stack.inputs.pairs import ANNUAL, Pair
 from gdiv.velocity.stack.solver.numerics.equations import Equations
@@ -87,7 +87,7 @@ def measure_pull(
     return Pull(np.array([pull, weight]), sums[:, :SHIFT_X].copy())
 
 
-@compile_kernel
+@in_place_kernel
 def _project(
     equations: FloatArray,
     velocity: FloatArray,

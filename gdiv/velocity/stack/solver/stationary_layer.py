@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask
-from gdiv.images.compilation import FloatArray, compile_kernel, f32, small_kernel
+from gdiv.images.compilation import FloatArray, f32, in_place_kernel, small_kernel
 from gdiv.images.vectors import (
     LANES,
     Vector,
@@ -109,7 +109,7 @@ def fit_pair(
     return Fit(Equations(moving), Equations(staying), Equations(both), score, seen)
 
 
-@compile_kernel
+@in_place_kernel
 def _sum_products(
     first: FloatArray,
     second: FloatArray,
@@ -169,7 +169,7 @@ def _sum_products(
         seen[cell] = of_patches[patch[cell], 0] > pixels
 
 
-@compile_kernel
+@in_place_kernel
 def _add_windows(
     products: FloatArray,
     starts: Numbers,
@@ -219,7 +219,7 @@ def _regress(
     return left, moved, still, mean, mean_moved, moved * mf
 
 
-@compile_kernel
+@in_place_kernel
 def _fit_layers(windows: FloatArray, penalty: FloatArray, layers: FloatArray) -> None:
     """Fit the window of each patch, and fill its column of `layers`."""
     n, without = windows.shape[1], fill(WITHOUT)
@@ -252,7 +252,7 @@ def _pull(products: FloatArray, row: int, at: int, layers: FloatArray, patch: in
     return total
 
 
-@compile_kernel
+@in_place_kernel
 def _linearise_cells(
     products: FloatArray, seen: Mask, patches: Numbers, layers: FloatArray, out: FloatArray
 ) -> None:
@@ -270,7 +270,7 @@ def _linearise_cells(
             out[n, 4] = weight * _pull(products, n, y, layers, patch)
 
 
-@compile_kernel
+@in_place_kernel
 def _linearise_patches(
     products: FloatArray, layers: FloatArray, staying: FloatArray, both: FloatArray
 ) -> None:
