@@ -6,7 +6,7 @@ import xarray as xr
 from gdiv.images.arrays import Mask
 from gdiv.velocity.derived.field import find_ice
 from gdiv.velocity.flags import has_flag
-from gdiv.velocity.stack.change.statement import Errors, with_change
+from gdiv.velocity.stack.change.statement import Errors, relative_to_speed, with_change
 from gdiv.velocity.stack.large.tiled import blank_of, list_maps
 from gdiv.velocity.stack.notes import give_verdict
 
@@ -36,9 +36,7 @@ def _bound_errors(velocity: xr.Dataset, ice: Mask) -> Errors:
     speed = velocity.v.values[trusted]
 
     def relative(layer: xr.DataArray) -> float:
-        errors = layer.values[trusted]
-        valid = np.isfinite(errors + speed)
-        return float(errors[valid].sum() / speed[valid].sum()) if valid.any() else np.nan
+        return relative_to_speed(layer.values[trusted], speed)
 
     periods = np.array([relative(year) for year in velocity.annual_v_change_error])
     return Errors(periods, relative(velocity.v_trend_error), relative(velocity.v_seasonal_error))

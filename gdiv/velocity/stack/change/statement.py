@@ -34,13 +34,13 @@ def with_change(velocity: xr.Dataset, errors: Errors, summer: float) -> xr.Datas
     speed, annual = velocity.v.values[trusted], velocity.annual_v.values[:, trusted]
     typical = speed.mean() if speed.size else np.nan
     # Each period is compared with the mean on its own pixels, since cloud hides other ice in each.
-    series = typical * np.array([_relative(each, speed) for each in annual])
+    series = typical * np.array([relative_to_speed(each, speed) for each in annual])
     trend, trend_error = velocity.v_trend.values[trusted], velocity.v_trend_error.values[trusted]
-    cycle = _relative(velocity.v_seasonal.values[trusted], speed)
+    cycle = relative_to_speed(velocity.v_seasonal.values[trusted], speed)
     winter = max(1 - summer * cycle, 0.01)
     years = np.ptp(velocity.year.values)
     numbers = {
-        "relative_trend": _relative(trend, speed),
+        "relative_trend": relative_to_speed(trend, speed),
         "relative_trend_error": errors.trend,
         "summer_ratio": 1 + cycle / winter,
         "summer_ratio_error": errors.cycle / winter**2,
@@ -61,8 +61,9 @@ def with_change(velocity: xr.Dataset, errors: Errors, summer: float) -> xr.Datas
     )
 
 
-def _relative(values: Any, speed: Any) -> float:
-    known = np.isfinite(values)
+def relative_to_speed(values: Any, speed: Any) -> float:
+    """Divide the sum of some values by that of the speed, where both are known."""
+    known = np.isfinite(values + speed)
     return float(values[known].sum() / speed[known].sum()) if known.any() else np.nan
 
 
