@@ -34,7 +34,8 @@ class Period(NamedTuple):
     pace: Image
     extra: Image  # (cells, 2); velocity of an event
     error: Image  # of the pace
-    extra_error: Image  # of the event, and from warped scenes
+    extra_error: Image  # of the event
+    warp: float  # false motion of warped scenes, which may hide a change
     mean_error: float  # of the pace of all ice
     pairs: Image  # number of those that measure it
     measured: Mask  # by the search for events
@@ -92,9 +93,8 @@ def trace_history(
             pace=(1 + pace.amounts @ own).clip(0).astype(np.float32),
             extra=event.extra,
             error=pace.error(change).astype(np.float32),
-            extra_error=np.hypot(
-                event.error, np.float32(warp / np.ptp(timeline.ends(span)).clip(0.1))
-            ),
+            extra_error=event.error,
+            warp=float(warp / np.ptp(timeline.ends(span)).clip(0.1)),
             mean_error=float(np.hypot(pace.error_of_mean(change), event.error.sum() / total_speed)),
             pairs=count,
             measured=event.measured,
@@ -109,7 +109,7 @@ def trace_history(
     for weight, period in zip(slope.tolist(), periods.values(), strict=True):
         usual = state.velocity * period.pace[:, None]
         trend.value[:] += weight * (np.hypot(*(usual + period.extra).T) - np.hypot(*usual.T))
-        trend.error[:] = np.hypot(trend.error, weight * period.extra_error)
+        trend.error[:] = np.hypot(trend.error, weight * np.hypot(period.extra_error, period.warp))
     unsure = np.linalg.norm(slope * [events.get(span, calm).error.sum() for span in spans])
     trend = trend._replace(mean_error=float(np.hypot(trend.mean_error, unsure / total_speed)))
     summers = (timeline.kinds == Kind.SUMMER) / len(timeline.seasons) / (1 - timeline.summer)

@@ -7,7 +7,7 @@ import numpy as np
 import pandas as pd
 
 from gdiv.imagery.local.own_data import StackError
-from gdiv.images.arrays import Image, Series
+from gdiv.images.arrays import Image, Mask, Series
 from gdiv.velocity.stack.blocks import Blocks
 from gdiv.velocity.stack.change.periods import History, Period
 from gdiv.velocity.stack.change.statement import Errors
@@ -20,6 +20,8 @@ from gdiv.velocity.stack.one_block import Block, Findings, Problem
 ANNUAL_REACH = 60
 #: Difference between the speeds of summer and of the year, where only short pairs measure.
 SEASONAL = 0.1
+#: Usual difference of a year from the mean speed of a glacier; warped scenes hide no more.
+YEARLY = 0.1
 #: Blocks of which all cells enter the percentiles, at most a million; more blocks are thinned.
 SAMPLED_BLOCKS = 16
 
@@ -94,12 +96,16 @@ class Course:
         period = self.history(block).periods[span]
         shared = self._shared_error(block) * np.sqrt(period.pace.clip(0.5))[:, None]
         usual = np.hypot(shared, period.error[:, None] * block.velocity)
-        return np.maximum(usual, period.extra_error[:, None])
+        # Ice that is seen to move keeps its direction.
+        direction = block.velocity / (np.hypot(*block.velocity.T)[:, None] + 1e-9)
+        hidden = _hidden(block, period)[:, None] * np.where(_moves(block)[:, None], direction, 1)
+        return np.maximum(usual, np.hypot(period.extra_error[:, None], hidden))
 
     def change_error(self, span: Span, block: Block) -> Image:
         """Estimate the error of the speed that one period does not share with the others."""
         period = self.history(block).periods[span]
-        return np.hypot(period.error * np.hypot(*block.velocity.T), period.extra_error)
+        own = np.hypot(period.error * np.hypot(*block.velocity.T), period.extra_error)
+        return np.hypot(own, _hidden(block, period))
 
     def _average(self, block: Block, values: Callable[[Period], Any]) -> Image:
         """Average the periods that were measured, by their lengths."""
@@ -128,6 +134,16 @@ class Course:
             weight,
             block.findings.factor * fastest,
         )
+
+
+def _moves(block: Block) -> Mask:
+    return block.cells.ice & ~(block.assessment.filled | block.assessment.stationary)
+
+
+def _hidden(block: Block, period: Period) -> Image:
+    """Change of the speed that warped scenes may hide."""
+    usual = np.where(_moves(block), YEARLY * np.hypot(*block.velocity.T), np.inf)
+    return np.minimum(usual, period.warp)
 
 
 def _digest(block: Block, step: int) -> _Digest:
