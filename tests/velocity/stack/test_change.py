@@ -61,6 +61,15 @@ def test_only_a_snout_that_flows_towards_the_snow_counts_as_retreat():
     assert found[column > 63].min() == 1 and not found[column < 52].any()
 
 
+@pytest.mark.parametrize("rock", [0, 4])
+def test_a_path_leaves_the_images_only_through_their_frame(rock):
+    ice = np.pad(np.ones((40, 280), bool), rock)
+    cells = Cells(ice, ice)
+    column = cells.places[:, 1]
+    flow = np.column_stack([np.where(column > 45, -1, 1), np.full(cells.count, -0.3)])
+    assert (find_retreat(cells, flow, column < 20)[column > 55] == (rock > 0)).all()
+
+
 def test_the_years_of_a_faint_surge_are_found_or_flagged():
     tongue = Tongue(seed=3, speed=2, surge=5, summers=6, scenes=6, noise=1.6)
     cube = tongue.render()

@@ -57,3 +57,11 @@ def test_a_component_that_is_left_free_keeps_the_solution_of_the_other():
     assert free.matrix[1] == pytest.approx([0, 0], abs=1e-9)
     solution = np.linalg.solve(equations.matrix, equations.right)
     assert free.right[0] / free.matrix[0, 0] == pytest.approx(solution[0])
+
+
+def test_parallel_walls_guide_the_middle_of_a_valley_but_not_a_basin():
+    cells = make_cells()
+    assert np.abs(find_valley(cells, 10).channel).mean(0) == pytest.approx([0, 1], abs=0.1)
+    assert not find_valley(cells, 50).channel.any()
+    everywhere = np.ones((64, 64), bool)
+    assert not find_valley(Cells(everywhere, everywhere), 10).channel.any()
