@@ -22,7 +22,7 @@ SHORTEST, LONGEST = 2.0, 20.0
 PACES = np.arange(0.2, 2.2, 1 / LONGEST)
 #: Cells that are searched: about twenty windows of the fit, on the clearest ice.
 SEARCHED = 1500
-#: Mean score of the best pace from which a pair counts; chance gives about half.
+#: Mean score of the best pace from which a pair counts; one sigma in every place, set by eye.
 CLEAR = 1.0
 #: Spread of the pace of a month, which leaves it nearly free, and of that of a season.
 MONTH_SPREAD, SEASON_SPREAD = 0.5, 0.1
