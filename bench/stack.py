@@ -39,7 +39,7 @@ GLACIERS = ("rhone", "zmutt", *TRAINING)
 TONGUE = ("S05", "S07", "S09", "S23")
 #: Half-width below which ice is narrow, pixels, and the speed from which it counts, m/yr.
 NARROW, MOVING = 16, 10.0
-#: Seeds of the drawn tongues that are scored; `bench/stack_errors.py` uses those below 40.
+#: Seeds of the drawn tongues that are scored; `bench/stack_errors.py` uses those from 10,000.
 TEST_TONGUES = range(1000, 1024)
 #: Speed from which a cell of the other map counts as fast, m/yr.
 FAST = 40

@@ -1,131 +1,108 @@
-"""Calibrate the errors of the stack: fit the factor of each part of its variance.
+"""Train the network that weighs the parts of the stack's error, and compare it with fixed factors.
 
-`python bench/stack_errors.py` solves the dev cases: drawn tongues and twins, whose motion is
-known, and the odd and even scenes of real glaciers, which should agree. It takes four minutes on
-two cores, and resumes; `--fresh` solves them again after a change to the solver. It prints the
-factors for `gdiv.velocity.stack.errors.FACTORS`, and the coverage of each kind of case.
+`python bench/stack_errors.py` solves its cases in about 40 core-minutes, and resumes. It prints the
+scores of the dev cases. `--ship` writes the network into the package and publishes the scores of
+the test cases. `--fresh` solves the cases again after a change to the solver.
 """
 
 import argparse
+import json
 import shutil
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import numpy as np
-import xarray as xr
-from question import ROOT, TRAINING
-from scipy import optimize
+import pandas as pd
+import torch
+from question import ROOT
+from stack_error_cases import Case, Sample, list_cases, load_sample
 
-import gdiv
-from gdiv.base.files import replacing
+from gdiv.base.files import read_record, write_json
 from gdiv.base.parallel import map_tasks
-from gdiv.imagery.local.own_data import standardise_cube
-from gdiv.validation.benchmark.stacks import make_stack, stack_cases
-from gdiv.validation.benchmark.tongues import draw_tongue
-from gdiv.velocity.stack.errors import FACTORS
-from gdiv.velocity.stack.large.layout import Place, whole_of
-from gdiv.velocity.stack.maps.blending import Blend
-from gdiv.velocity.stack.one_block import MIN_SIDE, solve_block
-from gdiv.velocity.stack.product import describe_problem
+from gdiv.velocity.stack.errors.network import KNOWN, LIMIT, SHIPPED, Network
 
-__all__ = ["fit_factors", "load_samples", "main"]
+__all__ = ["compare", "main", "train"]
 
 FOLDER = ROOT / "runs" / "stack-errors"
-TONGUES = 40
-#: Side of a twin, and the distance between the pixels that are sampled.
-SIDE, EVERY = 256, 3
+TARGET = ROOT / "results" / "published" / "bench-stack.json"
+TONGUES = 770
 #: Degrees of freedom of Student's t, which keeps gross errors from setting the scale.
 FREEDOM = 10
-#: Weight of a case of each kind; there are few twins and real glaciers.
-WEIGHTS = {"tongue": 1.0, "twin": 2.0, "real": 4.0}
-#: Smallest factors of the parts that the dev cases seldom need, but that real ice does. The prior
-#: keeps its nominal spread; the others are set by eye.
-LOWEST = {"prior": 1.0, "short pairs": 0.3, "across": 0.05, "hidden": 0.2}
+#: Pixels of each kind in a step. Halves share much of their error, so they count less.
+BATCH = {"tongue": 320, "real": 48}
+MEMBERS, HIDDEN, STEPS = 4, 32, 4000
+RATE, DECAY = 5e-3, 0.1
+#: Noise on the features, in their spreads; without it, the network remembers its cases.
+NOISE = 0.5
+#: Part of the speed, or of the median speed, from which an error matters.
+WRONG = 0.2
 
 
-def _solve(cube: xr.Dataset) -> dict[str, Any]:
-    """Velocity (2, n) and parts of its variance (parts, 2, n) on the ice, pixels per year."""
-    cube = standardise_cube(cube, None, MIN_SIDE)
-    ice = cube.glacier.values > 0
-    block = solve_block(describe_problem(cube), (cube.reflectance.data, ice, cube.stable.values))
-    assert block is not None
-    chosen = ice & (np.indices(ice.shape) % EVERY == 0).all(0)
-    found, factor = block.assessment, block.findings.factor
-    window = whole_of(ice.shape)
-    blend = Blend([(Place(window, window), block)], window)
+def _surprise(error: Any, variance: Any) -> Any:
+    """Negative log-likelihood of each component, without its constant."""
+    return (variance.log() + (FREEDOM + 1) * (error**2 / (FREEDOM * variance)).log1p()) / 2
 
-    def sample(values: Any, shaped: bool = False) -> Any:
-        return blend.vectors(lambda _: values, shaped)[:, chosen]
 
+def train(samples: dict[Case, Sample], hidden: int = HIDDEN) -> Network:
+    """Maximise the likelihood of the errors; without hidden units, the gains are constants."""
+    torch.manual_seed(0)
+    data = {}
+    for kind in BATCH:
+        own = [(*each.budget, each.error) for case, each in samples.items() if case.kind == kind]
+        data[kind] = [torch.tensor(np.concatenate(n)).float() for n in zip(*own, strict=True)]
+    features, parts, *_ = data["tongue"]
+    mean, spread = features.mean((0, 1)), features.std((0, 1)) + 1e-3
+    first, first_bias, last, last_bias = weights = [
+        torch.randn(MEMBERS, len(mean), hidden) / len(mean) ** 0.5,
+        torch.zeros(MEMBERS, 1, hidden),
+        torch.zeros(MEMBERS, hidden, parts.shape[2]),
+        torch.zeros(MEMBERS, 1, parts.shape[2]),
+    ]
+
+    def loss(kind: str) -> Any:
+        drawn = torch.randint(len(data[kind][0]), (MEMBERS, BATCH[kind]))
+        features, parts, fixed, error = (each[drawn] for each in data[kind])
+        scaled = ((features - mean) / spread).clip(-KNOWN, KNOWN).flatten(1, 2)
+        units = ((scaled + NOISE * torch.randn_like(scaled)) @ first + first_bias).relu()
+        gains = (LIMIT * ((units @ last + last_bias) / LIMIT).tanh()).exp()
+        variance = (gains.view(*parts.shape[:-1], 1) * parts).sum(3) + fixed
+        return _surprise(error, variance.sum(2) + 1e-10).sum()
+
+    tuned = [each.requires_grad_() for each in weights]
+    optimiser = torch.optim.AdamW(tuned, RATE, weight_decay=DECAY * bool(hidden))
+    schedule = torch.optim.lr_scheduler.CosineAnnealingLR(optimiser, STEPS)
+    for _ in range(STEPS):
+        optimiser.zero_grad()
+        sum(map(loss, BATCH)).backward()
+        optimiser.step()
+        schedule.step()
+    return Network(*(each.detach().double().numpy().round(3) for each in (mean, spread, *weights)))
+
+
+def _score(sample: Sample, network: Network) -> dict[str, float]:
+    gains = np.stack([network.gains(each) for each in sample.budget.features.swapaxes(0, 1)], 1)
+    variance = sample.budget.variance(gains).sum(1)
+    ratio = np.abs(sample.error) / variance**0.5
+    wrong = np.hypot(*sample.error.T) > WRONG * sample.speed.clip(np.median(sample.speed))
     return {
-        "chosen": chosen,
-        "velocity": sample(block.velocity, True) * [[1], [-1]],
-        "parts": factor * np.array([sample(found.parts[name]) for name in FACTORS]),
-        "flagged": blend.mask(lambda _: found.filled | found.stationary)[chosen],
-        "rejected": block.findings.trust < 1,
+        "likelihood": -float(_surprise(torch.tensor(sample.error), torch.tensor(variance)).mean()),
+        "within": (ratio <= 1).mean(),
+        "silent": 100 * ((ratio > 3).any(1) & wrong & ~sample.flagged).mean(),
     }
 
 
-def _sample(kind: str, case: Any) -> dict[str, Any]:
-    if kind == "real":
-        cube = gdiv.open_stack(case).load()
-        a, b = (_solve(cube.isel(scene=slice(start, None, 2))) for start in (0, 1))
-        joined = {name: a[name] + b[name] for name in ("parts", "flagged", "rejected")}
-        return joined | {"error": a["velocity"] - b["velocity"]}
-    if kind == "twin":
-        cube, known = make_stack(case, SIDE)
-        truth = np.array([known.vx, known.vy])
-    else:
-        cube, truth = draw_tongue(case).render(), draw_tongue(case).truth(1e-3)
-    found = _solve(cube)
-    true = truth[:, found["chosen"]] / float(cube.x[1] - cube.x[0])
-    return found | {"error": found["velocity"] - true}
-
-
-def load_samples(swiss: Path) -> dict[str, dict[str, Any]]:
-    """Solve the dev cases that are not stored yet; return the samples of each by its name."""
-    cases: dict[str, Any] = {f"real {name}": swiss / name for name in TRAINING}
-    cases |= {f"twin {case.name}": case for case in stack_cases("dev")}
-    cases |= {f"tongue {seed}": seed for seed in range(TONGUES)}
-
-    def load(name: str) -> dict[str, Any]:
-        path = FOLDER / f"{name}.npz"
-        if not path.exists():
-            with replacing(path) as partial, partial.open("wb") as file:
-                np.savez(file, **_sample(name.split()[0], cases[name]))
-        with np.load(path) as stored:
-            sample = dict(stored)
-        seen = np.isfinite(sample["error"]).all(0)
-        kept = {key: sample[key][..., seen] for key in ("error", "parts", "flagged")}
-        return kept | {"rejected": sample["rejected"]}
-
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    samples = dict(zip(cases, map_tasks(load, list(cases), "dev cases"), strict=True))
-    # The error of a rejected motion is that motion, whatever the factors.
-    return {name: sample for name, sample in samples.items() if not sample["rejected"]}
-
-
-def fit_factors(samples: dict[str, dict[str, Any]]) -> Any:
-    """Maximise the likelihood of the errors; every case of a kind counts alike."""
-    parts = np.hstack([each["parts"].reshape(len(FACTORS), -1) for each in samples.values()])
-    squares = np.hstack([each["error"].ravel() ** 2 for each in samples.values()])
-    weights = np.hstack(
-        [
-            np.full(each["error"].size, WEIGHTS[name.split()[0]] / each["error"].size)
-            for name, each in samples.items()
-        ]
-    )
-
-    def cost(logarithms: Any) -> tuple[float, Any]:
-        variance = np.exp(2 * logarithms) @ parts + 1e-12
-        ratio = squares / (FREEDOM * variance)
-        slope = weights * (1 - (FREEDOM + 1) * ratio / (1 + ratio)) / variance
-        total = weights @ (np.log(variance) + (FREEDOM + 1) * np.log1p(ratio))
-        return total, 2 * np.exp(2 * logarithms) * (parts @ slope)
-
-    bounds = [(np.log(LOWEST.get(name, 0.01)), None) for name in FACTORS]
-    start = np.zeros(len(FACTORS))
-    return np.exp(optimize.minimize(cost, start, jac=True, method="L-BFGS-B", bounds=bounds).x)
+def compare(samples: list[Sample], learned: Network, plain: Network) -> dict[str, Any]:
+    """Score both on the same pixels; the interval of a gain is from a bootstrap over the cases."""
+    tables = [pd.DataFrame([_score(each, n) for each in samples]) for n in (plain, learned)]
+    result: dict[str, Any] = {"cases": len(samples)}
+    for name in ("likelihood", "silent"):
+        change = (tables[1] - tables[0])[name].to_numpy()
+        means = np.random.default_rng(0).choice(change, (2000, len(change))).mean(1)
+        result[f"change of {name}"] = np.quantile(means, [0.5, 0.025, 0.975]).round(3).tolist()
+    result["silent"] = [round(float(each.silent.mean()), 2) for each in tables]
+    result["within"] = [each.within.quantile([0.5, 0.1, 0.9]).round(2).tolist() for each in tables]
+    return result
 
 
 def main() -> None:
@@ -133,27 +110,26 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--swiss", type=Path, default=ROOT.parent / "shared" / "swiss")
     parser.add_argument("--fresh", action="store_true", help="solve the cases again")
+    parser.add_argument("--ship", action="store_true", help="write the network and its scores")
     arguments = parser.parse_args()
     if arguments.fresh:
         shutil.rmtree(FOLDER, ignore_errors=True)
-    samples = load_samples(arguments.swiss)
-    fitted = fit_factors(samples)
-    for name, factor in zip(FACTORS, fitted, strict=True):
-        print(f'    "{name}": {factor:.2g},  # in use: {FACTORS[name]:g}')
-    for label, factors in (("fitted", fitted), ("in use", np.array(list(FACTORS.values())))):
-        for kind in WEIGHTS:
-            rows = []
-            for sample in (each for name, each in samples.items() if name.startswith(kind)):
-                ratio = (
-                    np.abs(sample["error"]) / np.tensordot(factors**2, sample["parts"], 1) ** 0.5
-                )
-                silent = (ratio > 3).any(0) & ~sample["flagged"]
-                rows.append([(ratio <= 1).mean(), silent.mean(), sample["flagged"].mean()])
-            one, silent, flagged = np.mean(rows, 0)
-            print(
-                f"{label}, {len(rows)} of the kind {kind}: {one:.2f} within one sigma, "
-                f"{silent:.1%} beyond three without a flag, {flagged:.0%} flagged"
-            )
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    cases = list_cases(TONGUES)
+    loaded = map_tasks(partial(load_sample, arguments.swiss, FOLDER), cases, "cases")
+    samples = {case: each for case, each in zip(cases, loaded, strict=True) if len(each.error)}
+    training = {case: each for case, each in samples.items() if case.split == "train"}
+    learned, plain = train(training), train(training, 0)
+    groups: dict[str, list[Sample]] = {}
+    for case, sample in samples.items():
+        if case.split == ("test" if arguments.ship else "dev"):
+            groups.setdefault(case.kind, []).append(sample)
+    scores = {kind: compare(own, learned, plain) for kind, own in groups.items()}
+    print(*scores.items(), sep="\n")
+    if arguments.ship:
+        weights = {name: each.tolist() for name, each in learned._asdict().items()}
+        SHIPPED.write_text(json.dumps(weights, separators=(",", ":")) + "\n", encoding="utf-8")
+        write_json(TARGET, read_record(TARGET) | {"learned": scores | {"trained": len(training)}})
 
 
 if __name__ == "__main__":

@@ -22,6 +22,7 @@ def stack_blocks(stack: Published) -> dict[str, str]:
     """Generated blocks of docs/stack.md and docs/change.md, by the name in their markers."""
     parts = {"gps": _gps, "halves": _halves, "synthetic": _synthetic, "ablation": _ablation}
     parts |= {"other": _other, "tongues": _tongues, "time": _time, "years": _years}
+    parts |= {"learned": _learned}
     return {name: "\n".join(part(stack)) for name, part in parts.items()}
 
 
@@ -69,6 +70,23 @@ def _halves(stack: Published) -> list[str]:
     ]
     agree, pixels = ([row[key] for row in halves.values()] for key in ("agree", "pixels"))
     text = f"The halves agree on {100 * np.average(agree, weights=pixels):.0f} % of all this ice."
+    return [*format_table(heads, rows), "", text]
+
+
+def _learned(stack: Published) -> list[str]:
+    heads = (
+        "test cases", "gain of the log-likelihood", "within 1 sigma, constant factors",
+        "within 1 sigma, learned", "silently wrong, %: constant, learned, change",
+    )  # fmt: skip
+    rows = []
+    for kind, label in {"tongue": "drawn tongues", "real": "halvings of Rhone and Zmutt"}.items():
+        own = stack["learned"][kind]
+        gain = format_interval(own["change of likelihood"], ".2f")
+        within = (format_interval(each, ".2f") for each in own["within"])
+        change = format_interval(own["change of silent"], "+z.1f")
+        silent = ", ".join([*(f"{each:.1f}" for each in own["silent"]), change])
+        rows.append((f"{own['cases']} {label}", gain, *within, silent))
+    text = f"Both were fitted on the same {stack['learned']['trained']} cases."
     return [*format_table(heads, rows), "", text]
 
 

@@ -41,7 +41,7 @@ VERSIONS = {
     "08": "1",
     "09": "1",
     "10": "3",
-    "11": "6",
+    "11": "7",
 }
 #: Optional companion files beside the scenes of a source.
 COMPANIONS = (

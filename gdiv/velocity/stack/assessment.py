@@ -5,14 +5,17 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.stack.errors import (
-    combine_errors,
+from gdiv.velocity.stack.errors.features import describe_cells
+from gdiv.velocity.stack.errors.network import Budget, load_network
+from gdiv.velocity.stack.errors.parts import (
     drift_error,
     find_resolution,
+    fixed_variance,
+    lowest_gains,
     variance_parts,
 )
 from gdiv.velocity.stack.inputs.cells import CELL
-from gdiv.velocity.stack.inputs.pairs import LADDER
+from gdiv.velocity.stack.inputs.pairs import ANNUAL, LADDER
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.solver.model import Solution, System
 from gdiv.velocity.stack.solver.numerics.equations import Equations
@@ -43,7 +46,7 @@ class Assessment(NamedTuple):
     resolution: Image  # pixels
     interval: Image  # of the pairs that carry the cell, years
     rungs: Image  # (rungs, cells); their parts of the information
-    parts: dict[str, Image]  # of the variance
+    budget: Budget | None  # only kept for training
 
 
 def assess(state: Solution, support: Support) -> tuple[Assessment, dict[Span, Image]]:
@@ -69,16 +72,22 @@ def assess(state: Solution, support: Support) -> tuple[Assessment, dict[Span, Im
     stationary = cells.ice & ((middle < slowest) | (state.prior.valley.profile < SLIP / 2))
     filled = (cells.ice & ~stationary & ~supported) | (count == 0)
 
+    features = describe_cells(state, system, support, parts)
+    budget = Budget(features, parts, fixed_variance(state, support, stationary))
+    gains = np.ones(parts.shape[:2], np.float32)
+    gains[cells.ice] = (
+        load_network().gains(features[cells.ice]).clip(lowest_gains(state)[cells.ice])
+    )
     information = np.array([rung.information for rung in system.rungs])
     return Assessment(
-        sigma=combine_errors(state, support, parts, stationary),
+        sigma=np.sqrt(budget.variance(gains)),
         pairs=count,
         filled=filled,
         stationary=stationary,
         resolution=find_resolution(state, system),
         interval=interval,
         rungs=information / (information.sum(0) + 1e-12),
-        parts=parts,
+        budget=budget,
     ), counts
 
 
@@ -97,7 +106,9 @@ def _gather(state: Solution) -> tuple[System, Image, dict[Span, Image]]:
         weighted = own.weighted(weight)
         for scene in pair[:2]:
             by_scene[scene] += weighted
-        counted = fit.seen & (weight >= COUNTS * strongest)
+        # Texture that lasts for several years has lasted for each of them.
+        lasting = state.weights[pair.rung :].max(0) if pair.rung == ANNUAL else weight
+        counted = fit.seen & (lasting >= COUNTS * strongest)
         counts[span] = counts.get(span, 0) + counted.astype(np.float32)
     rungs = [state.weigh(each, rung) for rung, each in enumerate(rungs)]
     pulls = np.array([state.along_margin(each).right for each in by_scene])

@@ -13,7 +13,7 @@ from gdiv.velocity.stack.assessment import Assessment, assess
 from gdiv.velocity.stack.change.events import find_events
 from gdiv.velocity.stack.change.months import measure_months
 from gdiv.velocity.stack.change.periods import History, trace_history
-from gdiv.velocity.stack.errors import suspect_drift
+from gdiv.velocity.stack.errors.parts import suspect_drift
 from gdiv.velocity.stack.inputs.cells import Cells
 from gdiv.velocity.stack.inputs.lost_ice import hide_lost_ice
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
@@ -83,7 +83,9 @@ class Block(NamedTuple):
     findings: Findings
 
 
-def solve_block(problem: Problem, block: tuple[Any, Mask, Mask]) -> Block | None:
+def solve_block(
+    problem: Problem, block: tuple[Any, Mask, Mask], keeps_budget: bool = False
+) -> Block | None:
     """Solve lazy images (scenes, bands, H, W) with ice and stable ground; None without a pair."""
     lazy, ice, stable = block
     loaded = np.asarray(load_in_task(lazy), np.float32)
@@ -113,6 +115,8 @@ def solve_block(problem: Problem, block: tuple[Any, Mask, Mask]) -> Block | None
         if np.mean((beyond & ~found.filled)[stack.cells.ice]) >= BEYOND:
             break
 
+    if not keeps_budget:
+        found = found._replace(budget=None)
     cells, velocity = stack.cells, state.velocity
     if state.at_rest.any():
         velocity = without_warps(velocity, state.at_rest, cells)

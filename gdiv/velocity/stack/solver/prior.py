@@ -32,7 +32,7 @@ ALONG_Y: Stencil = [(0, 0, -0.5), (0, 1, -0.5), (1, 0, 0.5), (1, 1, 0.5)]
 class Weights:
     """Weights of the squared rows, for a velocity relative to the local speed.
 
-    They were chosen on drawn tongues, and by how well they fill gaps that were cut into real stacks.
+    They were chosen on drawn tongues, and by how well they fill gaps cut into real stacks.
     Five times the curvature flattens real streams; five times the wall slows narrow ice.
     """
 
@@ -119,6 +119,10 @@ class Prior:
     def rows(self, speed: Image) -> Any:
         """Scale the rows by the local speed of each cell."""
         return sparse.diags_array(1 / (self._means @ speed.repeat(2)).clip(1e-12)) @ self._rows
+
+    def roughness(self, rows: Any, velocity: Image) -> Image:
+        """Divide the penalty of a velocity among the cells."""
+        return (self._means.T @ (rows @ velocity.ravel()) ** 2).reshape(-1, 2).sum(1)
 
 
 def restore_speed(cells: Cells, equations: Equations, velocity: Image, step: Image) -> Image:

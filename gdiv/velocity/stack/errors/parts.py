@@ -1,16 +1,17 @@
-"""The standard error of a solution, as a calibrated sum of the things that can go wrong."""
+"""The parts of the variance of a solution: the things that can go wrong."""
 
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.inputs.cells import CELL
 from gdiv.velocity.stack.inputs.pairs import ANNUAL
+from gdiv.velocity.stack.solver.fitting import MIXED
 from gdiv.velocity.stack.solver.model import Solution, System
 from gdiv.velocity.stack.solver.prior import WEIGHTS
 from gdiv.velocity.stack.solver.registration import orbits_are_separable, trend_of
 from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
 
-#: Factor of each part of the error. `bench/stack_errors.py` fits them, above floors.
+#: Typical factor of each part of the error on drawn tongues; on ice, the network varies it.
 FACTORS = {
     "scenes": 1.2,  # pull of single scenes on the solution
     "prior": 1.2,  # freedom that the prior leaves
@@ -23,10 +24,14 @@ FACTORS = {
     "across": 0.05,  # and across the flow
     "front": 0.78,  # velocity into a bare front, where the prior continues the flow but ice slows
     "hidden": 0.2,  # typical speed of the ice, where neither gives any
+    "mixed": 0.25,  # velocity, where it is too slow to part the layers in the pairs that carry it
+    "speed": 0.02,  # local speed anywhere, for a bias that all pairs share
     "drift": 0.32,  # uniform velocity that the shifts hide without stable ground
 }
 #: Error relative to the speed, since real ice is not steady and pairs sample its time unevenly.
 UNSTEADY = 0.016
+#: Smallest gain of the part "mixed" on striped ice, which covers twice the true speed in two sigma.
+ON_STRIPES = 1.5
 #: Random fields with which the freedom that the prior leaves is sampled.
 DRAWS = 24
 #: Scores at which the fitted and the held-out pairs leave 1 / e of their doubt.
@@ -41,10 +46,8 @@ ORBIT_ERROR = (0.2, 0.6)
 SUSPECT = 6.0
 
 
-def variance_parts(
-    state: Solution, system: System, pulls: Image, support: Support
-) -> dict[str, Image]:
-    """Compute each part (cells, 2) of the variance before its factor, in (pixels per year)^2.
+def variance_parts(state: Solution, system: System, pulls: Image, support: Support) -> Image:
+    """Compute the parts (cells, parts, 2) of the variance with their factors, (pixels per year)^2.
 
     `pulls` (scenes, cells, 2) are the right sides of the equations of each scene's pairs.
     """
@@ -60,29 +63,36 @@ def variance_parts(
     # The walls guide the direction of the flow, so a weak place errs mostly along it.
     flow = cells.smooth(state.velocity, CHECK_WINDOW) ** 2 + 1e-12
     along = flow / flow.sum(1, keepdims=True)
+    motion = np.hypot(*state.velocity.T) * np.maximum(system.interval, stack.interval)
+    mixed = cells.ice / (1 + (motion / MIXED) ** 3)
     parts = _from_equations(state, system, pulls) | {
         "shear": _shear(state),
         "front": state.velocity**2 * (state.front * (1 - stack.snow))[:, None],
+        "speed": along * (cells.ice * local)[:, None] ** 2,
+        "mixed": (state.velocity * mixed[:, None]) ** 2,
         "weak": along * (weak * local)[:, None] ** 2,
         "gap": along * (_gap(state, support) * local)[:, None] ** 2,
         "unconfirmed": along * (unconfirmed * local)[:, None] ** 2,
         "across": (1 - along) * (unconfirmed * local)[:, None] ** 2,
     }
-    return parts | {name: np.column_stack([part, part]) for name, part in shared.items()}
+    parts |= {name: np.column_stack([part, part]) for name, part in shared.items()}
+    return np.stack([FACTORS[name] ** 2 * parts[name] for name in FACTORS], 1, dtype=np.float32)
 
 
-def combine_errors(
-    state: Solution, support: Support, parts: dict[str, Image], stationary: Mask
-) -> Image:
-    """Add the parts, and what no calibration covers; (cells, 2) in pixels per year."""
+def fixed_variance(state: Solution, support: Support, stationary: Mask) -> Image:
+    """Compute the variance (cells, 2) that no calibration covers."""
     stack = state.stack
-    variance = sum(FACTORS[name] ** 2 * part for name, part in parts.items())
-    variance += (UNSTEADY * state.velocity) ** 2 + state.retreat**2
+    variance = (UNSTEADY * state.velocity) ** 2 + state.retreat**2
     # Snow that seems still may move like the rest, in any direction.
     variance += (stationary * stack.snow * _typical_square(state, support) / 2)[:, None]
     if not orbits_are_separable(stack.scenes):
         variance += (ORBIT_ERROR[not state.at_rest.any()] / stack.interval) ** 2
-    return np.sqrt(variance + suspect_drift(state) ** 2).astype(np.float32)
+    return (variance + suspect_drift(state) ** 2).astype(np.float32)
+
+
+def lowest_gains(state: Solution) -> Image:
+    """Bound the gains (cells, parts) where the training cases are too few to show the danger."""
+    return np.outer(ON_STRIPES * state.stack.striped, [name == "mixed" for name in FACTORS])
 
 
 def _gap(state: Solution, support: Support) -> Image:
