@@ -19,6 +19,8 @@ MOVING_GROUND = 0.25
 UNSTEADY = 0.08
 #: Pixels of the smallest event that is named: half a window of the fit.
 EVENT = 600
+#: Path of the ice through all scenes below which no pair parts the two layers, pixels.
+SHORT_PATH = 2.5
 
 
 class Departure(NamedTuple):
@@ -74,6 +76,11 @@ def collect_notes(
         notes.append(
             "the seasons hardly share an orbit, so the false motion between orbits mixes with "
             "that of the ice, and the errors are wide; add scenes of one orbit in each season"
+        )
+    if 0 < max(each.path for each in findings) < SHORT_PATH and not give_verdict(velocity, limit):
+        notes.append(
+            f"the ice moves by less than {SHORT_PATH:g} pixels from the first scene to the last, "
+            "and may read up to twice too fast; add scenes of more years"
         )
     if unseen := [
         str(n) for n in velocity.year.values[(velocity.annual_count.values[:, ice] == 0).all(1)]

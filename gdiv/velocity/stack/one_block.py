@@ -65,6 +65,7 @@ class Findings(NamedTuple):
     moving_ground: float  # part of the stable ground; NaN without any
     suspect_drift: float  # pixels per year
     separable: bool  # the maps of the orbits cannot absorb motion
+    path: float  # of the faster supported ice from the first scene to the last, pixels; 0 without
     months: Series | None  # relative speeds and their errors
 
 
@@ -132,6 +133,7 @@ def solve_block(
     spans = find_spans(problem.seasons, False)
     histories = trace(spans) if spans else None, trace(find_spans(problem.seasons, True))
     ground = stable_cells(stack)
+    speeds = np.hypot(*velocity[cells.ice & ~found.filled & ~found.stationary].T)
     findings = Findings(
         bands=bands,
         pairs=len(pairs),
@@ -142,6 +144,7 @@ def solve_block(
         moving_ground=1 - state.at_rest.sum() / ground.sum() if state.had_ground else np.nan,
         suspect_drift=factor * suspect_drift(state),
         separable=orbits_are_separable(scenes),
+        path=float(np.ptp(years) * np.quantile(speeds, 0.9)) if speeds.size else 0.0,
         months=None if problem.steady or trust < 1 else measure_months(state, problem.first),
     )
     profile = state.prior.valley.pixel_profile

@@ -62,6 +62,12 @@ def test_a_stack_of_noise_says_first_that_it_has_no_result():
     assert format_stack(summarise_stack(velocity)).startswith("no result: these scenes")
 
 
+def test_slow_ice_in_few_summers_gives_a_note():
+    cube = Tongue(speed=0.5, snow=0, standing=0.4, summers=3).render()
+    with pytest.warns(UserWarning, match="less than 2.5 pixels .* add scenes of more years"):
+        gdiv.velocity_from_stack(cube)
+
+
 def test_a_year_under_cloud_has_no_value_and_is_named():
     cube = make_cube(masked=False)
     hidden = cube.reflectance.where((cube.time.dt.year < 2022) | ~cube.glacier)

@@ -28,6 +28,7 @@ def test_only_lines_along_the_flow_are_stripes():
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:the ice moves by less")
 def test_the_false_speed_of_slow_striped_ice_is_halved_and_within_its_errors(monkeypatch):
     tongue = Striped(speed=0.9, power=4, snow=0, life=2, standing=0.5, summers=3)
     cube = tongue.render()
