@@ -12,12 +12,16 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.images.arrays import Image
+from gdiv.velocity.stack.errors.parts import FACTORS
 
 SHIPPED = Path(__file__).with_name("network.json")
 #: Spreads of a feature in the training cases at which it is cut, so that nothing is extrapolated.
 KNOWN = 3.0
 #: Largest logarithm of the gain of a variance; a sigma changes by at most a factor of 4.5.
 LIMIT = 3.0
+#: Smallest gains, set on dev cases after the training. Drawn tongues follow their walls and the
+#: prior more closely than other ice, and halves hide a bias that they share.
+LOWEST = {"prior": 0.7, "misfit": 0.4, "across": 3.0, "mixed": 0.6, "speed": 1.0}
 
 
 class Network(NamedTuple):
@@ -34,7 +38,8 @@ class Network(NamedTuple):
         """Compute the gain of each part, (cells, parts); members that disagree raise it."""
         scaled = ((features - self.mean) / self.spread).clip(-KNOWN, KNOWN)
         hidden = np.maximum(scaled @ self.first + self.first_bias, 0)
-        return np.exp(LIMIT * np.tanh((hidden @ self.last + self.last_bias) / LIMIT)).mean(0)
+        gains = np.exp(LIMIT * np.tanh((hidden @ self.last + self.last_bias) / LIMIT))
+        return gains.mean(0).clip([LOWEST.get(name, 0) for name in FACTORS])
 
 
 @cache
