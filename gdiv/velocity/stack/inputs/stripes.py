@@ -1,7 +1,7 @@
 """Find texture that is drawn out along the flow, such as medial moraines and foliation.
 
 Stripes look the same whether they move or not. The fit gives part of them to the stationary layer,
-and then gains by pushing the layers apart: ice of half a pixel a year can read twice too fast.
+and then gains by pushing the layers apart: ice of half a pixel per year can read twice too fast.
 """
 
 import numpy as np
