@@ -6,7 +6,7 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study test test-all archive comparison change gps stack quick lint constraints weights solver bench gate publish site links lab clean help
+.PHONY: study test test-all archive comparison change gps stack quick lint lint-types lint-style constraints weights solver bench gate publish site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
@@ -53,11 +53,16 @@ quick: $(ENV)/test.ready  ## run the tests that take under a second
 	$(ONE_THREAD) $(RUN)/python -m pytest -n auto -m "not run and not slow"
 
 lint: $(ENV)/test.ready  ## run linters and type checks
+	@$(MAKE) --no-print-directory -j 2 lint-types lint-style
+
+lint-types:
+	$(RUN)/mypy
+
+lint-style:
 	$(RUN)/ruff check .
 	$(RUN)/ruff format --check .
 	$(RUN)/codespell
 	$(RUN)/python .ci/idioms
-	$(RUN)/mypy
 	$(RUN)/numpydoc lint $$(find gdiv -name '*.py')
 	$(RUN)/nbstripout --verify notebooks/*.ipynb
 	$(RUN)/repo-review . --show err
