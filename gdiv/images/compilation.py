@@ -22,7 +22,7 @@ OPTIONS: dict[str, Any] = {
     "fastmath": {"reassoc", "contract", "nsz", "arcp"},
 }
 #: Without its runtime, Numba emits no counting of references, which LLVM would have to remove.
-WITHOUT_ALLOCATION = OPTIONS | {"_nrt": False}
+AS_EMITTED = OPTIONS | {"_nrt": False, "fastmath": False}
 
 
 def compile_kernel(function: Kernel) -> Kernel:
@@ -34,9 +34,9 @@ def compile_kernel(function: Kernel) -> Kernel:
     return _cached(function, OPTIONS)
 
 
-def in_place_kernel(function: Kernel) -> Kernel:
-    """Compile like `compile_kernel`, but sooner, a kernel that makes and returns no array."""
-    return _cached(function, WITHOUT_ALLOCATION)
+def emitted_kernel(function: Kernel) -> Kernel:
+    """Compile like `compile_kernel` a kernel of `gdiv.images.tracing`, which allocates nothing."""
+    return _cached(function, AS_EMITTED)
 
 
 def _cached(function: Kernel, options: dict[str, Any]) -> Kernel:
@@ -54,13 +54,3 @@ def inline_kernel(function: Kernel) -> Kernel:
     than the next one. Functions that only copy or count need not be inlined.
     """
     return njit(inline="always", **OPTIONS)(function)
-
-
-def small_kernel(function: Kernel) -> Kernel:
-    """Compile a function that only kernels call, once, and let LLVM inline it.
-
-    It may take and return vectors, and compiles faster than an `inline_kernel` with several calls.
-    """
-    # It cannot allocate: counting the references to its arrays would take longer than its work.
-    options = WITHOUT_ALLOCATION | {"forceinline": True, "no_cpython_wrapper": True}
-    return njit(**options)(function)

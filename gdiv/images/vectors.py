@@ -1,188 +1,142 @@
-"""A vector of 16 float32 for Numba's kernels: a square of 4 x 4 pixels, or 16 values of a row.
+"""Vectors of float32 for traced kernels: successive values of a row, or a square of 4 x 4 pixels.
 
-Numba vectorises only long, plain loops. This type maps to LLVM's vectors, which become the vector
-instructions of any processor. It has ``+``, ``-``, ``*`` and ``/``, also with a number.
-Arrays must be contiguous, positions count through the flattened array, and nothing checks them.
+They are LLVM's vectors, which become the vector instructions of any processor. Their arrays must be
+contiguous, and positions count through the flattened array.
 """
 
-import operator
-from collections.abc import Callable, Iterable
-from functools import partial
-from typing import Any, TypeAlias
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cache, reduce
+from operator import add
+from typing import Any
 
 from numba import types
-from numba.core.cgutils import ir, unpack_tuple  # type: ignore[attr-defined]
-from numba.extending import intrinsic, lower_builtin, models, register_model, type_callable
 
-LANES, ROW = 16, 4
-#: The type in annotations; it exists only within kernels.
-Vector: TypeAlias = Any
-_MACHINE = ir.VectorType(ir.FloatType(), LANES)
-_INDEX = ir.IntType(32)
+from gdiv.images.tracing import (
+    BUILDER,
+    LANE,
+    SINGLE,
+    Array,
+    Index,
+    Number,
+    Value,
+    convert,
+    ir,
+    loop,
+    minimum,
+)
 
-
-class _VectorType(types.Type):
-    def __init__(self) -> None:
-        super().__init__("gdiv_vector")
-
-
-_VECTOR = _VectorType()
-register_model(_VectorType)(partial(models.PrimitiveModel, be_type=_MACHINE))
-
-
-class _Code:
-    """The arguments of one call, and the means to emit its instructions."""
-
-    def __init__(self, context: Any, builder: Any, signature: Any, values: Any) -> None:
-        self.context, self.builder = context, builder
-        self.kinds, self.values = signature.args, values
-
-    def shuffle(self, a: Any, b: Any, lanes: Iterable[int]) -> Any:
-        order = list(lanes)
-        return self.builder.shuffle_vector(a, b, ir.VectorType(_INDEX, len(order))(order))
-
-    def cast(self, n: int, kind: Any) -> Any:
-        return self.context.cast(self.builder, self.values[n], self.kinds[n], kind)
-
-    def vector(self, n: int) -> Any:
-        if self.kinds[n] == _VECTOR:
-            return self.values[n]
-        one = self.builder.insert_element(_MACHINE(None), self.cast(n, types.float32), _INDEX(0))
-        return self.shuffle(one, one, [0] * LANES)
-
-    def address(self, lanes: int, rows: int = 0) -> Any:
-        """Point into the first argument, some rows below the position that is the second."""
-        kind, builder = self.kinds[0], self.builder
-        if kind.dtype != types.float32 or kind.layout != "C":
-            raise TypeError(f"vectors need a contiguous array of float32, got {kind}")
-        array = self.context.make_array(kind)(self.context, builder, self.values[0])
-        width = builder.extract_value(array.shape, kind.ndim - 1)
-        at = builder.add(self.cast(1, types.intp), builder.mul(width, width.type(rows)))
-        target = ir.VectorType(ir.FloatType(), lanes).as_pointer()
-        return builder.bitcast(builder.gep(array.data, [at]), target)
+#: Values of a usual vector, of one register of AVX2, and of one row of a square.
+LANES, REGISTER, ROW = 16, 8, 4
+#: Bytes to which an array of float32 is aligned.
+ALIGNMENT = 4
 
 
-def _emit(signature: Any, body: Callable[[_Code], Any]) -> Any:
-    return signature, lambda *arguments: body(_Code(*arguments))
-
-
-def _define_operator(function: Any, instruction: str) -> None:
-    def lower(*arguments: Any) -> Any:
-        code = _Code(*arguments)
-        return getattr(code.builder, instruction)(code.vector(0), code.vector(1))
-
-    type_callable(function)(lambda _: lambda a, b: _VECTOR if _VECTOR in (a, b) else None)
-    for kinds in ((_VECTOR, _VECTOR), (_VECTOR, types.Number), (types.Number, _VECTOR)):
-        lower_builtin(function, *kinds)(lower)
-
-
-for _name, _instruction in {"add": "fadd", "sub": "fsub", "mul": "fmul", "truediv": "fdiv"}.items():
-    _define_operator(getattr(operator, _name), _instruction)
-    _define_operator(getattr(operator, f"i{_name}"), _instruction)
-_operation: Callable[[Any], Callable[..., Any]] = intrinsic
-
-
-@_operation
-def fill(_: Any, number: Any) -> Any:
+def fill(number: Number, lanes: int = LANES) -> Value:
     """Repeat a number in all lanes."""
-    return _emit(_VECTOR(number), lambda code: code.vector(0))
+    return Value(convert(number, ir.VectorType(SINGLE, lanes)))
 
 
-@_operation
-def load(_: Any, array: Any, position: Any) -> Any:
+def _address(array: Array, position: Index, lanes: int) -> Any:
+    if array.kind.dtype != types.float32 or array.kind.layout != "C":
+        raise TypeError(f"vectors need a contiguous array of float32, got {array.kind}")
+    return BUILDER.get().bitcast(array.address(position), ir.VectorType(SINGLE, lanes).as_pointer())
+
+
+def load(array: Array, position: Index, lanes: int = LANES) -> Value:
     """Read successive values."""
-    return _emit(_VECTOR(array, position), lambda c: c.builder.load(c.address(LANES), align=4))
+    return Value(BUILDER.get().load(_address(array, position, lanes), align=ALIGNMENT))
 
 
-@_operation
-def store(_: Any, array: Any, position: Any, vector: Any) -> Any:
+def store(array: Array, position: Index, vector: Value) -> None:
     """Write successive values."""
-
-    def body(code: _Code) -> None:
-        code.builder.store(code.vector(2), code.address(LANES), align=4)
-
-    return _emit(types.void(array, position, vector), body)
+    code = vector.code
+    BUILDER.get().store(code, _address(array, position, code.type.count), align=ALIGNMENT)
 
 
-@_operation
-def load_square(_: Any, image: Any, position: Any) -> Any:
+def accumulate(array: Array, position: Index, vector: Value) -> None:
+    """Add to successive values."""
+    store(array, position, load(array, position, vector.code.type.count) + vector)
+
+
+def prefetch(array: Array, position: Index) -> None:
+    """Begin to bring a value into the processor's cache; it may lie outside the array."""
+    builder, address = BUILDER.get(), _address(array, position, 1)
+    signature = ir.FunctionType(ir.VoidType(), [address.type, LANE, LANE, LANE])
+    function = builder.module.declare_intrinsic("llvm.prefetch.p0", fnty=signature)
+    for_reading, into_all_caches, as_data = LANE(0), LANE(3), LANE(1)
+    builder.call(function, [address, for_reading, into_all_caches, as_data])
+
+
+def in_vectors(count: Value) -> Iterator[tuple[Value, int]]:
+    """Loop over exactly `count` values; give the position and the lanes of each step."""
+    whole = count - count % LANES
+    for position in loop(0, whole, LANES):
+        yield position, LANES
+    for position in loop(whole, count):
+        yield position, 1
+
+
+def shuffle(a: Value, b: Value, lanes: Iterable[int]) -> Value:
+    """Pick lanes of two vectors; those of `b` are numbered after those of `a`."""
+    return Value(BUILDER.get().shuffle_vector(a.code, b.code, _make_mask(*lanes)))
+
+
+@cache
+def _make_mask(*lanes: int) -> Any:
+    return ir.VectorType(LANE, len(lanes))(lanes)
+
+
+def join(a: Value, b: Value) -> Value:
+    """Concatenate two vectors of equal length."""
+    return shuffle(a, b, range(2 * a.code.type.count))
+
+
+def divide(vector: Value, lanes: int) -> list[Value]:
+    """Cut a vector into shorter ones."""
+    starts = range(0, vector.code.type.count, lanes)
+    return [shuffle(vector, vector, range(start, start + lanes)) for start in starts]
+
+
+def lane(vector: Value, number: int) -> Value:
+    """Return the value of one lane."""
+    return Value(BUILDER.get().extract_element(vector.code, LANE(number)))
+
+
+def load_square(image: Array, position: Value) -> Value:
     """Read the square whose top left pixel has this position."""
-
-    def body(code: _Code) -> Any:
-        a, b, c, d = (code.builder.load(code.address(ROW, row), align=4) for row in range(ROW))
-        half = range(2 * ROW)
-        return code.shuffle(code.shuffle(a, b, half), code.shuffle(c, d, half), range(LANES))
-
-    return _emit(_VECTOR(image, position), body)
+    a, b, c, d = (load(image, position + row * image.shape[1], ROW) for row in range(ROW))
+    return join(join(a, b), join(c, d))
 
 
-@_operation
-def slide_down(_: Any, upper: Any, lower: Any) -> Any:
-    """Return the two squares between one square and another that lies three rows below it."""
-    kind = types.UniTuple(_VECTOR, 2)
-    lanes = [*range(LANES - ROW), *range(LANES, 2 * LANES)]
-
-    def body(code: _Code) -> Any:
-        a, b = code.values
-        squares = [code.shuffle(a, b, lanes[ROW * n :][:LANES]) for n in (1, 2)]
-        return code.context.make_tuple(code.builder, kind, squares)
-
-    return _emit(kind(upper, lower), body)
+def store_square(image: Array, position: Value, square: Value) -> None:
+    """Write the square whose top left pixel has this position."""
+    for row, values in enumerate(divide(square, ROW)):
+        store(image, position + row * image.shape[1], values)
 
 
-def _choice(comparison: str) -> Callable[..., Any]:
-    def body(code: _Code) -> Any:
-        a, b, then, otherwise = map(code.vector, range(4))
-        return code.builder.select(code.builder.fcmp_ordered(comparison, a, b), then, otherwise)
-
-    return _operation(lambda _, a, b, c, d: _emit(_VECTOR(a, b, c, d), body))
+def transpose(square: Value) -> Value:
+    """Swap the rows and the columns of a square."""
+    return shuffle(square, square, (n % ROW * ROW + n // ROW for n in range(LANES)))
 
 
-#: ``if_less(a, b, then, otherwise)`` chooses in each lane.
-if_less, if_equal = _choice("<"), _choice("==")
+def dot(weights: Iterable[Number], values: Iterable[Value]) -> Value:
+    """Add weighted values, lane by lane."""
+    return reduce(add, (weight * value for weight, value in zip(weights, values, strict=True)))
 
 
-@_operation
-def smallest(_: Any, vector: Any) -> Any:
+def smallest(vector: Value) -> Value:
     """Return the lowest value of all lanes."""
-
-    def body(code: _Code) -> Any:
-        builder, best = code.builder, code.values[0]
-        for half in (8, 4, 2, 1):
-            other = code.shuffle(best, best, (n ^ half for n in range(LANES)))
-            best = builder.select(builder.fcmp_ordered("<", best, other), best, other)
-        return builder.extract_element(best, _INDEX(0))
-
-    return _emit(types.float32(vector), body)
+    while (lanes := vector.code.type.count) > 1:
+        vector = minimum(*divide(vector, lanes // 2))
+    return lane(vector, 0)
 
 
-@_operation
-def sum_products(_: Any, weights: Any, terms: Any) -> Any:
-    """Sum the lanes of some weights, and of the weighted product of every two terms of a tuple.
-
-    The sums fill a tuple of vectors, in the order: weights, 00, 10, 11, 20, 21, 22 and so on.
-    """
-    count = len(terms) * (len(terms) + 1) // 2 // LANES + 1
-    kind = types.UniTuple(_VECTOR, count)
-
-    def body(code: _Code) -> Any:
-        times, weight = code.builder.fmul, code.values[0]
-        own = unpack_tuple(code.builder, code.values[1])
-        products = [times(times(weight, p), q) for n, p in enumerate(own) for q in own[: n + 1]]
-        products = [weight, *products, *[_MACHINE(None)] * LANES]
-        sums = [_sum_each(code, products[LANES * n :][:LANES]) for n in range(count)]
-        return code.context.make_tuple(code.builder, kind, sums)
-
-    return _emit(kind(weights, terms), body)
-
-
-def _sum_each(code: _Code, vectors: list[Any]) -> Any:
-    """Sum each of 16 vectors into one lane, by folding two vectors into one four times."""
-    for half in (8, 4, 2, 1):
-        low = [n - half + LANES if n & half else n for n in range(LANES)]
-        high = [n + half for n in low]
-        vectors = [
-            code.builder.fadd(code.shuffle(a, b, low), code.shuffle(a, b, high))
-            for a, b in zip(vectors[:half], vectors[half:], strict=True)
-        ]
-    return vectors[0]
+def sum_each(registers: Sequence[Value]) -> Value:
+    """Sum each of up to eight registers into one lane, by folding two into one three times."""
+    folded = dict(enumerate([*registers, *[fill(0, REGISTER)] * (REGISTER - len(registers))]))
+    for distance in (2, 4, 1):  # swapping neighbours takes the most instructions, so it comes last
+        kept = [n + REGISTER if n & distance else n for n in range(REGISTER)]
+        swapped = [n ^ distance for n in kept]
+        pairs = {n: (folded[n], folded[n + distance]) for n in folded if not n & distance}
+        folded = {n: shuffle(*pair, kept) + shuffle(*pair, swapped) for n, pair in pairs.items()}
+    return folded[0]

@@ -6,8 +6,17 @@ import numpy as np
 from scipy import sparse, spatial
 
 from gdiv.images.arrays import Image, Series
-from gdiv.images.compilation import FloatArray, f32, in_place_kernel
-from gdiv.velocity.stack.inputs.cells import CELL, Cells, Numbers
+from gdiv.images.compilation import f32
+from gdiv.images.tracing import (
+    Array,
+    Value,
+    loop,
+    minimum,
+    square_root,
+    traced_kernel,
+    when,
+)
+from gdiv.velocity.stack.inputs.cells import CELL, Cells
 from gdiv.velocity.stack.inputs.pairs import ANNUAL, Pair
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 
@@ -87,30 +96,29 @@ def measure_pull(
     return Pull(np.array([pull, weight]), sums[:, :SHIFT_X].copy())
 
 
-@in_place_kernel
+@traced_kernel
 def _project(
-    equations: FloatArray,
-    velocity: FloatArray,
-    weights: FloatArray,
-    interval: f32,
-    separate: f32,
-    nodes: Numbers,
-    sums: FloatArray,
-    shift: Series,
+    equations: Array,
+    velocity: Array,
+    weights: Array,
+    interval: Value,
+    separate: Value,
+    nodes: Array,
+    sums: Array,
+    shift: Array,
 ) -> None:
-    for cell in range(len(nodes)):
+    for cell in loop(0, nodes.shape[0]):
         u, v, node = velocity[cell, 0], velocity[cell, 1], nodes[cell]
-        apart = np.sqrt(u * u + v * v) * interval - separate
-        if apart <= 0:
-            continue
-        weight = weights[cell] * (apart if apart < 1 else f32(1))
-        xx, xy, yy = equations[cell, 0], equations[cell, 1], equations[cell, 2]
-        x, y = equations[cell, 3], equations[cell, 4]
-        sums[node, PULL] += weight * (u * x + v * y)
-        sums[node, WEIGHT] += weight * (u * u * xx + f32(2) * u * v * xy + v * v * yy)
-        sums[node, CROSS_PULL] += weight * (u * y - v * x)
-        sums[node, CROSS_WEIGHT] += weight * (v * v * xx - f32(2) * u * v * xy + u * u * yy)
-        sums[node, SHIFT_X] += weight * (u * xx + v * xy)
-        sums[node, SHIFT_Y] += weight * (u * xy + v * yy)
-        for k in range(5):
-            shift[k] += weight * equations[cell, k]
+        apart = square_root(u * u + v * v) * interval - separate
+        with when(apart > 0):
+            weight = weights[cell] * minimum(apart, 1)
+            xx, xy, yy = equations[cell, 0], equations[cell, 1], equations[cell, 2]
+            x, y = equations[cell, 3], equations[cell, 4]
+            sums[node, PULL] += weight * (u * x + v * y)
+            sums[node, WEIGHT] += weight * (u * u * xx + 2 * u * v * xy + v * v * yy)
+            sums[node, CROSS_PULL] += weight * (u * y - v * x)
+            sums[node, CROSS_WEIGHT] += weight * (v * v * xx - 2 * u * v * xy + u * u * yy)
+            sums[node, SHIFT_X] += weight * (u * xx + v * xy)
+            sums[node, SHIFT_Y] += weight * (u * xy + v * yy)
+            for k in range(5):
+                shift[k] += weight * equations[cell, k]

@@ -1,51 +1,72 @@
 """Fit the moving and the stationary layer to one pair, and linearise the fit in each cell.
 
-A cell of 4 x 4 pixels is one vector, and so are 16 products, or one product of 16 patches.
+A cell of 4 x 4 pixels is one vector, and so are 16 products, or one product of 8 patches.
 """
 
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask
-from gdiv.images.compilation import FloatArray, f32, in_place_kernel, small_kernel
+from gdiv.images.tracing import (
+    Array,
+    Number,
+    Value,
+    Variable,
+    absolute,
+    loop,
+    maximum,
+    minimum,
+    split,
+    traced_kernel,
+    when,
+    where,
+)
 from gdiv.images.vectors import (
     LANES,
-    Vector,
+    REGISTER,
+    accumulate,
+    divide,
+    dot,
     fill,
-    if_equal,
-    if_less,
+    join,
+    lane,
     load,
     load_square,
+    prefetch,
     store,
-    sum_products,
+    sum_each,
 )
-from gdiv.velocity.stack.inputs.cells import CELL, Cells, Numbers, Zones
-from gdiv.velocity.stack.inputs.splines import interpolate_square, spline_slopes, spline_weights
+from gdiv.velocity.stack.inputs.cells import CELL, Cells
+from gdiv.velocity.stack.inputs.splines import interpolate_down, spline_slopes, spline_weights
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 
 #: Penalty of the stationary layer where slow motion makes it look like the moving one. What rock
 #: and bare ice show mostly belongs to their material; what snow shows is mostly shading.
 ON_GROUND, ON_BARE_ICE, ON_SNOW = 10.0, 0.3, 0.02
 #: Penalty that takes a predictor out of the fit.
-WITHOUT = f32(1e9)
+WITHOUT = 1e9
 #: Energy of a patch below which nothing is fitted: a fortieth of the typical one.
-FLOOR = f32(0.64)
+FLOOR = 0.64
 #: Independent pixels of a window per pixel of a patch: ten patches count, and neighbours correlate.
-INDEPENDENT = f32(5.0)
+INDEPENDENT = 5.0
 #: Slope per central difference. With 0.5, the steps of a shift overshoot on fine texture.
-SLOPE = f32(0.7)
+SLOPE = 0.7
 # Terms of a pixel: the first scene, its four predictors, and the gradients of two of them.
 FIRST, MOVED, STILL, MEAN, MEAN_MOVED, MOVED_X, MOVED_Y, STILL_X, STILL_Y = range(9)
 FITTED, TERMS = 5, 9
-#: Position of the product of two terms in a list of all products, after the number of pixels.
+#: All pairs of terms, and the position of their product in a list that begins with the pixel count.
+FACTORS = [(p, q) for p in range(TERMS) for q in range(p + 1)]
 PRODUCT = 1 + np.array(
-    [[max(p, q) * (max(p, q) + 1) // 2 + min(p, q) for q in range(TERMS)] for p in range(TERMS)]
+    [[FACTORS.index((max(p, q), min(p, q))) for q in range(TERMS)] for p in range(TERMS)]
 )
 #: Length of that list. Its first vector is for the fit, and its second for the moving layer.
 PRODUCTS = 3 * LANES
 #: Rows of a fit around its four strengths: the weight of a pixel, and the squared score.
 WEIGHT, SCORE = FIRST, FITTED
+#: Pixels by which rows are fetched ahead; a dozen cells take longer than a read from memory.
+AHEAD = 12 * CELL
 
 
 class Source(NamedTuple):
@@ -88,7 +109,7 @@ def fit_pair(
     halfway. Fewer `terms` are faster: `STILL_X` omits the equations of the patches, and `FITTED`
     all equations.
     """
-    of_cells, of_patches, seen = products = (
+    _, of_patches, seen = products = (
         np.empty((cells.count, LANES), np.float32),
         np.zeros((len(penalty), PRODUCTS), np.float32),
         np.zeros(cells.count, bool),
@@ -97,196 +118,205 @@ def fit_pair(
     motion = np.ascontiguousarray(motion, np.float32)
     _sum_products(*images, motion, chosen, cells.places, cells.zone, cells.patch, terms, *products)
     windows = np.zeros((LANES, len(penalty) + LANES), np.float32)
-    around, scratch = cells.windows, np.empty(LANES, np.float32)
-    _add_windows(of_patches, around.indptr, around.indices, around.data, scratch, windows)
     layers = np.zeros((FITTED + 1, windows.shape[1]), np.float32)
+    around = cells.windows
+    _add_windows(of_patches, around.indptr, around.indices, around.data, windows)
     _fit_layers(windows, np.concatenate([penalty, np.ones(LANES, np.float32)]), layers)
     moving = np.zeros((cells.count * (terms > FITTED), 5), np.float32)
     staying, both = np.empty((2, len(penalty) * (terms == TERMS), 5), np.float32)
-    _linearise_cells(of_cells, seen, cells.patch, layers, moving)
-    _linearise_patches(of_patches, layers, staying, both)
+    _linearise(*products, cells.patch, layers, moving, staying, both)
     score = np.copysign(np.sqrt(layers[SCORE]), layers[MOVED])[: len(penalty)]
     return Fit(Equations(moving), Equations(staying), Equations(both), score, seen)
 
 
-@in_place_kernel
+@traced_kernel
 def _sum_products(
-    first: FloatArray,
-    second: FloatArray,
-    spline: FloatArray,
-    mean: FloatArray,
-    mean_spline: FloatArray,
-    zones: FloatArray,
-    motion: FloatArray,
-    chosen: Mask,
-    places: Numbers,
-    zone: Zones,
-    patch: Numbers,
-    count: int,
-    of_cells: FloatArray,
-    of_patches: FloatArray,
-    seen: Mask,
+    first: Array,
+    second: Array,
+    spline: Array,
+    mean: Array,
+    mean_spline: Array,
+    zones: Array,
+    motion: Array,
+    chosen: Array,
+    places: Array,
+    zone: Array,
+    patch: Array,
+    count: Value,
+    of_cells: Array,
+    of_patches: Array,
+    seen: Array,
 ) -> None:
     """Sum the products of the first `count` terms over the pixels of each cell and patch."""
-    height, width = first.shape
-    for cell in range(len(chosen)):
-        u, v = motion[cell, 0], motion[cell, 1]
-        if not (chosen[cell] and abs(u) < width and abs(v) < height):
-            continue
-        # The first scene is read at whole pixels, half of the motion upstream.
-        left = places[cell, 1] * CELL + int(np.floor(f32(0.5) - f32(0.5) * u))
-        top = places[cell, 0] * CELL + int(np.floor(f32(0.5) - f32(0.5) * v))
-        x, y = left + int(np.floor(u)), top + int(np.floor(v))
-        inside = (left > 0) & (top > 0) & (left + CELL < width) & (top + CELL < height)
-        if not inside & (x > 0) & (y > 0) & (x + CELL + 1 < width) & (y + CELL + 1 < height):
-            continue
-        u, v = u - np.floor(u), v - np.floor(v)
-        here, there = top * width + left, y * width + x
+    width = first.shape[1]
+    for cell, here, there, u, v in _locate_cells(motion, chosen, places, *first.shape):
+        # Successive cells take turns at the rows, since four of them share a line of the cache.
+        coming = AHEAD + cell % CELL * width
+        for image in (first, second, mean, zones):
+            prefetch(image, here + coming)
+        for image in (spline, mean_spline):  # the cells above have read their first rows
+            prefetch(image, there + coming + 2 * width)
+
         nearest = there + (v >= 0.5) * width + (u >= 0.5)
         target = load_square(first, here)
-        valid = if_equal(target * load_square(second, nearest), 0, 0, 1)
-        valid = if_equal(load_square(zones, here), zone[cell], valid, 0)
-        valid = if_equal(load_square(zones, nearest), zone[cell], valid, 0)
+        valid = where(target * load_square(second, nearest) == 0, 0, fill(1))
+        for position in (here, nearest):
+            valid = where(load_square(zones, position) == zone[cell], valid, 0)
 
         across, down = spline_weights(u), spline_weights(v)
-        moved = interpolate_square(spline, there, across, down)
-        mean_moved = interpolate_square(mean_spline, there, across, down)
-        terms = target, moved, load_square(second, here), load_square(mean, here), mean_moved
-        at, pixels = patch[cell] * PRODUCTS, of_patches[patch[cell], 0]
-        if count > FITTED:
-            moved_x = interpolate_square(spline, there, spline_slopes(u), down)
-            moved_y = interpolate_square(spline, there, across, spline_slopes(v))
-            still_x = SLOPE * (load_square(second, here + 1) - load_square(second, here - 1))
-            still_y = SLOPE * (
-                load_square(second, here + width) - load_square(second, here - width)
-            )
-            sums = sum_products(valid, (*terms, moved_x, moved_y, still_x, still_y))
-            store(of_cells, cell * LANES, sums[1])
-            if count == TERMS:
-                store(of_patches, at + LANES, load(of_patches, at + LANES) + sums[1])
-                store(of_patches, at + 2 * LANES, load(of_patches, at + 2 * LANES) + sums[2])
-        store(of_patches, at, load(of_patches, at) + sum_products(valid, terms)[0])
-        seen[cell] = of_patches[patch[cell], 0] > pixels
+        mean_moved = dot(across, interpolate_down(mean_spline, there, down))
+        squares = interpolate_down(spline, there, down)
+        still = load_square(second, here)
+        terms = [target, dot(across, squares), still, load_square(mean, here), mean_moved]
+        at, for_fit = patch[cell] * PRODUCTS, _multiply(valid, terms, 0)
+        accumulate(of_patches, at, for_fit)
+        seen[cell] = lane(for_fit, 0) > 0
+        with when(count > FITTED):
+            terms.append(dot(spline_slopes(u), squares))
+            terms.append(dot(across, interpolate_down(spline, there, spline_slopes(v))))
+            for step in (1, width):
+                ahead, behind = load_square(second, here + step), load_square(second, here - step)
+                terms.append(SLOPE * (ahead - behind))
+            for_moving = _multiply(valid, terms, LANES)
+            store(of_cells, cell * LANES, for_moving)
+            with when(count == TERMS):
+                accumulate(of_patches, at + LANES, for_moving)
+                accumulate(of_patches, at + 2 * LANES, _multiply(valid, terms, 2 * LANES))
 
 
-@in_place_kernel
+def _locate_cells(
+    motion: Array, chosen: Array, places: Array, height: Value, width: Value
+) -> Iterator[tuple[Value, Value, Value, Value, Value]]:
+    """Loop over the chosen cells that lie within both scenes.
+
+    Give each cell, its positions in the two scenes, and the fractions of its motion.
+    """
+    for cell in loop(0, chosen.shape[0]):
+        u, v = motion[cell, 0], motion[cell, 1]
+        with when((chosen[cell] > 0) & (absolute(u) < width) & (absolute(v) < height)):
+            # The first scene is read at whole pixels, half of the motion upstream.
+            left = places[cell, 1] * CELL + split(0.5 - 0.5 * u)[0]
+            top = places[cell, 0] * CELL + split(0.5 - 0.5 * v)[0]
+            (right, u), (down, v) = split(u), split(v)
+            x, y = left + right, top + down
+            in_first = (left > 0) & (top > 0) & (left + CELL < width) & (top + CELL < height)
+            in_second = (x > 0) & (y > 0) & (x + CELL + 1 < width) & (y + CELL + 1 < height)
+            with when(in_first & in_second):
+                yield cell, top * width + left, y * width + x, u, v
+
+
+def _multiply(valid: Value, terms: Sequence[Value], start: int) -> Value:
+    """Sum over the valid pixels the 16 entries of the list of products that begin at `start`."""
+    halves = [divide(each, REGISTER) for each in (*(valid * term for term in terms), valid)]
+    wanted = [(-1, -1), *FACTORS][start : start + LANES]  # valid times valid counts the pixels
+    low, high = (
+        sum_each([dot(halves[p], halves[q]) for p, q in part])
+        for part in (wanted[:REGISTER], wanted[REGISTER:])
+    )
+    return join(low, high)
+
+
+@traced_kernel
 def _add_windows(
-    products: FloatArray,
-    starts: Numbers,
-    others: Numbers,
-    weights: FloatArray,
-    scratch: FloatArray,
-    windows: FloatArray,
+    products: Array, starts: Array, others: Array, weights: Array, windows: Array
 ) -> None:
     """Add the products around each patch with data into its column of `windows`."""
-    for patch in range(len(products)):
-        if products[patch, 0] > 0:
-            total = fill(0)
-            for n in range(np.uintp(starts[patch]), np.uintp(starts[patch + 1])):
+    for patch in loop(0, products.shape[0]):
+        with when(products[patch, 0] > 0):
+            total = Variable(fill(0))
+            for n in loop(starts[patch], starts[patch + 1]):
                 total += weights[n] * load(products, others[n] * PRODUCTS)
-            store(scratch, 0, total)
-            for lane in range(LANES):
-                windows[lane, patch] = scratch[lane]
+            for row in range(LANES):
+                windows[row, patch] = lane(total, row)
 
 
-@small_kernel
-def _regress(
-    windows: FloatArray, at: int, ridge: tuple[Vector, ...], floor: Vector
-) -> tuple[Vector, ...]:
-    """Regress the first scene on its predictors, whose energies the `ridge` raises.
-
-    Return the energy that is left, the four strengths, and the energy that only `MOVED` explains.
-    """
-    n = windows.shape[1]
-    # Products of the first scene f, moved m, still s, mean a and moved mean b.
-    ff, mf, mm = load(windows, at + n), load(windows, at + 2 * n), load(windows, at + 3 * n)
-    sf, sm, ss = load(windows, at + 4 * n), load(windows, at + 5 * n), load(windows, at + 6 * n)
-    af, am, sa = load(windows, at + 7 * n), load(windows, at + 8 * n), load(windows, at + 9 * n)
-    aa, bf, bm = load(windows, at + 10 * n), load(windows, at + 11 * n), load(windows, at + 12 * n)
-    bs, ba, bb = load(windows, at + 13 * n), load(windows, at + 14 * n), load(windows, at + 15 * n)
-    # Gaussian elimination, from the last predictor; each letter alone is the inverse of a pivot.
-    b = 1 / (bb + ridge[3])
-    af, am, sa = af - b * ba * bf, am - b * ba * bm, sa - b * ba * bs
-    a = 1 / (aa + ridge[2] - b * ba * ba)
-    sf, sm = sf - b * bs * bf - a * sa * af, sm - b * bs * bm - a * sa * am
-    s = 1 / (ss + ridge[1] - b * bs * bs - a * sa * sa)
-    mf = mf - b * bm * bf - a * am * af - s * sm * sf
-    moved = mf / (mm + ridge[0] - b * bm * bm - a * am * am - s * sm * sm)
-    still = s * (sf - sm * moved)
-    mean = a * (af - am * moved - sa * still)
-    mean_moved = b * (bf - bm * moved - bs * still - ba * mean)
-    left = ff + floor - b * bf * bf - a * af * af - s * sf * sf - moved * mf
-    return left, moved, still, mean, mean_moved, moved * mf
-
-
-@in_place_kernel
-def _fit_layers(windows: FloatArray, penalty: FloatArray, layers: FloatArray) -> None:
+@traced_kernel
+def _fit_layers(windows: Array, penalty: Array, layers: Array) -> None:
     """Fit the window of each patch, and fill its column of `layers`."""
-    n, without = windows.shape[1], fill(WITHOUT)
-    for at in range(0, n - LANES, LANES):
-        pixels = load(windows, at)
-        floor = FLOOR * (0.25 + pixels / 85)  # about FLOOR for the 64 of a full patch
-        at_rest = _regress(windows, at, (without, floor, floor, without), floor)[FIRST]
-        energy = load(windows, at + n * PRODUCT[MOVED, MOVED]) + floor
-        alike = load(windows, at + n * PRODUCT[MOVED, STILL]) / energy
-        ridge = floor + load(penalty, at) * energy * if_less(alike, 1e-3, 1e-6, alike * alike)
-        ridge = if_less(ridge, without, ridge, without)
-        still = _regress(windows, at, (floor, ridge, ridge, ridge), floor)[STILL]
-        fit = _regress(windows, at, (floor, if_less(still, 0, without, ridge), ridge, ridge), floor)
-        weight = pixels / (fit[FIRST] + floor)
-        # The moved mean also matches the first scene, whatever the second shows.
-        gain = at_rest - fit[FIRST]
-        gain = if_less(gain, fit[FITTED], gain, fit[FITTED])
-        store(layers, at + n * WEIGHT, weight)
-        store(layers, at + n * SCORE, INDEPENDENT * weight * if_less(gain, 0, 0, gain))
-        for term in range(MOVED, FITTED):
-            store(layers, at + n * term, fit[term])
+    n = windows.shape[1]
+    for at in loop(0, n - LANES, REGISTER):
+        sums = [load(windows, at + row * n, REGISTER) for row in range(LANES)]
+        for row, values in _fit_windows(sums, load(penalty, at, REGISTER)).items():
+            store(layers, at + row * n, values)
 
 
-@small_kernel
-def _pull(products: FloatArray, row: int, at: int, layers: FloatArray, patch: int) -> f32:
-    """Multiply the residual by the gradient whose products begin `at` a column."""
-    total = products[row, at]
-    for term in range(MOVED, FITTED):
-        total -= layers[term, patch] * products[row, at + term]
-    return total
+def _fit_windows(sums: Sequence[Value], penalty: Value) -> dict[int, Value]:
+    """Compute the rows of a fit from the list of products; each lane is one window."""
+    pixels = sums[0]
+    floor = FLOOR * (0.25 + pixels / 85)  # about FLOOR for the 64 of a full patch
+    at_rest = _regress(sums, (floor, WITHOUT, floor, floor, WITHOUT))
+    energy = sums[PRODUCT[MOVED, MOVED]] + floor
+    alike = maximum(sums[PRODUCT[MOVED, STILL]] / energy, 1e-3)
+    ridge = minimum(floor + penalty * energy * alike * alike, WITHOUT)
+    still = _regress(sums, (floor, floor, ridge, ridge, ridge)).strengths[STILL]
+    fit = _regress(sums, (floor, floor, where(still < 0, WITHOUT, ridge), ridge, ridge))
+    weight = pixels / (fit.left + floor)
+    # The moved mean also matches the first scene, whatever the second shows.
+    gain = minimum(at_rest.left - fit.left, fit.only_moved)
+    return fit.strengths | {WEIGHT: weight, SCORE: INDEPENDENT * weight * maximum(gain, 0)}
 
 
-@in_place_kernel
-def _linearise_cells(
-    products: FloatArray, seen: Mask, patches: Numbers, layers: FloatArray, out: FloatArray
+class _Regression(NamedTuple):
+    strengths: dict[int, Value]  # by predictor
+    left: Value  # energy of the residual
+    only_moved: Value  # energy that no predictor but `MOVED` explains
+
+
+def _regress(sums: Sequence[Value], ridge: Sequence[Number]) -> _Regression:
+    """Regress the first scene on its predictors; the `ridge` raises the energy of each term."""
+    matrix = {(p, q): sums[PRODUCT[p, q]] for p, q in FACTORS if p < FITTED}
+    for p in range(FITTED):
+        matrix[p, p] += ridge[p]
+    # Gaussian elimination, from the last predictor.
+    ratios = {}
+    for pivot in reversed(range(MOVED, FITTED)):
+        inverse = 1 / matrix[pivot, pivot]
+        for p in range(pivot):
+            ratios[pivot, p] = inverse * matrix[pivot, p]
+            for q in range(p + 1):
+                matrix[p, q] -= ratios[pivot, p] * matrix[pivot, q]
+    strengths: dict[int, Value] = {}
+    for p in range(MOVED, FITTED):
+        strengths[p] = ratios[p, FIRST] - sum(ratios[p, q] * strengths[q] for q in strengths)
+    return _Regression(strengths, matrix[FIRST, FIRST], strengths[MOVED] * matrix[MOVED, FIRST])
+
+
+@traced_kernel
+def _linearise(
+    of_cells: Array,
+    of_patches: Array,
+    seen: Array,
+    patches: Array,
+    layers: Array,
+    moving: Array,
+    staying: Array,
+    both: Array,
 ) -> None:
-    """Form the normal equations for a shift of the moving layer."""
-    x, y = PRODUCT[MOVED_X, FIRST] - LANES, PRODUCT[MOVED_Y, FIRST] - LANES
-    for n in range(len(out)):
-        patch = patches[n]
-        strength = layers[MOVED, patch]
-        if seen[n] and strength > 0:
-            weight = layers[WEIGHT, patch] * strength
-            out[n, 0] = weight * strength * products[n, x + MOVED_X]
-            out[n, 1] = weight * strength * products[n, y + MOVED_X]
-            out[n, 2] = weight * strength * products[n, y + MOVED_Y]
-            out[n, 3] = weight * _pull(products, n, x, layers, patch)
-            out[n, 4] = weight * _pull(products, n, y, layers, patch)
+    """Form the normal equations of a `Fit`."""
+    for cell in loop(0, moving.shape[0]):
+        fit = [layers[row, patches[cell]] for row in range(FITTED)]
+        with when((seen[cell] > 0) & (fit[MOVED] > 0)):
+            products = {LANES + n: of_cells[cell, n] for n in range(LANES)}
+            _form_equations(products, fit, {MOVED_X: fit[MOVED]}, moving, cell)
+    for patch in loop(0, both.shape[0]):
+        fit = [layers[row, patch] for row in range(FITTED)]
+        products = {n: of_patches[patch, n] for n in range(LANES, PRODUCTS)}
+        still = {STILL_X: fit[STILL]}
+        _form_equations(products, fit, still, staying, patch)
+        _form_equations(products, fit, still | {MOVED_X: maximum(fit[MOVED], 0)}, both, patch)
 
 
-@in_place_kernel
-def _linearise_patches(
-    products: FloatArray, layers: FloatArray, staying: FloatArray, both: FloatArray
+def _form_equations(
+    products: dict[int, Value], fit: list[Value], shifted: dict[int, Value], out: Array, row: Value
 ) -> None:
-    """Form the normal equations for a shift of the stationary layer, and of both layers."""
-    for n in range(len(both)):
-        weight, m, s = layers[WEIGHT, n], layers[MOVED, n], layers[STILL, n]
-        m *= f32(m > 0)
-        for k in range(3):
-            p, q = k // 2, (k + 1) // 2
-            moving = products[n, PRODUCT[MOVED_X + p, MOVED_X + q]]
-            cross = products[n, PRODUCT[MOVED_X + p, STILL_X + q]]
-            cross += products[n, PRODUCT[STILL_X + p, MOVED_X + q]]
-            staying[n, k] = weight * s * s * products[n, PRODUCT[STILL_X + p, STILL_X + q]]
-            both[n, k] = staying[n, k] + weight * m * (m * moving + s * cross)
-        for p in range(2):
-            still = _pull(products, n, PRODUCT[STILL_X + p, FIRST], layers, n)
-            moving = _pull(products, n, PRODUCT[MOVED_X + p, FIRST], layers, n)
-            staying[n, 3 + p] = weight * s * still
-            both[n, 3 + p] = weight * (s * still + m * moving)
+    """Write the equations for a shift of some layers, given as gradient along x and strength."""
+
+    def times_gradient(term: int, axis: int) -> Value:
+        return dot(shifted.values(), (products[PRODUCT[term, x + axis]] for x in shifted))
+
+    for column, (p, q) in enumerate([(0, 0), (0, 1), (1, 1)]):
+        curvature = dot(shifted.values(), (times_gradient(x + p, q) for x in shifted))
+        out[row, column] = fit[WEIGHT] * curvature
+    for axis in range(2):
+        predicted = dot(fit[MOVED:], (times_gradient(term, axis) for term in range(MOVED, FITTED)))
+        out[row, 3 + axis] = fit[WEIGHT] * (times_gradient(FIRST, axis) - predicted)

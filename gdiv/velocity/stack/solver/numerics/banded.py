@@ -5,8 +5,21 @@ from typing import Any
 import numpy as np
 from scipy import linalg
 
-from gdiv.images.compilation import FloatArray, in_place_kernel
-from gdiv.images.vectors import LANES, load, store
+from gdiv.images.tracing import (
+    Array,
+    Variable,
+    loop,
+    traced_kernel,
+)
+from gdiv.images.vectors import (
+    LANES,
+    fill,
+    load,
+    store,
+)
+
+#: Independent sums of a substitution; an addition takes about four cycles.
+SUMS = 4
 
 
 class Banded:
@@ -18,7 +31,8 @@ class Banded:
         band = np.zeros((np.abs(rows - columns).max() + 1, len(order)), order="F")
         band[np.abs(rows - columns), np.minimum(rows, columns)] = lower.data
         factor = linalg.cholesky_banded(band, True, lower=True, check_finite=False)
-        self._columns = factor.T.astype(np.float32)
+        self._columns = np.zeros((len(order), len(factor) + SUMS), np.float32)
+        self._columns[:, : len(factor)] = factor.T
         last = np.arange(len(order))
         np.maximum.at(last, np.minimum(rows, columns), np.maximum(rows, columns))
         self._lengths = np.maximum.accumulate(last) - np.arange(len(order))  # below the diagonal
@@ -35,17 +49,21 @@ class Banded:
         return sides[self._place].reshape(right.shape)
 
 
-@in_place_kernel
-def _substitute(columns: FloatArray, lengths: Any, sides: FloatArray) -> None:
+@traced_kernel
+def _substitute(columns: Array, lengths: Array, sides: Array) -> None:
     """Solve with a banded factor and with its transpose, for 16 right sides at once, in place."""
-    for n in range(len(columns)):
+    count = columns.shape[0]
+    for n in loop(0, count):
         known = load(sides, n * LANES) / columns[n, 0]
         store(sides, n * LANES, known)
-        for k in range(lengths[n]):
-            at = (n + k + 1) * LANES
-            store(sides, at, load(sides, at) - columns[n, k + 1] * known)
-    for n in range(len(columns) - 1, -1, -1):
-        total = load(sides, n * LANES)
-        for k in range(lengths[n]):
-            total -= columns[n, k + 1] * load(sides, (n + k + 1) * LANES)
-        store(sides, n * LANES, total / columns[n, 0])
+        for k in loop(1, lengths[n] + 1):
+            at = (n + k) * LANES
+            store(sides, at, load(sides, at) - columns[n, k] * known)
+    for done in loop(0, count):
+        n = count - 1 - done
+        # Several sums, so that an addition does not wait for the one before it.
+        sums = [Variable(fill(0)) for _ in range(SUMS)]
+        for k in loop(1, lengths[n] + 1, SUMS):
+            for part, total in enumerate(sums):
+                total += columns[n, k + part] * load(sides, (n + k + part) * LANES)
+        store(sides, n * LANES, (load(sides, n * LANES) - sum(sums)) / columns[n, 0])

@@ -3,6 +3,8 @@
 A *volume* has a value for each patch and candidate, with the axes (patch, down, right).
 """
 
+from collections.abc import Iterator
+from itertools import product
 from typing import Any
 
 import cv2
@@ -10,8 +12,29 @@ import numpy as np
 from scipy import sparse
 
 from gdiv.images.arrays import Image, Mask, Series
-from gdiv.images.compilation import FloatArray, f32, in_place_kernel, small_kernel
-from gdiv.images.vectors import LANES, fill, load, store
+from gdiv.images.compilation import f32
+from gdiv.images.tracing import (
+    Array,
+    Value,
+    Variable,
+    loop,
+    maximum,
+    minimum,
+    traced_kernel,
+    when,
+    where,
+)
+from gdiv.images.vectors import (
+    LANES,
+    REGISTER,
+    accumulate,
+    dot,
+    fill,
+    in_vectors,
+    load,
+    prefetch,
+    store,
+)
 from gdiv.velocity.stack.inputs.cells import PATCH, Numbers, number_cells, pool
 from gdiv.velocity.stack.inputs.scenes import VARIANCE
 
@@ -20,8 +43,11 @@ NEIGHBOUR = 0.6
 #: Energy that is added to a window, relative to the typical one; else a window with little data
 #: reaches a high correlation by chance.
 FLOOR = 0.04
-#: Rows of shifts that are multiplied at once, as many as fit into the processor's registers.
-ROWS = 3
+#: Rows of shifts that are summed at once, one per register. Eight sums keep two multipliers busy
+#: that each take four cycles.
+ROWS = 8
+#: Pixels of a patch that fit into the remaining registers.
+PIXELS = 4
 #: Polynomials of the four weights of Keys's cubic interpolation.
 KEYS = np.array([[-1, 2, -1, 0], [3, -5, 0, 2], [-3, 4, 1, 0], [1, -1, 0, 0]]) / 2
 
@@ -65,11 +91,11 @@ class Correlator:
         other = cv2.copyMakeBorder(
             self._images[second], reach, beyond, reach, beyond, cv2.BORDER_CONSTANT
         )
-        table = side + -side % ROWS, side + -side % LANES
+        table = side + -side % ROWS, side + -side % REGISTER
         work = (
             np.empty((3, self._numbers.shape[1], *table), np.float32),
             np.empty(table, np.float32),
-            np.empty((count, table[1]), np.float32),
+            np.zeros((table[0], count + -count % LANES), np.float32),
             np.empty(count**2 + LANES, np.float32),
         )
         scale = self._scales[first] * self._scales[second]
@@ -78,97 +104,106 @@ class Correlator:
         _add(flat, self._images[first], other, self._numbers, starts, taps, *weights, *work)
 
 
-@in_place_kernel
+@traced_kernel
 def _add(
-    volume: FloatArray,
-    first: FloatArray,
-    second: Any,
-    numbers: Numbers,
-    starts: Numbers,
-    taps: FloatArray,
-    scale: FloatArray,
-    linear: FloatArray,
-    square: f32,
-    products: FloatArray,
-    window: FloatArray,
-    half: FloatArray,
-    wanted: FloatArray,
+    volume: Array,
+    first: Array,
+    second: Array,
+    numbers: Array,
+    starts: Array,
+    taps: Array,
+    scale: Array,
+    linear: Array,
+    square: Value,
+    products: Array,
+    window: Array,
+    half: Array,
+    wanted: Array,
 ) -> None:
     """Work row by row, so that the products of only three rows of patches are in memory."""
-    rows, columns = numbers.shape
-    for row in range(-1, rows):
-        for column in range(columns * (row + 1 < rows)):
-            if numbers[row + 1, column] >= 0:
+    (rows, columns), size = numbers.shape, volume.shape[1]
+    for row in loop(-1, rows):
+        for column in loop(0, columns):
+            with when(row + 1 < rows), when(numbers[row + 1, column] >= 0):
                 _multiply(first, second, row + 1, column, products)
-        for column in range(columns * (row >= 0)):
-            patch = numbers[row, column]
-            if patch >= 0:
+        for column in loop(0, columns):
+            with when(row >= 0), when((patch := numbers[row, column]) >= 0):
                 _add_window(products, numbers, row, column, window)
-                _interpolate(window, starts, taps, half, wanted)
+                _interpolate_across(window, starts, taps, half)
+                for k, values in _interpolate_down(half, starts, taps):
+                    store(wanted, k, values)
+                    prefetch(volume, patch * size + k)
                 own, weight = scale[patch], linear[patch]
-                for k in range(volume.shape[1]):
-                    r = own * wanted[k]
-                    volume[patch, k] += r * (weight + f32(0.5) * square * (r + abs(r)))
+                for k, lanes in in_vectors(size):
+                    r = own * load(wanted, k, lanes)
+                    accumulate(volume, patch * size + k, r * (weight + square * maximum(r, 0)))
 
 
-@small_kernel
-def _multiply(
-    first: FloatArray, second: FloatArray, row: int, column: int, out: FloatArray
-) -> None:
+def _place(products: Array, row: Value, column: Value) -> Value:
+    """Position of the products of a patch."""
+    _, columns, downs, rights = products.shape
+    return (row % 3 * columns + column) * downs * rights
+
+
+def _multiply(first: Array, second: Array, row: Value, column: Value, out: Array) -> None:
     """Sum the products of one patch with the padded other scene at every whole shift."""
-    _, columns, downs, rights = out.shape
+    downs, rights = out.shape[2:]
     top, left, width = row * PATCH, column * PATCH, second.shape[1]
     is_whole = (top + PATCH <= first.shape[0]) & (left + PATCH <= first.shape[1])
-    for down in range(0, downs, ROWS):
-        for right in range(0, rights, LANES):
-            one = two = three = fill(0)
-            for x in range(left, left + PATCH * is_whole):
-                at = (top + down) * width + x + right
-                for y in range(PATCH):
-                    pixel = first[np.uintp(top + y), np.uintp(x)]
-                    one += pixel * load(second, at + y * width)
-                    two += pixel * load(second, at + (y + 1) * width)
-                    three += pixel * load(second, at + (y + 2) * width)
-            to = ((row % 3 * columns + column) * downs + down) * rights + right
-            store(out, to, one)
-            store(out, to + rights, two)
-            store(out, to + 2 * rights, three)
+    for down in loop(0, downs, ROWS):
+        for right in loop(0, rights, REGISTER):
+            sums = [Variable(fill(0, REGISTER)) for _ in range(ROWS)]
+            for y in loop(top, top + PATCH * is_whole, PIXELS):
+                for x in loop(left, left + PATCH):
+                    pixels = [fill(first[y + n, x], REGISTER) for n in range(PIXELS)]
+                    at = (y + down) * width + x + right
+                    for line in range(ROWS + PIXELS - 1):
+                        other = load(second, at + line * width, REGISTER)
+                        for n, pixel in enumerate(pixels):
+                            if 0 <= line - n < ROWS:
+                                sums[line - n] += pixel * other
+            to = _place(out, row, column) + down * rights + right
+            for n, total in enumerate(sums):
+                store(out, to + n * rights, total)
 
 
-@small_kernel
-def _add_window(
-    products: FloatArray, numbers: Numbers, row: int, column: int, window: FloatArray
-) -> None:
+def _add_window(products: Array, numbers: Array, row: Value, column: Value, window: Array) -> None:
+    """Add the products around a patch; it stands in for a missing neighbour, without weight."""
     rows, columns = numbers.shape
-    for k in range(0, window.size, LANES):
-        store(window, k, 0)
-    for y in range(row - (row > 0), row + 1 + (row + 1 < rows)):
-        for x in range(column - (column > 0), column + 1 + (column + 1 < columns)):
-            weight = (1 if y == row else NEIGHBOUR) * (1 if x == column else NEIGHBOUR)
-            at = (y % 3 * columns + x) * window.size
-            for k in range(0, window.size * (numbers[y, x] >= 0), LANES):
-                store(window, k, load(window, k) + weight * load(products, at + k))
+    own, weights, places = _place(products, row, column), [], []
+    for down, right in product((-1, 0, 1), repeat=2):
+        y, x = row + down, column + right
+        is_inside = (y >= 0) & (y < rows) & (x >= 0) & (x < columns)
+        exists = is_inside & (numbers[y * is_inside, x * is_inside] >= 0)
+        weights.append(where(exists, NEIGHBOUR ** (abs(down) + abs(right)), 0))
+        places.append(where(exists, _place(products, y, x), own))
+    for k in loop(0, window.shape[0] * window.shape[1], LANES):
+        store(window, k, dot(weights, (load(products, at + k) for at in places)))
 
 
-@small_kernel
-def _interpolate(
-    window: FloatArray, starts: Numbers, taps: FloatArray, half: FloatArray, out: FloatArray
-) -> None:
-    """Interpolate from whole shifts to the wanted ones: down into `half`, then across."""
-    count, width = half.shape
-    for down in range(count):
-        for x in range(0, width, LANES):
-            total = fill(0)
-            for y in range(starts[down], starts[down] + 4):
-                total += taps[np.uintp(y), down] * load(window, y * width + x)
-            store(half, down * width + x, total)
-    for down in range(count):
-        for right in range(0, count, LANES):
-            a, b = starts[right], starts[right + LANES - 1 if right + LANES < count else count - 1]
-            total = fill(0)
-            for x in range(a if a < b else b, 4 + (b if a < b else a)):
-                total += half[down, np.uintp(x)] * load(taps, x * taps.shape[1] + right)
-            store(out, down * count + right, total)
+def _interpolate_across(window: Array, starts: Array, taps: Array, out: Array) -> None:
+    """Interpolate each row of a window from whole shifts to the wanted ones."""
+    count = starts.shape[0]
+    for right in loop(0, count, REGISTER):
+        ends = starts[right], starts[minimum(right + REGISTER, count) - 1]
+        for down in loop(0, window.shape[0], ROWS):
+            sums = [Variable(fill(0, REGISTER)) for _ in range(ROWS)]
+            for x in loop(minimum(*ends), maximum(*ends) + len(KEYS)):
+                weights = load(taps, x * taps.shape[1] + right, REGISTER)
+                for n, total in enumerate(sums):
+                    total += window[down + n, x] * weights
+            for n, total in enumerate(sums):
+                store(out, (down + n) * out.shape[1] + right, total)
+
+
+def _interpolate_down(half: Array, starts: Array, taps: Array) -> Iterator[tuple[Value, Value]]:
+    """Interpolate each column; give positions and vectors, which may reach into the next row."""
+    count = starts.shape[0]
+    for down in loop(0, count):
+        rows = [starts[down] + n for n in range(len(KEYS))]
+        weights = [taps[y, down] for y in rows]
+        for x in loop(0, count, LANES):
+            yield down * count + x, dot(weights, (load(half, y * half.shape[1] + x) for y in rows))
 
 
 def add_neighbours(volume: Image, numbers: Numbers) -> Image:

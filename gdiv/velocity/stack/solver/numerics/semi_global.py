@@ -4,88 +4,129 @@ import numpy as np
 
 from gdiv.base.parallel import in_parallel
 from gdiv.images.arrays import Image
-from gdiv.images.compilation import FloatArray, f32, in_place_kernel, small_kernel
-from gdiv.images.vectors import LANES, Vector, fill, if_less, load, smallest, store
+from gdiv.images.compilation import f32
+from gdiv.images.tracing import (
+    Array,
+    Index,
+    Value,
+    Variable,
+    loop,
+    maximum,
+    minimum,
+    traced_kernel,
+    when,
+)
+from gdiv.images.vectors import (
+    LANES,
+    ROW,
+    accumulate,
+    fill,
+    in_vectors,
+    load,
+    load_square,
+    smallest,
+    store,
+    store_square,
+    transpose,
+)
 from gdiv.velocity.stack.inputs.cells import Numbers
 
 #: Cost of a candidate that does not exist.
-NEVER = f32(1e9)
+NEVER = 1e9
 
 
 def sum_along_paths(cost: Image, numbers: Numbers, step: f32, jump: f32) -> Image:
     """Match semi-globally in eight directions, with a truncated linear penalty."""
     count = cost.shape[1]
+    width = count + -count % LANES
     costs = np.ascontiguousarray(cost).reshape(len(cost), -1)
 
     def follow(sign: int) -> Image:
         total = np.zeros_like(costs)
-        paths = np.full((2 * numbers.shape[1], count**2 + LANES), NEVER)  # two rows of patches
-        work = np.zeros((count, count + -count % LANES), np.float32)
+        paths = np.full((2 * numbers.shape[1], count**2 + LANES), NEVER, np.float32)
+        work = np.zeros((2, width, width), np.float32)
         ordered = numbers[::sign, ::sign].copy()
         for down, right in ((0, 1), (1, 0), (1, 1), (1, -1)):
-            _follow(costs, ordered, down, right, step, jump, paths, work, work.copy(), total)
+            _follow(costs, ordered, count, down, right, step, jump, paths, *work, total)
         return total
 
     forward, backward = in_parallel(follow, [1, -1])
     return np.add(forward, backward, out=forward).reshape(cost.shape)
 
 
-@in_place_kernel
+@traced_kernel
 def _follow(
-    costs: FloatArray,
-    numbers: Numbers,
-    down: int,
-    right: int,
-    step: f32,
-    jump: f32,
-    paths: FloatArray,
-    work: FloatArray,
-    turned: FloatArray,
-    total: FloatArray,
+    costs: Array,
+    numbers: Array,
+    count: Value,
+    down: Value,
+    right: Value,
+    step: Value,
+    jump: Value,
+    paths: Array,
+    work: Array,
+    turned: Array,
+    total: Array,
 ) -> None:
-    """Add the lowest cost of a path that reaches each patch and candidate from one direction."""
-    (rows, columns), (count, width) = numbers.shape, work.shape
-    for y in range(rows):
-        for x in range(columns):
-            patch, own = numbers[y, x], y % 2 * columns + x
-            if patch < 0:
-                continue
-            limit = lowest = f32(0)
-            if y >= down and 0 <= x - right < columns and numbers[y - down, x - right] >= 0:
-                before = ((y - down) % 2 * columns + x - right) * paths.shape[1]
-                limit, lowest = jump, _spread(paths, before, count, step, work)
-                for row in range(count):
-                    for k in range(count):
-                        turned[row, k] = work[k, row]
-                _spread(turned, np.intp(0), width, step, work)  # a literal compiles it again
-                for row in range(count):
-                    for k in range(count):
-                        paths[own, np.uintp(row * count + k)] = work[k, row]
-            for k in range(count * count):
-                path = paths[own, k] - lowest
-                paths[own, k] = costs[patch, k] + (path if 0 <= path < limit else limit)
-                total[patch, k] += paths[own, k]
+    """Add the lowest cost of a path that reaches each patch and candidate from one direction.
+
+    `paths` holds these costs for two rows of patches.
+    """
+    (rows, columns), width, size = numbers.shape, work.shape[1], costs.shape[1]
+
+    def place(y: Value, x: Value) -> Value:
+        return (y % 2 * columns + x) * paths.shape[1]
+
+    for y in loop(0, rows):
+        for x in loop(0, columns):
+            patch, own = numbers[y, x], place(y, x)
+            with when(patch >= 0):
+                limit, lowest = Variable(0.0), Variable(0.0)
+                is_inside = (y >= down) & (x >= right) & (x - right < columns)
+                with when(is_inside), when(numbers[y - down, x - right] >= 0):
+                    limit.set(jump)
+                    lowest.set(_spread(paths, place(y - down, x - right), count, count, step, work))
+                    _turn(work, count, turned)
+                    _spread(turned, 0, width, count, step, work)
+                    _turn(work, count, turned)
+                    _pack(turned, count, paths, own)
+                for k, lanes in in_vectors(size):
+                    path = minimum(maximum(load(paths, own + k, lanes) - lowest, 0), limit)
+                    path += load(costs, patch * size + k, lanes)
+                    store(paths, own + k, path)
+                    accumulate(total, patch * size + k, path)
 
 
-@small_kernel
-def _lesser(a: Vector, b: Vector) -> Vector:
-    return if_less(a, b, a, b)
-
-
-@small_kernel
 def _spread(
-    costs: FloatArray, start: int | np.intp, stride: int, step: f32, out: FloatArray
-) -> f32:
+    costs: Array, start: Index, stride: Value, count: Value, step: Value, out: Array
+) -> Value:
     """Let each row of candidates be reached from others for a `step` per row; give the minimum."""
-    count, width = out.shape
-    lowest = fill(NEVER)
-    for k in range(0, width, LANES):
-        best = fill(NEVER)
-        for row in range(count):
-            best = _lesser(best + step, load(costs, start + row * stride + k))
+    width = out.shape[1]
+    lowest = Variable(fill(NEVER))
+    for k in loop(0, width, LANES):
+        best = Variable(fill(NEVER))
+        for row in loop(0, count):
+            best.set(minimum(best + step, load(costs, start + row * stride + k)))
             store(out, row * width + k, best)
-        for row in range(count - 1, -1, -1):
-            best = _lesser(best + step, load(out, row * width + k))
-            store(out, row * width + k, best)
-            lowest = _lesser(lowest, best)
+        for done in loop(0, count):
+            at = (count - 1 - done) * width + k
+            best.set(minimum(best + step, load(out, at)))
+            store(out, at, best)
+            lowest.set(minimum(lowest, best))
     return smallest(lowest)
+
+
+def _turn(table: Array, count: Value, out: Array) -> None:
+    """Transpose the first `count` rows and columns of a table."""
+    width = table.shape[1]
+    for y in loop(0, count, ROW):
+        for x in loop(0, count, ROW):
+            store_square(out, y * width + x, transpose(load_square(table, x * width + y)))
+
+
+def _pack(table: Array, count: Value, out: Array, start: Value) -> None:
+    """Copy a table without its padding, and end it with candidates that do not exist."""
+    for y in loop(0, count):
+        for x in loop(0, count, LANES):
+            store(out, start + y * count + x, load(table, y * table.shape[1] + x))
+    store(out, start + count * count, fill(NEVER))
