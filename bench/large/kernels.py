@@ -18,10 +18,13 @@ from gdiv.images.contrast import local_contrast
 from gdiv.images.textures import fractal_texture
 from gdiv.images.vectors import LANES
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, Cells, number_cells
+from gdiv.velocity.stack.inputs.pairs import ANNUAL, Pair
 from gdiv.velocity.stack.inputs.splines import PREFILTER, displace, spline_coefficients
 from gdiv.velocity.stack.solver.numerics.banded import Banded
 from gdiv.velocity.stack.solver.numerics.correlation import Correlator
+from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.numerics.semi_global import sum_along_paths
+from gdiv.velocity.stack.solver.pace_evidence import Nodes, measure_pull
 from gdiv.velocity.stack.solver.stationary_layer import TERMS, Source, fit_pair, stationary_penalty
 
 #: Side of the images, and their true displacement (down, right), pixels.
@@ -34,6 +37,8 @@ WHOLE_SHIFTS = 41
 CUBIC = 16
 #: Operations per candidate: in 8 directions, 4 sweeps of a sum and a minimum, and 4 to add them up.
 PATH = 8 * (4 * 2 + 4)
+#: Operations per cell: 7 for its weight, 30 for six projections, and 22 to add eleven sums.
+PROJECTION = 59
 #: Calls of which the shortest counts, because other jobs disturb single ones.
 ROUNDS = 30
 
@@ -60,6 +65,9 @@ def list_kernels(first: np.ndarray, second: np.ndarray) -> dict[str, Kernel]:
     lower = sparse.diags_array([4.0, -1.0, -1.0], offsets=[0, -1, -width], shape=(unknowns,) * 2)
     factor = Banded(lower.tocoo(), np.arange(unknowns))
     sides = np.ones((unknowns, LANES), np.float32)
+    moving = fit_pair(first, source, source, motion, cells.ice, cells, penalty).moving
+    weights, nodes = np.ones(cells.count, np.float32), Nodes(cells, motion)
+    pair = Pair(first=0, second=1, interval=1.0, rung=ANNUAL, held_out=False)
     return {
         "search": Kernel(
             lambda: correlator.add(volume, 0, 1, SEARCHED),
@@ -78,6 +86,10 @@ def list_kernels(first: np.ndarray, second: np.ndarray) -> dict[str, Kernel]:
             PATH * volume.size,
         ),
         "substitution": Kernel(lambda: factor.solve(sides), 4 * width * sides.size),
+        "projection": Kernel(
+            lambda: measure_pull(moving, Equations.zeros(), motion, weights, pair, nodes),
+            PROJECTION * cells.count,
+        ),
     }
 
 
