@@ -294,18 +294,18 @@ def map_scale(grid: GeoBox) -> xr.DataArray:
 
     It is the geometric mean of the scales along the meridian and along the parallel.
     """
-    x, y, factors = _projection_factors(grid)
+    factors = _projection_factors(grid)
     values = np.sqrt(factors.meridional_scale * factors.parallel_scale)
-    return _on_grid(grid, x, y, values).assign_attrs(MAP_SCALE)
+    return _on_grid(grid, values).assign_attrs(MAP_SCALE)
 
 
 def meridian_convergence(grid: GeoBox) -> xr.DataArray:
     """Compute the anticlockwise angle from grid north to true north, degrees ``(y, x)``."""
-    x, y, factors = _projection_factors(grid)
+    factors = _projection_factors(grid)
     # Sine and cosine are interpolated, because the angle itself jumps from 180 to -180 degrees.
     angle = np.radians(factors.meridian_convergence)
-    sine = _on_grid(grid, x, y, np.sin(angle))
-    cosine = _on_grid(grid, x, y, np.cos(angle))
+    sine = _on_grid(grid, np.sin(angle))
+    cosine = _on_grid(grid, np.cos(angle))
     angles = xr.DataArray(np.degrees(np.arctan2(sine, cosine)))
     return angles.assign_attrs(
         units="degree", long_name="angle from grid north to true north, anticlockwise"
@@ -325,19 +325,27 @@ def lazy_if_large(compute: Callable[[GeoBox], Any], grid: GeoBox) -> Any:
     return da.map_blocks(compute_chunk, chunks=chunks, meta=np.empty((0, 0), np.float32))
 
 
-def _projection_factors(grid: GeoBox) -> tuple[Image, Image, Any]:
-    """Coordinates of points over a grid, and pyproj's factors of the projection there."""
+def _projection_factors(grid: GeoBox) -> Any:
+    """Factors of the projection, from pyproj, at points that span a grid evenly."""
     rows, columns = pixel_centres(grid).values()
     x = np.linspace(columns[0], columns[-1], max(len(columns) // STEP, 1) + 1)
     y = np.linspace(rows[0], rows[-1], max(len(rows) // STEP, 1) + 1)
     crs = grid_crs(grid).proj
     to_degrees = Transformer.from_crs(crs, crs.geodetic_crs, always_xy=True)
-    return x, y, Proj(crs).get_factors(*to_degrees.transform(*np.meshgrid(x, y)))
+    return Proj(crs).get_factors(*to_degrees.transform(*np.meshgrid(x, y)))
 
 
-def _on_grid(grid: GeoBox, x: Image, y: Image, values: Image) -> xr.DataArray:
-    points = xr.DataArray(values, coords={"y": y, "x": x}, dims=("y", "x"))
-    return points.interp(pixel_centres(grid)).astype(np.float32)
+def _on_grid(grid: GeoBox, values: Image) -> xr.DataArray:
+    """Interpolate bilinearly between points that span a grid evenly, without importing SciPy."""
+    for axis, pixels in enumerate(grid.shape.yx):
+        last = values.shape[axis] - 1
+        places = np.linspace(0, last, pixels)
+        before = np.minimum(places.astype(int), last - 1)
+        fraction = np.expand_dims(places - before, 1 - axis)
+        values = values.take(before, axis) + fraction * np.diff(values, axis=axis).take(
+            before, axis
+        )
+    return xr.DataArray(values, coords=pixel_centres(grid), dims=("y", "x")).astype(np.float32)
 
 
 @contextmanager
