@@ -34,7 +34,13 @@ class CatalogError(FixableError, ValueError):
 class Entry(BaseModel):
     """Mapping of the YAML file; errors about unknown or missing keys list the valid keys."""
 
-    model_config = ConfigDict(extra="forbid", frozen=True, strict=False, allow_inf_nan=False)
+    model_config = ConfigDict(
+        extra="forbid",
+        frozen=True,
+        strict=False,
+        allow_inf_nan=False,
+        defer_build=True,  # commands on local scenes validate no entry
+    )
 
     @model_validator(mode="before")
     @classmethod
