@@ -13,5 +13,9 @@ def pausing_collection() -> Iterator[None]:
     try:
         yield
     finally:
+        if not gc.get_freeze_count():
+            # This moves all objects to the oldest generation, which the next collections skip.
+            gc.freeze()
+            gc.unfreeze()
         if was_enabled:
             gc.enable()
