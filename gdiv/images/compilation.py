@@ -22,7 +22,7 @@ OPTIONS: dict[str, Any] = {
     "fastmath": {"reassoc", "contract", "nsz", "arcp"},
 }
 #: Without its runtime, Numba emits no counting of references, which LLVM would have to remove.
-AS_EMITTED = OPTIONS | {"_nrt": False, "fastmath": False}
+AS_WRITTEN = OPTIONS | {"_nrt": False, "fastmath": False}
 
 
 def compile_kernel(function: Kernel) -> Kernel:
@@ -34,9 +34,9 @@ def compile_kernel(function: Kernel) -> Kernel:
     return _cached(function, OPTIONS)
 
 
-def emitted_kernel(function: Kernel) -> Kernel:
-    """Compile like `compile_kernel` a kernel of `gdiv.images.tracing`, which allocates nothing."""
-    return _cached(function, AS_EMITTED)
+def exact_kernel(function: Kernel) -> Kernel:
+    """Compile like `compile_kernel` a kernel that allocates nothing and rounds as written."""
+    return _cached(function, AS_WRITTEN)
 
 
 def _cached(function: Kernel, options: dict[str, Any]) -> Kernel:

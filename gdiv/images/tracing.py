@@ -24,7 +24,7 @@ from numba.core import cgutils
 from numba.core.cgutils import ir as ir  # type: ignore[attr-defined]
 from numba.extending import intrinsic
 
-from gdiv.images.compilation import emitted_kernel
+from gdiv.images.compilation import exact_kernel
 
 INTEGER, SINGLE = ir.IntType(64), ir.FloatType()
 #: Types of numbers; the result of an operation has the later type of its operands.
@@ -269,4 +269,4 @@ def traced_kernel(function: Callable[..., None]) -> Callable[..., None]:
         _trace(checksum, arguments)
 
     kernel.__qualname__ = ".".join(name.split(".")[-2:])  # names its files in the cache
-    return emitted_kernel(kernel)
+    return exact_kernel(kernel)
