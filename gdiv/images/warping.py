@@ -24,6 +24,8 @@ def warp_back(image: FloatArray, u: FloatArray, v: FloatArray) -> tuple[FloatArr
 
     A displacement of NaN counts as no motion.
     """
+    # Each other layout would compile the kernel again.
+    image, u, v = map(np.ascontiguousarray, (image, u, v))
     finite = np.isfinite(image)
     moved = np.empty(u.shape, np.float32)
     inside = np.empty(u.shape, np.float32)

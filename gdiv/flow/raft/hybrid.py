@@ -205,7 +205,7 @@ def _extrapolate(contrasts: Contrasts, flow: Flow, correlation: Component) -> Fl
     for dy, dx in product((-STEP, 0, STEP), repeat=2):
         rows = np.clip(np.arange(height) + dy, 0, height - 1)
         columns = np.clip(np.arange(width) + dx, 0, width - 1)
-        found = (mean - dy * down - dx * right)[:, rows][:, :, columns]
+        found = (mean - dy * down - dx * right).take(rows, 1).take(columns, 2)
         found = np.clip(found, -MAX_REACH, MAX_REACH)
         improved = _correlate(contrasts, found)
         better = (improved > highest) & (np.hypot(*found) > FAST)
