@@ -26,11 +26,13 @@ def median_filter(field: Component, size: int) -> FloatArray:
     instructions for 32 pixels. Sorting each window cannot be vectorised in this way.
     """
     values = np.ascontiguousarray(field, np.float32)
-    low, high = (float(bound) for bound in _finite_range(values))
-    if low > high:
+    is_finite = np.isfinite(values)
+    if not is_finite.any():
         return np.full(values.shape, np.nan, np.float32)
+    full = bool(is_finite.all())
+    finite = values if full else values[is_finite]
+    low, high = float(finite.min()), float(finite.max())
     step = max((high - low) / _TOP, f32(_MIN_STEP))
-    full = bool(np.isfinite(values).all())
     quantised = _quantise(values, low, step, size // 2)
     if not full or size not in (3, 5) or min(values.shape) <= size:
         return _window_medians(quantised, size, low, step, full)
@@ -43,20 +45,6 @@ def median_filter(field: Component, size: int) -> FloatArray:
             edge = _quantise(np.ascontiguousarray(part[strip]), low, step, reach)
             whole[rim] = _window_medians(edge, size, low, step, full)[rim]
     return medians
-
-
-@compile_kernel
-def _finite_range(field: FloatArray) -> tuple[np.float32, np.float32]:
-    """Smallest and largest finite value; infinity and minus infinity if there is none."""
-    low = f32(np.inf)
-    high = f32(-np.inf)
-    for y in range(field.shape[0]):
-        for x in range(field.shape[1]):
-            value = field[y, x]
-            if np.isfinite(value):
-                low = min(low, value)
-                high = max(high, value)
-    return low, high
 
 
 @compile_kernel
