@@ -74,6 +74,10 @@ THINNING_SMOOTHING = 60  # m, sigma
 DEBRIS_SMOOTHING = 2  # pixels, sigma
 MASK_SMOOTHING = 0.7  # pixels, sigma, to avoid stair-stepped margins
 MIN_STEPS = 2  # of the integration, even for slow ice
+#: Fractions of a step at which the method of Runge and Kutta reads the velocity.
+STAGES = (0.0, 0.5, 0.5, 1.0)
+#: Points that move together; their velocities stay in the fastest cache.
+TOGETHER = 64
 
 
 class Streams(NamedTuple):
@@ -366,15 +370,23 @@ def _advance(
     east: Component, south: Component, column: Series, row: Series, step: float, steps: int
 ) -> None:
     """Move each point by `steps` steps, in place."""
-    for point in range(column.size):
-        c, r = column[point], row[point]
+    # A stage of one point waits for the one before it, so several points take each stage together.
+    points = np.empty(TOGETHER, np.intp)
+    u, v = np.zeros((len(STAGES), TOGETHER)), np.zeros((len(STAGES), TOGETHER))
+    for first in range(0, column.size, TOGETHER):
+        count = 0
+        for point in range(first, min(first + TOGETHER, column.size)):
+            right, down = _velocity_at(east, south, column[point], row[point])
+            if right != 0 or down != 0:  # most points are on rock, and a point at rest stays there
+                points[count] = point
+                count += 1
         for _ in range(steps):
-            u1, v1 = _velocity_at(east, south, c, r)
-            if u1 == 0 and v1 == 0:
-                break  # Most points of a scene are on rock, and a point at rest stays there.
-            u2, v2 = _velocity_at(east, south, c + step * u1 / 2, r + step * v1 / 2)
-            u3, v3 = _velocity_at(east, south, c + step * u2 / 2, r + step * v2 / 2)
-            u4, v4 = _velocity_at(east, south, c + step * u3, r + step * v3)
-            c += step * (u1 + 2 * u2 + 2 * u3 + u4) / 6
-            r += step * (v1 + 2 * v2 + 2 * v3 + v4) / 6
-        column[point], row[point] = c, r
+            for stage, part in enumerate(STAGES):
+                for n in range(count):
+                    c, r = column[points[n]], row[points[n]]
+                    if stage:
+                        c, r = c + part * step * u[stage - 1, n], r + part * step * v[stage - 1, n]
+                    u[stage, n], v[stage, n] = _velocity_at(east, south, c, r)
+            for n in range(count):
+                column[points[n]] += step * (u[0, n] + 2 * u[1, n] + 2 * u[2, n] + u[3, n]) / 6
+                row[points[n]] += step * (v[0, n] + 2 * v[1, n] + 2 * v[2, n] + v[3, n]) / 6
