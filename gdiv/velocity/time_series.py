@@ -169,12 +169,17 @@ class Equations:
         band.entries[np.diag_indices(self.size)] += DAMPING
         return band
 
+    def factorise(self, weights: Array, smooth: Array | float) -> Band:
+        """Form and factorise the normal matrices."""
+        normal = self._normal(weights, smooth, self._band, float)
+        normal.factorise()
+        return normal
+
     def fit(
         self, values: Array, weights: Array, smooth: Array | float
     ) -> tuple[Array, Array, Band]:
         """Return the series ``(interval, 2, N)``, the residuals, and the factorised matrices."""
-        normal = self._normal(weights, smooth, self._band, float)
-        normal.factorise()
+        normal = self.factorise(weights, smooth)
         series = normal.solve(_multiply(self.design.T, weights[:, None] * values))
         return series, values - _multiply(self.design, series), normal
 
@@ -443,7 +448,7 @@ def _solve_pixels(
         weights = np.where(is_robust, robust_weight(residuals.T, prior.T).T, prior)
     total = np.maximum(prior.sum(0), MIN_TOTAL_WEIGHT)
     closure = np.sqrt((prior * residuals**2).sum(0) / total)
-    inverse = equations.fit(values, weights, chosen)[2].invert()
+    inverse = equations.factorise(weights, chosen).invert()
     freedom = count - _count_determined(inverse, chosen)  # residual degrees of freedom
     # Variance of one component of a pair of weight 1: residuals have two components, and half of
     # the pairs count as independent.
