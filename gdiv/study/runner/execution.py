@@ -35,6 +35,8 @@ ARGUMENTS = (
     "--log-level=CRITICAL",
     "--IPKernelApp.exec_lines=__import__('gc').set_threshold(20_000)",
 )
+#: Exists if Linux offers transparent huge pages; without them, PyTorch would warn.
+HUGE_PAGES = Path("/sys/kernel/mm/transparent_hugepage")
 #: Wait for the outputs of a finished cell. On a busy machine, a map exceeds the default of 4 s.
 OUTPUT_SECONDS = 120
 #: Maximum length of a kernel's error message, characters.
@@ -174,6 +176,8 @@ def kernel_settings() -> Iterator[None]:
     kernels of other environments. The kernel writes nothing to the home directory, which may be
     full.
     """
+    # PyTorch's large tensors then cause fewer page faults, which saves a twentieth of RAFT's time.
+    huge_pages = os.environ.get("THP_MEM_ALLOC_ENABLE", str(int(HUGE_PAGES.exists())))
     with (
         tempfile.TemporaryDirectory(prefix="gdiv-kernel-", ignore_cleanup_errors=True) as private,
         environment(
@@ -183,6 +187,7 @@ def kernel_settings() -> Iterator[None]:
             MATPLOTLIBRC=os.devnull,
             MPLBACKEND=None,
             PYTHONSTARTUP=None,
+            THP_MEM_ALLOC_ENABLE=huge_pages,
             # The kernel starts in another folder, but must import the same gdiv.
             PYTHONPATH=os.pathsep.join(map(os.path.abspath, sys.path)),
         ),
