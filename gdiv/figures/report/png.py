@@ -15,12 +15,14 @@ LEVEL = 4
 OPTIONS = (cv2.IMWRITE_PNG_COMPRESSION, LEVEL, cv2.IMWRITE_PNG_FILTER, cv2.IMWRITE_PNG_FILTER_NONE)
 #: Bytes of the signature and the header of a file, which other chunks may follow.
 HEADER = 33
+OPAQUE = 255
 METRES_PER_INCH = 0.0254
 
 
 def encode_png(pixels: npt.NDArray[np.uint8], dpi: int) -> bytes:
     """Encode RGBA pixels without loss, with the resolution that gives their size in print."""
-    _, encoded = cv2.imencode(".png", cv2.cvtColor(pixels, cv2.COLOR_RGBA2BGRA), OPTIONS)
+    conversion = cv2.COLOR_RGBA2BGR if pixels[..., 3].min() == OPAQUE else cv2.COLOR_RGBA2BGRA
+    _, encoded = cv2.imencode(".png", cv2.cvtColor(pixels, conversion), OPTIONS)
     content = encoded.tobytes()
     return content[:HEADER] + _resolution_chunk(dpi) + content[HEADER:]
 
