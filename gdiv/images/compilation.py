@@ -22,7 +22,7 @@ OPTIONS: dict[str, Any] = {
     "fastmath": {"reassoc", "contract", "nsz", "arcp"},
 }
 #: Without its runtime, Numba emits no counting of references, which LLVM would have to remove.
-AS_WRITTEN = OPTIONS | {"_nrt": False, "fastmath": False}
+WITHOUT_ALLOCATION = OPTIONS | {"_nrt": False}
 
 
 def compile_kernel(function: Kernel) -> Kernel:
@@ -34,9 +34,14 @@ def compile_kernel(function: Kernel) -> Kernel:
     return _cached(function, OPTIONS)
 
 
+def in_place_kernel(function: Kernel) -> Kernel:
+    """Compile like `compile_kernel`, but sooner, a kernel that makes and returns no array."""
+    return _cached(function, WITHOUT_ALLOCATION)
+
+
 def exact_kernel(function: Kernel) -> Kernel:
-    """Compile like `compile_kernel` a kernel that allocates nothing and rounds as written."""
-    return _cached(function, AS_WRITTEN)
+    """Compile like `in_place_kernel`, but round in the order of the code, as NumPy does."""
+    return _cached(function, WITHOUT_ALLOCATION | {"fastmath": False})
 
 
 def _cached(function: Kernel, options: dict[str, Any]) -> Kernel:

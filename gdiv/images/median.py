@@ -5,7 +5,7 @@ import numpy as np
 import numpy.typing as npt
 
 from gdiv.images.arrays import Component
-from gdiv.images.compilation import FloatArray, compile_kernel, f32
+from gdiv.images.compilation import FloatArray, compile_kernel, f32, in_place_kernel
 
 #: Largest side of the window (pixel): a signed 16-bit integer counts up to 181 squared neighbours.
 MAX_WINDOW = 181
@@ -102,7 +102,7 @@ def _window_medians(
     return medians
 
 
-@compile_kernel
+@in_place_kernel
 def _count_below(
     quantised: npt.NDArray[np.int16],
     first: int,

@@ -17,7 +17,7 @@ import numpy as np
 
 from gdiv.flow.horn_schunck.pyramid import Level
 from gdiv.flow.horn_schunck.settings import Stencil
-from gdiv.images.compilation import FloatArray, compile_kernel, f32
+from gdiv.images.compilation import FloatArray, compile_kernel, f32, in_place_kernel
 from gdiv.images.warping import pad_for_bicubic, warp
 
 #: float32 values in a cache line.
@@ -160,7 +160,7 @@ def linearise(
                 c[colour, y, i] = row[2, 2 * i + start]
 
 
-@compile_kernel
+@in_place_kernel
 def split_colours(field: FloatArray, packed: FloatArray) -> None:
     """Store the pixels of each colour contiguously, with their mirror images beside the frame."""
     height, width = field.shape
@@ -172,7 +172,7 @@ def split_colours(field: FloatArray, packed: FloatArray) -> None:
             _mirror(packed, colour, y, start, width)
 
 
-@compile_kernel
+@in_place_kernel
 def merge_colours(packed: FloatArray, field: FloatArray) -> None:
     """Write both colours back to their pixels."""
     height, width = field.shape
@@ -183,7 +183,7 @@ def merge_colours(packed: FloatArray, field: FloatArray) -> None:
                 field[y, 2 * i + start] = packed[colour, y, EDGE + i]
 
 
-@compile_kernel
+@in_place_kernel
 def _mirror(packed: FloatArray, colour: int, y: int, start: int, width: int) -> None:
     """Mirror row `y` of a colour at the sides of the frame, so that there is no flux through them.
 
@@ -197,7 +197,7 @@ def _mirror(packed: FloatArray, colour: int, y: int, start: int, width: int) -> 
         packed[colour, y, i] = packed[colour, y, max(i - 1, EDGE)]
 
 
-@compile_kernel
+@in_place_kernel
 def relax(
     a: FloatArray,
     b: FloatArray,

@@ -17,7 +17,7 @@ import numpy as np
 from gdiv.flow.horn_schunck.pyramid import Level, blur, gaussian
 from gdiv.flow.horn_schunck.quadratic import FLOATS, STENCIL_REACH, allocate_aligned
 from gdiv.flow.horn_schunck.settings import Stencil
-from gdiv.images.compilation import FloatArray, compile_kernel, f32
+from gdiv.images.compilation import FloatArray, compile_kernel, f32, in_place_kernel
 from gdiv.images.warping import pad_for_bicubic, warp
 
 #: Difference of local contrast beyond which the robust penalty grows linearly.
@@ -101,7 +101,7 @@ class RobustWorkspace:
         merge_columns(self.flow[1], v)
 
 
-@compile_kernel
+@in_place_kernel
 def _multiply(
     reference: FloatArray,
     moved: FloatArray,
@@ -167,7 +167,7 @@ def allocate_columns(count: int, height: int, width: int) -> FloatArray:
     return fields
 
 
-@compile_kernel
+@in_place_kernel
 def split_columns(field: FloatArray, packed: FloatArray) -> None:
     """Store the even and odd columns of ``(H, W)`` in a field of `allocate_columns`."""
     height, width = field.shape
@@ -177,7 +177,7 @@ def split_columns(field: FloatArray, packed: FloatArray) -> None:
                 packed[parity, y + 1, FLOATS + i] = field[y, 2 * i + parity]
 
 
-@compile_kernel
+@in_place_kernel
 def merge_columns(packed: FloatArray, field: FloatArray) -> None:
     """Write even and odd columns back to their pixels."""
     height, width = field.shape
@@ -202,7 +202,7 @@ def smooth_along_margins(
     return smoothness
 
 
-@compile_kernel
+@in_place_kernel
 def _multiply_changes(u: FloatArray, v: FloatArray, changes: FloatArray) -> None:
     """Products of the slopes along rows and columns, summed over both components."""
     height, width = u.shape
@@ -222,7 +222,7 @@ def _multiply_changes(u: FloatArray, v: FloatArray, changes: FloatArray) -> None
             changes[2, y, x] = quarter * (u_y * u_y + v_y * v_y)
 
 
-@compile_kernel
+@in_place_kernel
 def _direct(
     changes: FloatArray, weight: np.float32, slopes: FloatArray, smoothness: FloatArray
 ) -> None:
@@ -303,7 +303,7 @@ def combine(
         above, here = here, above
 
 
-@compile_kernel
+@in_place_kernel
 def relax(
     links: FloatArray, system: FloatArray, flow: FloatArray, width: int, omegas: FloatArray
 ) -> None:

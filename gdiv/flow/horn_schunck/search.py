@@ -21,7 +21,7 @@ import numpy as np
 import numpy.typing as npt
 
 from gdiv.flow.horn_schunck.pyramid import Level, pad
-from gdiv.images.compilation import FloatArray, compile_kernel, f32, inline_kernel
+from gdiv.images.compilation import FloatArray, f32, in_place_kernel, inline_kernel
 
 #: Pixels between the nodes of a search, and half the side of its chips. Larger chips are more
 #: reliable but lose more of the motion of narrow ice. `_dot` is written for four pixels,
@@ -113,7 +113,7 @@ def _inverse_norm(image: FloatArray, side: int) -> FloatArray:
     return np.asarray(1 / np.sqrt(energy + _MIN_ENERGY * side**2), np.float32)
 
 
-@compile_kernel
+@in_place_kernel
 def _fill_costs(
     costs: Bytes,
     reference: FloatArray,
@@ -199,7 +199,7 @@ def cheapest_paths(costs: Bytes, radius: int, penalties: tuple[float, float]) ->
     return np.ascontiguousarray(np.moveaxis(found, -1, 0))
 
 
-@compile_kernel
+@in_place_kernel
 def _follow_paths(
     costs: Bytes,
     transitions: Bytes,
