@@ -6,7 +6,7 @@ arguments, and each operation on them emits an instruction. Numba optimises, cac
 result.
 
 - Python's own loops, lists and functions are unrolled, and cost no time in the kernel.
-- ``for n in loop(...)`` and ``with when(...)`` are the loops and branches of the kernel.
+- ``for n in traced_range(...)`` and ``with when(...)`` are the loops and branches of the kernel.
 - A value that changes within one of them must be a `Variable`.
 - Indices are not checked, and a negative one does not count from the end.
 """
@@ -173,7 +173,7 @@ def convert(number: Number, kind: Any) -> Any:
     return (builder.fptrunc if kind == SINGLE else builder.fpext)(code, kind)
 
 
-def loop(start: Index, stop: Index, step: int = 1) -> Iterator[Value]:
+def traced_range(start: Index, stop: Index, step: int = 1) -> Iterator[Value]:
     """Count upwards like `range`. The body is traced once, and must not ``break`` or ``return``."""
     builder = BUILDER.get()
     with cgutils.for_range_slice(builder, *promote(start, stop, step)) as (index, _):

@@ -21,8 +21,8 @@ from gdiv.images.tracing import (
     Value,
     convert,
     ir,
-    loop,
     minimum,
+    traced_range,
 )
 
 #: Values of a usual vector, of one register of AVX2, and of one row of a square.
@@ -70,9 +70,9 @@ def prefetch(array: Array, position: Index) -> None:
 def in_vectors(count: Value) -> Iterator[tuple[Value, int]]:
     """Loop over exactly `count` values; give the position and the lanes of each step."""
     whole = count - count % LANES
-    for position in loop(0, whole, LANES):
+    for position in traced_range(0, whole, LANES):
         yield position, LANES
-    for position in loop(whole, count):
+    for position in traced_range(whole, count):
         yield position, 1
 
 

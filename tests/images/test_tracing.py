@@ -6,14 +6,14 @@ import numpy as np
 import pytest
 
 from gdiv.images import vectors
-from gdiv.images.tracing import Variable, loop, split, traced_kernel, when
+from gdiv.images.tracing import Variable, split, traced_kernel, traced_range, when
 
 
 @traced_kernel
 def sum_positive(table, out):
-    for row in loop(0, table.shape[0]):
+    for row in traced_range(0, table.shape[0]):
         total = Variable(0.0)
-        for column in loop(0, table.shape[1]):
+        for column in traced_range(0, table.shape[1]):
             with when(table[row, column] > 0):
                 total += table[row, column]
         out[row] = total

@@ -13,9 +13,9 @@ from gdiv.images.arrays import Image
 from gdiv.images.tracing import (
     Array,
     Value,
-    loop,
     split,
     traced_kernel,
+    traced_range,
     when,
     where,
 )
@@ -89,8 +89,8 @@ def displace(image: Image, field: Image) -> Image:
 @traced_kernel
 def _displace(image: Array, spline: Array, field: Array, out: Array) -> None:
     height, width = image.shape
-    for row in loop(0, field.shape[0]):
-        for column in loop(0, field.shape[1]):
+    for row in traced_range(0, field.shape[0]):
+        for column in traced_range(0, field.shape[1]):
             left, top = FRAME + ROW * column, FRAME + ROW * row
             u, v = field[row, column, 0], field[row, column, 1]
             fits_across = (u >= 1 - left) & (u < width - ROW - 1 - left)

@@ -10,10 +10,10 @@ from gdiv.images.compilation import f32
 from gdiv.images.tracing import (
     Array,
     Value,
-    loop,
     minimum,
     square_root,
     traced_kernel,
+    traced_range,
     when,
 )
 from gdiv.velocity.stack.inputs.cells import CELL, Cells
@@ -107,7 +107,7 @@ def _project(
     sums: Array,
     shift: Array,
 ) -> None:
-    for cell in loop(0, nodes.shape[0]):
+    for cell in traced_range(0, nodes.shape[0]):
         u, v, node = velocity[cell, 0], velocity[cell, 1], nodes[cell]
         apart = square_root(u * u + v * v) * interval - separate
         with when(apart > 0):

@@ -15,11 +15,11 @@ from gdiv.images.tracing import (
     Value,
     Variable,
     absolute,
-    loop,
     maximum,
     minimum,
     split,
     traced_kernel,
+    traced_range,
     when,
     where,
 )
@@ -191,7 +191,7 @@ def _locate_cells(
 
     Give each cell, its positions in the two scenes, and the fractions of its motion.
     """
-    for cell in loop(0, chosen.shape[0]):
+    for cell in traced_range(0, chosen.shape[0]):
         u, v = motion[cell, 0], motion[cell, 1]
         with when((chosen[cell] > 0) & (absolute(u) < width) & (absolute(v) < height)):
             # The first scene is read at whole pixels, half of the motion upstream.
@@ -221,10 +221,10 @@ def _add_windows(
     products: Array, starts: Array, others: Array, weights: Array, windows: Array
 ) -> None:
     """Add the products around each patch with data into its column of `windows`."""
-    for patch in loop(0, products.shape[0]):
+    for patch in traced_range(0, products.shape[0]):
         with when(products[patch, 0] > 0):
             total = Variable(fill(0))
-            for n in loop(starts[patch], starts[patch + 1]):
+            for n in traced_range(starts[patch], starts[patch + 1]):
                 total += weights[n] * load(products, others[n] * PRODUCTS)
             for row in range(LANES):
                 windows[row, patch] = lane(total, row)
@@ -234,7 +234,7 @@ def _add_windows(
 def _fit_layers(windows: Array, penalty: Array, layers: Array) -> None:
     """Fit the window of each patch, and fill its column of `layers`."""
     n = windows.shape[1]
-    for at in loop(0, n - LANES, REGISTER):
+    for at in traced_range(0, n - LANES, REGISTER):
         sums = [load(windows, at + row * n, REGISTER) for row in range(LANES)]
         for row, values in _fit_windows(sums, load(penalty, at, REGISTER)).items():
             store(layers, at + row * n, values)
@@ -293,12 +293,12 @@ def _linearise(
     both: Array,
 ) -> None:
     """Form the normal equations of a `Fit`."""
-    for cell in loop(0, moving.shape[0]):
+    for cell in traced_range(0, moving.shape[0]):
         fit = [layers[row, patches[cell]] for row in range(FITTED)]
         with when((seen[cell] > 0) & (fit[MOVED] > 0)):
             products = {LANES + n: of_cells[cell, n] for n in range(LANES)}
             _form_equations(products, fit, {MOVED_X: fit[MOVED]}, moving, cell)
-    for patch in loop(0, both.shape[0]):
+    for patch in traced_range(0, both.shape[0]):
         fit = [layers[row, patch] for row in range(FITTED)]
         products = {n: of_patches[patch, n] for n in range(LANES, PRODUCTS)}
         still = {STILL_X: fit[STILL]}

@@ -8,8 +8,8 @@ from scipy import linalg
 from gdiv.images.tracing import (
     Array,
     Variable,
-    loop,
     traced_kernel,
+    traced_range,
 )
 from gdiv.images.vectors import (
     LANES,
@@ -53,17 +53,17 @@ class Banded:
 def _substitute(columns: Array, lengths: Array, sides: Array) -> None:
     """Solve with a banded factor and with its transpose, for 16 right sides at once, in place."""
     count = columns.shape[0]
-    for n in loop(0, count):
+    for n in traced_range(0, count):
         known = load(sides, n * LANES) / columns[n, 0]
         store(sides, n * LANES, known)
-        for k in loop(1, lengths[n] + 1):
+        for k in traced_range(1, lengths[n] + 1):
             at = (n + k) * LANES
             store(sides, at, load(sides, at) - columns[n, k] * known)
-    for done in loop(0, count):
+    for done in traced_range(0, count):
         n = count - 1 - done
         # Several sums, so that an addition does not wait for the one before it.
         sums = [Variable(fill(0)) for _ in range(SUMS)]
-        for k in loop(1, lengths[n] + 1, SUMS):
+        for k in traced_range(1, lengths[n] + 1, SUMS):
             for part, total in enumerate(sums):
                 total += columns[n, k + part] * load(sides, (n + k + part) * LANES)
         store(sides, n * LANES, (load(sides, n * LANES) - sum(sums)) / columns[n, 0])

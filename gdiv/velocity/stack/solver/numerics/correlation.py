@@ -17,10 +17,10 @@ from gdiv.images.tracing import (
     Array,
     Value,
     Variable,
-    loop,
     maximum,
     minimum,
     traced_kernel,
+    traced_range,
     when,
     where,
 )
@@ -122,11 +122,11 @@ def _add(
 ) -> None:
     """Work row by row, so that the products of only three rows of patches are in memory."""
     (rows, columns), size = numbers.shape, volume.shape[1]
-    for row in loop(-1, rows):
-        for column in loop(0, columns):
+    for row in traced_range(-1, rows):
+        for column in traced_range(0, columns):
             with when(row + 1 < rows), when(numbers[row + 1, column] >= 0):
                 _multiply(first, second, row + 1, column, products)
-        for column in loop(0, columns):
+        for column in traced_range(0, columns):
             with when(row >= 0), when((patch := numbers[row, column]) >= 0):
                 _add_window(products, numbers, row, column, window)
                 _interpolate_across(window, starts, taps, half)
@@ -150,11 +150,11 @@ def _multiply(first: Array, second: Array, row: Value, column: Value, out: Array
     downs, rights = out.shape[2:]
     top, left, width = row * PATCH, column * PATCH, second.shape[1]
     is_whole = (top + PATCH <= first.shape[0]) & (left + PATCH <= first.shape[1])
-    for down in loop(0, downs, ROWS):
-        for right in loop(0, rights, REGISTER):
+    for down in traced_range(0, downs, ROWS):
+        for right in traced_range(0, rights, REGISTER):
             sums = [Variable(fill(0, REGISTER)) for _ in range(ROWS)]
-            for y in loop(top, top + PATCH * is_whole, PIXELS):
-                for x in loop(left, left + PATCH):
+            for y in traced_range(top, top + PATCH * is_whole, PIXELS):
+                for x in traced_range(left, left + PATCH):
                     pixels = [fill(first[y + n, x], REGISTER) for n in range(PIXELS)]
                     at = (y + down) * width + x + right
                     for line in range(ROWS + PIXELS - 1):
@@ -177,18 +177,18 @@ def _add_window(products: Array, numbers: Array, row: Value, column: Value, wind
         exists = is_inside & (numbers[y * is_inside, x * is_inside] >= 0)
         weights.append(where(exists, NEIGHBOUR ** (abs(down) + abs(right)), 0))
         places.append(where(exists, _place(products, y, x), own))
-    for k in loop(0, window.shape[0] * window.shape[1], LANES):
+    for k in traced_range(0, window.shape[0] * window.shape[1], LANES):
         store(window, k, dot(weights, (load(products, at + k) for at in places)))
 
 
 def _interpolate_across(window: Array, starts: Array, taps: Array, out: Array) -> None:
     """Interpolate each row of a window from whole shifts to the wanted ones."""
     count = starts.shape[0]
-    for right in loop(0, count, REGISTER):
+    for right in traced_range(0, count, REGISTER):
         ends = starts[right], starts[minimum(right + REGISTER, count) - 1]
-        for down in loop(0, window.shape[0], ROWS):
+        for down in traced_range(0, window.shape[0], ROWS):
             sums = [Variable(fill(0, REGISTER)) for _ in range(ROWS)]
-            for x in loop(minimum(*ends), maximum(*ends) + len(KEYS)):
+            for x in traced_range(minimum(*ends), maximum(*ends) + len(KEYS)):
                 weights = load(taps, x * taps.shape[1] + right, REGISTER)
                 for n, total in enumerate(sums):
                     total += window[down + n, x] * weights
@@ -199,10 +199,10 @@ def _interpolate_across(window: Array, starts: Array, taps: Array, out: Array) -
 def _interpolate_down(half: Array, starts: Array, taps: Array) -> Iterator[tuple[Value, Value]]:
     """Interpolate each column; give positions and vectors, which may reach into the next row."""
     count = starts.shape[0]
-    for down in loop(0, count):
+    for down in traced_range(0, count):
         rows = [starts[down] + n for n in range(len(KEYS))]
         weights = [taps[y, down] for y in rows]
-        for x in loop(0, count, LANES):
+        for x in traced_range(0, count, LANES):
             yield down * count + x, dot(weights, (load(half, y * half.shape[1] + x) for y in rows))
 
 

@@ -10,10 +10,10 @@ from gdiv.images.tracing import (
     Index,
     Value,
     Variable,
-    loop,
     maximum,
     minimum,
     traced_kernel,
+    traced_range,
     when,
 )
 from gdiv.images.vectors import (
@@ -77,8 +77,8 @@ def _follow(
     def place(y: Value, x: Value) -> Value:
         return (y % 2 * columns + x) * paths.shape[1]
 
-    for y in loop(0, rows):
-        for x in loop(0, columns):
+    for y in traced_range(0, rows):
+        for x in traced_range(0, columns):
             patch, own = numbers[y, x], place(y, x)
             with when(patch >= 0):
                 limit, lowest = Variable(0.0), Variable(0.0)
@@ -103,12 +103,12 @@ def _spread(
     """Let each row of candidates be reached from others for a `step` per row; give the minimum."""
     width = out.shape[1]
     lowest = Variable(fill(NEVER))
-    for k in loop(0, width, LANES):
+    for k in traced_range(0, width, LANES):
         best = Variable(fill(NEVER))
-        for row in loop(0, count):
+        for row in traced_range(0, count):
             best.set(minimum(best + step, load(costs, start + row * stride + k)))
             store(out, row * width + k, best)
-        for done in loop(0, count):
+        for done in traced_range(0, count):
             at = (count - 1 - done) * width + k
             best.set(minimum(best + step, load(out, at)))
             store(out, at, best)
@@ -119,14 +119,14 @@ def _spread(
 def _turn(table: Array, count: Value, out: Array) -> None:
     """Transpose the first `count` rows and columns of a table."""
     width = table.shape[1]
-    for y in loop(0, count, ROW):
-        for x in loop(0, count, ROW):
+    for y in traced_range(0, count, ROW):
+        for x in traced_range(0, count, ROW):
             store_square(out, y * width + x, transpose(load_square(table, x * width + y)))
 
 
 def _pack(table: Array, count: Value, out: Array, start: Value) -> None:
     """Copy a table without its padding, and end it with candidates that do not exist."""
-    for y in loop(0, count):
-        for x in loop(0, count, LANES):
+    for y in traced_range(0, count):
+        for x in traced_range(0, count, LANES):
             store(out, start + y * count + x, load(table, y * table.shape[1] + x))
     store(out, start + count * count, fill(NEVER))
