@@ -19,6 +19,7 @@ from gdiv.figures.change import (
     mark_dates,
     require_years,
 )
+from gdiv.figures.layout import InchLayout
 from gdiv.figures.panels import (
     BLUE,
     INK,
@@ -82,7 +83,7 @@ def plot_speed_along(profile: xr.Dataset) -> Figure:
     matplotlib.figure.Figure
         One graph.
     """
-    figure, axis = plt.subplots(figsize=GRAPH_SIZE)
+    figure, axis = plt.subplots(figsize=GRAPH_SIZE, layout=InchLayout())
     distance = profile.distance.values / METRES_PER_KM
     speed, error = profile.v.values, profile.v_error.values
     axis.plot(distance, speed, color=BLUE, label="speed")
@@ -91,7 +92,7 @@ def plot_speed_along(profile: xr.Dataset) -> Figure:
     if "flags" in profile and (doubted := is_doubted(profile["flags"].values)).any():
         axis.plot(distance[doubted], speed[doubted], ".", color=VERMILION, label="in doubt")
     axis.set(xlabel=DISTANCE, ylabel="speed (m/yr)", xlim=(0, distance[-1]), ylim=(0, None))
-    figure.legend(loc="outside lower center", ncols=3)
+    figure.legend(loc="lower center", ncols=3)
     draw_title(axis, "Speed along the glacier", profile)
     return figure
 
@@ -112,7 +113,9 @@ def plot_profile_in_time(profile: xr.Dataset) -> Figure:
         span at least twice its median error, so that noise stays pale.
     """
     require_years(profile)
-    figure, axes = plt.subplots(2, sharex=True, sharey=True, figsize=(GRAPH_SIZE[0], PANELS_HEIGHT))
+    figure, axes = plt.subplots(
+        2, sharex=True, sharey=True, figsize=(GRAPH_SIZE[0], PANELS_HEIGHT), layout=InchLayout()
+    )
     speed = profile.annual_v.values
     change = speed - profile.v.values
     error = profile.get("annual_v_change_error", profile.annual_v_error).values
@@ -129,7 +132,7 @@ def plot_profile_in_time(profile: xr.Dataset) -> Figure:
         for period, row, doubts in zip(periods, values, doubted, strict=True):
             mesh = axis.pcolormesh(edges, period, row[None], cmap=colours, norm=norm)
             _hatch(axis, edges, period, doubts)
-        figure.colorbar(mesh, ax=axis, label="m/yr", pad=0.02)
+        draw_colour_bar(figure, mesh, axis, "m/yr", shrink=1)
         axis.set_facecolor(NO_VALUE)
         draw_title(axis, title, profile)
     mark_dates(axes[0].yaxis)
@@ -138,7 +141,7 @@ def plot_profile_in_time(profile: xr.Dataset) -> Figure:
         Patch(facecolor="none", edgecolor=INK, lw=0, hatch=DOUBT_HATCH, label="in doubt"),
         Patch(facecolor=NO_VALUE, label="no value"),
     ]
-    figure.legend(handles=handles, loc="outside lower center", ncols=2)
+    figure.legend(handles=handles, loc="lower center", ncols=2)
     return figure
 
 

@@ -12,11 +12,13 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
 from gdiv.base.escaping import escape_figure
+from gdiv.figures.layout import InchLayout
 from gdiv.figures.panels import (
     BLUE,
     INK,
     NO_VALUE,
     SIGNED,
+    TITLE,
     VERMILION,
     compute_extent,
     draw_colour_bar,
@@ -44,6 +46,8 @@ BAND_OPACITY = 0.25
 PERCENTILE = 99.7
 #: Hatching of a trend within two errors of zero.
 UNSURE_HATCH = "////"
+#: Formats of dates by the days between ticks. Each has the year, so that no further line is needed.
+DATE_FORMATS = {365.0: "%Y", 30.0: "%b %Y", 1.0: "%Y-%m-%d"}
 #: Room above the highest error band, as a factor.
 HEADROOM = 1.15
 
@@ -64,7 +68,7 @@ def plot_speed_in_time(velocity: xr.Dataset) -> Figure:
     """
     require_years(velocity)
     years = average_years(velocity)
-    figure, axis = plt.subplots(figsize=GRAPH_SIZE)
+    figure, axis = plt.subplots(figsize=GRAPH_SIZE, layout=InchLayout())
     # A NaN after each period keeps it apart from the next, which need not adjoin it.
     dates = years[["start", "end", "end"]].to_numpy().ravel()
     speed, error = (np.outer(years[name], [1, 1, np.nan]).ravel() for name in ("v", "error"))
@@ -81,8 +85,10 @@ def plot_speed_in_time(velocity: xr.Dataset) -> Figure:
         axis.plot(middle, doubted.v, "x", color=VERMILION, ms=7, label="mostly in doubt")
     top = HEADROOM * largest_value(np.fmax(speed, high), percentile=100)
     axis.set(ylabel="speed (m/yr)", ylim=(0, top))
+    axis.update_datalim([(day, 0) for day in mdates.date2num(dates)])  # also years without a speed
+    axis.autoscale(axis="x")
     mark_dates(axis.xaxis)
-    figure.legend(loc="outside lower center", ncols=4, columnspacing=1, handlelength=1.2)
+    figure.legend(loc="lower center", ncols=4, columnspacing=1, handlelength=1.2)
     draw_title(axis, "Speed in time", velocity)
     _state_change(figure, velocity)
     return figure
@@ -135,7 +141,7 @@ def plot_trend(velocity: xr.Dataset, image: Image | None = None) -> Figure:
         handles.append(Patch(facecolor=colour, edgecolor=INK, lw=0, hatch=hatch, label=label))
     if not ice.all():
         axis.contour(ice, [0.5], colors=INK, linewidths=0.5, extent=extent, origin="upper")
-    figure.legend(handles=handles, loc="outside lower center", ncols=2)
+    figure.legend(handles=handles, loc="lower center", ncols=2)
     draw_scale_beside(axis, ice > 0)
     draw_title(axis, "Trend of the speed", velocity)
     _state_change(figure, velocity)  # such as that of a surge, which no trend describes
@@ -170,7 +176,7 @@ def make_map(velocity: xr.Dataset) -> tuple[Figure, Axes]:
     """Make a figure as wide as a graph, and as high as a grid needs."""
     height = MAP_SIDE * np.clip(velocity.sizes["y"] / velocity.sizes["x"], 0.6, 1)
     figure, axis = plt.subplots(
-        figsize=np.add((MAP_SIDE, height), MAP_MARGINS), layout="compressed"
+        figsize=np.add((MAP_SIDE, height), MAP_MARGINS), layout=InchLayout()
     )
     axis.spines[:].set_visible(False)
     return figure, axis
@@ -186,12 +192,14 @@ def draw_scale_beside(axis: Axes, ice: Mask) -> None:
 
 def mark_dates(axis: Axis) -> None:
     """Label an axis of time with years, or with months if it is short."""
-    locator = mdates.AutoDateLocator(minticks=2, maxticks=9)
+    locator = mdates.AutoDateLocator(minticks=2, maxticks=8)
     axis.set_major_locator(locator)
-    axis.set_major_formatter(mdates.ConciseDateFormatter(locator))
+    formatter = mdates.AutoDateFormatter(locator)
+    formatter.scaled = DATE_FORMATS
+    axis.set_major_formatter(formatter)
 
 
 def draw_title(axis: Axes, title: str, velocity: xr.Dataset) -> None:
     """Write a title, which states if the scenes are synthetic."""
     mark = " (synthetic images)" if velocity.attrs.get("synthetic") == "true" else ""
-    axis.set_title(title + mark, loc="left", color=INK)
+    axis.set_title(title + mark, **TITLE)

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Any, Literal, TypeAlias, cast
 
+import cv2
 import geopandas as gpd
 import matplotlib.pyplot as plt
 import numpy as np
@@ -15,6 +16,7 @@ import numpy.typing as npt
 import shapely
 import xarray as xr
 from matplotlib.axes import Axes
+from matplotlib.collections import QuadMesh
 from matplotlib.colorbar import Colorbar
 from matplotlib.colors import Normalize, PowerNorm
 from matplotlib.figure import Figure
@@ -23,9 +25,10 @@ from matplotlib.patches import PathPatch
 from matplotlib.path import Path
 from matplotlib.patheffects import AbstractPathEffect, withStroke
 from matplotlib.ticker import MaxNLocator, StrMethodFormatter
-from matplotlib.transforms import Bbox
+from matplotlib.transforms import Affine2D, Bbox
 from shapely.geometry.polygon import orient
 
+from gdiv.figures.layout import BAR_ASPECT, InchLayout
 from gdiv.images.arrays import Image
 
 #: Width of most figures, inches: a column of a notebook or page.
@@ -69,6 +72,8 @@ STYLE: dict[str, Any] = {
     "figure.constrained_layout.use": True,
     "figure.titlesize": 9,
 }
+#: Title of a panel. Without ``y``, each drawing would measure all labels to place it.
+TITLE: dict[str, Any] = {"loc": "left", "color": INK, "y": 1}
 #: Data on a grid of projected coordinates ``x`` and ``y``, in metres.
 Gridded: TypeAlias = xr.DataArray | xr.Dataset
 METRES_PER_KM = 1000
@@ -82,7 +87,6 @@ MAX_SIDE = 2000  # pixels drawn along the longer side; a page does not show more
 PANEL_HEIGHT_EXTRA = 0.3  # inch, for the title
 MAX_COLUMNS = 4
 BAR_WIDTH = 0.5  # inch, of a colour bar with its numbers
-BAR_ASPECT = 25  # length of a colour bar over its width
 MAX_TICKS = 5  # of a horizontal colour bar
 MAX_COUNT_TICKS = 6  # about, on a colour bar of numbers of pairs
 STRETCHED_TICK = 0.2  # position of an extra tick on a square-root scale, as a fraction of a step
@@ -126,7 +130,9 @@ def white_text() -> dict[str, Any]:
     return {"color": "white", "path_effects": dark_outline(), "fontsize": 8, "weight": "bold"}
 
 
-def make_panels(count: int, data: Gridded, bars: int = 1) -> tuple[Figure, npt.NDArray[Any]]:
+def make_panels(
+    count: int, data: Gridded, bars: int = 1, layout: InchLayout | None = None
+) -> tuple[Figure, npt.NDArray[Any]]:
     """Make `count` panels with the aspect ratio of a grid, and room for `bars` colour bars."""
     columns = choose_columns(count)
     rows = -(-count // columns)
@@ -135,7 +141,11 @@ def make_panels(count: int, data: Gridded, bars: int = 1) -> tuple[Figure, npt.N
     panel = (FIGURE_WIDTH - bars * BAR_WIDTH) / columns
     height = panel * data.sizes["y"] / data.sizes["x"] + PANEL_HEIGHT_EXTRA
     figure, axes = plt.subplots(
-        rows, columns, figsize=(FIGURE_WIDTH, height * rows), squeeze=False, layout="compressed"
+        rows,
+        columns,
+        figsize=(FIGURE_WIDTH, height * rows),
+        squeeze=False,
+        layout=layout or "compressed",
     )
     for axis in axes.ravel()[count:]:
         axis.set_axis_off()
@@ -177,6 +187,37 @@ def scene_norm(image: Image) -> Normalize:
     return PowerNorm(SCENE_GAMMA, *np.nanpercentile(thin_image(image), STRETCH))
 
 
+class _Raster(AxesImage):
+    """A north-up image that is resized as bytes, which is faster than Matplotlib's floats."""
+
+    def make_image(self, renderer: Any, magnification: float = 1, unsampled: bool = False) -> Any:
+        """Return the pixels from the bottom row up, their lower left corner, and a transform."""
+        view = *self.axes.get_xlim(), *self.axes.get_ylim()
+        corners = (self.axes.bbox.get_points() * magnification).round().astype(int)
+        size = (corners[1] - corners[0]).tolist()
+        values: Any = self.get_array()
+        if unsampled or view != tuple(self.get_extent()) or values.ndim != 2 or min(size) < 1:
+            return super().make_image(renderer, magnification, unsampled)
+        colours = self.to_rgba(values[::-1], self.get_alpha(), bytes=True)
+        if self.get_interpolation() == "nearest":
+            pixels = cv2.resize(colours, size, interpolation=cv2.INTER_NEAREST_EXACT)
+        else:  # weighted by their opacity, so that gaps do not darken their neighbours
+            weighted = cv2.cvtColor(colours, cv2.COLOR_RGBA2mRGBA)
+            averaged = cv2.resize(weighted, size, interpolation=cv2.INTER_AREA)
+            pixels = cv2.cvtColor(averaged, cv2.COLOR_mRGBA2RGBA)
+        return pixels, *corners[0] / magnification, Affine2D()
+
+
+def _add_raster(axis: Axes, values: Image, data: Gridded, **style: Any) -> AxesImage:
+    picture = _Raster(axis, origin="upper", **style)
+    picture.set_data(values)
+    picture.set_clip_path(axis.patch)
+    picture.set_extent(compute_extent(data))
+    picture.autoscale_None()
+    axis.set_aspect("equal")
+    return axis.add_image(picture)
+
+
 def draw_image(
     axis: Axes,
     values: Image,
@@ -190,19 +231,17 @@ def draw_image(
 
     The colours span `limits`, by default the percentiles `STRETCH`.
     """
-    extent = compute_extent(data)
     values = thin_image(values)
     if background is not None:
         background = thin_image(background)
         grey = Normalize(*np.nanpercentile(background, STRETCH))
-        axis.imshow(background, cmap=GREY, extent=extent, norm=grey, alpha=BACKGROUND_OPACITY)
+        _add_raster(axis, background, data, cmap=GREY, norm=grey, alpha=BACKGROUND_OPACITY)
     if not isinstance(limits, Normalize):
         limits = Normalize(*(limits or np.nanpercentile(values, STRETCH)))
-    picture = axis.imshow(values, cmap=colours, extent=extent, norm=limits, interpolation="nearest")
-    picture.set_interpolation_stage("data")  # the same pixels, from one band instead of four
+    picture = _add_raster(axis, values, data, cmap=colours, norm=limits, interpolation="nearest")
     if background is None:
         axis.set_facecolor(NO_DATA if colours == GREY else NO_VALUE)
-    axis.set_title(title, loc="left", color=INK)
+    axis.set_title(title, **TITLE)
     axis.set(xticks=[], yticks=[])
     return picture
 
@@ -242,7 +281,7 @@ def draw_signs(axis: Axes, values: xr.DataArray, limit: float) -> None:
 
 def draw_colour_bar(
     figure: Figure,
-    picture: AxesImage,
+    picture: AxesImage | QuadMesh,
     axes: Axes | npt.NDArray[Any],
     label: str = "",
     extend: Literal["neither", "both", "min", "max"] = "neither",
@@ -256,7 +295,11 @@ def draw_colour_bar(
         bar = draw(cax=empty[0].inset_axes(EMPTY_PANEL_BAR), orientation="horizontal")
         bar.ax.xaxis.set_major_locator(MaxNLocator(MAX_TICKS))
         return bar
-    bar = draw(ax=axes, location=location, shrink=shrink, aspect=BAR_ASPECT)
+    layout = figure.get_layout_engine()
+    if isinstance(layout, InchLayout) and isinstance(axes, Axes):
+        bar = draw(cax=layout.add_bar(axes, shrink))
+    else:
+        bar = draw(ax=axes, location=location, shrink=shrink, aspect=BAR_ASPECT)
     if isinstance(picture.norm, PowerNorm):  # its first step fills almost half of the bar
         ticks = [tick for tick in bar.get_ticks() if tick <= picture.get_clim()[1]]
         bar.set_ticks(sorted([*ticks, STRETCHED_TICK * ticks[1]]))
@@ -326,7 +369,9 @@ def fixed_layout(figure: Figure) -> Iterator[Bbox]:
     engine = figure.get_layout_engine()
     if engine is not None:
         engine.execute(figure)
-    figure.set_layout_engine("none")
+    # With "none", a placeholder would remain, for which savefig draws the figure twice.
+    with plt.rc_context({"figure.autolayout": False, "figure.constrained_layout.use": False}):
+        figure.set_layout_engine(None)
     try:
         yield figure.get_tightbbox().padded(plt.rcParams["savefig.pad_inches"])
     finally:

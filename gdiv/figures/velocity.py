@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import cv2
 import geopandas as gpd
 import matplotlib.pyplot as plt
 import numpy as np
@@ -13,8 +14,8 @@ from matplotlib.figure import Figure
 from matplotlib.image import AxesImage
 from matplotlib.patches import Patch
 from matplotlib.ticker import AutoLocator
-from scipy import ndimage
 
+from gdiv.figures.layout import InchLayout
 from gdiv.figures.panels import (
     INK,
     METRES_PER_KM,
@@ -90,7 +91,7 @@ def plot_velocity(
         Three panels, or two without ``count`` and ``quality``.
     """
     panels = 3 if {"count", "quality"} & set(velocity) else 2
-    figure, axes = make_panels(panels, velocity, bars=panels)
+    figure, axes = make_panels(panels, velocity, bars=panels, layout=InchLayout())
     speed = velocity.v.values
     limit = _colour_limit(speed, SPEED_PERCENTILE) if max_speed is None else max_speed
     norm = speed_norm([speed], limit)
@@ -142,11 +143,11 @@ def plot_speed_map(
         shown = shown.where(~has_flag(velocity["flags"], "outside_outline"))
     speed = thin_image(shown.v.values)
     if max_speed is None:
-        smooth = ndimage.median_filter(np.nan_to_num(speed), MEDIAN_SIDE)
+        smooth = np.asarray(cv2.medianBlur(np.nan_to_num(speed).astype("f4"), MEDIAN_SIDE), "f4")
         max_speed = _colour_limit(smooth[smooth > 0], MAP_PERCENTILE)
     sides = MAP_SIDE * np.array(speed.shape[::-1]) / max(speed.shape)
     width, height = np.maximum(sides, (MAP_SIDE / 2, MAP_SIDE / 4)) + MAP_MARGINS
-    figure, axis = plt.subplots(figsize=(width, height), layout="compressed")
+    figure, axis = plt.subplots(figsize=(width, height), layout=InchLayout())
     picture = draw_image(axis, speed, shown, "", SPEED, speed_norm([speed], max_speed), image)
     draw_colour_bar(figure, picture, axis, "speed (m/yr)", "max", shrink=0.6)
     _draw_arrows(axis, shown, 0, 2 * ARROWS_PER_ROW)
@@ -182,7 +183,7 @@ def _draw_flags(figure: Figure, axis: Axes, velocity: xr.Dataset) -> None:
         figure.legend(
             handles=handles,
             title="vectors in doubt",
-            loc="outside lower center",
+            loc="lower center",
             ncols=min(len(handles), 2),
             fontsize="medium",
             title_fontsize="medium",
