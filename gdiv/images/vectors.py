@@ -4,13 +4,16 @@ They are LLVM's vectors, which become the vector instructions of any processor. 
 contiguous, and positions count through the flattened array.
 """
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache, reduce
 from operator import add
 from typing import Any
 
+import numpy as np
 from numba import types
 
+from gdiv.images.compilation import FloatArray
 from gdiv.images.tracing import (
     BUILDER,
     LANE,
@@ -29,6 +32,14 @@ from gdiv.images.tracing import (
 LANES, REGISTER, ROW = 16, 8, 4
 #: Bytes to which an array of float32 is aligned.
 ALIGNMENT = 4
+
+
+def aligned_zeros(*shape: int) -> FloatArray:
+    """Make an array that begins at a line of the cache; a vector across two lines is slower."""
+    size = math.prod(shape)
+    memory = np.zeros(size + LANES, np.float32)
+    start = -memory.ctypes.data // memory.itemsize % LANES
+    return memory[start : start + size].reshape(shape)
 
 
 def fill(number: Number, lanes: int = LANES) -> Value:

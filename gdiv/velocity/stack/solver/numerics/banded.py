@@ -13,6 +13,7 @@ from gdiv.images.tracing import (
 )
 from gdiv.images.vectors import (
     LANES,
+    aligned_zeros,
     fill,
     load,
     store,
@@ -42,7 +43,7 @@ class Banded:
         sides = right[self._order].reshape(len(right), -1)
         for start in range(0, sides.shape[1], LANES):
             own = sides[:, start : start + LANES]
-            work = np.zeros((sum(self._columns.shape), LANES), np.float32)
+            work = aligned_zeros(sum(self._columns.shape), LANES)
             work[: len(own), : own.shape[1]] = own
             _substitute(self._columns, self._lengths, work)
             own[:] = work[: len(own), : own.shape[1]]

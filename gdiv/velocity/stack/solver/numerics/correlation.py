@@ -28,6 +28,7 @@ from gdiv.images.vectors import (
     LANES,
     REGISTER,
     accumulate,
+    aligned_zeros,
     dot,
     fill,
     in_vectors,
@@ -93,10 +94,10 @@ class Correlator:
         )
         table = side + -side % ROWS, side + -side % REGISTER
         work = (
-            np.empty((3, self._numbers.shape[1], *table), np.float32),
-            np.empty(table, np.float32),
-            np.zeros((table[0], count + -count % LANES), np.float32),
-            np.empty(count**2 + LANES, np.float32),
+            aligned_zeros(3, self._numbers.shape[1], *table),
+            aligned_zeros(*table),
+            aligned_zeros(table[0], count + -count % LANES),
+            aligned_zeros(count**2 + LANES),
         )
         scale = self._scales[first] * self._scales[second]
         weights = scale, np.full_like(scale, linear), f32(square)

@@ -20,6 +20,7 @@ from gdiv.images.vectors import (
     LANES,
     ROW,
     accumulate,
+    aligned_zeros,
     fill,
     in_vectors,
     load,
@@ -44,7 +45,7 @@ def sum_along_paths(cost: Image, numbers: Numbers, step: f32, jump: f32) -> Imag
     def follow(sign: int) -> Image:
         total = np.zeros_like(costs)
         paths = np.full((2 * numbers.shape[1], count**2 + LANES), NEVER, np.float32)
-        work = np.zeros((2, width, width), np.float32)
+        work = aligned_zeros(2, width, width)
         ordered = numbers[::sign, ::sign].copy()
         for down, right in ((0, 1), (1, 0), (1, 1), (1, -1)):
             _follow(costs, ordered, count, down, right, step, jump, paths, *work, total)
