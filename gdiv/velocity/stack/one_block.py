@@ -23,8 +23,8 @@ from gdiv.velocity.stack.inputs.timeline import Timeline
 from gdiv.velocity.stack.solver.drift import without_warps
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.model import report, solve, stable_cells
-from gdiv.velocity.stack.solver.reach import plan_searches
 from gdiv.velocity.stack.solver.registration import orbits_are_separable
+from gdiv.velocity.stack.solver.search.reach import plan_searches
 
 #: Smallest side of a block that can be solved, pixels.
 MIN_SIDE = 16

@@ -19,8 +19,8 @@ from gdiv.velocity.stack.inputs.scenes import VARIANCE, Scenes, distance_from
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans
 from gdiv.velocity.stack.inputs.splines import displace
 from gdiv.velocity.stack.solver.model import Solution, refine
-from gdiv.velocity.stack.solver.reach import DISTINCT, to_cells
-from gdiv.velocity.stack.solver.start import SEARCH, Searcher
+from gdiv.velocity.stack.solver.search.reach import DISTINCT, to_cells
+from gdiv.velocity.stack.solver.search.start import SEARCH, Searcher
 from gdiv.velocity.stack.solver.stationary_layer import FITTED
 
 #: Motion that is searched within a summer and over a year, pixels.

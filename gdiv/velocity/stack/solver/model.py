@@ -39,7 +39,6 @@ from gdiv.velocity.stack.solver.numerics.equations import Equations, factorise
 from gdiv.velocity.stack.solver.pace import Pace
 from gdiv.velocity.stack.solver.pace_evidence import Nodes, Pull, measure_pull
 from gdiv.velocity.stack.solver.prior import Prior, favoured_factor, restore_speed
-from gdiv.velocity.stack.solver.reach import Reach, adapted, find_start, search_ground
 from gdiv.velocity.stack.solver.registration import (
     Placement,
     find_placement,
@@ -48,6 +47,7 @@ from gdiv.velocity.stack.solver.registration import (
     solve_shifts,
     trend_of,
 )
+from gdiv.velocity.stack.solver.search.reach import Reach, adapted, find_start, search_ground
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X, TERMS, Fit
 from gdiv.velocity.stack.solver.support import Support
 from gdiv.velocity.stack.solver.valley import find_valley

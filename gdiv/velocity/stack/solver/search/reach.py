@@ -17,7 +17,7 @@ from gdiv.velocity.stack.inputs.pairs import (
 )
 from gdiv.velocity.stack.inputs.scenes import Brightness, Scenes, prepare_scenes
 from gdiv.velocity.stack.solver.fitting import Stack
-from gdiv.velocity.stack.solver.start import Searcher
+from gdiv.velocity.stack.solver.search.start import Searcher
 from gdiv.velocity.stack.solver.support import WINDOW_AREA, Support
 
 #: Largest speed of each search, pixels per year, by its rung; `ANNUAL` stands for the main pairs.

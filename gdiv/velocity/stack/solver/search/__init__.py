@@ -1,0 +1,1 @@
+"""The search for the velocity from which the solver starts."""
