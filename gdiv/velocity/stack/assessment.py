@@ -48,6 +48,11 @@ class Assessment(NamedTuple):
     rungs: Image  # (rungs, cells); their parts of the information
     budget: Budget | None  # only kept for training
 
+    @property
+    def trusted(self) -> Mask:
+        """The cells without a flag."""
+        return ~(self.filled | self.stationary)
+
 
 def assess(state: Solution, support: Support) -> tuple[Assessment, dict[Span, Image]]:
     """Assess a solution, and count the pairs between every two seasons in each cell."""

@@ -33,11 +33,15 @@ class Departure(NamedTuple):
     speed: float
 
 
-def give_verdict(velocity: xr.Dataset, limit: float | None) -> str:
-    """Say that a stack cannot carry a result; empty if it can."""
+def _is_usable(velocity: xr.Dataset) -> bool:
     ice = ~has_flag(velocity["flags"], "outside_outline") & velocity.vx.notnull()
     doubted = has_flag(velocity["flags"], "filled") | has_flag(velocity["flags"], "stationary")
-    if int((ice & ~doubted).sum()) >= USABLE * max(int(ice.sum()), 1):
+    return int((ice & ~doubted).sum()) >= USABLE * max(int(ice.sum()), 1)
+
+
+def give_verdict(velocity: xr.Dataset, limit: float | None) -> str:
+    """Say that a stack cannot carry a result; empty if it can."""
+    if _is_usable(velocity):
         return ""
     fix = "add clear scenes of late summer: more years for slow ice, days apart for fast ice"
     if limit is not None:
@@ -77,7 +81,12 @@ def collect_notes(
             "the seasons hardly share an orbit, so the false motion between orbits mixes with "
             "that of the ice, and the errors are wide; add scenes of one orbit in each season"
         )
-    if 0 < max(each.path for each in findings) < SHORT_PATH and not give_verdict(velocity, limit):
+    if any(each.estimated for each in findings):
+        notes.append(
+            "the scenes are too few, so vectors with the flag filled partly follow the outline "
+            "and the snow, and may be off by half or more; add clear scenes of late summer"
+        )
+    if 0 < max(each.path for each in findings) < SHORT_PATH and _is_usable(velocity):
         notes.append(
             f"the ice moves by less than {SHORT_PATH:g} pixels from the first scene to the last, "
             "and may read up to twice too fast; add scenes of more years"

@@ -24,7 +24,9 @@ from gdiv.velocity.stack.solver.drift import without_warps
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.model import report, solve, stable_cells
 from gdiv.velocity.stack.solver.registration import orbits_are_separable
+from gdiv.velocity.stack.solver.search.estimate import ERROR, Estimate, estimate_flow
 from gdiv.velocity.stack.solver.search.reach import plan_searches
+from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
 
 #: Smallest side of a block that can be solved, pixels.
 MIN_SIDE = 16
@@ -37,6 +39,8 @@ SUPPORTED = 0.3
 BEYOND = 0.05
 #: Sigma of the window in which ice with support is kept all the same, pixels.
 KEPT_WINDOW = 20.0
+#: Score of the fitted pairs from which their motion is better than an estimate.
+RETURNS = 3.0
 
 
 class Problem(NamedTuple):
@@ -62,6 +66,7 @@ class Findings(NamedTuple):
     searched: float  # largest speed, pixels per year
     confirmation: float  # score of the held-out pairs
     trust: float  # part of the motion that is kept where it has no support
+    estimated: bool  # the balance flow stands in for some of the rest
     moving_ground: float  # part of the stable ground; NaN without any
     suspect_drift: float  # pixels per year
     separable: bool  # the maps of the orbits cannot absorb motion
@@ -122,25 +127,28 @@ def solve_block(
     if state.at_rest.any():
         velocity = without_warps(velocity, state.at_rest, cells)
     confirmation = support.confirmation(~found.stationary)
-    trust = np.clip((confirmation - UNCONFIRMED) / (CONFIRMED - UNCONFIRMED), 0, 1)
-    if np.mean(~(found.filled | found.stationary)[cells.ice]) >= SUPPORTED:
-        trust = 1.0
+    trust = 1.0 if np.mean(found.trusted[cells.ice]) >= SUPPORTED else _trust(confirmation)
+    estimated = False
     if trust < 1:
-        velocity, found = _reject(velocity, found, cells, float(trust))
+        report("estimating the flow that the check does not confirm")
+        estimate = estimate_flow(stack, state.placed, problem.limit / factor)
+        velocity, found = _stand_in(velocity, found, cells, trust, estimate, support)
+        estimated = estimate.score > UNCONFIRMED
     report("searching each summer and year")
     events = {} if problem.steady else find_events(state, problem.limit / factor)
     trace = partial(trace_history, replace(state, velocity=velocity), support, counts, events)
     spans = find_spans(problem.seasons, False)
     histories = trace(spans) if spans else None, trace(find_spans(problem.seasons, True))
     ground = stable_cells(stack)
-    speeds = np.hypot(*velocity[cells.ice & ~found.filled & ~found.stationary].T)
+    speeds = np.hypot(*velocity[cells.ice & found.trusted].T)
     findings = Findings(
         bands=bands,
         pairs=len(pairs),
         factor=factor,
         searched=factor * max(reach.values()),
         confirmation=confirmation,
-        trust=float(trust),
+        trust=trust,
+        estimated=estimated,
         moving_ground=1 - state.at_rest.sum() / ground.sum() if state.had_ground else np.nan,
         suspect_drift=factor * suspect_drift(state),
         separable=orbits_are_separable(scenes),
@@ -151,14 +159,32 @@ def solve_block(
     return Block(cells, velocity, profile, found, *histories, scenes.seen, ice, lost, findings)
 
 
-def _reject(
-    velocity: Image, found: Assessment, cells: Cells, trust: float
+def _trust(score: float) -> float:
+    return float(np.interp(score, (UNCONFIRMED, CONFIRMED), (0, 1)))
+
+
+def _stand_in(
+    velocity: Image,
+    found: Assessment,
+    cells: Cells,
+    trust: float,
+    estimate: Estimate,
+    support: Support,
 ) -> tuple[Image, Assessment]:
-    """Keep only a part of a motion that may be noise; the rest joins its error."""
-    supported = cells.smooth(~(found.filled | found.stationary), KEPT_WINDOW)
+    """Keep only a part of a motion that may be noise. The rest joins its error, and is flagged.
+
+    As far as the images confirm the estimate, the ice does flow. The rest then returns where the
+    fitted pairs support it, and elsewhere the estimate takes its place.
+    """
+    supported = cells.smooth(found.trusted, KEPT_WINDOW)
     kept = np.where(cells.ice, np.maximum((4 * supported - 1.5).clip(0, 1), trust), 1)
-    removed = (1 - kept).astype(np.float32)[:, None] * velocity
-    stationary = found.stationary | (kept < 0.1)
+    doubt = (1 - kept).astype(np.float32)[:, None]
+    flows = _trust(estimate.score)
+    own = (cells.smooth(support.fitted, CHECK_WINDOW) / RETURNS).clip(0, 1)[:, None]
+    added = flows * doubt * (own * velocity + (1 - own) * estimate.velocity)
+    error = ERROR * (flows > 0) * np.hypot(*estimate.velocity.T)[:, None]
+    sigma = np.hypot(found.sigma, doubt * np.hypot(velocity, error))
+    stationary = (found.stationary | (kept < 0.1)) & ~added.any(1)
     filled = (found.filled | (kept < 1)) & ~stationary
-    sigma = np.hypot(found.sigma, removed)
-    return velocity - removed, found._replace(sigma=sigma, filled=filled, stationary=stationary)
+    found = found._replace(sigma=sigma, filled=filled, stationary=stationary)
+    return (1 - doubt) * velocity + added, found

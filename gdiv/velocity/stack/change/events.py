@@ -141,7 +141,7 @@ class _Search:
     def __init__(self, state: Solution, scenes: Scenes, limit: float) -> None:
         self._state, self._scenes, self.limit = state, scenes, limit
         self._cells = state.stack.cells
-        self._searcher = Searcher(scenes, scenes.ice, state.stack.stationary, state.stack.physics)
+        self._searcher = Searcher(scenes, scenes.ice, state.stack.stationary, state.stack.guidance)
 
     def find(
         self,

@@ -26,7 +26,7 @@ def find_retreat(cells: Cells, velocity: Image, snow: Image) -> Image:
     places = cells.places[cells.ice]
     cover = cells.smooth(snow, SNOW_WINDOW)[cells.ice]
     sources = np.flatnonzero(cover >= FEEDS * cover.max())
-    distance = dijkstra(_neighbours(cells), False, sources, min_only=True)
+    distance = dijkstra(distances_to_neighbours(cells), False, sources, min_only=True)
     ends = _follow(cells, velocity)
     # Ice that leaves the images may turn anywhere.
     leaves = ((places[ends] == 0) | (places[ends] + 1 == cells.zones.shape)).any(1)
@@ -35,7 +35,7 @@ def find_retreat(cells: Cells, velocity: Image, snow: Image) -> Image:
     return (3 * cells.smooth(back, PATCH) - 0.6).clip(0, 1)
 
 
-def _neighbours(cells: Cells) -> sparse.csr_array:
+def distances_to_neighbours(cells: Cells) -> sparse.csr_array:
     """Distances between adjacent cells of the ice."""
     ice = cells.zones == ICE
     numbers = np.pad(np.where(ice, cells.numbers, -1), 1, constant_values=-1)

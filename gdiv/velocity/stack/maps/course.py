@@ -137,7 +137,7 @@ class Course:
 
 
 def _moves(block: Block) -> Mask:
-    return block.cells.ice & ~(block.assessment.filled | block.assessment.stationary)
+    return block.cells.ice & block.assessment.trusted
 
 
 def _hidden(block: Block, period: Period) -> Image:

@@ -3,14 +3,14 @@
 from collections.abc import Iterator
 from copy import copy
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import Self
 
 import numpy as np
 
 from gdiv.base.parallel import in_parallel
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.stack.inputs.cells import Cells
+from gdiv.velocity.stack.inputs.cells import ICE, Cells
 from gdiv.velocity.stack.inputs.pairs import (
     ANNUAL,
     LADDER,
@@ -23,8 +23,11 @@ from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.inputs.splines import spline_coefficients
 from gdiv.velocity.stack.inputs.stripes import find_stripes
+from gdiv.velocity.stack.solver.balance import balance_flow
 from gdiv.velocity.stack.solver.numerics.equations import Equations
+from gdiv.velocity.stack.solver.search.guidance import Guidance
 from gdiv.velocity.stack.solver.stationary_layer import Fit, Source, fit_pair, stationary_penalty
+from gdiv.velocity.stack.solver.valley import Valley, find_valley
 
 #: Motion beyond which a pair is not used if there are shorter ones, pixels; paths bend, and cells
 #: deform.
@@ -65,6 +68,24 @@ class Stack:
         #: The same of each rung; zero if it has no pair.
         rungs = [[pair for pair in pairs if pair.rung == rung] for rung in range(len(LADDER))]
         self.intervals = np.array([typical_interval(each) if each else 0 for each in rungs])
+
+    @cached_property
+    def valley(self) -> Valley:
+        """The shape of the ice before its flow is known, with walls on all sides."""
+        return find_valley(self.cells, self.scenes.spacing)
+
+    @cached_property
+    def balance(self) -> Image:
+        """The flow (cells, 2) that the outline and the snow imply, with a mean speed of one."""
+        return balance_flow(self.cells, self.valley, self.snow)
+
+    @cached_property
+    def guidance(self) -> Guidance | None:
+        """What the outline and the snow tell a search."""
+        if not self.physics or self.scenes.ice.all():
+            return None
+        flow = np.column_stack([self.cells.patch_mean(each) for each in self.balance.T])
+        return Guidance(self.scenes.ice, flow[self.cells.patches[:, 0] == ICE])
 
     def with_stripes(self, velocity: Image) -> Self:
         """Give the stripes along a flow to the moving layer."""

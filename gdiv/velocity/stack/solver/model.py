@@ -239,7 +239,7 @@ def _register(stack: Stack, pairs: Pairs, timeline: Timeline) -> Solution:
     if ground is not None:
         velocity = search_ground(stack, placed)
         at_rest = _find_rest(stack, velocity, placement)
-    prior = Prior(cells, find_valley(cells, scenes.spacing), stack.physics)
+    prior = Prior(cells, stack.valley, stack.physics)
     weights = np.ones((len(LADDER), cells.count), np.float32)
     pace = Pace.steady(timeline, scenes, Nodes(cells, velocity))
     return Solution(

@@ -33,6 +33,11 @@ SCENE_WINDOW = 40.0
 LOWEST = 0.4
 
 
+def count_windows(stack: Stack) -> float:
+    """Count the independent scores on the ice."""
+    return max(stack.scenes.ice.sum() / WINDOW_AREA, 1)
+
+
 class Support:
     """The gain of a velocity over its reverse, in each of some pairs and in the `chosen` cells.
 
@@ -92,9 +97,8 @@ class Support:
 
     def confirmation(self, moving: Mask) -> float:
         """Compute the standard score of the held-out pairs over all ice; only `moving` ice adds."""
-        cells = self._stack.cells
-        windows = max(self._stack.scenes.ice.sum() / WINDOW_AREA, 1)
-        return float((self.held_out * moving)[cells.ice].mean() * windows**0.5)
+        mean = (self.held_out * moving)[self._stack.cells.ice].mean()
+        return float(mean * count_windows(self._stack) ** 0.5)
 
     def weigh_scenes(self) -> Image:
         """Weigh each scene by its moving texture, in each patch; (scenes, rows, columns)."""

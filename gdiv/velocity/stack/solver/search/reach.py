@@ -108,7 +108,7 @@ def _probe(
         min(given.ice.shape) >= PROBE_SIDE * factor and min(usual.values()) * factor / PROBE < limit
     ):
         scenes = prepare_scenes(given.coarsened(factor))
-        searcher = Searcher(scenes, scenes.ice, stationary, walls=False)
+        searcher = Searcher(scenes, scenes.ice, stationary)
         for rung, own in groups.items():
             group = at_most(own, PROBE_PAIRS)
             stack = Stack(scenes, group, stationary, physics=False)
@@ -139,7 +139,7 @@ def adapted(reach: Reach, stack: Stack, velocity: Image, limit: float) -> Reach:
 
 def find_start(stack: Stack, placed: Scenes, reach: Reach, scenes: Image | None = None) -> Image:
     """Search each rung; return the velocity (cells, 2). `scenes` has their weights, once known."""
-    searcher = Searcher(placed, placed.ice, stack.stationary, stack.physics)
+    searcher = Searcher(placed, placed.ice, stack.stationary, stack.guidance)
     best = None
     longer: list[Pair] = []
     for rung, group in searched_pairs(stack.pairs).items():
@@ -192,7 +192,7 @@ def _is_better(
 
 def search_ground(stack: Stack, placed: Scenes) -> Image:
     """Find ground that clearly moves, such as a neighbouring glacier; (cells, 2), else zero."""
-    searcher = Searcher(placed, placed.seen & ~placed.ice, stationary=False, walls=False)
+    searcher = Searcher(placed, placed.seen & ~placed.ice, stationary=False)
     pairs = stack.main[:: len(stack.main) // GROUND_PAIRS + 1]
     found = searcher.search(pairs, GROUND_REACH / stack.interval)
     moves = np.linalg.norm(found.velocity, axis=-1) * stack.interval > CLEAR

@@ -16,9 +16,10 @@ from gdiv.images.arrays import Image, Mask, Series
 from gdiv.images.compilation import f32
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, blur, number_cells, pool
 from gdiv.velocity.stack.inputs.pairs import ANNUAL, Pairs, at_most, typical_interval
-from gdiv.velocity.stack.inputs.scenes import VARIANCE, Scenes, distance_from
+from gdiv.velocity.stack.inputs.scenes import VARIANCE, Scenes
 from gdiv.velocity.stack.solver.numerics.correlation import Correlator, add_neighbours
 from gdiv.velocity.stack.solver.numerics.semi_global import sum_along_paths
+from gdiv.velocity.stack.solver.search.guidance import Guidance
 
 
 @dataclass(frozen=True)
@@ -35,7 +36,6 @@ class Search:
     plain_reach: float = 2.5  # motion up to which the plain scenes count, pixels
     plain_cap: float = 2.0  # they may show a stationary pattern many times as strong as the ice
     plain_pairs: int = 16  # what they show is strong, and needs no more
-    through_wall: float = 15.0
     change: float = 2.5  # penalty of neighbours per pixel of their difference
     jump: float = 30.0  # its limit
     outlier: float = 2.0  # difference from the median of 5 x 5 patches that is replaced, pixels
@@ -47,8 +47,6 @@ GAIN_WINDOW = 12
 REST_WINDOW = 3.5
 #: Sigma of a blur of what remains, pixels; the peak of a correlation must span a step.
 SOFTEN = 0.55
-#: Distance over which a wall guides the flow, pixels.
-WALL_REACH = 25.0
 
 
 class Found(NamedTuple):
@@ -61,14 +59,16 @@ class Found(NamedTuple):
 class Searcher:
     """Searches of one zone of some registered scenes."""
 
-    def __init__(self, scenes: Scenes, zone: Mask, stationary: bool, walls: bool) -> None:
+    def __init__(
+        self, scenes: Scenes, zone: Mask, stationary: bool, guidance: Guidance | None = None
+    ) -> None:
         self.patches = pool(zone, PATCH) > 0
         self._numbers = number_cells(self.patches)
         self._plain = self._moving = Correlator(scenes.images * zone, self.patches)
         self._stationary = stationary
         if stationary:
             self._moving = Correlator(without_stationary(scenes, zone), self.patches)
-        self._walls = _wall_directions(zone, self.patches) if walls and not zone.all() else None
+        self._guidance = guidance
 
     def search(self, pairs: Pairs, fastest: float, weights: Image | None = None) -> Found:
         """Search up to `fastest` pixels per year; `weights` are (scenes, rows, columns)."""
@@ -85,8 +85,8 @@ class Searcher:
         cost: Image = f32(part) * reverse - moving
         if self._stationary and between_seasons:
             self._add_plain(cost, pairs, speeds, interval)
-        if self._walls is not None:
-            cost += self._through_walls(speeds * interval)
+        if self._guidance:
+            cost += self._guidance.cost(moving, speeds * interval)
         change = SEARCH.change * interval * fastest / count
         total = sum_along_paths(cost, self._numbers, f32(change), f32(SEARCH.jump))
         # Without any evidence, the slowest candidate wins.
@@ -148,12 +148,6 @@ class Searcher:
         cap = SEARCH.plain_cap
         cost[:, window, window] -= cap * np.tanh(peak / (3 * cap)) * score / peak
 
-    def _through_walls(self, shifts: Series) -> Image:
-        right, down = np.meshgrid(shifts, shifts)
-        products = np.stack([right**2, 2 * right * down, down**2]) / (right**2 + down**2 + 0.5)
-        assert self._walls is not None
-        return np.tensordot(f32(SEARCH.through_wall) * self._walls, products.astype(np.float32), 1)
-
     def _without_outliers(self, motion: Image) -> Image:
         """Replace the small areas that a few pairs support by chance."""
         known = np.where(self.patches[..., None], motion, np.nan)
@@ -165,15 +159,6 @@ class Searcher:
         is_outlier = apart > SEARCH.outlier + np.hypot(*median.T) / 2
         motion[self.patches] = np.where(is_outlier[:, None], median, own)
         return motion
-
-
-def _wall_directions(ice: Mask, patches: Mask) -> Image:
-    """Products xx, xy and yy of the normal of the nearby walls, (patches, 3)."""
-    inside = distance_from(~ice)
-    down, right = np.gradient(blur(inside, 1.5)) * (ice * np.exp(-inside / WALL_REACH))
-    total = blur(pool(ice, PATCH), 0.75)[patches]
-    products = (right**2, right * down, down**2)
-    return np.stack([blur(pool(each, PATCH), 0.75)[patches] / total for each in products], -1)
 
 
 def without_stationary(scenes: Scenes, zone: Mask) -> Image:
