@@ -17,7 +17,7 @@ from gdiv.velocity.stack.errors.parts import suspect_drift
 from gdiv.velocity.stack.inputs.cells import Cells
 from gdiv.velocity.stack.inputs.lost_ice import hide_lost_ice
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
-from gdiv.velocity.stack.inputs.scenes import Brightness, Integers, prepare_scenes
+from gdiv.velocity.stack.inputs.scenes import Brightness, Integers, find_colour, prepare_scenes
 from gdiv.velocity.stack.inputs.seasons import find_spans
 from gdiv.velocity.stack.inputs.timeline import Timeline
 from gdiv.velocity.stack.solver.drift import without_warps
@@ -103,12 +103,14 @@ def solve_block(
         return None
     images = images[shown]
     lost = hide_lost_ice(images, loaded[shown, 0], ice, seasons)
+    colour = find_colour(loaded, ice)
     del loaded, lazy, block
     # A lake that is there from the start has a shore like any other margin.
     ice = ice & (lost > seasons[0])
     if not ice.any():
         return None
-    given = Brightness(images, years, seasons, problem.orbits[shown], ice, stable, problem.spacing)
+    orbits = problem.orbits[shown]
+    given = Brightness(images, years, seasons, orbits, ice, stable, problem.spacing, colour)
     timeline = Timeline(problem.years, problem.seasons)
     plans = plan_searches(given, pairs, problem.limit, problem.stationary)
     for factor, reach in plans:

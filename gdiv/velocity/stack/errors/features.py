@@ -20,12 +20,13 @@ STRONG = 0.05
 def describe_cells(state: Solution, system: System, support: Support, parts: Image) -> Image:
     """List the features (cells, features); `parts` (cells, parts, 2) are those of the variance."""
     scale = state.local_speed() * state.stiffness**0.5
+    margin = state.stack.cells.average(state.prior.valley.across) ** 4 + 1e-6  # weights near walls
     columns = [
         *_log(parts.sum(2).clip(0).T ** 0.5 / scale),
         *_motion(state, system, scale),
-        *_place(state),
+        *_place(state, margin),
         *_evidence(state, support),
-        *_fit(state, system, scale),
+        *_fit(state, system, scale, margin),
     ]
     return np.stack(np.broadcast_arrays(*columns), 1, dtype=np.float32)
 
@@ -51,7 +52,7 @@ def _motion(state: Solution, system: System, scale: Image) -> list[Image]:
     ]
 
 
-def _place(state: Solution) -> list[Image]:
+def _place(state: Solution, margin: Image) -> list[Image]:
     """Where a cell lies in its valley, and what covers it."""
     stack, cells, valley = state.stack, state.stack.cells, state.prior.valley
     reshaped = valley.profile - cells.average(profile_at(valley.across, GLEN, 0))
@@ -60,7 +61,7 @@ def _place(state: Solution) -> list[Image]:
         valley.profile,
         cells.average(valley.across),
         reshaped,
-        *(cells.smooth(reshaped, n, _margin(state)) for n in (STRETCH, REACH)),
+        *(cells.smooth(reshaped, n, margin) for n in (STRETCH, REACH)),
         cells.smooth(state.front, AROUND).clip(0) ** 0.5,
         stack.snow,
         stack.striped,
@@ -80,9 +81,9 @@ def _evidence(state: Solution, support: Support) -> list[Image]:
     ]
 
 
-def _fit(state: Solution, system: System, scale: Image) -> list[Image]:
+def _fit(state: Solution, system: System, scale: Image, margin: Image) -> list[Image]:
     """What the images know of the speed, and how they still pull on it."""
-    cells, margin = state.stack.cells, _margin(state)
+    cells = state.stack.cells
     direction = state.velocity / (np.hypot(*state.velocity.T)[:, None] + 1e-9)
     pull, information = system.equations.along(direction).T
     around = cells.smooth(information, AROUND).clip(0) + 1e-6
@@ -99,8 +100,3 @@ def _fit(state: Solution, system: System, scale: Image) -> list[Image]:
         *(cells.smooth(information / around, n, margin) for n in (AROUND, REACH)),
         _log(cells.smooth(np.hypot(*system.step.T), AROUND) / scale),
     ]
-
-
-def _margin(state: Solution) -> Image:
-    """Weights of the cells near the walls."""
-    return state.stack.cells.average(state.prior.valley.across) ** 4 + 1e-6

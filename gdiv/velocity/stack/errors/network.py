@@ -43,9 +43,9 @@ class Network(NamedTuple):
 
 
 @cache
-def load_network(path: Path = SHIPPED) -> Network:
+def load_network() -> Network:
     """Read the weights."""
-    stored = json.loads(path.read_text(encoding="utf-8"))
+    stored = json.loads(SHIPPED.read_text(encoding="utf-8"))
     return Network(**{name: np.array(values, np.float32) for name, values in stored.items()})
 
 

@@ -24,6 +24,8 @@ VARIANCE = 0.4
 SNOW = 0.6
 #: Width of the ground around the ice that is used, pixels.
 SURROUNDINGS = 40
+#: Scenes that suffice to show the colour through cloud and fresh snow.
+COLOURED = 20
 
 
 class Brightness(NamedTuple):
@@ -36,14 +38,20 @@ class Brightness(NamedTuple):
     ice: Mask
     stable: Mask
     spacing: float
+    colour: Image | None = None
 
     def coarsened(self, factor: int) -> "Brightness":
         """Enlarge the pixels."""
         images, ice, stable = (
             coarsen(each, factor) for each in (self.images, self.ice, self.stable)
         )
-        spacing = self.spacing * factor
-        return self._replace(images=images, ice=ice > 0, stable=stable > 0.99, spacing=spacing)
+        return self._replace(
+            images=images,
+            ice=ice > 0,
+            stable=stable > 0.99,
+            spacing=self.spacing * factor,
+            colour=None if self.colour is None else coarsen(self.colour, factor),
+        )
 
 
 @dataclass(frozen=True)
@@ -58,6 +66,7 @@ class Scenes:
     stable: Mask
     snow: Image  # 1 where every scene is as bright as snow
     spacing: float  # m per pixel
+    colour: Image | None = None  # see `find_colour`
 
     @cached_property
     def splines(self) -> list[Image]:
@@ -87,14 +96,34 @@ class Scenes:
 
 def prepare_scenes(given: Brightness) -> Scenes:
     """Convert brightness to the input of the model."""
-    brightness, years, seasons, orbits, ice, stable, spacing = given
+    brightness, years, seasons, orbits, ice, stable, spacing, colour = given
     near = distance_from(ice) <= SURROUNDINGS
     images = np.stack(list(in_parallel(lambda each: _contrast(each, ice, near), list(brightness))))
     _, groups, counts = np.unique(orbits, return_inverse=True, return_counts=True)
     ranks = np.argsort(np.argsort(-counts, kind="stable"))
     stable = stable & ~ice & images.any(0)
     snow = _find_snow(brightness, ice)
-    return Scenes(images, years, seasons, ranks[groups], ice, stable, snow, spacing)
+    return Scenes(images, years, seasons, ranks[groups], ice, stable, snow, spacing, colour)
+
+
+def find_colour(bands: Image, ice: Mask) -> Image | None:
+    """Compare the first two bands of scenes (scenes, bands, H, W); None if there is only one.
+
+    The result is the usual logarithm of their ratio on the ice, relative to each scene's median.
+    """
+    if bands.shape[1] < 2:
+        return None
+    first, second = bands[:: len(bands) // COLOURED + 1, :2, ice].swapaxes(0, 1)
+    ratios = np.log(first / np.where((first > 0) & (second > 0), second, np.nan))
+    colour = np.zeros(ice.shape, np.float32)
+    colour[ice] = _median((ratios - _median(ratios)[:, None]).T)
+    return colour
+
+
+def _median(rows: Image) -> Image:
+    """Median of the numbers in each row; zero without any."""
+    middle = np.isfinite(rows).sum(1) // 2
+    return np.nan_to_num(np.sort(rows)[np.arange(len(rows)), middle])
 
 
 def distance_from(mask: Mask) -> Image:

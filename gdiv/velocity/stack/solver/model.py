@@ -47,6 +47,7 @@ from gdiv.velocity.stack.solver.registration import (
     solve_shifts,
     trend_of,
 )
+from gdiv.velocity.stack.solver.rock import find_rock
 from gdiv.velocity.stack.solver.search.reach import Reach, adapted, find_start, search_ground
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X, TERMS, Fit
 from gdiv.velocity.stack.solver.support import Support
@@ -215,7 +216,8 @@ def _search(
     report("searching again")
     support = state.support(early)
     reach = adapted(reach, stack, state.velocity, limit)
-    return _start(state, find_start(stack, state.placed, reach, support.weigh_scenes()))
+    rock = stack.physics and find_rock(stack, state.placed, state.velocity, support)
+    return _start(state, find_start(stack, state.placed, reach, support.weigh_scenes()), rock)
 
 
 def refine(state: Solution, scenes: Scenes, pairs: Pairs, start: Image) -> Image:
@@ -257,11 +259,11 @@ def _find_rest(stack: Stack, velocity: Image, placement: Placement) -> Mask:
     return drift.ground_at_rest(velocity, stable_cells(stack), stack.interval, *trend)
 
 
-def _start(state: Solution, found: Image) -> Solution:
+def _start(state: Solution, found: Image, rock: Mask | bool = False) -> Solution:
     """Take the velocity of a search, which cannot resolve the margins."""
     stack, cells = state.stack, state.stack.cells
     flow = cells.smooth(found, FLOW_WINDOW)
-    prior = Prior(cells, find_valley(cells, stack.scenes.spacing, flow), stack.physics)
+    prior = Prior(cells, find_valley(cells, stack.scenes.spacing, flow, rock), stack.physics)
     profile = prior.valley.profile
     shaped = profile / cells.smooth(profile, FLOW_WINDOW)
     # On fast ice, the search shows the true profile better, and the model would be pixels off.

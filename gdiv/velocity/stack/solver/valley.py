@@ -8,7 +8,7 @@ from scipy import ndimage
 
 from gdiv.images.arrays import Image, Mask
 from gdiv.images.contrast import gaussian_blur
-from gdiv.velocity.stack.inputs.cells import CELL, ICE, Cells, coarsen, spread
+from gdiv.velocity.stack.inputs.cells import CELL, ICE, Cells, coarsen, pool, spread
 from gdiv.velocity.stack.inputs.scenes import distance_from
 
 #: Half-width beyond which the bed holds the ice rather than the walls, m; a few ice thicknesses.
@@ -21,6 +21,8 @@ GLEN = 4
 SLIP = 0.1
 #: The same of dead ice and rock inside the outline; the prior divides by it.
 STILL = 0.03
+#: Position of rock across the ice: just so far beyond the wall that every profile is still there.
+ON_ROCK = 1.05
 #: Sigmas of the smoothing of the outline and of the width, pixels.
 OUTLINE_WINDOW = 6.0
 WIDTH_WINDOW = 8.0
@@ -48,9 +50,11 @@ class Valley(NamedTuple):
     channel: Image  # (cells, 2); across parallel walls, and zero in a basin
 
 
-def find_valley(cells: Cells, spacing: float, flow: Image | None = None) -> Valley:
-    """Describe the outline. Where the `flow` (cells, 2) leaves the ice, there is no wall."""
-    ice = cells.pixels == ICE
+def find_valley(
+    cells: Cells, spacing: float, flow: Image | None = None, rock: Mask | bool = False
+) -> Valley:
+    """Describe the outline without its `rock`. There is no wall where the `flow` leaves the ice."""
+    ice = (cells.pixels == ICE) & np.logical_not(rock)
     depth = np.minimum(distance_from(~ice), 1e3)
     down, right = np.gradient(
         gaussian_blur(coarsen(depth - distance_from(ice), CELL), OUTLINE_WINDOW / CELL)
@@ -58,7 +62,7 @@ def find_valley(cells: Cells, spacing: float, flow: Image | None = None) -> Vall
     normal = -cells.pick(np.stack([right, down], -1))
     normal /= np.maximum(np.hypot(*normal.T), 1e-9)[:, None]
     # The frame is no margin.
-    wall = cells.ice & ~cells.pick(ndimage.binary_erosion(cells.zones == ICE, border_value=1))
+    wall = cells.ice & ~cells.pick(ndimage.binary_erosion(pool(ice, CELL) > 0, border_value=1))
     edge = ~ice & (distance_from(ice) < 1.5)
     if flow is not None:
         front = wall & ((flow * normal).sum(1) > OUTFLOW * np.hypot(*flow.T))
@@ -69,7 +73,7 @@ def find_valley(cells: Cells, spacing: float, flow: Image | None = None) -> Vall
     inside = np.minimum(distance_from(edge) - 0.5, widest) * ice
     half_width = np.where(cells.ice, _half_width(inside, cells, widest), widest)
     widths = spread(cells.to_grid(half_width), cells.zones == ICE, CELL, ice.shape)
-    across = np.where(ice, 1 - inside / widths, 0).clip(0, 1)
+    across = np.where(ice, 1 - inside / widths, 0).clip(0, 1) + np.float32(ON_ROCK) * rock
     profile = profile_at(across, GLEN, 0)
     reach = np.minimum(RIM / spacing, RIM_PART * half_width)
     rim = (2 - 2 * cells.average(depth) / (1.3 * reach)).clip(0, 1) * cells.ice
@@ -112,4 +116,4 @@ def _half_width(inside: Image, cells: Cells, widest: float) -> Image:
     for each in np.geomspace(2, widest, 32, dtype=np.float32):
         covered = CELL * distance_from(largest >= 0.999 * each) <= each + CELL
         radius = np.where(covered, np.maximum(radius, each), radius)
-    return cells.smooth(cells.pick(radius), WIDTH_WINDOW)
+    return cells.smooth(cells.pick(radius), WIDTH_WINDOW, cells.pick(largest > 0) + 1e-6)
