@@ -59,6 +59,7 @@ def collect_notes(
     """List the warnings of a stack, or of a sample of its `pixels` of ice, given its departures."""
     ice = ~has_flag(velocity["flags"], "outside_outline").values
     notes = []
+    is_usable = _is_usable(velocity)  # else the verdict warns of all speeds
     fastest = np.maximum(abs(velocity.vx), abs(velocity.vy)).values[ice]
     if limit is not None and np.mean(fastest > 0.9 * limit) > NEAR_LIMIT:
         notes.append(
@@ -81,12 +82,12 @@ def collect_notes(
             "the seasons hardly share an orbit, so the false motion between orbits mixes with "
             "that of the ice, and the errors are wide; add scenes of one orbit in each season"
         )
-    if any(each.estimated for each in findings):
+    if any(each.estimated for each in findings) and is_usable:
         notes.append(
             "the scenes are too few, so vectors with the flag filled partly follow the outline "
             "and the snow, and may be off by half or more; add clear scenes of late summer"
         )
-    if 0 < max(each.path for each in findings) < SHORT_PATH and _is_usable(velocity):
+    if 0 < max(each.path for each in findings) < SHORT_PATH and is_usable:
         notes.append(
             f"the ice moves by less than {SHORT_PATH:g} pixels from the first scene to the last, "
             "and may read up to twice too fast; add scenes of more years"

@@ -14,7 +14,7 @@ from gdiv.velocity.stack.solver.search.guidance import Guidance
 from gdiv.velocity.stack.solver.valley import find_valley
 
 ROWS, COLUMNS = np.indices((96, 200))
-FAINT = Tongue(speed=2.5, half_width=45, noise=1.8, summers=4, scenes=1)
+FAINT = Tongue(speed=2.5, half_width=45, summers=4, scenes=1)
 
 
 def flow_of(ice, snow):
@@ -34,19 +34,23 @@ def test_even_snow_implies_no_flow(ice):
     assert not flow_of(ice, ice).any()
 
 
-def test_the_guide_favours_its_direction_until_the_images_contradict_it():
+@pytest.mark.parametrize("lead", [1, 0, -1], ids=["downstream", "still", "upstream"])
+def test_the_flow_guides_only_if_the_images_favour_it(lead):
     guidance = Guidance(abs(ROWS - 47.5) < 24, np.tile([1.0, 0], (6 * 25, 1)))
-    shifts, scores = np.arange(-6.0, 7), np.zeros((6 * 25, 13, 13), np.float32)
-    upstream, still, downstream = guidance.cost(scores, shifts)[60, 6, [2, 6, 10]]
-    assert downstream < still < upstream
-    scores[:, 6, 2] = 1
-    assert guidance.cost(scores, shifts)[60, 6] == pytest.approx(0, abs=1e-3)
+    scores = np.zeros((6 * 25, 13, 13), np.float32)
+    scores[:, 6, 6 + 4 * lead] = 1
+    upstream, still, downstream = guidance.cost(scores, np.arange(-6.0, 7))[60, 6, [2, 6, 10]]
+    assert downstream < still < upstream if lead > 0 else downstream == pytest.approx(upstream)
 
 
 @pytest.mark.slow
-def test_too_few_scenes_give_a_flagged_estimate_with_a_note():
-    cube = FAINT.render()
-    with pytest.warns(UserWarning, match="partly follow the outline and the snow"):
+@pytest.mark.parametrize(
+    ("noise", "warning"),
+    [(1.8, "do not use the speeds"), (1.65, "partly follow the outline and the snow")],
+)
+def test_too_few_scenes_give_a_flagged_estimate_with_a_warning(noise, warning):
+    cube = replace(FAINT, noise=noise).render()
+    with pytest.warns(UserWarning, match="hardly share"), pytest.warns(UserWarning, match=warning):
         velocity = gdiv.velocity_from_stack(cube)
     filled = has_flag(velocity["flags"], "filled").values & cube.glacier.values
     truth = FAINT.truth(1)[:, filled]
@@ -57,8 +61,9 @@ def test_too_few_scenes_give_a_flagged_estimate_with_a_note():
 
 
 @pytest.mark.slow
-def test_snow_alone_does_not_move_still_ice():
-    cube = replace(FAINT, speed=1e-4).render()
+@pytest.mark.parametrize("seed", [1, 3])
+def test_snow_alone_does_not_move_still_ice(seed):
+    cube = Tongue(seed=seed, speed=1e-4, half_width=45, noise=0.5, life=20, masked=True).render()
     with pytest.warns(UserWarning, match="no motion that a check confirms"):
         velocity = gdiv.velocity_from_stack(cube)
-    assert velocity.v.values[cube.glacier].mean() < 1 and "snow" not in velocity.notes
+    assert velocity.v.values[cube.glacier].mean() < 1

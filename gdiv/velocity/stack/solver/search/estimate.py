@@ -17,6 +17,7 @@ from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.support import Support, count_windows
 
 #: Mean motions that are tried, pixels in the main interval. With more, the shape errs by pixels.
+#: The first stands for still ice, which favours it in scenes that are slightly misplaced.
 MOTIONS = np.array([0.25, 0.5, 1.0, 1.6, 2.4, 3.4, 4.6, 6.0])
 #: Pairs that judge each of them; a stack that needs an estimate seldom has more.
 PAIRS = 48
@@ -38,13 +39,16 @@ def estimate_flow(stack: Stack, placed: Scenes, limit: float) -> Estimate:
     cells, pairs, flow = stack.cells, at_most(stack.pairs, PAIRS), stack.balance
     speeds = MOTIONS / stack.interval
     speeds = speeds[speeds * np.abs(flow).max() <= limit]
+    nothing = Estimate(np.zeros_like(flow), 0.0)
     if not (stack.physics and flow.any() and speeds.size):
-        return Estimate(np.zeros_like(flow), 0.0)
+        return nothing
     scores = np.column_stack(
         [Support(stack, placed, pairs, speed * flow, cells.ice).score(pairs) for speed in speeds]
     )
     gain = count_windows(stack) ** 0.5
     whole = gain * scores[cells.ice].mean(0)
+    if whole.argmax() == 0:
+        return nothing
     local = min(STRETCH / WINDOW, gain) * cells.smooth(scores, STRETCH)
     # The whole ice counts too, since snow hides long stretches.
     speed = np.exp(softmax(local + whole / 2, 1) @ np.log(speeds))

@@ -16,6 +16,11 @@ UPSTREAM = 1.0
 ALIGNED = 0.7
 #: Part of its mean speed at which the balance flow guides half; near divides it may point anywhere.
 SLACK = 0.1
+#: Scores of the flow over its reverse, on all ice, between which it begins to guide and guides
+#: fully. On still ice, it would join the noise into a stream.
+SHOWN = (1.0, 2.5)
+#: Patches that share their noise.
+DEPENDENT = 12
 #: Sigma of the window in which the images may contradict the balance flow, pixels.
 VETO_WINDOW = 48.0
 #: Mean lead of the reverse flow at which it no longer guides.
@@ -43,7 +48,7 @@ class Guidance:
         return np.tensordot(weights.astype(np.float32), terms, 1)
 
     def _trust(self, scores: Image) -> Image:
-        """Weigh the flow in each patch, down to 0 where its reverse has the better scores."""
+        """Weigh the flow in each patch, from 0 to 1, by its scores over those of its reverse."""
         middle = scores.shape[1] // 2
         direction = self._flow / (np.hypot(*self._flow.T)[:, None] + 1e-9)
         right, down = np.rint(direction.T[:, None] * np.arange(middle + 1)[:, None]).astype(int)
@@ -54,7 +59,8 @@ class Guidance:
         lead = np.zeros(self._patches.shape, np.float32)
         lead[self._patches] = behind - ahead
         around = local_mean(lead, self._patches, VETO_WINDOW / PATCH)[self._patches]
-        return (1 - np.maximum(around, lead[self._patches].mean()) / VETO).clip(0, 1)
+        score = (ahead - behind).mean() * np.sqrt(len(scores) / DEPENDENT)
+        return np.interp(score, SHOWN, (0, 1)) * (1 - around / VETO).clip(0, 1)
 
 
 def _wall_directions(ice: Mask, patches: Mask) -> Image:
