@@ -7,6 +7,7 @@ import xarray as xr
 
 from gdiv.velocity.flags import has_flag
 from gdiv.velocity.pair import format_speed
+from gdiv.velocity.stack.errors.parts import SHORT_PATH
 from gdiv.velocity.stack.one_block import Findings
 
 #: Part of the ice without a flag below which a stack has no usable result.
@@ -19,8 +20,6 @@ MOVING_GROUND = 0.25
 UNSTEADY = 0.08
 #: Pixels of the smallest event that is named: half a window of the fit.
 EVENT = 600
-#: Path of the ice through all scenes below which no pair parts the two layers, pixels.
-SHORT_PATH = 2.5
 
 
 class Departure(NamedTuple):

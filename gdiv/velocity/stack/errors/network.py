@@ -19,9 +19,9 @@ SHIPPED = Path(__file__).with_name("network.json")
 KNOWN = 3.0
 #: Largest logarithm of the gain of a variance; a sigma changes by at most a factor of 4.5.
 LIMIT = 3.0
-#: Smallest gains, set on dev cases after the training. Drawn tongues follow their walls and the
-#: prior more closely than other ice, and halves hide a bias that they share.
-LOWEST = {"prior": 0.7, "misfit": 0.4, "across": 3.0, "mixed": 0.6, "speed": 1.0}
+#: Smallest gains, set on dev cases after the training. Drawn tongues follow their walls more closely
+#: than other ice, and halves hide a bias that they share.
+LOWEST = {"across": 3.0, "speed": 1.0}
 
 
 class Network(NamedTuple):

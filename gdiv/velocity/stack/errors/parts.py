@@ -30,8 +30,11 @@ FACTORS = {
 }
 #: Error relative to the speed, since real ice is not steady and pairs sample its time unevenly.
 UNSTEADY = 0.016
-#: Smallest gain of the part "mixed" on striped ice, which covers twice the true speed in two sigma.
-ON_STRIPES = 1.5
+#: Path of the ice through all scenes below which no pair parts the two layers, pixels.
+SHORT_PATH = 2.5
+#: Smallest gain of the part "mixed" there, on plain and on striped ice. Two sigma then cover 1.5
+#: times and twice the true speed.
+ON_PLAIN, ON_STRIPES = 0.6, 1.5
 #: Random fields with which the freedom that the prior leaves is sampled.
 DRAWS = 24
 #: Scores at which the fitted and the held-out pairs leave 1 / e of their doubt.
@@ -92,7 +95,10 @@ def fixed_variance(state: Solution, support: Support, stationary: Mask) -> Image
 
 def lowest_gains(state: Solution) -> Image:
     """Bound the gains (cells, parts) where the training cases are too few to show the danger."""
-    return np.outer(ON_STRIPES * state.stack.striped, [name == "mixed" for name in FACTORS])
+    stack = state.stack
+    path = np.ptp(stack.scenes.years) * state.prior.local_speed(state.velocity, 0.0)
+    lowest = np.maximum(ON_STRIPES * stack.striped, ON_PLAIN) * (SHORT_PATH + 1 - path).clip(0, 1)
+    return np.outer(lowest, [name == "mixed" for name in FACTORS])
 
 
 def _gap(state: Solution, support: Support) -> Image:
