@@ -2,11 +2,12 @@
 
 `python bench/stack.py` needs the scenes of eleven Swiss glaciers and the demo run, which
 `make stack` provides. It takes 15 minutes on one core, and resumes.
-`--part` repeats single parts. It writes
+`--part` repeats single parts; add `--again` after a change to the solver. It writes
 `results/published/bench-stack.json`, and the maps that `results/stack_maps.py` draws.
 """
 
 import argparse
+import shutil
 import warnings
 from collections.abc import Callable
 from pathlib import Path
@@ -246,9 +247,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--swiss", type=Path, default=ROOT.parent / "shared" / "swiss")
     parser.add_argument("--part", nargs="+", choices=list(PARTS), help="parts to run again")
+    parser.add_argument("--again", action="store_true", help="discard the stored maps")
     arguments = parser.parse_args()
     FOLDER.mkdir(parents=True, exist_ok=True)
     warnings.simplefilter("ignore")  # the scenes have no stable ground
+    for path in FOLDER.glob("*.zarr") if arguments.again else []:
+        shutil.rmtree(path)
     for name in arguments.part or [n for n in PARTS if not (FOLDER / f"{n}.json").exists()]:
         print(name, flush=True)
         write_json(FOLDER / f"{name}.json", PARTS[name](arguments.swiss))
