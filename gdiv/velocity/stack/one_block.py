@@ -14,6 +14,7 @@ from gdiv.velocity.stack.change.events import find_events
 from gdiv.velocity.stack.change.months import measure_months
 from gdiv.velocity.stack.change.periods import History, trace_history
 from gdiv.velocity.stack.errors.parts import suspect_drift
+from gdiv.velocity.stack.errors.unconfirmed import stand_in, trust_in
 from gdiv.velocity.stack.inputs.cells import Cells
 from gdiv.velocity.stack.inputs.lost_ice import hide_lost_ice
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
@@ -24,23 +25,15 @@ from gdiv.velocity.stack.solver.drift import without_warps
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.model import report, solve, stable_cells
 from gdiv.velocity.stack.solver.registration import orbits_are_separable
-from gdiv.velocity.stack.solver.search.estimate import ERROR, Estimate, estimate_flow
+from gdiv.velocity.stack.solver.search.estimate import estimate_flow
 from gdiv.velocity.stack.solver.search.reach import plan_searches
-from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
 
 #: Smallest side of a block that can be solved, pixels.
 MIN_SIDE = 16
-#: Scores of the held-out pairs over all ice between which a solution begins to count and counts
-#: fully; chance seldom gives the first.
-UNCONFIRMED, CONFIRMED = 2.0, 4.0
 #: Part of the ice with support that confirms a solution although the held-out pairs do not.
 SUPPORTED = 0.3
 #: Part of the ice that must be too fast for the given pixels, if larger ones are to be kept.
 BEYOND = 0.05
-#: Sigma of the window in which ice with support is kept all the same, pixels.
-KEPT_WINDOW = 20.0
-#: Score of the fitted pairs from which their motion is better than an estimate.
-RETURNS = 3.0
 
 
 class Problem(NamedTuple):
@@ -129,13 +122,13 @@ def solve_block(
     if state.at_rest.any():
         velocity = without_warps(velocity, state.at_rest, cells)
     confirmation = support.confirmation(~found.stationary)
-    trust = 1.0 if np.mean(found.trusted[cells.ice]) >= SUPPORTED else _trust(confirmation)
+    trust = 1.0 if np.mean(found.trusted[cells.ice]) >= SUPPORTED else trust_in(confirmation)
     estimated = False
     if trust < 1:
         report("estimating the flow that the check does not confirm")
         estimate = estimate_flow(stack, state.placed, problem.limit / factor)
-        velocity, found = _stand_in(velocity, found, cells, trust, estimate, support)
-        estimated = estimate.score > UNCONFIRMED
+        velocity, found = stand_in(velocity, found, cells, trust, estimate, support)
+        estimated = trust_in(estimate.score) > 0
     report("searching each summer and year")
     events = {} if problem.steady else find_events(state, problem.limit / factor)
     trace = partial(trace_history, replace(state, velocity=velocity), support, counts, events)
@@ -159,34 +152,3 @@ def solve_block(
     )
     profile = state.prior.valley.pixel_profile
     return Block(cells, velocity, profile, found, *histories, scenes.seen, ice, lost, findings)
-
-
-def _trust(score: float) -> float:
-    return float(np.interp(score, (UNCONFIRMED, CONFIRMED), (0, 1)))
-
-
-def _stand_in(
-    velocity: Image,
-    found: Assessment,
-    cells: Cells,
-    trust: float,
-    estimate: Estimate,
-    support: Support,
-) -> tuple[Image, Assessment]:
-    """Keep only a part of a motion that may be noise. The rest joins its error, and is flagged.
-
-    As far as the images confirm the estimate, the ice does flow. The rest then returns where the
-    fitted pairs support it, and elsewhere the estimate takes its place.
-    """
-    supported = cells.smooth(found.trusted, KEPT_WINDOW)
-    kept = np.where(cells.ice, np.maximum((4 * supported - 1.5).clip(0, 1), trust), 1)
-    doubt = (1 - kept).astype(np.float32)[:, None]
-    flows = _trust(estimate.score)
-    own = (cells.smooth(support.fitted, CHECK_WINDOW) / RETURNS).clip(0, 1)[:, None]
-    added = flows * doubt * (own * velocity + (1 - own) * estimate.velocity)
-    error = ERROR * (flows > 0) * np.hypot(*estimate.velocity.T)[:, None]
-    sigma = np.hypot(found.sigma, doubt * np.hypot(velocity, error))
-    stationary = (found.stationary | (kept < 0.1)) & ~added.any(1)
-    filled = (found.filled | (kept < 1)) & ~stationary
-    found = found._replace(sigma=sigma, filled=filled, stationary=stationary)
-    return (1 - doubt) * velocity + added, found
