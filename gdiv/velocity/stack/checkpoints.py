@@ -21,8 +21,8 @@ import scipy
 
 from gdiv.base.files import hash_file, hash_parts, replacing
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.stack.assessment import Assessment
 from gdiv.velocity.stack.change.periods import History, Period, Rate
+from gdiv.velocity.stack.errors.assessment import Assessment
 from gdiv.velocity.stack.inputs.cells import ICE, Cells
 from gdiv.velocity.stack.one_block import Block, Findings, Problem
 

@@ -9,10 +9,10 @@ import numpy as np
 from gdiv.base.parallel import load_in_task
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.images.contrast import merge_bands
-from gdiv.velocity.stack.assessment import Assessment, assess
 from gdiv.velocity.stack.change.events import find_events
 from gdiv.velocity.stack.change.months import measure_months
 from gdiv.velocity.stack.change.periods import History, trace_history
+from gdiv.velocity.stack.errors.assessment import Assessment, assess
 from gdiv.velocity.stack.errors.parts import suspect_drift
 from gdiv.velocity.stack.errors.unconfirmed import stand_in, trust_in
 from gdiv.velocity.stack.inputs.cells import Cells
@@ -25,8 +25,8 @@ from gdiv.velocity.stack.solver.drift import without_warps
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.model import report, solve, stable_cells
 from gdiv.velocity.stack.solver.registration import orbits_are_separable
-from gdiv.velocity.stack.solver.search.estimate import estimate_flow
 from gdiv.velocity.stack.solver.search.reach import plan_searches
+from gdiv.velocity.stack.solver.search.scaled_balance import estimate_flow
 
 #: Smallest side of a block that can be solved, pixels.
 MIN_SIDE = 16

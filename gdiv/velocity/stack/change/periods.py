@@ -8,8 +8,8 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask, Series
-from gdiv.velocity.stack.assessment import STILL
 from gdiv.velocity.stack.change.events import Event
+from gdiv.velocity.stack.errors.assessment import STILL
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.inputs.timeline import Kind
 from gdiv.velocity.stack.solver.model import Solution

@@ -8,8 +8,8 @@ import numpy as np
 from gdiv.images.arrays import Image
 from gdiv.velocity.stack.inputs.pairs import ANNUAL
 from gdiv.velocity.stack.solver.model import Solution, System
+from gdiv.velocity.stack.solver.physics.valley import GLEN, profile_at
 from gdiv.velocity.stack.solver.support import Support
-from gdiv.velocity.stack.solver.valley import GLEN, profile_at
 
 #: Sigmas of the windows around a cell, pixels: its neighbours, a check, a stretch and a reach.
 NEAR, AROUND, STRETCH, REACH = 4.0, 14.0, 24.0, 56.0

@@ -19,8 +19,8 @@ SHIPPED = Path(__file__).with_name("network.json")
 KNOWN = 3.0
 #: Largest logarithm of the gain of a variance; a sigma changes by at most a factor of 4.5.
 LIMIT = 3.0
-#: Smallest gains, set on dev cases after the training. Drawn tongues follow their walls more closely
-#: than other ice, and halves hide a bias that they share.
+#: Smallest gains, set on dev cases after the training. Drawn tongues follow their walls more
+#: closely than other ice, and halves hide a bias that they share.
 LOWEST = {"across": 3.0, "speed": 1.0}
 
 

@@ -7,7 +7,7 @@ from gdiv.velocity.stack.inputs.cells import CELL
 from gdiv.velocity.stack.inputs.pairs import ANNUAL
 from gdiv.velocity.stack.solver.fitting import MIXED
 from gdiv.velocity.stack.solver.model import Solution, System
-from gdiv.velocity.stack.solver.prior import WEIGHTS
+from gdiv.velocity.stack.solver.physics.prior import WEIGHTS
 from gdiv.velocity.stack.solver.registration import orbits_are_separable, trend_of
 from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
 

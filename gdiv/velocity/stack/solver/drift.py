@@ -12,7 +12,7 @@ from gdiv.images.arrays import Image, Mask, Series
 from gdiv.velocity.stack.inputs.cells import CELL, Cells, blur, pool
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.solver.numerics.equations import Equations
-from gdiv.velocity.stack.solver.prior import WEIGHTS
+from gdiv.velocity.stack.solver.physics.prior import WEIGHTS
 from gdiv.velocity.stack.solver.registration import SHIFT_FLOOR
 
 #: Fewest cells of ground on which scenes are registered.

@@ -23,11 +23,11 @@ from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.inputs.splines import spline_coefficients
 from gdiv.velocity.stack.inputs.stripes import find_stripes
-from gdiv.velocity.stack.solver.balance import balance_flow
 from gdiv.velocity.stack.solver.numerics.equations import Equations
-from gdiv.velocity.stack.solver.search.guidance import Guidance
+from gdiv.velocity.stack.solver.physics.balance import balance_flow
+from gdiv.velocity.stack.solver.physics.guidance import Guidance
+from gdiv.velocity.stack.solver.physics.valley import Valley, find_valley
 from gdiv.velocity.stack.solver.stationary_layer import Fit, Source, fit_pair, stationary_penalty
-from gdiv.velocity.stack.solver.valley import Valley, find_valley
 
 #: Motion beyond which a pair is not used if there are shorter ones, pixels; paths bend, and cells
 #: deform.

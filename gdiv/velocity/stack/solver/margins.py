@@ -14,8 +14,8 @@ from gdiv.velocity.stack.inputs.cells import WINDOW
 from gdiv.velocity.stack.inputs.pairs import at_most
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.solver.fitting import Stack
+from gdiv.velocity.stack.solver.physics.valley import GLEN, Valley, profile_at, reshaped
 from gdiv.velocity.stack.solver.stationary_layer import FITTED
-from gdiv.velocity.stack.solver.valley import GLEN, Valley, profile_at, reshaped
 
 #: Powers of the profile, and still parts of the half-width, each with the logarithm of its odds.
 POWERS = {GLEN: 0.0, 2.5: -3.0, 7.0: -3.0}

@@ -38,7 +38,8 @@ from gdiv.velocity.stack.solver.margins import fit_margins
 from gdiv.velocity.stack.solver.numerics.equations import Equations, factorise
 from gdiv.velocity.stack.solver.pace import Pace
 from gdiv.velocity.stack.solver.pace_evidence import Nodes, Pull, measure_pull
-from gdiv.velocity.stack.solver.prior import Prior, favoured_factor, restore_speed
+from gdiv.velocity.stack.solver.physics.prior import Prior, favoured_factor, restore_speed
+from gdiv.velocity.stack.solver.physics.valley import find_valley
 from gdiv.velocity.stack.solver.registration import (
     Placement,
     find_placement,
@@ -51,7 +52,6 @@ from gdiv.velocity.stack.solver.rock import find_rock
 from gdiv.velocity.stack.solver.search.reach import Reach, adapted, find_start, search_ground
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X, TERMS, Fit
 from gdiv.velocity.stack.solver.support import Support
-from gdiv.velocity.stack.solver.valley import find_valley
 
 #: Gauss-Newton steps after the first search, after the second, and with the pairs that were held
 #: out. The last ones leave the registration as it is.

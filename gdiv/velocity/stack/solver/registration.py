@@ -17,7 +17,7 @@ from gdiv.velocity.stack.inputs.scenes import Integers, Scenes
 from gdiv.velocity.stack.inputs.splines import displace
 from gdiv.velocity.stack.solver.numerics.correlation import Correlator, find_peaks
 from gdiv.velocity.stack.solver.numerics.equations import Equations, block_diagonal, solve_field
-from gdiv.velocity.stack.solver.prior import CURVATURES, SLOPES, differences
+from gdiv.velocity.stack.solver.physics.prior import CURVATURES, SLOPES, differences
 
 #: Shifts between two scenes that are tried, pixels.
 SHIFTS = np.arange(-5.0, 6.0)

@@ -9,9 +9,9 @@ import gdiv
 from gdiv.validation.benchmark.tongues import Tongue
 from gdiv.velocity.flags import has_flag
 from gdiv.velocity.stack.inputs.cells import Cells
-from gdiv.velocity.stack.solver.balance import balance_flow
-from gdiv.velocity.stack.solver.search.guidance import Guidance
-from gdiv.velocity.stack.solver.valley import find_valley
+from gdiv.velocity.stack.solver.physics.balance import balance_flow
+from gdiv.velocity.stack.solver.physics.guidance import Guidance
+from gdiv.velocity.stack.solver.physics.valley import find_valley
 
 ROWS, COLUMNS = np.indices((96, 200))
 FAINT = Tongue(speed=2.5, half_width=45, summers=4, scenes=1)

@@ -5,8 +5,8 @@ import pytest
 
 from gdiv.velocity.stack.inputs.cells import Cells
 from gdiv.velocity.stack.solver.numerics.equations import Equations
-from gdiv.velocity.stack.solver.prior import Prior
-from gdiv.velocity.stack.solver.valley import find_valley
+from gdiv.velocity.stack.solver.physics.prior import Prior
+from gdiv.velocity.stack.solver.physics.valley import find_valley
 
 
 def make_cells(half_width=24, length=160, end=None):

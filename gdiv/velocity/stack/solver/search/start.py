@@ -19,7 +19,7 @@ from gdiv.velocity.stack.inputs.pairs import ANNUAL, Pairs, at_most, typical_int
 from gdiv.velocity.stack.inputs.scenes import VARIANCE, Scenes
 from gdiv.velocity.stack.solver.numerics.correlation import Correlator, add_neighbours
 from gdiv.velocity.stack.solver.numerics.semi_global import sum_along_paths
-from gdiv.velocity.stack.solver.search.guidance import Guidance
+from gdiv.velocity.stack.solver.physics.guidance import Guidance
 
 
 @dataclass(frozen=True)

@@ -19,9 +19,9 @@ from gdiv.velocity.stack.inputs.pairs import ANNUAL, LADDER
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.solver.model import Solution, System
 from gdiv.velocity.stack.solver.numerics.equations import Equations
+from gdiv.velocity.stack.solver.physics.valley import SLIP
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X
 from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
-from gdiv.velocity.stack.solver.valley import SLIP
 
 #: Motion below which ice counts as still, pixels in the pairs that carry it.
 STILL = 0.5

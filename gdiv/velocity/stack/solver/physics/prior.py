@@ -14,7 +14,7 @@ from scipy import sparse
 from gdiv.images.arrays import Image
 from gdiv.velocity.stack.inputs.cells import CELL, Cells, Numbers, Zones
 from gdiv.velocity.stack.solver.numerics.equations import Equations, block_diagonal
-from gdiv.velocity.stack.solver.valley import Valley
+from gdiv.velocity.stack.solver.physics.valley import Valley
 
 #: Down, right and weight of each cell of a finite difference.
 Stencil = list[tuple[int, int, float]]

@@ -12,8 +12,8 @@ from scipy.sparse.linalg import splu
 from gdiv.images.arrays import Image, Series
 from gdiv.velocity.stack.inputs.cells import ICE, Cells
 from gdiv.velocity.stack.inputs.retreat import SNOW_WINDOW, distances_to_neighbours
-from gdiv.velocity.stack.solver.prior import SLOPES, differences
-from gdiv.velocity.stack.solver.valley import Valley
+from gdiv.velocity.stack.solver.physics.prior import SLOPES, differences
+from gdiv.velocity.stack.solver.physics.valley import Valley
 
 #: Power of the snow cover, so that slopes in the shade count if any scene shows them bright.
 SHADE = 0.25
@@ -50,7 +50,7 @@ def balance_flow(cells: Cells, valley: Valley, snow: Image) -> Image:
     gain = (1 - DISTANCE) * height.std() * cover + DISTANCE * cover.std() * height
     potential = potential_of(gain)
 
-    flux = np.zeros((cells.count, 2))
+    flux: Image = np.zeros((cells.count, 2))
     flux[ice] = np.column_stack([-abs(each).T @ (each @ potential) for each in slopes])
     flux = cells.smooth(flux * valley.half_width[:, None], FLUX_WINDOW)
     flow = flux * ((np.hypot(*flux.T) + 1e-9) ** (FLUX - 1) * valley.profile)[:, None]
