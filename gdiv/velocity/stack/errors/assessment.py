@@ -80,16 +80,16 @@ def assess(state: Solution, support: Support) -> tuple[Assessment, dict[Span, Im
     features = describe_cells(state, system, support, parts)
     budget = Budget(features, parts, fixed_variance(state, support, stationary))
     gains = np.ones(parts.shape[:2], np.float32)
-    gains[cells.ice] = (
-        load_network().gains(features[cells.ice]).clip(lowest_gains(state)[cells.ice])
-    )
+    resolution = find_resolution(state, system)
+    lowest = lowest_gains(state, resolution)[cells.ice]
+    gains[cells.ice] = load_network().gains(features[cells.ice]).clip(lowest)
     information = np.array([rung.information for rung in system.rungs])
     return Assessment(
         sigma=np.sqrt(budget.variance(gains)),
         pairs=count,
         filled=filled,
         stationary=stationary,
-        resolution=find_resolution(state, system),
+        resolution=resolution,
         interval=interval,
         rungs=information / (information.sum(0) + 1e-12),
         budget=budget,

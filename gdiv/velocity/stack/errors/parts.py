@@ -35,6 +35,9 @@ SHORT_PATH = 2.5
 #: Smallest gain of the part "mixed" there, on plain and on striped ice. Two sigma then cover 1.5
 #: times and twice the true speed.
 ON_PLAIN, ON_STRIPES = 0.6, 1.5
+#: Resolutions between which these floors begin to hold on any path, half-widths. The slow margins,
+#: where the layers mix, then reach into the middle.
+NARROW = (1.5, 2.0)
 #: Random fields with which the freedom that the prior leaves is sampled.
 DRAWS = 24
 #: Scores at which the fitted and the held-out pairs leave 1 / e of their doubt.
@@ -93,11 +96,13 @@ def fixed_variance(state: Solution, support: Support, stationary: Mask) -> Image
     return (variance + suspect_drift(state) ** 2).astype(np.float32)
 
 
-def lowest_gains(state: Solution) -> Image:
+def lowest_gains(state: Solution, resolution: Image) -> Image:
     """Bound the gains (cells, parts) where the training cases are too few to show the danger."""
     stack = state.stack
     path = np.ptp(stack.scenes.years) * state.prior.local_speed(state.velocity, 0.0)
-    lowest = np.maximum(ON_STRIPES * stack.striped, ON_PLAIN) * (SHORT_PATH + 1 - path).clip(0, 1)
+    short = (SHORT_PATH + 1 - path).clip(0, 1)
+    narrow = np.interp(resolution / state.prior.valley.half_width, NARROW, (0, 1))
+    lowest = np.maximum(ON_STRIPES * stack.striped, ON_PLAIN) * np.maximum(short, narrow)
     return np.outer(lowest, [name == "mixed" for name in FACTORS])
 
 
