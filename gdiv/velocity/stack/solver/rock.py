@@ -10,7 +10,7 @@ from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.inputs.cells import CELL, WINDOW, spread
 from gdiv.velocity.stack.inputs.pairs import at_most
 from gdiv.velocity.stack.inputs.scenes import Scenes
-from gdiv.velocity.stack.solver.fitting import Stack
+from gdiv.velocity.stack.solver.fitting import MIXED, Stack
 from gdiv.velocity.stack.solver.margins import PAIRS, STRETCH
 from gdiv.velocity.stack.solver.support import Support
 
@@ -37,7 +37,10 @@ def find_rock(stack: Stack, placed: Scenes, velocity: Image, support: Support) -
     own = cells.smooth(Support(stack, placed, pairs, velocity, pure).score(pairs), WINDOW, pure)
     judged = cells.smooth(pure, WINDOW) > 0.01
     still = judged & (own < MOVES) & (cells.smooth(support.fitted, STRETCH) > own.clip(0) + MOVES)
-    return red & (_to_pixels(stack, still) > 0.5)
+    # Sheared debris loses its texture too, but the solver has found it faster.
+    still &= np.hypot(*velocity.T) * stack.interval < MIXED
+    # A strip that is narrower than a cell cannot have shown that it is still.
+    return ndimage.binary_opening(red & (_to_pixels(stack, still) > 0.5), np.ones((CELL, CELL)))
 
 
 def _red_margins(stack: Stack) -> Mask:
@@ -46,9 +49,17 @@ def _red_margins(stack: Stack) -> Mask:
         return np.zeros_like(scenes.ice)
     inner = cells.smooth(cells.average(scenes.colour), STRETCH, cells.average(across < OUTER))
     red = scenes.colour > _to_pixels(stack, inner) + REDDER
-    red &= (across > OUTER) & (scenes.snow < SNOWY)
-    # Medial moraines do not reach the outline.
-    return scenes.ice & ndimage.binary_propagation(~scenes.ice, mask=red | ~scenes.ice)
+    return _reaching_outline(red & (across > OUTER), scenes.ice) & (scenes.snow < SNOWY)
+
+
+def _reaching_outline(red: Mask, ice: Mask) -> Mask:
+    """Keep the pixels whose shortest way out of the ice is red; a moraine has ice beyond it."""
+    depth, exits = ndimage.distance_transform_edt(ice, return_indices=True)
+    ways = np.linspace(np.nonzero(red), exits[:, red], int(depth[red].max(initial=0)) + 2)
+    rows, columns = ways.round().astype(int).swapaxes(0, 1)
+    kept = np.zeros_like(red)
+    kept[red] = (red | ~ice)[rows, columns].all(0)
+    return kept
 
 
 def _to_pixels(stack: Stack, values: Image | Mask) -> Image:

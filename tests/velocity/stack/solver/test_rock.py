@@ -9,6 +9,7 @@ import xarray as xr
 import gdiv
 from gdiv.validation.benchmark.tongues import Tongue
 from gdiv.velocity.stack.inputs.scenes import find_colour
+from gdiv.velocity.stack.solver.rock import _reaching_outline
 
 
 def with_red_margins(tongue, clean):
@@ -28,6 +29,14 @@ def test_the_colour_ignores_gaps_zeros_and_the_gain_of_a_scene():
     ice = np.ones((4, 4), bool)
     assert find_colour(bands, ice)[:, 0] == pytest.approx([np.log(2), 0, 0, 0], abs=1e-6)
     assert find_colour(bands[:, :1], ice) is None
+
+
+def test_a_moraine_is_no_rock_even_if_it_touches_the_margin_in_one_place():
+    ice, red = np.zeros((2, 20, 30), bool)
+    ice[2:] = red[2:4] = red[7:11] = red[2:11, 0] = True
+    kept = _reaching_outline(red, ice)
+    assert kept[2:4].all() and not kept[4:, 1:].any()
+    assert not _reaching_outline(red & False, ice).any()
 
 
 @pytest.mark.slow
