@@ -36,7 +36,7 @@ def find_retreat(cells: Cells, velocity: Image, snow: Image) -> Image:
 
 
 def distances_to_neighbours(cells: Cells) -> sparse.csr_array:
-    """Distances between adjacent cells of the ice."""
+    """Measure the distances between adjacent cells of the ice."""
     ice = cells.zones == ICE
     numbers = np.pad(np.where(ice, cells.numbers, -1), 1, constant_values=-1)
     around = np.lib.stride_tricks.sliding_window_view(numbers, (3, 3))[ice]
