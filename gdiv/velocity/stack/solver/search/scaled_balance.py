@@ -19,6 +19,8 @@ from gdiv.velocity.stack.solver.support import Support, count_windows
 #: Mean motions that are tried, pixels in the main interval. With more, the shape errs by pixels.
 #: The first stands for still ice, which favours it in scenes that are slightly misplaced.
 MOTIONS = np.array([0.25, 0.5, 1.0, 1.6, 2.4, 3.4, 4.6, 6.0])
+#: Most scenes that get an estimate. More would show their motion, so the ice is probably still.
+FEW = 12
 #: Pairs that judge each of them; a stack that needs an estimate seldom has more.
 PAIRS = 48
 #: Sigma of a stretch of ice that has its own speed, pixels.
@@ -40,7 +42,7 @@ def estimate_flow(stack: Stack, placed: Scenes, limit: float) -> Estimate:
     speeds = MOTIONS / stack.interval
     speeds = speeds[speeds * np.abs(flow).max() <= limit]
     nothing = Estimate(np.zeros_like(flow), 0.0)
-    if not (stack.physics and flow.any() and speeds.size):
+    if not (stack.physics and len(placed.years) <= FEW and flow.any() and speeds.size):
         return nothing
     scores = np.column_stack(
         [Support(stack, placed, pairs, speed * flow, cells.ice).score(pairs) for speed in speeds]
