@@ -64,7 +64,9 @@ class Support:
         self._weights = {}
         for pair, reverse in stack.fit(placed, pairs, -velocity, chosen, FITTED, leads):
             apart = np.minimum(speed * abs(pair.interval) / DISTINCT, 1)
-            self._weights[pair] = apart * relative[pair.rung] * (self._gains[pair] != 0)
+            # A pair that fits only the reverse counts too, or any motion would find support.
+            is_fitted = (self._gains[pair] != 0) | (reverse.score != 0)
+            self._weights[pair] = apart * relative[pair.rung] * is_fitted
             self._gains[pair] -= reverse.score.clip(*SCORES)
 
     def count(self, pairs: Iterable[Pair]) -> Image:
