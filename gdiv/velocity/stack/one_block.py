@@ -126,9 +126,9 @@ def solve_block(
     estimated = False
     if trust < 1:
         report("estimating the flow that the check does not confirm")
-        estimate = estimate_flow(stack, state.placed, problem.limit / factor)
-        velocity, found = stand_in(velocity, found, cells, trust, estimate, support)
-        estimated = trust_in(estimate.score) > 0
+        estimates = estimate_flow(state, problem.limit / factor)
+        velocity, found = stand_in(velocity, found, cells, trust, estimates, support)
+        estimated = any(trust_in(each.score) > 0 for each in estimates)
     report("searching each summer and year")
     events = {} if problem.steady else find_events(state, problem.limit / factor)
     trace = partial(trace_history, replace(state, velocity=velocity), support, counts, events)

@@ -5,7 +5,7 @@ import numpy as np
 from gdiv.images.arrays import Image
 from gdiv.velocity.stack.errors.assessment import Assessment
 from gdiv.velocity.stack.inputs.cells import Cells
-from gdiv.velocity.stack.solver.search.scaled_balance import ERROR, Estimate
+from gdiv.velocity.stack.solver.search.scaled_balance import ERROR, Estimates
 from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
 
 #: Scores over all ice between which a motion begins to count and counts fully; chance seldom gives
@@ -29,14 +29,16 @@ def stand_in(
     found: Assessment,
     cells: Cells,
     trust: float,
-    estimate: Estimate,
+    estimates: Estimates,
     support: Support,
 ) -> tuple[Image, Assessment]:
     """Keep only a part of a motion that may be noise. The rest joins its error, and is flagged.
 
-    As far as the images confirm the estimate, the ice does flow. The rest then returns where the
-    fitted pairs support it, and elsewhere the estimate takes its place.
+    As far as the images confirm the matched estimate, the ice does flow. The rest then returns where
+    the fitted pairs support it, and elsewhere that estimate takes its place. Otherwise the ice
+    creeps at most.
     """
+    estimate, creeping = estimates
     supported = cells.smooth(found.trusted, KEPT_WINDOW)
     kept = np.where(cells.ice, np.maximum((4 * supported - 1.5).clip(0, 1), trust), 1)
     doubt = (1 - kept).astype(np.float32)[:, None]
@@ -45,8 +47,9 @@ def stand_in(
     values = np.column_stack([support.fitted, np.hypot(*velocity.T), expected])
     score, speed, usual = cells.smooth(values, CHECK_WINDOW).T
     own = ((score / RETURNS).clip(0, 1) / (1 + (speed / (WILD * usual + 1e-3)) ** 4))[:, None]
-    added = flows * doubt * (own * velocity + (1 - own) * estimate.velocity)
-    error = ERROR * (flows > 0) * expected[:, None]
+    creep = (1 - flows) * trust_in(creeping.score) * creeping.velocity
+    added = doubt * (flows * (own * velocity + (1 - own) * estimate.velocity) + creep)
+    error = (ERROR * (flows > 0) * expected + np.hypot(*creep.T))[:, None]
     sigma = np.hypot(found.sigma, doubt * np.hypot(velocity, error))
     stationary = (found.stationary | (kept < 0.1)) & ~added.any(1)
     filled = (found.filled | (kept < 1)) & ~stationary
