@@ -39,8 +39,8 @@ CROWDED = 9
 #: Multiple of that from which a scene that has a partner takes no others, except later ones for
 #: days and for one year. Pairs that share their scenes add little.
 DENSE = 2
-#: Difference from a year of half of the annual pairs in a crowd, years: half a summer.
-SKEW = 0.18
+#: Difference from a year of half of the annual pairs in a crowd, years: most of a summer.
+SKEW = 0.25
 #: One of this many pairs of a rung is held out to check the solution.
 HOLD_OUT = 4
 

@@ -14,6 +14,8 @@ from gdiv.velocity.stack.inputs.seasons import Span
 
 #: Length of the summer, years: the part of the year that has scenes, within these limits.
 SUMMER = (0.2, 0.4)
+#: Waves within the summer; scenes of a few years show no finer ones.
+WAVES = 3
 
 
 class Kind(IntEnum):
@@ -23,6 +25,7 @@ class Kind(IntEnum):
     CYCLE = 1  # every summer is faster than the winter by one
     YEAR = 2  # one year is faster than the others
     SUMMER = 3  # one summer is faster, and the winters beside it make up for that
+    WAVE = 4  # every summer has faster and slower weeks, which would otherwise tilt the cycle
 
 
 class Timeline:
@@ -37,7 +40,7 @@ class Timeline:
         self._midsummer = (phases.min() + phases.max()) / 2
         #: Length of the summer, years.
         self.summer = float(np.clip(np.ptp(phases), *SUMMER))
-        self.kinds = np.repeat(list(Kind), [1, 1, len(self.seasons) - 1, len(self.seasons)])
+        self.kinds = np.repeat(list(Kind), [1, 1, len(self.seasons) - 1, len(self.seasons), WAVES])
 
     def leads(self, years: Series, seasons: Integers) -> Series:
         """Compute the lead of each mode at some times, (times, modes)."""
@@ -50,7 +53,13 @@ class Timeline:
         starts[:1], ends[-1:] = -np.inf, np.inf
         annual = years[:, None].clip(starts, ends) - np.outer(years, shares)
         summers = (years[:, None] - middles) * (seasons[:, None] == self.seasons)
-        return np.column_stack([trend, cycle, annual, summers])
+        return np.column_stack([trend, cycle, annual, summers, self._waves(phase)])
+
+    def _waves(self, phase: Series) -> Series:
+        """Compute leads that vanish at both ends of the summer; shorter waves are weaker."""
+        numbers = 1 + np.arange(WAVES)
+        angles = np.pi * np.outer((phase / self.summer + 0.5).clip(0, 1), numbers)
+        return self.summer / np.pi * np.sin(angles) / numbers**2
 
     def ends(self, span: Span) -> Series:
         """Return the start and the end of a period, as `seasons.dates_of` does in dates."""

@@ -22,9 +22,9 @@ from gdiv.velocity.stack.solver.pace_evidence import Nodes, Pull
 SCALES = ((48.0, 48.0), (32.0, 9.0))
 #: Smallest spread of each `Kind` on all ice, with and without stable ground. The trend is nearly
 #: free, so that its value comes from the images; so is the cycle, if ground can show it.
-WHOLE = np.array([[0.5, 0.5, 0.03, 0.02], [0.5, 0.1, 0.03, 0.02]])
+WHOLE = np.array([[0.5, 0.5, 0.03, 0.02, 0.03], [0.5, 0.1, 0.03, 0.02, 0.03]])
 #: The same on each smaller scale: what may change unseen, and so enters the errors.
-LOCAL = np.array([0.03, 0.02, 0.01, 0.01])
+LOCAL = np.array([0.03, 0.02, 0.01, 0.01, 0.01])
 #: Spread from which the choice begins and the largest one, and the rounds of the choice.
 FIRST, LARGEST, ROUNDS = 0.1, 1.0, 5
 #: Degrees of freedom of the local prior, a Student's t: a place that changes much may do so.
