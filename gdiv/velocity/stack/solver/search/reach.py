@@ -53,6 +53,8 @@ FAR = 3.0
 LIKELY, CERTAIN = 2.5, 8.0
 #: Score of the held-out pairs that confirms a region.
 CONFIRMED = 3.0
+#: Sigma of the window whose majority decides where no pairs do, pixels; wider than chance gaps.
+HOLE_WINDOW = 24.0
 
 
 class Plan(NamedTuple):
@@ -186,8 +188,13 @@ def _is_better(
     )
     check *= np.sqrt(np.maximum(sizes * CELL**2 / WINDOW_AREA, 1))
     confirmed = ((check > CONFIRMED) | (found > CERTAIN)) & (far > DISTINCT)
-    # The majority of a neighbourhood decides, which removes specks and closes holes.
-    return cells.smooth(proposed & confirmed[regions], PATCH) > 0.4
+    return join_region(cells, proposed & confirmed[regions], differs & (other.fitted < LIKELY))
+
+
+def join_region(cells: Cells, confirmed: Mask, undecided: Mask) -> Mask:
+    """Remove specks from a region of fast ice, and close its holes; no flux would allow them."""
+    enclosed = undecided & (cells.smooth(confirmed, HOLE_WINDOW) > 0.5)
+    return cells.smooth(confirmed | enclosed, PATCH) > 0.4
 
 
 def search_ground(stack: Stack, placed: Scenes) -> Image:
