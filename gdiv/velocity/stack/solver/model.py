@@ -308,14 +308,14 @@ def _improve_velocity(state: Solution, system: System) -> Solution:
     """Take the step of the velocity, and let the images choose the weight of the prior."""
     stack, ice = state.stack, state.stack.cells.ice
     step = restore_speed(stack.cells, system.equations, state.velocity, system.step)
-    on_ice = system.optimum * ice[:, None]
-    factor = favoured_factor(system.equations.weighted(ice), system.rows, system.solver, on_ice)
+    equations, on_ice = system.equations.weighted(ice), system.optimum * ice[:, None]
+    factor = favoured_factor(equations, system.rows, system.solver, on_ice, state.stiffness)
     length = np.hypot(*step.T) * system.interval
     stride = np.clip(LONGEST_STEP / np.maximum(length, 1e-6), 1, STRIDE)
     return replace(
         state,
         velocity=(state.velocity + stride[:, None] * step).astype(np.float32),
-        stiffness=float(np.clip(state.stiffness * factor, *STIFFNESS)),
+        stiffness=float(np.clip(factor, *STIFFNESS)),
     )
 
 

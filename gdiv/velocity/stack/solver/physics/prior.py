@@ -58,6 +58,9 @@ class Weights:
 WEIGHTS = Weights()
 #: Random fields with which the number of determined unknowns is sampled.
 PROBES = 4
+#: Unknowns for which the usual weights count. A few determined ones would ask for a prior so stiff
+#: that it slows small glaciers step by step.
+CONFIDENCE = 12.0
 
 
 class Prior:
@@ -138,8 +141,10 @@ def restore_speed(cells: Cells, equations: Equations, velocity: Image, step: Ima
     return step + (factor.clip(-0.5, 1) * cells.ice)[:, None] * new
 
 
-def favoured_factor(equations: Equations, rows: Any, solver: Any, velocity: Image) -> float:
-    """Compute the factor of the prior that raises the evidence of the images.
+def favoured_factor(
+    equations: Equations, rows: Any, solver: Any, velocity: Image, present: float = 1.0
+) -> float:
+    """Compute the factor of the prior that the images favour; the `rows` have the `present` one.
 
     At the best weight, the penalty of the solution equals the number of unknowns that the images
     determine. That number is sampled with random noise.
@@ -149,7 +154,8 @@ def favoured_factor(equations: Equations, rows: Any, solver: Any, velocity: Imag
     signs = np.random.default_rng(0).choice([-1, 1], (len(root), 2, PROBES))
     noise = (root @ signs).reshape(-1, PROBES)
     determined = (noise * solver.solve(noise)).sum() / PROBES
-    return float(WEIGHTS.redundancy * determined / (((rows @ velocity.ravel()) ** 2).sum() + 1e-9))
+    penalty = ((rows @ velocity.ravel()) ** 2).sum() / (WEIGHTS.redundancy * present)
+    return float((determined + CONFIDENCE) / (penalty + CONFIDENCE))
 
 
 def differences(numbers: Numbers, zones: Zones, stencils: list[Stencil]) -> Any:
