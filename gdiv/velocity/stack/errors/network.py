@@ -12,16 +12,13 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.images.arrays import Image
-from gdiv.velocity.stack.errors.parts import FACTORS
+from gdiv.velocity.stack.errors.parts import FACTORS, LOWEST
 
 SHIPPED = Path(__file__).with_name("network.json")
 #: Spreads of a feature in the training cases at which it is cut, so that nothing is extrapolated.
 KNOWN = 3.0
 #: Largest logarithm of the gain of a variance; a sigma changes by at most a factor of 4.5.
 LIMIT = 3.0
-#: Smallest gains, set on dev cases after the training. Drawn tongues follow their walls more
-#: closely than other ice, and halves hide a bias that they share.
-LOWEST = {"across": 3.0, "speed": 1.0}
 
 
 class Network(NamedTuple):

@@ -30,6 +30,9 @@ FACTORS = {
 }
 #: Error relative to the speed, since real ice is not steady and pairs sample its time unevenly.
 UNSTEADY = 0.016
+#: Smallest gains, set on dev cases after the training. Drawn tongues follow their walls more
+#: closely than other ice, and halves hide a bias that they share.
+LOWEST = {"across": 3.0, "speed": 1.0}
 #: Path of the ice through all scenes below which no pair parts the two layers, pixels.
 SHORT_PATH = 2.5
 #: Smallest gain of the part "mixed" there, on plain and on striped ice. Two sigma then cover 1.5

@@ -53,6 +53,10 @@ class Cells:
         grid[*self.places.T] = values
         return grid
 
+    def to_pixels(self, values: Any) -> Image:
+        """Interpolate the values of the ice to its pixels; NaN far from it."""
+        return spread(self.to_grid(values), self.zones == ICE, CELL, self.pixels.shape)
+
     def average(self, image: Image | Mask) -> Image:
         """Average an image over the pixels of each cell that belong to its zone."""
         result = np.zeros(self.count, np.float32)

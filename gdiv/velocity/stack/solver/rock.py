@@ -7,7 +7,7 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.stack.inputs.cells import CELL, WINDOW, spread
+from gdiv.velocity.stack.inputs.cells import CELL, WINDOW
 from gdiv.velocity.stack.inputs.pairs import at_most
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.solver.fitting import MIXED, Stack
@@ -40,7 +40,7 @@ def find_rock(stack: Stack, placed: Scenes, velocity: Image, support: Support) -
     # Sheared debris loses its texture too, but the solver has found it faster.
     still &= np.hypot(*velocity.T) * stack.interval < MIXED
     # A strip that is narrower than a cell cannot have shown that it is still.
-    return ndimage.binary_opening(red & (_to_pixels(stack, still) > 0.5), np.ones((CELL, CELL)))
+    return ndimage.binary_opening(red & (cells.to_pixels(still) > 0.5), np.ones((CELL, CELL)))
 
 
 def _red_margins(stack: Stack) -> Mask:
@@ -48,7 +48,7 @@ def _red_margins(stack: Stack) -> Mask:
     if scenes.colour is None:
         return np.zeros_like(scenes.ice)
     inner = cells.smooth(cells.average(scenes.colour), STRETCH, cells.average(across < OUTER))
-    red = scenes.colour > _to_pixels(stack, inner) + REDDER
+    red = scenes.colour > cells.to_pixels(inner) + REDDER
     return _reaching_outline(red & (across > OUTER), scenes.ice) & (scenes.snow < SNOWY)
 
 
@@ -60,8 +60,3 @@ def _reaching_outline(red: Mask, ice: Mask) -> Mask:
     kept = np.zeros_like(red)
     kept[red] = (red | ~ice)[rows, columns].all(0)
     return kept
-
-
-def _to_pixels(stack: Stack, values: Image | Mask) -> Image:
-    cells = stack.cells
-    return spread(cells.to_grid(values), cells.to_grid(cells.ice), CELL, cells.pixels.shape)

@@ -37,7 +37,6 @@ def balance_flow(cells: Cells, valley: Valley, snow: Image) -> Image:
     depth = (valley.profile * valley.half_width)[ice]
     continuity = links.T @ sparse.diags_array(abs(links) @ depth / depth.mean()) @ links
     count, body = connected_components(continuity)
-    potential_of = splu((continuity + LEAK * sparse.eye(len(body))).tocsc()).solve
 
     def balanced(gain: Series) -> Series:
         return gain - (np.bincount(body, gain) / np.bincount(body))[body]
@@ -45,6 +44,7 @@ def balance_flow(cells: Cells, valley: Valley, snow: Image) -> Image:
     cover = balanced(cells.smooth(snow**SHADE, SNOW_WINDOW)[ice])
     if cover.std() < EVEN:
         return np.zeros((cells.count, 2), np.float32)
+    potential_of = splu((continuity + LEAK * sparse.eye(len(body))).tocsc()).solve
     snouts = np.ravel(ndimage.minimum_position(potential_of(cover), body, np.arange(count)))
     height = balanced(dijkstra(distances_to_neighbours(cells), False, snouts, min_only=True))
     gain = (1 - DISTANCE) * height.std() * cover + DISTANCE * cover.std() * height

@@ -32,10 +32,10 @@ DIRECTED = 0.5**0.5
 class Guidance:
     """Preferred directions in the patches of some ice; `flow` (patches, 2) is its balance flow."""
 
-    def __init__(self, ice: Mask, flow: Image | None = None) -> None:
+    def __init__(self, ice: Mask, flow: Image) -> None:
         self._patches = pool(ice, PATCH) > 0
         self._walls = THROUGH_WALL * _wall_directions(ice, self._patches)
-        self._flow = np.zeros((len(self._walls), 2)) if flow is None else flow
+        self._flow = flow
 
     def cost(self, scores: Image, shifts: Series) -> Image:
         """Compute the cost (patches, down, right) of some shifts, pixels, given their scores."""

@@ -8,7 +8,7 @@ from scipy import ndimage
 
 from gdiv.images.arrays import Image, Mask
 from gdiv.images.contrast import gaussian_blur
-from gdiv.velocity.stack.inputs.cells import CELL, ICE, Cells, coarsen, pool, spread
+from gdiv.velocity.stack.inputs.cells import CELL, ICE, Cells, coarsen, pool
 from gdiv.velocity.stack.inputs.scenes import distance_from
 
 #: Half-width beyond which the bed holds the ice rather than the walls, m; a few ice thicknesses.
@@ -72,7 +72,7 @@ def find_valley(
     widest = max(WIDEST / spacing, WIDEST_PIXELS)
     inside = np.minimum(distance_from(edge) - 0.5, widest) * ice
     half_width = np.where(cells.ice, _half_width(inside, cells, widest), widest)
-    widths = spread(cells.to_grid(half_width), cells.zones == ICE, CELL, ice.shape)
+    widths = cells.to_pixels(half_width)
     across = np.where(ice, 1 - inside / widths, 0).clip(0, 1) + np.float32(ON_ROCK) * rock
     profile = profile_at(across, GLEN, 0)
     reach = np.minimum(RIM / spacing, RIM_PART * half_width)
@@ -90,7 +90,7 @@ def profile_at(across: Image, power: Image | float, dead: Image | float) -> Imag
 
 def reshaped(valley: Valley, cells: Cells, shapes: Image) -> Valley:
     """Give each cell another profile; `shapes` (cells, 2) has its power and its dead part."""
-    pixels = spread(cells.to_grid(shapes), cells.zones == ICE, CELL, valley.across.shape)
+    pixels = cells.to_pixels(shapes)
     profile = np.where(valley.across > 0, profile_at(valley.across, *np.moveaxis(pixels, -1, 0)), 1)
     return valley._replace(profile=cells.average(profile), pixel_profile=profile)
 
