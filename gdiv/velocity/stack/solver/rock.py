@@ -33,7 +33,7 @@ def find_rock(stack: Stack, placed: Scenes, velocity: Image, support: Support) -
     pure = cells.average(red) > PURE
     if not pure.any():
         return np.zeros_like(red)
-    pairs = at_most(stack.main, PAIRS)
+    pairs = at_most([pair for pair in stack.main if not pair.held_out], PAIRS)
     own = cells.smooth(Support(stack, placed, pairs, velocity, pure).score(pairs), WINDOW, pure)
     judged = cells.smooth(pure, WINDOW) > 0.01
     still = judged & (own < MOVES) & (cells.smooth(support.fitted, STRETCH) > own.clip(0) + MOVES)
