@@ -41,7 +41,7 @@ VERSIONS = {
     "08": "1",
     "09": "1",
     "10": "3",
-    "11": "8",
+    "11": "9",
 }
 #: Optional companion files beside the scenes of a source.
 COMPANIONS = (

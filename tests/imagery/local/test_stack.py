@@ -184,10 +184,13 @@ def test_the_rhone_glacier_agrees_with_gps(swiss):
 
 
 @pytest.mark.slow
-def test_the_silvretta_glacier_gets_no_invented_motion(swiss):
+def test_the_silvretta_glacier_creeps_with_a_flag_and_is_closer_to_gps_than_still_ice(swiss):
     if not (folder := swiss.parent / "more-ice" / "silvretta").is_dir():
         pytest.skip("no stack of Silvretta beside this checkout (../shared/more-ice)")
     cube = gdiv.open_stack(folder)
     with pytest.warns(UserWarning, match="no motion that a check confirms"):
         velocity = gdiv.velocity_from_stack(cube)
     assert float(velocity.v.max()) < 7 and velocity["flags"].values[cube.glacier].all()
+    with pytest.warns(UserWarning, match="listed twice"):
+        table = gdiv.compare_with_stakes(velocity, folder.parent / "silvretta-gps.csv")
+    assert table.vector_difference.mean() < 0.7 * table.measured.mean()

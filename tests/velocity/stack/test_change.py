@@ -9,6 +9,7 @@ import gdiv
 from gdiv.validation.benchmark.tongues import Tongue, draw_changing_tongue
 from gdiv.velocity.stack.inputs.cells import Cells
 from gdiv.velocity.stack.inputs.retreat import find_retreat
+from gdiv.velocity.stack.inputs.timeline import Kind, Timeline
 from gdiv.velocity.stack.summary import format_stack, summarise_stack
 
 pytestmark = pytest.mark.slow
@@ -37,6 +38,14 @@ def test_a_fast_summer_is_found_and_is_no_trend():
     velocity = solve(summer=0.3, speed=6, scenes=7)
     assert velocity.summer_ratio == pytest.approx(1.3, abs=0.1)
     assert velocity.change.startswith("no trend")
+
+
+def test_waves_within_the_summer_change_neither_its_mean_nor_the_winter():
+    seasons = np.repeat([0, 1, 2], 3)
+    timeline = Timeline(seasons + np.tile([0, 0.1, 0.3], 3), seasons)
+    leads = timeline.leads(np.array([1.1, 1.0, 1.3, 1.6]), np.ones(4, int))
+    within, *outside = leads[:, timeline.kinds == Kind.WAVE]
+    assert within[0] > 0.05 and np.abs(outside).max() < 1e-9
 
 
 def test_two_summers_give_no_trend():

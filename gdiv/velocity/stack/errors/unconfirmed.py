@@ -34,9 +34,9 @@ def stand_in(
 ) -> tuple[Image, Assessment]:
     """Keep only a part of a motion that may be noise. The rest joins its error, and is flagged.
 
-    As far as the images confirm the matched estimate, the ice does flow. The rest then returns where
-    the fitted pairs support it, and elsewhere that estimate takes its place. Otherwise the ice
-    creeps at most.
+    As far as the images confirm the matched estimate, the ice does flow. The rest then returns
+    where the fitted pairs support it, and elsewhere that estimate takes its place. Otherwise only
+    confirmed creep remains.
     """
     estimate, creeping = estimates
     supported = cells.smooth(found.trusted, KEPT_WINDOW)

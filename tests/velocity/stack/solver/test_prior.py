@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 from gdiv.velocity.stack.inputs.cells import Cells
-from gdiv.velocity.stack.solver.numerics.equations import Equations
-from gdiv.velocity.stack.solver.physics.prior import Prior
+from gdiv.velocity.stack.solver.numerics.equations import Equations, factorise
+from gdiv.velocity.stack.solver.physics.prior import Prior, favoured_factor
 from gdiv.velocity.stack.solver.physics.valley import find_valley
 
 
@@ -65,3 +65,13 @@ def test_parallel_walls_guide_the_middle_of_a_valley_but_not_a_basin():
     assert not find_valley(cells, 50).channel.any()
     everywhere = np.ones((64, 64), bool)
     assert not find_valley(Cells(everywhere, everywhere), 10).channel.any()
+
+
+@pytest.mark.parametrize(("information", "low", "high"), [(0.1, 1, 1.3), (1000, 3, np.inf)])
+def test_only_clear_images_of_a_smooth_flow_stiffen_the_prior(information, low, high):
+    cells = make_cells()
+    prior = Prior(cells, find_valley(cells, 10), physics=True)
+    rows, velocity = prior.rows(np.ones(cells.count)), np.outer(prior.valley.profile, [1, 0])
+    equations = Equations(np.tile([information, 0, information, 0, 0], (cells.count, 1)))
+    solver = factorise(equations, rows.T @ rows)
+    assert low < favoured_factor(equations, rows, solver, velocity) < high

@@ -11,6 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.images.arrays import Image, Series
+from gdiv.velocity.stack.inputs.cells import Numbers
 from gdiv.velocity.stack.inputs.pairs import Pair, Pairs
 from gdiv.velocity.stack.solver.model import Solution
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X, Source, fit_pair
@@ -73,7 +74,7 @@ def _error(state: Solution, pairs: Pairs, pulls: Series, weights: Series) -> flo
     squares = np.unique(state.stack.cells.places // SQUARE, axis=0, return_inverse=True)[1]
     scenes = np.ravel([pair[:2] for pair in pairs])
 
-    def scatter(groups: Series, pull: Series, weight: Series) -> float:
+    def scatter(groups: Numbers, pull: Series, weight: Series) -> float:
         rest = weights.sum() - np.bincount(groups, weight)
         if rest.min() <= 1e-3 * weights.sum():  # one of them carries the whole result
             return np.inf
