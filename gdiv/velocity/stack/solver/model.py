@@ -68,6 +68,9 @@ SLOWEST = 1.0
 FLOW_WINDOW = 12.0
 #: Motion in the main interval from which a search resolves the profile across the ice, pixels.
 RESOLVED = 12.0
+#: Most by which the middle of the ice starts ahead of a search, pixels in the main interval. A
+#: search averages slow ice across the valley, but the peak of faster ice comes from its middle.
+OVERSHOOT = 0.5
 #: Range of the factor of the prior. Real scenes share errors that the images would take for detail
 #: of the flow, so they always ask for less.
 STIFFNESS = (0.5, 3.0)
@@ -264,10 +267,11 @@ def _start(state: Solution, found: Image, rock: Mask | bool = False) -> Solution
     stack, cells = state.stack, state.stack.cells
     flow = cells.smooth(found, FLOW_WINDOW)
     prior = Prior(cells, find_valley(cells, stack.scenes.spacing, flow, rock), stack.physics)
-    profile = prior.valley.profile
-    shaped = profile / cells.smooth(profile, FLOW_WINDOW)
+    profile, motion = prior.valley.profile, np.hypot(*found.T) * stack.interval
+    gain = np.minimum(1 / cells.smooth(profile, FLOW_WINDOW), 1 + OVERSHOOT / (motion + 1e-6))
+    shaped = gain * profile
     # On fast ice, the search shows the true profile better, and the model would be pixels off.
-    is_slow = 1 / (1 + (np.hypot(*found.T) * stack.interval / RESOLVED) ** 4)
+    is_slow = 1 / (1 + (motion / RESOLVED) ** 4)
     start = found * (is_slow * shaped + (1 - is_slow) * np.minimum(2 * profile, 1))[:, None]
     pace = Pace.steady(state.pace.timeline, stack.scenes, Nodes(cells, flow))
     velocity = np.where(cells.ice[:, None], start, state.velocity).astype(np.float32)
