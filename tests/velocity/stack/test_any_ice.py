@@ -139,3 +139,12 @@ def test_an_outlet_that_is_known_to_a_tenth_is_not_flagged_as_uncertain():
     good, poor = velocity.v_error < 0.1 * velocity.v, velocity.v_error > 0.2 * velocity.v
     assert (large & good).any() and not (uncertain & good).any()
     assert (large & poor).any() and uncertain.where(large & poor, True).all()
+
+
+def test_the_outermost_pixels_of_narrow_ice_have_errors_that_cover_their_shear():
+    tongue = Tongue(half_width=7, slip=0, power=4, snow=0, noise=0.5)
+    cube = tongue.render()
+    velocity, ice = gdiv.velocity_from_stack(cube), cube.glacier.values
+    edge = ice & ~(np.roll(ice, 1, 0) & np.roll(ice, -1, 0))
+    beyond = abs(velocity.vx - tongue.truth(1)[0]) > 3 * velocity.vx_error
+    assert beyond.values[edge].mean() < 0.1

@@ -22,6 +22,9 @@ TRUNCATION = 4
 #: Part of the speed that two standard errors must also exceed for the flag ``uncertain``. The limit
 #: in m/yr alone would flag all of an outlet that is known to a twentieth.
 UNCERTAIN = 0.25
+#: Error of the position of a margin, pixels; it lies anywhere in its pixel, and the error of a cell
+#: is too coarse to show that.
+MISPLACED = 1 / 3
 
 
 class Motion(NamedTuple):
@@ -56,12 +59,9 @@ class Surface:
         right, down = _along_paths(motion.velocity, self.ice, travel, self._corner)
         hidden = motion.missing | (motion.filled & (not fill))
         scale = np.where(hidden, np.float32(np.nan), self.metres)
-        layers = {
-            "vx": right,
-            "vy": -down,
-            "vx_error": motion.sigma[0],
-            "vy_error": motion.sigma[1],
-        }
+        shear = np.hypot(*np.gradient(np.where(self.ice, motion.velocity, 0), axis=(1, 2)))
+        sigma = np.maximum(motion.sigma, MISPLACED * np.nan_to_num(shear) * self.ice)
+        layers = {"vx": right, "vy": -down, "vx_error": sigma[0], "vy_error": sigma[1]}
         velocity = xr.Dataset({name: (YX, scale * values) for name, values in layers.items()})
         velocity["v"] = np.hypot(velocity.vx, velocity.vy)
         least = np.minimum(velocity.vx_error, velocity.vy_error)  # a zero vector has no direction
