@@ -85,7 +85,7 @@ def save_all(swiss: Path) -> None:
         flagged = (velocity["flags"] != 0) & velocity.v.notnull()
         x, y = velocity.x / 1000, velocity.y / 1000
         axis.contourf(x, y, flagged, [0.5, 1.5], colors="white", alpha=0.6)
-        draw_scale_bar(axis, mirrored=glacier != "mittelaletsch")
+        draw_scale_bar(axis, mirrored=glacier not in ("mittelaletsch", "ried"))
     label = "mean speed (m/yr); pale: flagged"
     figure.colorbar(picture, ax=axes, location="bottom", shrink=0.5, label=label, extend="max")
     credit = "Contains modified Copernicus Sentinel data 2015 to 2018."
