@@ -72,8 +72,8 @@ RESOLVED = 12.0
 #: search averages slow ice across the valley, but the peak of faster ice comes from its middle.
 OVERSHOOT = 0.5
 #: Range of the factor of the prior. Real scenes share errors that the images would take for detail
-#: of the flow, so they always ask for less.
-STIFFNESS = (0.5, 3.0)
+#: of the flow, so they always ask for less. Clear scenes of a uniform flow ask for about seven.
+STIFFNESS = (0.5, 8.0)
 #: Part of the information across a bare margin that is dropped; the rest keeps a solution.
 RIM = 0.99
 report = logging.getLogger(__name__).info
