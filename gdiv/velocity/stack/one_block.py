@@ -15,6 +15,7 @@ from gdiv.velocity.stack.change.periods import History, trace_history
 from gdiv.velocity.stack.errors.assessment import Assessment, assess
 from gdiv.velocity.stack.errors.parts import suspect_drift
 from gdiv.velocity.stack.errors.unconfirmed import stand_in, trust_in
+from gdiv.velocity.stack.estimates.scaled_balance import estimate_flow
 from gdiv.velocity.stack.inputs.cells import Cells
 from gdiv.velocity.stack.inputs.lost_ice import hide_lost_ice
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
@@ -26,7 +27,6 @@ from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.model import report, solve, stable_cells
 from gdiv.velocity.stack.solver.registration import orbits_are_separable
 from gdiv.velocity.stack.solver.search.reach import plan_searches
-from gdiv.velocity.stack.solver.search.scaled_balance import estimate_flow
 
 #: Smallest side of a block that can be solved, pixels.
 MIN_SIDE = 16

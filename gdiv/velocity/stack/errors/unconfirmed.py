@@ -4,8 +4,8 @@ import numpy as np
 
 from gdiv.images.arrays import Image
 from gdiv.velocity.stack.errors.assessment import Assessment
+from gdiv.velocity.stack.estimates.scaled_balance import ERROR, Estimates
 from gdiv.velocity.stack.inputs.cells import Cells
-from gdiv.velocity.stack.solver.search.scaled_balance import ERROR, Estimates
 from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
 
 #: Scores over all ice between which a motion begins to count and counts fully; chance seldom gives

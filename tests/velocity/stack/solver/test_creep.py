@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 
 from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.velocity.stack.estimates.creep import measure_creep
+from gdiv.velocity.stack.estimates.scaled_balance import estimate_flow
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
 from gdiv.velocity.stack.inputs.scenes import Brightness, prepare_scenes
 from gdiv.velocity.stack.inputs.timeline import Timeline
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.model import _register
-from gdiv.velocity.stack.solver.search.creep import measure_creep
-from gdiv.velocity.stack.solver.search.scaled_balance import estimate_flow
 from gdiv.velocity.stack.solver.support import Support
 
 CLEAR = Tongue(half_width=45, life=20, standing=0.3, noise=0.5, scenes=3, masked=True)

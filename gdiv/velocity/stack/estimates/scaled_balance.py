@@ -10,11 +10,11 @@ import numpy as np
 from scipy.special import softmax
 
 from gdiv.images.arrays import Image
+from gdiv.velocity.stack.estimates.creep import Creep, measure_creep
 from gdiv.velocity.stack.inputs.cells import WINDOW
 from gdiv.velocity.stack.inputs.pairs import Pairs, at_most
 from gdiv.velocity.stack.solver.fitting import MIXED
 from gdiv.velocity.stack.solver.model import Solution
-from gdiv.velocity.stack.solver.search.creep import Creep, measure_creep
 from gdiv.velocity.stack.solver.support import Support, count_windows
 
 #: Mean motions that are tried, pixels in the main interval. With more, the shape errs by pixels.
