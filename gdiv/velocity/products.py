@@ -136,7 +136,8 @@ def _link_bounds(dataset: xr.Dataset) -> set[str]:
     for axis, variable in dataset.variables.items():
         name = variable.attrs.pop("bounds", variable.encoding.pop("bounds", f"{axis}_bounds"))
         if name in dataset.variables:
-            variable.encoding["bounds"] = name
+            # As an attribute: xarray then keeps the bounds a coordinate in a plain `open_zarr`.
+            variable.attrs["bounds"] = name
             names.add(name)
     return names
 
