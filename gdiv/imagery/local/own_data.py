@@ -37,6 +37,7 @@ from gdiv.imagery.local.own_scenes import (
     HOW_TO_MAKE,
     find_orbits,
     find_reflectance,
+    find_terrains,
     to_brightness,
     with_scenes,
 )
@@ -61,8 +62,9 @@ class StackError(FixableError, ValueError):
 def standardise_cube(cube: Any, masks: Masks | None = None, min_side: int = 2) -> xr.Dataset:
     """Standardise a cube, in order of time and lazy if it was, or raise a StackError.
 
-    The result has ``reflectance`` (scene, band, y, x) with ``time``, ``orbit`` (0 where unknown)
-    and ``resolution`` (m) of each scene, ``glacier``, and perhaps ``stable`` and ``elevation``.
+    The result has ``reflectance`` (scene, band, y, x) with ``time``, ``orbit`` (0 where unknown),
+    ``terrain`` (a number for its elevation model) and ``resolution`` (m) of each scene,
+    ``glacier``, and perhaps ``stable`` and ``elevation``.
     """
     try:
         standard = _read_cube(cube, masks)
@@ -120,6 +122,7 @@ def _read_cube(cube: Any, masks: Masks | None) -> xr.Dataset:
         band=reflectance.band.values,
         time=("scene", times),
         orbit=("scene", find_orbits(cube)),
+        terrain=("scene", find_terrains(cube)),
         resolution=("scene", resolution.values),
     )
 

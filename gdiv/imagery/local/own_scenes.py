@@ -18,7 +18,8 @@ from gdiv.imagery.local.image import ORBIT_TAGS, PRODUCT_TAGS
 from gdiv.imagery.local.names import CLEANED, MASK_NAME, mask_kind, parse_orbit
 from gdiv.imagery.local.own_masks import layer_role
 from gdiv.imagery.local.visibility import unpack, unpack_images, without_blank_areas, without_clouds
-from gdiv.imagery.stac.items import read_orbit
+from gdiv.imagery.pairs import terrain_models
+from gdiv.imagery.stac.items import BASELINE_IN_NAME, read_orbit
 
 #: Usual names of the time of acquisition, the preferred one first.
 TIME_NAMES = ("time", "datetime", "date", "t")
@@ -109,6 +110,40 @@ def find_orbits(cube: xr.Dataset) -> npt.NDArray[np.int64]:
         named = [read_orbit(str(product), {}) or 0 for product in columns[key]]
         orbits = np.where(orbits, orbits, named)
     return orbits
+
+
+def find_terrains(cube: xr.Dataset) -> npt.NDArray[np.int64]:
+    """Number the elevation models with which the scenes were rectified; unknown ones count as one.
+
+    They follow from ``terrain``, or from Sentinel-2's processing baseline in a coordinate or name.
+    """
+    models = [""] * cube.sizes["scene"]
+    for key, column in cube.variables.items():
+        name = str(key).lower()
+        if column.dims != ("scene",):
+            continue
+        texts = (
+            column.values.astype(str).tolist()
+            if column.dtype.kind != "O"
+            else map(str, column.values)
+        )
+        if name == "terrain":
+            models = list(texts)
+            break
+        if name in ("id", "scene") or name.endswith(("baseline", *PRODUCT_TAGS)):
+            found = [_terrain_of(text, name.endswith("baseline")) for text in texts]
+            models = [earlier or each for earlier, each in zip(models, found, strict=True)]
+    return np.unique(models, return_inverse=True)[1].astype(np.int64)
+
+
+def _terrain_of(text: str, is_baseline: bool) -> str:
+    """Elevation model of a product's name, or of a baseline such as 05.09, 5.09 or N0509."""
+    baseline = ""
+    if named := BASELINE_IN_NAME.search(f"_{text}_"):
+        baseline = ".".join(named.groups())
+    elif is_baseline and re.fullmatch(r"\d\d?(\.\d+)?", text):
+        baseline = f"{float(text):05.2f}"
+    return "".join(terrain_models([baseline]))
 
 
 def _parse_orbit(value: object, name: str) -> int:

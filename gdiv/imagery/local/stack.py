@@ -38,6 +38,7 @@ from gdiv.imagery.local.folder import (
     warn_of_damage,
 )
 from gdiv.imagery.local.image import SYNTHETIC_MARK
+from gdiv.imagery.local.item_facts import read_geometries
 from gdiv.imagery.local.pair import SIMILAR, UNSTABLE_FILE, masks_of, read_unstable, read_within
 from gdiv.imagery.local.visibility import load_clear
 from gdiv.imagery.masks import MARGIN, SURROUNDINGS
@@ -95,9 +96,10 @@ def open_stack(
     Returns
     -------
     xarray.Dataset
-        Lazy ``reflectance`` (scene, band, y, x) with ``time``, ``orbit`` and ``resolution``, the
-        size of each scene's own pixels (m); the masks ``glacier`` and ``stable``; and ``elevation``
-        if there is a model. The attribute ``resampled`` counts the scenes that were on other grids.
+        Lazy ``reflectance`` (scene, band, y, x) with ``time``, ``orbit``, Sentinel-2's processing
+        ``baseline`` and ``resolution``, the size of each scene's own pixels (m); the masks
+        ``glacier`` and ``stable``; and ``elevation`` if there is a model. The attribute
+        ``resampled`` counts the scenes that were on other grids.
 
     Raises
     ------
@@ -143,13 +145,16 @@ def open_stack(
         cube["elevation"] = (("y", "x"), open_elevation(model, grid))
     moments = {_pass_of(scene): scene.moment for scene in scenes}
     sizes = {_pass_of(scene): _pixel_size(scene) for scene in sorted(scenes, key=_pixel_size)}
+    geometries = read_geometries(folder, [scene.name for scene in scenes])
+    stated = {_pass_of(scene): geometries[scene.name] for scene in scenes}
     resampled = _describe_resampling(scenes, grid)
     with open_raster(folder / scenes[0].name) as file:
         is_synthetic = "SYNTHETIC" in file.tags()
     return cube.assign_coords(
         band=list(by_band),
         time=("scene", pd.DatetimeIndex([moments[each] for each in passes])),
-        orbit=("scene", [orbit for _, orbit in passes]),
+        orbit=("scene", [each[1] or stated[each].orbit or 0 for each in passes]),
+        baseline=("scene", [stated[each].baseline for each in passes]),
         resolution=("scene", [sizes[each] for each in passes], RESOLUTION),
         map_scale=(("y", "x"), lazy_if_large(map_scale, grid), MAP_SCALE),
     ).assign_attrs(
