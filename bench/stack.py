@@ -40,7 +40,7 @@ GLACIERS = ("rhone", "zmutt", *TRAINING)
 TONGUE = ("S05", "S07", "S09", "S23")
 #: Half-width below which ice is narrow, pixels, and the speed from which it counts, m/yr.
 NARROW, MOVING = 16, 10.0
-#: Seeds of the drawn tongues that are scored; `bench/stack_errors.py` uses those from 10,000.
+#: Seeds of the drawn tongues that are scored.
 TEST_TONGUES = range(1000, 1024)
 #: Speed from which a cell of the other map counts as fast, m/yr.
 FAST = 40
@@ -253,7 +253,8 @@ def main() -> None:
     warnings.simplefilter("ignore")  # the scenes have no stable ground
     for path in FOLDER.glob("*.zarr") if arguments.again else []:
         shutil.rmtree(path)
-    for name in arguments.part or [n for n in PARTS if not (FOLDER / f"{n}.json").exists()]:
+    missing = [n for n in PARTS if arguments.again or not (FOLDER / f"{n}.json").exists()]
+    for name in arguments.part or missing:
         print(name, flush=True)
         write_json(FOLDER / f"{name}.json", PARTS[name](arguments.swiss))
     write_json(

@@ -19,8 +19,8 @@ from gdiv.validation.benchmark.tongues import Tongue
 
 __all__ = ["measure_time"]
 
-RELEASE = "da35f126"
-#: One thread, and no uploader of ONNX Runtime, which the release would start.
+RELEASE = "851cf00c"
+#: One thread, and no uploader of ONNX Runtime.
 SWITCHES = (
     "OMP_NUM_THREADS",
     "NUMBA_NUM_THREADS",

@@ -22,7 +22,6 @@ def stack_blocks(stack: Published) -> dict[str, str]:
     """Generated blocks of docs/stack.md and docs/change.md, by the name in their markers."""
     parts = {"gps": _gps, "halves": _halves, "synthetic": _synthetic, "ablation": _ablation}
     parts |= {"other": _other, "tongues": _tongues, "time": _time, "years": _years}
-    parts |= {"learned": _learned}
     return {name: "\n".join(part(stack)) for name, part in parts.items()}
 
 
@@ -70,23 +69,6 @@ def _halves(stack: Published) -> list[str]:
     ]
     agree, pixels = ([row[key] for row in halves.values()] for key in ("agree", "pixels"))
     text = f"The halves agree on {100 * np.average(agree, weights=pixels):.0f} % of all this ice."
-    return [*format_table(heads, rows), "", text]
-
-
-def _learned(stack: Published) -> list[str]:
-    heads = (
-        "test cases", "gain of the log-likelihood", "within 1 sigma, constant factors",
-        "within 1 sigma, learned", "silently wrong, %: constant, learned, change",
-    )  # fmt: skip
-    rows = []
-    for kind, label in {"tongue": "drawn tongues", "real": "halvings of Rhone and Zmutt"}.items():
-        own = stack["learned"][kind]
-        gain = format_interval(own["change of likelihood"], ".2f")
-        within = (format_interval(each, ".2f") for each in own["within"])
-        change = format_interval(own["change of silent"], "+z.1f")
-        silent = ", ".join([*(f"{each:.1f}" for each in own["silent"]), change])
-        rows.append((f"{own['cases']} {label}", gain, *within, silent))
-    text = f"Both were fitted on the same {stack['learned']['trained']} cases."
     return [*format_table(heads, rows), "", text]
 
 
@@ -189,6 +171,6 @@ def _time(stack: Published) -> list[str]:
     return [
         f"The 19 scenes of the Rhone Glacier take {own['seconds']:.0f} s of one core and "
         f"{own['gigabytes']:.1f} GB. That is {own['seconds'] / release['seconds']:.2f} of the time "
-        f"of version 0.2 in the same run. On a drawn tongue, 200 scenes of ten summers take "
+        f"of version 0.3 in the same run. On a drawn tongue, 200 scenes of ten summers take "
         f"{many['seconds'] / few['seconds']:.1f} times as long as 20 scenes of four."
     ]

@@ -116,7 +116,6 @@ STACKS = (
     "tests/command/test_stacks.py::test_a_south_western_position",
     "tests/command/test_stake_report.py::test_stakes_and_notes",
     "tests/twin/test_sample_pair.py::test_the_stack_of_the_sample",
-    "tests/velocity/stack/errors/test_learned_gains.py::test_errors_are_neither",
     "tests/velocity/stack/inputs/test_stripes.py::test_the_false_speed",
     "tests/velocity/stack/test_any_ice.py::test_an_outlet_that_is_known",
     "tests/velocity/stack/test_any_ice.py::test_fewer_and_noisier",

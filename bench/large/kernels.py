@@ -56,7 +56,7 @@ def list_kernels(first: np.ndarray, second: np.ndarray) -> dict[str, Kernel]:
     cells = Cells(ice, ice)
     source = Source(second, spline_coefficients(second))
     motion = np.tile(np.float32(SHIFT[::-1]), (cells.count, 1))
-    penalty = stationary_penalty(cells, np.zeros(cells.count), True)
+    penalty = stationary_penalty(cells, True)
     patches = ice[::PATCH, ::PATCH]
     correlator = Correlator(np.stack([first, second]), patches)
     volume = np.zeros((patches.size, len(SEARCHED), len(SEARCHED)), np.float32)
@@ -67,7 +67,7 @@ def list_kernels(first: np.ndarray, second: np.ndarray) -> dict[str, Kernel]:
     sides = np.ones((unknowns, LANES), np.float32)
     moving = fit_pair(first, source, source, motion, cells.ice, cells, penalty).moving
     weights, nodes = np.ones(cells.count, np.float32), Nodes(cells, motion)
-    pair = Pair(first=0, second=1, interval=1.0, rung=ANNUAL, held_out=False)
+    pair = Pair(first=0, second=1, interval=1.0, rung=ANNUAL)
     return {
         "search": Kernel(
             lambda: correlator.add(volume, 0, 1, SEARCHED),

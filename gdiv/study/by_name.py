@@ -24,7 +24,6 @@ from gdiv.imagery.inventory.finding import FoundGlacier, Place
 from gdiv.imagery.local.pair import read_unstable, read_within
 from gdiv.imagery.masks import MARGIN, make_masks
 from gdiv.imagery.outlines import middle_of_years
-from gdiv.imagery.pairs import TERRAIN_ADVICE, terrain_models
 from gdiv.imagery.stac.items import MARKS, is_synthetic
 from gdiv.images.arrays import Image
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
@@ -153,8 +152,6 @@ def load_planned(
         size = scenes.missing_bytes(list(scenes.bands))
         print(f"{counted(len(scenes.used), 'useful scene')}, {size / 1e6:.1f} MB to read")
         scenes.fetch()
-    if len(terrain_models(scenes.used.baseline)) > 1:
-        warnings.warn(f"ESA rectified these scenes in several ways: {TERRAIN_ADVICE}", stacklevel=3)
     cube = scenes.open().assign(masks.assign(stable=masks.stable & ~water))
     if resampled := int((scenes.used.resampled != "").sum()):
         cube.attrs["resampled"] = f"{counted(resampled, 'scene')} of other grids"

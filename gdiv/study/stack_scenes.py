@@ -12,7 +12,6 @@ from gdiv.base.files import remove
 from gdiv.imagery.cube import scene_items
 from gdiv.imagery.fetching.stack_cube import load_stack_cube
 from gdiv.imagery.files.locations import stored_file
-from gdiv.imagery.pairs import TERRAIN_ADVICE, terrain_models
 from gdiv.study.stored.results import locate
 from gdiv.study.stored.writing import read_result, write_result
 from gdiv.study.study import Study
@@ -44,8 +43,6 @@ def reading_stack(study: Study) -> Iterator[xr.Dataset]:
     cube = read_result(store, "dataset")
     bands = ", ".join(cube.band.values)
     print(f"the stack has {counted(cube.sizes['scene'], 'scene')} in {bands}")
-    if len(terrain_models(scenes.baseline[scenes.id.isin(cube.scene.values.tolist())])) > 1:
-        print(f"ESA rectified these scenes in different ways: {TERRAIN_ADVICE}")
     yield cube
     journal.unlink(missing_ok=True)
     remove(store)

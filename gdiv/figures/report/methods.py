@@ -20,11 +20,11 @@ STACK = (
     "fields that stay in place, and solves for the misregistration of each scene. Its prior "
     "expects smooth flow, little divergence, and the profile of Glen's flow law between the "
     "margins (Glen, 1955). The prior therefore shapes the shear margins, small icefalls and all "
-    "vectors that are flagged as filled. Pairs that were held out of the fit check the motion. "
+    "vectors that are flagged as filled. Cross-validation over whole scenes checks the motion. "
     "The velocity of each period is the mean field times a smooth factor, whose freedom is "
     "estimated from the images; a separate search finds motion that no such factor explains, "
     "such as a surge. "
-    "The errors are calibrated on simulated glaciers and on halves of real stacks."
+    "The errors are calibrated on simulated glaciers."
 )
 #: Attributes with choices of the method, and their sentences.
 CHOICES = {

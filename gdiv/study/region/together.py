@@ -14,7 +14,6 @@ from gdiv.base.parallel import load_in_task
 from gdiv.imagery.fetching.archive_stack import NO_ICE
 from gdiv.imagery.grid import grid_crs
 from gdiv.imagery.masks import make_masks
-from gdiv.imagery.pairs import TERRAIN_ADVICE, terrain_models
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.study.by_name import with_background
 from gdiv.study.region.costs import ONE_DATE
@@ -50,8 +49,6 @@ class FetchedGroup(Group):
             self.scenes.fetch()
         except SceneError as error:
             return error
-        if len(terrain_models(self.scenes.used.baseline)) > 1:
-            print(f"ESA rectified these scenes in different ways: {TERRAIN_ADVICE}")
         grid = self.scenes.grid
         cube = self.scenes.open().assign(water=(("y", "x"), water))
         return cube.assign_attrs(crs=grid_crs(grid).to_wkt(), spacing=grid.resolution.x)

@@ -39,7 +39,7 @@ UNREADABLE = (OSError, EOFError, BadZipFile, ValueError, KeyError, TypeError, Ru
 def name_block(problem: Problem, images: Image, ice: Mask, stable: Mask) -> str:
     """Hash everything that the solution of a block depends on."""
     options = [np.asarray(value).tolist() for value in problem]
-    digest = hashlib.sha256(repr((_hash_code(), options, images.shape)).encode())
+    digest = hashlib.sha256(repr((hash_code(), options, images.shape)).encode())
     for array in (*images, ice, stable):
         digest.update(array.tobytes())
     return digest.hexdigest()
@@ -83,7 +83,8 @@ def remove_blocks(folder: Path) -> None:
 
 
 @cache
-def _hash_code() -> str:
+def hash_code() -> str:
+    """Hash the package and the versions of its numerical libraries."""
     package = Path(__file__).parents[2]
     files = sorted([*package.rglob("*.py"), *package.rglob("*.json")])
     versions = [library.__version__ for library in (np, scipy, numba, cv2)]

@@ -33,7 +33,8 @@ class Departure(NamedTuple):
 
 
 def _is_usable(velocity: xr.Dataset) -> bool:
-    ice = ~has_flag(velocity["flags"], "outside_outline") & velocity.vx.notnull()
+    ice = ~has_flag(velocity["flags"], "outside_outline")
+    ice &= velocity.vx.notnull() | has_flag(velocity["flags"], "filled")  # also with fill=False
     doubted = has_flag(velocity["flags"], "filled") | has_flag(velocity["flags"], "stationary")
     return int((ice & ~doubted).sum()) >= USABLE * max(int(ice.sum()), 1)
 
@@ -78,13 +79,8 @@ def collect_notes(
         )
     if not all(each.separable for each in findings):
         notes.append(
-            "the seasons hardly share an orbit, so the false motion between orbits mixes with "
+            "the seasons hardly share an orbit and a terrain model, so false motion mixes with "
             "that of the ice, and the errors are wide; add scenes of one orbit in each season"
-        )
-    if any(each.estimated for each in findings) and is_usable:
-        notes.append(
-            "the scenes are too few, so vectors with the flag filled partly follow the outline "
-            "and the snow, and may be off by half or more; add clear scenes of late summer"
         )
     if 0 < max(each.path for each in findings) < SHORT_PATH and is_usable:
         notes.append(
@@ -95,6 +91,13 @@ def collect_notes(
         str(n) for n in velocity.year.values[(velocity.annual_count.values[:, ice] == 0).all(1)]
     ]:
         notes.append(f"no pair measures {', '.join(unseen)}; add clear scenes of those summers")
+    tied = {last for each in findings for first, last in each.tied if last - first == 1}
+    if hidden := [year for year in differing if year in tied and differing[year].doubted]:
+        notes.append(
+            f"the terrain model of the scenes changes in {', '.join(map(str, hidden))}, so these "
+            "years are flagged estimates; to measure them, use scenes of one processing baseline"
+        )
+    differing = {year: each for year, each in differing.items() if year not in hidden}
     return notes + _name_departures(differing, pixels)
 
 

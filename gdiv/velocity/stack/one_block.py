@@ -1,10 +1,11 @@
-"""Solve and assess one block of a stack."""
+"""Solve and assess one block of a stack; `_run_stages` has the stages of the method in order."""
 
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
+from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task
 from gdiv.images.arrays import Image, Mask, Series
@@ -14,26 +15,42 @@ from gdiv.velocity.stack.change.months import measure_months
 from gdiv.velocity.stack.change.periods import History, trace_history
 from gdiv.velocity.stack.errors.assessment import Assessment, assess
 from gdiv.velocity.stack.errors.parts import suspect_drift
-from gdiv.velocity.stack.errors.unconfirmed import stand_in, trust_in
-from gdiv.velocity.stack.estimates.scaled_balance import estimate_flow
-from gdiv.velocity.stack.inputs.cells import Cells
-from gdiv.velocity.stack.inputs.lost_ice import hide_lost_ice
-from gdiv.velocity.stack.inputs.pairs import choose_pairs
-from gdiv.velocity.stack.inputs.scenes import Brightness, Integers, find_colour, prepare_scenes
-from gdiv.velocity.stack.inputs.seasons import find_spans
+from gdiv.velocity.stack.inputs.cells import CELL, Cells, coarsen
+from gdiv.velocity.stack.inputs.lost_ice import NEVER, find_lost_ice
+from gdiv.velocity.stack.inputs.pairs import Pairs, at_most, choose_pairs, split_by_terrain
+from gdiv.velocity.stack.inputs.scenes import Brightness, Integers, prepare_scenes
+from gdiv.velocity.stack.inputs.seasons import Span, find_spans
 from gdiv.velocity.stack.inputs.timeline import Timeline
-from gdiv.velocity.stack.solver.drift import without_warps
+from gdiv.velocity.stack.settings import Settings
+from gdiv.velocity.stack.solver.check import Check, cross_validate
 from gdiv.velocity.stack.solver.fitting import Stack
-from gdiv.velocity.stack.solver.model import report, solve, stable_cells
-from gdiv.velocity.stack.solver.registration import orbits_are_separable
-from gdiv.velocity.stack.solver.search.reach import plan_searches
+from gdiv.velocity.stack.solver.model import (
+    Solution,
+    converge,
+    register,
+    report,
+    stable_cells,
+    start_from,
+    take_step,
+    with_margins,
+)
+from gdiv.velocity.stack.solver.search.neighbours import find_neighbours
+from gdiv.velocity.stack.solver.search.reach import (
+    LIKELY,
+    SEARCHED_PAIRS,
+    Plan,
+    adapted,
+    find_start,
+    plan_searches,
+)
+from gdiv.velocity.stack.solver.support import Support
 
 #: Smallest side of a block that can be solved, pixels.
 MIN_SIDE = 16
-#: Part of the ice with support that confirms a solution although the held-out pairs do not.
-SUPPORTED = 0.3
 #: Part of the ice that must be too fast for the given pixels, if larger ones are to be kept.
 BEYOND = 0.05
+#: Tolerance of the first solution, pixels; it only has to register the scenes.
+ROUGH = 0.2
 
 
 class Problem(NamedTuple):
@@ -44,10 +61,10 @@ class Problem(NamedTuple):
     orbits: Integers
     spacing: float  # m per pixel
     limit: float  # of the speed, pixels per year; perhaps infinite
-    stationary: bool
-    physics: bool
-    steady: bool = False
-    first: float = 0.0  # part of its calendar year that had passed at the first scene
+    settings: Settings
+    first: float  # part of its calendar year that had passed at the first scene
+    terrains: Integers  # model with which each scene was rectified
+    infrared: int | None  # position of the band that shows water
 
 
 class Findings(NamedTuple):
@@ -57,12 +74,11 @@ class Findings(NamedTuple):
     pairs: int
     factor: int  # by which the pixels were enlarged
     searched: float  # largest speed, pixels per year
-    confirmation: float  # score of the held-out pairs
-    trust: float  # part of the motion that is kept where it has no support
-    estimated: bool  # the balance flow stands in for some of the rest
+    confirmation: float  # score of the held-out scenes
     moving_ground: float  # part of the stable ground; NaN without any
     suspect_drift: float  # pixels per year
     separable: bool  # the maps of the orbits cannot absorb motion
+    tied: tuple[Span, ...]  # periods that a change of the terrain model hides
     path: float  # of the faster supported ice from the first scene to the last, pixels; 0 without
     months: Series | None  # relative speeds and their errors
 
@@ -82,73 +98,153 @@ class Block(NamedTuple):
     findings: Findings
 
 
-def solve_block(
-    problem: Problem, block: tuple[Any, Mask, Mask], keeps_budget: bool = False
-) -> Block | None:
+class _Stages(NamedTuple):
+    """Results of the stages."""
+
+    state: Solution
+    support: Support
+    check: Check
+    assessment: Assessment
+    counts: dict[Span, Image]  # pairs between every two seasons, in each cell
+
+
+def solve_block(problem: Problem, block: tuple[Any, Mask, Mask]) -> Block | None:
     """Solve lazy images (scenes, bands, H, W) with ice and stable ground; None without a pair."""
+    settings = problem.settings
     lazy, ice, stable = block
     loaded = np.asarray(load_in_task(lazy), np.float32)
     images, bands = merge_bands(loaded)
     shown = np.isfinite(images[:, ice]).any(1)
-    years, seasons = problem.years[shown], problem.seasons[shown]
-    pairs = choose_pairs(years)
-    if not pairs or min(ice.shape) < MIN_SIDE:
+    years = problem.years[shown]
+    seasons = problem.seasons[shown]
+    chosen = choose_pairs(years, settings.seed)
+    if not chosen or min(ice.shape) < MIN_SIDE:
         return None
     images = images[shown]
-    lost = hide_lost_ice(images, loaded[shown, 0], ice, seasons)
-    colour = find_colour(loaded, ice)
+    lost = np.full(ice.shape, NEVER)
+    if settings.lakes:
+        water = images if problem.infrared is None else loaded[shown, problem.infrared]
+        lost = find_lost_ice(images, water, ice, seasons)
+        del water
     del loaded, lazy, block
-    # A lake that is there from the start has a shore like any other margin.
-    ice = ice & (lost > seasons[0])
-    if not ice.any():
-        return None
-    orbits = problem.orbits[shown]
-    given = Brightness(images, years, seasons, orbits, ice, stable, problem.spacing, colour)
-    timeline = Timeline(problem.years, problem.seasons)
-    plans = plan_searches(given, pairs, problem.limit, problem.stationary)
-    for factor, reach in plans:
-        scenes = prepare_scenes(given.coarsened(factor))
-        stack = Stack(scenes, pairs, problem.stationary, problem.physics)
-        state, support = solve(stack, reach, problem.limit / factor, timeline, problem.steady)
-        found, counts = assess(state, support)
-        # Enlarged pixels must show motion that the given ones cannot reach.
-        beyond = factor * np.abs(state.velocity).max(1) > 0.7 * plans[-1].reach[max(reach)]
-        if np.mean((beyond & ~found.filled)[stack.cells.ice]) >= BEYOND:
-            break
+    terrains = problem.terrains[shown]
+    views = problem.orbits[shown] * (terrains.max() + 1) + terrains
+    given = Brightness(images, years, seasons, views, ice, stable, problem.spacing)
+    pairs, ties = split_by_terrain(chosen, terrains)
 
-    if not keeps_budget:
-        found = found._replace(budget=None)
-    cells, velocity = stack.cells, state.velocity
-    if state.at_rest.any():
-        velocity = without_warps(velocity, state.at_rest, cells)
-    confirmation = support.confirmation(~found.stationary)
-    trust = 1.0 if np.mean(found.trusted[cells.ice]) >= SUPPORTED else trust_in(confirmation)
-    estimated = False
-    if trust < 1:
-        report("estimating the flow that the check does not confirm")
-        estimates = estimate_flow(state, problem.limit / factor)
-        velocity, found = stand_in(velocity, found, cells, trust, estimates, support)
-        estimated = any(trust_in(each.score) > 0 for each in estimates)
+    plans = plan_searches(given, pairs, problem.limit, settings)
+    for plan in plans:
+        stages = _run_stages(problem, given.coarsened(plan.factor), pairs, ties, plan)
+        if _exceeds(stages, plan, plans[-1]):
+            break
+    return _describe(problem, given, stages, plan, bands, lost)
+
+
+def _run_stages(
+    problem: Problem, given: Brightness, pairs: Pairs, ties: Pairs, plan: Plan
+) -> _Stages:
+    """Run the stages of the method on pixels of one size."""
+    settings = problem.settings
+    limit = problem.limit / plan.factor
+
+    # 1. Ice beside the outline must be known before the rest serves as stable ground.
+    scenes = prepare_scenes(given)
+    if settings.neighbours:
+        neighbours = find_neighbours(scenes, pairs, plan, settings)
+        scenes = prepare_scenes(given, neighbours) if neighbours.any() else scenes
+    stack = Stack(scenes, pairs, settings, ties)
+
+    # 2. Registration and motion depend on each other, so a rough solution comes first. Long pairs
+    # wait, since a rough velocity misses their motion.
+    report(f"registering {len(scenes.years)} scenes in {len(pairs)} pairs")
+    state = register(stack, Timeline(problem.years, problem.seasons))
+    report("searching")
+    early = [pair for pair in pairs if pair.rung <= stack.main[-1].rung]
+    found = find_start(stack, state.placed, early, plan.reach, SEARCHED_PAIRS[0])
+    state = converge(start_from(state, found), early, ROUGH)
+
+    # 3. The scenes are now registered well enough to show faint texture.
+    report("searching again")
+    reach = adapted(plan.reach, stack, state.velocity, limit)
+    found = find_start(stack, state.placed, pairs, reach, SEARCHED_PAIRS[1])
+    state = start_from(state, found, at_most(early, SEARCHED_PAIRS[0]))
+
+    # 4. The margins are judged against the inner ice, which needs one step to be precise.
+    report("solving")
+    state, _ = take_step(state, pairs, varies=settings.unsteady)
+    if settings.stripes:
+        state = replace(state, stack=stack.with_stripes(state.velocity, state.weights))
+    if settings.physics and settings.margins:
+        state = with_margins(state)
+    state = converge(state, pairs, varies=settings.unsteady)
+
+    # 5. The check and the errors change no vector.
+    report("checking the solution with scenes that are held out")
+    support = state.support(pairs)
+    check = cross_validate(state, reach)
+    return _Stages(state, support, check, *assess(state, support, check))
+
+
+def _exceeds(stages: _Stages, plan: Plan, finest: Plan) -> bool:
+    """Check that enlarged pixels show motion that the given ones can hardly reach."""
+    speed = plan.factor * np.abs(stages.state.velocity).max(1)
+    beyond = (speed > 0.7 * finest.reach[max(finest.reach)]) & ~stages.assessment.filled
+    return bool(beyond[stages.state.stack.cells.ice].mean() >= BEYOND)
+
+
+def _describe(
+    problem: Problem, given: Brightness, stages: _Stages, plan: Plan, bands: Series, lost: Integers
+) -> Block:
+    """Add the periods and the findings to a solution."""
+    state, support, check, assessment, counts = stages
+    settings, stack, factor = problem.settings, state.stack, plan.factor
     report("searching each summer and year")
-    events = {} if problem.steady else find_events(state, problem.limit / factor)
-    trace = partial(trace_history, replace(state, velocity=velocity), support, counts, events)
+    varies = settings.unsteady
+    events = find_events(state, problem.limit / factor) if varies and settings.events else {}
+    trace = partial(trace_history, state, support, counts, events)
     spans = find_spans(problem.seasons, False)
-    histories = trace(spans) if spans else None, trace(find_spans(problem.seasons, True))
-    ground = stable_cells(stack)
-    speeds = np.hypot(*velocity[cells.ice & found.trusted].T)
+
+    outlined = coarsen(given.ice, factor) > 0
+    neighbours = (stack.scenes.ice & ~outlined).repeat(factor, 0).repeat(factor, 1)
+    neighbours = neighbours[: len(lost), : lost.shape[1]]
+    moving = (neighbours & given.stable).sum() / (factor * CELL) ** 2
+    ground = moving + stable_cells(stack).sum() * state.had_ground
+    speeds = np.hypot(*state.velocity[stack.cells.ice & assessment.trusted].T)
     findings = Findings(
         bands=bands,
-        pairs=len(pairs),
+        pairs=len(stack.pairs),
         factor=factor,
-        searched=factor * max(reach.values()),
-        confirmation=confirmation,
-        trust=trust,
-        estimated=estimated,
-        moving_ground=1 - state.at_rest.sum() / ground.sum() if state.had_ground else np.nan,
+        searched=factor * max(plan.reach.values()),
+        confirmation=check.whole,
+        moving_ground=1 - state.at_rest.sum() / ground if ground else np.nan,
         suspect_drift=factor * suspect_drift(state),
-        separable=orbits_are_separable(scenes),
-        path=float(np.ptp(years) * np.quantile(speeds, 0.9)) if speeds.size else 0.0,
-        months=None if problem.steady or trust < 1 else measure_months(state, problem.first),
+        separable=stack.separable,
+        tied=tuple(sorted(stack.tied_spans)),
+        path=float(np.ptp(given.years) * np.quantile(speeds, 0.9)) if speeds.size else 0.0,
+        months=measure_months(state, problem.first) if varies and speeds.size else None,
     )
-    profile = state.prior.valley.pixel_profile
-    return Block(cells, velocity, profile, found, *histories, scenes.seen, ice, lost, findings)
+    return Block(
+        cells=stack.cells,
+        velocity=state.velocity,
+        profile=state.prior.valley.pixel_profile,
+        assessment=assessment,
+        years=trace(spans) if spans else None,
+        summers=trace(find_spans(problem.seasons, True)),
+        seen=stack.scenes.seen,
+        ice=given.ice | neighbours,
+        lost=_without_moving_lakes(state, lost, factor),
+        findings=findings,
+    )
+
+
+def _without_moving_lakes(state: Solution, lost: Integers, factor: int) -> Integers:
+    """Give back the dark areas that still move in the last season: they are ice in shadow."""
+    stack = state.stack
+    lakes, count = ndimage.label(lost < NEVER)
+    late = [pair for pair in stack.pairs if stack.scenes.seasons[-1] in stack.span_of(pair)]
+    for number in range(1, count + 1):
+        chosen = stack.cells.average(coarsen(lakes == number, factor)) > 0.5
+        support = Support(stack, state.placed, late, state.velocity, chosen, state.weights)
+        if support.fitted[chosen].sum() > LIKELY * chosen.sum():
+            lost = np.where(lakes == number, NEVER, lost)
+    return lost

@@ -14,6 +14,7 @@ import xarray as xr
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.files import replacing
 from gdiv.base.installation import __version__
+from gdiv.imagery.files.bands import find_band
 from gdiv.imagery.grid import with_crs
 from gdiv.imagery.local.image import SYNTHETIC_MARK
 from gdiv.imagery.local.own_data import StackError, restore_order, standardise_cube
@@ -35,6 +36,7 @@ from gdiv.velocity.stack.maps.course import Course
 from gdiv.velocity.stack.maps.layers import ANNUAL, Layers
 from gdiv.velocity.stack.notes import Departure, collect_notes, give_verdict
 from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
+from gdiv.velocity.stack.settings import Settings
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH, stated_length
 
 #: Part of the information from which a rung of intervals is named.
@@ -81,7 +83,7 @@ def velocity_from_stack(
     stationary : bool, optional
         Model the layer that stays in place; switch it off only to see its effect.
     physics : bool, optional
-        Expect ice to be slow at its margin, to follow it and to keep its flux; else only smooth.
+        Expect ice to be slow at a wall and to keep its flux; else only smooth.
     steady : bool, optional
         Take the flow to be the same at all times; switch it on only to see what time adds.
     checkpoints : str or pathlib.Path, optional
@@ -121,7 +123,8 @@ def velocity_from_stack(
     cube = standardise_cube(cube, masks, MIN_SIDE)
     if max_speed is not None and not 0 < max_speed < np.inf:
         raise StackError(f"the largest speed must be above 0 m/yr, got {max_speed:g}")
-    problem = describe_problem(cube, max_speed, stationary, physics)._replace(steady=steady)
+    settings = Settings(stationary=stationary, physics=physics, unsteady=not steady)
+    problem = describe_problem(cube, max_speed, settings)
     folder = Path(checkpoints) if checkpoints else None
     if store is None:
         velocity = _Solved(cube, problem, max_speed, fill, folder).load()
@@ -199,6 +202,13 @@ def _located(velocity: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
     return with_crs(velocity, cube.attrs["crs"]) if cube.attrs.get("crs") else velocity
 
 
+def solve_with(cube: xr.Dataset, settings: Settings) -> xr.Dataset:
+    """Solve a cube with other settings, in memory and without warnings; for ablations."""
+    cube = standardise_cube(cube, None, MIN_SIDE)
+    solved = _Solved(cube, describe_problem(cube, None, settings), None, True, None)
+    return _located(restore_order(solved.load(), cube), cube)
+
+
 def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
     """Select the velocity of each year from that of a stack.
 
@@ -223,7 +233,7 @@ def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
 
 
 def describe_problem(
-    cube: xr.Dataset, max_speed: float | None = None, stationary: bool = True, physics: bool = True
+    cube: xr.Dataset, max_speed: float | None = None, settings: Settings | None = None
 ) -> Problem:
     """Read the times, orbits and pixel size of a cube from `standardise_cube`."""
     dates = pd.DatetimeIndex(cube.time.values)
@@ -235,8 +245,18 @@ def describe_problem(
     spacing = float(cube.attrs["spacing"])
     limit = (max_speed or np.inf) / spacing
     seasons = name_seasons(dates, latitude)
-    orbits, first = cube.orbit.values, (dates[0].dayofyear - 1) / DAYS_PER_YEAR
-    return Problem(years, seasons, orbits, spacing, limit, stationary, physics, first=first)
+    infrared = find_band([str(name) for name in cube.band.values], "nir")
+    return Problem(
+        years=years,
+        seasons=seasons,
+        orbits=cube.orbit.values,
+        spacing=spacing,
+        limit=limit,
+        settings=settings or Settings(),
+        first=(dates[0].dayofyear - 1) / DAYS_PER_YEAR,
+        terrains=cube.terrain.values,
+        infrared=infrared - 1 if infrared else None,
+    )
 
 
 def _describe(

@@ -68,7 +68,7 @@ def format_stack(summary: dict[str, Any]) -> str:
         f"intervals and their weights: {summary.get('intervals', 'none')}",
         f"searched up to {summary['max_speed']:g} m/yr in the shortest pairs, "
         f"on pixels of {summary['solved_pixel']:.3g} m",
-        f"check with held-out pairs: {summary['held_out_score']:.1f} sigma for the motion",
+        f"check with held-out scenes: {summary['held_out_score']:.1f} sigma for the motion",
         f"ice with a velocity: {100 * summary['with_velocity']:.0f} %",
         f"speed: median {format_speed(summary['median_speed'])}, "
         f"95 % below {format_speed(summary['speed_p95'])}",

@@ -184,13 +184,28 @@ def test_the_rhone_glacier_agrees_with_gps(swiss):
 
 
 @pytest.mark.slow
-def test_the_silvretta_glacier_creeps_with_a_flag_and_is_closer_to_gps_than_still_ice(swiss):
+def test_the_silvretta_glacier_has_no_result_and_errors_that_cover_gps(swiss):
     if not (folder := swiss.parent / "more-ice" / "silvretta").is_dir():
         pytest.skip("no stack of Silvretta beside this checkout (../shared/more-ice)")
     cube = gdiv.open_stack(folder)
     with pytest.warns(UserWarning, match="no motion that a check confirms"):
         velocity = gdiv.velocity_from_stack(cube)
-    assert float(velocity.v.max()) < 7 and velocity["flags"].values[cube.glacier].all()
+    assert velocity["flags"].values[cube.glacier].all()
     with pytest.warns(UserWarning, match="listed twice"):
         table = gdiv.compare_with_stakes(velocity, folder.parent / "silvretta-gps.csv")
-    assert table.vector_difference.mean() < 0.7 * table.measured.mean()
+    assert (table.vector_difference / table.error).max() < 2
+
+
+def test_orbits_and_baselines_come_from_the_items_beside_the_scenes(folder):
+    (folder / "scenes.csv").unlink(missing_ok=True)
+    properties = {"sat:relative_orbit": 22, "s2:processing_baseline": "05.09"}
+    items = [
+        {"id": path.stem, "properties": properties, "assets": {"nir": {"href": f"./{path.name}"}}}
+        for path in folder.glob("*.tif")
+    ]
+    (folder / "items.json").write_text(json.dumps({"features": items}), encoding="utf-8")
+    cube = gdiv.open_stack(folder)
+    assert (cube.orbit == 22).all() and (cube.baseline == 5.09).all()
+    (folder / "items.json").write_text("[", encoding="utf-8")
+    with pytest.warns(UserWarning, match="gdiv items"):
+        assert gdiv.open_stack(folder).baseline.isnull().all()

@@ -58,7 +58,8 @@ def test_a_stack_of_noise_says_first_that_it_has_no_result():
     with pytest.warns(UserWarning, match="no motion that a check confirms"):
         velocity = gdiv.velocity_from_stack(cube.assign(reflectance=cube.reflectance * 1.3**noise))
     assert (velocity["flags"].values[cube.glacier] != 0).mean() > 0.95
-    assert float(velocity.v.mean()) < 3
+    assert (velocity.v < 2 * velocity.v_error).values[cube.glacier].all()
+    assert not has_flag(velocity["flags"], "stationary").any(), "unknown ice is not still"
     assert format_stack(summarise_stack(velocity)).startswith("no result: these scenes")
 
 

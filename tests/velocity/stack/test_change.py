@@ -1,4 +1,4 @@
-"""Velocity in time, dead margins and retreating snouts, on synthetic ice."""
+"""Velocity in time and dead margins, on synthetic ice."""
 
 from dataclasses import replace
 
@@ -7,8 +7,6 @@ import pytest
 
 import gdiv
 from gdiv.validation.benchmark.tongues import Tongue, draw_changing_tongue
-from gdiv.velocity.stack.inputs.cells import Cells
-from gdiv.velocity.stack.inputs.retreat import find_retreat
 from gdiv.velocity.stack.inputs.timeline import Kind, Timeline
 from gdiv.velocity.stack.summary import format_stack, summarise_stack
 
@@ -58,25 +56,6 @@ def test_dead_ice_inside_the_outline_reads_as_slow():
     cube = tongue.render()
     dead = cube.glacier.values & (np.hypot(*tongue.truth(1)) < 0.01)
     assert np.nanmedian(gdiv.velocity_from_stack(cube).v.values[dead]) < 6
-
-
-def test_only_a_snout_that_flows_towards_the_snow_counts_as_retreat():
-    ice = np.pad(np.ones((40, 280), bool), 20)
-    cells = Cells(ice, ice)
-    column = cells.places[:, 1]
-    down = np.tile([1.0, 0], (cells.count, 1))
-    assert not find_retreat(cells, down, column < 25).any()
-    found = find_retreat(cells, down * np.where(column > 55, -1, 1)[:, None], column < 25)
-    assert found[column > 63].min() == 1 and not found[column < 52].any()
-
-
-@pytest.mark.parametrize("rock", [0, 4])
-def test_a_path_leaves_the_images_only_through_their_frame(rock):
-    ice = np.pad(np.ones((40, 280), bool), rock)
-    cells = Cells(ice, ice)
-    column = cells.places[:, 1]
-    flow = np.column_stack([np.where(column > 45, -1, 1), np.full(cells.count, -0.3)])
-    assert (find_retreat(cells, flow, column < 20)[column > 55] == (rock > 0)).all()
 
 
 def test_the_years_of_a_faint_surge_are_found_or_flagged():

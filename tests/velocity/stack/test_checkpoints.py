@@ -46,7 +46,7 @@ def test_a_block_is_solved_again_after_a_change(folder, monkeypatch, change):
     elif change == "mask":
         cube.glacier[middle] = False
     elif change == "code":
-        monkeypatch.setattr(checkpoints, "_hash_code", lambda: "other")
+        monkeypatch.setattr(checkpoints, "hash_code", lambda: "other")
     elif change == "cut":
         path.write_bytes(content[:1000])
     elif change == "damage":

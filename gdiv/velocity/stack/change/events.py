@@ -106,7 +106,7 @@ def _search_periods(
 
     search = _Search(state, _add_by_season(state, flows), search.limit)
     for n, span in enumerate(find_spans(placed.seasons, False)):
-        pair = Pair(n, n + 1, float(np.ptp(timeline.ends(span))), ANNUAL, False)
+        pair = Pair(n, n + 1, float(np.ptp(timeline.ends(span))), ANNUAL)
         beside = [events[each] for each in summers[n : n + 2] if each in events]
         keep(span, search.find([pair], state.velocity_in(span), guide, suspected(span), beside))
     return events
@@ -115,7 +115,7 @@ def _search_periods(
 def _pairs_within(scenes: Scenes, season: int) -> list[Pair]:
     """Choose the pairs of a summer that are a few weeks long."""
     own, years = np.flatnonzero(scenes.seasons == season).tolist(), scenes.years
-    pairs = [Pair(i, j, float(years[j] - years[i]), 1, False) for i, j in combinations(own, 2)]
+    pairs = [Pair(i, j, float(years[j] - years[i]), 1) for i, j in combinations(own, 2)]
     return at_most([pair for pair in pairs if WEEKS / 3 < pair.interval < 1.3 * WEEKS], MOST)
 
 
@@ -141,7 +141,7 @@ class _Search:
     def __init__(self, state: Solution, scenes: Scenes, limit: float) -> None:
         self._state, self._scenes, self.limit = state, scenes, limit
         self._cells = state.stack.cells
-        self._searcher = Searcher(scenes, scenes.ice, state.stack.stationary, state.stack.guidance)
+        self._searcher = Searcher(scenes, scenes.ice, state.stack.settings.stationary)
 
     def find(
         self,
@@ -208,13 +208,7 @@ class _Search:
             # Shadows and snow lines move in any direction; ice does not turn back.
             ahead = (velocity * expected).sum(1) >= -0.5 * np.hypot(*velocity.T)
             apart = np.hypot(*(velocity - expected).T) * interval > BEYOND
-            return (
-                cells.ice
-                & ~self._state.retreats
-                & ahead
-                & apart
-                & (np.hypot(*velocity.T) * interval > DISTINCT)
-            )
+            return cells.ice & ahead & apart & (np.hypot(*velocity.T) * interval > DISTINCT)
 
         if guide is None:
             glance = searcher.glance(at_most(pairs, GLANCED), fastest)

@@ -135,17 +135,28 @@ def _rate(state: Solution, weights: Series) -> Rate:
 
 
 def _count_pairs(span: Span, counts: dict[Span, Image]) -> Image:
-    """Where the texture does not last a year, the pairs within both of its summers stand in."""
+    """Count the pairs that span a period, if any joins its own seasons.
+
+    Where the texture does not last a year, the pairs within both of its summers stand in.
+    """
     none = np.zeros(1, np.float32)
     direct = counts.get(span, none)
     first, last = (counts.get((season, season), none) for season in span)
-    return np.where(direct > 0, direct, (first + last) * (first * last > 0))
+    spanning = direct
+    if span[0] < span[1]:
+        around = (
+            count for ends, count in counts.items() if ends[0] <= span[0] and span[1] <= ends[1]
+        )
+        spanning = sum(around, none)
+    return np.where(direct > 0, spanning, (first + last) * (first * last > 0))
 
 
 def _is_missed(state: Solution, support: Support, span: Span) -> Mask:
     """Find where the pairs of a period support its motion far less than those of others do."""
     stack, cells = state.stack, state.stack.cells
     own = [pair for pair in stack.pairs if stack.span_of(pair) == span]
+    if span in stack.tied_spans:
+        return cells.ice
     rungs = {pair.rung for pair in own}
     alike = [pair for pair in stack.pairs if pair.rung in rungs]
     share = np.sqrt(support.count(own) / (support.count(alike) + 1e-6))

@@ -1,1 +1,1 @@
-"""The standard error: its parts, and a network that weighs them in each cell."""
+"""The standard errors and the flags of a solution."""

@@ -5,33 +5,32 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.stack.errors.features import describe_cells
-from gdiv.velocity.stack.errors.network import Budget, load_network
 from gdiv.velocity.stack.errors.parts import (
     drift_error,
     find_resolution,
     fixed_variance,
-    lowest_gains,
     variance_parts,
 )
-from gdiv.velocity.stack.inputs.cells import CELL
-from gdiv.velocity.stack.inputs.pairs import ANNUAL, LADDER
+from gdiv.velocity.stack.inputs.cells import CELL, WINDOW
+from gdiv.velocity.stack.inputs.pairs import ANNUAL, LADDER, at_most
 from gdiv.velocity.stack.inputs.seasons import Span
+from gdiv.velocity.stack.solver.check import Check
 from gdiv.velocity.stack.solver.model import Solution, System
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.physics.valley import SLIP
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X
-from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
+from gdiv.velocity.stack.solver.support import Support
 
 #: Motion below which ice counts as still, pixels in the pairs that carry it.
 STILL = 0.5
 #: Errors of the drift within which motion may be a stationary layer in misplaced scenes. All
 #: pairs would support that, also those that were held out.
 DRIFTS = 4.0
-#: Scores of the fitted pairs that suffice alone, and with `CONFIRMED` of the held-out ones.
+#: Scores of the fitted pairs that suffice alone, and with `CONFIRMED` of the held-out scenes.
 CERTAIN, LIKELY, CONFIRMED = 5.0, 1.6, 0.8
-#: Score that suffices if there is only one pair, which can reach 3.
-SINGLE = 2.6
+#: Correlation in place, over the main interval, that still ice must show; cloud and fresh snow
+#: show none. The number of pairs that measure it.
+LASTS, LASTING_PAIRS = 0.2, 24
 #: Weight from which a pair counts in a cell.
 COUNTS = 0.02
 
@@ -46,7 +45,6 @@ class Assessment(NamedTuple):
     resolution: Image  # pixels
     interval: Image  # of the pairs that carry the cell, years
     rungs: Image  # (rungs, cells); their parts of the information
-    budget: Budget | None  # only kept for training
 
     @property
     def trusted(self) -> Mask:
@@ -54,46 +52,48 @@ class Assessment(NamedTuple):
         return ~(self.filled | self.stationary)
 
 
-def assess(state: Solution, support: Support) -> tuple[Assessment, dict[Span, Image]]:
+def assess(state: Solution, support: Support, check: Check) -> tuple[Assessment, dict[Span, Image]]:
     """Assess a solution, and count the pairs between every two seasons in each cell."""
     stack, cells = state.stack, state.stack.cells
     system, pulls, counts = _gather(state)
-    parts = variance_parts(state, system, pulls, support)
+    parts = variance_parts(state, system, pulls, support, check)
     interval = system.interval
     count = np.sum(list(counts.values()), 0)
 
-    checked = cells.smooth(support.held_out, CHECK_WINDOW)
     fitted = cells.smooth(support.fitted, 2 * CELL)
-    has_check = support.count(pair for pair in stack.pairs if pair.held_out) > 0.5
-    few = support.count(stack.pairs) ** 0.25 * SINGLE
-    supported = np.where(
-        has_check,
-        ((fitted > LIKELY) & (checked > CONFIRMED)) | ((fitted > CERTAIN) & (checked > 0)),
-        fitted > few.clip(SINGLE, (LIKELY + CERTAIN) / 2),
-    )
-    supported &= ~state.retreats
+    checked = check.local
+    supported = ((fitted > LIKELY) & (checked > CONFIRMED)) | ((fitted > CERTAIN) & (checked > 0))
     middle = np.hypot(*state.velocity.T) / state.prior.valley.profile
     slowest = np.maximum(STILL / np.maximum(interval, stack.interval), DRIFTS * drift_error(state))
-    stationary = cells.ice & ((middle < slowest) | (state.prior.valley.profile < SLIP / 2))
-    filled = (cells.ice & ~stationary & ~supported) | (count == 0)
+    is_slow = cells.ice & ((middle < slowest) | (state.prior.valley.profile < SLIP / 2))
+    stationary = is_slow & (_correlation_in_place(state) > LASTS)
+    measured = supported & check.passed & ~is_slow
+    filled = (cells.ice & ~stationary & ~measured) | (count == 0)
+    variance = parts.sum(1) + fixed_variance(state, measured)
 
-    features = describe_cells(state, system, support, parts)
-    budget = Budget(features, parts, fixed_variance(state, support, stationary))
-    gains = np.ones(parts.shape[:2], np.float32)
     resolution = find_resolution(state, system)
-    lowest = lowest_gains(state, resolution)[cells.ice]
-    gains[cells.ice] = load_network().gains(features[cells.ice]).clip(lowest)
     information = np.array([rung.information for rung in system.rungs])
     return Assessment(
-        sigma=np.sqrt(budget.variance(gains)),
+        sigma=np.sqrt(variance),
         pairs=count,
         filled=filled,
         stationary=stationary,
         resolution=resolution,
         interval=interval,
         rungs=information / (information.sum(0) + 1e-12),
-        budget=budget,
     ), counts
+
+
+def _correlation_in_place(state: Solution) -> Image:
+    """Correlate the main pairs without any motion, around each cell."""
+    cells, images = state.stack.cells, state.placed.images
+    product, energy = np.zeros((2, *images.shape[1:]), np.float32)
+    for pair in at_most(state.stack.main, LASTING_PAIRS):
+        own = images[pair.first] * images[pair.second]
+        product += own
+        energy += images[pair.first] ** 2 * (own != 0)
+    product, energy = (cells.smooth(cells.average(each), WINDOW) for each in (product, energy))
+    return product / (energy + 1e-6)
 
 
 def _gather(state: Solution) -> tuple[System, Image, dict[Span, Image]]:
@@ -115,6 +115,10 @@ def _gather(state: Solution) -> tuple[System, Image, dict[Span, Image]]:
         lasting = state.weights[pair.rung :].max(0) if pair.rung == ANNUAL else weight
         counted = fit.seen & (lasting >= COUNTS * strongest)
         counts[span] = counts.get(span, 0) + counted.astype(np.float32)
+    # A year across a change of the terrain model keeps an estimate, which `periods.py` flags.
+    for pair, fit in state.fit(stack.ties, STILL_X):
+        span = stack.span_of(pair)
+        counts[span] = counts.get(span, 0) + fit.seen.astype(np.float32)
     rungs = [state.weigh(each, rung) for rung, each in enumerate(rungs)]
     pulls = np.array([state.along_margin(each).right for each in by_scene])
     return System(state, rungs), pulls, counts

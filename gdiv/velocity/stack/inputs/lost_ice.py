@@ -1,6 +1,7 @@
-"""Find the ice inside an outline that has turned into water, and hide it from the model.
+"""Find the ice inside an outline that has turned into water.
 
-The edge of a growing lake is the strongest texture of a glacier, and it moves up the valley.
+The maps withhold their vectors there. The shore of a growing lake is the strongest texture of a
+glacier and moves up the valley, so it counts as missing data, like a masked cloud.
 """
 
 from itertools import pairwise
@@ -32,8 +33,8 @@ SUNLIT, CALM = 0.8, 0.25
 SMALLEST, RECURS = 60, 0.15
 
 
-def hide_lost_ice(brightness: Image, band: Image, ice: Mask, seasons: Integers) -> Integers:
-    """Set water inside the outline to NaN, in place; return the season from which each pixel is.
+def find_lost_ice(brightness: Image, band: Image, ice: Mask, seasons: Integers) -> Integers:
+    """Find the season from which each pixel is water, and set shores to NaN in the `brightness`.
 
     Water is found in one `band`; it is darkest in the near infrared.
     """
@@ -41,7 +42,7 @@ def hide_lost_ice(brightness: Image, band: Image, ice: Mask, seasons: Integers) 
     lost = np.full(ice.shape, NEVER, np.int16)
     lasting = ice.copy()
     for season in np.unique(seasons)[::-1]:
-        seen = np.isfinite(brightness[seasons == season]).sum(0)
+        seen = np.isfinite(band[seasons == season]).sum(0)
         votes = water[seasons == season].sum(0)
         # A single scene cannot tell water from shadow, unless a later season has done so.
         lasting &= votes >= np.maximum(OFTEN * seen, np.where(lost == NEVER, 2, seen > 0))
@@ -50,11 +51,9 @@ def hide_lost_ice(brightness: Image, band: Image, ice: Mask, seasons: Integers) 
                 lasting, band[seasons == season], water[seasons == season], ice
             )
         lost[_grown(lasting, SHORE) & ice] = season
-    if (lost == NEVER).all():
-        return lost.astype(np.int64)
-    near = _grown(lost < NEVER, 4 * SHORE)
-    for image, own, season in zip(brightness, water, seasons, strict=True):
-        image[(lost <= season) | (_grown(own & near, SHORE) & ice)] = np.nan
+    near = _grown(lost < NEVER, 4 * SHORE) & ice
+    for image, own in zip(brightness, water, strict=True):
+        image[near & _grown(own, SHORE) & _grown(~own, SHORE)] = np.nan
     return lost.astype(np.int64)
 
 

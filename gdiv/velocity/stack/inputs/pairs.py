@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gdiv.images.arrays import Series
+from gdiv.velocity.stack.inputs.scenes import Integers
 
 
 class Rung(NamedTuple):
@@ -41,8 +42,6 @@ CROWDED = 9
 DENSE = 2
 #: Difference from a year of half of the annual pairs in a crowd, years: most of a summer.
 SKEW = 0.25
-#: One of this many pairs of a rung is held out to check the solution.
-HOLD_OUT = 4
 
 
 class Pair(NamedTuple):
@@ -52,33 +51,42 @@ class Pair(NamedTuple):
     second: int
     interval: float  # years from the first to the second, with their sign
     rung: int  # position in `LADDER`
-    held_out: bool
 
 
 Pairs = Sequence[Pair]
 
 
-def choose_pairs(years: Series) -> list[Pair]:
+def choose_pairs(years: Series, seed: int = 0) -> list[Pair]:
     """Pair each of some scenes, in order of time, with a few others on each rung."""
-    pairs: list[Pair] = []
+    limits = [0.0, *(each.longest for each in LADDER)]
+    # A stack of a few weeks must use its longest intervals too.
+    limits[1] = min(limits[1], np.ptp(years) / 2 if len(years) else 0)
+    pairs = []
     for rung in range(len(LADDER)):
-        chosen = _join(years, rung)
-        # A fixed shuffle, since every fourth pair in order could share one scene.
-        ranks = np.random.default_rng(rung).permutation(len(chosen))
-        # Few pairs between seasons are counted together, so that some of them are held out.
-        ranks += sum(pair.rung >= ANNUAL for pair in pairs)
-        for rank, ends in zip(ranks.tolist(), sorted(chosen), strict=True):
+        chosen = sorted(_join(years, rung, limits[rung], limits[rung + 1]))
+        ranks = np.random.default_rng([seed, rung]).permutation(len(chosen))
+        for rank, ends in zip(ranks, chosen, strict=True):
             # Half of the pairs look back in time, so that no direction is preferred.
-            i, j = ends if (rank + rank // HOLD_OUT) % 2 else ends[::-1]
-            held_out = rank % HOLD_OUT == HOLD_OUT - 1
-            pairs.append(Pair(i, j, float(years[j] - years[i]), rung, held_out))
+            i, j = ends if rank % 2 else ends[::-1]
+            pairs.append(Pair(i, j, float(years[j] - years[i]), rung))
     return pairs
 
 
-def _join(years: Series, rung: int) -> set[tuple[int, int]]:
+def split_by_terrain(pairs: Pairs, terrains: Integers) -> tuple[Pairs, Pairs]:
+    """Separate the pairs that measure motion from those that only tie two terrain models.
+
+    A new terrain model displaces thinned ice across the track, which looks like motion. If all
+    main pairs span such a change, they have to measure all the same.
+    """
+    ties = {pair for pair in pairs if terrains[pair.first] != terrains[pair.second]}
+    if ties.issuperset(main_pairs(pairs)):
+        return pairs, []
+    return [pair for pair in pairs if pair not in ties], sorted(ties)
+
+
+def _join(years: Series, rung: int, shortest: float, longest: float) -> set[tuple[int, int]]:
     """Find the earlier and the later scene of each pair of a rung."""
-    shortest = LADDER[rung - 1].longest if rung else 0
-    _, longest, partners = LADDER[rung]
+    partners = LADDER[rung].partners
     chosen: set[tuple[int, int]] = set()
     paired: set[int] = set()
     for scene, year in enumerate(years):

@@ -20,12 +20,10 @@ Integers = npt.NDArray[np.int64]
 DETAIL = 1.2
 #: Typical variance of the local contrast.
 VARIANCE = 0.4
-#: Brightness of snow, relative to the brightest ice of a scene.
-SNOW = 0.6
 #: Width of the ground around the ice that is used, pixels.
 SURROUNDINGS = 40
-#: Scenes that suffice to show the colour through cloud and fresh snow.
-COLOURED = 20
+#: Means of seasons that stay in memory: all that the pairs of four summers need.
+KEPT_MEANS = 7
 
 
 class Brightness(NamedTuple):
@@ -38,7 +36,6 @@ class Brightness(NamedTuple):
     ice: Mask
     stable: Mask
     spacing: float
-    colour: Image | None = None
 
     def coarsened(self, factor: int) -> "Brightness":
         """Enlarge the pixels."""
@@ -50,7 +47,6 @@ class Brightness(NamedTuple):
             ice=ice > 0,
             stable=stable > 0.99,
             spacing=self.spacing * factor,
-            colour=None if self.colour is None else coarsen(self.colour, factor),
         )
 
 
@@ -64,9 +60,7 @@ class Scenes:
     orbits: Integers  # numbered from 0, which has the most scenes
     ice: Mask
     stable: Mask
-    snow: Image  # 1 where every scene is as bright as snow
     spacing: float  # m per pixel
-    colour: Image | None = None  # see `find_colour`
 
     @cached_property
     def splines(self) -> list[Image]:
@@ -93,37 +87,31 @@ class Scenes:
             return np.zeros_like(self._total)
         return (self._total - sum(self._sums[n] for n in set(seasons))) / np.float32(count)
 
+    @cached_property
+    def _means(self) -> dict[tuple[int, ...], tuple[Image, Image]]:
+        return {}
 
-def prepare_scenes(given: Brightness) -> Scenes:
-    """Convert brightness to the input of the model."""
-    brightness, years, seasons, orbits, ice, stable, spacing, colour = given
+    def mean_and_spline(self, without: tuple[int, ...]) -> tuple[Image, Image]:
+        """Return `mean_without` some seasons, and its spline; the first few are kept."""
+        if without in self._means:
+            return self._means[without]
+        mean = self.mean_without(*without)
+        result = mean, spline_coefficients(mean)
+        if len(self._means) < KEPT_MEANS:
+            self._means[without] = result
+        return result
+
+
+def prepare_scenes(given: Brightness, neighbours: Mask | bool = False) -> Scenes:
+    """Convert brightness to the input of the model; `neighbours` is ice beside the outline."""
+    brightness, years, seasons, orbits, ice, stable, spacing = given
     near = distance_from(ice) <= SURROUNDINGS
+    ice = ice | (near & neighbours)
     images = np.stack(list(in_parallel(lambda each: _contrast(each, ice, near), list(brightness))))
     _, groups, counts = np.unique(orbits, return_inverse=True, return_counts=True)
     ranks = np.argsort(np.argsort(-counts, kind="stable"))
     stable = stable & ~ice & images.any(0)
-    snow = _find_snow(brightness, ice)
-    return Scenes(images, years, seasons, ranks[groups], ice, stable, snow, spacing, colour)
-
-
-def find_colour(bands: Image, ice: Mask) -> Image | None:
-    """Compare the first two bands of scenes (scenes, bands, H, W); None if there is only one.
-
-    The result is the usual logarithm of their ratio on the ice, relative to each scene's median.
-    """
-    if bands.shape[1] < 2:
-        return None
-    first, second = bands[:: len(bands) // COLOURED + 1, :2, ice].swapaxes(0, 1)
-    ratios = np.log(first / np.where((first > 0) & (second > 0), second, np.nan))
-    colour = np.zeros(ice.shape, np.float32)
-    colour[ice] = _median((ratios - _median(ratios)[:, None]).T)
-    return colour
-
-
-def _median(rows: Image) -> Image:
-    """Median of the numbers in each row; zero without any."""
-    middle = np.isfinite(rows).sum(1) // 2
-    return np.nan_to_num(np.sort(rows)[np.arange(len(rows)), middle])
+    return Scenes(images, years, seasons, ranks[groups], ice, stable, spacing)
 
 
 def distance_from(mask: Mask) -> Image:
@@ -143,15 +131,3 @@ def _contrast(image: Image, ice: Mask, near: Mask) -> Image:
             contrast = local_contrast(np.where(side, level, np.nan), DETAIL)
             np.copyto(result, contrast, where=side)
     return result
-
-
-def _find_snow(brightness: Image, ice: Mask) -> Image:
-    bright, seen = np.zeros((2, int(ice.sum())), np.float32)
-    for image in brightness:
-        values = image[ice]
-        if (valid := np.isfinite(values)).any():
-            bright += values > SNOW * np.percentile(values[valid], 98)
-            seen += valid
-    snow = np.zeros(ice.shape, np.float32)
-    snow[ice] = (bright / np.maximum(seen, 1)) ** 2
-    return snow

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask, Series
-from gdiv.velocity.stack.inputs.cells import CELL, Cells, blur, pool
+from gdiv.velocity.stack.inputs.cells import CELL, pool
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.physics.prior import WEIGHTS
@@ -30,8 +30,6 @@ FAINT = 0.02
 STILL_ERROR = 0.1
 #: Error of the drift from the walls, whose profile is only a model, pixels in the main interval.
 WALL_ERROR = 0.15
-#: Sigma of the window in which the false motion of stable ground is averaged, pixels.
-WARP_WINDOW = 88.0
 
 
 def visible_ground(scenes: Scenes) -> Mask | None:
@@ -104,10 +102,3 @@ def drift_without_ground(
     total = still.weighted(trust) + walls
     matrix = total.matrix + np.eye(2) / trend_error**2
     return np.linalg.solve(matrix, total.right - trend / trend_error**2)
-
-
-def without_warps(velocity: Image, at_rest: Mask, cells: Cells) -> Image:
-    """Subtract the smooth part of the motion of stable ground, which comes from warped scenes."""
-    weight = cells.to_grid(at_rest.astype(np.float32))[..., None]
-    total = blur(cells.to_grid(velocity) * weight, WARP_WINDOW / CELL)
-    return velocity - cells.pick(total / (blur(weight, WARP_WINDOW / CELL) + 0.03))

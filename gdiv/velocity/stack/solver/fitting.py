@@ -10,7 +10,7 @@ import numpy as np
 
 from gdiv.base.parallel import in_parallel
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.stack.inputs.cells import ICE, Cells
+from gdiv.velocity.stack.inputs.cells import WINDOW, Cells
 from gdiv.velocity.stack.inputs.pairs import (
     ANNUAL,
     LADDER,
@@ -21,47 +21,48 @@ from gdiv.velocity.stack.inputs.pairs import (
 )
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.inputs.seasons import Span
-from gdiv.velocity.stack.inputs.splines import spline_coefficients
 from gdiv.velocity.stack.inputs.stripes import find_stripes
+from gdiv.velocity.stack.settings import Settings
 from gdiv.velocity.stack.solver.numerics.equations import Equations
-from gdiv.velocity.stack.solver.physics.balance import balance_flow
-from gdiv.velocity.stack.solver.physics.guidance import Guidance
 from gdiv.velocity.stack.solver.physics.valley import Valley, find_valley
+from gdiv.velocity.stack.solver.registration import orbits_are_separable
 from gdiv.velocity.stack.solver.stationary_layer import Fit, Source, fit_pair, stationary_penalty
 
 #: Motion beyond which a pair is not used if there are shorter ones, pixels; paths bend, and cells
 #: deform.
 FARTHEST = 45.0
 #: Sigma of the window in which the scores of a rung are averaged, pixels.
-RUNG_WINDOW = 12.0
+RUNG_WINDOW = 5.0
+#: Weight of short pairs where the texture does not last a year. Such ice is strained more than the
+#: prior expects; with a weight of one, an icefall reads a fifth too slow.
+BROKEN = 4.0
 #: Squared mean score at which a rung counts half; chance gives a single pair 0.5.
 CHANCE = 0.3
-#: Weight of the main pairs where no pair shows motion. Bare ice is then probably still, while snow
-#: hides its motion.
-ON_BARE_ICE, ON_SNOW = 0.3, 0.1
+#: Weight of the main pairs where no pair shows motion, as on still ice.
+FLOOR = 0.2
 #: Motion from which the score of a pair counts fully, pixels.
 DISTINCT = 1.6
 #: Motion of the ice nearby from which a pair without a score has no weight, pixels.
 LASTING = 8.0
 #: Motion up to which the two layers mix, pixels.
 MIXED = 1.5
-#: Further penalty of the stationary layer there if bare ice has stripes, relative to the usual one.
+#: Further penalty of the stationary layer on slow ice with stripes, relative to the usual one.
 #: With more, real stationary patterns slow the ice.
-ON_STRIPES = 60.0
+ON_STRIPES = 120.0
 
 
 class Stack:
     """What stays the same while a block is solved."""
 
-    def __init__(self, scenes: Scenes, pairs: Pairs, stationary: bool, physics: bool) -> None:
+    def __init__(self, scenes: Scenes, pairs: Pairs, settings: Settings, ties: Pairs = ()) -> None:
         self.scenes = scenes  # as they were given
         self.pairs = pairs
-        self.stationary = stationary
-        self.physics = physics
+        self.ties = ties  # further pairs, which only register their scenes
+        self.settings = settings
         self.cells = Cells(scenes.ice, scenes.seen)
-        self.snow = self.cells.average(scenes.snow)
-        self.striped = np.zeros_like(self.snow)  # known once there is a flow
-        self.penalty = stationary_penalty(self.cells, self.snow, stationary)
+        self.penalty = stationary_penalty(self.cells, settings.stationary)
+        #: The maps of the orbits cannot absorb motion.
+        self.separable = bool(ties) or orbits_are_separable(scenes)
         self.main = main_pairs(pairs)
         #: Typical interval of the main pairs, years.
         self.interval = typical_interval(self.main)
@@ -74,25 +75,13 @@ class Stack:
         """The shape of the ice before its flow is known, with walls on all sides."""
         return find_valley(self.cells, self.scenes.spacing)
 
-    @cached_property
-    def balance(self) -> Image:
-        """The flow (cells, 2) that the outline and the snow imply, with a mean speed of one."""
-        return balance_flow(self.cells, self.valley, self.snow)
-
-    @cached_property
-    def guidance(self) -> Guidance | None:
-        """What the outline and the snow tell a search."""
-        if not self.physics or self.scenes.ice.all():
-            return None
-        flow = np.column_stack([self.cells.patch_mean(each) for each in self.balance.T])
-        return Guidance(self.scenes.ice, flow[self.cells.patches[:, 0] == ICE])
-
-    def with_stripes(self, velocity: Image) -> Self:
-        """Give the stripes along a flow to the moving layer."""
+    def with_stripes(self, velocity: Image, weights: Image) -> Self:
+        """Give stripes along a flow to the moving layer, where the `weights` show it clearly."""
         stack, cells = copy(self), self.cells
-        stack.striped = find_stripes(self.scenes.images, cells, velocity)
-        motion = cells.smooth(np.hypot(*velocity.T), RUNG_WINDOW) * self.interval
-        extra = ON_STRIPES * stack.striped * (1 - self.snow) * np.exp(-((motion / MIXED) ** 2))
+        striped = find_stripes(self.scenes.images, cells, velocity)
+        motion = cells.smooth(np.hypot(*velocity.T), WINDOW) * self.interval
+        clear = cells.smooth(weights.max(0).clip(0, 1), WINDOW) ** 4
+        extra = ON_STRIPES * clear * striped * np.exp(-((motion / MIXED) ** 2))
         stack.penalty = self.penalty * (1 + cells.patch_mean(extra))
         return stack
 
@@ -100,6 +89,11 @@ class Stack:
         """Name the earlier and the later season of a pair."""
         first, last = sorted(int(self.scenes.seasons[n]) for n in pair[:2])
         return first, last
+
+    @cached_property
+    def tied_spans(self) -> set[Span]:
+        """The periods whose pairs all span a change of the terrain model."""
+        return set(map(self.span_of, self.ties)) - set(map(self.span_of, self.pairs))
 
     def carrying_interval(self, rungs: list[Equations]) -> Image:
         """Average the intervals of each cell by the information of their rungs, years."""
@@ -127,8 +121,7 @@ class Stack:
 
         @lru_cache(maxsize=4)
         def mean_without(seasons: tuple[int, ...]) -> Source:
-            mean = placed.mean_without(*seasons)
-            return Source(mean, spline_coefficients(mean))
+            return Source(*placed.mean_and_spline(seasons))
 
         def fit(pair: Pair) -> tuple[Pair, Fit]:
             first = placed.images[pair.first]
@@ -178,13 +171,25 @@ class Scores:
         it is; the longer the interval, the more firmly.
         """
         cells = stack.cells
-        mean = cells.smooth((self.total / self.count.clip(1)).T[cells.patch], RUNG_WINDOW).T
-        square = mean.clip(0) ** 2
+        of_patches = self.total / self.count.clip(1)
+        score = cells.smooth(of_patches.T[cells.patch], RUNG_WINDOW).T.clip(0)
         # Below a pixel, a moved scene also helps to average the noise of a stationary layer.
         motion = np.outer(stack.intervals, np.hypot(*velocity.T))
-        shown = square / (square + CHANCE) * (motion / DISTINCT).clip(0, 1) ** 2
-        floor = ON_BARE_ICE * (ON_SNOW / ON_BARE_ICE) ** stack.snow * (1 - shown.max(0)) ** 2
+        distinct = (motion / DISTINCT).clip(0, 1) ** 2
+        shown = distinct * score**2 / (score**2 + CHANCE)
+
         is_short = np.arange(len(LADDER)) <= max(pair.rung for pair in stack.main)
+        floor = FLOOR * np.outer(is_short, (1 - shown.max(0)) ** 2)
         # Ice among fast ice is not still because its texture does not last.
-        floor = is_short[:, None] * floor / (1 + (np.outer(stack.intervals, local) / LASTING) ** 4)
-        return np.where(cells.ice, np.maximum(shown, floor), 1)
+        floor /= 1 + (np.outer(stack.intervals, local) / LASTING) ** 4
+        weights = np.maximum(shown, floor)
+
+        if stack.settings.short_pairs:
+            # The precision of a pair grows with the square of its interval, so even a small weight
+            # would let long pairs overrule short ones that show the motion more clearly.
+            within = (distinct * score)[:ANNUAL].max(0)
+            between = score[ANNUAL:].max(0).clip(1e-3)
+            lasts = 1 / (1 + (within / between) ** 4)
+            weights[ANNUAL:] *= lasts
+            weights[:ANNUAL] *= lasts + BROKEN * (1 - lasts)
+        return np.where(cells.ice, weights, 1)

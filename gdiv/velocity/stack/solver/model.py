@@ -7,15 +7,14 @@ The local contrast of scene ``i`` at time ``t[i]`` is::
 ``M`` is a layer that moves with the ice (crevasses, debris, dirt on firn) at the mean velocity
 ``V``. The lead is the time by which the ice is ahead of steady flow (`pace.py`).
 ``S`` is a layer that stays: shading of bumps, crevasse fields that open again in place, the snow
-line. ``s`` is the shift of the scene, and ``o`` the fixed false motion of its orbit. The strengths
-``m`` and ``a`` and the noise vary with scene and place, so cloud and fresh snow need no mask.
+line. ``s`` is the shift of the scene, and ``o`` the fixed false motion of its orbit; with another
+terrain model, an orbit counts as a new one. The strengths ``m`` and ``a`` and the noise vary with
+scene and place, so cloud and fresh snow need no mask.
 
 The layers are never formed. For a pair, the model implies that one scene is a local weighted sum of
 the other scene and of the mean of the other seasons, each taken both moved and in place
 (`stationary_layer.py`). The solver minimises what these sums leave unexplained in
-all pairs, plus a prior, by Gauss-Newton steps. A search gives the start, and is repeated once the
-first steps have registered the scenes. A quarter of the pairs joins only after it has checked the
-solution (`support.py`).
+all pairs, plus a prior, by Gauss-Newton steps. `one_block.py` has the stages around these steps.
 """
 
 import logging
@@ -28,7 +27,6 @@ import numpy as np
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.inputs.cells import CELL, GROUND, pool
 from gdiv.velocity.stack.inputs.pairs import LADDER, Pair, Pairs
-from gdiv.velocity.stack.inputs.retreat import find_retreat
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.inputs.timeline import Timeline
@@ -39,23 +37,20 @@ from gdiv.velocity.stack.solver.numerics.equations import Equations, factorise
 from gdiv.velocity.stack.solver.pace import Pace
 from gdiv.velocity.stack.solver.pace_evidence import Nodes, Pull, measure_pull
 from gdiv.velocity.stack.solver.physics.prior import Prior, favoured_factor, restore_speed
-from gdiv.velocity.stack.solver.physics.valley import find_valley
 from gdiv.velocity.stack.solver.registration import (
     Placement,
     find_placement,
-    orbits_are_separable,
     solve_maps,
     solve_shifts,
     trend_of,
 )
-from gdiv.velocity.stack.solver.rock import find_rock
-from gdiv.velocity.stack.solver.search.reach import Reach, adapted, find_start, search_ground
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X, TERMS, Fit
 from gdiv.velocity.stack.solver.support import Support
 
-#: Gauss-Newton steps after the first search, after the second, and with the pairs that were held
-#: out. The last ones leave the registration as it is.
-STEPS = (3, 4, 2)
+#: Mean step at which the solver stops, pixels: a fraction of the error of a clear stack.
+TOLERANCE = 0.03
+#: Most steps of one call, since ice without texture wanders with its noise.
+MAX_STEPS = 4
 #: Factor of a step, which falls short because noise adds to the gradients.
 STRIDE = 1.3
 #: Longest step in the pairs that carry a cell, pixels; the linearisation holds no farther.
@@ -64,17 +59,14 @@ LONGEST_STEP = 0.8
 APART = 3.0
 #: Smallest local speed of the prior, pixels in the main interval; less would freeze a slow start.
 SLOWEST = 1.0
-#: Sigma of the window that shows where the flow leaves the ice, pixels.
+#: Sigma of the window that gives the direction of the flow, pixels.
 FLOW_WINDOW = 12.0
-#: Motion in the main interval from which a search resolves the profile across the ice, pixels.
-RESOLVED = 12.0
-#: Most by which the middle of the ice starts ahead of a search, pixels in the main interval. A
-#: search averages slow ice across the valley, but the peak of faster ice comes from its middle.
-OVERSHOOT = 0.5
+#: Support by which a search must exceed a solution to replace it; on still ice, neither has any.
+BETTER = 0.5
 #: Range of the factor of the prior. Real scenes share errors that the images would take for detail
 #: of the flow, so they always ask for less. Clear scenes of a uniform flow ask for about seven.
 STIFFNESS = (0.5, 8.0)
-#: Part of the information across a bare margin that is dropped; the rest keeps a solution.
+#: Part of the information across a wall that is dropped; the rest keeps a solution.
 RIM = 0.99
 report = logging.getLogger(__name__).info
 
@@ -93,12 +85,6 @@ class Solution:
     had_ground: bool  # there was enough stable ground to try
     weights: Image  # (rungs, cells) of the last step
     stiffness: float = 1.0  # factor of the prior on the ice
-    retreat: Image | float = 0.0  # velocity that was removed, because it led up the valley
-
-    @property
-    def retreats(self) -> Mask:
-        """The cells that seemed to move up the valley."""
-        return np.asarray(np.atleast_2d(self.retreat).any(1))
 
     @cached_property
     def still_ground(self) -> Mask:
@@ -122,13 +108,15 @@ class Solution:
         return self.along_margin(equations).weighted(self.weights[rung])
 
     def along_margin(self, equations: Equations) -> Equations:
-        """Drop the information across a bare margin.
+        """Drop the information across a wall.
 
-        Where ice melts back inside its outline, its edge moves inwards in every year. Near a bare
-        margin, the images therefore give only the motion along it.
+        Where ice melts back inside its outline, its edge moves inwards in every year. Near a
+        wall, the images therefore give only the motion along it.
         """
         valley = self.prior.valley
-        free = RIM * valley.rim * (1 - self.stack.snow) ** 0.5 * self.stack.physics
+        if not (self.stack.settings.physics and self.stack.settings.rims):
+            return equations
+        free = RIM * valley.rim * valley.drag
         return equations.without(valley.normal, free)
 
     def velocity_in(self, span: Span) -> Image:
@@ -181,70 +169,41 @@ class Evidence:
     pulls: dict[Pair, Pull] = field(default_factory=dict)  # on the pace
 
 
-def solve(
-    stack: Stack, reach: Reach, limit: float, timeline: Timeline, steady: bool = False
-) -> tuple[Solution, Support]:
-    """Fit the model; return the solution, and its support before the held-out pairs joined."""
-    fitted = [pair for pair in stack.pairs if not pair.held_out]
-    state = _search(stack, fitted, reach, limit, timeline)
-    state = replace(state, stack=stack.with_stripes(state.velocity))
-    report("solving")
-    for number in range(STEPS[1]):
-        state = _step(state, fitted, registers=number < STEPS[1] - 1, varies=not steady)
-        if number == 0 and stack.physics:
-            state = _with_margins(state)
-
-    report("checking the solution with pairs that were held out")
-    support = state.support(stack.pairs)
-    for number in range(STEPS[2]):
-        # The mean follows the pace one step later.
-        state = _step(state, stack.pairs, False, varies=not steady and number < STEPS[2] - 1)
-    return _without_retreat(state) if stack.physics else state, support
-
-
-def _search(
-    stack: Stack, fitted: Pairs, reach: Reach, limit: float, timeline: Timeline
+def converge(
+    state: Solution,
+    pairs: Pairs,
+    tolerance: float = TOLERANCE,
+    *,
+    registers: bool = True,
+    varies: bool = False,
 ) -> Solution:
-    """Search, register the scenes with that motion, and search again."""
-    report(f"registering {len(stack.scenes.years)} scenes in {len(stack.pairs)} pairs")
-    state = _register(stack, fitted, timeline)
-    report("searching")
-    state = _start(state, find_start(stack, state.placed, reach))
-    # Long pairs wait for the second search, which finds their motion.
-    longest = max(pair.rung for pair in stack.main)
-    early = [pair for pair in fitted if pair.rung <= longest]
-    for _ in range(STEPS[0]):
-        state = _step(state, early)
-
-    report("searching again")
-    support = state.support(early)
-    reach = adapted(reach, stack, state.velocity, limit)
-    rock = stack.physics and find_rock(stack, state.placed, state.velocity, support)
-    return _start(state, find_start(stack, state.placed, reach, support.weigh_scenes()), rock)
+    """Take Gauss-Newton steps until the ice changes by less than the `tolerance`, pixels."""
+    for _ in range(MAX_STEPS):
+        state, change = take_step(state, pairs, registers, varies)
+        if change < tolerance:
+            break
+    return state
 
 
 def refine(state: Solution, scenes: Scenes, pairs: Pairs, start: Image) -> Image:
     """Solve the velocity of one period from its own pairs of registered scenes."""
-    stack = Stack(state.stack.scenes, pairs, state.stack.stationary, state.stack.physics)
+    stack = Stack(state.stack.scenes, pairs, state.stack.settings)
     pace = Pace.steady(state.pace.timeline, scenes, state.pace.nodes)
     state = replace(state, stack=stack, placed=scenes, velocity=start, pace=pace)
-    for _ in range(STEPS[1]):
-        state = _step(state, pairs, registers=False)
-    return state.velocity
+    return converge(state, pairs, registers=False).velocity
 
 
-def _register(stack: Stack, pairs: Pairs, timeline: Timeline) -> Solution:
-    """Begin with registered scenes, still ice, and the motion of the ground."""
+def register(stack: Stack, timeline: Timeline) -> Solution:
+    """Begin with registered scenes and no motion."""
     scenes, cells = stack.scenes, stack.cells
     ground = drift.visible_ground(scenes)
-    placement = find_placement(scenes, pairs, ground)
+    placement = find_placement(
+        scenes, [*stack.pairs, *stack.ties], ground, stack.settings.view_maps
+    )
     placed = placement.apply(scenes)
     velocity = np.zeros((cells.count, 2), np.float32)
-    at_rest = np.zeros(cells.count, bool)
-    if ground is not None:
-        velocity = search_ground(stack, placed)
-        at_rest = _find_rest(stack, velocity, placement)
-    prior = Prior(cells, stack.valley, stack.physics)
+    at_rest = stable_cells(stack) & (ground is not None)
+    prior = Prior(cells, stack.valley, stack.settings.physics)
     weights = np.ones((len(LADDER), cells.count), np.float32)
     pace = Pace.steady(timeline, scenes, Nodes(cells, velocity))
     return Solution(
@@ -262,48 +221,59 @@ def _find_rest(stack: Stack, velocity: Image, placement: Placement) -> Mask:
     return drift.ground_at_rest(velocity, stable_cells(stack), stack.interval, *trend)
 
 
-def _start(state: Solution, found: Image, rock: Mask | bool = False) -> Solution:
-    """Take the velocity of a search, which cannot resolve the margins."""
+def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
+    """Take the velocity of a search, except where the `judges` favour the present one."""
     stack, cells = state.stack, state.stack.cells
     flow = cells.smooth(found, FLOW_WINDOW)
-    prior = Prior(cells, find_valley(cells, stack.scenes.spacing, flow, rock), stack.physics)
-    profile, motion = prior.valley.profile, np.hypot(*found.T) * stack.interval
-    gain = np.minimum(1 / cells.smooth(profile, FLOW_WINDOW), 1 + OVERSHOOT / (motion + 1e-6))
-    shaped = gain * profile
-    # On fast ice, the search shows the true profile better, and the model would be pixels off.
-    is_slow = 1 / (1 + (motion / RESOLVED) ** 4)
-    start = found * (is_slow * shaped + (1 - is_slow) * np.minimum(2 * profile, 1))[:, None]
+    start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
+    if stack.settings.warm_start and judges:
+        new = Support(stack, state.placed, judges, start, cells.ice).fitted
+        old = Support(stack, state.placed, judges, state.velocity, cells.ice).fitted
+        is_better = cells.smooth(new - old, FLOW_WINDOW / 2) > BETTER
+        start = np.where(is_better[:, None], start, state.velocity)
     pace = Pace.steady(state.pace.timeline, stack.scenes, Nodes(cells, flow))
     velocity = np.where(cells.ice[:, None], start, state.velocity).astype(np.float32)
-    return replace(state, prior=prior, velocity=velocity, pace=pace)
+    return replace(state, velocity=velocity, pace=pace)
 
 
-def _with_margins(state: Solution) -> Solution:
+def with_margins(state: Solution) -> Solution:
+    """Let the images choose the profile along each stretch of the margin."""
     stack, leads = state.stack, state.pace.leads
     valley, velocity = fit_margins(stack, state.placed, state.prior.valley, state.velocity, leads)
-    return replace(state, prior=Prior(stack.cells, valley, stack.physics), velocity=velocity)
+    return replace(
+        state, prior=Prior(stack.cells, valley, stack.settings.physics), velocity=velocity
+    )
 
 
-def _without_retreat(state: Solution) -> Solution:
-    part = find_retreat(state.stack.cells, state.velocity, state.stack.snow)
-    retreat = part[:, None] * state.velocity
-    return replace(state, velocity=state.velocity - retreat, retreat=retreat)
+def take_step(
+    state: Solution, pairs: Pairs, registers: bool = True, varies: bool = False
+) -> tuple[Solution, float]:
+    """Take one Gauss-Newton step of the velocity, and perhaps of the registration and the pace.
 
-
-def _step(state: Solution, pairs: Pairs, registers: bool = True, varies: bool = False) -> Solution:
-    """Take one Gauss-Newton step of the velocity, and perhaps of the registration and the pace."""
+    Also return the mean length of the step on the ice, pixels.
+    """
     evidence = _gather(state, pairs, registers, varies)
     has_ground = bool(state.still_ground.any())
     nearby = state.prior.local_speed(state.velocity, 0.0)
     state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
     system = System(state, [state.weigh(each, rung) for rung, each in enumerate(evidence.rungs)])
+    before = state
     state = _improve_velocity(state, system)
     if varies:
         state = replace(state, pace=state.pace.improved(evidence.pulls, has_ground))
-    if not registers:
-        return state
+    if registers:
+        state = _improve_registration(state, evidence, system)
+    motion = np.hypot(*(state.velocity - before.velocity).T) * system.interval
+    in_time = np.hypot(*state.velocity.T) * (state.pace.leads - before.pace.leads).std(0)
+    motion = np.hypot(motion, in_time)
+    return state, float(motion[state.stack.cells.ice].mean())
+
+
+def _improve_registration(state: Solution, evidence: Evidence, system: System) -> Solution:
     shifts = state.placement.shifts + solve_shifts(state.stack.scenes, evidence.offsets)
     maps = solve_maps(state.placement.maps, evidence.maps, state.stack.cells)
+    if not state.stack.settings.view_maps:
+        maps[:] = np.median(maps, (1, 2), keepdims=True)
     state = _remove_drift(replace(state, placement=Placement(shifts, maps)), evidence, system)
     return replace(state, placed=state.placement.apply(state.stack.scenes))
 
@@ -311,7 +281,9 @@ def _step(state: Solution, pairs: Pairs, registers: bool = True, varies: bool = 
 def _improve_velocity(state: Solution, system: System) -> Solution:
     """Take the step of the velocity, and let the images choose the weight of the prior."""
     stack, ice = state.stack, state.stack.cells.ice
-    step = restore_speed(stack.cells, system.equations, state.velocity, system.step)
+    step = system.step
+    if stack.settings.restored_speed:
+        step = restore_speed(stack.cells, system.equations, state.velocity, step)
     equations, on_ice = system.equations.weighted(ice), system.optimum * ice[:, None]
     factor = favoured_factor(equations, system.rows, system.solver, on_ice, state.stiffness)
     length = np.hypot(*step.T) * system.interval
@@ -334,6 +306,7 @@ def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Soluti
         walls, response = drift.pull_of_walls(
             system.equations, system.penalty, system.solver, system.optimum, stack.interval
         )
+        walls = walls.weighted(stack.settings.wall_drift)
         if not state.had_ground and (still := state.still_ground).any():
             walls += drift.pull_of_ground(velocity[still], stack.interval)
         trend = trend_of(stack.scenes, placement.shifts)
@@ -361,14 +334,16 @@ def _gather(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evi
     # Ice that was faster in one year would otherwise shift that year's scenes.
     anchors = cells.patch_mean(state.at_rest) > 0 if state.at_rest.any() else patch_speed >= 0
     still = cells.patch_mean(state.still_ground) > 0
-    on_ground, separable = cells.patches[:, 0] == GROUND, orbits_are_separable(stack.scenes)
+    on_ground, separable = cells.patches[:, 0] == GROUND, stack.separable
     # The edge of a snout retreats along the flow, and at its own pace.
     weights = (state.weights * (1 - state.front)).astype(np.float32)
-    for pair, fit in state.fit(pairs, TERMS if registers or varies else STILL_X):
-        i, j, interval, rung, _ = pair
-        total.rungs[rung] += fit.moving.chain(interval)
-        total.scores.add(pair, fit)
-        if varies:
+    ties = set(stack.ties if registers else ())
+    for pair, fit in state.fit([*pairs, *sorted(ties)], TERMS if registers or varies else STILL_X):
+        i, j, interval, rung = pair
+        if pair not in ties:
+            total.rungs[rung] += fit.moving.chain(interval)
+            total.scores.add(pair, fit)
+        if varies and pair not in ties:
             if still.any():
                 anchor = fit.both.total(still)
             else:

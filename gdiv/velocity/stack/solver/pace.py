@@ -126,7 +126,7 @@ class Pace:
         self, pulls: dict[Pair, Pull], modes: Series, speed: float, has_ground: bool
     ) -> Estimate:
         """Fit the modes on all ice, together with false motions that many pairs share."""
-        first, second, intervals, rungs, _ = map(np.array, zip(*pulls, strict=True))
+        first, second, intervals, rungs = map(np.array, zip(*pulls, strict=True))
         pull, weight = np.array([each.whole for each in pulls.values()]).T / REDUNDANCY
         pull += weight * (modes @ self.whole.amounts[0])
         unit, timeline = np.eye(len(self._modes)), self.timeline

@@ -73,7 +73,9 @@ def orbits_are_separable(scenes: Scenes) -> bool:
     return bool(within.var() >= SEPARABLE * scenes.years.var())
 
 
-def find_placement(scenes: Scenes, pairs: Pairs, ground: Mask | None) -> Placement:
+def find_placement(
+    scenes: Scenes, pairs: Pairs, ground: Mask | None, mapped: bool = True
+) -> Placement:
     """Register the scenes of each orbit on the `ground`, or else on the ice; then the orbits."""
     maps = np.zeros((scenes.orbits.max() + 1, *pool(scenes.ice, PATCH).shape, 2), np.float32)
     within = [pair for pair in pairs if scenes.orbits[pair.first] == scenes.orbits[pair.second]]
@@ -84,6 +86,8 @@ def find_placement(scenes: Scenes, pairs: Pairs, ground: Mask | None) -> Placeme
         placed = placement.apply(scenes)
         for orbit in range(1, len(maps)):
             maps[orbit] = _find_map(placed, pairs, orbit, target)
+    if not mapped:
+        maps[:] = np.median(maps, (1, 2), keepdims=True)
     return placement
 
 

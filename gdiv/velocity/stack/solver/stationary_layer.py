@@ -43,8 +43,8 @@ from gdiv.velocity.stack.inputs.splines import interpolate_down, spline_slopes, 
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 
 #: Penalty of the stationary layer where slow motion makes it look like the moving one. What rock
-#: and bare ice show mostly belongs to their material; what snow shows is mostly shading.
-ON_GROUND, ON_BARE_ICE, ON_SNOW = 10.0, 0.3, 0.02
+#: shows belongs to its material; part of what ice shows is shading.
+ON_GROUND, ON_ICE = 10.0, 0.15
 #: Penalty that takes a predictor out of the fit.
 WITHOUT = 1e9
 #: Energy of a patch below which nothing is fitted: a fortieth of the typical one.
@@ -86,10 +86,9 @@ class Fit(NamedTuple):
     seen: Mask  # cells with data in both scenes
 
 
-def stationary_penalty(cells: Cells, snow: Image, stationary: bool) -> Image:
-    """Penalty of each patch; `snow` is that of each cell. Without `stationary`, it is infinite."""
-    on_ice = ON_BARE_ICE * (ON_SNOW / ON_BARE_ICE) ** snow
-    penalty = cells.patch_mean(np.where(cells.ice, on_ice, ON_GROUND))
+def stationary_penalty(cells: Cells, stationary: bool) -> Image:
+    """Penalty of each patch. Without `stationary`, it is infinite."""
+    penalty = cells.patch_mean(np.where(cells.ice, ON_ICE, ON_GROUND))
     return penalty if stationary else np.full_like(penalty, np.inf)
 
 

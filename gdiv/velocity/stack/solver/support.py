@@ -1,8 +1,8 @@
 """Measure how well the images support a velocity, by comparing it with its reverse.
 
 Whatever stays in place fits both equally well, so only texture that moves can tell them apart.
-Pairs that the solution has used overstate the support, since it has followed their noise. Pairs
-that were held out share scenes with them, but not the products of their noise.
+Pairs that the solution has used overstate the support, since it has followed their noise;
+`check.py` therefore scores each scene by a velocity that was found without it.
 """
 
 from collections.abc import Iterable
@@ -10,8 +10,8 @@ from functools import cached_property
 
 import numpy as np
 
-from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.stack.inputs.cells import ICE, PATCH, WINDOW, blur, pool
+from gdiv.images.arrays import Image, Mask, Series
+from gdiv.velocity.stack.inputs.cells import WINDOW
 from gdiv.velocity.stack.inputs.pairs import ANNUAL, LADDER, Pair, Pairs
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.solver.fitting import Stack
@@ -25,17 +25,8 @@ DISTINCT = 1.0
 SHARED = 0.1
 #: Area of which the scores are independent, pixels.
 WINDOW_AREA = 4 * np.pi * WINDOW**2
-#: Sigma of the window of the held-out pairs, pixels; they are fewer than the others.
+#: Sigma of the window of the check, pixels; its searches are coarser than the solution.
 CHECK_WINDOW = 14.0
-#: Sigma of the window in which the weight of a scene is found, pixels.
-SCENE_WINDOW = 40.0
-#: Weight of a scene that has shown no motion, relative to the mean; it may show other ice.
-LOWEST = 0.4
-
-
-def count_windows(stack: Stack) -> float:
-    """Count the independent scores on the ice."""
-    return max(stack.scenes.ice.sum() / WINDOW_AREA, 1)
 
 
 class Support:
@@ -89,32 +80,16 @@ class Support:
 
     @cached_property
     def fitted(self) -> Image:
-        """Score of the pairs that the solution has used."""
-        return self.score([pair for pair in self._gains if not pair.held_out])
+        """Score of all pairs."""
+        return self.score(list(self._gains))
 
-    @cached_property
-    def held_out(self) -> Image:
-        """Score of the others."""
-        return self.score([pair for pair in self._gains if pair.held_out])
+    def mean_gains(self) -> Series:
+        """Average the gain of each pair over all ice."""
+        patches = self._stack.cells.patch[self._stack.cells.ice]
+        weighted = (gain * self._weights[pair] for pair, gain in self._gains.items())
+        return np.array([each[patches].mean() for each in weighted])
 
-    def confirmation(self, moving: Mask) -> float:
-        """Compute the standard score of the held-out pairs over all ice; only `moving` ice adds."""
-        mean = (self.held_out * moving)[self._stack.cells.ice].mean()
-        return float(mean * count_windows(self._stack) ** 0.5)
-
-    def weigh_scenes(self) -> Image:
-        """Weigh each scene by its moving texture, in each patch; (scenes, rows, columns)."""
-        scenes, patches = self._stack.scenes, self._stack.cells.patches
-        sums = np.zeros((2, len(scenes.years), len(patches)), np.float32)
-        for pair, weight in self._weights.items():
-            sums[:, [pair.first, pair.second]] += np.array([[weight * self._gains[pair]], [weight]])
-        grids = np.zeros((*sums.shape[:2], *pool(scenes.ice, PATCH).shape), np.float32)
-        _, rows, columns = patches[patches[:, 0] == ICE].T
-        grids[..., rows, columns] = sums[..., : len(rows)]
-        # The whole glacier counts too, since cloud and fresh snow often cover all of it.
-        gain, count = (
-            np.array([blur(grid, SCENE_WINDOW / PATCH) + grid.mean() for grid in each])
-            for each in grids
-        )
-        mean = (gain / (count + 1e-3)).clip(0)
-        return (LOWEST + (1 - LOWEST) * mean / (mean.mean(0) + 1e-6)).clip(0, 2)
+    def include(self, other: "Support") -> None:
+        """Add other pairs, which may have judged another velocity."""
+        self._gains |= other._gains
+        self._weights |= other._weights

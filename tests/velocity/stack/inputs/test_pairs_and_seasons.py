@@ -18,17 +18,16 @@ def test_the_number_of_pairs_grows_in_proportion_to_the_scenes():
     assert counts[2] < 2.3 * counts[1] and counts[3] < 2.2 * counts[2]
 
 
-def test_pairs_span_days_to_a_decade_and_a_quarter_is_held_out():
+def test_pairs_span_days_to_a_decade():
     pairs = choose_pairs(summers(10, 8))
     intervals = np.abs([pair.interval for pair in pairs])
     assert intervals.min() < 0.05 and intervals.max() > 5.5
-    assert np.mean([pair.held_out for pair in pairs]) == pytest.approx(0.25, abs=0.02)
     assert np.mean([pair.interval > 0 for pair in pairs]) == pytest.approx(0.5, abs=0.05)
 
 
 @pytest.mark.parametrize("years", [[0, 0.01], [0, 1], [0, 18, 50, 57, 62, 67, 70], [0, 0, 3]])
 def test_any_dates_leave_a_main_pair_to_fit(years):
-    assert not all(pair.held_out for pair in main_pairs(choose_pairs(np.array(years, float))))
+    assert main_pairs(choose_pairs(np.array(years, float)))
 
 
 @pytest.mark.parametrize(
@@ -58,3 +57,8 @@ def test_many_scenes_give_annual_pairs_that_show_the_seasons(scenes):
     beside = np.array([abs(abs(pair.interval) - 1) for pair in pairs if pair.rung == 2])
     assert np.mean(beside > 0.1) > 0.3 and np.mean(beside < 0.05) > 0.3
     assert len({scene for pair in pairs if pair.rung == 2 for scene in pair[:2]}) == 4 * scenes
+
+
+def test_a_stack_of_four_weeks_uses_its_longest_interval():
+    years = np.array([0, 3, 5, 8, 13, 18, 23, 28]) / 365.25
+    assert max(abs(pair.interval) for pair in main_pairs(choose_pairs(years))) == years[-1]

@@ -9,9 +9,9 @@ from gdiv.velocity.stack.solver.physics.prior import Prior, favoured_factor
 from gdiv.velocity.stack.solver.physics.valley import find_valley
 
 
-def make_cells(half_width=24, length=160, end=None):
-    rows, columns = np.indices((4 * half_width, length))
-    ice = (np.abs(rows + 0.5 - 2 * half_width) < half_width) & (columns < (end or length))
+def make_cells(half_width=24, length=160):
+    rows, _ = np.indices((4 * half_width, length))
+    ice = np.abs(rows + 0.5 - 2 * half_width) < half_width
     return Cells(ice, ice)
 
 
@@ -29,14 +29,7 @@ def test_the_width_and_the_profile_follow_the_outline():
     assert valley.pixel_profile[24, 80] < 0.2
 
 
-def test_a_margin_through_which_the_ice_flows_out_is_no_wall():
-    cells = make_cells(end=140)
-    east = np.tile([1.0, 0.0], (cells.count, 1))
-    assert find_valley(cells, 10, east).pixel_profile[48, 139] > 0.9
-    assert find_valley(cells, 10, -east).pixel_profile[48, 139] < 0.3
-
-
-def test_flow_along_the_valley_is_free_and_flow_through_its_walls_is_not():
+def test_sheared_flow_along_the_valley_is_free_and_divergence_is_not():
     cells = make_cells()
     assert penalty(cells, lambda profile, _: [profile, 0 * profile]) < 1e-3
     assert penalty(cells, lambda profile, _: [0 * profile, profile]) > 100
@@ -57,14 +50,6 @@ def test_a_component_that_is_left_free_keeps_the_solution_of_the_other():
     assert free.matrix[1] == pytest.approx([0, 0], abs=1e-9)
     solution = np.linalg.solve(equations.matrix, equations.right)
     assert free.right[0] / free.matrix[0, 0] == pytest.approx(solution[0])
-
-
-def test_parallel_walls_guide_the_middle_of_a_valley_but_not_a_basin():
-    cells = make_cells()
-    assert np.abs(find_valley(cells, 10).channel).mean(0) == pytest.approx([0, 1], abs=0.1)
-    assert not find_valley(cells, 50).channel.any()
-    everywhere = np.ones((64, 64), bool)
-    assert not find_valley(Cells(everywhere, everywhere), 10).channel.any()
 
 
 @pytest.mark.parametrize(("information", "low", "high"), [(0.1, 1, 1.3), (1000, 3, np.inf)])

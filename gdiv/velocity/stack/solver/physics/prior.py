@@ -13,7 +13,7 @@ from scipy import sparse
 
 from gdiv.images.arrays import Image
 from gdiv.velocity.stack.inputs.cells import CELL, Cells, Numbers, Zones
-from gdiv.velocity.stack.solver.numerics.equations import Equations, block_diagonal
+from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.physics.valley import Valley
 
 #: Down, right and weight of each cell of a finite difference.
@@ -33,16 +33,12 @@ class Weights:
     """Weights of the squared rows, for a velocity relative to the local speed.
 
     They were chosen on drawn tongues, and by how well they fill gaps cut into real stacks.
-    Five times the curvature flattens real streams; five times the wall slows narrow ice.
+    Five times the curvature flattens real streams.
     """
 
     slope: float = 20.0
     curvature: float = 20.0  # per squared half-width in cells
     divergence: float = 80.0  # without a thickness, continuous flux is a small divergence
-    through_wall: float = 60.0
-    # Between parallel walls, the ice follows them and keeps its profile.
-    slope_across: float = 200.0
-    flow_across: float = 400.0  # divided by the squared half-width in cells
     speed_window: float = 16.0  # sigma of the local speed, pixels
     # The local speed includes this part of the mean square speed of all ice, or ice that seems
     # still could never start to move.
@@ -64,7 +60,7 @@ CONFIDENCE = 12.0
 
 
 class Prior:
-    """Rows for the velocity (cells, 2) of one valley; `physics` adds profile, flux and walls."""
+    """Rows for the velocity (cells, 2) of one valley; `physics` adds profile and flux."""
 
     def __init__(self, cells: Cells, valley: Valley, physics: bool) -> None:
         self.cells = cells
@@ -85,31 +81,14 @@ class Prior:
         rows = [sparse.kron(flattened, np.eye(2))]
         if physics:
             gradient = [differences(cells.numbers, cells.zones, [n]) for n in (ALONG_X, ALONG_Y)]
-            crossing = block_diagonal((valley.channel / widths[:, None])[:, None]).tocsr()
-            rows += [
-                self._divergence(*gradient),
-                self._slope_across(*gradient),
-                WEIGHTS.flow_across**0.5 * crossing[cells.ice],
-                self._through_walls(),
-            ]
+            rows.append(self._divergence(*gradient))
         self._rows = sparse.vstack(rows, "csr")
         self._rows.eliminate_zeros()
         self._means = _mean_of_rows(self._rows)
 
-    def _slope_across(self, along_x: Any, along_y: Any) -> Any:
-        # One corner stands for the four cells of a row, whose vectors may differ in sign.
-        channel = self.valley.channel[along_x.indices[along_x.indptr[:-1]]]
-        x, y = map(sparse.diags_array, channel.T)
-        slope = (x @ along_x + y @ along_y) @ sparse.diags_array(1 / self.valley.profile)
-        return WEIGHTS.slope_across**0.5 * sparse.kron(slope[channel.any(1)], np.eye(2))
-
     def _divergence(self, along_x: Any, along_y: Any) -> Any:
         divergence = sparse.kron(along_x, [[1, 0]]) + sparse.kron(along_y, [[0, 1]])
         return WEIGHTS.divergence**0.5 * divergence
-
-    def _through_walls(self) -> Any:
-        components = block_diagonal(self.valley.normal[:, None]).tocsr()
-        return WEIGHTS.through_wall**0.5 * components[self.valley.wall]
 
     def local_speed(self, velocity: Image, slowest: float) -> Image:
         """Estimate the speed in the middle of the valley near each cell, at least `slowest`."""
@@ -122,10 +101,6 @@ class Prior:
     def rows(self, speed: Image) -> Any:
         """Scale the rows by the local speed of each cell."""
         return sparse.diags_array(1 / (self._means @ speed.repeat(2)).clip(1e-12)) @ self._rows
-
-    def roughness(self, rows: Any, velocity: Image) -> Image:
-        """Divide the penalty of a velocity among the cells."""
-        return (self._means.T @ (rows @ velocity.ravel()) ** 2).reshape(-1, 2).sum(1)
 
 
 def restore_speed(cells: Cells, equations: Equations, velocity: Image, step: Image) -> Image:

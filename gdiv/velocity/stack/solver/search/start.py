@@ -19,7 +19,6 @@ from gdiv.velocity.stack.inputs.pairs import ANNUAL, Pairs, at_most, typical_int
 from gdiv.velocity.stack.inputs.scenes import VARIANCE, Scenes
 from gdiv.velocity.stack.solver.numerics.correlation import Correlator, add_neighbours
 from gdiv.velocity.stack.solver.numerics.semi_global import sum_along_paths
-from gdiv.velocity.stack.solver.physics.guidance import Guidance
 
 
 @dataclass(frozen=True)
@@ -59,25 +58,22 @@ class Found(NamedTuple):
 class Searcher:
     """Searches of one zone of some registered scenes."""
 
-    def __init__(
-        self, scenes: Scenes, zone: Mask, stationary: bool, guidance: Guidance | None = None
-    ) -> None:
+    def __init__(self, scenes: Scenes, zone: Mask, stationary: bool) -> None:
         self.patches = pool(zone, PATCH) > 0
         self._numbers = number_cells(self.patches)
         self._plain = self._moving = Correlator(scenes.images * zone, self.patches)
         self._stationary = stationary
         if stationary:
             self._moving = Correlator(without_stationary(scenes, zone), self.patches)
-        self._guidance = guidance
 
-    def search(self, pairs: Pairs, fastest: float, weights: Image | None = None) -> Found:
-        """Search up to `fastest` pixels per year; `weights` are (scenes, rows, columns)."""
+    def search(self, pairs: Pairs, fastest: float) -> Found:
+        """Search up to `fastest` pixels per year."""
         intervals = [abs(pair.interval) for pair in pairs]
         count = min(int(fastest * np.quantile(intervals, 0.8) / SEARCH.step) + 1, SEARCH.steps)
         count = max(count, 6)  # fewer candidates do not show the noise
         speeds = np.linspace(-fastest, fastest, 2 * count + 1)
         interval = typical_interval(pairs)
-        moving = self._scores(pairs, speeds, weights)
+        moving = self._scores(pairs, speeds)
         reverse = moving[:, ::-1, ::-1].clip(0)
         between_seasons = pairs[0].rung >= ANNUAL
         # Within a season, what stays in place cannot be removed, but it fits the reverse as well.
@@ -85,8 +81,6 @@ class Searcher:
         cost: Image = f32(part) * reverse - moving
         if self._stationary and between_seasons:
             self._add_plain(cost, pairs, speeds, interval)
-        if self._guidance:
-            cost += self._guidance.cost(moving, speeds * interval)
         change = SEARCH.change * interval * fastest / count
         total = sum_along_paths(cost, self._numbers, f32(change), f32(SEARCH.jump))
         # Without any evidence, the slowest candidate wins.
@@ -101,7 +95,7 @@ class Searcher:
         """Find the best velocity of each patch alone, to a pixel, in a fraction of the time."""
         count = max(round(fastest * typical_interval(pairs)), 6)
         speeds = np.linspace(-fastest, fastest, 2 * count + 1)
-        scores = self._scores(pairs, speeds, None).reshape(-1, len(speeds) ** 2)
+        scores = self._scores(pairs, speeds).reshape(-1, len(speeds) ** 2)
         scores -= scores[:, ::-1].clip(0)
         down, right = np.divmod(scores.argmax(1), len(speeds))
         return self._on_grid(np.stack([speeds[right], speeds[down]], -1), scores.max(1))
@@ -112,15 +106,14 @@ class Searcher:
         found.velocity[self.patches], found.score[self.patches] = velocity, score
         return found
 
-    def _scores(self, pairs: Pairs, speeds: Series, weights: Image | None) -> Image:
+    def _scores(self, pairs: Pairs, speeds: Series) -> Image:
         """Standard score of the correlation of all pairs, for each patch and velocity."""
         square = SEARCH.square * (len(pairs) > 1)
 
         def correlate(part: Pairs) -> Image:
             volume = np.zeros((self.patches.sum(), len(speeds), len(speeds)), np.float32)
             for i, j, interval, *_ in part:
-                weight = 1.0 if weights is None else (weights[i] * weights[j])[self.patches]
-                self._moving.add(volume, i, j, speeds * interval, weight, square)
+                self._moving.add(volume, i, j, speeds * interval, square=square)
             return volume
 
         # Always two parts, so that the sum does not depend on the number of threads.

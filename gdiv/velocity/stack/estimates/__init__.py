@@ -1,1 +1,0 @@
-"""Speeds for the balance flow, which stand in where a solution fails its check."""

@@ -1,0 +1,45 @@
+"""The rules of the stack, each with a switch.
+
+`python bench/ablation.py` switches them off in turn. A rule stays only while its gain exceeds the
+scatter between seeds and crops. The thresholds of a rule stand in the module that is named here.
+"""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Settings:
+    """Switches of the solver; only the first three are options of `gdiv.velocity_from_stack`."""
+
+    #: Model the layer that stays in place (`solver/stationary_layer.py`).
+    stationary: bool = True
+    #: Expect a profile across the ice and little divergence (`solver/physics/prior.py`).
+    physics: bool = True
+    #: Let the speed vary in time (`solver/pace.py`).
+    unsteady: bool = True
+    #: Solve moving ice beside the outline too (`solver/search/neighbours.py`).
+    neighbours: bool = True
+    #: Let the images choose dead, sheared or free margins (`solver/margins.py`).
+    margins: bool = True
+    #: Ignore motion across a wall, which a retreating edge imitates (`solver/model.py`).
+    rims: bool = True
+    #: Give stripes along slow ice to the moving layer (`inputs/stripes.py`).
+    stripes: bool = True
+    #: Let pairs within a season take over where the texture does not last (`solver/fitting.py`).
+    short_pairs: bool = True
+    #: Enlarge the pixels if the ice moves beyond every search (`solver/search/reach.py`).
+    enlarged_pixels: bool = True
+    #: Keep the first solution where the second search is no better (`solver/model.py`).
+    warm_start: bool = True
+    #: Undo the slowing that the prior causes on faint ice (`solver/physics/prior.py`).
+    restored_speed: bool = True
+    #: Give each viewing geometry a map instead of one shift (`solver/registration.py`).
+    view_maps: bool = True
+    #: Without stable ground, let the walls limit the drift of the scenes (`solver/drift.py`).
+    wall_drift: bool = True
+    #: Withhold the vectors on water (`inputs/lost_ice.py`).
+    lakes: bool = True
+    #: Search each period for a surge (`change/events.py`).
+    events: bool = True
+    #: Seed of the direction of each pair. Results differ by chance alone.
+    seed: int = 0

@@ -1,0 +1,95 @@
+"""Check a solution by cross-validation over whole scenes.
+
+The scenes are dealt into folds. The search is repeated without each fold, and the scenes of that
+fold then compare its result with the reverse motion. Chance is measured on the same scenes, in
+two ways: by the pairs that favour the reverse, and by a decoy motion across the flow.
+"""
+
+from dataclasses import replace
+from typing import NamedTuple
+
+import numpy as np
+
+from gdiv.images.arrays import Image, Mask, Series
+from gdiv.velocity.stack.inputs.cells import CELL
+from gdiv.velocity.stack.inputs.pairs import ANNUAL
+from gdiv.velocity.stack.solver.model import Solution
+from gdiv.velocity.stack.solver.search.reach import Reach, find_start
+from gdiv.velocity.stack.solver.support import CHECK_WINDOW, WINDOW_AREA
+
+#: Number of folds; each search then keeps more than half of the pairs.
+FOLDS = 4
+#: Most pairs of a rung in the search of a fold; all folds then cost as much as one full search.
+PAIRS = 24
+#: Sigma of the smoothing that removes the steps between the candidates of a search, pixels.
+SMOOTHING = 6.0
+#: Score over all ice from which there is a result. Chance has longer tails than a Gaussian: real
+#: scenes with shuffled dates reach 3.
+PASSED = 3.5
+#: Weight from which a rung carries a cell.
+CARRIES = 0.5
+
+
+class Check(NamedTuple):
+    """Result of the cross-validation; scores are multiples of the measured level of chance."""
+
+    local: Image  # score of each cell
+    whole: float  # score of all ice
+
+    @property
+    def passed(self) -> bool:
+        """Whether the scenes confirm any motion."""
+        return self.whole >= PASSED
+
+
+def cross_validate(state: Solution, reach: Reach) -> Check:
+    """Let each scene judge a motion that was found without it; two scenes judge the solution."""
+    stack, cells = state.stack, state.stack.cells
+    reach = _carrying(state, reach)
+    folds = np.arange(len(stack.scenes.years)) % FOLDS
+    held_out = state.support([])
+    decoy = state.support([])
+    for fold in np.unique(folds):
+        found = _search_with(state, reach, folds != fold)
+        across = found[:, ::-1] * np.array([1, -1], np.float32)
+        judges = [pair for pair in stack.pairs if folds[pair.first] == fold]
+        held_out.include(replace(state, velocity=found).support(judges))
+        decoy.include(replace(state, velocity=across).support(judges))
+    local_chance = np.sqrt(np.mean(decoy.fitted[cells.ice] ** 2))
+    return Check(
+        local=cells.smooth(held_out.fitted, CHECK_WINDOW) / max(local_chance, 1),
+        whole=score_against_chance(held_out.mean_gains(), decoy.mean_gains(), len(folds)),
+    )
+
+
+def score_against_chance(gains: Series, decoys: Series, scenes: int) -> float:
+    """Divide the sum of the gains of all pairs by its spread under chance.
+
+    Chance favours a motion as often as its reverse, so the negative gains hold half of its
+    variance. Such errors belong to scenes, and all pairs of a scene repeat them.
+    """
+    pairs_per_scene = 2 * len(gains) / scenes
+    contradiction = 2 * np.sum(np.minimum(gains, 0) ** 2)
+    variance = pairs_per_scene * contradiction + np.sum(decoys**2)
+    return float(gains.sum() / np.sqrt(variance + 1e-3))
+
+
+def _carrying(state: Solution, reach: Reach) -> Reach:
+    """Keep the longest rung, and the shorter ones that carry some ice; this saves time."""
+    weights = state.weights[:, state.stack.cells.ice]
+    needs_short = (weights.max(0) > CARRIES) & (weights[ANNUAL:].max(0) < CARRIES)
+    areas = CELL**2 * np.bincount(weights.argmax(0), needs_short, len(weights))
+    return {
+        rung: reach[rung] for rung in reach if rung == max(reach) or areas[rung] > WINDOW_AREA / 2
+    }
+
+
+def _search_with(state: Solution, reach: Reach, kept: Mask) -> Image:
+    """Search the `kept` scenes alone. Registration and margins are those of the solution."""
+    stack, placed = state.stack, state.placed
+    if len(kept) == 2:
+        return state.velocity
+    pairs = [pair for pair in stack.pairs if kept[pair.first] and kept[pair.second]]
+    scenes = replace(placed, images=placed.images * kept[:, None, None])
+    found = stack.cells.smooth(find_start(stack, scenes, pairs, reach, PAIRS), SMOOTHING)
+    return found * state.prior.valley.profile[:, None]

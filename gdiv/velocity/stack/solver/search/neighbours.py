@@ -1,0 +1,74 @@
+"""Find the ice beside an outline, which is then solved with the ice inside.
+
+Inventories cut glaciers at divides and moraines, and users draw rectangles. Such an edge is no
+wall, and what lies beyond it is no stable ground.
+"""
+
+from dataclasses import replace
+
+import numpy as np
+from scipy import ndimage
+
+from gdiv.images.arrays import Mask
+from gdiv.velocity.stack.inputs.cells import CELL, WINDOW
+from gdiv.velocity.stack.inputs.pairs import Pairs, at_most, typical_interval
+from gdiv.velocity.stack.inputs.scenes import Scenes
+from gdiv.velocity.stack.settings import Settings
+from gdiv.velocity.stack.solver.fitting import Stack
+from gdiv.velocity.stack.solver.registration import find_placement, trend_of
+from gdiv.velocity.stack.solver.search.reach import (
+    CLEAR,
+    LIKELY,
+    PROBE_PAIRS,
+    Plan,
+    searched_pairs,
+    to_cells,
+)
+from gdiv.velocity.stack.solver.search.start import Searcher
+from gdiv.velocity.stack.solver.support import WINDOW_AREA, Support
+
+#: Mean support that a region needs in the earlier and in the later half of the scenes. A jump of
+#: the geolocation also moves the ground, but only in one of them.
+STEADY = 1.0
+
+
+def find_neighbours(scenes: Scenes, pairs: Pairs, plan: Plan, settings: Settings) -> Mask:
+    """Find the pixels outside the outline that move steadily against the scenes' geolocation."""
+    outside = scenes.seen & ~scenes.ice
+    if outside.sum() < WINDOW_AREA:
+        return np.zeros_like(outside)
+    scenes = replace(scenes, ice=outside)
+    stack = Stack(scenes, pairs, settings)
+    cells = stack.cells
+    searched = at_most(searched_pairs(pairs)[plan.rung], PROBE_PAIRS)
+    interval = typical_interval(searched)
+    placement = find_placement(scenes, pairs, outside)
+    drift, _ = trend_of(scenes, placement.shifts)
+    if np.hypot(*drift) * interval > CLEAR / 2:  # the scenes may have been registered on ice
+        placement = find_placement(scenes, pairs, None)
+    placed = placement.apply(scenes)
+    searcher = Searcher(placed, outside, settings.stationary)
+    found = searcher.search(searched, plan.reach[plan.rung])
+    velocity = to_cells(found.velocity, searcher.patches, cells)
+    moves = cells.ice & (np.hypot(*velocity.T) * interval > CLEAR)
+
+    judges = [pair for pair in pairs if pair.rung <= searched[-1].rung]
+    # Without ground, the orbits are not registered well enough to judge slow motion.
+    judges = [pair for pair in judges if scenes.orbits[pair.first] == scenes.orbits[pair.second]]
+    support = Support(stack, placed, judges, velocity, moves)
+    moves &= support.fitted > LIKELY
+    regions = cells.pick(ndimage.label(cells.to_grid(moves))[0])
+    sizes = np.bincount(regions)
+    # A region must exceed chance by one sigma over a whole window, or by more over less.
+    is_ice = np.bincount(regions, support.fitted - LIKELY) * CELL**2 > WINDOW_AREA
+    middle = len(scenes.years) // 2
+    earlier = [pair for pair in judges if max(pair[:2]) <= middle]
+    later = [pair for pair in judges if min(pair[:2]) >= middle]
+    for half in (earlier, later):
+        is_ice &= np.bincount(regions, support.score(half)) > STEADY * sizes
+    share = cells.smooth(moves & is_ice[regions], WINDOW)
+    neighbours = outside & (cells.to_pixels(share) > 0.5)
+    # A gap that is too small to be measured would become a wall.
+    gaps = ndimage.label(outside & ~neighbours)[0]
+    is_small = (np.bincount(gaps.ravel()) < WINDOW_AREA)[gaps] & outside
+    return ndimage.binary_propagation(neighbours, mask=is_small)
