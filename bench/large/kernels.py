@@ -24,7 +24,7 @@ from gdiv.velocity.stack.solver.numerics.banded import Banded
 from gdiv.velocity.stack.solver.numerics.correlation import Correlator
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.numerics.semi_global import sum_along_paths
-from gdiv.velocity.stack.solver.pace_evidence import Nodes, measure_pull
+from gdiv.velocity.stack.solver.speed_factor_evidence import Nodes, measure_gradient
 from gdiv.velocity.stack.solver.stationary_layer import TERMS, Source, fit_pair, stationary_penalty
 
 #: Side of the images, and their true displacement (down, right), pixels.
@@ -67,7 +67,7 @@ def list_kernels(first: np.ndarray, second: np.ndarray) -> dict[str, Kernel]:
     sides = np.ones((unknowns, LANES), np.float32)
     moving = fit_pair(first, source, source, motion, cells.ice, cells, penalty).moving
     weights, nodes = np.ones(cells.count, np.float32), Nodes(cells, motion)
-    pair = Pair(first=0, second=1, interval=1.0, rung=ANNUAL)
+    pair = Pair(first=0, second=1, interval=1.0, lag=ANNUAL)
     return {
         "search": Kernel(
             lambda: correlator.add(volume, 0, 1, SEARCHED),
@@ -87,7 +87,7 @@ def list_kernels(first: np.ndarray, second: np.ndarray) -> dict[str, Kernel]:
         ),
         "substitution": Kernel(lambda: factor.solve(sides), 4 * width * sides.size),
         "projection": Kernel(
-            lambda: measure_pull(moving, Equations.zeros(), motion, weights, pair, nodes),
+            lambda: measure_gradient(moving, Equations.zeros(), motion, weights, pair, nodes),
             PROJECTION * cells.count,
         ),
     }

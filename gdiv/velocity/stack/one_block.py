@@ -159,14 +159,14 @@ def _run_stages(
     report(f"registering {len(scenes.years)} scenes in {len(pairs)} pairs")
     state = register(stack, Timeline(problem.years, problem.seasons))
     report("searching")
-    early = [pair for pair in pairs if pair.rung <= stack.main[-1].rung]
-    found = find_start(stack, state.placed, early, plan.reach, SEARCHED_PAIRS[0])
+    early = [pair for pair in pairs if pair.lag <= stack.main[-1].lag]
+    found = find_start(stack, state.registered, early, plan.reach, SEARCHED_PAIRS[0])
     state = converge(start_from(state, found), early, ROUGH)
 
     # 3. The scenes are now registered well enough to show faint texture.
     report("searching again")
     reach = adapted(plan.reach, stack, state.velocity, limit)
-    found = find_start(stack, state.placed, pairs, reach, SEARCHED_PAIRS[1])
+    found = find_start(stack, state.registered, pairs, reach, SEARCHED_PAIRS[1])
     state = start_from(state, found, at_most(early, SEARCHED_PAIRS[0]))
 
     # 4. The margins are judged against the inner ice, which needs one step to be precise.
@@ -244,7 +244,7 @@ def _without_moving_lakes(state: Solution, lost: Integers, factor: int) -> Integ
     late = [pair for pair in stack.pairs if stack.scenes.seasons[-1] in stack.span_of(pair)]
     for number in range(1, count + 1):
         chosen = stack.cells.average(coarsen(lakes == number, factor)) > 0.5
-        support = Support(stack, state.placed, late, state.velocity, chosen, state.weights)
+        support = Support(stack, state.registered, late, state.velocity, chosen, state.weights)
         if support.fitted[chosen].sum() > LIKELY * chosen.sum():
             lost = np.where(lakes == number, NEVER, lost)
     return lost

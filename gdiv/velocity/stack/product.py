@@ -28,18 +28,18 @@ from gdiv.velocity.stack import STACK
 from gdiv.velocity.stack.blocks import Blocks, report
 from gdiv.velocity.stack.change.months import describe_months
 from gdiv.velocity.stack.change.statement import with_change
-from gdiv.velocity.stack.inputs.pairs import LADDER
+from gdiv.velocity.stack.inputs.pairs import LAG_CLASSES
 from gdiv.velocity.stack.inputs.seasons import name_seasons
 from gdiv.velocity.stack.large.layout import Window, meet, whole_of
 from gdiv.velocity.stack.large.tiled import StoredMap, Tile, list_tiles, write_tiles
-from gdiv.velocity.stack.maps.course import Course
 from gdiv.velocity.stack.maps.layers import ANNUAL, Layers
+from gdiv.velocity.stack.maps.periods import Periods
 from gdiv.velocity.stack.notes import Departure, collect_notes, give_verdict
 from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
 from gdiv.velocity.stack.settings import Settings
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH, stated_length
 
-#: Part of the information from which a rung of intervals is named.
+#: Part of the information from which a lag class is named.
 NAMED = 0.03
 #: Maps on which the statements about the whole stack rest.
 JUDGED = (
@@ -157,9 +157,9 @@ class _Solved:
         self._ice = cube.glacier.values
         stable = cube.stable.values if "stable" in cube else np.zeros_like(self._ice)
         self._blocks = Blocks(cube.reflectance.data, self._ice, stable, problem, folder)
-        self._course = Course(self._blocks, problem)
-        self._attributes = _describe(cube, self._course, problem, max_speed)
-        self._departures = np.zeros((len(self._course.spans), len(Departure._fields)))
+        self._periods = Periods(self._blocks, problem)
+        self._attributes = _describe(cube, self._periods, problem, max_speed)
+        self._departures = np.zeros((len(self._periods.spans), len(Departure._fields)))
 
     def load(self) -> xr.Dataset:
         return self._judge(self._assemble(whole_of(self._ice.shape)))
@@ -171,7 +171,7 @@ class _Solved:
         stored.update(self._judge(stored.sample(JUDGED)))
 
     def _assemble(self, window: Window) -> xr.Dataset:
-        layers = Layers(self._blocks, self._course, self._cube, self._fill, window)
+        layers = Layers(self._blocks, self._periods, self._cube, self._fill, window)
         velocity, departures = layers.assemble()
         self._departures += departures
         return velocity
@@ -186,14 +186,14 @@ class _Solved:
                 yield window, _located(tile, self._cube)
 
     def _with_change(self, velocity: xr.Dataset) -> xr.Dataset:
-        return with_change(velocity, self._course.errors, self._course.timeline.summer)
+        return with_change(velocity, self._periods.errors, self._periods.timeline.summer)
 
     def _judge(self, velocity: xr.Dataset) -> xr.Dataset:
         """Add the series, the verdict and the notes to all pixels, or to a sample of them."""
         departures = map(Departure._make, self._departures)
         by_year = dict(zip(velocity.year.values.tolist(), departures, strict=True))
         pixels = int(np.count_nonzero(self._ice))
-        notes = collect_notes(velocity, self._course.findings, self._max_speed, by_year, pixels)
+        notes = collect_notes(velocity, self._periods.findings, self._max_speed, by_year, pixels)
         texts = {"verdict": give_verdict(velocity, self._max_speed), "notes": "\n".join(notes)}
         return self._with_change(velocity).assign_attrs(self._attributes | texts)
 
@@ -260,16 +260,16 @@ def describe_problem(
 
 
 def _describe(
-    cube: xr.Dataset, course: Course, problem: Problem, max_speed: float | None
+    cube: xr.Dataset, periods: Periods, problem: Problem, max_speed: float | None
 ) -> dict[str, Any]:
     """Attributes that state the scenes, and what was chosen for them."""
     dates = pd.DatetimeIndex(cube.time.values)
-    findings = course.findings
+    findings = periods.findings
     is_synthetic = SYNTHETIC_MARK in cube.attrs
     first, last = f"{dates[0]:%Y-%m-%d}", f"{dates[-1]:%Y-%m-%d}"
     kind = " (synthetic images)" if is_synthetic else ""
-    parts = zip(LADDER, course.rungs, strict=True)
-    rungs = [f"{rung.name} {100 * part:.0f} %" for rung, part in parts if part >= NAMED]
+    parts = zip(LAG_CLASSES, periods.lags, strict=True)
+    lags = [f"{lag.name} {100 * part:.0f} %" for lag, part in parts if part >= NAMED]
     searched = problem.spacing * max(each.searched for each in findings)
     return {
         **CF_ATTRIBUTES,
@@ -281,13 +281,13 @@ def _describe(
         "scene_dates": " ".join(dates.strftime("%Y-%m-%d")),
         "relative_orbits": " ".join(str(orbit or "unknown") for orbit in problem.orbits),
         "pairs": max(each.pairs for each in findings),
-        "intervals": ", ".join(rungs),
+        "intervals": ", ".join(lags),
         "held_out_score": round(float(np.mean([each.confirmation for each in findings])), 1),
         "solved_pixel": problem.spacing * max(each.factor for each in findings),
         "bands": describe_weights(cube.band.values, np.mean([each.bands for each in findings], 0)),
         **{name: cube.attrs[name] for name in ["resampled"] if name in cube.attrs},
         **(MARKS if is_synthetic else {}),
         "max_speed": float(max_speed or round(searched)),
-        "travel_years": course.travel,
+        "travel_years": periods.travel,
         **describe_months([each.months for each in findings]),
     }

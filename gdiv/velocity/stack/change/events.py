@@ -1,4 +1,4 @@
-"""Search each period for motion that no pace of the mean field explains, such as a surge.
+"""Search each period for motion that no speed factor of the mean field explains, such as a surge.
 
 Summers come first, with their own pairs. The scenes of each summer are then moved to its mean date
 and added, so that one pair of such sums holds the evidence of a whole year. An event has a free
@@ -25,9 +25,10 @@ from gdiv.velocity.stack.solver.stationary_layer import FITTED
 
 #: Motion that is searched within a summer and over a year, pixels.
 REACH = (8.0, 30.0)
-#: Pairs of a summer: the fewest that can tell ice from shadows, and the most of a glance and a fit.
-FEWEST, GLANCED, MOST = 3, 16, 32
-#: Score of a glance that asks for a search, and the cells that must have it.
+#: Pairs of a summer: the fewest that can tell ice from shadows, and the most of a coarse search and
+#: a fit.
+FEWEST, COARSE_PAIRS, MOST = 3, 16, 32
+#: Score of a coarse search that asks for a search, and the cells that must have it.
 NOTICED, NOTICED_CELLS = 5.0, 24
 #: Score by which an event beats the mean motion at its edge, and at its best. The search follows
 #: noise up to about the first.
@@ -36,7 +37,7 @@ LIKELY, CERTAIN = 2.5, 5.0
 REFINED = 0.5
 #: Cells of the smallest event: about one window of the fit.
 SMALLEST = 60
-#: Difference from the mean motion that the pace cannot follow, pixels.
+#: Difference from the mean motion that the speed factor cannot follow, pixels.
 BEYOND = 1.2
 #: Score from which the mean motion stands, and the distance from an event up to which it must.
 STANDS, NEAR = 2.5, 64.0
@@ -47,7 +48,7 @@ ERROR, RELATIVE_ERROR = 0.3, 0.05
 
 
 class Event(NamedTuple):
-    """How each cell departs from its pace in one period."""
+    """How each cell departs from its speed factor in one period."""
 
     extra: Image  # (cells, 2); pixels per year
     error: Image
@@ -62,9 +63,9 @@ class Event(NamedTuple):
 
 def find_events(state: Solution, limit: float) -> dict[Span, Event]:
     """Search all summers and years up to a speed; return those with an event."""
-    if np.unique(state.placed.seasons).size < 2:
+    if np.unique(state.registered.seasons).size < 2:
         return {}
-    summers = _Search(state, state.placed, limit)
+    summers = _Search(state, state.registered, limit)
     events = _search_periods(state, summers, {})
     # An event lasts, and spreads: all periods get a closer search along its flow.
     return _search_periods(state, summers, events) if events else events
@@ -74,10 +75,10 @@ def _search_periods(
     state: Solution, search: "_Search", earlier: dict[Span, Event]
 ) -> dict[Span, Event]:
     """Search the summers and then the years, with the events of an `earlier` round as a guide."""
-    placed, timeline = state.placed, state.pace.timeline
+    registered, timeline = state.registered, state.speed_factor.timeline
     flow = state.velocity + sum(event.extra for event in earlier.values())
     guide = state.stack.cells.smooth(flow, PATCH) if earlier else None
-    summers = find_spans(placed.seasons, True)
+    summers = find_spans(registered.seasons, True)
     flows = {span: state.velocity_in(span) for span in summers}
     events: dict[Span, Event] = {}
 
@@ -98,14 +99,14 @@ def _search_periods(
             events[span] = event
 
     for span in summers:
-        pairs = _pairs_within(placed, span[0])
+        pairs = _pairs_within(registered, span[0])
         if len(pairs) >= FEWEST:
             keep(span, search.find(pairs, flows[span], guide, suspected(span), []))
         if span in events:
             flows[span] += events[span].extra
 
     search = _Search(state, _add_by_season(state, flows), search.limit)
-    for n, span in enumerate(find_spans(placed.seasons, False)):
+    for n, span in enumerate(find_spans(registered.seasons, False)):
         pair = Pair(n, n + 1, float(np.ptp(timeline.ends(span))), ANNUAL)
         beside = [events[each] for each in summers[n : n + 2] if each in events]
         keep(span, search.find([pair], state.velocity_in(span), guide, suspected(span), beside))
@@ -121,8 +122,8 @@ def _pairs_within(scenes: Scenes, season: int) -> list[Pair]:
 
 def _add_by_season(state: Solution, flows: dict[Span, Image]) -> Scenes:
     """Add the scenes of each summer as the ice lay on its mean date."""
-    scenes, cells = state.placed, state.stack.cells
-    seasons, middles = state.pace.timeline.seasons, state.pace.timeline.middles
+    scenes, cells = state.registered, state.stack.cells
+    seasons, middles = state.speed_factor.timeline.seasons, state.speed_factor.timeline.middles
     shown = np.isin(seasons, scenes.seasons)
     sums = np.zeros((len(flows), *scenes.ice.shape), np.float32)
     for total, middle, (span, flow) in zip(sums, middles[shown], flows.items(), strict=True):
@@ -156,7 +157,7 @@ class _Search:
         The `suspected` cells have an event just before or after it; `beside` are the events of the
         two summers of a year.
         """
-        cells, is_year = self._cells, pairs[0].rung == ANNUAL
+        cells, is_year = self._cells, pairs[0].lag == ANNUAL
         known = np.any([np.zeros(cells.count), *(each.measured for each in beside)], 0)
         found, measured = self._measure(pairs, expected, guide, known if is_year else suspected)
         distance = self._distance(known | measured)
@@ -201,7 +202,7 @@ class _Search:
     ) -> tuple[Image, Mask]:
         """Find another velocity, and the cells in which it is confirmed."""
         cells, searcher, interval = self._cells, self._searcher, typical_interval(pairs)
-        fastest = min(REACH[pairs[0].rung == ANNUAL] / interval, self.limit)
+        fastest = min(REACH[pairs[0].lag == ANNUAL] / interval, self.limit)
         nothing = expected, np.zeros(cells.count, bool)
 
         def differs(velocity: Image) -> Mask:
@@ -211,8 +212,8 @@ class _Search:
             return cells.ice & ahead & apart & (np.hypot(*velocity.T) * interval > DISTINCT)
 
         if guide is None:
-            glance = searcher.glance(at_most(pairs, GLANCED), fastest)
-            velocity, score = (each[*(cells.places // (PATCH // CELL)).T] for each in glance)
+            coarse_search = searcher.coarse_search(at_most(pairs, COARSE_PAIRS), fastest)
+            velocity, score = (each[*(cells.places // (PATCH // CELL)).T] for each in coarse_search)
             noticed = differs(velocity) & (score > NOTICED)
             if noticed.sum() < NOTICED_CELLS:
                 return nothing

@@ -1,6 +1,6 @@
 """The speed of all ice in each calendar month, where it moves by pixels within one.
 
-Each short pair is searched for the multiple of the mean field that fits it best, and the paces of
+Each short pair is searched for the multiple of the mean field that fits it best, and the speeds of
 the months explain these. That needs stable ground, since the shift of one scene would pass for a
 fast month beside a slow one.
 """
@@ -18,17 +18,18 @@ from gdiv.velocity.stack.solver.stationary_layer import FITTED
 MONTHS = 12
 #: Motion of a pair from which the two layers are apart, and up to which it is searched, pixels.
 SHORTEST, LONGEST = 2.0, 20.0
-#: Paces that are tried; they lie a pixel apart in the longest pair.
-PACES = np.arange(0.2, 2.2, 1 / LONGEST)
+#: Speed factors that are tried; they lie a pixel apart in the longest pair.
+SPEED_FACTORS = np.arange(0.2, 2.2, 1 / LONGEST)
 #: Cells that are searched: about twenty windows of the fit, on the clearest ice.
 SEARCHED = 1500
-#: Mean score of the best pace from which a pair counts; one sigma in every place, set by eye.
+#: Mean score of the best speed factor from which a pair counts; one sigma in every place, set by
+#: eye.
 CLEAR = 1.0
-#: Spread of the pace of a month, which leaves it nearly free, and of that of a season.
+#: Spread of the speed factor of a month, which leaves it nearly free, and of that of a season.
 MONTH_SPREAD, SEASON_SPREAD = 0.5, 0.1
 #: False motion in one registered scene and in one pair, and the misfit of a false match, pixels.
 SCENE_ERROR, PAIR_ERROR, MISFIT = 0.15, 0.15, 0.7
-#: Error of the pace above which a month has no value; most glaciers vary by little more.
+#: Error of the speed factor above which a month has no value; most glaciers vary by little more.
 ROUGHEST = 0.12
 #: Error relative to the spread of the months, since scenes sample each of them unevenly.
 UNEVEN = 0.2
@@ -45,33 +46,37 @@ def measure_months(state: Solution, first: float) -> Series | None:
     clarity = state.weights[:ANNUAL].max(0) * state.prior.valley.profile * stack.cells.ice
     chosen = stack.cells.ice & (clarity >= np.sort(clarity)[-SEARCHED:][0])
     speed = float(np.median(speeds[chosen]))
-    short = [pair for pair in stack.pairs if pair.rung < ANNUAL]
+    short = [pair for pair in stack.pairs if pair.lag < ANNUAL]
     pairs = [pair for pair in short if SHORTEST <= speed * abs(pair.interval) <= LONGEST]
-    paces = _search(state, pairs, chosen)
+    speed_factors = _search(state, pairs, chosen)
     years, seasons = first + stack.scenes.years, stack.scenes.seasons
-    return _relative(*_fit(paces, years, seasons, speed)) if paces else None
+    return _relative(*_fit(speed_factors, years, seasons, speed)) if speed_factors else None
 
 
 def _search(state: Solution, pairs: Pairs, chosen: Mask) -> dict[Pair, float]:
-    """Find the pace of each pair that shows one clearly."""
+    """Find the speed factor of each pair that shows one clearly."""
     stack, patches = state.stack, state.stack.cells.patch[chosen]
     scores: dict[Pair, list[float]] = {pair: [] for pair in pairs}
-    for pace in PACES.tolist():
-        for pair, fit in stack.fit(state.placed, pairs, pace * state.velocity, chosen, FITTED):
+    for speed_factor in SPEED_FACTORS.tolist():
+        for pair, fit in stack.fit(
+            state.registered, pairs, speed_factor * state.velocity, chosen, FITTED
+        ):
             scores[pair].append(float(fit.score[patches].mean()))
     found = {}
     for pair, own in scores.items():
         best = int(np.argmax(own))
-        if 0 < best < len(PACES) - 1 and own[best] > CLEAR:
-            square, slope, _ = np.polyfit(PACES[best - 1 : best + 2], own[best - 1 : best + 2], 2)
+        if 0 < best < len(SPEED_FACTORS) - 1 and own[best] > CLEAR:
+            square, slope, _ = np.polyfit(
+                SPEED_FACTORS[best - 1 : best + 2], own[best - 1 : best + 2], 2
+            )
             found[pair] = -slope / (2 * square)
     return found
 
 
 def _fit(
-    paces: dict[Pair, float], years: Series, seasons: Any, speed: float
+    speed_factors: dict[Pair, float], years: Series, seasons: Any, speed: float
 ) -> tuple[Series, Series]:
-    """Fit the pace of each month to those of the pairs; add its covariance."""
+    """Fit the speed factor of each month to those of the pairs; add its covariance."""
     whole, part = np.divmod(years[:, None], 1)
     spent = (whole + (MONTHS * part - np.arange(MONTHS)).clip(0, 1)) / MONTHS
     passed = np.column_stack(
@@ -80,9 +85,11 @@ def _fit(
     # Pixels by which each scene is ahead, per unknown with a spread of one.
     leads = np.hstack([MONTH_SPREAD * spent, SEASON_SPREAD * passed])
     modes = np.hstack([speed * leads, SCENE_ERROR * np.eye(len(years))])
-    rows = np.array([modes[pair.second] - modes[pair.first] for pair in paces])
-    ahead = speed * np.array([(pace - 1) * pair.interval for pair, pace in paces.items()])
-    misfit = np.zeros(len(paces))
+    rows = np.array([modes[pair.second] - modes[pair.first] for pair in speed_factors])
+    ahead = speed * np.array(
+        [(speed_factor - 1) * pair.interval for pair, speed_factor in speed_factors.items()]
+    )
+    misfit = np.zeros(len(speed_factors))
     for _ in range(6):  # false matches lose their weight
         weights = 1 / (PAIR_ERROR * (1 + (misfit / MISFIT) ** 2)) ** 2
         covariance = np.linalg.inv(rows.T * weights @ rows + np.eye(rows.shape[1]))
@@ -91,16 +98,19 @@ def _fit(
     return 1 + MONTH_SPREAD * amounts[:MONTHS], MONTH_SPREAD**2 * covariance[:MONTHS, :MONTHS]
 
 
-def _relative(paces: Series, covariance: Series) -> Series:
-    """Divide the paces by their mean; the least certain months leave until the rest is carried."""
+def _relative(speed_factors: Series, covariance: Series) -> Series:
+    """Divide the speeds by their mean; the least certain months leave until the rest is carried."""
     result = np.full((2, MONTHS), np.nan)
     kept = np.arange(MONTHS)
     while len(kept) > 1:
         centred = np.eye(len(kept)) - 1 / len(kept)
         errors = np.sqrt(np.diag(centred @ covariance[np.ix_(kept, kept)] @ centred))
         if errors.max() < ROUGHEST:
-            result[:, kept] = paces[kept], np.hypot(errors, UNEVEN * paces[kept].std())
-            return result / paces[kept].mean()
+            result[:, kept] = (
+                speed_factors[kept],
+                np.hypot(errors, UNEVEN * speed_factors[kept].std()),
+            )
+            return result / speed_factors[kept].mean()
         kept = np.delete(kept, np.diag(covariance)[kept].argmax())
     return result
 

@@ -13,12 +13,12 @@ from gdiv.velocity.stack.errors.assessment import STILL
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.inputs.timeline import Kind
 from gdiv.velocity.stack.solver.model import Solution
-from gdiv.velocity.stack.solver.pace import SEASON_ERROR, SUN_ERROR, WHOLE
+from gdiv.velocity.stack.solver.speed_factor import SEASON_ERROR, SUN_ERROR, WHOLE
 from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
 
 #: Score that a period should reach in a place, and the part of it below which it is in doubt.
 EXPECTED, MISSED = 3.0, 0.45
-#: Pace above the usual one from which a period is named in a warning.
+#: Speed factor above the usual one from which a period is named in a warning.
 SURGE = 0.6
 #: Error relative to the spread of the prior above which a value would mostly repeat the prior.
 CARRIED = 0.3
@@ -31,12 +31,12 @@ STOPPED = 0.8
 class Period(NamedTuple):
     """Properties of each cell in one period; velocities are in pixels per year."""
 
-    pace: Image
+    speed_factor: Image
     extra: Image  # (cells, 2); velocity of an event
-    error: Image  # of the pace
+    error: Image  # of the speed factor
     extra_error: Image  # of the event
     warp: float  # false motion of warped scenes, which may hide a change
-    mean_error: float  # of the pace of all ice
+    mean_error: float  # of the speed factor of all ice
     pairs: Image  # number of those that measure it
     measured: Mask  # by the search for events
     surging: Mask  # an event, or far faster than the other periods
@@ -44,7 +44,7 @@ class Period(NamedTuple):
 
     def apply(self, velocity: Image) -> Image:
         """Turn the velocity of the model into that of this period."""
-        return velocity * self.pace[:, None] + self.extra
+        return velocity * self.speed_factor[:, None] + self.extra
 
 
 class Rate(NamedTuple):
@@ -71,50 +71,53 @@ def trace_history(
     spans: list[Span],
 ) -> History:
     """Describe some periods; `counts` has the pairs between every two seasons in each cell."""
-    pace, timeline = state.pace, state.pace.timeline
+    speed_factor, timeline = state.speed_factor, state.speed_factor.timeline
     nothing = np.zeros(state.stack.cells.count, np.float32)
     calm = Event(np.zeros_like(state.velocity), nothing, nothing > 0, nothing > 0)
     pairs = [_count_pairs(span, counts) + nothing for span in spans]
     seen = np.array([each[state.stack.cells.ice].any() for each in pairs]) + 1e-9
-    paces = np.array([timeline.paces(span) for span in spans])
-    changes = paces - np.average(paces, 0, seen)
+    speed_factors = np.array([timeline.speed_factors(span) for span in spans])
+    changes = speed_factors - np.average(speed_factors, 0, seen)
     total_speed = np.hypot(*state.velocity[state.stack.cells.ice].T).sum() + 1e-9
     total_speed += sum(np.hypot(*events.get(n, calm).extra.T).sum() for n in spans) / len(spans)
     # Warped scenes add the same false motion to slow and to fast ice.
-    warp = 2**0.5 * SEASON_ERROR[pace.is_adrift] * (len(spans) > 1)
-    usual_pace = np.median(paces @ pace.amounts.T, 0)
+    warp = 2**0.5 * SEASON_ERROR[speed_factor.is_adrift] * (len(spans) > 1)
+    usual_speed_factor = np.median(speed_factors @ speed_factor.amounts.T, 0)
     # Where the mean is unknown, as in an icefall, an event may be the usual motion.
     shown = support.fitted > EXPECTED
     is_known = shown | (np.hypot(*state.velocity.T) * state.stack.interval < STILL)
     periods = {}
-    for span, own, change, count in zip(spans, paces, changes, pairs, strict=True):
+    for span, own, change, count in zip(spans, speed_factors, changes, pairs, strict=True):
         event = events.get(span, calm)
         periods[span] = Period(
-            pace=(1 + pace.amounts @ own).clip(0).astype(np.float32),
+            speed_factor=(1 + speed_factor.amounts @ own).clip(0).astype(np.float32),
             extra=event.extra,
-            error=pace.error(change).astype(np.float32),
+            error=speed_factor.error(change).astype(np.float32),
             extra_error=event.error,
             warp=float(warp / np.ptp(timeline.ends(span)).clip(0.1)),
-            mean_error=float(np.hypot(pace.error_of_mean(change), event.error.sum() / total_speed)),
+            mean_error=float(
+                np.hypot(speed_factor.error_of_mean(change), event.error.sum() / total_speed)
+            ),
             pairs=count,
             measured=event.measured,
-            surging=is_known & (event.measured | (pace.amounts @ own - usual_pace > SURGE) & shown),
+            surging=is_known
+            & (event.measured | (speed_factor.amounts @ own - usual_speed_factor > SURGE) & shown),
             doubted=(event.doubted | _is_missed(state, support, span)) & ~event.measured,
         )
 
     times = np.array([timeline.ends(span).mean() for span in spans])
     times = (times - np.average(times, weights=seen)) * (seen > 1)
     slope = times / (times @ times) if np.sum(seen > 1) > 1 else 0 * times
-    trend = _rate(state, slope @ paces)
+    trend = _rate(state, slope @ speed_factors)
     for weight, period in zip(slope.tolist(), periods.values(), strict=True):
-        usual = state.velocity * period.pace[:, None]
+        usual = state.velocity * period.speed_factor[:, None]
         trend.value[:] += weight * (np.hypot(*(usual + period.extra).T) - np.hypot(*usual.T))
         trend.error[:] = np.hypot(trend.error, weight * np.hypot(period.extra_error, period.warp))
     unsure = np.linalg.norm(slope * [events.get(span, calm).error.sum() for span in spans])
     trend = trend._replace(mean_error=float(np.hypot(trend.mean_error, unsure / total_speed)))
     summers = (timeline.kinds == Kind.SUMMER) / len(timeline.seasons) / (1 - timeline.summer)
     cycle = _rate(state, (timeline.kinds == Kind.CYCLE) + summers)
-    cycle.error[:] = np.hypot(cycle.error, SUN_ERROR[pace.is_adrift] / timeline.summer)
+    cycle.error[:] = np.hypot(cycle.error, SUN_ERROR[speed_factor.is_adrift] / timeline.summer)
     if spans[0][0] == spans[0][1] or cycle.mean_error > ROUGHEST:  # summers alone show no winter
         cycle.value[:] = np.nan
     cycle.value[timeline.summer * cycle.value > STOPPED * np.hypot(*state.velocity.T)] = np.nan
@@ -125,13 +128,15 @@ def trace_history(
 
 def _rate(state: Solution, weights: Series) -> Rate:
     """Turn a weighted sum of the modes into a change of the speed."""
-    pace = state.pace
-    spread = np.linalg.norm(WHOLE[pace.is_adrift, pace.timeline.kinds] * weights)
-    error = pace.whole.variance(weights)[0] ** 0.5
-    is_carried = 0 < error < max(CARRIED * spread, abs(pace.whole.amounts[0] @ weights) / 3)
+    speed_factor = state.speed_factor
+    spread = np.linalg.norm(WHOLE[speed_factor.is_adrift, speed_factor.timeline.kinds] * weights)
+    error = speed_factor.whole.variance(weights)[0] ** 0.5
+    is_carried = 0 < error < max(CARRIED * spread, abs(speed_factor.whole.amounts[0] @ weights) / 3)
     speed = np.hypot(*state.velocity.T) * (1 if is_carried else np.nan)
-    value, errors = (speed * np.array([pace.amounts @ weights, pace.error(weights)])).astype("f4")
-    return Rate(value, errors, pace.error_of_mean(weights))
+    value, errors = (
+        speed * np.array([speed_factor.amounts @ weights, speed_factor.error(weights)])
+    ).astype("f4")
+    return Rate(value, errors, speed_factor.error_of_mean(weights))
 
 
 def _count_pairs(span: Span, counts: dict[Span, Image]) -> Image:
@@ -157,8 +162,8 @@ def _is_missed(state: Solution, support: Support, span: Span) -> Mask:
     own = [pair for pair in stack.pairs if stack.span_of(pair) == span]
     if span in stack.tied_spans:
         return cells.ice
-    rungs = {pair.rung for pair in own}
-    alike = [pair for pair in stack.pairs if pair.rung in rungs]
+    lags = {pair.lag for pair in own}
+    alike = [pair for pair in stack.pairs if pair.lag in lags]
     share = np.sqrt(support.count(own) / (support.count(alike) + 1e-6))
     scores = np.column_stack([support.score(own), share * support.score(alike)])
     found, expected = cells.smooth(scores, CHECK_WINDOW).T

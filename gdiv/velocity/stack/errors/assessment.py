@@ -12,7 +12,7 @@ from gdiv.velocity.stack.errors.parts import (
     variance_parts,
 )
 from gdiv.velocity.stack.inputs.cells import CELL, WINDOW
-from gdiv.velocity.stack.inputs.pairs import ANNUAL, LADDER, at_most
+from gdiv.velocity.stack.inputs.pairs import ANNUAL, LAG_CLASSES, at_most
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.solver.check import Check
 from gdiv.velocity.stack.solver.model import Solution, System
@@ -44,7 +44,7 @@ class Assessment(NamedTuple):
     stationary: Mask  # the ice is still, or moves under a stationary pattern
     resolution: Image  # pixels
     interval: Image  # of the pairs that carry the cell, years
-    rungs: Image  # (rungs, cells); their parts of the information
+    lags: Image  # (lags, cells); their parts of the information
 
     @property
     def trusted(self) -> Mask:
@@ -55,8 +55,8 @@ class Assessment(NamedTuple):
 def assess(state: Solution, support: Support, check: Check) -> tuple[Assessment, dict[Span, Image]]:
     """Assess a solution, and count the pairs between every two seasons in each cell."""
     stack, cells = state.stack, state.stack.cells
-    system, pulls, counts = _gather(state)
-    parts = variance_parts(state, system, pulls, support, check)
+    system, gradients, counts = _gather(state)
+    parts = variance_parts(state, system, gradients, support, check)
     interval = system.interval
     count = np.sum(list(counts.values()), 0)
 
@@ -72,7 +72,7 @@ def assess(state: Solution, support: Support, check: Check) -> tuple[Assessment,
     variance = parts.sum(1) + fixed_variance(state, measured)
 
     resolution = find_resolution(state, system)
-    information = np.array([rung.information for rung in system.rungs])
+    information = np.array([lag.information for lag in system.lags])
     return Assessment(
         sigma=np.sqrt(variance),
         pairs=count,
@@ -80,13 +80,13 @@ def assess(state: Solution, support: Support, check: Check) -> tuple[Assessment,
         stationary=stationary,
         resolution=resolution,
         interval=interval,
-        rungs=information / (information.sum(0) + 1e-12),
+        lags=information / (information.sum(0) + 1e-12),
     ), counts
 
 
 def _correlation_in_place(state: Solution) -> Image:
     """Correlate the main pairs without any motion, around each cell."""
-    cells, images = state.stack.cells, state.placed.images
+    cells, images = state.stack.cells, state.registered.images
     product, energy = np.zeros((2, *images.shape[1:]), np.float32)
     for pair in at_most(state.stack.main, LASTING_PAIRS):
         own = images[pair.first] * images[pair.second]
@@ -97,28 +97,28 @@ def _correlation_in_place(state: Solution) -> Image:
 
 
 def _gather(state: Solution) -> tuple[System, Image, dict[Span, Image]]:
-    """Fit all pairs once more; add their equations by rung and scene, and count them."""
+    """Fit all pairs once more; add their equations by lag class and scene, and count them."""
     stack, cells = state.stack, state.stack.cells
     nothing = Equations.zeros((cells.count,))
-    rungs = [nothing] * len(LADDER)
+    lags = [nothing] * len(LAG_CLASSES)
     by_scene = [nothing] * len(stack.scenes.years)
     strongest = state.weights.max(0)
     counts: dict[Span, Image] = {}
     for pair, fit in state.fit(stack.pairs, STILL_X):
-        weight, span = state.weights[pair.rung], stack.span_of(pair)
+        weight, span = state.weights[pair.lag], stack.span_of(pair)
         own = fit.moving.chain(pair.interval)
-        rungs[pair.rung] += own
+        lags[pair.lag] += own
         weighted = own.weighted(weight)
         for scene in pair[:2]:
             by_scene[scene] += weighted
         # Texture that lasts for several years has lasted for each of them.
-        lasting = state.weights[pair.rung :].max(0) if pair.rung == ANNUAL else weight
+        lasting = state.weights[pair.lag :].max(0) if pair.lag == ANNUAL else weight
         counted = fit.seen & (lasting >= COUNTS * strongest)
         counts[span] = counts.get(span, 0) + counted.astype(np.float32)
     # A year across a change of the terrain model keeps an estimate, which `periods.py` flags.
     for pair, fit in state.fit(stack.ties, STILL_X):
         span = stack.span_of(pair)
         counts[span] = counts.get(span, 0) + fit.seen.astype(np.float32)
-    rungs = [state.weigh(each, rung) for rung, each in enumerate(rungs)]
-    pulls = np.array([state.along_margin(each).right for each in by_scene])
-    return System(state, rungs), pulls, counts
+    lags = [state.weigh(each, lag) for lag, each in enumerate(lags)]
+    gradients = np.array([state.along_margin(each).right for each in by_scene])
+    return System(state, lags), gradients, counts

@@ -47,11 +47,11 @@ SUSPECT = 6.0
 
 
 def variance_parts(
-    state: Solution, system: System, pulls: Image, support: Support, check: Check
+    state: Solution, system: System, gradients: Image, support: Support, check: Check
 ) -> Image:
     """Compute the parts (cells, parts, 2) of the variance with their factors, (pixels per year)^2.
 
-    `pulls` (scenes, cells, 2) are the right sides of the equations of each scene's pairs.
+    `gradients` (scenes, cells, 2) are the right sides of the equations of each scene's pairs.
     """
     stack, cells = state.stack, state.stack.cells
     local = state.prior.local_speed(state.velocity, 0.0)
@@ -62,7 +62,7 @@ def variance_parts(
     along = flow / flow.sum(1, keepdims=True)
     motion = np.hypot(*state.velocity.T) * np.maximum(system.interval, stack.interval)
     mixed = cells.ice / (1 + (motion / MIXED) ** 3)
-    parts = _from_equations(state, system, pulls) | {
+    parts = _from_equations(state, system, gradients) | {
         "margin": along * (state.prior.valley.profile_error * local)[:, None] ** 2,
         "shear": _shear(state),
         "mixed": (state.velocity * mixed[:, None]) ** 2,
@@ -101,28 +101,30 @@ def _gap(state: Solution, support: Support) -> Image:
 
 def drift_error(state: Solution) -> float:
     """Return the uniform velocity that the shifts of the scenes may hide, pixels per year."""
-    return 0.0 if state.at_rest.any() else trend_of(state.stack.scenes, state.placement.shifts)[1]
+    return (
+        0.0 if state.at_rest.any() else trend_of(state.stack.scenes, state.registration.shifts)[1]
+    )
 
 
 def suspect_drift(state: Solution) -> float:
     """Return the speed of the ground against the scenes' geolocation, if it is implausible."""
-    trend, error = trend_of(state.stack.scenes, state.placement.shifts)
+    trend, error = trend_of(state.stack.scenes, state.registration.shifts)
     speed = float(np.hypot(*trend))
     return speed if state.at_rest.any() and speed > SUSPECT * error else 0.0
 
 
-def _from_equations(state: Solution, system: System, pulls: Image) -> dict[str, Image]:
-    """Parts that follow from the pulls of the images, and from what the prior leaves free."""
+def _from_equations(state: Solution, system: System, gradients: Image) -> dict[str, Image]:
+    """Parts that follow from the gradients of the images, and from what the prior leaves free."""
     cells = state.stack.cells
     rows, solver = system.rows, system.solver
-    pulls = (pulls - pulls.mean(0)).reshape(len(pulls), -1).T
+    gradients = (gradients - gradients.mean(0)).reshape(len(gradients), -1).T
     noise = np.random.default_rng(0).normal(0, DRAWS**-0.5, (rows.shape[0], DRAWS))
     scenes, prior = (
         (solver.solve(each.astype(float)) ** 2).sum(1).reshape(-1, 2)
-        for each in (pulls, rows.T @ noise)
+        for each in (gradients, rows.T @ noise)
     )
     # Ice that loses its texture within a year pulls only in the short pairs.
-    short = sum(system.rungs[1:ANNUAL], system.rungs[0])
+    short = sum(system.lags[1:ANNUAL], system.lags[0])
     own = cells.smooth(np.column_stack([short.right, short.information]), CHECK_WINDOW)
     total = cells.smooth(system.equations.information, CHECK_WINDOW)
     step = own[:, :2] / (own[:, 2] + 0.05 * total + 1e-9)[:, None]

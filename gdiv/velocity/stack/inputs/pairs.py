@@ -9,8 +9,8 @@ from gdiv.images.arrays import Series
 from gdiv.velocity.stack.inputs.scenes import Integers
 
 
-class Rung(NamedTuple):
-    """A range of intervals; the rungs form a ladder from fast ice to slow ice."""
+class LagClass(NamedTuple):
+    """A range of intervals; the classes lead from fast ice to slow ice."""
 
     name: str
     longest: float  # years
@@ -21,16 +21,16 @@ class Rung(NamedTuple):
 SEASON = 0.5
 #: Pairs of a year get the most partners: on most mountain ice, the texture lasts that long and
 #: moves by several pixels.
-LADDER = (
-    Rung("days", 0.08, 2),
-    Rung("weeks", SEASON, 2),
-    Rung("one year", 1.5, 4),
-    Rung("two years", 2.5, 2),
-    Rung("three to five years", 5.5, 1),
-    Rung("up to a decade", 11.5, 1),
-    Rung("decades", np.inf, 1),
+LAG_CLASSES = (
+    LagClass("days", 0.08, 2),
+    LagClass("weeks", SEASON, 2),
+    LagClass("one year", 1.5, 4),
+    LagClass("two years", 2.5, 2),
+    LagClass("three to five years", 5.5, 1),
+    LagClass("up to a decade", 11.5, 1),
+    LagClass("decades", np.inf, 1),
 )
-#: First rung whose pairs join different seasons.
+#: First lag class whose pairs join different seasons.
 ANNUAL = 2
 #: Preferred interval within a season, years: long, but under a similar sun.
 WEEKS = 0.2
@@ -50,25 +50,25 @@ class Pair(NamedTuple):
     first: int
     second: int
     interval: float  # years from the first to the second, with their sign
-    rung: int  # position in `LADDER`
+    lag: int  # position in `LAG_CLASSES`
 
 
 Pairs = Sequence[Pair]
 
 
 def choose_pairs(years: Series, seed: int = 0) -> list[Pair]:
-    """Pair each of some scenes, in order of time, with a few others on each rung."""
-    limits = [0.0, *(each.longest for each in LADDER)]
+    """Pair each of some scenes, in order of time, with a few others on each lag class."""
+    limits = [0.0, *(each.longest for each in LAG_CLASSES)]
     # A stack of a few weeks must use its longest intervals too.
-    limits[1] = min(limits[1], np.ptp(years) / 2 if len(years) else 0)
+    limits[1] = min(limits[1], float(np.ptp(years)) / 2 if len(years) else 0)
     pairs = []
-    for rung in range(len(LADDER)):
-        chosen = sorted(_join(years, rung, limits[rung], limits[rung + 1]))
-        ranks = np.random.default_rng([seed, rung]).permutation(len(chosen))
+    for lag in range(len(LAG_CLASSES)):
+        chosen = sorted(_join(years, lag, limits[lag], limits[lag + 1]))
+        ranks = np.random.default_rng([seed, lag]).permutation(len(chosen))
         for rank, ends in zip(ranks, chosen, strict=True):
             # Half of the pairs look back in time, so that no direction is preferred.
             i, j = ends if rank % 2 else ends[::-1]
-            pairs.append(Pair(i, j, float(years[j] - years[i]), rung))
+            pairs.append(Pair(i, j, float(years[j] - years[i]), lag))
     return pairs
 
 
@@ -84,22 +84,22 @@ def split_by_terrain(pairs: Pairs, terrains: Integers) -> tuple[Pairs, Pairs]:
     return [pair for pair in pairs if pair not in ties], sorted(ties)
 
 
-def _join(years: Series, rung: int, shortest: float, longest: float) -> set[tuple[int, int]]:
-    """Find the earlier and the later scene of each pair of a rung."""
-    partners = LADDER[rung].partners
+def _join(years: Series, lag: int, shortest: float, longest: float) -> set[tuple[int, int]]:
+    """Find the earlier and the later scene of each pair of a lag class."""
+    partners = LAG_CLASSES[lag].partners
     chosen: set[tuple[int, int]] = set()
     paired: set[int] = set()
     for scene, year in enumerate(years):
         crowd = np.sum(np.abs(years - year) < SEASON) / CROWDED
-        count = max(round(partners / max(crowd / (1 + (rung == 0)), 1)), 1)
+        count = max(round(partners / max(crowd / (1 + (lag == 0)), 1)), 1)
         sides = [years - year, year - years]
         if crowd >= DENSE and scene in paired:
-            sides = sides[: rung in (0, ANNUAL)]
+            sides = sides[: lag in (0, ANNUAL)]
         for apart in sides:
             fitting = np.flatnonzero((apart > shortest) & (apart <= longest))
             # Pairs of whole years hide the seasons; few scenes give others by themselves.
-            skewed = (count + scene % 2) // 2 * (rung == ANNUAL and len(fitting) >= CROWDED)
-            best = fitting[_select(_misfit(apart[fitting], rung), count, skewed)].tolist()
+            skewed = (count + scene % 2) // 2 * (lag == ANNUAL and len(fitting) >= CROWDED)
+            best = fitting[_select(_misfit(apart[fitting], lag), count, skewed)].tolist()
             chosen |= {(min(scene, each), max(scene, each)) for each in best}
             paired.update(best)
     return chosen
@@ -112,10 +112,10 @@ def _select(misfit: Series, count: int, skewed: int) -> Any:
     return np.append(plain, others[:skewed])
 
 
-def _misfit(intervals: Series, rung: int) -> Series:
+def _misfit(intervals: Series, lag: int) -> Series:
     """Rank intervals; whole years have the same sun, and the shorter ones keep more texture."""
-    if rung < ANNUAL:
-        return np.abs(intervals - WEEKS) if rung else intervals
+    if lag < ANNUAL:
+        return np.abs(intervals - WEEKS) if lag else intervals
     return np.abs(intervals - intervals.round()) + 0.01 * intervals
 
 
@@ -131,8 +131,8 @@ def typical_interval(pairs: Pairs) -> float:
 
 def main_pairs(pairs: Pairs) -> list[Pair]:
     """Select the shortest pairs between seasons; the longest pairs if there is only one season."""
-    between = [abs(pair.interval) for pair in pairs if pair.rung >= ANNUAL]
+    between = [abs(pair.interval) for pair in pairs if pair.lag >= ANNUAL]
     if not between:
-        return [pair for pair in pairs if pair.rung == max(each.rung for each in pairs)]
-    longest = max(LADDER[ANNUAL].longest, 1.8 * min(between))
-    return [pair for pair in pairs if pair.rung >= ANNUAL and abs(pair.interval) <= longest]
+        return [pair for pair in pairs if pair.lag == max(each.lag for each in pairs)]
+    longest = max(LAG_CLASSES[ANNUAL].longest, 1.8 * min(between))
+    return [pair for pair in pairs if pair.lag >= ANNUAL and abs(pair.interval) <= longest]

@@ -1,7 +1,8 @@
 """The ways in which the speed of the ice may vary in time.
 
-The *pace* is the speed over its mean. Its integral minus the time is the *lead*: the years by which
-the ice is ahead of steady flow. A *mode* is one pattern of the lead, with an unknown amount.
+The *speed factor* is the speed over its mean. Its integral minus the time is the *lead*: the
+years by which the ice is ahead of steady flow. A *mode* is one pattern of the lead, with an
+unknown amount.
 """
 
 from enum import IntEnum
@@ -21,7 +22,7 @@ WAVES = 3
 class Kind(IntEnum):
     """Groups of modes whose amounts have one spread."""
 
-    TREND = 0  # the pace rises by one from the first scene to the last
+    TREND = 0  # the speed factor rises by one from the first scene to the last
     CYCLE = 1  # every summer is faster than the winter by one
     YEAR = 2  # one year is faster than the others
     SUMMER = 3  # one summer is faster, and the winters beside it make up for that
@@ -68,7 +69,7 @@ class Timeline:
             return np.array([first.min(), last.max() + 1e-6])
         return np.array([first.mean(), last.mean()])
 
-    def paces(self, span: Span) -> Series:
-        """Compute the mean pace of each mode in a period."""
+    def speed_factors(self, span: Span) -> Series:
+        """Compute the mean speed factor of each mode in a period."""
         ends = self.ends(span)
         return np.diff(self.leads(ends, np.array(span)), axis=0)[0] / np.ptp(ends)

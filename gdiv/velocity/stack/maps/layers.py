@@ -15,7 +15,7 @@ from gdiv.velocity.stack.inputs.lost_ice import NEVER
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.large.layout import Window, overlap, whole_of, within
 from gdiv.velocity.stack.maps.blending import Blend
-from gdiv.velocity.stack.maps.course import Course
+from gdiv.velocity.stack.maps.periods import Periods
 from gdiv.velocity.stack.maps.surface import YX, Motion, Surface
 from gdiv.velocity.stack.notes import Departure
 from gdiv.velocity.stack.one_block import Block
@@ -35,38 +35,38 @@ class Layers:
     """Maps of a stack in a window of its cube."""
 
     def __init__(
-        self, blocks: Blocks, course: Course, cube: xr.Dataset, fill: bool, window: Window
+        self, blocks: Blocks, periods: Periods, cube: xr.Dataset, fill: bool, window: Window
     ) -> None:
         # The path of a vector may leave the window.
-        wide = overlap(window, whole_of(cube.glacier.shape), math.ceil(course.longest) + 1)
+        wide = overlap(window, whole_of(cube.glacier.shape), math.ceil(periods.longest) + 1)
         self._inner = within(window, wide)
         self._axes = {axis: cube[axis].values[span] for axis, span in zip(YX, window, strict=True)}
         self._dates = pd.DatetimeIndex(cube.time.values)
-        self._course = course
+        self._periods = periods
         self._blend = Blend(blocks.over(wide), wide)
         self._surface = Surface(cube, wide)
-        self._to_velocity = partial(self._surface.to_velocity, travel=course.travel, fill=fill)
+        self._to_velocity = partial(self._surface.to_velocity, travel=periods.travel, fill=fill)
         self._filled = self._blend.mask(lambda block: block.assessment.filled)
         self._stationary = self._blend.mask(lambda block: block.assessment.stationary)
 
     def assemble(self) -> tuple[xr.Dataset, list[Departure]]:
         """Assemble the mean and the years; add where each year departs from the mean flow."""
         velocity = self._mean()
-        years, departures = zip(*map(self._year, self._course.spans), strict=True)
+        years, departures = zip(*map(self._year, self._periods.spans), strict=True)
         for name in ANNUAL:
             attributes = {"long_name": f"{name} of each year"} | years[0][name].attrs
             values = np.stack([year[name].values for year in years])
             velocity[f"annual_{name}"] = (("time", *YX), values, attributes)
         axes = {axis: (axis, values, layer_attributes(axis)) for axis, values in self._axes.items()}
-        coordinates = axes | self._course.coordinates(self._dates)
+        coordinates = axes | self._periods.coordinates(self._dates)
         rows, columns = self._inner
         return velocity.isel(y=rows, x=columns).assign_coords(coordinates), list(departures)
 
     def _mean(self) -> xr.Dataset:
         blend, surface = self._blend, self._surface
         motion = Motion(
-            velocity=blend.vectors(self._course.mean_velocity, shaped=True),
-            sigma=blend.vectors(self._course.mean_error),
+            velocity=blend.vectors(self._periods.mean_velocity, shaped=True),
+            sigma=blend.vectors(self._periods.mean_error),
             pairs=blend.numbers(lambda block: block.assessment.pairs),
             filled=self._filled,
             stationary=self._stationary,
@@ -83,7 +83,7 @@ class Layers:
         kind, units, text = RATES[name]
 
         def rate(block: Block) -> Rate:
-            return getattr(self._course.history(block), kind)
+            return getattr(self._periods.history(block), kind)
 
         carried = self._surface.ice & mean.v.notnull().values & ~self._filled & ~self._stationary
         scale = np.where(carried, self._surface.metres, np.float32(np.nan))
@@ -95,10 +95,10 @@ class Layers:
         mean[f"{name}_error"] = (YX, np.hypot(error, relative * value), attributes)
 
     def _year(self, span: Span) -> tuple[xr.Dataset, Departure]:
-        blend, course = self._blend, self._course
+        blend, periods = self._blend, self._periods
 
         def own(block: Block) -> Period:
-            return course.history(block).periods[span]
+            return periods.history(block).periods[span]
 
         pairs = blend.numbers(lambda block: own(block).pairs)
         missing = blend.lost(span[1]) | ~(pairs >= HALF)
@@ -106,14 +106,14 @@ class Layers:
         event = blend.mask(lambda block: own(block).measured) & ~missing
         motion = Motion(
             velocity=blend.vectors(lambda block: own(block).apply(block.velocity), shaped=True),
-            sigma=blend.vectors(partial(course.period_error, span)),
+            sigma=blend.vectors(partial(periods.period_error, span)),
             pairs=pairs,
             filled=(self._filled | doubted) & ~event,
             stationary=self._stationary & ~event,
             missing=missing,
         )
         year = self._to_velocity(motion)
-        on_ice = self._surface.metres * blend.lengths(partial(course.change_error, span))
+        on_ice = self._surface.metres * blend.lengths(partial(periods.change_error, span))
         change = np.where(self._surface.ice, on_ice, year.v_error)
         year["v_change_error"] = (YX, change + 0 * year.v.values, CHANGE_ERROR)
         surging = blend.mask(lambda block: own(block).surging) & ~missing

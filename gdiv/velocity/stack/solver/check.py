@@ -19,14 +19,15 @@ from gdiv.velocity.stack.solver.support import CHECK_WINDOW, WINDOW_AREA
 
 #: Number of folds; each search then keeps more than half of the pairs.
 FOLDS = 4
-#: Most pairs of a rung in the search of a fold; all folds then cost as much as one full search.
+#: Most pairs of a lag class in the search of a fold; all folds then cost as much as one full
+#: search.
 PAIRS = 24
 #: Sigma of the smoothing that removes the steps between the candidates of a search, pixels.
 SMOOTHING = 6.0
 #: Score over all ice from which there is a result. Chance has longer tails than a Gaussian: real
 #: scenes with shuffled dates reach 3.
 PASSED = 3.5
-#: Weight from which a rung carries a cell.
+#: Weight from which a lag class carries a cell.
 CARRIES = 0.5
 
 
@@ -75,21 +76,19 @@ def score_against_chance(gains: Series, decoys: Series, scenes: int) -> float:
 
 
 def _carrying(state: Solution, reach: Reach) -> Reach:
-    """Keep the longest rung, and the shorter ones that carry some ice; this saves time."""
+    """Keep the longest lag class, and the shorter ones that carry some ice; this saves time."""
     weights = state.weights[:, state.stack.cells.ice]
     needs_short = (weights.max(0) > CARRIES) & (weights[ANNUAL:].max(0) < CARRIES)
     areas = CELL**2 * np.bincount(weights.argmax(0), needs_short, len(weights))
-    return {
-        rung: reach[rung] for rung in reach if rung == max(reach) or areas[rung] > WINDOW_AREA / 2
-    }
+    return {lag: reach[lag] for lag in reach if lag == max(reach) or areas[lag] > WINDOW_AREA / 2}
 
 
 def _search_with(state: Solution, reach: Reach, kept: Mask) -> Image:
     """Search the `kept` scenes alone. Registration and margins are those of the solution."""
-    stack, placed = state.stack, state.placed
+    stack, registered = state.stack, state.registered
     if len(kept) == 2:
         return state.velocity
     pairs = [pair for pair in stack.pairs if kept[pair.first] and kept[pair.second]]
-    scenes = replace(placed, images=placed.images * kept[:, None, None])
+    scenes = replace(registered, images=registered.images * kept[:, None, None])
     found = stack.cells.smooth(find_start(stack, scenes, pairs, reach, PAIRS), SMOOTHING)
     return found * state.prior.valley.profile[:, None]

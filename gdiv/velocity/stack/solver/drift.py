@@ -65,13 +65,13 @@ def little_ground_at_rest(velocity: Image, ground: Mask, interval: float) -> Mas
     return still & (2 * still.sum() >= max(ground.sum(), MIN_GROUND))
 
 
-def pull_of_ground(velocity: Image, interval: float) -> Equations:
+def gradient_of_ground(velocity: Image, interval: float) -> Equations:
     """Form the equations by which a few cells of stable ground ask for a drift."""
     precision = len(velocity) / MIN_GROUND * (interval / SHIFT_FLOOR) ** 2
     return Equations(precision * np.array([1, 0, 1, *np.median(velocity, 0)]))
 
 
-def pull_of_walls(
+def gradient_of_walls(
     equations: Equations, penalty: Any, solver: Any, velocity: Image, interval: float
 ) -> tuple[Equations, Image]:
     """Form the equations by which the prior asks for a drift; add the response (cells, 2, 2).
@@ -81,11 +81,11 @@ def pull_of_walls(
     response = solver.solve(equations.matrix.reshape(-1, 2).astype(float))
     uniform = penalty @ np.tile(np.eye(2), (len(velocity), 1))
     matrix, right = uniform.T @ response, uniform.T @ velocity.ravel()
-    pull = Equations(np.array([matrix[0, 0], matrix[0, 1], matrix[1, 1], *right]))
-    # A large pull comes from a wrong start or a wrong profile, not from the shifts.
-    drift = np.linalg.solve(pull.matrix + 1e-9 * np.eye(2), pull.right) * interval
+    gradient = Equations(np.array([matrix[0, 0], matrix[0, 1], matrix[1, 1], *right]))
+    # A large gradient comes from a wrong start or a wrong profile, not from the shifts.
+    drift = np.linalg.solve(gradient.matrix + 1e-9 * np.eye(2), gradient.right) * interval
     error = np.hypot(WALL_ERROR, np.hypot(*drift) / 2) / interval
-    return pull.limited(error), response.reshape(-1, 2, 2)
+    return gradient.limited(error), response.reshape(-1, 2, 2)
 
 
 def drift_without_ground(

@@ -1,4 +1,4 @@
-"""Fit many pairs for one velocity, and weigh each rung of intervals where it shows motion."""
+"""Fit many pairs for one velocity, and weigh each lag class where it shows motion."""
 
 from collections.abc import Iterator
 from copy import copy
@@ -13,7 +13,7 @@ from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.inputs.cells import WINDOW, Cells
 from gdiv.velocity.stack.inputs.pairs import (
     ANNUAL,
-    LADDER,
+    LAG_CLASSES,
     Pair,
     Pairs,
     main_pairs,
@@ -31,12 +31,12 @@ from gdiv.velocity.stack.solver.stationary_layer import Fit, Source, fit_pair, s
 #: Motion beyond which a pair is not used if there are shorter ones, pixels; paths bend, and cells
 #: deform.
 FARTHEST = 45.0
-#: Sigma of the window in which the scores of a rung are averaged, pixels.
-RUNG_WINDOW = 5.0
+#: Sigma of the window in which the scores of a lag class are averaged, pixels.
+LAG_WINDOW = 5.0
 #: Weight of short pairs where the texture does not last a year. Such ice is strained more than the
 #: prior expects; with a weight of one, an icefall reads a fifth too slow.
 BROKEN = 4.0
-#: Squared mean score at which a rung counts half; chance gives a single pair 0.5.
+#: Squared mean score at which a lag class counts half; chance gives a single pair 0.5.
 CHANCE = 0.3
 #: Weight of the main pairs where no pair shows motion, as on still ice.
 FLOOR = 0.2
@@ -66,9 +66,9 @@ class Stack:
         self.main = main_pairs(pairs)
         #: Typical interval of the main pairs, years.
         self.interval = typical_interval(self.main)
-        #: The same of each rung; zero if it has no pair.
-        rungs = [[pair for pair in pairs if pair.rung == rung] for rung in range(len(LADDER))]
-        self.intervals = np.array([typical_interval(each) if each else 0 for each in rungs])
+        #: The same of each lag class; zero if it has no pair.
+        lags = [[pair for pair in pairs if pair.lag == lag] for lag in range(len(LAG_CLASSES))]
+        self.intervals = np.array([typical_interval(each) if each else 0 for each in lags])
 
     @cached_property
     def valley(self) -> Valley:
@@ -95,14 +95,14 @@ class Stack:
         """The periods whose pairs all span a change of the terrain model."""
         return set(map(self.span_of, self.ties)) - set(map(self.span_of, self.pairs))
 
-    def carrying_interval(self, rungs: list[Equations]) -> Image:
-        """Average the intervals of each cell by the information of their rungs, years."""
-        information = np.array([rung.information for rung in rungs])
+    def carrying_interval(self, lags: list[Equations]) -> Image:
+        """Average the intervals of each cell by the information of their lag classes, years."""
+        information = np.array([lag.information for lag in lags])
         return (self.intervals @ information + 1e-9 * self.interval) / (information.sum(0) + 1e-9)
 
     def fit(
         self,
-        placed: Scenes,
+        registered: Scenes,
         pairs: Pairs,
         velocity: Image,
         chosen: Mask,
@@ -111,23 +111,23 @@ class Stack:
     ) -> Iterator[tuple[Pair, Fit]]:
         """Fit the layers of some pairs in the `chosen` cells, for a velocity in pixels per year."""
         speed = np.hypot(*velocity.T)
-        shortest = min(pair.rung for pair in self.pairs)
-        splines, seasons = placed.splines, placed.seasons.tolist()
+        shortest = min(pair.lag for pair in self.pairs)
+        splines, seasons = registered.splines, registered.seasons.tolist()
 
         def seasons_left_out(pair: Pair) -> tuple[int, ...]:
             # Within a season, the other scene shows the stationary layer best.
-            own = [seasons[pair.first], seasons[pair.second]] if pair.rung >= ANNUAL else seasons
+            own = [seasons[pair.first], seasons[pair.second]] if pair.lag >= ANNUAL else seasons
             return tuple(sorted(set(own)))
 
         @lru_cache(maxsize=4)
         def mean_without(seasons: tuple[int, ...]) -> Source:
-            return Source(*placed.mean_and_spline(seasons))
+            return Source(*registered.mean_and_spline(seasons))
 
         def fit(pair: Pair) -> tuple[Pair, Fit]:
-            first = placed.images[pair.first]
-            second = Source(placed.images[pair.second], splines[pair.second])
+            first = registered.images[pair.first]
+            second = Source(registered.images[pair.second], splines[pair.second])
             mean = mean_without(seasons_left_out(pair))
-            near = chosen & ((speed * abs(pair.interval) <= FARTHEST) | (pair.rung == shortest))
+            near = chosen & ((speed * abs(pair.interval) <= FARTHEST) | (pair.lag == shortest))
             motion = follow_ice(velocity, leads, pair)
             return pair, fit_pair(
                 first, second, mean, motion, near, self.cells, self.penalty, terms
@@ -149,36 +149,36 @@ def follow_ice(velocity: Image, leads: Image | None, pair: Pair) -> Image:
 
 @dataclass
 class Scores:
-    """Mean score of the pairs of each rung, in each patch."""
+    """Mean score of the pairs of each lag class, in each patch."""
 
-    total: Image  # (rungs, patches)
+    total: Image  # (lags, patches)
     count: Image
 
     @classmethod
     def zeros(cls, cells: Cells) -> "Scores":
         """Begin without any pair."""
-        return cls(*np.zeros((2, len(LADDER), len(cells.patches)), np.float32))
+        return cls(*np.zeros((2, len(LAG_CLASSES), len(cells.patches)), np.float32))
 
     def add(self, pair: Pair, fit: Fit) -> None:
         """Add a pair."""
-        self.total[pair.rung] += fit.score
-        self.count[pair.rung] += 1
+        self.total[pair.lag] += fit.score
+        self.count[pair.lag] += 1
 
     def weights(self, stack: Stack, velocity: Image, local: Image) -> Image:
-        """Weigh each rung in each cell, (rungs, cells), by the part of its fit that is no chance.
+        """Weigh each lag class, (lags, cells), by the part of its fit that is no chance.
 
         A pair that has lost its texture still correlates by chance, which holds the velocity where
         it is; the longer the interval, the more firmly.
         """
         cells = stack.cells
         of_patches = self.total / self.count.clip(1)
-        score = cells.smooth(of_patches.T[cells.patch], RUNG_WINDOW).T.clip(0)
+        score = cells.smooth(of_patches.T[cells.patch], LAG_WINDOW).T.clip(0)
         # Below a pixel, a moved scene also helps to average the noise of a stationary layer.
         motion = np.outer(stack.intervals, np.hypot(*velocity.T))
         distinct = (motion / DISTINCT).clip(0, 1) ** 2
         shown = distinct * score**2 / (score**2 + CHANCE)
 
-        is_short = np.arange(len(LADDER)) <= max(pair.rung for pair in stack.main)
+        is_short = np.arange(len(LAG_CLASSES)) <= max(pair.lag for pair in stack.main)
         floor = FLOOR * np.outer(is_short, (1 - shown.max(0)) ** 2)
         # Ice among fast ice is not still because its texture does not last.
         floor /= 1 + (np.outer(stack.intervals, local) / LASTING) ** 4

@@ -44,7 +44,7 @@ DISTINCT, CLEAREST = 1.0, 3.0
 
 
 def fit_margins(
-    stack: Stack, placed: Scenes, valley: Valley, velocity: Image, leads: Image
+    stack: Stack, registered: Scenes, valley: Valley, velocity: Image, leads: Image
 ) -> tuple[Valley, Image]:
     """Try each profile on the velocity of the inner ice; return the best, with their velocity."""
     cells = stack.cells
@@ -55,17 +55,17 @@ def fit_margins(
     inner = cells.smooth(velocity / valley.profile[:, None], WINDOW, valley.profile**8)
     speed = np.hypot(*inner.T)
     typical = np.quantile(speed[cells.ice], 0.75) + 1e-6
-    rung = min(
+    lag = min(
         stack.pairs, key=lambda pair: abs(np.log(typical * abs(pair.interval) / CLEAREST))
-    ).rung
-    pairs = at_most([pair for pair in stack.pairs if pair.rung == rung], PAIRS)
+    ).lag
+    pairs = at_most([pair for pair in stack.pairs if pair.lag == lag], PAIRS)
     shapes = np.array(list(PROFILES), np.float32)
     profiles = np.array([cells.average(profile_at(valley.across, *shape)) for shape in shapes]).T
     scores = np.zeros_like(profiles)
     for score, profile in zip(scores.T, profiles.T, strict=True):
-        for _, fit in stack.fit(placed, pairs, inner * profile[:, None], outer, FITTED, leads):
+        for _, fit in stack.fit(registered, pairs, inner * profile[:, None], outer, FITTED, leads):
             score += fit.score[cells.patch].clip(0) ** 2
-    scores *= (speed * stack.intervals[rung] - DISTINCT).clip(0, 1)[:, None]
+    scores *= (speed * stack.intervals[lag] - DISTINCT).clip(0, 1)[:, None]
     # The whole margin counts too, since snow hides long stretches.
     evidence = _along_side(cells, valley.normal, scores, outer) + WHOLE * scores[outer].mean(0)
     odds = np.array(list(PROFILES.values()))

@@ -5,7 +5,7 @@ The local contrast of scene ``i`` at time ``t[i]`` is::
     I[i](x + s[i] + o(x)) = m[i](x) M(x - V(x) (t[i] + lead(x, t[i]))) + a[i](x) S(x) + noise[i](x)
 
 ``M`` is a layer that moves with the ice (crevasses, debris, dirt on firn) at the mean velocity
-``V``. The lead is the time by which the ice is ahead of steady flow (`pace.py`).
+``V``. The lead is the time by which the ice is ahead of steady flow (`speed factor.py`).
 ``S`` is a layer that stays: shading of bumps, crevasse fields that open again in place, the snow
 line. ``s`` is the shift of the scene, and ``o`` the fixed false motion of its orbit; with another
 terrain model, an orbit counts as a new one. The strengths ``m`` and ``a`` and the noise vary with
@@ -26,7 +26,7 @@ import numpy as np
 
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.inputs.cells import CELL, GROUND, pool
-from gdiv.velocity.stack.inputs.pairs import LADDER, Pair, Pairs
+from gdiv.velocity.stack.inputs.pairs import LAG_CLASSES, Pair, Pairs
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.inputs.timeline import Timeline
@@ -34,16 +34,16 @@ from gdiv.velocity.stack.solver import drift
 from gdiv.velocity.stack.solver.fitting import Scores, Stack
 from gdiv.velocity.stack.solver.margins import fit_margins
 from gdiv.velocity.stack.solver.numerics.equations import Equations, factorise
-from gdiv.velocity.stack.solver.pace import Pace
-from gdiv.velocity.stack.solver.pace_evidence import Nodes, Pull, measure_pull
 from gdiv.velocity.stack.solver.physics.prior import Prior, favoured_factor, restore_speed
 from gdiv.velocity.stack.solver.registration import (
-    Placement,
-    find_placement,
+    Registration,
+    find_registration,
     solve_maps,
     solve_shifts,
     trend_of,
 )
+from gdiv.velocity.stack.solver.speed_factor import SpeedFactor
+from gdiv.velocity.stack.solver.speed_factor_evidence import Gradient, Nodes, measure_gradient
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X, TERMS, Fit
 from gdiv.velocity.stack.solver.support import Support
 
@@ -77,18 +77,18 @@ class Solution:
 
     stack: Stack
     prior: Prior
-    placement: Placement
-    placed: Scenes
+    registration: Registration
+    registered: Scenes
     velocity: Image  # (cells, 2); pixels per year, to the right and down
-    pace: Pace
+    speed_factor: SpeedFactor
     at_rest: Mask  # cells of ground on which the scenes are registered; perhaps none
     had_ground: bool  # there was enough stable ground to try
-    weights: Image  # (rungs, cells) of the last step
+    weights: Image  # (lags, cells) of the last step
     stiffness: float = 1.0  # factor of the prior on the ice
 
     @cached_property
     def still_ground(self) -> Mask:
-        """The cells against which the pace is measured; perhaps none."""
+        """The cells against which the speed factor is measured; perhaps none."""
         if self.had_ground:
             return self.at_rest
         little = self.stack.cells.average(self.stack.scenes.stable) > 0
@@ -101,11 +101,11 @@ class Solution:
         outward = (self.velocity * valley.normal).sum(1) / (np.hypot(*self.velocity.T) + 1e-9)
         return valley.rim * outward**2
 
-    def weigh(self, equations: Equations, rung: int) -> Equations:
-        """Weigh the equations of a rung for the velocity."""
-        if not self.stack.intervals[rung]:
+    def weigh(self, equations: Equations, lag: int) -> Equations:
+        """Weigh the equations of a lag class for the velocity."""
+        if not self.stack.intervals[lag]:
             return equations
-        return self.along_margin(equations).weighted(self.weights[rung])
+        return self.along_margin(equations).weighted(self.weights[lag])
 
     def along_margin(self, equations: Equations) -> Equations:
         """Drop the information across a wall.
@@ -121,18 +121,22 @@ class Solution:
 
     def velocity_in(self, span: Span) -> Image:
         """Compute the mean velocity of a period."""
-        pace = 1 + self.pace.amounts @ self.pace.timeline.paces(span)
-        return self.velocity * pace.astype(np.float32)[:, None]
+        speed_factor = 1 + self.speed_factor.amounts @ self.speed_factor.timeline.speed_factors(
+            span
+        )
+        return self.velocity * speed_factor.astype(np.float32)[:, None]
 
     def fit(self, pairs: Pairs, terms: int) -> Iterator[tuple[Pair, Fit]]:
         """Fit some pairs in all cells."""
         chosen = self.stack.cells.zone > 0
-        return self.stack.fit(self.placed, pairs, self.velocity, chosen, terms, self.pace.leads)
+        return self.stack.fit(
+            self.registered, pairs, self.velocity, chosen, terms, self.speed_factor.leads
+        )
 
     def support(self, pairs: Pairs) -> Support:
         """Compare the motion of the ice with its reverse."""
-        ice, leads = self.stack.cells.ice, self.pace.leads
-        return Support(self.stack, self.placed, pairs, self.velocity, ice, self.weights, leads)
+        ice, leads = self.stack.cells.ice, self.speed_factor.leads
+        return Support(self.stack, self.registered, pairs, self.velocity, ice, self.weights, leads)
 
     def local_speed(self) -> Image:
         """Estimate the scale of the velocity in each cell, for the prior."""
@@ -141,16 +145,16 @@ class Solution:
 
 
 class System:
-    """The weighted equations of each rung, joined with the prior and solved."""
+    """The weighted equations of each lag class, joined with the prior and solved."""
 
-    def __init__(self, state: Solution, rungs: list[Equations]) -> None:
-        self.rungs = rungs
-        self.equations = sum(rungs[1:], rungs[0])
+    def __init__(self, state: Solution, lags: list[Equations]) -> None:
+        self.lags = lags
+        self.equations = sum(lags[1:], lags[0])
         self.rows = state.prior.rows(state.local_speed())
         self.penalty = self.rows.T @ self.rows
         self.solver = factorise(self.equations, self.penalty)
         #: Mean interval of the pairs of each cell, weighted by their information, years.
-        self.interval = state.stack.carrying_interval(rungs)
+        self.interval = state.stack.carrying_interval(lags)
         right = self.equations.right.ravel() - self.penalty @ state.velocity.ravel()
         self.step = self.solver.solve(right).reshape(-1, 2)
         self.optimum = state.velocity + self.step
@@ -160,13 +164,13 @@ class System:
 class Evidence:
     """Normal equations of some pairs for each group of unknowns."""
 
-    rungs: list[Equations]  # velocity of each cell
+    lags: list[Equations]  # velocity of each cell
     scores: Scores
     maps: list[Equations]  # of each orbit and patch
     moving: Equations  # uniform velocity of the moving layer
     staying: Equations  # and of the stationary one
     offsets: dict[Pair, Equations] = field(default_factory=dict)
-    pulls: dict[Pair, Pull] = field(default_factory=dict)  # on the pace
+    gradients: dict[Pair, Gradient] = field(default_factory=dict)  # on the speed factor
 
 
 def converge(
@@ -188,8 +192,10 @@ def converge(
 def refine(state: Solution, scenes: Scenes, pairs: Pairs, start: Image) -> Image:
     """Solve the velocity of one period from its own pairs of registered scenes."""
     stack = Stack(state.stack.scenes, pairs, state.stack.settings)
-    pace = Pace.steady(state.pace.timeline, scenes, state.pace.nodes)
-    state = replace(state, stack=stack, placed=scenes, velocity=start, pace=pace)
+    speed_factor = SpeedFactor.steady(state.speed_factor.timeline, scenes, state.speed_factor.nodes)
+    state = replace(
+        state, stack=stack, registered=scenes, velocity=start, speed_factor=speed_factor
+    )
     return converge(state, pairs, registers=False).velocity
 
 
@@ -197,17 +203,25 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
     """Begin with registered scenes and no motion."""
     scenes, cells = stack.scenes, stack.cells
     ground = drift.visible_ground(scenes)
-    placement = find_placement(
+    registration = find_registration(
         scenes, [*stack.pairs, *stack.ties], ground, stack.settings.view_maps
     )
-    placed = placement.apply(scenes)
+    registered = registration.apply(scenes)
     velocity = np.zeros((cells.count, 2), np.float32)
     at_rest = stable_cells(stack) & (ground is not None)
     prior = Prior(cells, stack.valley, stack.settings.physics)
-    weights = np.ones((len(LADDER), cells.count), np.float32)
-    pace = Pace.steady(timeline, scenes, Nodes(cells, velocity))
+    weights = np.ones((len(LAG_CLASSES), cells.count), np.float32)
+    speed_factor = SpeedFactor.steady(timeline, scenes, Nodes(cells, velocity))
     return Solution(
-        stack, prior, placement, placed, velocity, pace, at_rest, ground is not None, weights
+        stack,
+        prior,
+        registration,
+        registered,
+        velocity,
+        speed_factor,
+        at_rest,
+        ground is not None,
+        weights,
     )
 
 
@@ -216,8 +230,8 @@ def stable_cells(stack: Stack) -> Mask:
     return stack.cells.pick(pool(stack.scenes.stable, CELL) == 1)
 
 
-def _find_rest(stack: Stack, velocity: Image, placement: Placement) -> Mask:
-    trend = trend_of(stack.scenes, placement.shifts)
+def _find_rest(stack: Stack, velocity: Image, registration: Registration) -> Mask:
+    trend = trend_of(stack.scenes, registration.shifts)
     return drift.ground_at_rest(velocity, stable_cells(stack), stack.interval, *trend)
 
 
@@ -227,19 +241,21 @@ def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
     flow = cells.smooth(found, FLOW_WINDOW)
     start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
     if stack.settings.warm_start and judges:
-        new = Support(stack, state.placed, judges, start, cells.ice).fitted
-        old = Support(stack, state.placed, judges, state.velocity, cells.ice).fitted
+        new = Support(stack, state.registered, judges, start, cells.ice).fitted
+        old = Support(stack, state.registered, judges, state.velocity, cells.ice).fitted
         is_better = cells.smooth(new - old, FLOW_WINDOW / 2) > BETTER
         start = np.where(is_better[:, None], start, state.velocity)
-    pace = Pace.steady(state.pace.timeline, stack.scenes, Nodes(cells, flow))
+    speed_factor = SpeedFactor.steady(state.speed_factor.timeline, stack.scenes, Nodes(cells, flow))
     velocity = np.where(cells.ice[:, None], start, state.velocity).astype(np.float32)
-    return replace(state, velocity=velocity, pace=pace)
+    return replace(state, velocity=velocity, speed_factor=speed_factor)
 
 
 def with_margins(state: Solution) -> Solution:
     """Let the images choose the profile along each stretch of the margin."""
-    stack, leads = state.stack, state.pace.leads
-    valley, velocity = fit_margins(stack, state.placed, state.prior.valley, state.velocity, leads)
+    stack, leads = state.stack, state.speed_factor.leads
+    valley, velocity = fit_margins(
+        stack, state.registered, state.prior.valley, state.velocity, leads
+    )
     return replace(
         state, prior=Prior(stack.cells, valley, stack.settings.physics), velocity=velocity
     )
@@ -248,7 +264,7 @@ def with_margins(state: Solution) -> Solution:
 def take_step(
     state: Solution, pairs: Pairs, registers: bool = True, varies: bool = False
 ) -> tuple[Solution, float]:
-    """Take one Gauss-Newton step of the velocity, and perhaps of the registration and the pace.
+    """Take one Gauss-Newton step of the velocity, and perhaps of registration and speed factor.
 
     Also return the mean length of the step on the ice, pixels.
     """
@@ -256,26 +272,30 @@ def take_step(
     has_ground = bool(state.still_ground.any())
     nearby = state.prior.local_speed(state.velocity, 0.0)
     state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
-    system = System(state, [state.weigh(each, rung) for rung, each in enumerate(evidence.rungs)])
+    system = System(state, [state.weigh(each, lag) for lag, each in enumerate(evidence.lags)])
     before = state
     state = _improve_velocity(state, system)
     if varies:
-        state = replace(state, pace=state.pace.improved(evidence.pulls, has_ground))
+        state = replace(
+            state, speed_factor=state.speed_factor.improved(evidence.gradients, has_ground)
+        )
     if registers:
         state = _improve_registration(state, evidence, system)
     motion = np.hypot(*(state.velocity - before.velocity).T) * system.interval
-    in_time = np.hypot(*state.velocity.T) * (state.pace.leads - before.pace.leads).std(0)
+    in_time = np.hypot(*state.velocity.T) * (
+        state.speed_factor.leads - before.speed_factor.leads
+    ).std(0)
     motion = np.hypot(motion, in_time)
     return state, float(motion[state.stack.cells.ice].mean())
 
 
 def _improve_registration(state: Solution, evidence: Evidence, system: System) -> Solution:
-    shifts = state.placement.shifts + solve_shifts(state.stack.scenes, evidence.offsets)
-    maps = solve_maps(state.placement.maps, evidence.maps, state.stack.cells)
+    shifts = state.registration.shifts + solve_shifts(state.stack.scenes, evidence.offsets)
+    maps = solve_maps(state.registration.maps, evidence.maps, state.stack.cells)
     if not state.stack.settings.view_maps:
         maps[:] = np.median(maps, (1, 2), keepdims=True)
-    state = _remove_drift(replace(state, placement=Placement(shifts, maps)), evidence, system)
-    return replace(state, placed=state.placement.apply(state.stack.scenes))
+    state = _remove_drift(replace(state, registration=Registration(shifts, maps)), evidence, system)
+    return replace(state, registered=state.registration.apply(state.stack.scenes))
 
 
 def _improve_velocity(state: Solution, system: System) -> Solution:
@@ -297,35 +317,35 @@ def _improve_velocity(state: Solution, system: System) -> Solution:
 
 def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Solution:
     """Move the uniform velocity that is no motion of the ice into the shifts of the scenes."""
-    stack, velocity, placement = state.stack, state.velocity, state.placement
-    at_rest = _find_rest(stack, velocity, placement) if state.at_rest.any() else state.at_rest
+    stack, velocity, registration = state.stack, state.velocity, state.registration
+    at_rest = _find_rest(stack, velocity, registration) if state.at_rest.any() else state.at_rest
     if at_rest.any():
         uniform = np.median(velocity[at_rest], 0)
         velocity = velocity - uniform
     else:
-        walls, response = drift.pull_of_walls(
+        walls, response = drift.gradient_of_walls(
             system.equations, system.penalty, system.solver, system.optimum, stack.interval
         )
         walls = walls.weighted(stack.settings.wall_drift)
         if not state.had_ground and (still := state.still_ground).any():
-            walls += drift.pull_of_ground(velocity[still], stack.interval)
-        trend = trend_of(stack.scenes, placement.shifts)
+            walls += drift.gradient_of_ground(velocity[still], stack.interval)
+        trend = trend_of(stack.scenes, registration.shifts)
         uniform = drift.drift_without_ground(
             evidence.moving, evidence.staying, walls, *trend, stack.interval
         )
         velocity = (velocity - response @ uniform).astype(np.float32)
     years = stack.scenes.years - stack.scenes.years.mean()
-    placement = replace(placement, shifts=placement.shifts + np.outer(years, uniform))
-    return replace(state, placement=placement, velocity=velocity, at_rest=at_rest)
+    registration = replace(registration, shifts=registration.shifts + np.outer(years, uniform))
+    return replace(state, registration=registration, velocity=velocity, at_rest=at_rest)
 
 
 def _gather(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evidence:
     stack, cells, orbits = state.stack, state.stack.cells, state.stack.scenes.orbits
     uniform = Equations.zeros(dtype=float)
     total = Evidence(
-        rungs=[Equations.zeros((cells.count,))] * len(LADDER),
+        lags=[Equations.zeros((cells.count,))] * len(LAG_CLASSES),
         scores=Scores.zeros(cells),
-        maps=[Equations.zeros((len(cells.patches),))] * len(state.placement.maps),
+        maps=[Equations.zeros((len(cells.patches),))] * len(state.registration.maps),
         moving=uniform,
         staying=uniform,
     )
@@ -335,21 +355,21 @@ def _gather(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evi
     anchors = cells.patch_mean(state.at_rest) > 0 if state.at_rest.any() else patch_speed >= 0
     still = cells.patch_mean(state.still_ground) > 0
     on_ground, separable = cells.patches[:, 0] == GROUND, stack.separable
-    # The edge of a snout retreats along the flow, and at its own pace.
+    # The edge of a snout retreats along the flow, and at its own rate.
     weights = (state.weights * (1 - state.front)).astype(np.float32)
     ties = set(stack.ties if registers else ())
     for pair, fit in state.fit([*pairs, *sorted(ties)], TERMS if registers or varies else STILL_X):
-        i, j, interval, rung = pair
+        i, j, interval, lag = pair
         if pair not in ties:
-            total.rungs[rung] += fit.moving.chain(interval)
+            total.lags[lag] += fit.moving.chain(interval)
             total.scores.add(pair, fit)
         if varies and pair not in ties:
             if still.any():
                 anchor = fit.both.total(still)
             else:
                 anchor = fit.staying.total(patch_speed * abs(interval) > APART / 2)
-            total.pulls[pair] = measure_pull(
-                fit.moving, anchor, state.velocity, weights[rung], pair, state.pace.nodes
+            total.gradients[pair] = measure_gradient(
+                fit.moving, anchor, state.velocity, weights[lag], pair, state.speed_factor.nodes
             )
         if not registers:
             continue

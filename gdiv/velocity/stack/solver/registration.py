@@ -46,7 +46,7 @@ SEPARABLE = 0.25
 
 
 @dataclass(frozen=True)
-class Placement:
+class Registration:
     """Where scenes show a point, relative to its place; pixels, to the right and down."""
 
     shifts: Series  # (scenes, 2)
@@ -73,22 +73,22 @@ def orbits_are_separable(scenes: Scenes) -> bool:
     return bool(within.var() >= SEPARABLE * scenes.years.var())
 
 
-def find_placement(
+def find_registration(
     scenes: Scenes, pairs: Pairs, ground: Mask | None, mapped: bool = True
-) -> Placement:
+) -> Registration:
     """Register the scenes of each orbit on the `ground`, or else on the ice; then the orbits."""
     maps = np.zeros((scenes.orbits.max() + 1, *pool(scenes.ice, PATCH).shape, 2), np.float32)
     within = [pair for pair in pairs if scenes.orbits[pair.first] == scenes.orbits[pair.second]]
     shifts = _find_shifts(scenes, within, scenes.ice if ground is None else ground)
-    placement = Placement(_without_motion(scenes, shifts) if ground is None else shifts, maps)
+    registration = Registration(_without_motion(scenes, shifts) if ground is None else shifts, maps)
     target = scenes.seen if orbits_are_separable(scenes) else ground
     if len(maps) > 1 and target is not None:
-        placed = placement.apply(scenes)
+        registered = registration.apply(scenes)
         for orbit in range(1, len(maps)):
-            maps[orbit] = _find_map(placed, pairs, orbit, target)
+            maps[orbit] = _find_map(registered, pairs, orbit, target)
     if not mapped:
         maps[:] = np.median(maps, (1, 2), keepdims=True)
-    return placement
+    return registration
 
 
 def _trust(pair: Pair) -> float:

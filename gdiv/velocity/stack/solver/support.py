@@ -12,7 +12,7 @@ import numpy as np
 
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.velocity.stack.inputs.cells import WINDOW
-from gdiv.velocity.stack.inputs.pairs import ANNUAL, LADDER, Pair, Pairs
+from gdiv.velocity.stack.inputs.pairs import ANNUAL, LAG_CLASSES, Pair, Pairs
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.stationary_layer import FITTED
@@ -32,13 +32,13 @@ CHECK_WINDOW = 14.0
 class Support:
     """The gain of a velocity over its reverse, in each of some pairs and in the `chosen` cells.
 
-    `weights` (rungs, cells) and `leads` (scenes, cells) are those of the solver.
+    `weights` (lags, cells) and `leads` (scenes, cells) are those of the solver.
     """
 
     def __init__(
         self,
         stack: Stack,
-        placed: Scenes,
+        registered: Scenes,
         pairs: Pairs,
         velocity: Image,
         chosen: Mask,
@@ -48,16 +48,18 @@ class Support:
         self._stack = stack
         cells = stack.cells
         speed = cells.patch_mean(np.hypot(*velocity.T))
-        weights = np.ones((len(LADDER), cells.count), np.float32) if weights is None else weights
+        weights = (
+            np.ones((len(LAG_CLASSES), cells.count), np.float32) if weights is None else weights
+        )
         relative = [cells.patch_mean(each) for each in weights / weights.max(0).clip(1e-9)]
-        forward = stack.fit(placed, pairs, velocity, chosen, FITTED, leads)
+        forward = stack.fit(registered, pairs, velocity, chosen, FITTED, leads)
         self._gains = {pair: fit.score.clip(*SCORES) for pair, fit in forward}
         self._weights = {}
-        for pair, reverse in stack.fit(placed, pairs, -velocity, chosen, FITTED, leads):
+        for pair, reverse in stack.fit(registered, pairs, -velocity, chosen, FITTED, leads):
             apart = np.minimum(speed * abs(pair.interval) / DISTINCT, 1)
             # A pair that fits only the reverse counts too, or any motion would find support.
             is_fitted = (self._gains[pair] != 0) | (reverse.score != 0)
-            self._weights[pair] = apart * relative[pair.rung] * is_fitted
+            self._weights[pair] = apart * relative[pair.lag] * is_fitted
             self._gains[pair] -= reverse.score.clip(*SCORES)
 
     def count(self, pairs: Iterable[Pair]) -> Image:
@@ -72,7 +74,7 @@ class Support:
         nothing = np.zeros(len(cells.patches), np.float32)
         total = sum((self._weights[pair] * self._gains[pair] for pair in pairs), nothing)
         groups: dict[frozenset[int], Image] = {}
-        for pair in (each for each in pairs if each.rung >= ANNUAL):
+        for pair in (each for each in pairs if each.lag >= ANNUAL):
             seasons = frozenset(self._stack.scenes.seasons[[pair.first, pair.second]].tolist())
             groups[seasons] = groups.get(seasons, nothing) + self._weights[pair]
         shared = sum((weight**2 for weight in groups.values()), nothing)[cells.patch]

@@ -54,9 +54,9 @@ def test_scenes_of_all_months_are_divided_in_winter():
 @pytest.mark.parametrize("scenes", [10, 20, 40])
 def test_many_scenes_give_annual_pairs_that_show_the_seasons(scenes):
     pairs = choose_pairs(summers(4, scenes))
-    beside = np.array([abs(abs(pair.interval) - 1) for pair in pairs if pair.rung == 2])
+    beside = np.array([abs(abs(pair.interval) - 1) for pair in pairs if pair.lag == 2])
     assert np.mean(beside > 0.1) > 0.3 and np.mean(beside < 0.05) > 0.3
-    assert len({scene for pair in pairs if pair.rung == 2 for scene in pair[:2]}) == 4 * scenes
+    assert len({scene for pair in pairs if pair.lag == 2 for scene in pair[:2]}) == 4 * scenes
 
 
 def test_a_stack_of_four_weeks_uses_its_longest_interval():

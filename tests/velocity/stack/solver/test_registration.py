@@ -8,7 +8,11 @@ from gdiv.images.textures import fractal_texture
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
 from gdiv.velocity.stack.inputs.scenes import Brightness, prepare_scenes
 from gdiv.velocity.stack.solver.drift import ground_at_rest
-from gdiv.velocity.stack.solver.registration import find_placement, orbits_are_separable, trend_of
+from gdiv.velocity.stack.solver.registration import (
+    find_registration,
+    orbits_are_separable,
+    trend_of,
+)
 
 YEARS = np.add.outer(np.arange(3), [0, 0.06, 0.12]).ravel()
 SHIFTS = np.random.default_rng(0).normal(0, 0.5, (len(YEARS), 2))
@@ -25,13 +29,15 @@ def make_scenes(shifts, orbits=None):
 
 
 def test_the_shifts_of_the_scenes_are_found():
-    found = find_placement(make_scenes(SHIFTS), choose_pairs(YEARS), EVERYWHERE).shifts
+    found = find_registration(make_scenes(SHIFTS), choose_pairs(YEARS), EVERYWHERE).shifts
     np.testing.assert_allclose(found, SHIFTS - SHIFTS.mean(0), atol=0.1)
 
 
 def test_ice_that_moves_as_a_block_is_not_taken_for_shifts_but_ground_is():
     scenes = make_scenes(SHIFTS + np.outer(YEARS, [2, 0]))
-    on_ice, on_ground = (find_placement(scenes, choose_pairs(YEARS), g) for g in (None, EVERYWHERE))
+    on_ice, on_ground = (
+        find_registration(scenes, choose_pairs(YEARS), g) for g in (None, EVERYWHERE)
+    )
     assert trend_of(scenes, on_ice.shifts)[0] == pytest.approx([0, 0], abs=0.01)
     assert trend_of(scenes, on_ground.shifts)[0][0] == pytest.approx(2, abs=0.4)
 
@@ -53,5 +59,5 @@ def test_the_ground_at_rest_is_the_group_that_the_geolocation_favours():
 def test_years_that_lock_onto_different_layers_leave_no_steps_in_the_shifts():
     followed = np.minimum(YEARS.round(), 1)  # only the first year shows the moving layer
     scenes = make_scenes(SHIFTS + np.outer(followed, [3, 0]))
-    found = find_placement(scenes, choose_pairs(YEARS), None).shifts
+    found = find_registration(scenes, choose_pairs(YEARS), None).shifts
     assert np.abs(found.reshape(3, 3, 2).mean(1)).max() < 0.1

@@ -71,9 +71,9 @@ class Equations:
     def without(self, direction: Any, part: Any) -> "Equations":
         """Leave the component along a direction free, wholly or in `part`."""
         pushed = np.einsum("...ij,...j->...i", self.matrix, direction)
-        pull, curvature = np.moveaxis(self.along(direction), -1, 0)
+        gradient, curvature = np.moveaxis(self.along(direction), -1, 0)
         x, y = np.moveaxis(pushed, -1, 0)
-        removed = np.stack([x * x, x * y, y * y, x * pull, y * pull], -1)
+        removed = np.stack([x * x, x * y, y * y, x * gradient, y * gradient], -1)
         return Equations(self.values - removed * (part / (curvature + 1e-12))[..., None])
 
     def total(self, weights: Any) -> "Equations":

@@ -110,9 +110,9 @@ def restore_speed(cells: Cells, equations: Equations, velocity: Image, step: Ima
     as the ice slows, ice with little texture would come to a stop.
     """
     new = velocity + step
-    pull, curvature = cells.smooth(equations.after(step).along(new), WEIGHTS.factor_window).T
+    gradient, curvature = cells.smooth(equations.after(step).along(new), WEIGHTS.factor_window).T
     count = min(2 * np.pi * (WEIGHTS.factor_window / CELL) ** 2, cells.ice.sum())
-    factor = pull / (curvature + WEIGHTS.redundancy / (count * WEIGHTS.factor_spread**2))
+    factor = gradient / (curvature + WEIGHTS.redundancy / (count * WEIGHTS.factor_spread**2))
     return step + (factor.clip(-0.5, 1) * cells.ice)[:, None] * new
 
 

@@ -15,7 +15,7 @@ from gdiv.velocity.stack.inputs.pairs import Pairs, at_most, typical_interval
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.settings import Settings
 from gdiv.velocity.stack.solver.fitting import Stack
-from gdiv.velocity.stack.solver.registration import find_placement, trend_of
+from gdiv.velocity.stack.solver.registration import find_registration, trend_of
 from gdiv.velocity.stack.solver.search.reach import (
     CLEAR,
     LIKELY,
@@ -40,22 +40,22 @@ def find_neighbours(scenes: Scenes, pairs: Pairs, plan: Plan, settings: Settings
     scenes = replace(scenes, ice=outside)
     stack = Stack(scenes, pairs, settings)
     cells = stack.cells
-    searched = at_most(searched_pairs(pairs)[plan.rung], PROBE_PAIRS)
+    searched = at_most(searched_pairs(pairs)[plan.lag], PROBE_PAIRS)
     interval = typical_interval(searched)
-    placement = find_placement(scenes, pairs, outside)
-    drift, _ = trend_of(scenes, placement.shifts)
+    registration = find_registration(scenes, pairs, outside)
+    drift, _ = trend_of(scenes, registration.shifts)
     if np.hypot(*drift) * interval > CLEAR / 2:  # the scenes may have been registered on ice
-        placement = find_placement(scenes, pairs, None)
-    placed = placement.apply(scenes)
-    searcher = Searcher(placed, outside, settings.stationary)
-    found = searcher.search(searched, plan.reach[plan.rung])
+        registration = find_registration(scenes, pairs, None)
+    registered = registration.apply(scenes)
+    searcher = Searcher(registered, outside, settings.stationary)
+    found = searcher.search(searched, plan.reach[plan.lag])
     velocity = to_cells(found.velocity, searcher.patches, cells)
     moves = cells.ice & (np.hypot(*velocity.T) * interval > CLEAR)
 
-    judges = [pair for pair in pairs if pair.rung <= searched[-1].rung]
+    judges = [pair for pair in pairs if pair.lag <= searched[-1].lag]
     # Without ground, the orbits are not registered well enough to judge slow motion.
     judges = [pair for pair in judges if scenes.orbits[pair.first] == scenes.orbits[pair.second]]
-    support = Support(stack, placed, judges, velocity, moves)
+    support = Support(stack, registered, judges, velocity, moves)
     moves &= support.fitted > LIKELY
     regions = cells.pick(ndimage.label(cells.to_grid(moves))[0])
     sizes = np.bincount(regions)

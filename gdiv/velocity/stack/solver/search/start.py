@@ -75,7 +75,7 @@ class Searcher:
         interval = typical_interval(pairs)
         moving = self._scores(pairs, speeds)
         reverse = moving[:, ::-1, ::-1].clip(0)
-        between_seasons = pairs[0].rung >= ANNUAL
+        between_seasons = pairs[0].lag >= ANNUAL
         # Within a season, what stays in place cannot be removed, but it fits the reverse as well.
         part = (SEARCH.reverse if between_seasons else 1) * self._stationary
         cost: Image = f32(part) * reverse - moving
@@ -91,7 +91,7 @@ class Searcher:
         velocity, score = self._on_grid(best, moving[chosen] - reverse[chosen])
         return Found(self._without_outliers(velocity * interval) / interval, score)
 
-    def glance(self, pairs: Pairs, fastest: float) -> Found:
+    def coarse_search(self, pairs: Pairs, fastest: float) -> Found:
         """Find the best velocity of each patch alone, to a pixel, in a fraction of the time."""
         count = max(round(fastest * typical_interval(pairs)), 6)
         speeds = np.linspace(-fastest, fastest, 2 * count + 1)

@@ -33,10 +33,10 @@ class _Digest(NamedTuple):
     is_measured: bool
     speeds: Image  # pixels of the cube per year
     intervals: Image
-    rungs: Series
+    lags: Series
 
 
-class Course:
+class Periods:
     """The years of a stack, or its summers if the ice is too fast for annual pairs."""
 
     def __init__(self, blocks: Blocks, problem: Problem) -> None:
@@ -56,8 +56,8 @@ class Course:
         self.spans = find_spans(problem.seasons, self._within)
         self.timeline = Timeline(problem.years, problem.seasons)
         self.findings = [each.findings for each in digests]
-        #: Part of the information that each rung of intervals gives.
-        self.rungs = np.mean([each.rungs for each in digests], 0)
+        #: Part of the information that each lag class gives.
+        self.lags = np.mean([each.lags for each in digests], 0)
         errors, weights, speeds = zip(*map(self._summarise, blocks), strict=True)
         # Blocks share the scenes, so their errors do not cancel.
         *periods, trend, cycle = np.average(errors, 0, weights)
@@ -94,7 +94,7 @@ class Course:
     def period_error(self, span: Span, block: Block) -> Image:
         """Estimate the whole error of the velocity of one period."""
         period = self.history(block).periods[span]
-        shared = self._shared_error(block) * np.sqrt(period.pace.clip(0.5))[:, None]
+        shared = self._shared_error(block) * np.sqrt(period.speed_factor.clip(0.5))[:, None]
         usual = np.hypot(shared, period.error[:, None] * block.velocity)
         # Ice that is seen to move keeps its direction.
         direction = block.velocity / (np.hypot(*block.velocity.T)[:, None] + 1e-9)
@@ -117,10 +117,10 @@ class Course:
         return np.average([values(each) for each in periods.values()], 0, lengths)
 
     def _shared_error(self, block: Block) -> Image:
-        summer = block.assessment.rungs[:ANNUAL].sum(0) * (not self._within)
+        summer = block.assessment.lags[:ANNUAL].sum(0) * (not self._within)
         # The few annual pairs that set such ice apart from its summers may match by chance.
-        paces = np.mean([each.pace for each in block.summers.periods.values()], 0)
-        seasonal = summer * np.maximum(np.abs(paces - 1), SEASONAL)
+        speed_factors = np.mean([each.speed_factor for each in block.summers.periods.values()], 0)
+        seasonal = summer * np.maximum(np.abs(speed_factors - 1), SEASONAL)
         return np.hypot(block.assessment.sigma, seasonal[:, None] * block.velocity)
 
     def _summarise(self, block: Block) -> tuple[list[float], float, float]:
@@ -154,5 +154,5 @@ def _digest(block: Block, step: int) -> _Digest:
         is_measured=bool(block.assessment.pairs[ice].any()),
         speeds=block.findings.factor * np.hypot(*block.velocity[sample].T),
         intervals=block.assessment.interval[sample],
-        rungs=block.assessment.rungs[:, ice].mean(1),
+        lags=block.assessment.lags[:, ice].mean(1),
     )

@@ -1,4 +1,4 @@
-"""The pace of the ice, ``v(x, t) = pace(x, t) V(x)``, with as much freedom as the scenes carry.
+"""The speed factor f in ``v(x, t) = f(x, t) V(x)``, with as much freedom as the scenes carry.
 
 The amount of each mode of `Timeline` is a sum over three scales: all ice, a reach of the glacier,
 and a band along the flow. The images choose the spread of each kind of mode on each scale, so a
@@ -13,10 +13,10 @@ from typing import Any, NamedTuple, Self
 import numpy as np
 
 from gdiv.images.arrays import Image, Series
-from gdiv.velocity.stack.inputs.pairs import LADDER, Pair
+from gdiv.velocity.stack.inputs.pairs import LAG_CLASSES, Pair
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.inputs.timeline import Kind, Timeline
-from gdiv.velocity.stack.solver.pace_evidence import Nodes, Pull
+from gdiv.velocity.stack.solver.speed_factor_evidence import Gradient, Nodes
 
 #: Sigmas of the windows of a reach and of a band, along and across the flow, pixels.
 SCALES = ((48.0, 48.0), (32.0, 9.0))
@@ -34,8 +34,8 @@ SEASON_ERROR = (0.03, 0.1)
 #: The same within every summer. Without ground, scenes rest on shading, which follows the sun: real
 #: Alpine stacks then show up to 0.3 pixels, of either sign.
 SUN_ERROR = (0.08, 0.4)
-#: False motion of all pairs of a rung, pixels.
-RUNG_ERROR = 0.1
+#: False motion of all pairs of a lag class, pixels.
+LAG_ERROR = 0.1
 #: Smallest false motion of one scene, pixels.
 SCENE_ERROR = 0.02
 #: Smallest factor by which the equations overstate their precision.
@@ -54,8 +54,8 @@ class Estimate(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Pace:
-    """The pace in each cell."""
+class SpeedFactor:
+    """The speed factor in each cell."""
 
     timeline: Timeline
     scenes: Scenes
@@ -100,35 +100,37 @@ class Pace:
             variance += each.variance(weights).mean() * window.mean()
         return float(np.sqrt(variance))
 
-    def improved(self, pulls: dict[Pair, Pull], has_ground: bool) -> Self:
+    def improved(self, gradients: dict[Pair, Gradient], has_ground: bool) -> Self:
         """Take a Gauss-Newton step, from the largest scale to the smallest."""
-        first, second = np.array([pair[:2] for pair in pulls]).T
+        first, second = np.array([pair[:2] for pair in gradients]).T
         modes = self._modes[second] - self._modes[first]
-        intervals = np.array([pair.interval for pair in pulls])
-        pull, weight, cross_pull, cross_weight = np.array([each.nodes for each in pulls.values()]).T
+        intervals = np.array([pair.interval for pair in gradients])
+        gradient, weight, cross_gradient, cross_weight = np.array(
+            [each.nodes for each in gradients.values()]
+        ).T
         local = []
         for window, before in zip(self.windows, self.local, strict=True):
-            pull = pull + weight * (before.amounts @ modes.T)
-            along = _normal(window, pull, weight, modes, intervals)
-            across = _normal(window, cross_pull, cross_weight, modes, intervals)
+            gradient = gradient + weight * (before.amounts @ modes.T)
+            along = _normal(window, gradient, weight, modes, intervals)
+            across = _normal(window, cross_gradient, cross_weight, modes, intervals)
             noise = _redundancy(*across)
             found, false = (
                 _fit(a / noise, b / noise, self.timeline.kinds, LOCAL) for a, b in (along, across)
             )
             scatter = false.amounts.T @ false.amounts / self.nodes.count
             local.append(Estimate(found.amounts, found.covariance + scatter))
-            pull -= weight * (found.amounts @ modes.T)
+            gradient -= weight * (found.amounts @ modes.T)
         speed = np.sqrt(np.average((self.nodes.flow**2).sum(1), weights=weight.sum(1) + 1e-9))
-        whole = self._fit_whole(pulls, modes, max(speed, 1e-3), has_ground)
+        whole = self._fit_whole(gradients, modes, max(speed, 1e-3), has_ground)
         return replace(self, whole=whole, local=local, is_adrift=int(not has_ground))
 
     def _fit_whole(
-        self, pulls: dict[Pair, Pull], modes: Series, speed: float, has_ground: bool
+        self, gradients: dict[Pair, Gradient], modes: Series, speed: float, has_ground: bool
     ) -> Estimate:
         """Fit the modes on all ice, together with false motions that many pairs share."""
-        first, second, intervals, rungs = map(np.array, zip(*pulls, strict=True))
-        pull, weight = np.array([each.whole for each in pulls.values()]).T / REDUNDANCY
-        pull += weight * (modes @ self.whole.amounts[0])
+        first, second, intervals, lags = map(np.array, zip(*gradients, strict=True))
+        gradient, weight = np.array([each.whole for each in gradients.values()]).T / REDUNDANCY
+        gradient += weight * (modes @ self.whole.amounts[0])
         unit, timeline = np.eye(len(self._modes)), self.timeline
         scenes = unit[second] - unit[first]
         seasons = self.scenes.seasons
@@ -139,28 +141,28 @@ class Pace:
                 * scenes
                 @ (self.scenes.years - seasons)
                 / timeline.summer,
-                RUNG_ERROR * np.sign(intervals)[:, None] * np.eye(len(LADDER))[rungs],
+                LAG_ERROR * np.sign(intervals)[:, None] * np.eye(len(LAG_CLASSES))[lags],
             ]
         )
         rows = np.column_stack([modes, scenes / speed, false / speed, intervals])
         # The scenes are one more kind; the other false motions and the mean have a spread of one.
         kinds = np.repeat(len(Kind) + np.arange(2), [len(unit), false.shape[1] + 1])
         lowest = np.append(WHOLE[int(not has_ground)], [SCENE_ERROR, LARGEST])
-        matrix, right = rows.T * weight @ rows, pull @ rows
+        matrix, right = rows.T * weight @ rows, gradient @ rows
         found = _fit(matrix[None], right[None], np.append(timeline.kinds, kinds), lowest)
         count = len(timeline.kinds)
         return Estimate(found.amounts[:, :count], found.covariance[:, :count, :count])
 
 
 def _normal(
-    window: Any, pull: Series, weight: Series, modes: Series, intervals: Series
+    window: Any, gradient: Series, weight: Series, modes: Series, intervals: Series
 ) -> tuple[Series, Series]:
     """Form the normal equations of the modes in each window, whatever its mean speed."""
     rows = np.column_stack([intervals, modes])
     count = rows.shape[1]
     products = (rows[:, None] * rows[..., None]).reshape(len(rows), -1)
     matrix = (window @ (weight @ products)).reshape(-1, count, count)
-    right = window @ (pull @ rows)
+    right = window @ (gradient @ rows)
     shared = matrix[:, 1:, 0] / (matrix[:, :1, 0] + 1e-6)
     matrix = matrix[:, 1:, 1:] - shared[..., None] * matrix[:, :1, 1:]
     return matrix, right[:, 1:] - shared * right[:, :1]

@@ -1,4 +1,4 @@
-"""What each pair shows about the pace: its pull along the flow, on all ice and in each node."""
+"""The gradient of each pair for the speed factor, on all ice and in each node."""
 
 from typing import NamedTuple
 
@@ -27,11 +27,11 @@ NODE = 4
 SEPARATE = (2.0, 0.3)
 # Sums of a node: right and left side of the lead, the same across the flow, and the coupling of the
 # lead to a shift of the scene.
-PULL, WEIGHT, CROSS_PULL, CROSS_WEIGHT, SHIFT_X, SHIFT_Y = range(6)
+GRADIENT, WEIGHT, CROSS_GRADIENT, CROSS_WEIGHT, SHIFT_X, SHIFT_Y = range(6)
 
 
 class Nodes:
-    """Squares of ice on which the pace is solved."""
+    """Squares of ice on which the speed factor is solved."""
 
     def __init__(self, cells: Cells, velocity: Image) -> None:
         places = cells.places[cells.ice]
@@ -65,35 +65,35 @@ class Nodes:
         return sparse.csr_array((taps[kept], (i[kept], j[kept])), (self.count, self.count))
 
 
-class Pull(NamedTuple):
+class Gradient(NamedTuple):
     """Equations of one pair for a change of its lead."""
 
     whole: Series  # right and left side on all ice, whatever the shift between the scenes
-    nodes: Image  # (nodes, 4), from `PULL` to `CROSS_WEIGHT`; what that change and shift leave
+    nodes: Image  # (nodes, 4), from `GRADIENT` to `CROSS_WEIGHT`; what that change and shift leave
 
 
-def measure_pull(
+def measure_gradient(
     moving: Equations,
     anchor: Equations,
     velocity: Image,
     weights: Image,
     pair: Pair,
     nodes: Nodes,
-) -> Pull:
+) -> Gradient:
     """Project the equations of each cell on its velocity.
 
-    A shift between the scenes imitates a change of the pace, as far as the `anchor` leaves it free.
+    A shift between the scenes imitates a change of speed, as far as the `anchor` leaves it free.
     """
     sums, shift = np.zeros((nodes.count, 6), np.float32), anchor.values.astype(float)
-    limits = f32(abs(pair.interval)), f32(SEPARATE[pair.rung >= ANNUAL])
+    limits = f32(abs(pair.interval)), f32(SEPARATE[pair.lag >= ANNUAL])
     _project(moving.values, velocity, weights, *limits, nodes.of_cell, sums, shift)
     total = sums.sum(0, float)
     freedom, coupling = np.linalg.inv(Equations(shift).matrix + np.eye(2)), total[SHIFT_X:]
-    pull = total[PULL] - coupling @ freedom @ Equations(shift).right
+    gradient = total[GRADIENT] - coupling @ freedom @ Equations(shift).right
     weight = max(total[WEIGHT] - coupling @ freedom @ coupling, 1e-6)
-    step = freedom @ (Equations(shift).right - coupling * pull / weight)
-    sums[:, PULL] -= sums[:, WEIGHT] * pull / weight + sums[:, SHIFT_X:] @ step
-    return Pull(np.array([pull, weight]), sums[:, :SHIFT_X].copy())
+    step = freedom @ (Equations(shift).right - coupling * gradient / weight)
+    sums[:, GRADIENT] -= sums[:, WEIGHT] * gradient / weight + sums[:, SHIFT_X:] @ step
+    return Gradient(np.array([gradient, weight]), sums[:, :SHIFT_X].copy())
 
 
 @traced_kernel
@@ -114,9 +114,9 @@ def _project(
             weight = weights[cell] * minimum(apart, 1)
             xx, xy, yy = equations[cell, 0], equations[cell, 1], equations[cell, 2]
             x, y = equations[cell, 3], equations[cell, 4]
-            sums[node, PULL] += weight * (u * x + v * y)
+            sums[node, GRADIENT] += weight * (u * x + v * y)
             sums[node, WEIGHT] += weight * (u * u * xx + 2 * u * v * xy + v * v * yy)
-            sums[node, CROSS_PULL] += weight * (u * y - v * x)
+            sums[node, CROSS_GRADIENT] += weight * (u * y - v * x)
             sums[node, CROSS_WEIGHT] += weight * (v * v * xx - 2 * u * v * xy + u * u * yy)
             sums[node, SHIFT_X] += weight * (u * xx + v * xy)
             sums[node, SHIFT_Y] += weight * (u * xy + v * yy)
