@@ -10,12 +10,15 @@ import numpy as np
 import pytest
 import rasterio
 import surface
+import xarray as xr
 import yaml
 from places import ROOT, SHARED
+from two_layers import make_cube
 
 import gdiv
 from gdiv.old_names.hook import BothForms
 from gdiv.study.annual import stack_product
+from gdiv.study.published import published_picture
 
 LISTS = sorted((ROOT / "tests" / "releases").glob("*.json"))
 HINT = "keep it, or add a row to gdiv/old_names/table.py"
@@ -148,3 +151,22 @@ def test_a_study_of_da35f126_opens_with_its_stack(tmp_path, monkeypatch):
     with rasterio.open(run / "products" / "vy.tif") as file:
         np.testing.assert_array_equal(study.product("raft").vy, file.read(1))
     assert stack_product(study).attrs["scenes"].split() == list(study.open("cube").scene.values)
+
+
+def test_retired_pictures_and_scores_can_be_read():
+    assert published_picture("mosaic").read_bytes().startswith(b"\x89PNG")
+    assert all(gdiv.load_published("bench-stack")[part] for part in ("maps", "learned"))
+
+
+@pytest.mark.slow
+def test_everyday_xarray_works_on_a_stack_in_memory_and_from_its_store(tmp_path):
+    velocity = gdiv.velocity_from_stack(make_cube(), store=tmp_path / "tiled.zarr").load()
+    stores = tmp_path / "tiled.zarr", velocity.gdiv.to_zarr(tmp_path / "whole.zarr")
+    for each in (velocity, *(xr.open_zarr(path).load() for path in stores)):
+        assert 20 < each.where(each.flags == 0).median().v < 45
+        assert (each.fillna(0) / 365.25).v.max() < 0.2
+        assert gdiv.annual_velocity(each).attrs["date_start"].startswith("2020")
+    plain = velocity.drop_dims("bounds")  # the upgrade step of the changelog
+    assert len(plain.isel(x=50, y=50).to_dataframe()) == 2
+    plain.gdiv.reproject(32632, 40).rio.to_raster(tmp_path / "coarse.tif")
+    plain[["v", "annual_v"]].isel(time=0).rio.to_raster(tmp_path / "year.tif")

@@ -22,7 +22,7 @@ from gdiv.imagery.local.own_masks import Masks
 from gdiv.imagery.stac.items import MARKS
 from gdiv.images.contrast import describe_weights
 from gdiv.velocity.export import require_replaceable
-from gdiv.velocity.periods import without_period
+from gdiv.velocity.periods import with_own_period
 from gdiv.velocity.products import CF_ATTRIBUTES
 from gdiv.velocity.stack import STACK
 from gdiv.velocity.stack.blocks import Blocks, report
@@ -229,7 +229,7 @@ def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
     velocity = velocity.set_coords([name for name in ["spatial_ref"] if name in velocity])
     if length := stated_length(velocity):
         velocity = velocity.assign_attrs({CORRELATION_LENGTH: length})
-    return without_period(velocity[list(names)].rename(names).swap_dims(time="year"))
+    return with_own_period(velocity[list(names)].rename(names).swap_dims(time="year"))
 
 
 def describe_problem(
