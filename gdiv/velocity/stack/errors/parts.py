@@ -27,6 +27,9 @@ FACTORS = {
     "mixed": 0.18,  # velocity, where it is too slow to part the layers in the pairs that carry it
     "drift": 0.4,  # uniform velocity that the shifts hide without stable ground
 }
+#: Weight of the prior at which these factors hold. Images that ask for less, as real ones do, have
+#: a rougher flow or errors that their scenes share.
+USUAL_STIFFNESS = 2.0
 #: Error relative to the speed, since real ice is not steady and pairs sample its time unevenly.
 UNSTEADY = 0.016
 #: Path of the ice through all scenes below which no pair parts the two layers, pixels.
@@ -71,7 +74,9 @@ def variance_parts(
         "unconfirmed": along * (unconfirmed * local)[:, None] ** 2,
         "drift": np.full_like(along, drift_error(state) ** 2),
     }
-    return np.stack([FACTORS[name] ** 2 * parts[name] for name in FACTORS], 1, dtype=np.float32)
+    roughness = (USUAL_STIFFNESS / state.stiffness) ** 0.5
+    scaled = [roughness * FACTORS[name] ** 2 * parts[name] for name in FACTORS]
+    return np.stack(scaled, 1, dtype=np.float32)
 
 
 def fixed_variance(state: Solution, measured: Mask) -> Image:
