@@ -122,13 +122,9 @@ def find_terrains(cube: xr.Dataset) -> npt.NDArray[np.int64]:
         name = str(key).lower()
         if column.dims != ("scene",):
             continue
-        texts = (
-            column.values.astype(str).tolist()
-            if column.dtype.kind != "O"
-            else map(str, column.values)
-        )
+        texts = [each.decode() if isinstance(each, bytes) else str(each) for each in column.values]
         if name == "terrain":
-            models = list(texts)
+            models = texts
             break
         if name in ("id", "scene") or name.endswith(("baseline", *PRODUCT_TAGS)):
             found = [_terrain_of(text, name.endswith("baseline")) for text in texts]
