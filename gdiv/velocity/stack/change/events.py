@@ -39,6 +39,8 @@ REFINED = 0.5
 SMALLEST = 60
 #: Difference from the mean motion that the speed factor cannot follow, pixels.
 BEYOND = 1.2
+#: Cosine between an event and the mean flow, and the error of that flow, pixels per year.
+ALIGNED, UNDIRECTED = 0.95, 0.2
 #: Score from which the mean motion stands, and the distance from an event up to which it must.
 STANDS, NEAR = 2.5, 64.0
 #: Distance over which an event is continued, pixels: two windows of the fit.
@@ -206,8 +208,9 @@ class _Search:
         nothing = expected, np.zeros(cells.count, bool)
 
         def differs(velocity: Image) -> Mask:
-            # Shadows and snow lines move in any direction; ice does not turn back.
-            ahead = (velocity * expected).sum(1) >= -0.5 * np.hypot(*velocity.T)
+            # Shadows and snow lines move in any direction; ice that moves keeps its own.
+            along = (velocity * expected).sum(1) / (np.hypot(*velocity.T) + 1e-9)
+            ahead = along >= ALIGNED * np.hypot(*expected.T) - UNDIRECTED
             apart = np.hypot(*(velocity - expected).T) * interval > BEYOND
             return cells.ice & ahead & apart & (np.hypot(*velocity.T) * interval > DISTINCT)
 
