@@ -37,6 +37,8 @@ class Settings:
     view_maps: bool = True
     #: Without stable ground, let the walls limit the drift of the scenes (`solver/drift.py`).
     wall_drift: bool = True
+    #: Flag motion against the main flow, as on a wasting snout (`errors/counterflow.py`).
+    counterflow: bool = True
     #: Withhold the vectors on water (`inputs/lost_ice.py`).
     lakes: bool = True
     #: Search each period for a surge (`change/events.py`).

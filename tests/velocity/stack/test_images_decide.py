@@ -11,6 +11,8 @@ from two_layers import MIDDLE, make_cube
 import gdiv
 from gdiv.imagery.local.own_scenes import find_terrains
 from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.velocity.stack.errors.counterflow import find_counterflow
+from gdiv.velocity.stack.inputs.cells import Cells
 from gdiv.velocity.stack.solver.check import PASSED, score_against_chance
 
 pytestmark = pytest.mark.slow
@@ -75,7 +77,7 @@ def test_a_new_terrain_model_is_no_motion_and_its_year_is_flagged():
     [
         ("baseline", [4.0, 5.09, 5.1]),
         ("s2:product_uri", ["S2A_N0400_R065", "S2B_N0509_R065", "S2A_N0511_R065"]),
-        ("terrain", ["a", "a", "b"]),
+        ("terrain", np.array(["a", "a", "b"], np.dtypes.StringDType())),
     ],
 )
 def test_terrain_models_are_read_from_the_metadata(name, values):
@@ -113,3 +115,14 @@ def test_real_scenes_with_shuffled_dates_seldom_give_a_result():
         shuffled = cube.assign_coords(time=("scene", rng.permutation(cube.time.values)))
         results += not gdiv.velocity_from_stack(shuffled).verdict
     assert results <= 1
+
+
+def test_only_a_snout_that_runs_against_the_glacier_is_counterflow():
+    ice = np.pad(np.ones((40, 280), bool), 20)
+    cells = Cells(ice, ice)
+    column = cells.places[:, 1]
+    east = np.tile([1.0, 0], (cells.count, 1))
+    snout = np.where(column > 55, -1, 1)[:, None]
+    assert not find_counterflow(cells, east).any()
+    assert not find_counterflow(cells, -snout * east).any(), "a divide"
+    np.testing.assert_array_equal(find_counterflow(cells, snout * east), column > 55)

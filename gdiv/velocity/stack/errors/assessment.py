@@ -5,6 +5,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask
+from gdiv.velocity.stack.errors.counterflow import find_counterflow
 from gdiv.velocity.stack.errors.parts import (
     drift_error,
     find_resolution,
@@ -63,6 +64,8 @@ def assess(state: Solution, support: Support, check: Check) -> tuple[Assessment,
     fitted = cells.smooth(support.fitted, 2 * CELL)
     checked = check.local
     supported = ((fitted > LIKELY) & (checked > CONFIRMED)) | ((fitted > CERTAIN) & (checked > 0))
+    if stack.settings.counterflow:
+        supported &= ~find_counterflow(cells, state.velocity)
     middle = np.hypot(*state.velocity.T) / state.prior.valley.profile
     slowest = np.maximum(STILL / np.maximum(interval, stack.interval), DRIFTS * drift_error(state))
     is_slow = cells.ice & ((middle < slowest) | (state.prior.valley.profile < SLIP / 2))
