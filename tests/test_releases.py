@@ -166,7 +166,7 @@ def test_everyday_xarray_works_on_a_stack_in_memory_and_from_its_store(tmp_path)
         assert 20 < each.where(each.flags == 0).median().v < 45
         assert (each.fillna(0) / 365.25).v.max() < 0.2
         assert gdiv.annual_velocity(each).attrs["date_start"].startswith("2020")
-    plain = velocity.drop_dims("bounds")  # the upgrade step of the changelog
+    plain = velocity.drop_dims("bounds")  # the upgrade steps of the changelog
     assert len(plain.isel(x=50, y=50).to_dataframe()) == 2
-    plain.gdiv.reproject(32632, 40).rio.to_raster(tmp_path / "coarse.tif")
-    plain[["v", "annual_v"]].isel(time=0).rio.to_raster(tmp_path / "year.tif")
+    velocity.drop_dims("time").gdiv.reproject(32632, 40).rio.to_raster(tmp_path / "coarse.tif")
+    velocity[["v", "annual_v"]].isel(time=0).rio.to_raster(tmp_path / "year.tif")

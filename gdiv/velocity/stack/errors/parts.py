@@ -17,19 +17,21 @@ from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
 FACTORS = {
     "scenes": 1.1,  # influence of single scenes on the solution
     "prior": 1.6,  # freedom that the prior leaves
-    "misfit": 0.65,  # step that the images ask for, and that the prior overrules
+    "misfit": 0.55,  # step that the images ask for, and that the prior overrules
     "short pairs": 1.3,  # the same of the pairs within a season
-    "shear": 0.8,  # change of the velocity per pixel
+    "shear": 1.0,  # change of the velocity per pixel
     "margin": 0.7,  # doubt between the profiles of a margin
     "weak": 0.12,  # local speed, where the pairs give little support
     "gap": 0.3,  # the same where they give far less than around, as in a small icefall
     "unconfirmed": 0.2,  # the same for the scenes that were held out
-    "mixed": 0.18,  # velocity, where it is too slow to part the layers in the pairs that carry it
+    "mixed": 0.22,  # velocity, where it is too slow to part the layers in the pairs that carry it
     "drift": 0.4,  # uniform velocity that the shifts hide without stable ground
 }
 #: Weight of the prior at which these factors hold. Images that ask for less, as real ones do, have
 #: a rougher flow or errors that their scenes share.
 USUAL_STIFFNESS = 2.0
+#: Error across the flow relative to that along it, where the support is weak.
+ACROSS = 0.5
 #: Error relative to the speed, since real ice is not steady and pairs sample its time unevenly.
 UNSTEADY = 0.016
 #: Path of the ice through all scenes below which no pair parts the two layers, pixels.
@@ -63,15 +65,16 @@ def variance_parts(
     # The direction of the flow varies less than its speed, so a weak place errs mostly along it.
     flow = cells.smooth(state.velocity, CHECK_WINDOW) ** 2 + 1e-12
     along = flow / flow.sum(1, keepdims=True)
+    loosely_along = np.maximum(along, ACROSS**2)
     motion = np.hypot(*state.velocity.T) * np.maximum(system.interval, stack.interval)
     mixed = cells.ice / (1 + (motion / MIXED) ** 3)
     parts = _from_equations(state, system, gradients) | {
         "margin": along * (state.prior.valley.profile_error * local)[:, None] ** 2,
         "shear": _shear(state),
         "mixed": (state.velocity * mixed[:, None]) ** 2,
-        "weak": along * (weak * local)[:, None] ** 2,
+        "weak": loosely_along * (weak * local)[:, None] ** 2,
         "gap": along * (_gap(state, support) * local)[:, None] ** 2,
-        "unconfirmed": along * (unconfirmed * local)[:, None] ** 2,
+        "unconfirmed": loosely_along * (unconfirmed * local)[:, None] ** 2,
         "drift": np.full_like(along, drift_error(state) ** 2),
     }
     roughness = (USUAL_STIFFNESS / state.stiffness) ** 0.5

@@ -50,7 +50,7 @@ from gdiv.velocity.stack.solver.support import Support
 #: Mean step at which the solver stops, pixels: a fraction of the error of a clear stack.
 TOLERANCE = 0.03
 #: Most steps of one call, since ice without texture wanders with its noise.
-MAX_STEPS = 4
+MAX_STEPS = 5
 #: Factor of a step, which falls short because noise adds to the gradients.
 STRIDE = 1.3
 #: Longest step in the pairs that carry a cell, pixels; the linearisation holds no farther.
