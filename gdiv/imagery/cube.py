@@ -126,10 +126,6 @@ def label_scenes(
         orbit=("scene", used.orbit.fillna(0).to_numpy(np.int32)),
         offset=("scene", used.offset.to_numpy(float)),
     )
-    if "baseline" in used:
-        # As a number, which every format stores; the stack derives the terrain model from it.
-        baselines = pd.to_numeric(used.baseline, errors="coerce").to_numpy(float)
-        cube = cube.assign_coords(baseline=("scene", baselines))
     if not is_synthetic(items):  # the map plane of a twin is its ground
         cube = cube.assign_coords(map_scale=map_scale(grid).variable)
     # Store the source, so that an interrupted load resumes only with the same inputs.

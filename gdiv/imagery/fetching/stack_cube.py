@@ -67,7 +67,10 @@ def label_stack(
     """Make the cube of reflectance (time, band, y, x), given the rows and items of its scenes."""
     cube = xr.Dataset({"reflectance": reflectance.assign_attrs(units="1")})
     cube = cube.assign_coords(band=np.array(list(bands.values()), np.dtypes.StringDType()))
-    return label_scenes(cube, rows, items, source, grid)
+    # As a number, which every format stores; the solver derives the terrain model from it.
+    baselines = pd.to_numeric(rows.baseline, errors="coerce").to_numpy(float)
+    cube = label_scenes(cube, rows, items, source, grid)
+    return cube.assign_coords(baseline=("scene", baselines))
 
 
 def find_useless(scenes: pd.DataFrame, is_classified: bool, max_scenes: int) -> dict[int, str]:
