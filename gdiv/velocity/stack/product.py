@@ -19,6 +19,7 @@ from gdiv.imagery.grid import with_crs
 from gdiv.imagery.local.image import SYNTHETIC_MARK
 from gdiv.imagery.local.own_data import StackError, restore_order, standardise_cube
 from gdiv.imagery.local.own_masks import Masks
+from gdiv.imagery.local.own_scenes import find_terrains
 from gdiv.imagery.stac.items import MARKS
 from gdiv.images.contrast import describe_weights
 from gdiv.velocity.export import require_replaceable
@@ -254,7 +255,7 @@ def describe_problem(
         limit=limit,
         settings=settings or Settings(),
         first=(dates[0].dayofyear - 1) / DAYS_PER_YEAR,
-        terrains=cube.terrain.values,
+        terrains=find_terrains(cube),
         infrared=infrared - 1 if infrared else None,
     )
 
