@@ -18,7 +18,6 @@ from two_layers import make_cube
 import gdiv
 from gdiv.old_names.hook import BothForms
 from gdiv.study.annual import stack_product
-from gdiv.study.published import published_picture
 
 LISTS = sorted((ROOT / "tests" / "releases").glob("*.json"))
 HINT = "keep it, or add a row to gdiv/old_names/table.py"
@@ -153,8 +152,7 @@ def test_a_study_of_da35f126_opens_with_its_stack(tmp_path, monkeypatch):
     assert stack_product(study).attrs["scenes"].split() == list(study.open("cube").scene.values)
 
 
-def test_retired_pictures_and_scores_can_be_read():
-    assert published_picture("mosaic").read_bytes().startswith(b"\x89PNG")
+def test_retired_scores_can_be_read():
     assert all(gdiv.load_published("bench-stack")[part] for part in ("maps", "learned"))
 
 

@@ -41,7 +41,7 @@ VERSIONS = {
     "08": "1",
     "09": "1",
     "10": "3",
-    "11": "9",
+    "11": "10",
 }
 #: Optional companion files beside the scenes of a source.
 COMPANIONS = (

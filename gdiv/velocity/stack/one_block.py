@@ -22,7 +22,7 @@ from gdiv.velocity.stack.inputs.scenes import Brightness, Integers, prepare_scen
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans
 from gdiv.velocity.stack.inputs.timeline import Timeline
 from gdiv.velocity.stack.settings import Settings
-from gdiv.velocity.stack.solver.check import Check, cross_validate
+from gdiv.velocity.stack.solver.cross_validation import Check, cross_validate
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.model import (
     Solution,

@@ -15,7 +15,7 @@ class Settings:
     stationary: bool = True
     #: Expect a profile across the ice and little divergence (`solver/physics/prior.py`).
     physics: bool = True
-    #: Let the speed vary in time (`solver/speed_factor.py`).
+    #: Let the speed vary in time (`solver/speed_in_time.py`).
     unsteady: bool = True
     #: Solve moving ice beside the outline too (`solver/search/neighbours.py`).
     neighbours: bool = True

@@ -13,7 +13,7 @@ from gdiv.imagery.local.own_scenes import find_terrains
 from gdiv.validation.benchmark.tongues import Tongue
 from gdiv.velocity.stack.errors.counterflow import find_counterflow
 from gdiv.velocity.stack.inputs.cells import Cells
-from gdiv.velocity.stack.solver.check import PASSED, score_against_chance
+from gdiv.velocity.stack.solver.cross_validation import PASSED, score_against_chance
 
 pytestmark = pytest.mark.slow
 

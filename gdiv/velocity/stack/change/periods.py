@@ -13,7 +13,7 @@ from gdiv.velocity.stack.errors.assessment import STILL
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.inputs.timeline import Kind
 from gdiv.velocity.stack.solver.model import Solution
-from gdiv.velocity.stack.solver.speed_factor import SEASON_ERROR, SUN_ERROR, WHOLE
+from gdiv.velocity.stack.solver.speed_in_time import SEASON_ERROR, SUN_ERROR, WHOLE
 from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
 
 #: Score that a period should reach in a place, and the part of it below which it is in doubt.

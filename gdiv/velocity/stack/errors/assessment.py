@@ -15,7 +15,7 @@ from gdiv.velocity.stack.errors.parts import (
 from gdiv.velocity.stack.inputs.cells import CELL, WINDOW
 from gdiv.velocity.stack.inputs.pairs import ANNUAL, LAG_CLASSES, at_most
 from gdiv.velocity.stack.inputs.seasons import Span
-from gdiv.velocity.stack.solver.check import Check
+from gdiv.velocity.stack.solver.cross_validation import Check
 from gdiv.velocity.stack.solver.model import Solution, System
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.physics.valley import SLIP

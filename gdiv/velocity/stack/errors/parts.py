@@ -5,7 +5,7 @@ import numpy as np
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.inputs.cells import CELL
 from gdiv.velocity.stack.inputs.pairs import ANNUAL
-from gdiv.velocity.stack.solver.check import Check
+from gdiv.velocity.stack.solver.cross_validation import Check
 from gdiv.velocity.stack.solver.fitting import MIXED
 from gdiv.velocity.stack.solver.model import Solution, System
 from gdiv.velocity.stack.solver.physics.prior import WEIGHTS

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
+import numpy.typing as npt
 
 from gdiv.images.arrays import Series
-from gdiv.velocity.stack.inputs.scenes import Integers
 
 
 class LagClass(NamedTuple):
@@ -72,7 +72,7 @@ def choose_pairs(years: Series, seed: int = 0) -> list[Pair]:
     return pairs
 
 
-def split_by_terrain(pairs: Pairs, terrains: Integers) -> tuple[Pairs, Pairs]:
+def split_by_terrain(pairs: Pairs, terrains: npt.NDArray[np.int64]) -> tuple[Pairs, Pairs]:
     """Separate the pairs that measure motion from those that only tie two terrain models.
 
     A new terrain model displaces thinned ice across the track, which looks like motion. If all

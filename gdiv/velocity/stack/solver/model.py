@@ -42,8 +42,8 @@ from gdiv.velocity.stack.solver.registration import (
     solve_shifts,
     trend_of,
 )
-from gdiv.velocity.stack.solver.speed_factor import SpeedFactor
 from gdiv.velocity.stack.solver.speed_factor_evidence import Gradient, Nodes, measure_gradient
+from gdiv.velocity.stack.solver.speed_in_time import SpeedFactor
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X, TERMS, Fit
 from gdiv.velocity.stack.solver.support import Support
 

@@ -2,7 +2,7 @@
 
 Whatever stays in place fits both equally well, so only texture that moves can tell them apart.
 Pairs that the solution has used overstate the support, since it has followed their noise;
-`check.py` therefore scores each scene by a velocity that was found without it.
+`cross_validation.py` thus scores each scene by a velocity that was found without it.
 """
 
 from collections.abc import Iterable
