@@ -181,4 +181,8 @@ if __name__ == "__main__":
     checkout = Path(sys.argv[1]).resolve()
     sys.path.insert(0, str(checkout))
     warnings.simplefilter("ignore", DeprecationWarning)
+    # Until its first use, a model of the catalog has only the signature ``(**data)``.
+    for value in vars(pkgutil.resolve_name("gdiv.catalog")).values():
+        if hasattr(value, "model_rebuild"):
+            value.model_rebuild()
     print(json.dumps(list_surface(checkout), indent=1))
