@@ -182,7 +182,6 @@ if __name__ == "__main__":
     sys.path.insert(0, str(checkout))
     warnings.simplefilter("ignore", DeprecationWarning)
     # Until its first use, a model of the catalog has only the signature ``(**data)``.
-    for value in vars(pkgutil.resolve_name("gdiv.catalog")).values():
-        if hasattr(value, "model_rebuild"):
-            value.model_rebuild()
+    for model in ("Glacier", "Catalog", "Profile", "Source"):
+        pkgutil.resolve_name(f"gdiv.catalog:{model}").model_rebuild(force=True)
     print(json.dumps(list_surface(checkout), indent=1))
