@@ -111,6 +111,9 @@ def execute(
     from jupyter_client.kernelspec import NoSuchKernel
     from nbclient.exceptions import DeadKernelError
 
+    from gdiv.study.runner.kernel_sockets import PrivateManager
+
+    options.setdefault("kernel_manager_class", PrivateManager)
     # papermill logs failures in addition to raising them.
     logging.getLogger("papermill").setLevel(logging.CRITICAL)
     output = folder / "notebooks" / path.name

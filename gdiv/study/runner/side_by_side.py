@@ -126,8 +126,9 @@ class _Kernel:
 
 def _manager_class(launch: Callable[[list[str]], Any]) -> type:
     """Jupyter's manager of a kernel, whose process `launch` makes from the usual command."""
-    from jupyter_client.manager import AsyncKernelManager
     from jupyter_client.provisioning.local_provisioner import LocalProvisioner
+
+    from gdiv.study.runner.kernel_sockets import PrivateManager
 
     async def launch_kernel(provisioner: Any, cmd: list[str], **_: Any) -> Any:
         provisioner.process = launch(cmd)
@@ -136,6 +137,6 @@ def _manager_class(launch: Callable[[list[str]], Any]) -> type:
     async def start_kernel(manager: Any, **options: Any) -> None:
         forking = type("Provisioner", (LocalProvisioner,), {"launch_kernel": launch_kernel})
         manager.provisioner = forking(kernel_spec=manager.kernel_spec, parent=manager)
-        await AsyncKernelManager.start_kernel(manager, **options)
+        await PrivateManager.start_kernel(manager, **options)
 
-    return type("Manager", (AsyncKernelManager,), {"start_kernel": start_kernel})
+    return type("Manager", (PrivateManager,), {"start_kernel": start_kernel})

@@ -1,6 +1,7 @@
 """Notebooks that run side by side give the run that they would give one after the other."""
 
 import sys
+from pathlib import Path
 
 import nbformat
 import pandas as pd
@@ -136,6 +137,22 @@ assert subprocess.run(['false']).returncode == 1 and pathlib.Path.cwd().name == 
     with pytest.raises(RunError, match=r"07_test\.ipynb: its kernel was killed in cell 1"):
         run(notebooks)
     assert "06" in read_run(notebooks[0].folder)
+
+
+@pytest.mark.run
+@pytest.mark.timeout(300)
+def test_a_kernel_needs_no_port_that_another_could_take(make_notebooks, monkeypatch):
+    beats = []
+    monkeypatch.setattr("jupyter_client.channels.HBChannel.start", lambda self: beats.append(self))
+    code = """import ipykernel
+connection = ipykernel.get_connection_info(unpack=True)
+assert connection['transport'] == 'ipc'
+pathlib.Path('sockets').write_text(connection['ip'])"""
+    ahead, alone = make_notebooks({"06": code, "07": code})
+    run([ahead])
+    alone.bring_up_to_date(forced=False)
+    sockets = Path((ahead.folder / "notebooks" / "sockets").read_text())
+    assert not beats and not list(sockets.parent.glob(f"{sockets.name}*"))
 
 
 def test_less_time_is_left_if_notebooks_overlap():
