@@ -38,7 +38,7 @@ def describe_methods(contents: Contents) -> Html:
     """Describe the method so that a paper can quote it, and credit the data."""
     attributes, field = contents.velocity.attrs, contents.field
     software = attributes.get("source", "gdiv")
-    is_solved_at_once = "scene_dates" in attributes
+    is_solved_at_once = "scene_dates" in attributes and "composites" not in attributes
     sentences = [
         f"The surface velocity was measured with {software}, which extends the work of Tlhomole "
         "et al. (2023).",
@@ -66,6 +66,12 @@ def _describe_stack(attributes: dict[Any, Any]) -> str:
 
 def _describe_pairs(attributes: dict[Any, Any]) -> str:
     matcher = f" with the matcher {attributes['matcher']}" if "matcher" in attributes else ""
+    if "composites" in attributes:
+        return (
+            "The registered local contrast of each summer was averaged, and successive summers "
+            f"were matched{matcher}. Motion that correlates little better than its reverse is "
+            "flagged."
+        )
     return (
         f"The images were matched in pairs{matcher}. The errors are calibrated on pairs of known "
         "displacement, and can be far larger on real ice."

@@ -20,6 +20,7 @@ MOVING_GROUND = 0.25
 UNSTEADY = 0.08
 #: Pixels of the smallest event that is named: half a window of the fit.
 EVENT = 600
+MORE_SCENES = "add clear scenes of late summer: more years for slow ice, days apart for fast ice"
 
 
 class Departure(NamedTuple):
@@ -39,11 +40,10 @@ def _is_usable(velocity: xr.Dataset) -> bool:
     return int((ice & ~doubted).sum()) >= USABLE * max(int(ice.sum()), 1)
 
 
-def give_verdict(velocity: xr.Dataset, limit: float | None) -> str:
+def give_verdict(velocity: xr.Dataset, limit: float | None, fix: str = MORE_SCENES) -> str:
     """Say that a stack cannot carry a result; empty if it can."""
     if _is_usable(velocity):
         return ""
-    fix = "add clear scenes of late summer: more years for slow ice, days apart for fast ice"
     if limit is not None:
         fix = f"leave out max_speed= or --max-speed, or {fix}"
     return f"these scenes show no motion that a check confirms, so do not use the speeds; {fix}"

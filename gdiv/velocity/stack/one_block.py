@@ -66,6 +66,11 @@ class Problem(NamedTuple):
     terrains: Integers  # model with which each scene was rectified
     infrared: int | None  # position of the band that shows water
 
+    @property
+    def views(self) -> Integers:
+        """Number the viewing geometries: an orbit with another terrain model is a new one."""
+        return self.orbits * (self.terrains.max() + 1) + self.terrains
+
 
 class Findings(NamedTuple):
     """Facts about a block for the summary and the warnings."""
@@ -128,7 +133,7 @@ def solve_block(problem: Problem, block: tuple[Any, Mask, Mask]) -> Block | None
         del water
     del loaded, lazy, block
     terrains = problem.terrains[shown]
-    views = problem.orbits[shown] * (terrains.max() + 1) + terrains
+    views = problem.views[shown]
     given = Brightness(images, years, seasons, views, ice, stable, problem.spacing)
     pairs, ties = split_by_terrain(chosen, terrains)
 

@@ -138,7 +138,7 @@ def velocity_from_stack(
         velocity = xr.open_zarr(store, decode_coords="all")
     for text in filter(None, [velocity.attrs["verdict"], *velocity.attrs["notes"].splitlines()]):
         warnings.warn(text, stacklevel=2)
-    return _located(restore_order(velocity, cube), cube)
+    return with_crs_of(restore_order(velocity, cube), cube)
 
 
 class _Solved:
@@ -184,7 +184,7 @@ class _Solved:
                 # The series of a tile only reserve the place for those of all ice.
                 tile = self._with_change(self._assemble(window))
                 tile.attrs = {}
-                yield window, _located(tile, self._cube)
+                yield window, with_crs_of(tile, self._cube)
 
     def _with_change(self, velocity: xr.Dataset) -> xr.Dataset:
         return with_change(velocity, self._periods.errors, self._periods.timeline.summer)
@@ -199,7 +199,8 @@ class _Solved:
         return self._with_change(velocity).assign_attrs(self._attributes | texts)
 
 
-def _located(velocity: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
+def with_crs_of(velocity: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
+    """Give a result the CRS of its standard cube, if that has one."""
     return with_crs(velocity, cube.attrs["crs"]) if cube.attrs.get("crs") else velocity
 
 
@@ -207,7 +208,7 @@ def solve_with(cube: xr.Dataset, settings: Settings) -> xr.Dataset:
     """Solve a cube with other settings, in memory and without warnings; for ablations."""
     cube = standardise_cube(cube, None, MIN_SIDE)
     solved = _Solved(cube, describe_problem(cube, None, settings), None, True, None)
-    return _located(restore_order(solved.load(), cube), cube)
+    return with_crs_of(restore_order(solved.load(), cube), cube)
 
 
 def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
@@ -260,34 +261,40 @@ def describe_problem(
     )
 
 
+def describe_scenes(cube: xr.Dataset, method: str) -> dict[str, Any]:
+    """Make the attributes that state the scenes of a standard cube."""
+    dates = pd.DatetimeIndex(cube.time.values)
+    is_synthetic = SYNTHETIC_MARK in cube.attrs
+    first, last = f"{dates[0]:%Y-%m-%d}", f"{dates[-1]:%Y-%m-%d}"
+    kind = " (synthetic images)" if is_synthetic else ""
+    return {
+        **CF_ATTRIBUTES,
+        "title": f"Surface velocity from {method} of {len(dates)} scenes, {first} to {last}{kind}",
+        "date_start": first,
+        "date_end": last,
+        "source": f"gdiv {__version__}",
+        "scene_dates": " ".join(dates.strftime("%Y-%m-%d")),
+        "relative_orbits": " ".join(str(orbit or "unknown") for orbit in cube.orbit.values),
+        **{name: cube.attrs[name] for name in ["resampled"] if name in cube.attrs},
+        **(MARKS if is_synthetic else {}),
+    }
+
+
 def _describe(
     cube: xr.Dataset, periods: Periods, problem: Problem, max_speed: float | None
 ) -> dict[str, Any]:
     """Attributes that state the scenes, and what was chosen for them."""
-    dates = pd.DatetimeIndex(cube.time.values)
     findings = periods.findings
-    is_synthetic = SYNTHETIC_MARK in cube.attrs
-    first, last = f"{dates[0]:%Y-%m-%d}", f"{dates[-1]:%Y-%m-%d}"
-    kind = " (synthetic images)" if is_synthetic else ""
     parts = zip(LAG_CLASSES, periods.lags, strict=True)
     lags = [f"{lag.name} {100 * part:.0f} %" for lag, part in parts if part >= NAMED]
     searched = problem.spacing * max(each.searched for each in findings)
-    return {
-        **CF_ATTRIBUTES,
-        "title": f"Surface velocity from a stack of {len(dates)} scenes, {first} to {last}{kind}",
-        "date_start": first,
-        "date_end": last,
+    return describe_scenes(cube, "a stack") | {
         "matcher": STACK,
-        "source": f"gdiv {__version__}",
-        "scene_dates": " ".join(dates.strftime("%Y-%m-%d")),
-        "relative_orbits": " ".join(str(orbit or "unknown") for orbit in problem.orbits),
         "pairs": max(each.pairs for each in findings),
         "intervals": ", ".join(lags),
         "held_out_score": round(float(np.mean([each.confirmation for each in findings])), 1),
         "solved_pixel": problem.spacing * max(each.factor for each in findings),
         "bands": describe_weights(cube.band.values, np.mean([each.bands for each in findings], 0)),
-        **{name: cube.attrs[name] for name in ["resampled"] if name in cube.attrs},
-        **(MARKS if is_synthetic else {}),
         "max_speed": float(max_speed or round(searched)),
         "travel_years": periods.travel,
         **describe_months([each.months for each in findings]),

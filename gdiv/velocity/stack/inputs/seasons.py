@@ -1,6 +1,7 @@
 """Divide the scenes of a stack into seasons, and name the years between them."""
 
 from itertools import pairwise
+from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -49,3 +50,19 @@ def dates_of(span: Span, dates: pd.DatetimeIndex, seasons: Integers) -> pd.Datet
     first, last = (dates[seasons == season] for season in span)
     ends = [first.min(), last.max()] if span[0] == span[1] else [first.mean(), last.mean()]
     return pd.DatetimeIndex(ends).round("min")
+
+
+def time_coordinates(
+    spans: list[Span], dates: pd.DatetimeIndex, seasons: Integers
+) -> dict[str, Any]:
+    """Make the coordinates along ``time`` of some periods."""
+    ends = [dates_of(span, dates, seasons) for span in spans]
+    start, end = (pd.DatetimeIndex(each) for each in zip(*ends, strict=True))
+    labels = np.array([last for _, last in spans], np.int32)
+    return {
+        "time": ("time", start + (end - start) / 2, {"standard_name": "time", "axis": "T"}),
+        "start": ("time", start, {"long_name": "start of the year"}),
+        "end": ("time", end, {"long_name": "end of the year"}),
+        "time_bounds": (("time", "bounds"), np.column_stack([start, end])),
+        "year": ("time", labels, {"long_name": "year"}),
+    }

@@ -1,6 +1,7 @@
 """Assemble the variables of a stack in a window: the mean, its rates of change, and the years."""
 
 import math
+from collections.abc import Sequence
 from functools import partial
 
 import numpy as np
@@ -53,10 +54,7 @@ class Layers:
         """Assemble the mean and the years; add where each year departs from the mean flow."""
         velocity = self._mean()
         years, departures = zip(*map(self._year, self._periods.spans), strict=True)
-        for name in ANNUAL:
-            attributes = {"long_name": f"{name} of each year"} | years[0][name].attrs
-            values = np.stack([year[name].values for year in years])
-            velocity[f"annual_{name}"] = (("time", *YX), values, attributes)
+        velocity = with_years(velocity, years)
         axes = {axis: (axis, values, layer_attributes(axis)) for axis, values in self._axes.items()}
         coordinates = axes | self._periods.coordinates(self._dates)
         rows, columns = self._inner
@@ -125,3 +123,13 @@ class Layers:
             y=float(self._axes["y"][rows].sum()),
             speed=float(np.nansum(year.v.values[self._inner][rows, columns])),
         )
+
+
+def with_years(mean: xr.Dataset, years: Sequence[xr.Dataset]) -> xr.Dataset:
+    """Add the maps of each year to their mean."""
+    velocity = mean.copy()
+    for name in ANNUAL:
+        attributes = {"long_name": f"{name} of each year"} | years[0][name].attrs
+        values = np.stack([year[name].values for year in years])
+        velocity[f"annual_{name}"] = (("time", *YX), values, attributes)
+    return velocity

@@ -12,7 +12,7 @@ from gdiv.velocity.stack.blocks import Blocks
 from gdiv.velocity.stack.change.periods import History, Period
 from gdiv.velocity.stack.change.statement import Errors
 from gdiv.velocity.stack.inputs.pairs import ANNUAL
-from gdiv.velocity.stack.inputs.seasons import Span, dates_of, find_spans
+from gdiv.velocity.stack.inputs.seasons import Span, find_spans, time_coordinates
 from gdiv.velocity.stack.inputs.timeline import Timeline
 from gdiv.velocity.stack.one_block import Block, Findings, Problem
 
@@ -67,16 +67,7 @@ class Periods:
 
     def coordinates(self, dates: pd.DatetimeIndex) -> dict[str, Any]:
         """Make the coordinates along ``time``, given the dates of the scenes."""
-        ends = [dates_of(span, dates, self._seasons) for span in self.spans]
-        start, end = (pd.DatetimeIndex(each) for each in zip(*ends, strict=True))
-        labels = np.array([last for _, last in self.spans], np.int32)
-        return {
-            "time": ("time", start + (end - start) / 2, {"standard_name": "time", "axis": "T"}),
-            "start": ("time", start, {"long_name": "start of the year"}),
-            "end": ("time", end, {"long_name": "end of the year"}),
-            "time_bounds": (("time", "bounds"), np.column_stack([start, end])),
-            "year": ("time", labels, {"long_name": "year"}),
-        }
+        return time_coordinates(self.spans, dates, self._seasons)
 
     def history(self, block: Block) -> History:
         """Select the years or the summers of a block."""

@@ -1,0 +1,77 @@
+"""Average the registered contrast of each summer, and find the part of it that stays in place.
+
+Cloud, snow and noise differ between the scenes of a summer, so they fade in their mean. Shading
+and crevasse fields recur in every summer, so the other summers predict them.
+"""
+
+from typing import NamedTuple
+
+import numpy as np
+
+from gdiv.images.arrays import Image, Mask
+from gdiv.images.contrast import Neighbourhoods, merge_bands
+from gdiv.velocity.stack.inputs.cells import WINDOW
+from gdiv.velocity.stack.inputs.pairs import choose_pairs
+from gdiv.velocity.stack.inputs.scenes import Brightness, Scenes, prepare_scenes
+from gdiv.velocity.stack.one_block import Problem
+from gdiv.velocity.stack.solver.drift import visible_ground
+from gdiv.velocity.stack.solver.registration import find_registration
+
+#: Weight of a scene that agrees with no other: the correlation that stands out in a window.
+LEAST_WEIGHT = 0.1
+#: Added to the variance of a contrast, of which it is a four-hundredth, for blank areas.
+FLOOR = 1e-3
+
+
+class Composite(NamedTuple):
+    """The layers (H, W) of one summer; NaN where no scene has data."""
+
+    contrast: Image
+    stationary: Image  # the part of the contrast that stays in place
+    date: Image  # weighted mean of the scenes, years since the first of all
+    duration: Image  # standard deviation of their dates, years
+    scenes: Image  # number
+
+
+def register_scenes(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> Scenes:
+    """Turn images (scenes, bands, H, W) into registered contrast, as the stack does first."""
+    images, _ = merge_bands(bands)
+    dates = problem.years, problem.seasons
+    scenes = prepare_scenes(Brightness(images, *dates, problem.views, ice, stable, problem.spacing))
+    pairs = choose_pairs(problem.years)
+    return find_registration(scenes, pairs, visible_ground(scenes)).apply(scenes)
+
+
+def average_summer(scenes: Scenes, season: int) -> Composite:
+    """Average the scenes of a season, each weighted by its agreement with the others nearby."""
+    images = scenes.images[scenes.seasons == season]
+    years = scenes.years[scenes.seasons == season, None, None].astype(np.float32)
+    around = Neighbourhoods(scenes.seen, WINDOW)
+    total = images.sum(0)
+    agreement = np.stack([correlate(each, total - each, around) for each in images])
+    weights = (images != 0) * (agreement.clip(0) + LEAST_WEIGHT)
+    weights /= np.where(weights.any(0), weights.sum(0), np.nan)
+
+    contrast = (weights * images).sum(0)
+    date = (weights * years).sum(0)
+    return Composite(
+        contrast=contrast,
+        stationary=stationary_part(contrast, scenes.mean_without(season), scenes.ice),
+        date=date,
+        duration=np.sqrt((weights * (years - date) ** 2).sum(0)),
+        scenes=(images != 0).sum(0, dtype=np.float32),
+    )
+
+
+def stationary_part(contrast: Image, others: Image, ice: Mask) -> Image:
+    """Scale the mean of the other summers to a contrast, in each window of the ice."""
+    around = Neighbourhoods(ice & np.isfinite(contrast), WINDOW)
+    shared = around.mean(np.nan_to_num(contrast) * others)
+    strength = around.to_pixels(shared / (around.mean(others**2) + FLOOR))
+    return np.where(ice & np.isfinite(contrast), strength.clip(0) * others, contrast)
+
+
+def correlate(first: Image, second: Image, around: Neighbourhoods) -> Image:
+    """Correlate two contrasts around each pixel; zero is no data."""
+    variances = around.mean(first**2) * around.mean(second**2)
+    return around.to_pixels(around.mean(first * second) / np.sqrt(variances + FLOOR**2))
