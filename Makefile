@@ -6,7 +6,7 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study test test-all archive comparison change gps stack quick lint lint-types lint-style constraints weights solver bench gate publish site links lab clean help
+.PHONY: study test test-all archive comparison change gps stack quick lint lint-types lint-style constraints weights summers solver bench gate publish site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
@@ -76,6 +76,9 @@ weights: $(ENV)/study.ready  ## train both shipped networks (2.5 hours on two co
 	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining \
 		--preset refinement --stages rest --begin gdiv/flow/raft/weights/gdiv.safetensors --ship
 
+summers: $(ENV)/study.ready  ## train the RAFT for composites on the Swiss scenes, and ship it (one core-hour, resumable)
+	$(RUN)/python -m gdiv.pretraining.composite_raft $(SWISS) --ship
+
 solver: $(ENV)/weights.ready  ## train the learned solver on the Swiss scenes, and ship it (two core-hours, resumable)
 	OMP_NUM_THREADS=1 $(RUN)/python -m gdiv.pretraining.solver $(SWISS) --ship last
 
@@ -84,6 +87,8 @@ bench: study $(ENV)/bench.ready  ## run all benchmarks and publish their results
 	$(RUN)/python bench/learned.py
 	$(RUN)/python bench/calibration.py
 	$(RUN)/python bench/question.py
+	$(RUN)/python bench/real_chain.py
+	$(RUN)/python bench/composite_maps.py
 	$(RUN)/python bench/full_size.py
 	$(RUN)/python bench/whole_tile.py
 	$(RUN)/python results/render.py

@@ -135,12 +135,12 @@ def label_pairs(glacier: RealIce) -> LabelledPairs:
     return LabelledPairs(images, pairs, np.array(flows))
 
 
-def _between(low: float, high: float, rng: Generator) -> float:
+def log_uniform(low: float, high: float, rng: Generator) -> float:
     """Draw a number whose logarithm is uniform."""
     return float(low * (high / low) ** rng.random())
 
 
-def _waves(side: int, length: float, rng: Generator) -> Image:
+def smooth_noise(side: int, length: float, rng: Generator) -> Image:
     """Smooth noise of about unit spread, with independent values `length` pixels apart."""
     nodes = rng.standard_normal((int(side / length) + 6,) * 2, np.float32)
     x, y = pixel_grid((side, side), np.float32) / np.float32(length) + np.float32(2 + rng.random())
@@ -155,21 +155,21 @@ def _read_at(image: Image, points: Image) -> Image:
     )
 
 
-def _branches(side: int, reach: float, rng: Generator) -> Flow:
+def branching_flow(side: int, reach: float, rng: Generator) -> Flow:
     """Ice that follows the contours of smooth fields, with margins from sharp to soft."""
-    half_width = _between(2.5, 40, rng)
-    fastest = min(_between(0.5, 1.5 * reach, rng), 1.5 * half_width, reach)
+    half_width = log_uniform(2.5, 40, rng)
+    fastest = min(log_uniform(0.5, 1.5 * reach, rng), 1.5 * half_width, reach)
     flow = np.zeros((2, side, side), np.float32)
     for _ in range(rng.integers(1, 4)):
-        level = _waves(side, max(3 * half_width, rng.uniform(25, 70)), rng)
+        level = smooth_noise(side, max(3 * half_width, rng.uniform(25, 70)), rng)
         level -= level[tuple(rng.integers(side // 4, 3 * side // 4, 2))]
         down, along = np.gradient(level)
         slope = np.hypot(down, along) + 1e-6
-        width = half_width * np.exp(0.35 * _waves(side, _between(12, 60, rng), rng))
+        width = half_width * np.exp(0.35 * smooth_noise(side, log_uniform(12, 60, rng), rng))
         depth = width - np.abs(level) / (0.5 * slope + 0.5 * slope.mean())
-        slip, power = rng.random() ** 1.5, _between(1.5, 8, rng)
+        slip, power = rng.random() ** 1.5, log_uniform(1.5, 8, rng)
         profile = 1 - (1 - slip) * np.clip(1 - depth / width, 0, 1) ** power
-        speed = np.exp(rng.uniform(0, 1) * _waves(side, _between(15, 80, rng), rng))
+        speed = np.exp(rng.uniform(0, 1) * smooth_noise(side, log_uniform(15, 80, rng), rng))
         speed *= profile * np.clip(depth / rng.uniform(0.5, 4), 0, 1) / speed[depth > 0].max()
         own = fastest * speed * np.stack([down, -along]) / (slope + 0.1 * slope.mean())
         flow = np.where(speed * fastest > np.hypot(*flow), own, flow)
@@ -177,9 +177,15 @@ def _branches(side: int, reach: float, rng: Generator) -> Flow:
     return flow
 
 
-def _glacier_field(glacier: RealIce, side: int, reach: float, rng: Generator) -> Flow:
+def glacier_flow(
+    glacier: RealIce,
+    side: int,
+    reach: float,
+    rng: Generator,
+    zooms: tuple[float, float] = (0.15, 1.5),
+) -> Flow:
     """The outline and the velocity of a real glacier, at another size and speed."""
-    zoom, angle = _between(0.15, 1.5, rng), rng.uniform(0, 2 * np.pi)
+    zoom, angle = log_uniform(*zooms, rng), rng.uniform(0, 2 * np.pi)
     turn = np.array([[np.cos(angle), -np.sin(angle)], [np.sin(angle), np.cos(angle)]])
     centre = rng.choice(np.argwhere(glacier.reliable))[::-1]
     mapping = np.column_stack([turn / zoom, centre - turn @ np.full(2, side / 2 / zoom)])
@@ -188,14 +194,14 @@ def _glacier_field(glacier: RealIce, side: int, reach: float, rng: Generator) ->
         for each in np.nan_to_num(glacier.velocity)
     )
     flow = np.tensordot(turn.T, [gaussian_blur(u, 0.7), gaussian_blur(v, 0.7)], 1)
-    fastest = min(_between(0.7, 1.5 * reach, rng), 40 * zoom, reach)
+    fastest = min(log_uniform(0.7, 1.5 * reach, rng), 40 * zoom, reach)
     return np.asarray(flow * fastest / (np.hypot(*flow).max() + 1e-6), np.float32)
 
 
-def _moving_frame(side: int, reach: float, rng: Generator) -> Flow:
+def frame_flow(side: int, reach: float, rng: Generator) -> Flow:
     """Motion of the whole frame: a shift, with or without smooth waves."""
-    length = _between(0.05, reach, rng)
-    waves = np.stack([_waves(side, _between(15, 120, rng), rng) for _ in "uv"])
+    length = log_uniform(0.05, reach, rng)
+    waves = np.stack([smooth_noise(side, log_uniform(15, 120, rng), rng) for _ in "uv"])
     amplitude = (rng.random() < 0.7) * min(length * rng.uniform(0, 0.5), 3)
     return np.asarray(amplitude * waves + length * rng.uniform(-0.8, 0.8, (2, 1, 1)), np.float32)
 
@@ -203,7 +209,9 @@ def _moving_frame(side: int, reach: float, rng: Generator) -> Flow:
 def _hasten(motion: Flow, reach: float, rng: Generator) -> Flow:
     """Scale a field until its strongest shear is near the limit of what can be matched."""
     shear = np.linalg.norm(np.gradient(motion[:, ::4, ::4], 4, axis=(1, 2)), axis=(0, 1)).max()
-    factor = min(_between(0.5, 2.5, rng) / (shear + 1e-6), reach / (np.hypot(*motion).max() + 1e-6))
+    factor = min(
+        log_uniform(0.5, 2.5, rng) / (shear + 1e-6), reach / (np.hypot(*motion).max() + 1e-6)
+    )
     return motion * np.float32(max(factor, 1))
 
 
@@ -211,12 +219,12 @@ def _move_covers(scene: Image, rng: Generator) -> Image:
     """Add shadows and snow whose edges move between the dates, and not as the ice does."""
     side = scene.shape[-1]
     for is_snow in np.flatnonzero(rng.random(2) < (0.2, 0.08)):
-        ridges = _waves(side + 48, _between(25, 120, rng), rng) - rng.uniform(-0.3, 1.2)
-        ridges += rng.uniform(0, 0.15) * _waves(side + 48, _between(3, 12, rng), rng)
-        top, left = 24 + (_between(2, 24, rng) * rng.uniform(-1, 1, 2)).astype(int)
+        ridges = smooth_noise(side + 48, log_uniform(25, 120, rng), rng) - rng.uniform(-0.3, 1.2)
+        ridges += rng.uniform(0, 0.15) * smooth_noise(side + 48, log_uniform(3, 12, rng), rng)
+        top, left = 24 + (log_uniform(2, 24, rng) * rng.uniform(-1, 1, 2)).astype(int)
         edges = np.stack([ridges[y:, x:][:side, :side] for y, x in ((24, 24), (top, left))])
-        cover = rng.uniform(0.3, 0.9) * np.clip(edges * _between(3, 60, rng), 0, 1)
-        scene = scene + cover * ((1 if is_snow else -1) * _between(1.5, 6, rng) - scene)
+        cover = rng.uniform(0.3, 0.9) * np.clip(edges * log_uniform(3, 60, rng), 0, 1)
+        scene = scene + cover * ((1 if is_snow else -1) * log_uniform(1.5, 6, rng) - scene)
     return scene
 
 
@@ -227,12 +235,12 @@ def _add_defects(pair: Image, rng: Generator) -> Image:
     images = []
     for image in np.nan_to_num(pair):
         if has_stripes:
-            stripes = _waves(side, _between(1.5, 8, rng), rng)[0]
-            image = image + _between(0.02, 0.2, rng) * image.std() * stripes
+            stripes = smooth_noise(side, log_uniform(1.5, 8, rng), rng)[0]
+            image = image + log_uniform(0.02, 0.2, rng) * image.std() * stripes
         if is_enlarged:
             image = gaussian_blur(image, sigma)
         if is_compressed:
-            levels = 128 + _between(6, 40, rng) * (image - image.mean()) / (image.std() + 1e-9)
+            levels = 128 + log_uniform(6, 40, rng) * (image - image.mean()) / (image.std() + 1e-9)
             settings = [cv2.IMWRITE_JPEG_QUALITY, quality]
             file = cv2.imencode(".jpg", levels.clip(0, 255).astype(np.uint8), settings)[1]
             image = cv2.imdecode(file, cv2.IMREAD_GRAYSCALE)
@@ -245,7 +253,8 @@ class MovedIce:
 
     def __init__(self, glaciers: list[RealIce], seed: int = 0, hard: bool = False) -> None:
         rng = np.random.default_rng(seed)
-        self._glaciers, self._seed, self._hard = glaciers, seed, hard
+        self._glaciers = [each for each in glaciers if each.reliable.any()]
+        self._seed, self._hard = seed, hard
         self._surfaces = [patchwork(glaciers, TEXTURE, False, rng) for _ in range(SURFACES)]
         self._surfaces += [
             fractal_texture(TEXTURE, rng.uniform(0.4, 2.2), rng, rng.uniform(1, 1.8))
@@ -283,7 +292,7 @@ class MovedIce:
         """Motion of ice, which is exactly zero on stable ground."""
         kind = rng.choice(len(KINDS), p=KINDS)
         if kind == 3:
-            return _moving_frame(side, reach, rng)
+            return frame_flow(side, reach, rng)
         if kind == 0:
             flow = draw_motion(side, reach, RandomDraws([rng], "cpu"))[0].numpy()
             slowest = np.unravel_index(
@@ -292,14 +301,12 @@ class MovedIce:
             ground = flow[:, *slowest]  # the mis-registration, if there is stable ground
             return flow - (np.hypot(*ground) < 1) * ground[:, None, None]
         if kind == 1:
-            flow = _branches(side, reach, rng)
+            flow = branching_flow(side, reach, rng)
         else:
-            flow = _glacier_field(
-                self._glaciers[rng.integers(len(self._glaciers))], side, reach, rng
-            )
-        length = _between(1.5, 12, rng)
+            flow = glacier_flow(self._glaciers[rng.integers(len(self._glaciers))], side, reach, rng)
+        length = log_uniform(1.5, 12, rng)
         roughness = np.minimum(rng.uniform(0, 0.3) * np.hypot(*flow), 0.15 * length)
-        return flow + roughness * np.stack([_waves(side, length, rng) for _ in "uv"])
+        return flow + roughness * np.stack([smooth_noise(side, length, rng) for _ in "uv"])
 
     def _far_motion(self, side: int, reach: float, rng: Generator) -> Flow:
         """Motion of the whole frame, or of ice that is twice as wide as usual."""
@@ -314,51 +321,55 @@ class MovedIce:
     def _scene(self, motion: Flow, rng: Generator) -> tuple[Image, Flow]:
         """Both dates before the weather, with about unit spread, and the flow between them."""
         side = motion.shape[-1]
-        shift = rng.normal(0, _between(0.02, 0.7, rng), (2, 1, 1)).astype(np.float32)
+        shift = rng.normal(0, log_uniform(0.02, 0.7, rng), (2, 1, 1)).astype(np.float32)
         grid = pixel_grid((side, side), np.float32)
         moving, still = np.stack([grid + motion + shift, grid]), np.stack([grid + shift, grid])
         is_ice = (np.hypot(*motion) > 1e-3).astype(np.float32)
         ice = gaussian_blur(is_ice, 0.7)
-        scene = self._read(self._surfaces, moving, rng)
+        scene = read_texture(self._surfaces, moving, rng)
         if rng.random() < 0.4:  # rock does not look like ice
-            rock = _between(0.5, 3, rng) * self._read(self._surfaces, still, rng) + rng.normal()
+            rock = (
+                log_uniform(0.5, 3, rng) * read_texture(self._surfaces, still, rng) + rng.normal()
+            )
             scene = (ice * scene + (1 - ice) * rock) / (ice * scene + (1 - ice) * rock).std()
         detail = np.sqrt(gaussian_blur((scene[1] - gaussian_blur(scene[1], 2)) ** 2, 12))
 
         def like_scene(layers: Image, low: float, high: float) -> Image:
             """Scale layers to a varying fraction of the scene's detail."""
             own = np.sqrt(np.mean((layers[0] - gaussian_blur(layers[0], 2)) ** 2)) + 1e-6
-            varied = np.exp(rng.uniform(0, 0.7) * _waves(side, _between(15, 60, rng), rng))
-            return np.asarray(layers * (_between(low, high, rng) / own * varied * detail), "f4")
+            varied = np.exp(rng.uniform(0, 0.7) * smooth_noise(side, log_uniform(15, 60, rng), rng))
+            return np.asarray(layers * (log_uniform(low, high, rng) / own * varied * detail), "f4")
 
         if rng.random() < 0.9:
             source = self._changes if rng.random() < 0.6 else self._surfaces
-            change = np.concatenate([self._read(source, still[1:], rng) for _ in range(2)])
+            change = np.concatenate([read_texture(source, still[1:], rng) for _ in range(2)])
             if rng.random() < 0.5:  # only fine detail changes
-                sigma = _between(1, 5, rng)
+                sigma = log_uniform(1, 5, rng)
                 change -= np.stack([gaussian_blur(each, sigma) for each in change])
             scene += like_scene(change, 0.1, 0.9) * np.maximum(ice, rng.random() ** 2)
         if rng.random() < 0.3:  # shading stays in place
-            sigma = _between(0.5, 2.5, rng)
+            sigma = log_uniform(0.5, 2.5, rng)
             shading = np.stack(
-                [gaussian_blur(each, sigma) for each in self._read(self._surfaces, still, rng)]
+                [gaussian_blur(each, sigma) for each in read_texture(self._surfaces, still, rng)]
             )
             scene += like_scene(shading, 0.2, 1.2)
         if self._hard:
             if rng.random() < 0.2:  # firn and water have little texture
-                weak = np.clip(_waves(side, _between(25, 90, rng), rng) + rng.normal(), 0, 1)
-                scene *= _between(0.07, 0.6, rng) ** _read_at(weak, moving)
+                weak = np.clip(
+                    smooth_noise(side, log_uniform(25, 90, rng), rng) + rng.normal(), 0, 1
+                )
+                scene *= log_uniform(0.07, 0.6, rng) ** _read_at(weak, moving)
             scene = _move_covers(scene, rng)
         if rng.random() < 0.1:  # the scenes are masked to the ice
-            scene[:, gaussian_blur(is_ice, _between(1, 6, rng)) < 0.05] = np.nan
+            scene[:, gaussian_blur(is_ice, log_uniform(1, 6, rng)) < 0.05] = np.nan
         return scene, motion + shift
 
-    @staticmethod
-    def _read(textures: list[Image], points: Image, rng: Generator) -> Image:
-        """A random texture, rotated and scaled, at the points ``(dates, 2, H, W)``."""
-        texture = textures[rng.integers(len(textures))]
-        angle, scale = rng.uniform(0, 2 * np.pi), 1.1 * _between(0.4, 1, rng) ** rng.random()
-        turn = scale * np.array([[np.cos(angle), -np.sin(angle)], [np.sin(angle), np.cos(angle)]])
-        places = np.einsum("ij,djhw->dihw", turn.astype("f4"), points - points.shape[-1] / 2)
-        places += rng.uniform(0.3, 0.7, (2, 1, 1)).astype("f4") * TEXTURE
-        return _read_at(texture, places)
+
+def read_texture(textures: list[Image], points: Image, rng: Generator) -> Image:
+    """A random texture, rotated and scaled, at the points ``(dates, 2, H, W)``."""
+    texture = textures[rng.integers(len(textures))]
+    angle, scale = rng.uniform(0, 2 * np.pi), 1.1 * log_uniform(0.4, 1, rng) ** rng.random()
+    turn = scale * np.array([[np.cos(angle), -np.sin(angle)], [np.sin(angle), np.cos(angle)]])
+    places = np.einsum("ij,djhw->dihw", turn.astype("f4"), points - points.shape[-1] / 2)
+    places += rng.uniform(0.3, 0.7, (2, 1, 1)).astype("f4") * TEXTURE
+    return _read_at(texture, places)

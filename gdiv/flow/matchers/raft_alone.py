@@ -3,6 +3,8 @@
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import numpy as np
+
 from gdiv.base.errors import requires
 from gdiv.flow.matchers.raft import shipped_network
 from gdiv.images.arrays import Component, Image
@@ -27,16 +29,26 @@ class RaftAlone:
         *,
         network: "Raft | str | Path | None" = None,
         tile: int | None = None,
-    ) -> tuple[Component, Component]:
+        stationary: Image | None = None,
+    ) -> tuple[Component, ...]:
         """Predict as `gdiv.predict_flow` does, with a network or a file of `gdiv.save_weights`.
 
-        The stated errors are calibrated for the default, the shipped network.
+        The stated errors are calibrated for the default, the shipped network. `stationary`
+        ``(2, H, W)`` is the layer that stays in each of two composites; it selects the network for
+        composites, which states its own errors.
         """
         with requires("train", "RAFT"):
             from gdiv.flow.raft.checkpoints import load_weights
             from gdiv.flow.raft.network import predict_flow
         if isinstance(network, str | Path):
             network, _ = load_weights(Path(network))
+        if stationary is not None:
+            first, second = (
+                np.stack([image - stays, image])
+                for image, stays in zip((reference, secondary), stationary, strict=True)
+            )
+            found = predict_flow(network or shipped_network("composites"), first, second, tile)
+            return (*found[:2], *np.exp(found[2:]))
         u, v, *_ = predict_flow(network or shipped_network(), reference, secondary, tile)
         return u, v
 

@@ -20,7 +20,7 @@ Shapes: B batch, C channels, H x W pixels, h x w cells. Flows and positions are 
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 import numpy as np
@@ -42,6 +42,8 @@ CHIP = 5
 #: The same side for costs in half steps, and their factor, which keeps the GRU from saturating.
 HALF_STEP_CHIP = 3
 HALF_STEP_SCALE = 0.3
+#: Factor of the mean product of two contrasts, with which a usual match reaches one.
+PIXEL_SCALE = 5.0
 #: Cells of a row that are compared in one matrix product.
 RUN = 16
 #: Minimum fraction of a bilinear sample that must come from valid pixels.
@@ -79,7 +81,7 @@ class RaftConfig:
     contrast: tuple[float, ...] = (3.0, 12.0)  # neighbourhoods of the local contrast, in pixels
     stride: int = 4  # pixels per side of a cell: 2, 4 or 8
     narrow: int = 24  # channels of the first layer of both encoders
-    features: int = 32  # channels of the matching features
+    features: int = 32  # channels of the matching features; 0 for `PixelCosts`
     hidden: int = 32  # channels of the recurrent state, and of the context
     fine: int = 8  # channels of the features of every pixel; 0 for no Gauss-Newton step
     #: Sides of the windows of the Gauss-Newton steps, in cells; each averages the previous one.
@@ -108,6 +110,7 @@ class RaftConfig:
     def costs(self) -> int:
         """Costs looked up per cell: a square window of each plane."""
         planes = 2 if self.reach else self.levels
+        planes = planes if self.features else self.inputs + 1
         return planes * (2 * self.radius + 1) ** 2
 
     @property
@@ -121,9 +124,12 @@ class RaftConfig:
         return max(MIN_PADDED_SIDE, self.stride * 2 ** (self.levels - 1))
 
 
+_PIXELS = RaftConfig(contrast=(12.0,), narrow=8, features=0, fine=0, reach=12, iterations=3)
 PRESETS = {
     "gdiv": RaftConfig(),
     "refinement": RaftConfig(contrast=(2.0, 8.0), stride=2, errors=True),
+    "pixels": _PIXELS,
+    "composites": replace(_PIXELS, channels=2, errors=True),
     "small": RaftConfig(
         contrast=(5.0,),
         narrow=16,
@@ -176,9 +182,8 @@ class Raft(nn.Module):
         inputs = config.inputs
         sizes = (config.narrow, config.stride, config.blocks, config.norm)
         fine_sizes = (config.narrow, config.stride // 2, config.blocks, config.norm, True)
-        self.matching = Encoder(
-            inputs, config.features, *fine_sizes if config.half_steps else sizes
-        )
+        matching = fine_sizes if config.half_steps else sizes
+        self.matching = Encoder(inputs, config.features, *matching) if config.features else None
         self.context = Encoder(inputs, 2 * config.hidden, *sizes)
         sharpness = torch.tensor(FIRST_SHARPNESS)
         self.sharpness = nn.Parameter(sharpness) if config.reach else None
@@ -248,6 +253,9 @@ class Raft(nn.Module):
 
     def _match(self, reference: torch.Tensor, secondary: torch.Tensor) -> "CostVolume":
         config = self.config
+        if self.matching is None:
+            assert self.sharpness is not None, "the costs of pixels need a reach"
+            return PixelCosts(reference, secondary, config, self.sharpness)
         first, second = self.matching(torch.cat([reference, secondary])).chunk(2)
         volume = HalfStepCosts if config.half_steps else CostVolume
         return volume(first, second, config.reach, config.radius, config.levels, self.sharpness)
@@ -379,7 +387,9 @@ class CostVolume:
 
     def expected_flow(self) -> torch.Tensor:
         """Mean displacement under the softmax over each plane, ``(B, 2, h, w)`` in cells."""
-        plane = self.planes[0][:, 0]
+        return self._expect(self.planes[0][:, 0])
+
+    def _expect(self, plane: torch.Tensor) -> torch.Tensor:
         chance = plane.flatten(1).softmax(1).view_as(plane)
         columns = torch.arange(plane.shape[2], device=plane.device, dtype=plane.dtype)
         rows = torch.arange(plane.shape[1], device=plane.device, dtype=plane.dtype)
@@ -421,6 +431,47 @@ class HalfStepCosts(CostVolume):
     def lookup(self, flow: torch.Tensor) -> torch.Tensor:
         """Read the costs around a flow in cells, in steps of half a cell."""
         return HALF_STEP_SCALE * super().lookup(self.steps * flow)
+
+
+class PixelCosts(CostVolume):
+    """Correlation of the images themselves at every whole pixel, which keeps the finest texture.
+
+    The first plane is the mean of the first channel over a wide window; one for each channel
+    follows. `reach` and `radius` count pixels; flows are in cells.
+    """
+
+    def __init__(
+        self, first: torch.Tensor, second: torch.Tensor, config: RaftConfig, sharpness: torch.Tensor
+    ):
+        self.reach, self.radius, self.steps = config.reach, config.radius, config.stride
+        self.sharpness = sharpness
+        batch, channels, height, width = first.shape
+        self.shape = (batch, height // self.steps, width // self.steps)
+        narrow = [
+            box_mean(self._correlate(first[:, n], second[:, n]), HALF_STEP_CHIP)
+            for n in range(channels)
+        ]
+        wide = box_mean(box_mean(narrow[0], CHIP), CHIP)
+        side = 2 * self.reach + 1
+        planes = torch.stack([each.movedim(1, -1) for each in (wide, *narrow)], dim=3)
+        self.planes = [planes.view(-1, channels + 1, side, side)]
+
+    def _correlate(self, first: torch.Tensor, second: torch.Tensor) -> torch.Tensor:
+        """Mean product of the pixels of each cell, ``(B, (2 reach + 1)^2, h, w)``."""
+        cell, window = self.steps, self.steps + 2 * self.reach
+        chips = PIXEL_SCALE / cell**2 * first.unfold(1, cell, cell).unfold(2, cell, cell)
+        areas = F.pad(second, [self.reach] * 4).unfold(1, window, cell).unfold(2, window, cell)
+        chips, areas = chips.reshape(-1, 1, cell, cell), areas.reshape(1, -1, window, window)
+        products = F.conv2d(areas, chips, groups=len(chips)).float()
+        return products.reshape(*self.shape, -1).movedim(-1, 1)
+
+    def expected_flow(self) -> torch.Tensor:
+        """Mean displacement under the softmax over the first plane, ``(B, 2, h, w)`` in cells."""
+        return self._expect(self.sharpness.exp() * self.planes[0][:, 0]) / self.steps
+
+    def lookup(self, flow: torch.Tensor) -> torch.Tensor:
+        """Read the costs around a flow in cells, in steps of a pixel."""
+        return super().lookup(self.steps * flow)
 
 
 def _compare_nearby(

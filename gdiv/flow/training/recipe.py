@@ -6,7 +6,7 @@ from gdiv.flow.raft.network import PRESETS, Raft
 from gdiv.flow.training.loop import TrainConfig
 
 #: Largest learning rate of each preset, chosen on synthetic twins.
-RATES = {"small": 3e-3, "gdiv": 3e-3, "paper": 1e-3}
+RATES = {"small": 3e-3, "pixels": 1.5e-3, "gdiv": 3e-3, "paper": 1e-3}
 #: Points of a learning curve.
 VALIDATIONS = 25
 
@@ -16,7 +16,7 @@ def new_network(preset: str, seed: int = 0) -> Raft:
 
     Parameters
     ----------
-    preset : {"small", "gdiv", "paper"}
+    preset : {"small", "pixels", "gdiv", "paper"}
         Sizes of the network, from `gdiv.flow.raft.network.PRESETS`.
     seed : int, optional
         Seed of the weights; other random numbers are not affected.
@@ -40,7 +40,7 @@ def training_config(
     ----------
     steps, batch, seed : int
         As in `gdiv.TrainConfig`.
-    preset : {"small", "gdiv", "paper"}, optional
+    preset : {"small", "pixels", "gdiv", "paper"}, optional
         Preset of the network, which determines the learning rate.
 
     Returns
