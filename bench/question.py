@@ -129,7 +129,7 @@ class Site:
             return labels[["u", "v", "quality", "match_error"]].compute()
 
         name = f"labels-{self.study.key}-{steps.filter}-{steps.mask}-{steps.labels}"
-        labels: xr.Dataset = _stored(self.folder / name, compute)
+        labels: xr.Dataset = stored(self.folder / name, compute)
         return labels.isel(pair=self.pairs.year.isin(years).to_numpy())
 
     def tiles(self, steps: Chain, seed: int, years: Sequence[int]) -> dict[str, Samples]:
@@ -148,7 +148,7 @@ class Site:
         return {name: chain.average_pairs(each.compute(), steps) for name, each in matched.items()}
 
 
-def _stored(path: Path, compute: Callable[[], Any]) -> Any:
+def stored(path: Path, compute: Callable[[], Any]) -> Any:
     """Compute a value once, and keep it in a file of this script."""
     if not path.exists():
         with replacing(path) as partial:

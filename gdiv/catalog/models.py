@@ -146,6 +146,14 @@ class Source(Entry):
 class Chain(Entry):
     """Steps of the paper's method, each of which can be exchanged."""
 
+    min_texture: Annotated[float, Field(ge=0, le=1)] = Field(
+        0.8,
+        description="least correlation of the ice in a pair after a quick match, "
+        "relative to the best pair; 0 keeps all pairs",
+    )
+    composites: bool = Field(
+        False, description="match one registered mean of each summer instead of its scenes"
+    )
     filter: Literal["sobel", "sobel-magnitude", "none"] = Field(
         "sobel",
         description="sobel: sum of the Sobel derivatives along x and y; sobel-magnitude: length of "
@@ -161,8 +169,8 @@ class Chain(Entry):
     )
     labels: Literal["paper", "quadratic", "robust"] = Field(
         "paper",
-        description="paper: multi-level Horn-Schunck with a 9 x 9 median; quadratic: a similar "
-        "solver on local contrast; robust: gdiv's default Horn-Schunck",
+        description="paper: multi-level Horn-Schunck with a 9 x 9 median; quadratic: the same "
+        "with five levels, not three; robust: gdiv's default Horn-Schunck",
     )
     reliable_only: bool = Field(
         False, description="train on, and average, only vectors that pass gdiv's quality filters"
@@ -173,10 +181,10 @@ class Chain(Entry):
         "paper's counts, space shares no pixel and date no scene between the sets",
     )
     rotations: bool = Field(True, description="rotate tiles by quarter turns, and mirror them")
-    network: Literal["small", "gdiv", "paper"] = Field(
+    network: Literal["small", "pixels", "gdiv", "paper"] = Field(
         "small",
         description="preset of the RAFT that is trained from random weights; small learns on a "
-        "CPU, paper has the original size and needs a GPU",
+        "CPU, pixels too and suits composites, paper has the original size and needs a GPU",
     )
     mosaic: Literal["mean", "median", "robust"] = Field(
         "mean", description="combination of the pairs of a year"

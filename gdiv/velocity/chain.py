@@ -18,6 +18,7 @@ from gdiv.catalog import Chain, Profile
 from gdiv.flow.horn_schunck.settings import DEFAULT, QUADRATIC
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.contrast import sobel_gradient
+from gdiv.velocity.composites.as_scenes import composite_cube, composite_pairs
 from gdiv.velocity.displacement import match_pairs
 from gdiv.velocity.filters import is_reliable
 from gdiv.velocity.mosaic import combine_displacements
@@ -27,9 +28,10 @@ if TYPE_CHECKING:
     from gdiv.flow.training.samples import Samples
 
 #: Settings of Horn-Schunck for each kind of labels. The paper states only the 9 x 9 median. The
-#: levels are the usual ones of the solver that it cites; the weight was chosen on the twin.
+#: levels are the usual ones of the solver that it cites; the weight was chosen on five real
+#: tongues. It is relative to the local contrast, so that snow elsewhere does not change it.
 SOLVERS = {
-    "paper": replace(QUADRATIC, feature="brightness", levels=3, weight=8.0, median_each_warp=True),
+    "paper": replace(QUADRATIC, levels=3, weight=12.0, floor=0.01, median_each_warp=True),
     "quadratic": QUADRATIC,
     "robust": DEFAULT,
 }
@@ -37,6 +39,33 @@ SOLVERS = {
 MARGIN = 16
 #: Approximate number of scored test tiles.
 TEST_TILES = 24
+
+
+def screen_pairs(cube: xr.Dataset, ice: Mask, pairs: pd.DataFrame, chain: Chain) -> pd.DataFrame:
+    """Keep the pairs whose scenes show the texture of the ice; the paper chooses them by eye.
+
+    Texture is visible where the two scenes correlate after a quick match, which is computed now.
+
+    Parameters
+    ----------
+    cube, ice : xarray.Dataset, ndarray
+        As in `prepare_images`.
+    pairs : pandas.DataFrame
+        As in `gdiv.match_pairs`.
+    chain : gdiv.catalog.Chain
+        Settings; ``min_texture`` applies.
+
+    Returns
+    -------
+    pandas.DataFrame
+        These pairs; the best pair is always one of them.
+    """
+    if not chain.min_texture or chain.composites:
+        return pairs
+    plain = Chain(mask="before")
+    matched = _match(prepare_images(cube, ice, plain), pairs, ~ice, plain, "dis", within=ice)
+    shown = matched.quality.sum(("y", "x")).values
+    return pairs[shown >= chain.min_texture * shown.max()].reset_index(drop=True)
 
 
 def prepare_images(cube: xr.Dataset, ice: Mask, chain: Chain) -> xr.Dataset:
@@ -49,7 +78,7 @@ def prepare_images(cube: xr.Dataset, ice: Mask, chain: Chain) -> xr.Dataset:
     ice : ndarray of bool, shape (H, W)
         True on the glacier.
     chain : gdiv.catalog.Chain
-        Settings; ``filter`` and ``mask`` apply.
+        Settings; ``composites``, ``filter`` and ``mask`` apply.
 
     Returns
     -------
@@ -57,6 +86,8 @@ def prepare_images(cube: xr.Dataset, ice: Mask, chain: Chain) -> xr.Dataset:
         The cube with the images to match in place of ``reflectance``; NaN is no data.
     """
     cube = with_scene_ids(cube)
+    if chain.composites:
+        cube = composite_cube(cube, ice)
     images = cube.reflectance.chunk(scene=1)
     if chain.filter != "none":
         combine = np.add if chain.filter == "sobel" else np.hypot
@@ -127,7 +158,9 @@ def predict_pairs(
 def _match(
     images: xr.Dataset, pairs: pd.DataFrame, stable: Mask, chain: Chain, name: str, **options: Any
 ) -> xr.Dataset:
-    if not chain.registration:
+    if chain.composites:
+        pairs = composite_pairs(images, pairs)
+    elif not chain.registration:
         pairs = pairs.assign(shift_x=0.0, shift_y=0.0, registered_on="nothing")
     return match_pairs(images, pairs, stable, name, **options)
 
@@ -162,7 +195,7 @@ def training_arrays(
     Labels are ``(pair, 2, H, W)`` in pixels, NaN outside `where` and, if asked, where not reliable.
     They include the registration shift, because the network receives the unregistered images.
     """
-    position = {name: index for index, name in enumerate(with_scene_ids(cube).scene.values)}
+    position = {str(name): index for index, name in enumerate(with_scene_ids(cube).scene.values)}
     names = zip(labels.reference.values.tolist(), labels.secondary.values.tolist(), strict=True)
     scenes = [(position[reference], position[secondary]) for reference, secondary in names]
     u = (labels.u + labels.shift_x).values

@@ -6,10 +6,12 @@ import xarray as xr
 from velocity_fields import make_pair_table
 
 from gdiv.catalog import Chain, load_catalog
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.raft.network import predict_flow
 from gdiv.flow.training.recipe import new_network
 from gdiv.images.contrast import sobel_gradient
 from gdiv.images.textures import fractal_texture
+from gdiv.images.warping import remove_motion
 from gdiv.velocity import chain
 
 ICE = np.zeros((96, 256), bool)
@@ -111,3 +113,21 @@ def test_pairs_are_predicted_by_the_given_network_alone(labelled):
     expected = predict_flow(network, *images.reflectance.values)[0]
     assert np.isfinite(matched[ICE]).mean() > 0.8
     np.testing.assert_array_equal(matched, np.where(np.isnan(matched), np.nan, expected))
+
+
+def test_snow_elsewhere_does_not_change_the_labels_of_a_dark_tongue():
+    texture = fractal_texture(256, 1.3, seed=0).astype(np.float32)[:96]
+    flow = np.zeros((2, 96, 256), np.float32)
+    flow[0, 30:66] = 2 * np.hanning(36)[:, None]
+    pair = np.stack([remove_motion(flow, texture), texture])
+    for light in (1, np.where(np.arange(256) > 180, 40, 1)):
+        u, _ = solve_horn_schunck(*(pair * light), chain.SOLVERS["paper"])
+        assert u[40:56, 20:100].mean() / flow[0, 40:56].mean() == pytest.approx(1, abs=0.1)
+
+
+def test_a_pair_without_visible_texture_is_left_out(cube):
+    cloudy = cube.isel(scene=[0, 1, 1]).assign_coords(scene=["a", "b", "c"]).compute()
+    cloudy.reflectance[2] = fractal_texture(256, 1.3, seed=5)[:96]
+    pairs = PAIRS.iloc[[0, 0]].assign(secondary=["c", "b"])
+    assert chain.screen_pairs(cloudy, ICE, pairs, PAPER).secondary.tolist() == ["b"]
+    assert len(chain.screen_pairs(cloudy, ICE, pairs, Chain(min_texture=0))) == 2

@@ -7,8 +7,8 @@ meanwhile, the kernel dies, or the client's heartbeat blocks and the finished no
 import sys
 from pathlib import Path
 from tempfile import gettempdir
-from uuid import uuid4
 from typing import Any
+from uuid import uuid4
 
 from jupyter_client.asynchronous.client import AsyncKernelClient
 from jupyter_client.manager import AsyncKernelManager
