@@ -36,8 +36,9 @@ from gdiv.figures.panels import (
     white_text,
 )
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.derived.field import find_ice, is_doubted
+from gdiv.velocity.derived.field import find_ice
 from gdiv.velocity.export import north_up
+from gdiv.velocity.flags import is_doubted
 
 DISTANCE = "distance along the glacier (km)"
 #: Most distances that are labelled on a map.

@@ -29,9 +29,9 @@ from gdiv.figures.panels import (
 )
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.derived.areas import average_years, states_change
-from gdiv.velocity.derived.field import ProductError, find_ice, is_doubted
+from gdiv.velocity.derived.field import ProductError, find_ice
 from gdiv.velocity.export import north_up
-from gdiv.velocity.flags import HALF
+from gdiv.velocity.flags import HALF, is_doubted
 from gdiv.velocity.periods import is_stack
 
 #: Size of a graph, longer side of a map, and room for its labels; inches. They are small, so that

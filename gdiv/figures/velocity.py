@@ -62,6 +62,8 @@ HATCHES = {
     "uncertain": ".....",
     "stationary": "..",
     "filled": "xx",
+    "against_slope": "++",
+    "pairs_disagree": "--",
 }
 DIFFERENCE_PERCENTILE = 95  # percentile of the absolute differences used as colour limit
 #: Style of ice without a match. In grey print, its colour alone would look like the fastest ice.

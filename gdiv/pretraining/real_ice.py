@@ -32,7 +32,7 @@ from gdiv.images.contrast import gaussian_blur
 from gdiv.images.sampling import pixel_grid
 from gdiv.images.textures import fractal_texture
 from gdiv.images.warping import remove_motion
-from gdiv.velocity.flags import has_flag
+from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.stack.product import velocity_from_stack
 
 #: Swiss glaciers that may be trained on. Rhone and Zmutt are kept for scoring.
@@ -72,13 +72,12 @@ def open_real_ice(scenes: Path, folder: Path) -> RealIce:
             with replacing(path) as partial:
                 velocity_from_stack(cube).to_zarr(partial)
         stack = xr.open_zarr(path).load()
-    doubted = has_flag(stack["flags"], "filled") | has_flag(stack["flags"], "stationary")
     return RealIce(
         cube.reflectance.sel(band=list(BANDS)).transpose("scene", "band", ...).values,
         (cube.time - cube.time[0]).values / np.timedelta64(1, "D") / DAYS_PER_YEAR,
         cube.orbit.values,
         np.stack([stack.vx, -stack.vy]) / np.float32(abs(cube.x[1] - cube.x[0])),
-        (~doubted & (stack.v_error < MAX_ERROR) & cube.glacier).values,
+        is_trusted(stack["flags"]) & (stack.v_error < MAX_ERROR).values,
     )
 
 

@@ -1,9 +1,13 @@
 """Pixel flags of a velocity, as a CF bit field (``flag_masks``, ``flag_meanings``)."""
 
 from collections.abc import Mapping
+from typing import Any
 
 import numpy as np
+import numpy.typing as npt
 import xarray as xr
+
+from gdiv.images.arrays import Mask
 
 #: Bits by meaning. ``few_pairs``, ``pairs_disagree`` and ``uncertain`` use the limits below;
 #: ``large_error`` marks a vector that was removed for its stated error.
@@ -27,7 +31,11 @@ DOUBTS = {
     "uncertain": "uncertain (2 sigma above 100 m/yr)",
     "stationary": "still, or a stationary pattern",
     "filled": "filled by the prior",
+    "against_slope": "uphill",
+    "pairs_disagree": "pairs disagree",
 }
+#: Their bits. Few pairs are no doubt, because the stated error includes them.
+DOUBT_BITS = sum(FLAGS[name] for name in DOUBTS)
 #: Doubts about a whole pair. Datasets of several pairs have them as boolean coordinates.
 PAIR_DOUBTS = ("unregistered", "other_orbit")
 #: Layer of a mosaic with the flags that it inherits from its pairs.
@@ -91,6 +99,17 @@ def has_flag(flags: xr.DataArray, name: str) -> xr.DataArray:
     return (flags.fillna(0).astype(np.int16) & FLAGS[name]) > 0
 
 
+def is_doubted(flags: npt.NDArray[Any]) -> Mask:
+    """Find the flags that put a vector in doubt; they may be NaN where they have been masked."""
+    return np.nan_to_num(flags).astype(np.int16) & DOUBT_BITS > 0
+
+
+def is_trusted(flags: xr.DataArray) -> Mask:
+    """Find the ice that has a vector without a doubt. Every stated result is of this ice."""
+    absent = has_flag(flags, "outside_outline") | has_flag(flags, "no_vector") | flags.isnull()
+    return ~absent.values & ~is_doubted(flags.values)
+
+
 def share_flagged(velocity: xr.Dataset) -> dict[str, float]:
     """Compute the fraction of the vectors inside the outline that have each flag of a doubt.
 
@@ -107,7 +126,8 @@ def share_flagged(velocity: xr.Dataset) -> dict[str, float]:
     if "flags" not in velocity:
         return {}
     flags = velocity["flags"]
-    counted = velocity.vx.notnull() & ~has_flag(flags, "outside_outline")
+    counted = velocity.vx.notnull() | has_flag(flags, "filled")  # also with fill=False
+    counted &= ~has_flag(flags, "outside_outline")
     total = max(int(counted.sum()), 1)
     return {name: int((has_flag(flags, name) & counted).sum()) / total for name in DOUBTS}
 

@@ -14,7 +14,7 @@ from gdiv.figures.change import largest_value
 from gdiv.figures.panels import QUANTITY, SIGNED, SPEED, scene_norm, speed_norm
 from gdiv.figures.report.markup import to_base64
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.derived.field import DOUBT_BITS, Field
+from gdiv.velocity.derived.field import Field
 from gdiv.velocity.export import MAX_PACKED
 from gdiv.velocity.flags import DOUBTS, FLAGS
 from gdiv.velocity.periods import format_period, is_stack
@@ -70,11 +70,7 @@ def collect_map(
         "layers": {name: _pack(name, values) for name, values in layers.items()},
         "views": [_describe_view(name, layers) for name in VIEWS if name in layers],
         "years": _describe_years(velocity),
-        "doubts": [
-            (bit, DOUBTS.get(name, name.replace("_", " ")))
-            for name, bit in FLAGS.items()
-            if bit & DOUBT_BITS
-        ],
+        "doubts": [(FLAGS[name], label) for name, label in DOUBTS.items()],
         "line": (np.stack([columns, rows], 1) + 0.5).round(1).tolist(),
         "degrees": _locate_nodes(field),
         "scene": _encode_scene(image),

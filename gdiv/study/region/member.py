@@ -5,7 +5,7 @@ import xarray as xr
 
 from gdiv.images.arrays import Mask
 from gdiv.velocity.derived.field import find_ice
-from gdiv.velocity.flags import has_flag
+from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.stack.change.statement import Errors, relative_to_speed, with_change
 from gdiv.velocity.stack.large.tiled import blank_of, list_maps
 from gdiv.velocity.stack.notes import give_verdict
@@ -31,8 +31,7 @@ def cut_out(velocity: xr.Dataset, ice: Mask, summer: float) -> xr.Dataset:
 
 def _bound_errors(velocity: xr.Dataset, ice: Mask) -> Errors:
     """Errors of change if those of the pixels do not cancel; those of all ice are too small."""
-    flags = velocity["flags"]
-    trusted = ice & ~(has_flag(flags, "filled") | has_flag(flags, "stationary")).values
+    trusted = ice & is_trusted(velocity["flags"])
     speed = velocity.v.values[trusted]
 
     def relative(layer: xr.DataArray) -> float:

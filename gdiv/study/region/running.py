@@ -54,10 +54,9 @@ from gdiv.study.stored.replaced import Replaced, repair_record
 from gdiv.study.stored.results import find_damage, locate, measure_size, record_step, recorded_sizes
 from gdiv.study.stored.run_record import SHARED, choose_storage, read_run, write_run
 from gdiv.study.study import Study
-from gdiv.velocity.derived.field import is_doubted
 from gdiv.velocity.displacement import match_pairs
 from gdiv.velocity.export import write_shapes
-from gdiv.velocity.flags import GCOS_GOAL, GCOS_THRESHOLD, share_within
+from gdiv.velocity.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within
 from gdiv.velocity.mosaic import combine_displacements
 from gdiv.velocity.stack import STACK, blocks
 from gdiv.velocity.standard_errors import add_errors
@@ -438,7 +437,7 @@ def _publish(study: Study, matcher: str, replaced: Replaced) -> None:
 
 def _judge_stack(product: xr.Dataset, ice: xr.DataArray) -> dict[str, Any]:
     """The `STACK_COLUMNS` of a glacier."""
-    flagged = is_doubted(product["flags"].values) | product.v.isnull().values
+    flagged = ~is_trusted(product["flags"])
     verdict = product.attrs["verdict"]
     return {
         "flagged": round(float(flagged[ice.values].mean()), 3),

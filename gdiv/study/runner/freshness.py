@@ -36,12 +36,12 @@ VERSIONS = {
     "03": "4",
     "04": "1",
     "05": "5",
-    "06": "3",
-    "07": "2",
+    "06": "4",
+    "07": "3",
     "08": "1",
     "09": "1",
     "10": "3",
-    "11": "10",
+    "11": "11",
 }
 #: Optional companion files beside the scenes of a source.
 COMPANIONS = (

@@ -6,8 +6,9 @@ import shapely
 import xarray as xr
 
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.derived.field import Field, ProductError, each_period, find_ice, is_doubted
+from gdiv.velocity.derived.field import Field, ProductError, each_period, find_ice
 from gdiv.velocity.derived.shapes import CHECK_PLACE, Places, read_places
+from gdiv.velocity.flags import is_doubted
 from gdiv.velocity.periods import complete_years
 from gdiv.velocity.standard_errors import error_of_mean, stated_length
 

@@ -14,13 +14,11 @@ from gdiv.base.errors import FixableError
 from gdiv.imagery.grid import require_crs
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.export import north_up
-from gdiv.velocity.flags import DOUBTS, FLAGS, has_flag
+from gdiv.velocity.flags import has_flag, is_doubted
 from gdiv.velocity.periods import complete_years
 
 #: Positions in map coordinates, or vectors along the axes of the map: (n, 2), x before y.
 Points: TypeAlias = npt.NDArray[np.floating]
-#: Flags that put a vector in doubt. Few pairs do not, because the stated error includes them.
-DOUBT_BITS = sum(FLAGS[name] for name in (*DOUBTS, "against_slope", "pairs_disagree"))
 #: Relative difference of pixel sizes that counts as none; float32 northings are this coarse.
 SQUARE = 0.05
 #: Passes that find where the ice started. Each divides the error by ten at a strain of 20 %.
@@ -36,11 +34,6 @@ def find_ice(velocity: xr.Dataset) -> Mask:
     if "flags" not in velocity:
         return np.ones((velocity.sizes["y"], velocity.sizes["x"]), bool)
     return ~has_flag(velocity["flags"], "outside_outline").transpose("y", "x").values
-
-
-def is_doubted(flags: npt.NDArray[Any]) -> Mask:
-    """Find the flags that put a vector in doubt; they may be NaN where they have been masked."""
-    return np.nan_to_num(flags).astype(np.int16) & DOUBT_BITS > 0
 
 
 def each_period(velocity: xr.Dataset) -> Iterator[tuple[dict[str, Any], "Field"]]:
@@ -76,6 +69,7 @@ class Field:
         self.errors = np.stack([self.read(name) for name in names])
         self.measured: Mask = np.isfinite(self.vectors[0] + self.vectors[1])
         self.doubted = is_doubted(np.asarray(velocity.get("flags", 0))) & self.measured
+        self.trusted = self.measured & ~self.doubted
         self.travel = _travel_years(velocity)
 
     def read(self, name: str) -> Image:

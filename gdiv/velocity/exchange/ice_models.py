@@ -42,7 +42,7 @@ class Observed:
 
 def place_on_grid(field: Field, grid: GeoBox, keep_flagged: bool) -> Observed:
     """Resample the vectors of the ice; the ground is removed first, or it would slow the margin."""
-    usable = field.measured if keep_flagged else field.measured & ~field.doubted
+    usable = field.measured if keep_flagged else field.trusted
     if not usable.any():
         raise ProductError(
             "the ice has no vector that is free of doubt; see the flags, and export the vectors "

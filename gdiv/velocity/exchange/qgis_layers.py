@@ -11,10 +11,11 @@ import xarray as xr
 from rasterio import features
 
 from gdiv.images.arrays import Image
-from gdiv.velocity.derived.field import Field, ProductError, is_doubted
+from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.derived.main_branch import SIGNIFICANT, find_centreline
 from gdiv.velocity.exchange.qgis_styles import style_hatching, style_lines, style_raster
 from gdiv.velocity.export import DEFAULT_LAYERS, write_geotiffs, write_shapes
+from gdiv.velocity.flags import is_doubted
 from gdiv.velocity.periods import is_stack, select_year
 
 #: File that every such folder has, and the names of all its files.

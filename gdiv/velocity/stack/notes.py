@@ -5,7 +5,7 @@ from typing import NamedTuple
 import numpy as np
 import xarray as xr
 
-from gdiv.velocity.flags import has_flag
+from gdiv.velocity.flags import has_flag, is_trusted
 from gdiv.velocity.pair import format_speed
 from gdiv.velocity.stack.errors.parts import SHORT_PATH
 from gdiv.velocity.stack.one_block import Findings
@@ -36,8 +36,7 @@ class Departure(NamedTuple):
 def _is_usable(velocity: xr.Dataset) -> bool:
     ice = ~has_flag(velocity["flags"], "outside_outline")
     ice &= velocity.vx.notnull() | has_flag(velocity["flags"], "filled")  # also with fill=False
-    doubted = has_flag(velocity["flags"], "filled") | has_flag(velocity["flags"], "stationary")
-    return int((ice & ~doubted).sum()) >= USABLE * max(int(ice.sum()), 1)
+    return int(is_trusted(velocity["flags"]).sum()) >= USABLE * max(int(ice.sum()), 1)
 
 
 def give_verdict(velocity: xr.Dataset, limit: float | None, fix: str = MORE_SCENES) -> str:

@@ -6,7 +6,7 @@ import numpy as np
 import xarray as xr
 
 from gdiv.images.arrays import Series
-from gdiv.velocity.flags import has_flag
+from gdiv.velocity.flags import is_trusted
 
 #: Standard errors from which a change is stated.
 SIGNIFICANT = 2.0
@@ -28,9 +28,7 @@ class Errors(NamedTuple):
 
 def with_change(velocity: xr.Dataset, errors: Errors, summer: float) -> xr.Dataset:
     """Add the mean speed of each period, and attributes; a `summer` lasts that part of a year."""
-    flags = velocity["flags"]
-    ice = ~(has_flag(flags, "outside_outline") | has_flag(flags, "no_vector")).values
-    trusted = ice & ~(has_flag(flags, "filled") | has_flag(flags, "stationary")).values
+    trusted = is_trusted(velocity["flags"])
     speed, annual = velocity.v.values[trusted], velocity.annual_v.values[:, trusted]
     typical = speed.mean() if speed.size else np.nan
     # Each period is compared with the mean on its own pixels, since cloud hides other ice in each.

@@ -8,7 +8,7 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.velocity.flags import HALF
+from gdiv.velocity.flags import HALF, is_trusted
 from gdiv.velocity.products import layer_attributes
 from gdiv.velocity.stack.blocks import Blocks
 from gdiv.velocity.stack.change.periods import Period, Rate
@@ -83,7 +83,7 @@ class Layers:
         def rate(block: Block) -> Rate:
             return getattr(self._periods.history(block), kind)
 
-        carried = self._surface.ice & mean.v.notnull().values & ~self._filled & ~self._stationary
+        carried = is_trusted(mean["flags"])
         scale = np.where(carried, self._surface.metres, np.float32(np.nan))
         value = scale * self._blend.lengths(lambda block: rate(block).value, shaped=True)
         error = scale * self._blend.lengths(lambda block: rate(block).error, shaped=True)
