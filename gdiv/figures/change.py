@@ -31,7 +31,7 @@ from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.derived.areas import average_years, states_change
 from gdiv.velocity.derived.field import ProductError, find_ice
 from gdiv.velocity.export import north_up
-from gdiv.velocity.flags import HALF, is_doubted
+from gdiv.velocity.flags import HALF, is_doubted, is_trusted
 from gdiv.velocity.periods import is_stack
 
 #: Size of a graph, longer side of a map, and room for its labels; inches. They are small, so that
@@ -50,6 +50,8 @@ UNSURE_HATCH = "////"
 DATE_FORMATS = {365.0: "%Y", 30.0: "%b %Y", 1.0: "%Y-%m-%d"}
 #: Room above the highest error band, as a factor.
 HEADROOM = 1.15
+#: Share of steady ice whose change exceeds two errors.
+BY_CHANCE = 0.05
 
 
 @styled()
@@ -72,8 +74,7 @@ def plot_speed_in_time(velocity: xr.Dataset) -> Figure:
     # A NaN after each period keeps it apart from the next, which need not adjoin it.
     dates = years[["start", "end", "end"]].to_numpy().ravel()
     speed, error = (np.outer(years[name], [1, 1, np.nan]).ravel() for name in ("v", "error"))
-    ice = "supported ice" if states_change(velocity) else "all ice"
-    axis.plot(dates, speed, color=BLUE, lw=2, solid_capstyle="butt", label=ice)
+    axis.plot(dates, speed, color=BLUE, lw=2, solid_capstyle="butt", label="trusted ice")
     kind = " of the change" if states_change(velocity) else ""
     for sigmas in (1, 2):
         low, high = speed - sigmas * error, speed + sigmas * error
@@ -158,6 +159,26 @@ def _state_change(figure: Figure, velocity: xr.Dataset) -> None:
 def has_trend(velocity: xr.Dataset) -> bool:
     """Check whether any pixel has a trend."""
     return "v_trend" in velocity and bool(velocity.v_trend.notnull().any())
+
+
+def shows_trend(velocity: xr.Dataset) -> bool:
+    """Check whether more ice has a trend than chance gives."""
+    return has_trend(velocity) and _exceeds_chance(velocity.v_trend / velocity.v_trend_error)
+
+
+def shows_change(velocity: xr.Dataset) -> bool:
+    """Check whether the years of a stack differ, as a whole or in some place."""
+    years = average_years(velocity)
+    if (abs(years.v - years.v.mean()) > 2 * years.error).any() or shows_trend(velocity):
+        return True
+    trend, error = (velocity.attrs.get(f"relative_trend{end}", 0) for end in ("", "_error"))
+    errors = velocity.get("annual_v_change_error", velocity.annual_v_error)
+    scores = ((velocity.annual_v - velocity.v) / errors).where(is_trusted(velocity.annual_flags))
+    return abs(trend) > 2 * error or any(map(_exceeds_chance, scores))
+
+
+def _exceeds_chance(scores: xr.DataArray) -> bool:
+    return bool((abs(scores) > 2).sum() > BY_CHANCE * scores.count())
 
 
 def require_years(velocity: xr.Dataset) -> None:

@@ -12,10 +12,11 @@ import xarray as xr
 
 from gdiv.base.errors import counted
 from gdiv.figures.report.map_data import collect_map
-from gdiv.figures.report.markup import Html, format_value, join, tabulate, tag
+from gdiv.figures.report.markup import Html, join, tabulate, tag
 from gdiv.figures.report.page import write_page
 from gdiv.figures.report.sections import SYNTHETIC
 from gdiv.velocity.derived.field import Field
+from gdiv.velocity.derived.headline import format_value
 from gdiv.velocity.flags import HALF
 
 #: Most cells of the map. A browser visits all of them for each change of the layer.

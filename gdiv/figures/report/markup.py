@@ -64,14 +64,6 @@ def show_picture(content: bytes | None, caption: str) -> Html:
     return tag("figure", image, tag("figcaption", caption))
 
 
-def format_value(value: float, error: float = np.nan) -> str:
-    """Format a speed with its error, if it has one; a small error does not round to zero."""
-    if not np.isfinite(value):
-        return "–"
-    digits = 0 if error >= 10 else 2 if error < 0.1 else 1
-    return f"{value:z.{digits}f}" + (f" ± {error:.{digits}f}" if np.isfinite(error) else "")
-
-
 def as_sentence(text: str) -> str:
     """Capitalise a message, and end it with a full stop."""
     return f"{text[:1].upper()}{text[1:].rstrip('.')}."

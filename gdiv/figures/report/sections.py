@@ -4,25 +4,24 @@ import numpy as np
 import pandas as pd
 
 from gdiv.base.errors import counted
+from gdiv.figures.change import shows_change, shows_trend
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.markup import (
     Html,
     as_sentence,
     bullets,
-    format_value,
     join,
     show_picture,
     tabulate,
     tag,
 )
 from gdiv.validation.stakes import COMPARED, score_stakes
-from gdiv.velocity.derived.areas import average_ice, average_years, states_change
+from gdiv.velocity.derived.areas import average_years, states_change
+from gdiv.velocity.derived.headline import find_headline, format_value
 from gdiv.velocity.flags import HALF, describe_doubts, share_flagged
 from gdiv.velocity.periods import format_period, is_stack
-from gdiv.velocity.standard_errors import median_resolution, stated_length
+from gdiv.velocity.standard_errors import median_resolution
 
-#: Percentile of the speeds that stands for the fast ice, as in the summary of the command.
-FAST = 95
 SYNTHETIC = "The images are synthetic. These numbers describe no real glacier."
 PAIRS = (
     "this map is from pairs of images, which read too slow where shading or crevasse fields stay "
@@ -48,28 +47,21 @@ def state_verdict(contents: Contents) -> Html:
 
 def _state_result(contents: Contents) -> Html:
     field, velocity = contents.field, contents.velocity
-    mean = average_ice(field, field.ice, stated_length(velocity))
-    fast = float(np.nanpercentile(field.read("v"), FAST))
-    subject = "mapped area" if field.ice.all() else "ice"
-    lead = [
-        f"The {subject} moves at ",
-        tag("b", f"{format_value(mean['v'], mean['v_error'])} m/yr"),
-        f" on average, and its fastest {100 - FAST} % at more than {format_value(fast)} m/yr.",
-    ]
-    if change := velocity.attrs.get("change") if is_stack(velocity) else None:
-        lead += [" Over time: ", tag("b", change.rstrip(".")), "."]
-    if mean["doubted"] >= HALF:
-        lead.append(tag("b", " Most vectors are in doubt, and so are these numbers."))
-    sound = 100 * mean["covered"] * (1 - mean["doubted"])
-    facts = [f"Of {mean['area']:,.1f} km², {sound:.0f} % have a velocity that is not in doubt."]
+    lead: list[str] = ["No vector is free of doubt, so no mean speed is stated."]
+    facts = []
+    if headline := find_headline(field):
+        lead = [as_sentence(headline.state_speed("area" if field.ice.all() else "ice"))]
+        if headline.share < HALF:
+            lead.append(tag("b", " Most of the ice is in doubt, and may be faster or slower."))
+        if change := velocity.attrs.get("change") if is_stack(velocity) else None:
+            lead += [" Over time: ", tag("b", change.rstrip(".")), "."]
+        facts.append(as_sentence(headline.state_errors()))
     if months := velocity.attrs.get("months"):
         facts.insert(0, f"By month: {months}.")
     if is_stack(velocity) and velocity.attrs.get("seasons"):
         facts.insert(0, as_sentence(velocity.attrs["seasons"]))
     if doubts := describe_doubts(share_flagged(velocity)):
-        facts.append(f"In doubt: {'; '.join(doubts.values())}.")
-    if np.isfinite(errors := field.read("v_error")).any():
-        facts.append(f"The median error of a pixel is {np.nanmedian(errors):.1f} m/yr.")
+        facts.append(f"Ice in doubt, which may have several flags: {'; '.join(doubts.values())}.")
     if resolution := median_resolution(velocity):
         facts.append(
             f"Variations shorter than about {float(f'{resolution:.2g}'):g} m are smoothed."
@@ -96,7 +88,7 @@ def show_profile(contents: Contents) -> Html:
 def show_change(contents: Contents) -> Html:
     """Show the years and the trend of a stack."""
     velocity, pictures = contents.velocity, contents.pictures
-    if not is_stack(velocity):
+    if not is_stack(velocity) or velocity.sizes["time"] < 2 or velocity.attrs.get("verdict"):
         return Html()
     rows = [
         (
@@ -107,25 +99,31 @@ def show_change(contents: Contents) -> Html:
         )
         for y in average_years(velocity).itertuples()
     ]
-    series = "Mean speed of the ice in each year."
+    series = (
+        "Each row is the mean of the same trusted ice. The last column is the share of that ice "
+        "which is hidden or in doubt in this year."
+    )
     if states_change(velocity):
         series += (
-            " Only ice that the images support counts, so the level differs from the mean of all "
-            "ice. The errors leave out the part that all years share, which cancels in a change."
+            " These errors serve to compare the years. They leave out the part that all years "
+            "share, which the error of the mean at the top includes."
         )
-    trend = show_picture(pictures.get("trend"), "Trend of the speed. Hatched ice may be steady.")
-    no_trend = "These scenes cannot carry a map of the trend."
-    if "v_trend" not in velocity:
-        no_trend = (
-            "This stack was solved as a steady flow, so its years show only a part of any change. "
+    if "v_trend" not in velocity and "composites" not in velocity.attrs:
+        series += (
+            " This stack was solved as a steady flow, so its years show only a part of any change. "
             "Solve it again to measure a trend."
         )
+    captions = {}
+    if shows_change(velocity):
+        captions["speed_in_time"] = "Mean speed of the trusted ice in each year."
+        captions["profile_in_time"] = "The centreline, year by year."
+    if shows_trend(velocity):
+        captions["trend"] = "Trend of the speed. Hatched ice may be steady."
     return join(
-        "" if trend else tag("p", no_trend),
-        show_picture(pictures["speed_in_time"], series),
-        tabulate(["year", "period", "speed, m/yr", "in doubt"], rows),
-        show_picture(pictures.get("profile_in_time"), "The centreline, year by year."),
-        trend,
+        tabulate(["year", "period", "speed, m/yr", "not confirmed"], rows),
+        tag("p", series),
+        "" if captions else tag("p", "The years agree within their errors, so no change is drawn."),
+        *(show_picture(pictures.get(name), caption) for name, caption in captions.items()),
     )
 
 

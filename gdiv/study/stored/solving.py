@@ -9,6 +9,8 @@ import xarray as xr
 
 import gdiv
 from gdiv.base.files import remove
+from gdiv.velocity.derived.field import Field
+from gdiv.velocity.derived.headline import find_headline
 from gdiv.velocity.export import STORE
 from gdiv.velocity.stack.checkpoints import CHECKPOINTS, remove_blocks
 from gdiv.velocity.stack.large import tiled
@@ -42,7 +44,10 @@ def solve_into(
     maps = len(ANNUAL) * np.unique(cube.time.dt.year).size
     if maps * cube.glacier.size <= tiled.MAX_VALUES:
         velocity = gdiv.velocity_from_stack(cube, checkpoints=checkpoints, **options)
-        return Solved(velocity.assign_attrs(attributes), summarise_stack(velocity, cube.stable))
+        return Solved(
+            velocity.assign_attrs(attributes),
+            summarise_stack(velocity, cube.stable) | _headline(velocity),
+        )
     path = checkpoints / JOINED / STORE
     remove(path.parent)
     gdiv.velocity_from_stack(cube, checkpoints=checkpoints, store=path, **options)
@@ -56,7 +61,12 @@ def solve_into(
             f"{step} pixels; the GeoTIFFs and the stores have all of them",
             stacklevel=2,
         )
-    return Solved(shown, summarise_stack(sample, sample.stable), stored, step)
+    return Solved(shown, summarise_stack(sample, sample.stable) | _headline(shown), stored, step)
+
+
+def _headline(shown: xr.Dataset) -> dict[str, Any]:
+    headline = find_headline(Field(shown))
+    return {"trusted_ice": headline._asdict()} if headline else {}
 
 
 def remove_checkpoints(folder: Path) -> None:

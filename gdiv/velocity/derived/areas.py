@@ -6,9 +6,9 @@ import shapely
 import xarray as xr
 
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.derived.field import Field, ProductError, each_period, find_ice
+from gdiv.velocity.derived.field import Field, ProductError, each_period
 from gdiv.velocity.derived.shapes import CHECK_PLACE, Places, read_places
-from gdiv.velocity.flags import is_doubted
+from gdiv.velocity.flags import is_doubted, is_trusted
 from gdiv.velocity.periods import complete_years
 from gdiv.velocity.standard_errors import error_of_mean, stated_length
 
@@ -76,7 +76,7 @@ def average_years(stack: xr.Dataset) -> pd.DataFrame:
     The error is that of changes if `states_change`, and else the whole error.
     """
     stack = complete_years(stack)
-    ice = find_ice(stack)
+    ice = is_trusted(stack["flags"].transpose("y", "x"))
 
     def read(name: str) -> Image:
         return np.stack([year[ice] for year in stack[name].transpose("time", "y", "x").values])
@@ -84,8 +84,8 @@ def average_years(stack: xr.Dataset) -> pd.DataFrame:
     speeds = read("annual_v")
     measured = np.isfinite(speeds)
     table = pd.DataFrame({name: stack[name].values for name in ("year", "start", "end")})
-    doubted = is_doubted(read("annual_flags")) & measured
-    table["doubted"] = doubted.sum(1) / np.maximum(measured.sum(1), 1)
+    doubted = is_doubted(read("annual_flags")) | ~measured
+    table["doubted"] = doubted.sum(1) / max(ice.sum(), 1)
     if states_change(stack):
         return table.assign(v=stack.glacier_speed.values, error=stack.glacier_speed_error.values)
     # The same pixels in every year, or a gap would look like a change.

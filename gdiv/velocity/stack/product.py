@@ -45,6 +45,7 @@ NAMED = 0.03
 #: Maps on which the statements about the whole stack rest.
 JUDGED = (
     "flags", "v", "vx", "vy", "v_trend", "v_trend_error", "v_seasonal", "annual_v", "annual_count",
+    "v_error",
 )  # fmt: skip
 
 

@@ -6,6 +6,7 @@ import numpy as np
 import xarray as xr
 
 from gdiv.base.errors import counted
+from gdiv.velocity.derived.headline import Headline, format_value
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
 from gdiv.velocity.pair import UNITS, format_speed, summarise_speeds
 
@@ -55,8 +56,6 @@ def summarise_stack(velocity: xr.Dataset, stable: xr.DataArray | None = None) ->
 
 def format_stack(summary: dict[str, Any]) -> str:
     """Format a summary as text."""
-    series = summary["glacier_speed"].items()
-    years = ", ".join(f"{year} {speed:.3g} ± {error:.2g}" for year, (speed, error) in series)
     ground = (
         f"bias {format_speed(summary['stable_bias'])}, NMAD {format_speed(summary['stable_nmad'])}"
     )
@@ -70,11 +69,7 @@ def format_stack(summary: dict[str, Any]) -> str:
         f"on pixels of {summary['solved_pixel']:.3g} m",
         f"check with held-out scenes: {summary['held_out_score']:.1f} sigma for the motion",
         f"ice with a velocity: {100 * summary['with_velocity']:.0f} %",
-        f"speed: median {format_speed(summary['median_speed'])}, "
-        f"95 % below {format_speed(summary['speed_p95'])}",
-        f"mean speed by year, with errors of change, m/yr: {years or 'none'}",
-        *(f"{name}: {summary[name]}" for name in CHANGES if name in summary),
-        f"error (1 sigma): median {format_speed(summary['median_error'])}",
+        *_state_speeds(summary),
         f"resolution: median {summary['resolution']:.0f} m (wavelength of half amplitude)",
         f"stable ground: {'none' if summary['stable_bias'] is None else ground}",
         f"vectors in doubt: {', '.join(describe_doubts(summary['flagged']).values()) or 'none'}",
@@ -92,3 +87,18 @@ def format_stack(summary: dict[str, Any]) -> str:
             "scenes.csv, or their false motion enters the map"
         )
     return "\n".join(lines)
+
+
+def _state_speeds(summary: dict[str, Any]) -> list[str]:
+    """State the numbers that the report opens with; a stack without a result has none."""
+    if "verdict" in summary or "trusted_ice" not in summary:
+        return []
+    headline = Headline(**summary["trusted_ice"])
+    years = [f"{year} {format_value(*each)}" for year, each in summary["glacier_speed"].items()]
+    by_year = f"mean speed by year, of the same ice, with errors of change: {', '.join(years)} m/yr"
+    return [
+        f"speed: {headline.state_speed()}",
+        *([by_year] if len(years) > 1 else []),
+        *(f"{name}: {summary[name]}" for name in CHANGES if name in summary),
+        f"error (1 sigma): {headline.state_errors()}",
+    ]

@@ -1,0 +1,68 @@
+"""The one mean speed of a result, in the words of the terminal and of the report."""
+
+from typing import NamedTuple
+
+import numpy as np
+
+from gdiv.velocity.derived.areas import average_ice
+from gdiv.velocity.derived.field import Field
+from gdiv.velocity.flags import HALF
+from gdiv.velocity.standard_errors import stated_length
+
+#: Percentile of the speeds that stands for the fast ice.
+FAST = 95
+
+
+class Headline(NamedTuple):
+    """Speeds of the trusted ice, m/yr."""
+
+    speed: float
+    error: float
+    fast: float
+    pixel_error: float  # median
+    share: float  # of all ice
+    area: float  # of all ice, km²
+    rough: float  # share of the trusted ice whose error exceeds half its speed
+
+    def state_speed(self, subject: str = "ice") -> str:
+        """Give the mean, and name its ice."""
+        return (
+            f"the trusted {subject} ({100 * self.share:.0f} % of {self.area:,.1f} km²) moves at "
+            f"{format_value(self.speed, self.error)} m/yr on average, and its fastest "
+            f"{100 - FAST} % at more than {format_value(self.fast)} m/yr"
+        )
+
+    def state_errors(self) -> str:
+        """Say how well its pixels are known."""
+        return (
+            f"the median error of a trusted pixel is {format_value(self.pixel_error)} m/yr; on "
+            f"{100 * self.rough:.0f} % of them, the error exceeds half the speed"
+        )
+
+
+def find_headline(field: Field) -> Headline | None:
+    """Summarise the trusted ice; None without any."""
+    if not field.trusted.any():
+        return None
+    mean = average_ice(field, field.trusted, stated_length(field.dataset))
+    speeds, errors = (field.read(name)[field.trusted] for name in ("v", "v_error"))
+    share = float(field.trusted.sum() / field.ice.sum())
+    return Headline(
+        speed=mean["v"],
+        error=mean["v_error"],
+        fast=float(np.percentile(speeds, FAST)),
+        pixel_error=float(np.median(errors)),
+        share=share,
+        area=float(mean["area"] / share),
+        rough=float(np.mean(errors > HALF * speeds)),
+    )
+
+
+def format_value(value: float, error: float = np.nan) -> str:
+    """Format a speed with its error, if it has one; a small error does not round to zero."""
+    if not np.isfinite(value):
+        return "–"
+    digits = 0 if error >= 10 else 2 if error < 0.1 else 1
+    return f"{value:z.{digits}f}" + (
+        f" ± {max(error, 0.01):.{digits}f}" if np.isfinite(error) else ""
+    )
