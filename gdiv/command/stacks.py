@@ -120,6 +120,7 @@ def _solve(
         report("writing files and maps")
         context = with_background(context, cube, solved.step)
         summary["notes"] = context.notes
+        solved = solved.with_notes(context.notes)
         replaced = Replaced(folder, arguments.overwrite)
         texts.append(save_velocity(solved.shown, context, summary, tables, replaced, solved.stored))
     remove_checkpoints(folder)

@@ -1,6 +1,7 @@
 """Solve a stack for an output folder: in memory if its maps are small, else through a store."""
 
 import warnings
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -33,6 +34,15 @@ class Solved(NamedTuple):
     def velocity(self) -> xr.Dataset:
         """All pixels; select a part before reading them."""
         return self.stored.dataset if self.stored else self.shown
+
+    def with_notes(self, notes: Sequence[str]) -> "Solved":
+        """Store the warnings of a command with the velocity, after its own."""
+        attributes = self.shown.attrs
+        every = dict.fromkeys([*attributes["notes"].splitlines(), *notes])
+        text = "\n".join(note for note in every if note != attributes["verdict"])
+        if self.stored:
+            self.stored.update(xr.Dataset(attrs={"notes": text}))
+        return self._replace(shown=self.shown.assign_attrs(notes=text))
 
 
 def solve_into(

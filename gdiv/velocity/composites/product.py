@@ -1,6 +1,5 @@
 """Velocity of a glacier from the composites of its summers, with errors, flags and years."""
 
-import warnings
 from itertools import pairwise
 from typing import Any
 
@@ -22,7 +21,7 @@ from gdiv.velocity.stack.inputs.seasons import Span, find_spans, time_coordinate
 from gdiv.velocity.stack.large.layout import whole_of
 from gdiv.velocity.stack.maps.layers import with_years
 from gdiv.velocity.stack.maps.surface import YX, Motion, Surface
-from gdiv.velocity.stack.notes import USABLE, give_verdict
+from gdiv.velocity.stack.notes import USABLE, give_verdict, name_lacks, warn_of_notes
 from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
 from gdiv.velocity.stack.product import describe_problem, describe_scenes, with_crs_of
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH
@@ -101,6 +100,7 @@ def velocity_from_composites(
     velocity = _assemble(cube, problem, whole, annual)
 
     notes = _collect_notes(cube, whole, annual, hidden)
+    notes += name_lacks(problem, bool((stable & ~whole.missing).any()))
     velocity.attrs = describe_scenes(cube, "composites") | {
         "matcher": chosen.name,
         "composites": len(years) + 1,
@@ -109,8 +109,7 @@ def velocity_from_composites(
         "verdict": give_verdict(velocity, None, f"add clear scenes of late summer, or {CURE}"),
         "notes": "\n".join(notes),
     }
-    for text in filter(None, [velocity.attrs["verdict"], *notes]):
-        warnings.warn(text, stacklevel=2)
+    warn_of_notes(velocity)
     return with_crs_of(restore_order(velocity, cube), cube)
 
 

@@ -1,14 +1,16 @@
 """Say where a stack's assumptions fail, each time with what the user can do about it."""
 
+import warnings
 from typing import NamedTuple
 
 import numpy as np
 import xarray as xr
 
-from gdiv.velocity.flags import has_flag, is_trusted
+from gdiv.velocity.derived.same_ice import LARGE_GAP, hidden_shares
+from gdiv.velocity.flags import has_flag, is_trusted, share_flagged
 from gdiv.velocity.pair import format_speed
 from gdiv.velocity.stack.errors.parts import SHORT_PATH
-from gdiv.velocity.stack.one_block import Findings
+from gdiv.velocity.stack.one_block import Findings, Problem
 
 #: Part of the ice without a flag below which a stack has no usable result.
 USABLE = 0.1
@@ -20,7 +22,25 @@ MOVING_GROUND = 0.25
 UNSTEADY = 0.08
 #: Pixels of the smallest event that is named: half a window of the fit.
 EVENT = 600
+#: Fewer seasons cannot show what stays in place, apart from what moves.
+ENOUGH_SEASONS = 3
+#: Fraction of the ice that seems still from which a note explains it.
+MOSTLY_STILL = 0.5
+#: Notes on what the scenes lack.
+FEW_SUMMERS = "few summers: three or more tell moving from stationary texture much better"
+NO_ORBITS = (
+    "unknown orbits count as one; if there are several, name them in a column orbit of "
+    "scenes.csv or a coordinate orbit, or their false motion enters the map"
+)
+NO_GROUND = (
+    "too little stable ground is visible, so the scenes are registered on the ice, and all vectors may "
+    "share an error; if you can, use scenes that show the rock around it"
+)
 MORE_SCENES = "add clear scenes of late summer: more years for slow ice, days apart for fast ice"
+
+
+class ScenesWarning(UserWarning):
+    """The scenes lack something that would make their velocity more certain."""
 
 
 class Departure(NamedTuple):
@@ -46,6 +66,23 @@ def give_verdict(velocity: xr.Dataset, limit: float | None, fix: str = MORE_SCEN
     if limit is not None:
         fix = f"leave out max_speed= or --max-speed, or {fix}"
     return f"these scenes show no motion that a check confirms, so do not use the speeds; {fix}"
+
+
+def name_lacks(problem: Problem, has_ground: bool) -> list[str]:
+    """List the notes on what the scenes lack."""
+    lacks = {
+        FEW_SUMMERS: np.unique(problem.seasons).size < ENOUGH_SEASONS,
+        NO_ORBITS: not problem.orbits.all(),
+        NO_GROUND: not has_ground,
+    }
+    return [note for note, applies in lacks.items() if applies]
+
+
+def warn_of_notes(velocity: xr.Dataset) -> None:
+    """Issue the verdict and every note of a result, which its report shows too."""
+    for text in filter(None, [velocity.attrs["verdict"], *velocity.attrs["notes"].splitlines()]):
+        kind = ScenesWarning if text in (FEW_SUMMERS, NO_ORBITS, NO_GROUND) else UserWarning
+        warnings.warn(text, kind, stacklevel=3)
 
 
 def collect_notes(
@@ -90,6 +127,12 @@ def collect_notes(
         str(n) for n in velocity.year.values[(velocity.annual_count.values[:, ice] == 0).all(1)]
     ]:
         notes.append(f"no pair measures {', '.join(unseen)}; add clear scenes of those summers")
+    notes += _name_gaps(velocity) if is_usable else []
+    if is_usable and share_flagged(velocity)["stationary"] > MOSTLY_STILL:
+        notes.append(
+            "most ice seems still: it may be slow, or the scenes show only what stays in place; "
+            "add scenes of late summer, or of more years"
+        )
     tied = {last for each in findings for first, last in each.tied if last - first == 1}
     if hidden := [year for year in differing if year in tied and differing[year].doubted]:
         notes.append(
@@ -98,6 +141,16 @@ def collect_notes(
         )
     differing = {year: each for year, each in differing.items() if year not in hidden}
     return notes + _name_departures(differing, pixels)
+
+
+def _name_gaps(velocity: xr.Dataset) -> list[str]:
+    hidden = hidden_shares(velocity.annual_v.values[:, is_trusted(velocity["flags"])])
+    return [
+        f"{100 * share:.0f} % of the trusted ice is hidden in {year}, and is taken to change like "
+        "the rest; add clear scenes of that year"
+        for year, share in zip(velocity.year.values, hidden, strict=True)
+        if LARGE_GAP < share < 1
+    ]
 
 
 def _name_departures(differing: dict[int, Departure], pixels: int) -> list[str]:

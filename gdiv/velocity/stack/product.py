@@ -1,6 +1,5 @@
 """Velocity of a glacier from all scenes of a cube, with errors, flags and years."""
 
-import warnings
 from collections.abc import Iterator
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -35,7 +34,13 @@ from gdiv.velocity.stack.large.layout import Window, meet, whole_of
 from gdiv.velocity.stack.large.tiled import StoredMap, Tile, list_tiles, write_tiles
 from gdiv.velocity.stack.maps.layers import ANNUAL, Layers
 from gdiv.velocity.stack.maps.periods import Periods
-from gdiv.velocity.stack.notes import Departure, collect_notes, give_verdict
+from gdiv.velocity.stack.notes import (
+    Departure,
+    collect_notes,
+    give_verdict,
+    name_lacks,
+    warn_of_notes,
+)
 from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
 from gdiv.velocity.stack.settings import Settings
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH, stated_length
@@ -137,8 +142,7 @@ def velocity_from_stack(
         with TemporaryDirectory(dir=store.parent) as scratch, replacing(store) as partial:
             _Solved(cube, problem, max_speed, fill, folder or Path(scratch)).write(partial)
         velocity = xr.open_zarr(store, decode_coords="all")
-    for text in filter(None, [velocity.attrs["verdict"], *velocity.attrs["notes"].splitlines()]):
-        warnings.warn(text, stacklevel=2)
+    warn_of_notes(velocity)
     return with_crs_of(restore_order(velocity, cube), cube)
 
 
@@ -161,6 +165,8 @@ class _Solved:
         self._blocks = Blocks(cube.reflectance.data, self._ice, stable, problem, folder)
         self._periods = Periods(self._blocks, problem)
         self._attributes = _describe(cube, self._periods, problem, max_speed)
+        grounds = [each.moving_ground for each in self._periods.findings]
+        self._lacks = name_lacks(problem, bool(np.isfinite(grounds).any()))
         self._departures = np.zeros((len(self._periods.spans), len(Departure._fields)))
 
     def load(self) -> xr.Dataset:
@@ -196,6 +202,7 @@ class _Solved:
         by_year = dict(zip(velocity.year.values.tolist(), departures, strict=True))
         pixels = int(np.count_nonzero(self._ice))
         notes = collect_notes(velocity, self._periods.findings, self._max_speed, by_year, pixels)
+        notes += self._lacks
         texts = {"verdict": give_verdict(velocity, self._max_speed), "notes": "\n".join(notes)}
         return self._with_change(velocity).assign_attrs(self._attributes | texts)
 

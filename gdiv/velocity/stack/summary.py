@@ -10,10 +10,6 @@ from gdiv.velocity.derived.headline import Headline, format_value
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
 from gdiv.velocity.pair import UNITS, format_speed, summarise_speeds
 
-#: Fewer seasons cannot show what stays in place, apart from what moves.
-ENOUGH_SEASONS = 3
-#: Fraction of the ice that seems still from which the summary explains it.
-MOSTLY_STILL = 0.5
 #: Attributes that a summary repeats, unless they are empty.
 CHOICES = ("verdict", "resampled", "intervals", "max_speed", "solved_pixel")
 CHANGES = ("change", "seasons", "months")
@@ -74,18 +70,6 @@ def format_stack(summary: dict[str, Any]) -> str:
         f"stable ground: {'none' if summary['stable_bias'] is None else ground}",
         f"vectors in doubt: {', '.join(describe_doubts(summary['flagged']).values()) or 'none'}",
     ]
-    if len(summary["annual_speed"]) + 1 < ENOUGH_SEASONS:
-        lines.append("few summers: three or more tell moving from stationary texture much better")
-    if summary["flagged"].get("stationary", 0) > MOSTLY_STILL and "verdict" not in summary:
-        lines.append(
-            "most ice seems still: it may be slow, or the scenes show only what stays in place; "
-            "add scenes of late summer, or of more years"
-        )
-    if "unknown" in summary["relative_orbits"]:
-        lines.append(
-            "unknown orbits count as one; if there are several, name them in a column orbit of "
-            "scenes.csv, or their false motion enters the map"
-        )
     return "\n".join(lines)
 
 
