@@ -33,7 +33,13 @@ class GdivAccessor:
 
     def __init__(self, dataset: xr.Dataset) -> None:
         check_format(dataset.attrs.get(FORMAT_KEY), "the dataset")
-        self._dataset = dataset
+        self._given = dataset
+
+    @property
+    def _dataset(self) -> xr.Dataset:
+        from gdiv.velocity.periods import as_selected
+
+        return as_selected(self._given)
 
     def to_geotiff(self, folder: str | Path) -> list[Path]:
         """Write speed, its components and its error as cloud-optimised GeoTIFFs.
@@ -168,7 +174,7 @@ class GdivAccessor:
         from gdiv.figures.report.page import write_report
 
         velocity = self._require_map("vx", "vy", "v_error")
-        velocity = velocity.sel(y=self._dataset.y.values)  # rows in the order of the image
+        velocity = velocity.sel(y=self._given.y.values)  # rows in the order of the image
         return write_report(Contents(velocity, Context(name, image, stakes=stakes)), Path(path))
 
     def mean_over_time(self) -> xr.Dataset:

@@ -30,7 +30,7 @@ from gdiv.validation.stake_files import (
     surveyed_ends,
 )
 from gdiv.velocity.flags import DOUBTS, FLAGS, PAIR_DOUBTS
-from gdiv.velocity.periods import PERIOD_ATTRIBUTES, own_periods, with_own_period
+from gdiv.velocity.periods import PERIOD_ATTRIBUTES, as_selected, own_periods, with_own_period
 
 #: Usual name of the file of stakes.
 STAKES = "stakes.geojson"
@@ -171,7 +171,7 @@ def compare_with_stakes(
         stakes = standardise_surveys(stakes, map_crs)
     stakes = stakes[~find_repeated(stakes, SURVEY)]
     chosen = stakes if year is None else stakes[stakes.year == year]
-    velocity = velocity.transpose(..., "y", "x")
+    velocity = as_selected(velocity).transpose(..., "y", "x")
     if has_vectors(chosen):
         return compare_along_paths(velocity, chosen, map_crs)
     if "year" in velocity.vx.dims and "year" not in chosen:

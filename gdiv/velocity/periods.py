@@ -32,6 +32,13 @@ SHORT = pd.Timedelta(days=30)
 MAX_GAPS = 0.1
 #: Variables that `mean_over_time` averages.
 AVERAGED = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
+#: Attribute with the number of years in the mean of a stack.
+PERIODS = "periods"
+#: Beginnings of the variables and attributes that hold only for all years together.
+RATES = ("v_trend", "v_seasonal")
+STATEMENTS = ("change", "seasons", "month", "relative_trend", "summer_ratio")
+#: Longest time from a scene to the middle of its season.
+LONGEST_SEASON = pd.Timedelta(days=270)
 Periods = tuple[pd.DatetimeIndex, pd.DatetimeIndex]
 
 
@@ -64,6 +71,39 @@ def select_year(velocity: xr.Dataset, year: int) -> xr.Dataset:
         velocity = velocity[stored].rename({n: n.removeprefix(ANNUAL_PREFIX) for n in stored})
     index = velocity["year"].values.ravel().tolist().index(year)
     return with_own_period(velocity.isel(dict.fromkeys(velocity["year"].dims, index)))
+
+
+def as_selected(velocity: xr.Dataset) -> xr.Dataset:
+    """Replace the mean of a stack by that of the years which the user has selected from it.
+
+    xarray selects only in the variables that have years, and leaves the mean of all.
+    """
+    if not is_stack(velocity) or not {"year", "start", "end"} <= set(velocity.coords):
+        return velocity
+    if not _lacks_years(velocity):
+        return velocity
+    stack = complete_years(velocity)
+    stored = [name for name in map(str, stack) if name.startswith(ANNUAL_PREFIX)]
+    mean = mean_over_time(stack[stored].rename({n: n.removeprefix(ANNUAL_PREFIX) for n in stored}))
+    if {"vx", "vy"} <= set(mean) and "v" in velocity:
+        mean["v"] = ((mean.vx**2 + mean.vy**2) ** 0.5).assign_attrs(velocity.v.attrs)
+    selected = velocity.drop_vars([name for name in velocity if str(name).startswith(RATES)])
+    for name in mean.keys() & velocity.keys():
+        layer = velocity[name]
+        selected[name] = layer.copy(data=mean[name].transpose(*layer.dims).data.astype(layer.dtype))
+    selected.attrs = {k: v for k, v in mean.attrs.items() if not k.startswith(STATEMENTS)}
+    return selected.assign_attrs({PERIODS: velocity["year"].size})
+
+
+def _lacks_years(stack: xr.Dataset) -> bool:
+    if PERIODS in stack.attrs:
+        return bool(stack["year"].size < stack.attrs[PERIODS])
+    if "date_start" not in stack.attrs:
+        return not stack["year"].dims
+    # Up to release 0.3.0, only the dates show it.
+    before = stack["start"].values.min() - pd.Timestamp(stack.attrs["date_start"])
+    after = pd.Timestamp(stack.attrs["date_end"]) - stack["end"].values.max()
+    return bool(max(before, after) > LONGEST_SEASON)
 
 
 def own_periods(velocity: xr.Dataset) -> Periods | None:

@@ -68,8 +68,22 @@ def test_the_plot_of_a_stored_year_has_its_dates(tmp_path):
 
 
 def test_the_mean_of_a_stack_does_not_take_the_dates_of_a_year(tmp_path):
-    for stack in (make_stack(), make_stack().isel(time=0)):
-        assert read_tags(stack.gdiv.to_geotiff(tmp_path)[0])["DATE_END"] == "2023-09-10"
+    assert read_tags(make_stack().gdiv.to_geotiff(tmp_path)[0])["DATE_END"] == "2023-09-10"
+
+
+@pytest.mark.parametrize("attributes", [{}, {"periods": 3}], ids=["0.3.0", "today"])
+@pytest.mark.parametrize(
+    ("chosen", "speed", "end"), [(0, 30, 2021), ([2], 80, 2023), (slice(2), 35, 2022)]
+)
+def test_years_that_are_selected_from_a_stack_replace_its_mean(
+    attributes, chosen, speed, end, tmp_path
+):
+    selected = make_stack().assign_attrs(attributes).isel(time=chosen).gdiv
+    assert selected.area_means().v[0] == pytest.approx(speed)
+    assert read_tags(selected.to_geotiff(tmp_path)[0])["DATE_END"] == f"{end}-08-15"
+    for path in (selected.to_netcdf(tmp_path / "a.nc"), selected.to_zarr(tmp_path / "a.zarr")):
+        assert xr.load_dataset(path).v.values == pytest.approx(speed)
+    assert xr.load_dataset(selected.export("oggm", tmp_path / "b.nc")).gdiv_v.max() == speed
 
 
 def test_a_mean_by_xarray_has_no_dates_rather_than_those_of_all_years(tmp_path):

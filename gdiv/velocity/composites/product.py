@@ -14,6 +14,7 @@ from gdiv.imagery.local.own_masks import Masks
 from gdiv.velocity.composites.averaging import Composite
 from gdiv.velocity.composites.summers import compose
 from gdiv.velocity.composites.tracking import Year, judge, weighted_mean
+from gdiv.velocity.periods import PERIODS
 from gdiv.velocity.products import layer_attributes
 from gdiv.velocity.stack.blocks import report
 from gdiv.velocity.stack.inputs.cells import WINDOW
@@ -102,6 +103,7 @@ def velocity_from_composites(
     notes = _collect_notes(cube, whole, annual, hidden)
     notes += name_lacks(problem, bool((stable & ~whole.missing).any()))
     velocity.attrs = describe_scenes(cube, "composites") | {
+        PERIODS: len(years),
         "matcher": chosen.name,
         "composites": len(years) + 1,
         CORRELATION_LENGTH: CORRELATED * problem.spacing,

@@ -22,7 +22,7 @@ from gdiv.imagery.local.own_scenes import find_terrains
 from gdiv.imagery.stac.items import MARKS
 from gdiv.images.contrast import describe_weights
 from gdiv.velocity.export import require_replaceable
-from gdiv.velocity.periods import with_own_period
+from gdiv.velocity.periods import PERIODS, with_own_period
 from gdiv.velocity.products import CF_ATTRIBUTES
 from gdiv.velocity.stack import STACK
 from gdiv.velocity.stack.blocks import Blocks, report
@@ -298,6 +298,7 @@ def _describe(
     searched = problem.spacing * max(each.searched for each in findings)
     return describe_scenes(cube, "a stack") | {
         "matcher": STACK,
+        PERIODS: len(periods.spans),
         "pairs": max(each.pairs for each in findings),
         "intervals": ", ".join(lags),
         "held_out_score": round(float(np.mean([each.confirmation for each in findings])), 1),
