@@ -452,10 +452,11 @@ class GdivAccessor:
 
     def _require(self, *names: str) -> xr.Dataset:
         """Check that the dataset has variables, after adding those that follow from others."""
+        from gdiv.velocity.exchange.foreign import in_metres_per_year
         from gdiv.velocity.export import north_up
         from gdiv.velocity.mosaic import speed
 
-        dataset = north_up(self._dataset)
+        dataset = north_up(in_metres_per_year(self._dataset))
         if "error" in dataset:  # a time series, whose components have the same error
             dataset = dataset.assign(dict.fromkeys(SERIES_ERRORS, dataset.error))
         if "v" not in dataset and {"vx", "vy"} <= set(dataset):

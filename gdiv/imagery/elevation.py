@@ -5,17 +5,13 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-import rasterio
 from odc.geo.geobox import GeoBox
-from rasterio.enums import Resampling
-from rasterio.vrt import WarpedVRT
 
 from gdiv.base.errors import FixableError
 from gdiv.base.files import redacted
 from gdiv.catalog import Glacier, Source
-from gdiv.imagery.files.locations import bucket_options
-from gdiv.imagery.files.rasters import exact_warp, open_raster
-from gdiv.imagery.grid import EAGER_PIXELS, LAYER_CHUNK, grid_crs, lazy_if_large
+from gdiv.imagery.files.quantities import ELEVATION, read_map
+from gdiv.imagery.grid import EAGER_PIXELS, LAYER_CHUNK, lazy_if_large
 from gdiv.imagery.stac.archive import open_service
 from gdiv.imagery.stac.assets import load_asset
 from gdiv.imagery.stac.items import PARTS, RESAMPLED
@@ -46,7 +42,7 @@ def read_elevation(location: str | Path, glacier: Glacier | None, grid: GeoBox) 
         if glacier and COLLECTIONS in str(location) and str(location).startswith("http"):
             elevation = _read_collection(str(location), glacier, grid)
         else:
-            elevation = _read_file(str(location), grid)
+            elevation = read_map(location, ELEVATION, grid)
     except ElevationError:
         raise
     except Exception as error:  # the service, its client or any file may fail
@@ -64,25 +60,7 @@ def open_elevation(file: str | Path, grid: GeoBox) -> Any:
     if grid.width * grid.height <= EAGER_PIXELS:
         return read_elevation(file, None, grid)
     read_elevation(file, None, grid.zoom_to(LAYER_CHUNK))
-    return lazy_if_large(partial(_read_file, str(file)), grid)
-
-
-def _read_file(location: str, grid: GeoBox) -> Image:
-    with (
-        rasterio.Env(**bucket_options(location)),
-        open_raster(location) as file,
-        WarpedVRT(
-            file,
-            crs=grid_crs(grid).to_wkt(),
-            transform=grid.affine,
-            width=grid.width,
-            height=grid.height,
-            resampling=Resampling.bilinear,
-            **exact_warp(file, void=NO_ELEVATION),
-        ) as warped,
-    ):
-        elevation: Image = warped.read(1)
-    return elevation
+    return lazy_if_large(partial(read_map, file, ELEVATION), grid)
 
 
 def _read_collection(location: str, glacier: Glacier, grid: GeoBox) -> Image:

@@ -5,37 +5,48 @@ from typing import TypeAlias
 
 import numpy as np
 import xarray as xr
+from odc.geo.geobox import GeoBox
 
-from gdiv.imagery.elevation import ElevationError, read_elevation
+from gdiv.base.files import redacted
+from gdiv.imagery.files.quantities import THICKNESS, THICKNESS_ERROR, VOIDS, read_map, resample_map
+from gdiv.imagery.local.visibility import unpack
 from gdiv.images.arrays import Image
 from gdiv.velocity.derived.field import Field, ProductError
 
 #: Metres: one number, a raster file, or a map with a CRS.
 Thickness: TypeAlias = float | str | Path | xr.DataArray
-#: No ice on Earth is thicker, m. Values of a raster beyond it, or below 0, mark missing data.
-MAX_THICKNESS = 5000
+QUANTITIES = {"thickness": THICKNESS, "thickness_error": THICKNESS_ERROR}
 
 
 def read_thickness(source: Thickness, field: Field, name: str) -> Image:
     """Read metres (H, W), NaN without data; `name` is that of the argument."""
-    grid = field.dataset.odc.geobox
+    grid, quantity = field.dataset.odc.geobox, QUANTITIES[name]
     if isinstance(source, str | Path):
         try:
-            values = read_elevation(source, None, grid)
-        except ElevationError as error:
-            fault = str(error).replace("elevation model", name, 1)
-            raise ProductError(f"{fault}; pass a GeoTIFF of the glacier or a number") from None
+            values = read_map(source, quantity, grid)
+        except (OSError, ValueError) as error:
+            raise ProductError(redacted(f"{name} {source} could not be read: {error}")) from None
     elif isinstance(source, xr.DataArray) and source.ndim:
         source = source.squeeze()
         if source.ndim != 2 or source.rio.crs is None:
             raise ProductError(f"{name} must be one map with a CRS; see .rio.write_crs")
-        known = source.where(source != source.rio.nodata).astype(np.float32)
-        known = known.rio.write_crs(source.rio.crs).rio.write_nodata(np.nan)
-        values = known.odc.reproject(grid, resampling="bilinear").values
-    elif np.ndim(source) == 0 and 0 <= source <= MAX_THICKNESS:
-        values = np.full(field.ice.shape, source, np.float32)
+        source = source.transpose(source.rio.y_dim, source.rio.x_dim)
+        own = GeoBox(source.shape, source.rio.transform(recalc=True), source.rio.crs)
+        numbers = unpack(source, tuple(VOIDS)).values
+        values = resample_map(numbers, source.attrs.get("units"), own, quantity, grid)
+    elif (
+        not isinstance(source, xr.Dataset)
+        and np.ndim(source) == 0
+        and 0 <= source <= quantity.highest
+    ):
+        return np.full(field.ice.shape, source, np.float32)
     else:
         raise ProductError(
-            f"{name} must be a number from 0 to {MAX_THICKNESS} m, a GeoTIFF or a DataArray"
+            f"{name} must be a number from 0 to {quantity.highest} m, a GeoTIFF or a DataArray"
         )
-    return np.where((values >= 0) & (values <= MAX_THICKNESS), values, np.nan)
+    if np.isnan(values).all():
+        raise ProductError(f"the {name} has no data over the velocity; check its place and unit")
+    if quantity is THICKNESS:  # many maps have zeros beyond their own outline, but this ice moves
+        moves = np.hypot(*field.vectors) > 2 * np.nan_to_num(field.errors.max(0))
+        values[(values == 0) & moves] = np.nan
+    return values

@@ -3,6 +3,7 @@
 GDAL reads the files, because the core install has no other reader of netCDF-4.
 """
 
+import warnings
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,8 @@ import xarray as xr
 from affine import Affine
 from odc.geo.geobox import GeoBox
 
+from gdiv.base.errors import listed
+from gdiv.imagery.files.quantities import read_numbers
 from gdiv.imagery.files.rasters import open_raster
 from gdiv.imagery.grid import pixel_centres
 from gdiv.velocity.derived.field import SQUARE, ProductError
@@ -50,6 +53,8 @@ def _read_raster(path: Path) -> tuple[xr.Dataset, Any]:
 
 
 def _read_netcdf(path: Path) -> tuple[xr.Dataset, Any]:
+    timed: list[str] = []
+    dropped: list[str] = []
     # Rows must keep the order of the coordinate y, whatever GDAL takes that to be.
     with rasterio.Env(GDAL_NETCDF_BOTTOMUP="NO"):
         with open_raster(path) as file:
@@ -64,11 +69,18 @@ def _read_netcdf(path: Path) -> tuple[xr.Dataset, Any]:
         for name in names:
             with open_raster(path / name) as file:
                 crs = crs or file.crs
-                if (file.count, *file.shape) != (1, maps.y.size, maps.x.size):
+                if file.shape != (maps.y.size, maps.x.size):
+                    dropped += [] if name.endswith(("bounds", "bnds")) else [name]
                     continue
-                stored = file.read(1, masked=True).astype(np.float32).filled(np.nan)
+                timed += [name] if file.count > 1 else []
                 labels = {
                     k: text for k, text in file.tags(1).items() if k in ("units", "long_name")
                 }
-                maps[name] = (("y", "x"), stored * file.scales[0] + file.offsets[0], labels)
+                maps[name] = (("y", "x"), read_numbers(file, file.count), labels)
+    if timed:
+        message = f"{listed(timed)} of {path.name} have several times or levels; the last is used"
+        warnings.warn(message, stacklevel=2)
+    if dropped:
+        message = f"{listed(dropped)} of {path.name} are no maps (y, x), and are not copied"
+        warnings.warn(message, stacklevel=2)
     return maps, crs
