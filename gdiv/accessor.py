@@ -262,6 +262,7 @@ class GdivAccessor:
             One row per area and period: ``v``, ``vx``, ``vy`` and their errors (1 sigma, m/yr), the
             ``area`` of the ice (km²), the fraction of it that is ``covered`` by vectors, and the
             fraction of these that is ``doubted``. Noise raises ``v`` where the ice hardly moves.
+            ``hidden`` is the fraction that is filled from other periods; ``reason`` explains NaN.
         """
         from gdiv.velocity.derived.areas import average_areas
 
@@ -353,7 +354,8 @@ class GdivAccessor:
             along the gate; ``flux_error`` (1 sigma) has the parts ``error_from_velocity`` and
             ``error_from_thickness``. Also the ``width`` of the ice (m), the mean surface ``speed``
             across the gate (m/yr), the fractions ``covered`` by data and ``doubted``, and
-            ``spans_ice``, which is False if the gate or the map ends on the ice.
+            ``spans_ice``, which is False if the gate or the map ends on the ice. ``reason``
+            explains NaN. The columns of the gates are kept.
 
         Warns
         -----

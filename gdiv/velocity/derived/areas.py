@@ -1,13 +1,25 @@
 """Means of a velocity over the ice within polygons, with errors."""
 
+import warnings
+from collections.abc import Iterable, Sequence
+from typing import Any
+
 import numpy as np
 import pandas as pd
 import shapely
 import xarray as xr
 
+from gdiv.base.errors import listed
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.derived.field import Field, ProductError, each_period
-from gdiv.velocity.derived.shapes import CHECK_PLACE, Places, read_places
+from gdiv.velocity.derived.same_ice import LARGE_GAP, UNSEEN_CHANGE, fill_gaps, hidden_shares
+from gdiv.velocity.derived.shapes import (
+    CHECK_PLACE,
+    NO_GEOMETRY,
+    Places,
+    read_features,
+    tabulate_features,
+)
 from gdiv.velocity.flags import is_doubted, is_trusted
 from gdiv.velocity.periods import complete_years
 from gdiv.velocity.standard_errors import error_of_mean, stated_length
@@ -21,20 +33,47 @@ def average_areas(
     """Average the ice of each polygon, or all ice, with one row per area and period."""
     if length is not None and not length > 0:
         raise ProductError(f"the correlation length must be above 0 m, got {length}")
-    _, first = next(each_period(velocity))
-    masks = [("all ice", first.ice)]
-    if areas is not None:
-        polygons = read_places(areas, "area", "Polygon", first.crs)
-        masks = [(name, _ice_within(first, polygon)) for name, polygon in polygons.items()]
-    for name, mask in masks:
-        if not mask.any():
-            raise ProductError(f"area {name} contains no pixel of ice; {CHECK_PLACE}")
+    labels, fields = zip(*each_period(velocity), strict=True)
     length = length or stated_length(velocity)
-    return pd.DataFrame(
-        {"name": name, **labels, **average_ice(field, mask, length)}
-        for labels, field in each_period(velocity)
-        for name, mask in masks
-    )
+    if areas is None:
+        features = pd.DataFrame({"name": ["all ice"]})
+        masks: Iterable[Mask | None] = [fields[0].ice]
+    else:
+        features = read_features(areas, "area", "Polygon", fields[0].crs)
+        masks = (each and _ice_within(fields[0], each) for each in features.geometry)
+    by_area = [_average_periods(fields, mask, length) for mask in masks]
+    rows = [label | each[n] for n, label in enumerate(labels) for each in by_area]
+    if not any("v" in row for row in rows):
+        raise ProductError(f"area {listed(features.name)} contains no pixel of ice; {CHECK_PLACE}")
+    table = tabulate_features(rows, features, "no mean for area")
+    if (is_hidden := (table.hidden > LARGE_GAP) & table.v.notna()).any():
+        warnings.warn(
+            f"much ice is hidden in {listed(table[next(iter(labels[0]))][is_hidden].unique())}, and "
+            "is taken to change like the rest; see the column hidden",
+            stacklevel=3,
+        )
+    return table
+
+
+def _average_periods(
+    fields: Sequence[Field], area: Mask | None, length: float | None
+) -> list[dict[str, Any]]:
+    """Average the same ice in every period: all of an area that any of them shows."""
+    if area is None or not area.any():
+        return [{"reason": NO_GEOMETRY if area is None else "it contains no ice"}] * len(fields)
+    seen = area & np.any([field.measured for field in fields], 0)
+    vectors = np.stack([field.vectors[:, seen] for field in fields])
+    rows = []
+    periods = zip(fields, fill_gaps(vectors), hidden_shares(vectors.sum(1)), strict=True)
+    for field, (vx, vy), hidden in periods:
+        row: dict[str, Any] = average_ice(field, area, length)
+        for name, values in {"v": np.hypot(vx, vy), "vx": vx, "vy": vy}.items():
+            row[name] = _mean(values)
+            row[f"{name}_error"] = np.hypot(row[f"{name}_error"], UNSEEN_CHANGE * hidden * row["v"])
+        rows.append(
+            row | {"hidden": hidden, "reason": "" if row["covered"] else "it has no vector"}
+        )
+    return rows
 
 
 def _ice_within(field: Field, polygon: shapely.Geometry) -> Mask:

@@ -1,6 +1,5 @@
 """Flux of ice through lines across a glacier."""
 
-import warnings
 from typing import Any
 
 import numpy as np
@@ -11,13 +10,24 @@ import xarray as xr
 from gdiv.base.errors import listed
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.derived.field import Field, ProductError, each_period
-from gdiv.velocity.derived.shapes import CHECK_PLACE, Places, divide_line, read_places
+from gdiv.velocity.derived.shapes import (
+    CHECK_PLACE,
+    NO_GEOMETRY,
+    Places,
+    divide_line,
+    read_features,
+    tabulate_features,
+)
 from gdiv.velocity.derived.thickness import Thickness, read_thickness
 
 #: Samples per pixel, so that the margin is placed to a quarter of a pixel.
 SAMPLES = 4
 #: Least fraction of the ice of a gate with data. A wider gap could hide the fastest ice.
 MIN_COVERED = 0.8
+GAPS = (
+    f"less than {100 * MIN_COVERED:.0f} % of its ice has a velocity and a thickness above zero; "
+    "move the gate, and pass a velocity that is not masked"
+)
 
 
 def compute_flux(
@@ -33,36 +43,45 @@ def compute_flux(
             f"depth_factor must be above 0 and at most 1, such as 0.9; got {depth_factor}"
         )
     _, first = next(each_period(velocity))
-    lines = read_places(gates, "gate", "LineString", first.crs)
+    lines = read_features(gates, "gate", "LineString", first.crs)
     depth = depth_factor * read_thickness(thickness, first, "thickness")
     depth_error = depth_factor * read_thickness(thickness_error, first, "thickness_error")
-    table = pd.DataFrame(
-        {"name": name, **labels, **_cross(field, name, line, depth, depth_error)}
+    rows = [
+        labels | _cross(field, line, depth, depth_error)
         for labels, field in each_period(velocity)
-        for name, line in lines.items()
-    )
-    if table.flux.isna().any():
-        warnings.warn(
-            f"no flux for gate {listed(table.name[table.flux.isna()])}: less than "
-            f"{100 * MIN_COVERED:.0f} % of its ice has a velocity and a thickness; move the gate, "
-            "and pass a velocity that is not masked",
-            stacklevel=3,
-        )
-    return table
+        for line in lines.geometry
+    ]
+    if not any("flux" in row for row in rows):
+        raise ProductError(f"gate {listed(lines.name)} does not cross the ice; {CHECK_PLACE}")
+    table = tabulate_features(rows, lines, "no flux for gate")
+    return table.assign(spans_ice=table.spans_ice.eq(True))
+
+
+def _in_order(gate: shapely.Geometry) -> list[shapely.LineString]:
+    """Give the parts of a gate the direction of its first, and sort them along it."""
+    parts = shapely.get_parts(gate)
+    courses = [np.subtract(part.coords[-1], part.coords[0]) for part in parts]
+    turned = np.where(np.dot(courses, courses[0]) < 0, shapely.reverse(parts), parts)
+    return sorted(turned, key=lambda part: np.dot(part.coords[0], courses[0]))
 
 
 def _cross(
-    field: Field, name: object, line: shapely.LineString, depth: Image, depth_error: Image
+    field: Field, gate: shapely.Geometry | None, depth: Image, depth_error: Image
 ) -> dict[str, Any]:
-    _, ends = divide_line(line, field.spacing / SAMPLES)
-    middles = (ends[:-1] + ends[1:]) / 2
+    if gate is None:
+        return {"reason": NO_GEOMETRY}
+    parts = [divide_line(part, field.spacing / SAMPLES)[1] for part in _in_order(gate)]
+    middles = np.vstack([(ends[:-1] + ends[1:]) / 2 for ends in parts])
+    steps = np.vstack([np.diff(ends, axis=0) for ends in parts])
     on_ice = field.nearest(field.ice, middles)
     if not on_ice.any():
-        raise ProductError(f"gate {name} does not cross the ice; {CHECK_PLACE}")
+        return {"reason": "it does not cross the ice"}
     on_map = on_ice[field.nearest(np.ones_like(field.ice), middles)]
+    is_open = np.hypot(*np.diff(middles, axis=0).T) > field.spacing
+    skips_ice = (is_open & (on_ice[:-1] | on_ice[1:])).any()
     points = middles[on_ice]
     # Normals to the right, each as long as its part of the gate on the ground.
-    east, north = field.ground * np.diff(ends, axis=0)[on_ice].T
+    east, north = field.ground * steps[on_ice].T
     normals = np.stack([north, -east], -1)
 
     vectors = field.velocity_at(points)
@@ -85,7 +104,8 @@ def _cross(
         "speed": crossing.sum() / width,
         "covered": known.mean(),
         "doubted": field.nearest(field.doubted, points).mean(),
-        "spans_ice": not (on_map[0] or on_map[-1]),
+        "spans_ice": not (on_map[0] or on_map[-1] or skips_ice),
+        "reason": "" if known.mean() >= MIN_COVERED else GAPS,
     }
 
 

@@ -4,12 +4,20 @@ from typing import Any
 
 import geopandas as gpd
 import numpy as np
+import pandas as pd
 import shapely
 
 from gdiv.base.errors import listed
 from gdiv.images.arrays import Image
 from gdiv.velocity.derived.field import Field, Points, ProductError
-from gdiv.velocity.derived.shapes import CHECK_PLACE, Places, read_places
+from gdiv.velocity.derived.shapes import (
+    CHECK_PLACE,
+    NO_GEOMETRY,
+    Places,
+    read_features,
+    read_places,
+    tabulate_features,
+)
 
 #: Longest path in perimeters of the map; only a path that circles is longer.
 MAX_PERIMETERS = 1
@@ -27,18 +35,19 @@ def trace_paths(
     """Follow the ice from points for some `years`, `to` a line, or as far as the map allows."""
     if years is not None and not years > 0:
         raise ProductError(f"years must be above 0, got {years}; for the past, add upstream=True")
-    places = read_places(starts, "start", "Point", field.crs)
-    points = shapely.get_coordinates(places)
-    if (off_ice := ~field.nearest(field.ice, points)).any():
-        raise ProductError(f"start {listed(places.index[off_ice])} is not on ice; {CHECK_PLACE}")
+    places = read_features(starts, "start", "Point", field.crs)
+    lost = places[places.geometry.isna()]
+    places = pd.concat([places.drop(lost.index).explode(), lost]).sort_index(kind="stable")
+    points = np.column_stack([places.geometry.x, places.geometry.y])
+    if not (on_ice := field.nearest(field.ice, points)).any():
+        raise ProductError(f"start {listed(places.name)} is not on ice; {CHECK_PLACE}")
     goal = None if to is None else read_places(to, "line", "LineString", field.crs).union_all()
     limit = years or np.inf
-    tracks, reasons = _advance(field, points, -1 if upstream else 1, limit)
-    rows = [
-        {"name": name, **_describe(field, np.array(track), reason, limit, goal)}
-        for name, track, reason in zip(places.index, tracks, reasons, strict=True)
-    ]
-    return gpd.GeoDataFrame(rows, crs=field.crs)
+    tracks, reasons = _advance(field, points[on_ice], -1 if upstream else 1, limit)
+    rows = [{"reason": "it is not on ice" if each else NO_GEOMETRY} for each in places.geometry]
+    for index, track, reason in zip(np.flatnonzero(on_ice), tracks, reasons, strict=True):
+        rows[index] = _describe(field, np.array(track), reason, limit, goal) | {"reason": ""}
+    return gpd.GeoDataFrame(tabulate_features(rows, places, "no path for start"), crs=field.crs)
 
 
 def _heading(field: Field, points: Points) -> tuple[Points, Image]:
