@@ -318,8 +318,8 @@ def _reproject_maps(velocity: xr.Dataset, crs: int | str | GeoBox, resolution: f
     if flags is not None:
         conditions = {name: on_grid[name] > 0 for name in defined}
         conditions["no_vector"] = product.vx.isnull()
-        if ice is not None:  # ground without a vector must not become a gap in the ice
-            conditions["outside_outline"] |= ~(ice >= HALF)
+        if ice is not None:  # by majority, so that the ice keeps its area and its slow margins
+            conditions["outside_outline"] = ~(ice >= HALF)
         bits = sum(FLAGS[name] * where for name, where in conditions.items())
         product[FLAGS_LAYER] = xr.DataArray(bits).astype(np.int16)
         product[FLAGS_LAYER].attrs = flags.attrs
