@@ -21,7 +21,7 @@ from typing import Any, TypeAlias
 import pandas as pd
 import xarray as xr
 
-from gdiv.base.errors import counted
+from gdiv.base.errors import FixableError, counted
 from gdiv.base.files import locked, read_record, remove_parts, write_json
 from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
 from gdiv.catalog import load_catalog
@@ -269,7 +269,7 @@ def _run_steps(
         remove_parts(study.folder / "data")
         repair_record(Replaced(study.folder))
         choose_storage(study.folder, store)
-        steps = _Steps(study, recipe)
+        steps = _Steps(study, recipe, _has_new_scenes(study, ice))
         if ice:
             steps.run(STACK, lambda: _solve(study, ice))
         else:
@@ -284,15 +284,28 @@ def _run_steps(
         return read_record(study.folder / SUMMARY)
 
 
+def _has_new_scenes(study: Study, ice: Complex | None) -> bool:
+    """Ask an archive for scenes that a result lacks; without an answer, the result stays."""
+    if study.source.kind != "stac" or not study.path("items").exists():
+        return False
+    years = study.glacier.years.validation
+    try:
+        known = {item.get("id") for item in study.open("items")}
+        found = ice.group.items if ice else find_items(study.scene_source(), study.glacier, years)
+    except FixableError:
+        return False
+    return any(item.get("id") not in known for item in found)
+
+
 class _Steps:
     """Finished steps of a study, recorded like notebooks, for `gdiv check`."""
 
-    def __init__(self, study: Study, recipe: str) -> None:
+    def __init__(self, study: Study, recipe: str, is_outdated: bool) -> None:
         self.study = study
         self.replaced = Replaced(study.folder)
         self.past = read_run(study.folder)
         self.state: dict[str, Any] = {"recipe": recipe, SHARED: self.past.get(SHARED, {})}
-        self.changed = self.past.get("recipe") != recipe
+        self.changed = is_outdated or self.past.get("recipe") != recipe
         recorded = recorded_sizes(study.folder)
         if self.changed and self.replaced.set_aside([*recorded, SUMMARY]):
             print(f"the inputs or methods have changed; results are kept in {self.replaced.name}")

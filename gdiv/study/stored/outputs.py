@@ -7,6 +7,7 @@ finished last. A folder with files of two commands therefore never passes `check
 
 import json
 import os
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -15,13 +16,14 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 import xarray as xr
 from dask.base import tokenize
 
-from gdiv.base.errors import StudyError
+from gdiv.base.errors import StudyError, listed
 from gdiv.base.files import locked, remove, remove_parts, replacing
 from gdiv.figures.report import COMPANIONS, REPORT as REPORT
 from gdiv.figures.report.context import Context as Context
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import describe_damage, find_damage, measure_size
 from gdiv.study.stored.run_record import UNFINISHED, read_sealed, write_sealed
+from gdiv.velocity.exchange import TARGETS
 from gdiv.velocity.exchange.ticoi import years_as_cube
 from gdiv.velocity.export import PRODUCT_FILES, write_product, write_zarr
 from gdiv.velocity.periods import is_stack
@@ -35,6 +37,8 @@ CHECKSUMS = "checksums.json"
 OPTION = "-o"
 #: Store with the years of a stack in the form that TICOI loads.
 YEARS = "years.zarr"
+#: Bytes of a netCDF file within which its attributes stand.
+HEAD = 65_536
 #: Function that writes a file to the path that it is given.
 Writer: TypeAlias = Callable[[Path], object]
 
@@ -110,6 +114,8 @@ def recording_outputs(replaced: Replaced, names: Sequence[str], content: str) ->
     try:
         remove_parts(folder, [*names, *earlier, CHECKSUMS])
         is_kept = replaced.set_aside(earlier)
+        if recorded and not is_repeated:
+            _retire_exports(replaced)
         if is_kept and recorded and not is_repeated:  # so that the kept results can be checked
             kept = {"content": past.get("content"), "measures": recorded}
             write_sealed(replaced.place / CHECKSUMS, kept)
@@ -124,6 +130,25 @@ def recording_outputs(replaced: Replaced, names: Sequence[str], content: str) ->
     finally:
         if is_kept and replaced.place.exists():
             print(f"earlier results are kept in {replaced.place}")
+
+
+def _retire_exports(replaced: Replaced) -> None:
+    """Move the exports of the earlier result along with it; they are never deleted."""
+    names = [path.name for path in sorted(replaced.folder.iterdir()) if _is_export(path)]
+    if names and not replaced.overwrite:
+        replaced.set_aside(names)
+    if names:
+        print(f"exports of the earlier result: {listed(names)}; renew them with gdiv export")
+
+
+def _is_export(path: Path) -> bool:
+    """Recognise an export by its default name, or by gdiv's mark in the head of a netCDF file."""
+    if re.sub(r"-\d{4}", "", path.name) in TARGETS.values():
+        return True
+    if path.suffix != ".nc" or not path.is_file():
+        return False
+    with path.open("rb") as file:
+        return b"gdiv " in file.read(HEAD)
 
 
 def _present(folder: Path, names: Iterable[str]) -> list[str]:
