@@ -53,6 +53,8 @@ _import_public, __dir__, __all__ = _lazy_loader.attach_stub(__name__, __file__)
 
 def __getattr__(name: str) -> Any:
     """Import a name of ``__init__.pyi``, or an old one."""
+    if name == "figures":
+        return import_module("gdiv.figures")
     if name not in __all__:
         return _old_names.find_attribute("gdiv", name)
     globals()[name] = _import_public(name)

@@ -483,7 +483,7 @@ def _add_solver_options(command: argparse.ArgumentParser) -> None:
         "--max-speed",
         type=float,
         metavar="M/YR",
-        help="largest speed to accept, m/yr; by default the search widens by itself",
+        help="limit of the search, m/yr, which vectors may exceed; by default it widens itself",
     )
     _add_text(command, "--dem", "FILE", "elevation model, to flag vectors that point uphill")
     command.add_argument(
