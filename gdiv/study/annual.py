@@ -18,8 +18,8 @@ from gdiv.velocity.flags import PAIR_FLAGS
 from gdiv.velocity.mosaic import combine_displacements, speed
 from gdiv.velocity.stack import STACK
 from gdiv.velocity.stack.checkpoints import CHECKPOINTS, remove_blocks
+from gdiv.velocity.stack.notes import ENOUGH_SEASONS
 from gdiv.velocity.stack.product import annual_velocity, velocity_from_stack
-from gdiv.velocity.stack.summary import ENOUGH_SEASONS
 
 if TYPE_CHECKING:
     from bokeh.models import Column

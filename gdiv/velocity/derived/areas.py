@@ -47,8 +47,9 @@ def average_areas(
         raise ProductError(f"area {listed(features.name)} contains no pixel of ice; {CHECK_PLACE}")
     table = tabulate_features(rows, features, "no mean for area")
     if (is_hidden := (table.hidden > LARGE_GAP) & table.v.notna()).any():
+        periods = table.loc[is_hidden, next(iter(labels[0]))]
         warnings.warn(
-            f"much ice is hidden in {listed(table[next(iter(labels[0]))][is_hidden].unique())}, and "
+            f"much ice is hidden in {listed(periods.unique())}, and "
             "is taken to change like the rest; see the column hidden",
             stacklevel=3,
         )

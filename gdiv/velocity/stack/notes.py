@@ -33,8 +33,8 @@ NO_ORBITS = (
     "scenes.csv or a coordinate orbit, or their false motion enters the map"
 )
 NO_GROUND = (
-    "too little stable ground is visible, so the scenes are registered on the ice, and all vectors may "
-    "share an error; if you can, use scenes that show the rock around it"
+    "too little stable ground is visible, so the scenes are registered on the ice, and all "
+    "vectors may share an error; if you can, use scenes that show the rock around it"
 )
 MORE_SCENES = "add clear scenes of late summer: more years for slow ice, days apart for fast ice"
 
