@@ -35,12 +35,16 @@ class Bucket(Entry):
 
 
 class ItsLive(Entry):
-    """Addresses at which the cubes of ITS_LIVE are looked up."""
+    """Addresses of the cubes and the mosaics of ITS_LIVE."""
 
     stac: _Url | None = Field(None, description="landing page of the STAC API")
     catalog: _Url | None = Field(
         None, description="GeoJSON of the cubes, used if the STAC API has no cube"
     )
+    mosaic: _Url | None = Field(
+        None, description="GeoTIFF of the mean speed; {region} is the number of a region of the RGI"
+    )
+    mosaic_period: str = Field("", description="years of that mosaic, as text")
 
 
 class Inventory(Entry):

@@ -486,6 +486,8 @@ def _add_solver_options(command: argparse.ArgumentParser) -> None:
         help="limit of the search, m/yr, which vectors may exceed; by default it widens itself",
     )
     _add_text(command, "--dem", "FILE", "elevation model, to flag vectors that point uphill")
+    _add_text(command, "--compare", "FILE", "map of speed to draw beside the profile")
+    _add_text(command, "--compare-period", "TEXT", "its years, such as '2017 to 2018'")
     command.add_argument(
         "--no-fill", action="store_true", help="leave out the vectors that come from the prior"
     )

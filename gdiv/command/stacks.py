@@ -11,11 +11,12 @@ import xarray as xr
 
 import gdiv
 from gdiv.base.errors import StudyError, counted
+from gdiv.catalog.loading import services_of
 from gdiv.command import stake_report
 from gdiv.command.notes import collecting_notes
 from gdiv.command.scenes import save_velocity
 from gdiv.command.step_reports import show_progress
-from gdiv.imagery.grid import grid_crs
+from gdiv.imagery.grid import grid_crs, with_crs
 from gdiv.imagery.local.folder import read_folder
 from gdiv.imagery.local.folder_items import format_fates
 from gdiv.imagery.local.names import OTHER_BAND
@@ -26,12 +27,15 @@ from gdiv.study.by_name import (
     provenance_of,
     with_background,
 )
-from gdiv.study.glacier_plan import plan_glacier
+from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.study.own_glacier import key_of
 from gdiv.study.stored.cluster import connect, use_cluster
 from gdiv.study.stored.outputs import Context, holding
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.solving import remove_checkpoints, solve_into
+from gdiv.validation.other_map import OtherMap, fetch_mosaic, read_other_map
+from gdiv.velocity.composites.excerpt import clearest_summers
+from gdiv.velocity.derived.field import Field
 from gdiv.velocity.stack.summary import format_stack
 
 #: File with the verdict on each scene of an archive, and its columns.
@@ -64,6 +68,7 @@ def solve_folder(arguments: argparse.Namespace) -> None:
         ]
         stakes = stake_report.find_stakes(getattr(arguments, "stakes", ""), scenes, cube)
         context = Context(name=scenes.resolve().name, left_out=left_out, notes=notes)
+        context = replace(context, other_map=_given_map(arguments, cube))
         with holding(Path(arguments.output)):
             _solve(cube, arguments, context, stakes, {})
 
@@ -85,12 +90,26 @@ def solve_glacier(arguments: argparse.Namespace) -> None:
         )
         located = masks.assign_attrs(crs=grid_crs(plan.scenes.grid).to_wkt())
         stakes = stake_report.find_stakes(arguments.stakes, None, located)
+        other = _given_map(arguments, located)
         arguments.output = arguments.output or key_of(plan.glacier.name)
         with holding(Path(arguments.output)):
             cube = load_planned(plan, masks=masks)
             table = plan.scenes.table
-            context = replace(describe_cube(cube), notes=notes)
+            context = replace(describe_cube(cube), notes=notes, other_map=other or _itslive(plan))
             _solve(cube, arguments, context, stakes, {SCENES: table[COLUMNS]})
+
+
+def _given_map(arguments: argparse.Namespace, cube: xr.Dataset) -> OtherMap | None:
+    if not (file := getattr(arguments, "compare", "")):
+        return None
+    grid = with_crs(cube[["glacier"]], cube.attrs["crs"]).odc.geobox
+    return read_other_map(file, Path(file).name, arguments.compare_period, grid)
+
+
+def _itslive(plan: GlacierPlan) -> OtherMap | None:
+    glacier = plan.glacier
+    identifiers = [glacier.identifier, *glacier.neighbours.get("rgi_id", [])]
+    return fetch_mosaic(services_of("", plan.scenes.source).itslive, identifiers, plan.scenes.grid)
 
 
 def _solve(
@@ -110,6 +129,9 @@ def _solve(
         solved = solve_into(folder, cube, provenance_of(cube), fill=not arguments.no_fill, **limit)
         summary = solved.summary
         texts = [format_stack(summary)]
+        if context.other_map:
+            summary["comparison"] = context.other_map.state_difference(Field(solved.shown))
+            texts.append(summary["comparison"])
         if stakes:
             path, surveys = stakes
             table = stake_report.compare_years(solved.velocity, surveys)
@@ -119,6 +141,7 @@ def _solve(
             texts.append(stake_report.format_stakes(summary["stakes"]))
         report("writing files and maps")
         context = with_background(context, cube, solved.step)
+        context = replace(context, summers=clearest_summers(cube, solved.shown))
         summary["notes"] = context.notes
         solved = solved.with_notes(context.notes)
         replaced = Replaced(folder, arguments.overwrite)

@@ -9,6 +9,7 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
+from gdiv.base.escaping import escape_figure
 from gdiv.figures.change import (
     BAND_OPACITY,
     GRAPH_SIZE,
@@ -71,13 +72,15 @@ def plot_course(velocity: xr.Dataset, profile: xr.Dataset | None, image: Image |
 
 
 @styled()
-def plot_speed_along(profile: xr.Dataset) -> Figure:
+def plot_speed_along(profile: xr.Dataset, others: dict[str, Image] | None = None) -> Figure:
     """Plot the speed along a line with its error band, and mark the vectors in doubt.
 
     Parameters
     ----------
     profile : xarray.Dataset
         From ``velocity.gdiv.profile()`` of one map or a stack.
+    others : dict of str to ndarray, optional
+        Further speeds at its points, by their labels.
 
     Returns
     -------
@@ -92,8 +95,10 @@ def plot_speed_along(profile: xr.Dataset) -> Figure:
     axis.fill_between(distance, low, high, color=BLUE, alpha=BAND_OPACITY, lw=0, label="1 sigma")
     if "flags" in profile and (doubted := is_doubted(profile["flags"].values)).any():
         axis.plot(distance[doubted], speed[doubted], ".", color=VERMILION, label="in doubt")
+    for label, speeds in (others or {}).items():
+        axis.plot(distance, speeds, "--", color=INK, label=escape_figure(label))
     axis.set(xlabel=DISTANCE, ylabel="speed (m/yr)", xlim=(0, distance[-1]), ylim=(0, None))
-    figure.legend(loc="lower center", ncols=3)
+    figure.legend(loc="lower center", ncols=2 if others else 3)
     draw_title(axis, "Speed along the glacier", profile)
     return figure
 

@@ -30,6 +30,7 @@ from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.study.own_glacier import key_of
 from gdiv.study.stored.outputs import REPORT, Context, holding, save_product
 from gdiv.study.stored.replaced import Replaced
+from gdiv.velocity.composites.excerpt import clearest_summers
 from gdiv.velocity.stack.large.layout import whole_of
 from gdiv.velocity.stack.large.tiled import list_tiles
 from gdiv.velocity.stack.product import velocity_from_stack
@@ -136,6 +137,7 @@ def save_glacier(velocity: xr.Dataset, cube: xr.Dataset, folder: str | Path = ""
     key = key_of(cube.attrs["glacier_name"])
     folder = Path(folder or key)
     context = with_background(describe_cube(cube), cube)
+    context = replace(context, summers=clearest_summers(cube, velocity))
     with holding(folder):
         save_product(with_provenance(velocity, cube), key, Replaced(folder), {}, context=context)
     return folder / REPORT

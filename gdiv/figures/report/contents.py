@@ -54,7 +54,9 @@ class Contents:
         plots: dict[str, Callable[[], Figure]] = {}
         plots["course"] = partial(plot_course, thinned, self.profile, image)
         if self.profile is not None:
-            plots["profile"] = partial(plot_speed_along, self.profile)
+            other = self.context.other_map
+            beside = {f"{other.label}, {other.period}": other.at(self.profile)} if other else {}
+            plots["profile"] = partial(plot_speed_along, self.profile, beside)
         if is_stack(self.velocity):
             plots["speed_in_time"] = partial(plot_speed_in_time, self.velocity)
         if is_stack(self.velocity) and self.profile is not None:

@@ -4,8 +4,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 import pandas as pd
+import xarray as xr
 
 from gdiv.images.arrays import Image
+from gdiv.validation.other_map import OtherMap
 
 
 @dataclass(frozen=True)
@@ -25,3 +27,7 @@ class Context:
     notes: Sequence[str] = ()
     #: Sources of the images and the outline.
     credits: Sequence[str] = ()
+    #: Published map for comparison.
+    other_map: OtherMap | None = None
+    #: Texture of each summer (season, y, x) with its ``time``, north up, on a part of the ice.
+    summers: xr.DataArray | None = None

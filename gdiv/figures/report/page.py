@@ -8,16 +8,19 @@ from typing import Any
 
 from gdiv.base.files import replacing
 from gdiv.figures.report import sections
+from gdiv.figures.report.animation import show_motion
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.map_data import collect_map
 from gdiv.figures.report.markup import Html, join, tag
 from gdiv.figures.report.methods import describe_methods
 
 #: Scripts of the page, in the order in which they need each other.
-SCRIPTS = ("cells.js", "point.js", "map.js", "glaciers.js", "controls.js")
+SCRIPTS = ("cells.js", "point.js", "map.js", "glaciers.js", "controls.js", "animation.js")
 #: Sections below the map; an empty one is left out.
 SECTIONS = {
+    "See the ice move": show_motion,
     "Along the glacier": sections.show_profile,
+    "Beside another map": sections.compare_maps,
     "Change in time": sections.show_change,
     "Stakes": sections.show_stakes,
     "Scenes": sections.list_scenes,

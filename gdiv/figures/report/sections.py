@@ -66,6 +66,8 @@ def _state_result(contents: Contents) -> Html:
         facts.append(
             f"Variations shorter than about {float(f'{resolution:.2g}'):g} m are smoothed."
         )
+    if is_stack(velocity):
+        facts.append("A year is named after the summer in which it ends.")
     facts.append("Every ± is one standard error.")
     return join(tag("p", *lead, class_="lead"), tag("p", " ".join(facts)))
 
@@ -83,6 +85,14 @@ def show_profile(contents: Contents) -> Html:
         show_picture(contents.pictures["course"], course),
         show_picture(contents.pictures["profile"], "Mean speed along the centreline."),
     )
+
+
+def compare_maps(contents: Contents) -> Html:
+    """State the difference from a published map."""
+    if not (other := contents.context.other_map):
+        return Html()
+    caution = " Neither map is the truth: large pixels flatten narrow ice, and speeds change."
+    return tag("p", as_sentence(other.state_difference(contents.field)), caution)
 
 
 def show_change(contents: Contents) -> Html:

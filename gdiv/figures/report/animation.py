@@ -1,0 +1,74 @@
+"""The summers as an animation, with rings that travel at the measured velocity."""
+
+import cv2
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.figures.report.contents import Contents
+from gdiv.figures.report.map_data import EMPTY
+from gdiv.figures.report.markup import Html, join, tag, to_base64
+from gdiv.images.arrays import Image
+from gdiv.velocity.derived.field import Field, Points
+
+#: Distance between the rings, and their radius, pixels.
+RING_STEP, RING_RADIUS = 16, 3.5
+#: Grey levels per standard deviation of a composite.
+GAIN = 48
+
+
+def show_motion(contents: Contents) -> Html:
+    """Make one frame for each summer; ``animation.js`` plays them."""
+    summers, field = contents.context.summers, contents.field
+    if summers is None or len(summers) < 2:
+        return Html()
+    places = follow_ice(field, summers)
+    pixel = float(summers.x[1] - summers.x[0])
+    rings = (places - [float(summers.x[0]), float(summers.y[0])]) / [pixel, -pixel] + 0.5
+    kinds = np.where(field.nearest(field.trusted, places[0]), "ring", "ring doubted").tolist()
+    frames = [
+        _draw_frame(summer.values, int(summer.season), positions, kinds)
+        for summer, positions in zip(summers, rings, strict=True)
+    ]
+    years = (tag("button", season) for season in summers.season.values)
+    caption = (
+        "Each image is the mean texture of one summer, made without the velocity. The rings travel "
+        "at the measured velocity: if it is right, each stays on its crevasse or debris. Dashed "
+        "rings are in doubt. Shading can stay in place. This is the best measured ice, "
+        f"{summers.sizes['x'] * pixel / 1000:.1f} km wide, around x = {float(summers.x.mean()):.0f}"
+        f", y = {float(summers.y.mean()):.0f}."
+    )
+    controls = tag("div", tag("div", tag("button", "Play"), *years), class_="controls")
+    return tag("figure", *frames, controls, tag("figcaption", caption), id="motion")
+
+
+def follow_ice(field: Field, summers: xr.DataArray) -> Points:
+    """Move a grid of points with the velocity of each year, (summers, points, 2)."""
+    every = slice(RING_STEP // 2, None, RING_STEP)
+    grid = np.stack(np.meshgrid(summers.x[every], summers.y[every]), -1).reshape(-1, 2)
+    places = [grid[field.nearest(field.measured, grid)]]
+    annual = np.stack([field.read("annual_vx"), field.read("annual_vy")], 1)
+    by_year = dict(zip(field.dataset.year.values.tolist(), annual, strict=True))
+    intervals = np.diff(summers.time.values) / pd.Timedelta(days=DAYS_PER_YEAR)
+    for year, interval in zip(summers.season.values[1:], intervals, strict=True):
+        own = by_year.get(year, field.vectors)
+        velocity = field.sample(np.where(np.isnan(own), field.vectors, own), places[-1]).T
+        places.append(places[-1] + interval * velocity / field.ground)
+    return np.array(places)
+
+
+def _draw_frame(image: Image, season: int, rings: Points, kinds: list[str]) -> Html:
+    seen = np.isfinite(image)
+    spread = image[seen].std() if seen.any() else 1
+    grey = np.where(seen, 128 + GAIN * image / max(spread, 1e-6), EMPTY).clip(0, 255)
+    content = to_base64(cv2.imencode(".png", grey.astype(np.uint8))[1].tobytes())
+    height, width = map(str, image.shape)
+    circles = (
+        tag("circle", cx=f"{x:.1f}", cy=f"{y:.1f}", r=str(RING_RADIUS), class_=kind)
+        for (x, y), kind in zip(rings, kinds, strict=True)
+        if np.isfinite(x)
+    )
+    picture = tag("image", href=f"data:image/png;base64,{content}", width=width, height=height)
+    title = tag("title", f"Summer {season}")
+    return tag("svg", title, picture, join(*circles), viewBox=f"0 0 {width} {height}", role="img")

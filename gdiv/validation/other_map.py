@@ -1,0 +1,85 @@
+"""Compare a velocity with a published map of speed: a file, or the mosaic of ITS_LIVE."""
+
+import re
+import warnings
+from collections.abc import Iterable
+from typing import NamedTuple
+
+import numpy as np
+import rasterio
+import xarray as xr
+from odc.geo.geobox import GeoBox
+
+from gdiv.base.files import redacted, short_message
+from gdiv.catalog.models import ItsLive
+from gdiv.imagery.files.quantities import SPEED, MapError, read_map
+from gdiv.imagery.grid import pixel_centres
+from gdiv.images.arrays import Image
+from gdiv.velocity.derived.field import Field
+
+#: Most pixels along a side on which a map is kept; published maps are coarser than the scenes.
+MAX_SIDE = 1500
+#: GDAL's settings for a map on which no result depends: one attempt of some seconds.
+IMPATIENT = {"GDAL_HTTP_MAX_RETRY": "0", "GDAL_HTTP_TIMEOUT": "5", "GDAL_HTTP_CONNECTTIMEOUT": "3"}
+#: Region in an identifier of RGI 6 or 7.
+REGION = re.compile(r"RGI.*-(\d\d)[-.]\d{5}")
+#: High Mountain Asia has one mosaic, and the low latitudes have none.
+MOSAICS = {"13": "14", "15": "14", "16": ""}
+
+
+class OtherMap(NamedTuple):
+    """A map of speed (y, x) in m/yr, in the projection of the velocity."""
+
+    label: str
+    period: str
+    speed: xr.DataArray
+
+    def at(self, places: xr.Dataset) -> Image:
+        """Read the speed at the pixels of a map, or at the points of a profile."""
+        return self.speed.sel(x=places.x.variable, y=places.y.variable, method="nearest").values
+
+    def state_difference(self, field: Field) -> str:
+        """Compare the speeds on the trusted ice, and name both periods."""
+        differences = (field.read("v") - self.at(field.dataset))[field.trusted]
+        shared = differences[np.isfinite(differences)]
+        if not shared.size:
+            return f"{self.label} ({self.period}) has no value on the trusted ice"
+        first, last = (field.dataset.attrs[name][:4] for name in ("date_start", "date_end"))
+        return (
+            f"this map ({first} to {last}) is {abs(shared.mean()):.1f} m/yr "
+            f"{'faster' if shared.mean() > 0 else 'slower'} on average than {self.label} "
+            f"({self.period}), which covers {100 * shared.size / differences.size:.0f} % of the "
+            f"trusted ice; half of the pixels differ by less than {np.median(abs(shared)):.1f} m/yr"
+        )
+
+
+def read_other_map(location: str, label: str, period: str, grid: GeoBox) -> OtherMap:
+    """Read a map of speed over a grid."""
+    grid = grid.zoom_to(MAX_SIDE) if max(grid.shape.yx) > MAX_SIDE else grid
+    try:
+        speed = read_map(location, SPEED, grid)
+    except (OSError, ValueError) as error:
+        raise MapError(f"{label} could not be read: {redacted(short_message(error))}") from None
+    if np.isnan(speed).all():
+        raise MapError(f"{label} has no speed over the glacier")
+    located = xr.DataArray(speed, pixel_centres(grid), ("y", "x"))
+    return OtherMap(label, period or "period not stated", located)
+
+
+def fetch_mosaic(
+    service: ItsLive | None, identifiers: Iterable[str], grid: GeoBox
+) -> OtherMap | None:
+    """Read ITS_LIVE's mosaic of the region of some glaciers; a failure gives only a warning."""
+    if service is None or not service.mosaic:
+        return None
+    regions = (found[1] for each in identifiers if (found := REGION.match(str(each))))
+    region = next(regions, "")
+    try:
+        if not (region := MOSAICS.get(region, region)):
+            raise MapError("no mosaic of ITS_LIVE is known for this glacier")
+        address = service.mosaic.replace("{region}", region)
+        with rasterio.Env(**IMPATIENT):
+            return read_other_map(address, "ITS_LIVE", service.mosaic_period, grid)
+    except MapError as error:
+        warnings.warn(f"{error}; to compare with a map, add --compare FILE", stacklevel=2)
+        return None

@@ -1,0 +1,45 @@
+"""The rings of a report stay on the texture if, and only if, the velocity is right."""
+
+import numpy as np
+import pytest
+from browsing import needs_chromium, watch_page
+from two_layers import make_cube
+
+import gdiv
+from gdiv.figures.report.animation import follow_ice
+from gdiv.figures.report.contents import Contents
+from gdiv.figures.report.context import Context
+from gdiv.figures.report.page import write_report
+from gdiv.velocity.composites.excerpt import clearest_summers
+from gdiv.velocity.derived.field import Field
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(scope="module")
+def solved():
+    cube = make_cube(standing=0.3, masked=False, later=1.25)
+    stack = gdiv.velocity_from_stack(cube)
+    return stack, clearest_summers(cube, stack)
+
+
+@pytest.mark.parametrize("factor", [1, 0.7])
+def test_rings_keep_their_texture_only_at_the_true_speed(solved, factor):
+    stack, summers = solved
+    field = Field(stack.assign(annual_vx=factor * stack.annual_vx))
+    seen = np.array(list(map(field.sample, summers.values, follow_ice(field, summers))))
+    first, _, last = seen[:, np.isfinite(seen).all(0)]
+    assert (np.corrcoef(first, last)[0, 1] > 0.5) == (factor == 1)
+
+
+@needs_chromium
+def test_the_summers_play_and_can_be_stopped(solved, browser, tmp_path):
+    stack, summers = solved
+    path = write_report(Contents(stack, Context(summers=summers)), tmp_path / "report.html")
+    page, requests, errors = watch_page(browser, width=390, height=800)
+    page.goto(path.as_uri())
+    frames = page.locator("#motion svg")
+    frames.last.wait_for()
+    page.locator("#motion button", has_text="2021").click()
+    assert [each.is_visible() for each in frames.all()] == [False, True, False]
+    assert requests == [path.as_uri()] and not errors
