@@ -168,3 +168,23 @@ def test_everyday_xarray_works_on_a_stack_in_memory_and_from_its_store(tmp_path)
     assert len(plain.isel(x=50, y=50).to_dataframe()) == 2
     velocity.drop_dims("time").gdiv.reproject(32632, 40).rio.to_raster(tmp_path / "coarse.tif")
     velocity[["v", "annual_v"]].isel(time=0).rio.to_raster(tmp_path / "year.tif")
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize(
+    "solve",
+    [
+        lambda cube: gdiv.velocity_from_pair(cube.isel(scene=[0, 3])),
+        lambda cube: gdiv.velocity_from_composites(cube),
+        lambda cube: gdiv.annual_velocity(gdiv.velocity_from_stack(cube)),
+        lambda cube: gdiv.velocity_from_stack(cube).gdiv.reproject(3035, 30),
+    ],
+    ids=["pair", "composites", "years", "reprojected"],
+)
+def test_everyday_xarray_works_on_other_results(solve, tmp_path):
+    velocity = solve(make_cube(standing=0, masked=False))
+    for each in (velocity, xr.open_zarr(velocity.gdiv.to_zarr(tmp_path / "v.zarr")).load()):
+        assert 35 < each.where(each.v > 30).median().v < 45
+        assert (each.fillna(0) / 365.25).v.max() < 0.2
+        each.where(each.flags == 0).to_netcdf(tmp_path / "good.nc")

@@ -306,6 +306,11 @@ def _reproject_maps(velocity: xr.Dataset, crs: int | str | GeoBox, resolution: f
     resampling = "average" if coarser else "bilinear"
     on_grid = measured.odc.reproject(crs, resolution=resolution, resampling=resampling)
     ice = on_grid.get("ice")
+    if ice is not None:  # the ground must not slow a pixel that counts as ice
+        inside = measured.where(masks["ice"]).odc.reproject(
+            on_grid.odc.geobox, resampling=resampling
+        )
+        on_grid = on_grid.where(~(ice >= HALF), inside.assign_coords(on_grid.coords))
     on_grid = on_grid.where(on_grid.covered >= MIN_COVERED)
     cosine, sine = _direction_of_north(on_grid)
     layers = _rotate(on_grid, ("v_east", "v_north"), ("vx", "vy"), cosine, -sine)

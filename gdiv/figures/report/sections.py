@@ -19,10 +19,14 @@ from gdiv.validation.stakes import COMPARED, score_stakes
 from gdiv.velocity.derived.areas import average_years, states_change
 from gdiv.velocity.derived.headline import find_headline, format_value
 from gdiv.velocity.flags import HALF, describe_doubts, share_flagged
-from gdiv.velocity.periods import format_period, is_stack
+from gdiv.velocity.periods import PERIODS, format_period, is_stack
 from gdiv.velocity.standard_errors import median_resolution
 
 SYNTHETIC = "The images are synthetic. These numbers describe no real glacier."
+STEADY = (
+    "this stack was solved as a steady flow, so its years show only a part of any change; solve it "
+    "again to measure a trend"
+)
 PAIRS = (
     "this map is from pairs of images, which read too slow where shading or crevasse fields stay "
     "in place"
@@ -36,6 +40,12 @@ def state_verdict(contents: Contents) -> Html:
     notes = [*attributes.get("notes", "").splitlines(), *contents.context.notes]
     if "travel_years" not in attributes:
         notes.append(PAIRS)
+    elif (
+        is_stack(contents.velocity)
+        and "v_trend" not in contents.velocity
+        and PERIODS not in attributes
+    ):
+        notes.append(STEADY)
     if not contents.field.measured.any():
         verdict = verdict or "no pixel of the ice has a velocity"
     return join(
@@ -117,11 +127,6 @@ def show_change(contents: Contents) -> Html:
         series += (
             " These errors serve to compare the years. They leave out the part that all years "
             "share, which the error of the mean at the top includes."
-        )
-    if "v_trend" not in velocity and "composites" not in velocity.attrs:
-        series += (
-            " This stack was solved as a steady flow, so its years show only a part of any change. "
-            "Solve it again to measure a trend."
         )
     captions = {}
     if shows_change(velocity):

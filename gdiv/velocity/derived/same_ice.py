@@ -22,7 +22,7 @@ def fill_gaps(vectors: Image) -> Image:
 
     Every pixel needs a vector in some period. A period without any stays empty.
     """
-    known = np.isfinite(vectors).all(1)
+    known = np.isfinite(vectors.sum(1))
     values = np.where(known[:, None], vectors, 0)
     speeds = np.hypot(values[:, 0], values[:, 1])
     factors = np.ones(len(vectors))

@@ -69,7 +69,8 @@ def tabulate_features(
     rows: list[dict[str, Any]], features: pd.DataFrame, lack: str
 ) -> pd.DataFrame:
     """Join rows, period by period, with the columns of their features; warn of each ``reason``."""
-    table = pd.DataFrame(rows, columns=list(max(rows, key=len)))
+    fullest = max(rows, key=len)
+    table = pd.DataFrame(rows, columns=list(fullest))
     own = features.iloc[table.index % len(features)].reset_index(drop=True)
     table.insert(0, "name", own["name"])
     for reason, failed in table[table.reason != ""].groupby("reason"):

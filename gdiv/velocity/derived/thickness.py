@@ -31,14 +31,10 @@ def read_thickness(source: Thickness, field: Field, name: str) -> Image:
         if source.ndim != 2 or source.rio.crs is None:
             raise ProductError(f"{name} must be one map with a CRS; see .rio.write_crs")
         source = source.transpose(source.rio.y_dim, source.rio.x_dim)
-        own = GeoBox(source.shape, source.rio.transform(recalc=True), source.rio.crs)
+        own = GeoBox(source.rio.shape, source.rio.transform(recalc=True), source.rio.crs)
         numbers = unpack(source, tuple(VOIDS)).values
         values = resample_map(numbers, source.attrs.get("units"), own, quantity, grid)
-    elif (
-        not isinstance(source, xr.Dataset)
-        and np.ndim(source) == 0
-        and 0 <= source <= quantity.highest
-    ):
+    elif np.ndim(source) == 0 and 0 <= source <= quantity.highest:
         return np.full(field.ice.shape, source, np.float32)
     else:
         raise ProductError(
