@@ -30,11 +30,11 @@ from .validation.benchmark.running import run_benchmark as run_benchmark
 from .validation.benchmark.suite import list_cases as list_cases, load_case as load_case
 from .validation.mosaics import compare_with_truth as compare_with_truth
 from .validation.stakes import compare_with_stakes as compare_with_stakes
-from .velocity.composites.product import velocity_from_composites as velocity_from_composites
-from .velocity.composites.summers import seasonal_composites as seasonal_composites
 from .velocity.displacement import match_pairs as match_pairs
 from .velocity.mosaic import combine_pairs as combine_pairs, to_velocity as to_velocity
 from .velocity.pair import velocity_from_pair as velocity_from_pair
+from .velocity.stack.composites.product import velocity_from_composites as velocity_from_composites
+from .velocity.stack.composites.summers import seasonal_composites as seasonal_composites
 from .velocity.stack.product import (
     annual_velocity as annual_velocity,
     velocity_from_stack as velocity_from_stack,

@@ -34,8 +34,8 @@ from gdiv.study.stored.outputs import Context, holding
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.solving import remove_checkpoints, solve_into
 from gdiv.validation.other_map import OtherMap, fetch_mosaic, read_other_map
-from gdiv.velocity.composites.excerpt import clearest_summers
 from gdiv.velocity.derived.field import Field
+from gdiv.velocity.stack.composites.excerpt import clearest_summers
 from gdiv.velocity.stack.summary import format_stack
 
 #: File with the verdict on each scene of an archive, and its columns.

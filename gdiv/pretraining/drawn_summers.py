@@ -18,7 +18,11 @@ from gdiv.images.sampling import pixel_grid
 from gdiv.pretraining import real_ice
 from gdiv.pretraining.real_ice import RealIce, log_uniform, read_texture, smooth_noise
 from gdiv.pretraining.sources import list_windows
-from gdiv.velocity.composites.averaging import average_summer, register_scenes, stationary_part
+from gdiv.velocity.stack.composites.averaging import (
+    average_summer,
+    register_scenes,
+    stationary_part,
+)
 from gdiv.velocity.stack.inputs.scenes import DETAIL
 from gdiv.velocity.stack.product import describe_problem
 

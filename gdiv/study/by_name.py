@@ -30,7 +30,7 @@ from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.study.own_glacier import key_of
 from gdiv.study.stored.outputs import REPORT, Context, holding, save_product
 from gdiv.study.stored.replaced import Replaced
-from gdiv.velocity.composites.excerpt import clearest_summers
+from gdiv.velocity.stack.composites.excerpt import clearest_summers
 from gdiv.velocity.stack.large.layout import whole_of
 from gdiv.velocity.stack.large.tiled import list_tiles
 from gdiv.velocity.stack.product import velocity_from_stack

@@ -18,10 +18,10 @@ from gdiv.catalog import Chain, Profile
 from gdiv.flow.horn_schunck.settings import DEFAULT, QUADRATIC
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.contrast import sobel_gradient
-from gdiv.velocity.composites.as_scenes import composite_cube, composite_pairs
 from gdiv.velocity.displacement import match_pairs
 from gdiv.velocity.filters import is_reliable
 from gdiv.velocity.mosaic import combine_displacements
+from gdiv.velocity.stack.composites.as_scenes import composite_cube, composite_pairs
 
 if TYPE_CHECKING:
     from gdiv.flow.raft.network import Raft

@@ -16,7 +16,7 @@ from gdiv.flow.registry import Matcher, matcher_options
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.contrast import Neighbourhoods
 from gdiv.images.warping import warp_back
-from gdiv.velocity.composites.averaging import Composite, correlate
+from gdiv.velocity.stack.composites.averaging import Composite, correlate
 from gdiv.velocity.stack.inputs.cells import WINDOW
 from gdiv.velocity.stack.maps.surface import Motion
 

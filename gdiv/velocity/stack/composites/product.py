@@ -11,12 +11,12 @@ from gdiv.flow.matching import check_options
 from gdiv.flow.plugins import MatcherLike, choose_matcher
 from gdiv.imagery.local.own_data import StackError, restore_order, standardise_cube
 from gdiv.imagery.local.own_masks import Masks
-from gdiv.velocity.composites.averaging import Composite
-from gdiv.velocity.composites.summers import compose
-from gdiv.velocity.composites.tracking import Year, judge, weighted_mean
 from gdiv.velocity.periods import PERIODS
 from gdiv.velocity.products import layer_attributes
 from gdiv.velocity.stack.blocks import report
+from gdiv.velocity.stack.composites.averaging import Composite
+from gdiv.velocity.stack.composites.summers import compose
+from gdiv.velocity.stack.composites.tracking import Year, judge, weighted_mean
 from gdiv.velocity.stack.inputs.cells import WINDOW
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans, time_coordinates
 from gdiv.velocity.stack.large.layout import whole_of

@@ -5,10 +5,10 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task
-from gdiv.velocity.composites.as_scenes import REMOVED
-from gdiv.velocity.composites.summers import seasonal_composites
 from gdiv.velocity.export import north_up
 from gdiv.velocity.flags import is_trusted
+from gdiv.velocity.stack.composites.as_scenes import REMOVED
+from gdiv.velocity.stack.composites.summers import seasonal_composites
 
 #: Side of the excerpt, pixels; on a page, each is then large enough to be followed.
 SHOWN = 144

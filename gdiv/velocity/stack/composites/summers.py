@@ -11,7 +11,7 @@ import xarray as xr
 from gdiv.imagery.local.own_data import restore_order, standardise_cube
 from gdiv.imagery.local.own_masks import Masks
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.composites.averaging import Composite, average_summer, register_scenes
+from gdiv.velocity.stack.composites.averaging import Composite, average_summer, register_scenes
 from gdiv.velocity.stack.large.layout import BUDGET, COPIES, FLOAT_BYTES, HALO
 from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
 from gdiv.velocity.stack.product import describe_problem, with_crs_of

@@ -11,7 +11,7 @@ from two_layers import DATES, MIDDLE, make_cube
 import gdiv
 from gdiv.catalog import load_catalog
 from gdiv.velocity import chain
-from gdiv.velocity.composites import summers
+from gdiv.velocity.stack.composites import summers
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ import xarray as xr
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.imagery.local.own_data import StackError
 from gdiv.images.arrays import Mask
-from gdiv.velocity.composites.summers import seasonal_composites
+from gdiv.velocity.stack.composites.summers import seasonal_composites
 
 #: Share of the stationary layer that is removed from the one image that the method matches. With
 #: none, it holds fast ice back; with all, slow ice seems to move. Chosen on six Swiss glaciers.
