@@ -126,3 +126,11 @@ def test_only_a_snout_that_runs_against_the_glacier_is_counterflow():
     assert not find_counterflow(cells, east).any()
     assert not find_counterflow(cells, -snout * east).any(), "a divide"
     np.testing.assert_array_equal(find_counterflow(cells, snout * east), column > 55)
+
+
+def test_a_new_terrain_model_does_not_hide_that_each_summer_has_its_own_orbit():
+    cube = make_cube(masked=False)
+    year = cube.time.dt.year
+    cube = cube.assign_coords(orbit=1 + year % 2, baseline=xr.where(year < 2022, "02.14", "04.00"))
+    with pytest.warns(UserWarning, match="."):
+        assert "hardly share an orbit" in gdiv.velocity_from_stack(cube).notes

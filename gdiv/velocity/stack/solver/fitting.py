@@ -25,7 +25,7 @@ from gdiv.velocity.stack.inputs.stripes import find_stripes
 from gdiv.velocity.stack.settings import Settings
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.physics.valley import Valley, find_valley
-from gdiv.velocity.stack.solver.registration import orbits_are_separable
+from gdiv.velocity.stack.solver.registration import SEPARABLE, orbits_are_separable
 from gdiv.velocity.stack.solver.stationary_layer import Fit, Source, fit_pair, stationary_penalty
 
 #: Motion beyond which a pair is not used if there are shorter ones, pixels; paths bend, and cells
@@ -61,9 +61,15 @@ class Stack:
         self.settings = settings
         self.cells = Cells(scenes.ice, scenes.seen)
         self.penalty = stationary_penalty(self.cells, settings.stationary)
-        #: The maps of the orbits cannot absorb motion.
-        self.separable = bool(ties) or orbits_are_separable(scenes)
         self.main = main_pairs(pairs)
+        # Beside ties, the dates say nothing: a new terrain model always comes with new years.
+        in_one_view = [
+            scenes.orbits[pair.first] == scenes.orbits[pair.second] for pair in self.main
+        ]
+        #: The maps of the orbits cannot absorb motion.
+        self.separable = (
+            bool(np.mean(in_one_view) >= SEPARABLE) if ties else orbits_are_separable(scenes)
+        )
         #: Typical interval of the main pairs, years.
         self.interval = typical_interval(self.main)
         #: The same of each lag class; zero if it has no pair.
