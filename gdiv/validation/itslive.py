@@ -93,11 +93,10 @@ def _find_by_stac(lon: float, lat: float, stac: str) -> str | None:
     """URL of the cube at a position from STAC; None without a cube or response."""
     # Imported here because it takes two seconds.
     from pystac_client import Client
-    from pystac_client.stac_api_io import StacApiIO
 
     point = {"type": "Point", "coordinates": [lon, lat]}
     try:
-        client = Client.open(stac, stac_io=StacApiIO(timeout=TIMEOUT))
+        client = Client.open(stac, timeout=TIMEOUT)
         items = client.search(collections=[CUBES], intersects=point, max_items=MAX_CUBES)
         links = [
             str(asset["href"])

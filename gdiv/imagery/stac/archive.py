@@ -327,7 +327,7 @@ def open_service(url: str) -> "Client":
         allowed_methods=None,
     )
     try:
-        return Client.open(url, stac_io=StacApiIO(max_retries=retry, timeout=TIMEOUT))
+        return Client.open(url, stac_io=StacApiIO(max_retries=retry), timeout=TIMEOUT)
     except APIError as error:
         if not isinstance(error.__context__, requests.ConnectionError):
             raise
