@@ -18,7 +18,9 @@ from gdiv.imagery.inventory.tables import FACTS, RGI6
 #: Smallest and largest value of each column of a row group, by paths such as ``bbox.xmin``.
 Ranges: TypeAlias = dict[str, tuple[Any, Any]]
 #: A cleaned name, which few glaciers have, and the name as it was submitted.
-NAMES = ["display_name", "glac_name"]
+#: The inventory as it is published has only the second.
+CLEANED = "display_name"
+NAMES = [CLEANED, "glac_name"]
 OUTLINE = ["rgi_id", *NAMES, "src_date", "surge_type", "geometry"]
 #: Overlap of the outlines of both versions, as a part of either, below which a note is given.
 #: Chosen by eye: a new mapping changes less, and a new division more.
@@ -105,14 +107,16 @@ def _read(
         source = RemoteFile(address) if "://" in address else address
         # Without buffering, each column of a group has one range, which is cached for any request.
         with parquet.ParquetFile(source, pre_buffer=False) as file:
-            if missing := set(columns) - set(file.schema_arrow.names):
+            present = [name for name in columns if name in file.schema_arrow.names]
+            if missing := set(columns) - {*present, CLEANED}:
                 raise ValueError(f"it lacks the columns {', '.join(sorted(missing))}")
             tables = [
-                file.read_row_group(number, columns, use_threads=False)
+                file.read_row_group(number, present, use_threads=False)
                 for number in range(file.num_row_groups)
                 if _may_be_needed(file.metadata.row_group(number), is_needed)
             ]
-        return pd.DataFrame(concat_tables(tables).to_pydict() if tables else [], columns=columns)
+        table = pd.DataFrame(concat_tables(tables).to_pydict() if tables else [], columns=present)
+        return table if present == columns else table.assign(**{CLEANED: table.glac_name})
 
     try:
         return read_groups()

@@ -9,7 +9,7 @@ import shapely
 from gdiv.base.errors import MAX_LISTED, counted
 from gdiv.catalog import Inventory, load_catalog
 from gdiv.imagery.inventory.gazetteer import name_countries, search_places
-from gdiv.imagery.inventory.spelling import match_names, suggest_names
+from gdiv.imagery.inventory.spelling import contain_name, match_names, suggest_names
 from gdiv.imagery.inventory.tables import (
     InventoryError,
     Reader,
@@ -49,6 +49,9 @@ def select_named(text: str, reader: Reader, inventory: Inventory) -> gpd.GeoData
             f"give a position on the ice as LON,LAT, or for an ice sheet a file with an outline"
         )
     chosen = _choose(pd.DataFrame(rows), name, country, inventory)
+    _warn_of_larger(
+        chosen, names[contain_name(name, names.name) & ~names.rgi_id.isin(named.rgi_id)], reader
+    )
     outline = reader.select(chosen.rgi_id)
     own_name = outline["name"].dropna()
     is_elsewhere = chosen.rgi_id not in set(named.rgi_id)
@@ -58,6 +61,21 @@ def select_named(text: str, reader: Reader, inventory: Inventory) -> gpd.GeoData
             stacklevel=2,
         )
     return outline.assign(name=chosen["name"])
+
+
+def _warn_of_larger(chosen: pd.Series, similar: pd.DataFrame, reader: Reader) -> None:
+    """Name the larger glaciers whose names contain that of the chosen one."""
+    similar = similar[similar.rgi_id != chosen.rgi_id].drop_duplicates("rgi_id")
+    if similar.empty:
+        return
+    table = similar[["rgi_id", "name"]].merge(reader.describe(list(similar.rgi_id)))
+    larger = table[table.area_km2 > chosen.area_km2].sort_values("area_km2", ascending=False)
+    if len(larger):
+        warnings.warn(
+            f"{chosen['name']} has only {chosen.area_km2:.2f} km²; if you mean a larger glacier of "
+            f"a similar name, {_offer(larger.assign(country=''))}",
+            stacklevel=3,
+        )
 
 
 def _list_aliases(inventory: Inventory) -> pd.DataFrame:

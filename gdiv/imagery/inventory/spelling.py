@@ -15,7 +15,7 @@ TRANSCRIBED = re.compile(r"(?<=[aou])e|(?<=a)a")
 ENDINGS = "gletscher|ferner|kees|firn|breen|brean|brea|bre|jokull|glaciaren"
 #: Words that do not distinguish glaciers.
 GENERIC = re.compile(
-    f"{ENDINGS}|glacier|glaciar|ghiacciaio|vedretta|vadret|ventisquero|lednik"
+    f"{ENDINGS}|glacier|glaciar|ghiacciaio|vedretta|vadret|vadrec|ventisquero|lednik"
     "|the|d|da|de|dei|del|della|des|di|du|l|la|le"
 )
 #: Number of suggestions, and their least similarity: one wrong letter of four.
@@ -50,11 +50,24 @@ def suggest_names(name: str, names: Iterable[str]) -> list[str]:
     return list(dict.fromkeys(suggested))[:SUGGESTIONS]
 
 
-def _simplify(name: str) -> str:
+def contain_name(name: str, names: "pd.Series[str]") -> "pd.Series[bool]":
+    """Mark the names that have all words of a name, perhaps among others."""
+    wanted = {_stem(word) for word in _words(name) if not GENERIC.fullmatch(word)} or {name}
+    return names.map(lambda each: wanted <= set(map(_stem, _words(each)))).astype(bool)
+
+
+def _words(name: str) -> list[str]:
     split = unicodedata.normalize("NFKD", name.casefold().translate(LETTERS))
     plain = "".join(letter for letter in split if not unicodedata.combining(letter))
-    words = re.findall(r"[^\W_]+", TRANSCRIBED.sub("", plain))
-    return "".join([word for word in words if not GENERIC.fullmatch(word)] or words) or name
+    return re.findall(r"[^\W_]+", TRANSCRIBED.sub("", plain))
+
+
+def _simplify(name: str) -> str:
+    words = _words(name)
+    own = "".join(word for word in words if not GENERIC.fullmatch(word))
+    # An ending that is written apart tells a Ferner from a Kees all the same.
+    ending = next((word for word in words if re.fullmatch(ENDINGS, word)), "")
+    return (own + ending * (own == _stem(own)) if own else "".join(words)) or name
 
 
 def _stem(key: str) -> str:

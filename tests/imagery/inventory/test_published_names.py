@@ -1,0 +1,31 @@
+"""The columns and the names of RGI 7 as it is published."""
+
+import warnings
+
+import geopandas as gpd
+import pandas as pd
+import pytest
+import shapely
+import yaml
+
+import gdiv
+from gdiv.imagery.inventory.spelling import match_names
+
+
+def test_an_ending_counts_also_if_it_is_written_apart():
+    names = pd.Series(["Rotmoos Ferner", "Rotmoos Kees", "Rotmoos"])
+    assert match_names("Rotmooskees", names).tolist() == [False, True, True]
+    assert match_names("Rotmoos", names).all()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["Vadret del Forno", "Fornogletscher", "Glacier de Leschaux"])
+def test_a_small_namesake_is_not_taken_in_silence(name, real, use_catalog, tmp_path):
+    table = pd.read_csv(real / "rgi7-alps-names.csv").assign(src_date="2003", surge_type=0)
+    shapes = shapely.buffer(shapely.points(table.cenlon, table.cenlat), 0.002)
+    gpd.GeoDataFrame(table, geometry=shapes, crs=4326).to_parquet(tmp_path / "rgi.parquet")
+    inventory = {"glaciers": [str(tmp_path / "rgi.parquet")]}
+    use_catalog(yaml.safe_dump({"services": {"inventory": inventory, "outlines": None}}))
+    warnings.simplefilter("error", UserWarning)
+    with pytest.raises((LookupError, UserWarning), match=r"RGI2000.* [1-9]\d?\.\d\d km²"):
+        gdiv.find_glacier(name)
