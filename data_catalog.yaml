@@ -538,15 +538,6 @@ profiles:
     train_steps: 600
     matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
     chain: {split: space} # the steps of the profile paper, with the small RAFT, scored on unseen ice
-  composites:
-    label: the demo with the paper's method on one image of each summer, which works on real ice
-    source: twin
-    usable_scenes: [4, 6, 8]
-    max_pairs: 12
-    tile: 64
-    train_steps: 600
-    matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
-    chain: {composites: true, filter: none, labels: robust, network: pixels, split: space}
   full:
     label: the real archive; takes hours and needs a GPU for training. Pairs follow the rule of the glacier, within one orbit and with similar sun
     source: earth-search-c1 # reprocessed with one elevation model, except for filled seasons and baseline 05.09
@@ -579,3 +570,12 @@ profiles:
       rotations: true
       network: paper # or small, pixels, gdiv
       mosaic: mean # or median, robust
+  composites:
+    label: the demo with the paper's method on one image of each summer, which works on real ice
+    source: twin
+    usable_scenes: [4, 6, 8]
+    max_pairs: 12
+    tile: 64
+    train_steps: 600
+    matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
+    chain: {composites: true, filter: none, labels: robust, network: pixels, split: space}

@@ -23,6 +23,8 @@ from gdiv.imagery.inventory.tables import (
 #: centre, m, and together have at most this part of its area. Chosen by eye.
 PATCH_DISTANCE = 15_000
 PATCH_AREA = 0.1
+#: Area below which ice hardly moves, and so is seldom the glacier that is meant, km².
+TINY = 0.25
 
 
 def select_named(text: str, reader: Reader, inventory: Inventory) -> gpd.GeoDataFrame:
@@ -64,16 +66,20 @@ def select_named(text: str, reader: Reader, inventory: Inventory) -> gpd.GeoData
 
 
 def _warn_of_larger(chosen: pd.Series, similar: pd.DataFrame, reader: Reader) -> None:
-    """Name the larger glaciers whose names contain that of the chosen one."""
+    """Name the larger glaciers whose names contain that of the chosen one, or doubt a tiny one."""
     similar = similar[similar.rgi_id != chosen.rgi_id].drop_duplicates("rgi_id")
-    if similar.empty:
-        return
     table = similar[["rgi_id", "name"]].merge(reader.describe(list(similar.rgi_id)))
     larger = table[table.area_km2 > chosen.area_km2].sort_values("area_km2", ascending=False)
     if len(larger):
         warnings.warn(
             f"{chosen['name']} has only {chosen.area_km2:.2f} km²; if you mean a larger glacier of "
             f"a similar name, {_offer(larger.assign(country=''))}",
+            stacklevel=3,
+        )
+    elif chosen.area_km2 < TINY:
+        warnings.warn(
+            f"{chosen['name']} has only {chosen.area_km2:.2f} km² in the inventory; if you mean a "
+            "larger glacier, give a position on its ice as LON,LAT",
             stacklevel=3,
         )
 
