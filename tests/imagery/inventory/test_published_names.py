@@ -20,19 +20,19 @@ def test_an_ending_counts_also_if_it_is_written_apart():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("name", "cure"),
+    ("name", "fix"),
     [
         ("Vadret del Forno", "11-02143"),
         ("Fornogletscher", "11-02143"),
         ("Glacier de Leschaux", "LON,LAT"),
     ],
 )
-def test_a_small_namesake_is_not_taken_in_silence(name, cure, real, use_catalog, tmp_path):
+def test_a_small_namesake_is_not_taken_in_silence(name, fix, real, use_catalog, tmp_path):
     table = pd.read_csv(real / "rgi7-alps-names.csv").assign(src_date="2003", surge_type=0)
     shapes = shapely.buffer(shapely.points(table.cenlon, table.cenlat), 0.002)
     gpd.GeoDataFrame(table, geometry=shapes, crs=4326).to_parquet(tmp_path / "rgi.parquet")
     inventory = {"glaciers": [str(tmp_path / "rgi.parquet")]}
     use_catalog(yaml.safe_dump({"services": {"inventory": inventory, "outlines": None}}))
     warnings.simplefilter("error", UserWarning)
-    with pytest.raises((LookupError, UserWarning), match=cure):
+    with pytest.raises((LookupError, UserWarning), match=fix):
         gdiv.find_glacier(name)

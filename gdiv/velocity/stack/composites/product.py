@@ -28,7 +28,10 @@ from gdiv.velocity.stack.product import describe_problem, describe_scenes, with_
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH
 
 #: What to do where composites fail.
-CURE = "use gdiv.velocity_from_stack"
+FIX = "use gdiv.velocity_from_stack"
+#: Support of one year from which its motion is confirmed, in a window full of ice. Stable ground
+#: seldom reaches it. With only two summers, real scenes with shuffled dates reach more.
+CONFIRMED, CONFIRMED_ALONE = 0.25, 0.4
 #: Share of confirmed ice that needs no note; the slow margins are the rest.
 MOST = 0.75
 #: Distance over which errors are alike, pixels: the width of the window that weighs the matches.
@@ -93,11 +96,13 @@ def velocity_from_composites(
     hidden = [span for span in years if _changes_terrain(problem, span)]
     used = [span for span in years if span not in hidden] or hidden
     mean = weighted_mean([estimates[span] for span in used])
-    whole = _checked(judge(mean, [years[span] for span in used]), cube, used != hidden)
+    needed = CONFIRMED if len(years) > 1 else CONFIRMED_ALONE
+    whole = _checked(judge(mean, [years[span] for span in used], needed), cube, used != hidden)
     annual = {
-        span: _checked(judge(estimates[span], [year]), cube, span not in hidden)
+        span: _checked(judge(estimates[span], [year], needed), cube, span not in hidden)
         for span, year in years.items()
     }
+    whole = _with_spread(whole, list(annual.values()))
     velocity = _assemble(cube, problem, whole, annual)
 
     notes = _collect_notes(cube, whole, annual, hidden)
@@ -108,7 +113,7 @@ def velocity_from_composites(
         "composites": len(years) + 1,
         CORRELATION_LENGTH: CORRELATED * problem.spacing,
         "travel_years": 1.0,
-        "verdict": give_verdict(velocity, None, f"add clear scenes of late summer, or {CURE}"),
+        "verdict": give_verdict(velocity, None, f"add clear scenes of late summer, or {FIX}"),
         "notes": "\n".join(notes),
     }
     warn_of_notes(velocity)
@@ -126,7 +131,7 @@ def _pair_summers(cube: xr.Dataset, problem: Problem) -> dict[Span, Year]:
             if np.isfinite(summer.contrast[ice]).any():
                 summers[season] = summer
     if len(summers) < 2:
-        raise StackError(f"composites need two summers that show the ice; add scenes, or {CURE}")
+        raise StackError(f"composites need two summers that show the ice; add scenes, or {FIX}")
     return {(a, b): Year(summers[a], summers[b], ice) for a, b in pairwise(summers)}
 
 
@@ -145,6 +150,14 @@ def _checked(motion: Motion, cube: xr.Dataset, is_sound: bool) -> Motion:
     if is_sound and _confirmed(motion, cube) >= USABLE:
         return motion
     return motion._replace(filled=cube.glacier.values & ~motion.stationary & ~motion.missing)
+
+
+def _with_spread(whole: Motion, years: list[Motion]) -> Motion:
+    """Let the error of the mean cover the confirmed years, which it does not weigh alike."""
+    confirmed = np.stack([~(year.filled | year.stationary | year.missing) for year in years])
+    squares = np.stack([(year.velocity - whole.velocity) ** 2 for year in years])
+    variance = (squares * confirmed[:, None]).sum(0) / confirmed.sum(0).clip(1)
+    return whole._replace(sigma=np.maximum(whole.sigma, np.sqrt(variance, dtype=np.float32)))
 
 
 def _assemble(
@@ -166,18 +179,18 @@ def _collect_notes(
     if 0 < (share := _confirmed(whole, cube)) < MOST:
         notes.append(
             f"{100 * (1 - share):.0f} % of the ice is flagged: it is too fast or too slow for "
-            f"composites, or shows no lasting texture; to measure it, {CURE}"
+            f"composites, or shows no lasting texture; to measure it, {FIX}"
         )
     if hidden:
         notes.append(
             f"the terrain model of the scenes changes in {_name(hidden)}, so these years are "
             "flagged; to measure them, use scenes of one processing baseline"
         )
-    failed = [span for span in annual if not _confirmed(annual[span], cube) and span not in hidden]
-    if 0 < len(failed) < len(annual):
+    shares = {span: _confirmed(annual[span], cube) for span in annual if span not in hidden}
+    if weak := [span for span, share in shares.items() if share < max(shares.values()) / 2]:
         notes.append(
-            f"the composites confirm no motion in {_name(failed)}, so the mean rests on the other "
-            f"years; add clear scenes, or {CURE}"
+            f"the composites confirm little motion in {_name(weak)}, so the mean rests on the "
+            f"other years, and would miss a surge; add clear scenes, or {FIX}"
         )
     return notes
 

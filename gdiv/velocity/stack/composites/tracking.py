@@ -22,13 +22,12 @@ from gdiv.velocity.stack.maps.surface import Motion
 
 #: Support below which all matches count alike, a tenth of what chance gives.
 NO_SUPPORT = 0.01
-#: Support of one year from which its motion is confirmed, in a window full of ice. The best
-#: matches of still ground and of scenes with shuffled dates seldom reach it.
-CONFIRMED = 0.25
 #: Sigma by which a flow is smoothed before it is judged, so that it cannot follow noise, pixels.
 SMOOTHING = 4.0
-#: Motion that cannot be told from a pattern that stays, pixels.
+#: Motion that looks like a pattern that stays, pixels.
 STILL = 0.7
+#: Motion that the removal of the stationary layer can invent on slower ice, pixels.
+MIXED = 2.0
 #: Spread of the positions of the ice within a summer that erases five sixths of its texture,
 #: pixels.
 BLURRED = 1.5
@@ -117,17 +116,17 @@ def weighted_mean(estimates: Sequence[Estimate]) -> Estimate:
     return Estimate(mean, np.sqrt(variance), weights.sum(0))
 
 
-def judge(estimate: Estimate, years: Sequence[Year]) -> Motion:
-    """Flag the ice whose motion these years do not confirm, and widen its errors."""
+def judge(estimate: Estimate, years: Sequence[Year], needed: float) -> Motion:
+    """Flag the ice with less than the `needed` support in these years, and widen its errors."""
     velocity, sigma, weight = estimate
     counts = np.sum([year.ice for year in years], 0)
     support = np.sum([year.support(velocity) for year in years], 0) / np.sqrt(counts.clip(1))
     speed = np.hypot(*velocity)
     ice = (counts > 0) & (weight > 0)
-    still = speed * np.min([year.interval for year in years], 0) < STILL
-    still |= (support >= CONFIRMED) & (speed < 2 * sigma.max(0))
+    motion = speed * np.min([year.interval for year in years], 0)
+    still = (motion < STILL) | ((motion < MIXED) & (speed < 2 * sigma.max(0)))
     too_fast = speed * np.mean([year.duration for year in years], 0) > BLURRED
-    doubted = ice & ((support < CONFIRMED) | too_fast | still)
+    doubted = ice & ((support < needed) | too_fast | still)
     typical = np.median(speed[ice & ~doubted]) if (ice & ~doubted).any() else 0
     return Motion(
         velocity=velocity,
