@@ -39,7 +39,7 @@ def training_config(
     Parameters
     ----------
     steps, batch, seed : int
-        As in `gdiv.TrainConfig`.
+        As in `gdiv.flow.training.loop.TrainConfig`.
     preset : {"small", "pixels", "gdiv", "paper"}, optional
         Preset of the network, which determines the learning rate.
 
