@@ -2,22 +2,19 @@
 
 Each row runs the paper's method (`gdiv.velocity.chain`) with the small RAFT and one step exchanged.
 On the synthetic twin of the Mer de Glace, the network is trained on the pairs of the demo and maps
-the year before. For real ice, it is trained on seven Swiss glaciers and maps three years of the
-Rhone Glacier, which are compared with GPS. Nothing is trained or chosen on the Rhone Glacier.
+the year before. `real_chain.py` has the real ice.
 
-`python bench/question.py` needs notebooks 01 and 02 of the demo run, and takes about two hours of
+`python bench/question.py` needs notebooks 01 and 02 of the demo run, and takes about an hour of
 one core. All rows are run with the first seed before any with the next. An interrupted run resumes,
 and `results/published/bench-question.json` is written after each row.
 """
 
 import argparse
-import os
 import pickle
-import shutil
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from itertools import pairwise, product
+from itertools import product
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -29,19 +26,16 @@ from threads import set_threads
 
 import gdiv
 from gdiv.base.files import read_record, replacing, write_json
-from gdiv.catalog import OWN_CATALOG, Chain, Pairing, load_catalog
+from gdiv.catalog import Chain, load_catalog
 from gdiv.flow.horn_schunck.settings import CUSTOMARY
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.raft.network import PRESETS, Raft, RaftConfig, predict_flow
 from gdiv.flow.training.loop import train_network
 from gdiv.flow.training.recipe import new_network, training_config
-from gdiv.flow.training.samples import Mixture, Samples
+from gdiv.flow.training.samples import Samples
 from gdiv.flow.training.scores import score_network
-from gdiv.imagery.local.folder import describe_files
-from gdiv.imagery.local.folder_items import write_items
-from gdiv.imagery.pairs import choose_pairs, read_pair
+from gdiv.imagery.pairs import read_pair
 from gdiv.images.arrays import Flow, Mask
-from gdiv.study.own_glacier import describe_glacier, write_catalog
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
 from gdiv.validation.mosaics import true_mosaic
@@ -68,28 +62,24 @@ ALL_PAIRS = replace(STRIDE_8, reach=0, levels=2, first_flow=False, norm=True)
 
 
 class Row(NamedTuple):
-    """The paper's method with one exchange, and whether it is also run on real scenes."""
+    """The paper's method with one exchange."""
 
     steps: Chain = Chain()
     network: RaftConfig = SMALL
     train_steps: int = DEMO.train_steps
-    real: bool = True
 
 
-# The Swiss scenes are already masked, and no tile of the Rhone Glacier is in any split.
 ROWS = {
     "the paper's steps": Row(),
-    "split by space": Row(Chain(split="space"), real=False),
+    "split by space": Row(Chain(split="space")),
     "stride 8": Row(network=STRIDE_8),
     "stride 8, all pairs of cells": Row(network=ALL_PAIRS),
-    "stride 8, all pairs of cells, split by space": Row(
-        Chain(split="space"), ALL_PAIRS, real=False
-    ),
+    "stride 8, all pairs of cells, split by space": Row(Chain(split="space"), ALL_PAIRS),
     "a tenth of the training": Row(train_steps=DEMO.train_steps // 10),
     "no Sobel filter": Row(Chain(filter="none")),
     "Sobel magnitude": Row(Chain(filter="sobel-magnitude")),
-    "mask after matching": Row(Chain(mask="after"), real=False),
-    "mask of zeros": Row(Chain(mask="zeros"), real=False),
+    "mask after matching": Row(Chain(mask="after")),
+    "mask of zeros": Row(Chain(mask="zeros")),
 }
 
 
@@ -164,36 +154,6 @@ def open_twin(workspace: Path, folder: Path) -> Site:
     return Site(study, study.open("cube").load(), study.open("masks").glacier.values, pairs, folder)
 
 
-def _open_swiss(swiss: Path, name: str, folder: Path) -> Site:
-    """Screen the scenes of a Swiss glacier as `gdiv run --scenes` does, and pair all seasons."""
-    copy = shutil.copytree(swiss / name, folder / name, dirs_exist_ok=True)
-    if name == "rhone":
-        shutil.copy(swiss / "rhone-gps.csv", copy / "stakes.csv")
-    files = describe_files(copy)
-    entry = describe_glacier(files, copy / "outline.geojson", name, 100)
-    os.environ[OWN_CATALOG] = str(write_catalog(copy, name, entry))
-    study = gdiv.open_study(name, "demo", str(write_items(copy, files)), copy / "run")
-    seasons = range(2015, 2019)
-    source, glacier = study.scene_source(), study.glacier
-    items = gdiv.find_items(source, glacier, list(seasons))
-    study.save("items", items)
-    masks = gdiv.make_masks(study.outline(), study.grid)
-    ice = masks.glacier.values
-    scenes = gdiv.judge_scenes(items, source, glacier, study.grid, ice, masks.stable.values)
-    cube = gdiv.load_cube(items, scenes, study.source, study.grid).load()
-    # Pairs across orbits are valid samples, but their false motion would enter a mosaic.
-    rule = Pairing(rule="annual" if name == "rhone" else "paper")
-    glacier = glacier.model_copy(update={"pairing": rule})
-    usable = set(scenes[scenes.verdict == "use"].season_year)
-    tables = [
-        choose_pairs(scenes, glacier, list(years)).assign(year=years[1])
-        for years in pairwise(seasons)
-        if usable.issuperset(years)
-    ]
-    pairs = pd.concat(tables, ignore_index=True) if tables else pd.DataFrame()
-    return Site(study, cube, ice, pairs, folder)
-
-
 def compare_maps(estimate: Flow, truth: Flow, scored: Mask) -> dict[str, float]:
     """Compare two velocity maps on given pixels; a gap counts as zero motion.
 
@@ -262,26 +222,22 @@ def score_maps(site: Site, steps: Chain, network: Raft, years: Sequence[int]) ->
     return scores
 
 
-def _run_row(row: Row, seed: int, sites: list[Site], mapped: Site, path: Path) -> dict[str, Any]:
-    """Train a network on some sites, and score it on the years of a site that it has not seen."""
+def _run_row(row: Row, seed: int, twin: Site, path: Path) -> dict[str, Any]:
+    """Train a network on the last year of the twin, and score it on the first."""
     begun = time.process_time()
-    is_twin = mapped is sites[0]
-    trained_years = [mapped.pairs.year.max()] if is_twin else range(2016, 2019)
-    sets = [site.tiles(row.steps, seed, trained_years) for site in sites]
-    draw = Mixture([(each["train"].draw, 1) for each in sets])
+    sets = twin.tiles(row.steps, seed, [twin.pairs.year.max()])
     torch.manual_seed(seed)
     network = Raft(row.network)
     config = training_config(row.train_steps, DEMO.batch, seed)
-    validation = sets[0]["validation"].spread(12) if is_twin else []
-    history = train_network(network, draw, validation, config, path)
-    tested = [tile for each in sets for tile in each["test"].spread(TILES)]
-    years = [mapped.pairs.year.min()] if is_twin else sorted(set(mapped.pairs.year))
+    history = train_network(
+        network, sets["train"].draw, sets["validation"].spread(12), config, path
+    )
     return {
-        "validation": history[-1]["validation"] if is_twin else None,
-        "tiles": score_network(network, tested),
-        **score_maps(mapped, row.steps, network, years),
-        "pairs": sum(len(each["train"].scenes) for each in sets),
-        "glaciers": len(sites),
+        "validation": history[-1]["validation"],
+        "tiles": score_network(network, sets["test"].spread(TILES)),
+        **score_maps(twin, row.steps, network, [twin.pairs.year.min()]),
+        "pairs": len(sets["train"].scenes),
+        "glaciers": 1,
         "seconds": time.process_time() - begun,
     }
 
@@ -326,19 +282,13 @@ def main() -> None:
     arguments = parse(__doc__)
     folder = arguments.folder
     twin = open_twin(arguments.twin, folder)
-    *free, rhone = (_open_swiss(arguments.swiss, name, folder) for name in (*TRAINING, "rhone"))
-    places = {"twin": ([twin], twin), "rhone": ([site for site in free if len(site.pairs)], rhone)}
-    plan = [
-        (seed, name, place)
-        for seed, name, place in product(SEEDS, ROWS, places)
-        if ROWS[name].real or place == "twin"
-    ]
+    plan = list(product(SEEDS, ROWS, ["twin"]))
     state = folder / TARGET.name
     results = {"rows": []} | read_record(state) | {"planned": len(plan), "steps": DEMO.train_steps}
     done = {(row["seed"], row["name"], row["place"]) for row in results["rows"]}
     for seed, name, place in (each for each in plan if each not in done):
         path = folder / f"{place} {name} {seed}.safetensors"
-        scores = _run_row(ROWS[name], seed, *places[place], path)
+        scores = _run_row(ROWS[name], seed, twin, path)
         results["rows"].append({"seed": seed, "name": name, "place": place, **scores})
         if "seconds" not in results:
             results["seconds"] = _time_methods(twin)

@@ -17,12 +17,6 @@ COLUMNS = {
         "bias of network, %": "network.bias",
         "bias of labels, %": "labels.bias",
     },
-    "rhone": {
-        "error of network, m/yr": "network_stakes.misfit",
-        "error of labels, m/yr": "labels_stakes.misfit",
-        "bias of network, %": "network_stakes.speed_bias",
-        "bias of labels, %": "labels_stakes.speed_bias",
-    },
 }
 
 

@@ -3,6 +3,7 @@
 from typing import Any
 
 from published_values import Claims, format_claim, format_table, paper_stake_errors
+from real_tables import chain_table
 
 from gdiv.catalog import Profile, built_in_catalog
 from gdiv.study.published import STAKES
@@ -12,6 +13,13 @@ __all__ = ["paper_page"]
 #: Step, the paper's method, the setting of a profile, its value for that method, and the choice
 #: that was made where the paper gives no detail.
 STEPS: tuple[tuple[str, str, str, Any, str], ...] = (
+    (
+        "scenes",
+        "those with visible texture",
+        "min_texture",
+        0.8,
+        "pairs whose ice correlates nearly as well as in the best pair",
+    ),
     ("filter", "Sobel in x and y", "filter", "sobel", "the two derivatives are added"),
     (
         "mask",
@@ -28,8 +36,8 @@ STEPS: tuple[tuple[str, str, str, Any, str], ...] = (
         "multi-level Horn-Schunck with a 9 x 9 median filter",
         "labels",
         "paper",
-        "gdiv's quadratic solver in place of the Matlab code, with three levels; its weight of 8 "
-        "was chosen on the twin",
+        "gdiv's quadratic solver in place of the Matlab code, with three levels; its weight is "
+        "relative to the local contrast, and was chosen on five real tongues",
     ),
     ("selection of vectors", "none is described", "reliable_only", False, ""),
     ("tiles", "256 x 256 pixels, overlapping", "tile", 256, "the overlap"),
@@ -61,14 +69,47 @@ INTRODUCTION = """\
 # Comparison with the paper
 
 The paper is Tlhomole, Piggott and Hughes (2023), *Deep Glacier Image Velocimetry*, which maps the
-real Mer de Glace.
+real Mer de Glace. **Its method finds most of the motion of a bare tongue, and fails on a glacier
+with much firn and faster ice. With one composite of each summer, it finds that motion too.**
+
+## On real ice
+
+`python bench/real_chain.py` trains a RAFT from random weights on the Horn-Schunck labels of 2017
+to 2018, for 600 steps. The network then maps the year before alone. Zmutt is the tongue of the
+Zmutt Glacier; Rhone is the whole Rhone Glacier.
+
+![Speed of Zmutt's tongue and of the Rhone Glacier by five methods](published/real-maps.png)
+
+*The paper's Figure 3 on real ice, 2016 to 2017. Dots are GPS speeds (GLAMOS 2025). Contains
+modified Copernicus Sentinel data.*
+
+{table}
+
+*Share* is the motion along the stack's flow over the stack's speed, and *distance* the mean length
+of their difference, on trusted ice faster than 10 m/yr. The paper's network finds 0.74 to 0.80 of
+the speed of its stakes. Gaps count as zero motion, and brackets span three seeds. Clear pairs pass
+the screening of a study. Composites are registered on the whole glacier, and have the robust
+Horn-Schunck and [a RAFT that compares pixels](networks.md), as in `--profile composites`.
+
+- **The solver is not the limit.** From real scenes that are warped by known motion, it recovers
+  {recovered[zmutt]:.2f} on Zmutt and {recovered[rhone]:.2f} on Rhone.
+- **Texture that lasts separates the two.** After a year, clear scenes of one orbit correlate by
+  {zmutt[moved]:.2f} along the flow on Zmutt, and by {rhone[moved]:.2f} on Rhone. In place, they
+  correlate by {zmutt[still]:.2f} and {rhone[still]:.2f}, which holds the match back.
+- **The share flatters single pairs.** They are not registered, and two of Zmutt's three join two
+  orbits, so their vectors stay far from the stack's.
+
+![Three tiles of Zmutt: change, label, network and difference](published/real-tiles.png)
+
+*The paper's Figure 2 on clear pairs of Zmutt. Test tiles are drawn at random, so training tiles
+show the same ice.*
+
+## Method
 
 `gdiv run mer-de-glace --profile paper` runs its method at its size, and needs a GPU. This profile
 has run only at a reduced size, on the twin, from a STAC server to the products
 (`make archive PROFILE=paper REDUCED=1 SWISS=none`). The demo runs the same steps
 at the size of a CPU.
-
-## Method
 
 Both match the near infrared of Sentinel-2 (band 8), from summer scenes with few clouds. The paper
 takes its scenes from Google Earth Engine. gdiv takes them from a STAC archive, and
@@ -76,7 +117,7 @@ takes its scenes from Google Earth Engine. gdiv takes them from a STAC archive, 
 scenes may differ. Each further step is a setting of the profile in `data_catalog.yaml`.
 """
 RESULTS = """\
-## Results
+## On the twin
 
 The numbers of the demo are of its synthetic twin, not of satellite data, so the two columns are not
 directly comparable. [The page on networks](networks.md) explains how the small RAFT differs from
@@ -89,7 +130,7 @@ FIGURE = """\
 """
 
 
-def paper_page(claims: Claims) -> str:
+def paper_page(claims: Claims, real: dict[str, Any]) -> str:
     """Compare the paper with the profiles of the catalog and with the claims of the demo."""
     profiles = built_in_catalog().profiles
     rows = []
@@ -101,7 +142,10 @@ def paper_page(claims: Claims) -> str:
     heads = ("step", "paper", "profile `paper`", "our choice where the paper has no detail", "demo")
     steps = format_table(heads, rows)
     results = format_table(("result", "paper", "demo"), _result_rows(claims))
-    return "\n".join([INTRODUCTION, *steps, "", RESULTS, *results, "", FIGURE])
+    names = ["all pairs", "clear pairs", "composites, the paper's solver", "composites"]
+    table = chain_table(real, names, ["labels", "network"])
+    introduction = INTRODUCTION.format(table=table, **real, **real["correlations"])
+    return "\n".join([introduction, *steps, "", RESULTS, *results, "", FIGURE])
 
 
 def _setting(profile: Profile, key: str) -> Any:

@@ -18,6 +18,7 @@ from findings import format_findings
 from launch_links import format_launch_links, read_origin
 from network_tables import network_blocks
 from paper_page import paper_page
+from real_tables import chain_table, composite_table
 from solver_tables import solver_blocks
 from stack_tables import stack_blocks
 from tables import demo_cost, demo_table, tile_cost
@@ -35,6 +36,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
     """Generated blocks by file and by the name in their markers."""
     claims = load_published("claims")
     stack = load_published("bench-stack")
+    variants = ["clear pairs", "composites, small RAFT", "composites"]
     return {
         README: {"findings": format_findings("docs/"), "costs": demo_cost(load_published("costs"))},
         DOCS / "stack.md": stack_blocks(stack),
@@ -42,7 +44,13 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
         DOCS / "learned_solver.md": solver_blocks(load_published("bench-learned")),
         RESULTS_FOLDER / "networks.md": network_blocks(
             load_published("bench-question"), load_published("bench-full-size")
-        ),
+        )
+        | {
+            "real": chain_table(
+                load_published("bench-real-chain"), variants, ["untrained", "network"]
+            )
+        },
+        DOCS / "composites.md": {"scores": composite_table(load_published("bench-composites"))},
         RESULTS_FOLDER / "leaderboard.md": {
             "ranks": leaderboard_table(load_published("benchmark"))
         },
@@ -62,7 +70,9 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
 def _generated_files() -> dict[Path, str]:
     """Current text of every file that is generated completely or in part."""
     texts = {file: _replace_blocks(file, blocks) for file, blocks in _generated_blocks().items()}
-    texts[RESULTS_FOLDER / "paper.md"] = paper_page(load_published("claims"))
+    texts[RESULTS_FOLDER / "paper.md"] = paper_page(
+        load_published("claims"), load_published("bench-real-chain")
+    )
     return texts
 
 

@@ -103,8 +103,15 @@ def list_findings() -> list[str]:
     """
     paper = fill_in_claims(
         "On a synthetic glacier, its RMSE is {mosaic.paper-raft.rmse:.1f} m/yr and theirs "
-        "{mosaic.paper-horn-schunck.rmse:.1f} m/yr. On real ice, both are far too slow.",
+        "{mosaic.paper-horn-schunck.rmse:.1f} m/yr.",
         load_published(),
+    )
+    rows = pd.DataFrame(load_published("bench-real-chain")["rows"])
+    share = rows.groupby(["map", "place", "name"]).share.mean()["network"] * 100
+    paper += (
+        f" It finds {share['zmutt', 'clear pairs']:.0f} % of the motion of a real, bare tongue. On "
+        f"the Rhone Glacier it finds {share['rhone', 'clear pairs']:.0f} %, and with one mean "
+        f"image of each summer {share['rhone', 'composites']:.0f} %."
     )
     error, low, high = load_published("bench-comparison")["stack"]["rhone"]["error"]
     return [

@@ -1,0 +1,292 @@
+"""Run the paper's method on real ice, on single pairs and on composites.
+
+Each network starts from random weights, learns from the Horn-Schunck labels of 2017 to 2018, and
+maps the year before alone. Maps are compared with that year of the stack, and with GPS. It takes
+half an hour of one core, and resumes.
+"""
+
+import argparse
+import sys
+import warnings
+from functools import cached_property
+from itertools import product
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+from matplotlib.figure import Figure
+from question import DEMO, ROOT, SEEDS, parse, stored
+from rasterio.warp import transform
+
+import gdiv
+from gdiv import figures
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.files import write_json
+from gdiv.catalog import Chain, Glacier, load_catalog
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
+from gdiv.flow.raft.checkpoints import SHIPPED
+from gdiv.flow.training.recipe import new_network, training_config
+from gdiv.flow.training.scores import score_zero_motion
+from gdiv.imagery.judging.pixels import judge_appearance, sample_glacier
+from gdiv.imagery.judging.verdicts import COARSENING
+from gdiv.images.contrast import local_contrast, sobel_gradient
+from gdiv.images.warping import remove_motion
+from gdiv.velocity import chain
+
+TARGET = ROOT / "results" / "published" / "bench-real-chain.json"
+#: Years in which the pairs end.
+TRAINED, MAPPED = 2018, 2017
+#: Pixels of each glacier; of Zmutt, the tongue.
+WINDOWS = {"zmutt": {"y": slice(330, 506), "x": slice(280, 488)}, "rhone": {}}
+#: Speed of the stack from which ice is scored, m/yr: one pixel.
+MOVING = 10.0
+#: End of the colour scales, m/yr.
+MAX_SPEED = 60.0
+COMPOSITES = load_catalog().profiles["composites"].chain.model_copy(update={"split": "random"})
+ROWS = {
+    "clear pairs": Chain(),
+    "composites, small RAFT": COMPOSITES.model_copy(update={"network": "small"}),
+    "composites": COMPOSITES,
+}
+#: Variants of which only the labels are scored.
+LABELS = {
+    "all pairs": Chain(min_texture=0),
+    "composites, the paper's solver": COMPOSITES.model_copy(update={"labels": "paper"}),
+}
+
+
+def locate_sites(survey: pd.DataFrame) -> pd.DataFrame:
+    """Average the intervals of each site, and add its position on the grid of the Swiss scenes."""
+    sites = survey.groupby("name")[["lon", "lat", "vx", "vy"]].mean()
+    x, y = transform("EPSG:4326", "EPSG:32632", sites.lon.tolist(), sites.lat.tolist())
+    return sites.assign(x=x, y=y)
+
+
+def error_at_sites(velocity: xr.Dataset, sites: pd.DataFrame) -> float:
+    """Mean length of the error at the sites of a survey, m/yr; a gap counts as zero motion."""
+    sites = locate_sites(sites)
+    x, y = xr.DataArray(sites.x.values), xr.DataArray(sites.y.values)
+    found = velocity[["vx", "vy"]].sel(x=x, y=y, method="nearest").fillna(0)
+    return float(np.hypot(found.vx.values - sites.vx, found.vy.values - sites.vy).mean())
+
+
+class RealSite:
+    """The near infrared of a Swiss glacier, with its stack."""
+
+    def __init__(self, name: str, arguments: argparse.Namespace) -> None:
+        self.name, self.folder = name, arguments.folder
+        self.survey = arguments.swiss / f"{name}-gps.csv"
+        self.bands, self.window = (
+            gdiv.open_stack(arguments.swiss / name).load(),
+            WINDOWS.get(name, {}),
+        )
+        whole = self.bands.sel(band="B08", drop=True)
+        self.whole = whole.assign(snow=xr.zeros_like(whole.reflectance, bool))
+        self.cube = self.whole.isel(self.window)
+        self.ice = self.cube.glacier.values
+
+    @cached_property
+    def clear(self) -> list[bool]:
+        """Whether each scene passes the test for snow, cloud and shadow that a study applies."""
+        coarse = self.cube.thin(y=COARSENING, x=COARSENING)
+        samples = [
+            sample_glacier(each, coarse.glacier.values) for each in coarse.reflectance.values
+        ]
+        judged = judge_appearance(samples, coarse.time.dt.dayofyear.values.tolist()) or []
+        return [each.clear >= Glacier.model_fields["min_clear"].default for each in judged]
+
+    @cached_property
+    def whole_stack(self) -> xr.Dataset:
+        """The mapped year by the stack of the whole glacier."""
+        path = self.folder / f"stack-{self.name}"
+        years = gdiv.annual_velocity(stored(path, lambda: gdiv.velocity_from_stack(self.bands)))
+        return years.sel(year=MAPPED)
+
+    @property
+    def stack(self) -> xr.Dataset:
+        """Its part that is scored."""
+        return self.whole_stack.isel(self.window)
+
+    def inputs(self, steps: Chain, year: int) -> tuple[xr.Dataset, pd.DataFrame, Any, Chain]:
+        """Arguments of the matching of every clear scene with those of the year before."""
+        dates = pd.Series(self.cube.time.values, self.cube.scene.values.tolist())
+        dates = dates[self.clear] if steps.min_texture else dates
+        summers = (dates[dates.dt.year == each].items() for each in (year - 1, year))
+        columns = ["reference", "reference_date", "secondary", "secondary_date"]
+        pairs = pd.DataFrame([a + b for a, b in product(*summers)], columns=columns)
+        days = (pairs.secondary_date - pairs.reference_date).dt.days
+        pairs = pairs.assign(days=days, years=days / DAYS_PER_YEAR)
+        # The scenes have no ground, so composites are registered on the whole glacier.
+        images = chain.prepare_images(self.whole, self.whole.glacier.values, steps)
+        images = images.isel(self.window).compute()
+        return images, chain.screen_pairs(self.cube, self.ice, pairs, steps), ~self.ice, steps
+
+    def score(self, velocity: xr.Dataset) -> dict[str, float]:
+        """Compare a map with the stack's moving ice, and with GPS; a gap counts as zero motion."""
+        scored = ((self.stack["flags"] == 0) & (self.stack.v > MOVING)).values
+        found, true = (
+            np.nan_to_num([each.vx, each.vy])[:, scored] for each in (velocity, self.stack)
+        )
+        speed = np.hypot(*true)
+        scores = {
+            "share": float(((found * true).sum(0) / speed).sum() / speed.sum()),
+            "slope": float((found * true).sum() / (speed**2).sum()),
+            "distance": float(np.hypot(*(found - true)).mean()),
+        }
+        if self.survey.exists():
+            scores["gps"] = error_at_sites(velocity, self.surveyed())
+        return scores
+
+    def surveyed(self) -> pd.DataFrame:
+        """The GPS intervals of the mapped year."""
+        sites = pd.read_csv(self.survey, parse_dates=["end"])
+        return sites[sites.end.dt.year == MAPPED]
+
+    def labels(self, steps: Chain, year: int) -> xr.Dataset:
+        """Labels of the pairs that end in a year."""
+        key = f"{self.name}-{year}-{steps.labels}-{steps.min_texture}-{steps.composites}"
+        return stored(
+            self.folder / key, lambda: chain.label_pairs(*self.inputs(steps, year)).load()
+        )
+
+    def train(self, steps: Chain, seed: int, checkpoint: Path) -> dict[str, Any]:
+        """Train a network, and map the year before with it, before and after its training."""
+        inputs = self.inputs(steps, MAPPED)
+        profile = DEMO.model_copy(update={"chain": steps, "seed": seed})
+        sets = chain.cut_tiles(inputs[0], self.labels(steps, TRAINED), self.ice, profile)
+        network = new_network(steps.network, seed)
+
+        def map_year() -> xr.Dataset:
+            return chain.average_pairs(chain.predict_pairs(*inputs, network).load(), steps)
+
+        untrained, validation = map_year(), sets["validation"].spread(6)
+        config = training_config(DEMO.train_steps, DEMO.batch, seed, steps.network)
+        history = gdiv.train_network(network, sets["train"].draw, validation, config, checkpoint)
+        tiles = sorted(sets["test"].spread(12), key=lambda tile: np.isnan(tile[1]).sum())[:3]
+        return {
+            "untrained": untrained[["vx", "vy"]],
+            "network": map_year()[["vx", "vy"]],
+            "history": history,
+            "zero": score_zero_motion(validation),
+            "tiles": tiles,
+            "predictions": [gdiv.predict_flow(network, *pair) for pair, _ in tiles],
+        }
+
+    def run(self, row: str, seed: int) -> dict[str, Any]:
+        """Train one of the `ROWS`, unless it is stored."""
+        path = self.folder / f"{self.name} {row} {seed}"
+        return stored(path, lambda: self.train(ROWS[row], seed, path.with_suffix(".safetensors")))
+
+    def recovered(self) -> float:
+        """Move the clear scenes of the whole glacier by the stack; the share that labels find."""
+        window = ..., *(self.window.get(axis, slice(None)) for axis in "yx")
+        spacing = self.cube.attrs["spacing"]
+        flow = np.nan_to_num([self.whole_stack.vx, -self.whole_stack.vy]) / spacing
+        shares = []
+        for scene in self.whole.reflectance.values[self.clear]:
+            pair = (np.add(*sobel_gradient(each)) for each in (remove_motion(flow, scene), scene))
+            u, v = spacing * np.array(solve_horn_schunck(*pair, chain.SOLVERS["paper"]))[window]
+            shares.append(
+                self.score(self.stack[["vx", "vy"]].copy(data={"vx": u, "vy": -v}))["share"]
+            )
+        return float(np.mean(shares))
+
+    def correlations(self) -> dict[str, float]:
+        """Correlate the clear pairs of one orbit on the moving ice, in place and along the flow."""
+        _, pairs, *_ = self.inputs(Chain(), MAPPED)
+        flow = np.nan_to_num([self.stack.vx, -self.stack.vy]) / self.cube.attrs["spacing"]
+        moving = ((self.stack["flags"] == 0) & (self.stack.v > MOVING)).values
+        rows = []
+        for pair in pairs.itertuples():
+            both = self.cube.sel(scene=[pair.reference, pair.secondary])
+            if np.ptp(both.orbit.values) == 0:
+                first, second = (local_contrast(each, 2.0) for each in both.reflectance.values)
+                moved = remove_motion(np.float32(pair.years * flow), second)
+                pixels = {"first": first[moving], "still": second[moving], "moved": moved[moving]}
+                rows.append(pd.DataFrame(pixels).corr()["first"][["still", "moved"]])
+        return pd.DataFrame(rows).mean().to_dict()
+
+
+def draw_figures(sites: list[RealSite]) -> None:
+    """Publish the paper's Figures 2 and 3 and the learning curves, for the first seed."""
+    sys.path.insert(0, str(ROOT / "results"))
+    from pictures import PUBLISHED, save_picture
+
+    run = sites[0].run("clear pairs", 0)
+    inner = ..., slice(chain.MARGIN, -chain.MARGIN), slice(chain.MARGIN, -chain.MARGIN)
+    tiles = [(pair[inner], label[inner]) for pair, label in run["tiles"]]
+    predictions = [each[inner] for each in run["predictions"]]
+    figure = figures.plot_tiles(tiles, predictions, sites[0].cube.attrs["spacing"], MAX_SPEED)
+    save_picture(figure, PUBLISHED / "real-tiles.png")
+    save_picture(_plot_maps(sites), PUBLISHED / "real-maps.png")
+    save_picture(_plot_curves(sites), PUBLISHED / "real-learning.png")
+
+
+def _plot_maps(sites: list[RealSite]) -> Figure:
+    figure = Figure((10, 6.6), layout="constrained")
+    for site, axes in zip(sites, figure.subplots(2, 5, height_ratios=(1, 2.6)), strict=True):
+        maps = {}
+        for row in ("clear pairs", "composites"):
+            maps[f"Horn-Schunck,\n{row}"] = chain.average_pairs(
+                site.labels(ROWS[row], MAPPED), ROWS[row]
+            )
+            maps[f"RAFT,\n{row}"] = site.run(row, 0)["network"]
+        for panel, (title, each) in zip(axes, (maps | {"Stack": site.stack}).items(), strict=True):
+            colours = {"vmin": 0, "vmax": MAX_SPEED}
+            shown = panel.pcolormesh(each.x, each.y, np.hypot(each.vx, each.vy), **colours)
+            if site.survey.exists():
+                gps = locate_sites(site.surveyed())
+                panel.scatter(gps.x, gps.y, c=np.hypot(gps.vx, gps.vy), edgecolors="w", **colours)
+            panel.set(aspect=1, xticks=[], yticks=[], title=title if site is sites[0] else "")
+        axes[0].set_ylabel(f"{site.name.title()}, {np.ptp(site.cube.y.values) / 1000:.1f} km")
+    figure.colorbar(shown, ax=figure.axes, label="speed (m/yr)", extend="max", shrink=0.6)
+    return figure
+
+
+def _plot_curves(sites: list[RealSite]) -> Figure:
+    figure = Figure((10, 3), layout="constrained")
+    *axes, last = figure.subplots(1, len(sites) + 1)
+    for site, panel in zip(sites, axes, strict=True):
+        for row in ROWS:
+            run = site.run(row, 0)
+            history = pd.DataFrame(run["history"])
+            panel.plot(history.step, history.validation / run["zero"], label=row)
+        panel.set(title=site.name.title(), xlabel="step", ylim=0)
+        panel.set_ylabel("distance from labels\n(zero motion = 1)")
+    axes[0].legend()
+    history = pd.DataFrame(gdiv.load_weights(SHIPPED.with_stem("composites"))[1]["history"])
+    last.plot(history.step, history.validation, "k")
+    last.set(title="Shipped RAFT, synthetic summers", xlabel="step", ylabel="error (px)", ylim=0)
+    return figure
+
+
+def main() -> None:
+    """Run the command line."""
+    arguments = parse(__doc__)
+    warnings.simplefilter("ignore")  # the scenes have no stable ground
+    sites = [RealSite(name, arguments) for name in WINDOWS]
+    rows = []
+    for site, (name, steps) in product(sites, (LABELS | ROWS).items()):
+        labels = site.labels(steps, MAPPED)
+        scores = site.score(chain.average_pairs(labels, steps)) | {"pairs": labels.sizes["pair"]}
+        rows.append({"place": site.name, "name": name, "map": "labels"} | scores)
+        print(rows[-1], flush=True)
+    for seed, site, name, kind in product(SEEDS, sites, ROWS, ("untrained", "network")):
+        scores = site.score(site.run(name, seed)[kind])
+        rows.append({"place": site.name, "name": name, "map": kind, "seed": seed} | scores)
+        print(rows[-1], flush=True)
+    write_json(
+        TARGET,
+        {
+            "rows": rows,
+            "correlations": {s.name: s.correlations() for s in sites},
+            "recovered": {s.name: s.recovered() for s in sites},
+        },
+    )
+    draw_figures(sites)
+
+
+if __name__ == "__main__":
+    main()
