@@ -78,9 +78,12 @@ def as_selected(velocity: xr.Dataset) -> xr.Dataset:
 
     xarray selects only in the variables that have years, and leaves the mean of all.
     """
-    if not is_stack(velocity) or not {"year", "start", "end"} <= set(velocity.coords):
+    if not {"year", "start", "end"} <= set(velocity.coords):
         return velocity
-    if not _lacks_years(velocity):
+    if not is_stack(velocity) and PERIODS in velocity.attrs and _lacks_years(velocity):
+        message = "these maps are the mean of all years; select a year from gdiv.annual_velocity"
+        warnings.warn(message, stacklevel=2)
+    if not is_stack(velocity) or not _lacks_years(velocity):
         return velocity
     stack = complete_years(velocity)
     stored = [name for name in map(str, stack) if name.startswith(ANNUAL_PREFIX)]
@@ -132,7 +135,7 @@ def format_period(start: pd.Timestamp, end: pd.Timestamp) -> str:
 
 def without_period(velocity: xr.Dataset) -> xr.Dataset:
     """Remove the dates from the attributes and the title, where a selection would outdate them."""
-    outdated = {SPANNED}.union(*PERIOD_ATTRIBUTES)
+    outdated = {SPANNED, PERIODS}.union(*PERIOD_ATTRIBUTES)
     undated = velocity.copy()
     undated.attrs = {name: value for name, value in velocity.attrs.items() if name not in outdated}
     if "title" in undated.attrs:

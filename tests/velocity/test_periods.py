@@ -132,3 +132,10 @@ def test_a_reprojected_stack_keeps_its_years_and_their_flags(resolution, tmp_pat
     assert np.array_equal(years.start, stack.start) and years.vy[0] > 15, "the axes are rotated"
     both = FLAGS["filled"] + FLAGS["stationary"]
     assert on_grid.annual_flags.isel(middle).values.tolist() == [both, FLAGS["no_vector"], 0]
+
+
+def test_the_mean_alone_does_not_pass_for_a_selected_year():
+    selected = make_stack().assign_attrs(periods=3).isel(time=0)
+    assert gdiv.annual_velocity(selected).gdiv.area_means().v[0] == 30
+    with pytest.warns(UserWarning, match="annual_velocity"):
+        selected[["vx", "vy"]].gdiv.area_means()

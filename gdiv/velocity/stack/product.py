@@ -22,7 +22,7 @@ from gdiv.imagery.local.own_scenes import find_terrains
 from gdiv.imagery.stac.items import MARKS
 from gdiv.images.contrast import describe_weights
 from gdiv.velocity.export import require_replaceable
-from gdiv.velocity.periods import PERIODS, with_own_period
+from gdiv.velocity.periods import PERIODS, complete_years, with_own_period
 from gdiv.velocity.products import CF_ATTRIBUTES
 from gdiv.velocity.stack import STACK
 from gdiv.velocity.stack.blocks import Blocks, report
@@ -235,6 +235,7 @@ def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
         `gdiv.compare_with_stakes`. A year has no value where no pair measured it. Compare
         years by ``v_change_error``, which leaves out the errors that they share.
     """
+    velocity = velocity if "time" in velocity.dims else complete_years(velocity)
     names = {f"annual_{name}": name for name in ANNUAL if f"annual_{name}" in velocity}
     velocity = velocity.set_coords([name for name in ["spatial_ref"] if name in velocity])
     if length := stated_length(velocity):
