@@ -142,7 +142,9 @@ def _solve(
         report("writing files and maps")
         context = with_background(context, cube, solved.step)
         context = replace(context, summers=clearest_summers(cube, solved.shown))
-        summary["notes"] = context.notes
+        # The user's filters of warnings must not remove the notes of the solver.
+        own = solved.shown.attrs["notes"].splitlines()
+        summary["notes"] = list(dict.fromkeys([*context.notes, *own]))
         solved = solved.with_notes(context.notes)
         replaced = Replaced(folder, arguments.overwrite)
         texts.append(save_velocity(solved.shown, context, summary, tables, replaced, solved.stored))

@@ -5,10 +5,12 @@ import warnings
 
 import pandas as pd
 import pytest
+import xarray as xr
 from stack_folder import write_folder
 
 import gdiv
 from gdiv.command import main, stake_report
+from gdiv.velocity.stack.notes import NO_GROUND
 
 SURVEYS = """name,start,end,x,y,dx,dy,crs
 A,2020-08-15,2021-08-15,500500,5089520,40,0,32632
@@ -50,7 +52,8 @@ def test_stakes_and_notes_are_reported_and_stored(scenes, tmp_path, monkeypatch,
     summary = json.loads((out / "summary.json").read_text())
     assert list(summary["stakes"]["years"]) == ["2021", "2022"] and summary["stakes"]["misfit"] < 2
     repeated = "stakes.csv: repeated and counted once: A (row 3)"
-    assert summary["notes"] == [repeated, "a note of the solver"]
+    assert summary["notes"] == [repeated, "a note of the solver", NO_GROUND]
+    assert set(xr.open_zarr(out / "velocity.zarr").notes.splitlines()) == set(summary["notes"])
     shown = [each for each in recwarn if each.category is UserWarning]
     assert len(shown) == 2
     table = pd.read_csv(out / "stakes_compared.csv")
