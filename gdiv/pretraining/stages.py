@@ -83,7 +83,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--preset", default="gdiv", choices=PRESETS, help="sizes of the network")
+    for_pairs = [name for name, sizes in PRESETS.items() if sizes.channels == 1]
+    parser.add_argument("--preset", default="gdiv", choices=for_pairs, help="sizes of the network")
     parser.add_argument(
         "--folder",
         type=Path,

@@ -89,7 +89,7 @@ def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
             f"Its product covers {100 * values['product.valid']:.0f} % of the ice, with a median "
             f"stated error (1 sigma) of {values['product.error']:.1f} m/yr."
         )
-    shares = {name: values.get(f"product.{name}", 0) for name in DOUBTS}
+    shares = {name: round(values.get(f"product.{name}", 0), 2) for name in DOUBTS}
     if doubts := describe_doubts(shares):
         yield f"Vectors in doubt: {', '.join(doubts.values())}."
     if count := values.get("product.unknown_orbits"):

@@ -147,8 +147,9 @@ def test_the_saved_map_works_without_a_network(smoke, browser):
     names = tabs.all_inner_texts()
     assert (
         names[:3] == ["RAFT hybrid", "RAFT hybrid: error", "RAFT hybrid: pairs"]
-        and names[-2] == "Horn-Schunck − RAFT hybrid"
-        and "stationary" in names[-1]  # the slowest ice of the twin seems still
+        and names[-3] == "Horn-Schunck − RAFT hybrid"
+        and "stationary" in names[-2]  # the slowest ice of the twin seems still
+        and "disagree" in names[-1]
     )
     assert "RAFT, paper's method" in names
     speed = page.locator(".bk-Canvas").first
@@ -171,7 +172,7 @@ def test_the_saved_map_works_without_a_network(smoke, browser):
     page.wait_for_function(
         f"{SERIES_TITLE}.includes('RAFT hybrid: ') && {SERIES_TITLE}.includes(' E, ')"
     )
-    tabs.nth(len(names) - 2).press("Enter")
+    tabs.nth(len(names) - 3).press("Enter")
     page.wait_for_function(f"{SERIES_TITLE}.includes('Horn-Schunck: ')")
     page.locator(".noUi-handle").focus()
     page.keyboard.press("Home")

@@ -300,7 +300,7 @@ def _has_new_scenes(study: Study, ice: Complex | None) -> bool:
 class _Steps:
     """Finished steps of a study, recorded like notebooks, for `gdiv check`."""
 
-    def __init__(self, study: Study, recipe: str, is_outdated: bool) -> None:
+    def __init__(self, study: Study, recipe: str, is_outdated: bool = False) -> None:
         self.study = study
         self.replaced = Replaced(study.folder)
         self.past = read_run(study.folder)

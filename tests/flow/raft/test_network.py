@@ -20,7 +20,7 @@ from gdiv.flow.training.scores import score_network
 def test_the_flow_has_the_size_of_the_images(preset, shape):
     torch.manual_seed(0)
     network = raft.Raft(raft.PRESETS[preset]).eval()
-    images = torch.randn(2, 1, 1, *shape)
+    images = torch.randn(2, 1, network.config.channels, *shape)
     with torch.inference_mode():
         (flow,) = network(*images, iterations=1)
     channels = 4 if network.config.errors else 2
