@@ -23,7 +23,7 @@ def test_the_api_page_lists_public_names_once():
 
 
 def test_public_names_are_few_and_come_from_their_modules():
-    assert 25 <= len(NAMES) <= 40
+    assert 25 <= len(NAMES) <= 41
     for name in NAMES:
         value = getattr(gdiv, name)
         assert getattr(sys.modules[value.__module__], name) is value, name

@@ -75,14 +75,17 @@ def format_stack(summary: dict[str, Any]) -> str:
 
 def _state_speeds(summary: dict[str, Any]) -> list[str]:
     """State the numbers that the report opens with; a stack without a result has none."""
-    if "verdict" in summary or "trusted_ice" not in summary:
+    if "verdict" in summary:
         return []
+    changes = [f"{name}: {summary[name]}" for name in CHANGES if name in summary]
+    if "trusted_ice" not in summary:
+        return changes
     headline = Headline(**summary["trusted_ice"])
     years = [f"{year} {format_value(*each)}" for year, each in summary["glacier_speed"].items()]
     by_year = f"mean speed by year, of the same ice, with errors of change: {', '.join(years)} m/yr"
     return [
         f"speed: {headline.state_speed()}",
         *([by_year] if len(years) > 1 else []),
-        *(f"{name}: {summary[name]}" for name in CHANGES if name in summary),
+        *changes,
         f"error (1 sigma): {headline.state_errors()}",
     ]

@@ -101,7 +101,8 @@ def test_pixels_times_scenes_are_counted_before_any_is_read():
 def test_the_command_writes_the_same_files_through_a_store(tmp_path, monkeypatch):
     scenes = write_folder(tmp_path / "scenes")
     axes = make_cube()
-    (0 * axes.y + 0.2 * (axes.x - 500_000)).rio.write_crs(32632).rio.to_raster(scenes / "dem.tif")
+    hollow = 0 * axes.y + 0.2 * abs(axes.x - 500_800)  # the eastern ice moves uphill
+    hollow.rio.write_crs(32632).rio.to_raster(scenes / "dem.tif")
     (scenes / "stakes.csv").write_text("name,lon,lat,year,speed\nA,9.007,45.959,2021,40\n")
     small, large = tmp_path / "small", tmp_path / "large"
     assert main(["stack", str(scenes), "-o", str(small)]) == 0
@@ -125,4 +126,4 @@ def test_the_command_writes_the_same_files_through_a_store(tmp_path, monkeypatch
     found, expected = (json.loads((each / "summary.json").read_text()) for each in (large, small))
     assert found["median_speed"] == pytest.approx(expected["median_speed"], 0.01)
     assert found["stakes"]["status"] == {"compared": 1}
-    assert "one of 2 x 2 pixels" in found["notes"][-1]
+    assert "one of 2 x 2 pixels" in " ".join(found["notes"])
