@@ -20,7 +20,6 @@ from gdiv.figures.change import (
     mark_dates,
     require_years,
 )
-from gdiv.figures.layout import InchLayout
 from gdiv.figures.panels import (
     BLUE,
     INK,
@@ -87,7 +86,7 @@ def plot_speed_along(profile: xr.Dataset, others: dict[str, Image] | None = None
     matplotlib.figure.Figure
         One graph.
     """
-    figure, axis = plt.subplots(figsize=GRAPH_SIZE, layout=InchLayout())
+    figure, axis = plt.subplots(figsize=GRAPH_SIZE, layout="compressed")
     distance = profile.distance.values / METRES_PER_KM
     speed, error = profile.v.values, profile.v_error.values
     axis.plot(distance, speed, color=BLUE, label="speed")
@@ -120,7 +119,7 @@ def plot_profile_in_time(profile: xr.Dataset) -> Figure:
     """
     require_years(profile)
     figure, axes = plt.subplots(
-        2, sharex=True, sharey=True, figsize=(GRAPH_SIZE[0], PANELS_HEIGHT), layout=InchLayout()
+        2, sharex=True, sharey=True, figsize=(GRAPH_SIZE[0], PANELS_HEIGHT), layout="compressed"
     )
     speed = profile.annual_v.values
     change = speed - profile.v.values

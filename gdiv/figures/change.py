@@ -12,7 +12,6 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
 from gdiv.base.escaping import escape_figure
-from gdiv.figures.layout import InchLayout
 from gdiv.figures.panels import (
     BLUE,
     INK,
@@ -70,7 +69,7 @@ def plot_speed_in_time(velocity: xr.Dataset) -> Figure:
     """
     require_years(velocity)
     years = average_years(velocity)
-    figure, axis = plt.subplots(figsize=GRAPH_SIZE, layout=InchLayout())
+    figure, axis = plt.subplots(figsize=GRAPH_SIZE, layout="compressed")
     # A NaN after each period keeps it apart from the next, which need not adjoin it.
     dates = years[["start", "end", "end"]].to_numpy().ravel()
     speed, error = (np.outer(years[name], [1, 1, np.nan]).ravel() for name in ("v", "error"))
@@ -197,7 +196,7 @@ def make_map(velocity: xr.Dataset) -> tuple[Figure, Axes]:
     """Make a figure as wide as a graph, and as high as a grid needs."""
     height = MAP_SIDE * np.clip(velocity.sizes["y"] / velocity.sizes["x"], 0.6, 1)
     figure, axis = plt.subplots(
-        figsize=np.add((MAP_SIDE, height), MAP_MARGINS), layout=InchLayout()
+        figsize=np.add((MAP_SIDE, height), MAP_MARGINS), layout="compressed"
     )
     axis.spines[:].set_visible(False)
     return figure, axis

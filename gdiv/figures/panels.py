@@ -28,7 +28,6 @@ from matplotlib.ticker import MaxNLocator, StrMethodFormatter
 from matplotlib.transforms import Affine2D, Bbox
 from shapely.geometry.polygon import orient
 
-from gdiv.figures.layout import BAR_ASPECT, InchLayout
 from gdiv.images.arrays import Image
 
 #: Width of most figures, inches: a column of a notebook or page.
@@ -87,6 +86,8 @@ MAX_SIDE = 2000  # pixels drawn along the longer side; a page does not show more
 PANEL_HEIGHT_EXTRA = 0.3  # inch, for the title
 MAX_COLUMNS = 4
 BAR_WIDTH = 0.5  # inch, of a colour bar with its numbers
+#: Length of a colour bar over its width.
+BAR_ASPECT = 25
 MAX_TICKS = 5  # of a horizontal colour bar
 MAX_COUNT_TICKS = 6  # about, on a colour bar of numbers of pairs
 STRETCHED_TICK = 0.2  # position of an extra tick on a square-root scale, as a fraction of a step
@@ -130,9 +131,7 @@ def white_text() -> dict[str, Any]:
     return {"color": "white", "path_effects": dark_outline(), "fontsize": 8, "weight": "bold"}
 
 
-def make_panels(
-    count: int, data: Gridded, bars: int = 1, layout: InchLayout | None = None
-) -> tuple[Figure, npt.NDArray[Any]]:
+def make_panels(count: int, data: Gridded, bars: int = 1) -> tuple[Figure, npt.NDArray[Any]]:
     """Make `count` panels with the aspect ratio of a grid, and room for `bars` colour bars."""
     columns = choose_columns(count)
     rows = -(-count // columns)
@@ -145,7 +144,7 @@ def make_panels(
         columns,
         figsize=(FIGURE_WIDTH, height * rows),
         squeeze=False,
-        layout=layout or "compressed",
+        layout="compressed",
     )
     for axis in axes.ravel()[count:]:
         axis.set_axis_off()
@@ -295,11 +294,7 @@ def draw_colour_bar(
         bar = draw(cax=empty[0].inset_axes(EMPTY_PANEL_BAR), orientation="horizontal")
         bar.ax.xaxis.set_major_locator(MaxNLocator(MAX_TICKS))
         return bar
-    layout = figure.get_layout_engine()
-    if isinstance(layout, InchLayout) and isinstance(axes, Axes):
-        bar = draw(cax=layout.add_bar(axes, shrink))
-    else:
-        bar = draw(ax=axes, location=location, shrink=shrink, aspect=BAR_ASPECT)
+    bar = draw(ax=axes, location=location, shrink=shrink, aspect=BAR_ASPECT)
     if isinstance(picture.norm, PowerNorm):  # its first step fills almost half of the bar
         ticks = [tick for tick in bar.get_ticks() if tick <= picture.get_clim()[1]]
         bar.set_ticks(sorted([*ticks, STRETCHED_TICK * ticks[1]]))

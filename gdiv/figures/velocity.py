@@ -15,7 +15,6 @@ from matplotlib.image import AxesImage
 from matplotlib.patches import Patch
 from matplotlib.ticker import AutoLocator
 
-from gdiv.figures.layout import InchLayout
 from gdiv.figures.panels import (
     INK,
     METRES_PER_KM,
@@ -93,7 +92,7 @@ def plot_velocity(
         Three panels, or two without ``count`` and ``quality``.
     """
     panels = 3 if {"count", "quality"} & set(velocity) else 2
-    figure, axes = make_panels(panels, velocity, bars=panels, layout=InchLayout())
+    figure, axes = make_panels(panels, velocity, bars=panels)
     speed = velocity.v.values
     limit = _colour_limit(speed, SPEED_PERCENTILE) if max_speed is None else max_speed
     norm = speed_norm([speed], limit)
@@ -149,7 +148,7 @@ def plot_speed_map(
         max_speed = _colour_limit(smooth[smooth > 0], MAP_PERCENTILE)
     sides = MAP_SIDE * np.array(speed.shape[::-1]) / max(speed.shape)
     width, height = np.maximum(sides, (MAP_SIDE / 2, MAP_SIDE / 4)) + MAP_MARGINS
-    figure, axis = plt.subplots(figsize=(width, height), layout=InchLayout())
+    figure, axis = plt.subplots(figsize=(width, height), layout="compressed")
     picture = draw_image(axis, speed, shown, "", SPEED, speed_norm([speed], max_speed), image)
     draw_colour_bar(figure, picture, axis, "speed (m/yr)", "max", shrink=0.6)
     _draw_arrows(axis, shown, 0, 2 * ARROWS_PER_ROW)

@@ -3,19 +3,18 @@
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
+from io import BytesIO
 
 import geopandas as gpd
 import matplotlib.pyplot as plt
 import numpy as np
 import xarray as xr
-from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.figure import Figure
 
 from gdiv.figures.along_flow import plot_course, plot_profile_in_time, plot_speed_along
 from gdiv.figures.change import has_trend, plot_speed_in_time, plot_trend
 from gdiv.figures.panels import styled
 from gdiv.figures.report.context import Context
-from gdiv.figures.report.png import encode_png
 from gdiv.images.arrays import Image
 from gdiv.velocity.derived.along_line import sample_profile
 from gdiv.velocity.derived.field import Field, ProductError
@@ -85,7 +84,6 @@ def _upright_image(image: Image | None, velocity: xr.Dataset) -> Image | None:
 def as_png(figure: Figure, dpi: int = DPI) -> bytes:
     """Draw and close a figure, and return the content of its PNG file."""
     plt.close(figure)
-    figure.set_dpi(dpi)
-    canvas = FigureCanvasAgg(figure)
-    canvas.draw()  # savefig would draw the figure twice
-    return encode_png(np.asarray(canvas.buffer_rgba()), dpi)
+    content = BytesIO()
+    figure.savefig(content, format="png", dpi=dpi)
+    return content.getvalue()
