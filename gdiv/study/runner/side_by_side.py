@@ -7,11 +7,11 @@ the run is the same as if they had run one after the other.
 
 import os
 import signal
-import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
+from subprocess import Popen
 from types import SimpleNamespace
 from typing import Any
 
@@ -19,7 +19,6 @@ from gdiv.base.files import read_record, write_json
 from gdiv.base.parallel import count_cores
 from gdiv.study.claims import OWN_CLAIMS, read_claims
 from gdiv.study.runner.execution import Outcome, execute, kernel_settings, relay_progress
-from gdiv.study.runner.fork_server import Fork, Forked, serving_kernels
 from gdiv.study.runner.notebook import Notebook
 from gdiv.study.runner.plan import MAX_CPU_SECONDS, estimate_training
 from gdiv.study.stored.cluster import ADDRESS
@@ -28,9 +27,8 @@ from gdiv.study.stored.workspace import JOURNAL, SHARED_JOURNAL
 from gdiv.study.stored.writing import ATTEMPT
 from gdiv.study.study import Study
 
-#: Kernels are forked without exec. On macOS, such a process may crash in Apple's frameworks, as in
-#: the look-up of a proxy (python/cpython, issue 75999).
-CAN_FORK = sys.platform == "linux"
+#: A kernel is stopped with its group of processes, which Windows lacks.
+HAS_GROUPS = os.name == "posix"
 #: Notebooks at the same time, including those that wait.
 AT_ONCE = 3
 #: Largest memory of a notebook, and its growth per pixel of a scene; bytes.
@@ -42,7 +40,7 @@ def has_room(study: Study) -> bool:
 
     A cluster and a long training use all cores by themselves.
     """
-    if not CAN_FORK or count_cores() < 2 or ADDRESS in os.environ:
+    if not HAS_GROUPS or count_cores() < 2 or ADDRESS in os.environ:
         return False
     if estimate_training(study.profile) > MAX_CPU_SECONDS or not study.path("items").exists():
         return False
@@ -57,25 +55,24 @@ def running_ahead(notebooks: Sequence[Notebook]) -> Iterator[None]:
     """Execute new notebooks in the background; `Notebook.bring_up_to_date` then awaits each."""
     with (
         kernel_settings(),
-        serving_kernels() as fork,
         ThreadPoolExecutor(AT_ONCE) as pool,
         ExitStack() as kernels,  # the last is stopped first, so that none starts in a freed place
     ):
         for notebook in notebooks:
-            kernels.callback(_Kernel(notebook, fork, pool).stop)
+            kernels.callback(_Kernel(notebook, pool).stop)
         yield
 
 
 class _Kernel:
     """A notebook that a thread of a pool executes, with its own journal and file of claims."""
 
-    def __init__(self, notebook: Notebook, fork: Fork, pool: Executor) -> None:
-        self._notebook, self._fork = notebook, fork
+    def __init__(self, notebook: Notebook, pool: Executor) -> None:
+        self._notebook = notebook
         folder = notebook.folder.resolve() / "notebooks"
         self._journal = folder / f"{notebook.number}{SHARED_JOURNAL}"
         self._claims = folder / f"{notebook.number}.claims.part"
         self._relay = SimpleNamespace(write=len, flush=lambda: None)
-        self._process: Forked | None = None
+        self._process: Popen[bytes] | None = None
         self._is_stopped = False
         attempt = notebook.begin_ahead(self.wait)
         self._journal.write_text("", encoding="utf-8")
@@ -86,16 +83,17 @@ class _Kernel:
     def _run(self, variables: dict[str, str]) -> Outcome:
         from jupyter_core.utils import ensure_event_loop
 
-        def launch(command: list[str]) -> Forked:
-            arguments = command[command.index("-f") :]  # from the file with the connection on
-            self._process = self._fork(arguments, str(self._journal.parent), variables)
+        from gdiv.study.runner.kernel_sockets import PrivateManager
+
+        async def start_kernel(manager: Any, **options: Any) -> None:
+            await PrivateManager.start_kernel(manager, env=os.environ | variables, **options)
+            self._process = manager.provisioner.process
             if self._is_stopped:
-                self._process.send_signal(signal.SIGKILL)
-            return self._process
+                self._kill()
 
         notebook = self._notebook
         inputs = notebook.path, notebook.folder, notebook.common | notebook.own, self._journal
-        manager = _manager_class(launch)
+        manager = type("Manager", (PrivateManager,), {"start_kernel": start_kernel})
         with closing(ensure_event_loop()):
             return execute(*inputs, self._relay, progress_bar=False, kernel_manager_class=manager)
 
@@ -117,26 +115,12 @@ class _Kernel:
         """End the notebook if it runs, which loses only what an interruption would."""
         self._is_stopped = True
         if not self._future.cancel():
-            if self._process:
-                self._process.send_signal(signal.SIGKILL)
+            self._kill()
             self._future.exception()  # waits for its thread
         for file in (self._journal, self._claims):
             file.unlink(missing_ok=True)
 
-
-def _manager_class(launch: Callable[[list[str]], Any]) -> type:
-    """Jupyter's manager of a kernel, whose process `launch` makes from the usual command."""
-    from jupyter_client.provisioning.local_provisioner import LocalProvisioner
-
-    from gdiv.study.runner.kernel_sockets import PrivateManager
-
-    async def launch_kernel(provisioner: Any, cmd: list[str], **_: Any) -> Any:
-        provisioner.process = launch(cmd)
-        return provisioner.connection_info
-
-    async def start_kernel(manager: Any, **options: Any) -> None:
-        forking = type("Provisioner", (LocalProvisioner,), {"launch_kernel": launch_kernel})
-        manager.provisioner = forking(kernel_spec=manager.kernel_spec, parent=manager)
-        await PrivateManager.start_kernel(manager, **options)
-
-    return type("Manager", (PrivateManager,), {"start_kernel": start_kernel})
+    def _kill(self) -> None:
+        if self._process and self._process.poll() is None:
+            with suppress(ProcessLookupError):
+                os.killpg(self._process.pid, signal.SIGKILL)

@@ -17,7 +17,7 @@ from gdiv.study.runner.plan import TimeLeft
 from gdiv.study.stored.cluster import ADDRESS
 from gdiv.study.stored.run_record import UNFINISHED, read_run
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="kernels are forked only on Linux")
+pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="it has no groups of processes")
 
 OPEN = """import os, pathlib, time, gdiv, pandas
 study = gdiv.open_study("mer-de-glace", "smoke", workspace="..")
@@ -123,13 +123,13 @@ def test_only_short_studies_with_room_run_side_by_side(
     if address:
         monkeypatch.setenv(ADDRESS, address)
     assert module.has_room(study) == expected
-    monkeypatch.setattr(module, "CAN_FORK", False)
+    monkeypatch.setattr(module, "HAS_GROUPS", False)
     assert not module.has_room(study)
 
 
 @pytest.mark.run
 @pytest.mark.timeout(300)
-def test_a_copied_kernel_is_like_a_new_one_and_its_death_is_reported(make_notebooks):
+def test_a_kernel_beside_others_is_a_usual_one_and_its_death_is_reported(make_notebooks):
     like_new = """import subprocess, matplotlib.pyplot as plt
 assert 'inline' in plt.get_backend() and pandas.get_option('display.max_columns') == 20
 assert subprocess.run(['false']).returncode == 1 and pathlib.Path.cwd().name == 'notebooks'"""
