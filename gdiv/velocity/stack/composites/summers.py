@@ -12,12 +12,14 @@ from gdiv.imagery.local.own_data import restore_order, standardise_cube
 from gdiv.imagery.local.own_masks import Masks
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.composites.averaging import Composite, average_summer, register_scenes
-from gdiv.velocity.stack.large.layout import BUDGET, COPIES, FLOAT_BYTES, HALO
+from gdiv.velocity.stack.large.layout import BUDGET, COPIES, FLOAT_BYTES
 from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
 from gdiv.velocity.stack.product import describe_problem, with_crs_of
 
 #: Range of the side of a block, pixels. Each is registered alone, which needs some kilometres.
 SIDES = (384, 1024)
+#: Pixels around a block on which its scenes are registered too.
+HALO = 96
 #: Units and meaning of each layer.
 LAYERS = {
     "contrast": ("1", "weighted mean of the registered local contrast"),

@@ -126,7 +126,11 @@ def _from_equations(state: Solution, system: System, gradients: Image) -> dict[s
     cells = state.stack.cells
     rows, solver = system.rows, system.solver
     gradients = (gradients - gradients.mean(0)).reshape(len(gradients), -1).T
-    noise = np.random.default_rng(0).normal(0, DRAWS**-0.5, (rows.shape[0], DRAWS))
+    rng = np.random.default_rng(0)
+    noise = rng.normal(0, DRAWS**-0.5, (rows.shape[0], DRAWS))
+    # Sums of scenes with random signs keep the expected sum of squares, and bound the work.
+    signed = gradients * rng.choice(np.array([-1, 1], np.float32), gradients.shape[1])
+    gradients = np.column_stack([signed[:, n::DRAWS].sum(1) for n in range(DRAWS)])
     scenes, prior = (
         (solver.solve(each.astype(float)) ** 2).sum(1).reshape(-1, 2)
         for each in (gradients, rows.T @ noise)

@@ -126,8 +126,10 @@ def local_mean(image: Image, known: Mask, sigma: float) -> Image:
 
 def pool(image: Image | Mask, cell: int) -> Image:
     """Average an image over square cells; the last ones are padded with zeros."""
-    padded = np.zeros([side + -side % cell for side in image.shape], np.float32)
-    padded[: len(image), : image.shape[1]] = image
+    below, right = (-side % cell for side in image.shape)
+    padded: Any = np.asarray(image, np.float32)
+    if below or right:
+        padded = cv2.copyMakeBorder(padded, 0, below, 0, right, cv2.BORDER_CONSTANT)
     size = (padded.shape[1] // cell, padded.shape[0] // cell)
     return np.asarray(cv2.resize(padded, size, interpolation=cv2.INTER_AREA), np.float32)
 

@@ -1,7 +1,7 @@
 """The scenes of a stack as the model sees them: local contrast, with ice and ground apart."""
 
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from typing import NamedTuple
 
 import cv2
@@ -10,7 +10,13 @@ import numpy.typing as npt
 
 from gdiv.base.parallel import in_parallel
 from gdiv.images.arrays import Image, Mask, Series
-from gdiv.images.contrast import local_contrast, log_brightness
+from gdiv.images.contrast import (
+    LIMIT,
+    MIN_VALID,
+    SPREAD_FLOOR,
+    gaussian_blur,
+    log_brightness,
+)
 from gdiv.velocity.stack.inputs.cells import coarsen
 from gdiv.velocity.stack.inputs.splines import spline_coefficients
 
@@ -24,6 +30,8 @@ VARIANCE = 0.4
 SURROUNDINGS = 40
 #: Means of seasons that stay in memory: all that the pairs of four summers need.
 KEPT_MEANS = 7
+#: Step between the pixels of which a median is taken.
+THINNING = 11
 
 
 class Brightness(NamedTuple):
@@ -122,12 +130,17 @@ def distance_from(mask: Mask) -> Image:
 
 
 def _contrast(image: Image, ice: Mask, near: Mask) -> Image:
-    """Local contrast of ice and ground apart, so that the margin leaves no edge."""
+    """`gdiv.images.contrast.local_contrast` of ice and ground apart, so that no edge remains."""
     result = np.zeros(image.shape, np.float32)
     valid = near & np.isfinite(image)
     level = log_brightness(np.where(valid, image, np.nan))
+    smooth = partial(gaussian_blur, sigma=DETAIL, border=cv2.BORDER_REFLECT)
     for side in (ice & valid, ~ice & valid):
         if side.any():
-            contrast = local_contrast(np.where(side, level, np.nan), DETAIL)
-            np.copyto(result, contrast, where=side)
-    return result
+            centred = np.where(side, level - level[side].mean(), np.float32(0))
+            coverage = smooth(side.astype(np.float32)) + np.float32(MIN_VALID)
+            mean = smooth(centred) / coverage
+            spread = np.sqrt(np.abs(smooth(centred * centred) / coverage - mean * mean))
+            floor = SPREAD_FLOOR * np.median(spread[side][::THINNING]) + 1e-6
+            np.copyto(result, (centred - mean) / (spread + floor), where=side)
+    return result.clip(-LIMIT, LIMIT)

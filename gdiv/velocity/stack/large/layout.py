@@ -13,11 +13,12 @@ from gdiv.velocity.stack.inputs.scenes import SURROUNDINGS
 Window = tuple[slice, slice]
 #: Most pixels of ice and ground that are solved without a cut.
 WHOLE = 2**20
-#: Largest side of a cut block, and of the halo around it, pixels.
+#: Largest side of a cut block, and of the halo around it, pixels. The halo holds half of the
+#: longest motion that is fitted, and two windows of the fit.
 BLOCK = 768
-HALO = 96
+HALO = 48
 #: Side of a block with its halos, in halos. Wider ones would solve most pixels twice.
-HALOS = 8
+HALOS = 12
 #: Bytes for the solver; with the libraries and the masks, a process stays below 2 GB.
 BUDGET = 1.25e9
 #: Peak bytes of the solver per pixel on or beside the ice, and per pixel of each scene. Fitted to

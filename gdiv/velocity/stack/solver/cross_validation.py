@@ -12,7 +12,7 @@ import numpy as np
 
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.velocity.stack.inputs.cells import CELL
-from gdiv.velocity.stack.inputs.pairs import ANNUAL
+from gdiv.velocity.stack.inputs.pairs import ANNUAL, at_most
 from gdiv.velocity.stack.solver.model import Solution
 from gdiv.velocity.stack.solver.search.reach import Reach, find_start
 from gdiv.velocity.stack.solver.support import CHECK_WINDOW, WINDOW_AREA
@@ -22,6 +22,8 @@ FOLDS = 4
 #: Most pairs of a lag class in the search of a fold; all folds then cost as much as one full
 #: search.
 PAIRS = 24
+#: Most pairs that judge a fold: as many as a stack of 25 scenes has, which is ample for a verdict.
+JUDGES = 48
 #: Sigma of the smoothing that removes the steps between the candidates of a search, pixels.
 SMOOTHING = 6.0
 #: Score over all ice from which there is a result. Chance has longer tails than a Gaussian: real
@@ -53,7 +55,7 @@ def cross_validate(state: Solution, reach: Reach) -> Check:
     for fold in np.unique(folds):
         found = _search_with(state, reach, folds != fold)
         across = found[:, ::-1] * np.array([1, -1], np.float32)
-        judges = [pair for pair in stack.pairs if folds[pair.first] == fold]
+        judges = at_most([pair for pair in stack.pairs if folds[pair.first] == fold], JUDGES)
         held_out.include(replace(state, velocity=found).support(judges))
         decoy.include(replace(state, velocity=across).support(judges))
     local_chance = np.sqrt(np.mean(decoy.fitted[cells.ice] ** 2))

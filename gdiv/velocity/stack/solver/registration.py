@@ -35,6 +35,8 @@ CHANCE = 0.02
 IMPLAUSIBLE = 3.0
 #: Sigma of the window of an orbit's first map, patches.
 MAP_WINDOW = 2.0
+#: Pairs of that map, the shortest first; the solver refines it with all.
+MAP_PAIRS = 64
 #: Weight of the smoothness of an orbit's map, and its longest step, pixels.
 MAP_SMOOTHNESS = 300.0
 MAP_STEP = 0.7
@@ -61,7 +63,7 @@ class Registration:
 
         def resample(scene: int) -> None:
             field, shift = fields[scenes.orbits[scene]], self.shifts[scene].astype(np.float32)
-            images[scene] = displace(scenes.images[scene], field + shift)
+            images[scene] = displace(scenes.images[scene], field + np.tile(shift, (grid[1], 1)))
 
         list(in_parallel(resample, range(len(images))))
         return replace(scenes, images=images)
@@ -106,7 +108,7 @@ def _find_shifts(scenes: Scenes, pairs: Pairs, target: Mask) -> Series:
     """Shifts of the scenes that explain the peaks of most pairs."""
     unit = np.eye(len(scenes.years))
     patches = pool(target, PATCH) > 0
-    images = Correlator(scenes.images * target, patches)
+    images = Correlator(lambda n: scenes.images[n] * target, patches)
     likely = 1 / (1 + (SHIFTS**2 + SHIFTS[:, None] ** 2) / LIKELY_SHIFT**2)
 
     def measure(pair: Pair) -> Series:
@@ -157,13 +159,12 @@ def _deviations(years: Series, groups: Series) -> Series:
 def _find_map(scenes: Scenes, pairs: Pairs, orbit: int, target: Mask) -> Image:
     """False motion of an orbit against the first, from errors of the elevation model."""
     patches = pool(target, PATCH) > 0
-    images = Correlator(scenes.images * target, patches)
+    images = Correlator(lambda n: scenes.images[n] * target, patches)
     total = np.zeros((*patches.shape, len(SHIFTS), len(SHIFTS)), np.float32)
-    for pair in pairs:
+    joining = [pair for pair in pairs if {*scenes.orbits[[pair.first, pair.second]]} == {0, orbit}]
+    for pair in sorted(joining, key=_trust)[-MAP_PAIRS:]:
         i, j = sorted(pair[:2], key=lambda scene: scenes.orbits[scene])
-        if (scenes.orbits[i], scenes.orbits[j]) == (0, orbit):
-            each = _correlate(images, i, j, patches)
-            total[patches] += _trust(pair) * np.maximum(each, 0) ** 2
+        total[patches] += _trust(pair) * np.maximum(_correlate(images, i, j, patches), 0) ** 2
     shifts, heights = find_peaks(np.sqrt(blur(total, MAP_WINDOW).clip(0)))
     weight = np.maximum(heights, 0)[..., None] ** 2 * patches[..., None]
     mean = (weight * shifts).sum((0, 1)) / max(weight.sum(), 1e-9)

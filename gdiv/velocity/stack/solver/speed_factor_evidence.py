@@ -6,17 +6,8 @@ import numpy as np
 from scipy import sparse, spatial
 
 from gdiv.images.arrays import Image, Series
-from gdiv.images.compilation import f32
-from gdiv.images.tracing import (
-    Array,
-    Value,
-    minimum,
-    square_root,
-    traced_kernel,
-    traced_range,
-    when,
-)
-from gdiv.velocity.stack.inputs.cells import CELL, Cells
+from gdiv.images.compilation import f32, in_place_kernel
+from gdiv.velocity.stack.inputs.cells import CELL, Cells, Numbers
 from gdiv.velocity.stack.inputs.pairs import ANNUAL, Pair
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 
@@ -96,22 +87,22 @@ def measure_gradient(
     return Gradient(np.array([gradient, weight]), sums[:, :SHIFT_X].copy())
 
 
-@traced_kernel
+@in_place_kernel
 def _project(
-    equations: Array,
-    velocity: Array,
-    weights: Array,
-    interval: Value,
-    separate: Value,
-    nodes: Array,
-    sums: Array,
-    shift: Array,
+    equations: Image,
+    velocity: Image,
+    weights: Image,
+    interval: f32,
+    separate: f32,
+    nodes: Numbers,
+    sums: Image,
+    shift: Series,
 ) -> None:
-    for cell in traced_range(0, nodes.shape[0]):
+    for cell in range(len(nodes)):
         u, v, node = velocity[cell, 0], velocity[cell, 1], nodes[cell]
-        apart = square_root(u * u + v * v) * interval - separate
-        with when(apart > 0):
-            weight = weights[cell] * minimum(apart, 1)
+        apart = np.sqrt(u * u + v * v) * interval - separate
+        if apart > 0:
+            weight = weights[cell] * min(apart, 1)
             xx, xy, yy = equations[cell, 0], equations[cell, 1], equations[cell, 2]
             x, y = equations[cell, 3], equations[cell, 4]
             sums[node, GRADIENT] += weight * (u * x + v * y)

@@ -15,9 +15,7 @@ def test_the_correlation_of_a_patch_is_that_of_numpy():
     first, second = (fractal_texture(48, 0.5, seed).astype(np.float32) for seed in (1, 2))
     shifts = np.arange(-3.0, 4.0)
     volume = np.zeros((PATCHES.sum(), 7, 7), np.float32)
-    correlation.Correlator(np.stack([first, second]), PATCHES).add(
-        volume, 0, 1, shifts, linear=0.5, square=2
-    )
+    correlation.Correlator([first, second].__getitem__, PATCHES).add(volume, 0, 1, shifts, square=2)
 
     taps = np.repeat([correlation.NEIGHBOUR, 1, correlation.NEIGHBOUR], PATCH)
     window = np.zeros_like(first)
@@ -26,14 +24,14 @@ def test_the_correlation_of_a_patch_is_that_of_numpy():
     norm = np.sqrt(((window * first**2).sum() + floor) * ((window * second**2).sum() + floor))
     moved = [[np.roll(second, (-y, -x), (0, 1)) for x in range(-3, 4)] for y in range(-3, 4)]
     r = (window * first * np.array(moved)).sum((2, 3)) / norm
-    np.testing.assert_allclose(volume[2 * 6 + 3], 0.5 * r + 2 * r.clip(0) ** 2, atol=1e-4)
+    np.testing.assert_allclose(volume[2 * 6 + 3], r + 2 * r.clip(0) ** 2, atol=1e-4)
 
 
 def test_the_peak_lies_at_the_shift_between_the_images():
     first = fractal_texture(48, 0.5, 1).astype(np.float32)
     volume = np.zeros((PATCHES.sum(), 17, 17), np.float32)
     second = np.roll(first, (-1, 3), (0, 1))
-    correlation.Correlator(np.stack([first, second]), PATCHES).add(
+    correlation.Correlator([first, second].__getitem__, PATCHES).add(
         volume, 0, 1, np.arange(-8, 9) / 2
     )
     shift, height = correlation.find_peaks(volume.mean(0))

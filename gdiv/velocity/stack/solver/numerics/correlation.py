@@ -3,7 +3,8 @@
 A *volume* has a value for each patch and candidate, with the axes (patch, down, right).
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import cache
 from itertools import product
 from typing import Any
 
@@ -54,17 +55,14 @@ KEYS = np.array([[-1, 2, -1, 0], [3, -5, 0, 2], [-3, 4, 1, 0], [1, -1, 0, 0]]) /
 
 
 class Correlator:
-    """Correlations of some images (scenes, H, W), in the windows around some patches."""
+    """Correlations of scenes in the windows around some patches.
 
-    def __init__(self, images: Image, patches: Mask) -> None:
-        self._images = images
+    `image` makes the image of a scene, and is called only for the scenes that are correlated.
+    """
+
+    def __init__(self, image: Callable[[int], Image], patches: Mask) -> None:
+        self._prepared = cache(lambda scene: _with_scale(image(scene), patches))
         self._numbers = number_cells(patches)
-        taps = np.array([NEIGHBOUR, 1, NEIGHBOUR])
-        self._scales: list[Any] = []
-        for image in images:
-            energy = pool(image * image, PATCH) * patches
-            total = cv2.sepFilter2D(energy, -1, taps, taps, borderType=cv2.BORDER_CONSTANT)[patches]
-            self._scales.append((total + f32(FLOOR * VARIANCE * taps.sum() ** 2)) ** -0.5 / PATCH)
 
     def add(
         self,
@@ -72,13 +70,14 @@ class Correlator:
         first: int,
         second: int,
         shifts: Series,
-        linear: Image | float = 1.0,
         square: float = 0.0,
     ) -> None:
-        """Add ``linear * r + square * max(r, 0) ** 2`` of the correlation r at some shifts, pixels.
+        """Add ``r + square * max(r, 0) ** 2`` of the correlation r at some shifts, pixels.
 
         The windows lie in image `first`, and the same `shifts` apply along both axes.
         """
+        own, own_scale = self._prepared(first)
+        other, other_scale = self._prepared(second)
         count, whole = len(shifts), np.floor(shifts)
         reach = int(np.abs(shifts).max()) + 2
         side = 2 * reach + 1
@@ -89,9 +88,7 @@ class Correlator:
             KEYS @ np.vander(shifts - whole, 4).T
         )
         beyond = reach + PATCH + LANES
-        other = cv2.copyMakeBorder(
-            self._images[second], reach, beyond, reach, beyond, cv2.BORDER_CONSTANT
-        )
+        padded = cv2.copyMakeBorder(other, reach, beyond, reach, beyond, cv2.BORDER_CONSTANT)
         table = side + -side % ROWS, side + -side % REGISTER
         work = (
             aligned_zeros(3, self._numbers.shape[1], *table),
@@ -99,10 +96,17 @@ class Correlator:
             aligned_zeros(table[0], count + -count % LANES),
             aligned_zeros(count**2 + LANES),
         )
-        scale = self._scales[first] * self._scales[second]
-        weights = scale, np.full_like(scale, linear), f32(square)
+        weights = own_scale * other_scale, f32(square)
         flat = volume.reshape(len(volume), -1)
-        _add(flat, self._images[first], other, self._numbers, starts, taps, *weights, *work)
+        _add(flat, own, padded, self._numbers, starts, taps, *weights, *work)
+
+
+def _with_scale(image: Image, patches: Mask) -> tuple[Image, Any]:
+    """Add the inverse norm of the window of each patch."""
+    taps = np.array([NEIGHBOUR, 1, NEIGHBOUR])
+    energy = pool(image * image, PATCH) * patches
+    total = cv2.sepFilter2D(energy, -1, taps, taps, borderType=cv2.BORDER_CONSTANT)[patches]
+    return image, (total + f32(FLOOR * VARIANCE * taps.sum() ** 2)) ** -0.5 / PATCH
 
 
 @traced_kernel
@@ -114,7 +118,6 @@ def _add(
     starts: Array,
     taps: Array,
     scale: Array,
-    linear: Array,
     square: Value,
     products: Array,
     window: Array,
@@ -134,10 +137,10 @@ def _add(
                 for k, values in _interpolate_down(half, starts, taps):
                     store(wanted, k, values)
                     prefetch(volume, patch * size + k)
-                own, weight = scale[patch], linear[patch]
+                own = scale[patch]
                 for k, lanes in in_vectors(size):
                     r = own * load(wanted, k, lanes)
-                    accumulate(volume, patch * size + k, r * (weight + square * maximum(r, 0)))
+                    accumulate(volume, patch * size + k, r * (1 + square * maximum(r, 0)))
 
 
 def _place(products: Array, row: Value, column: Value) -> Value:

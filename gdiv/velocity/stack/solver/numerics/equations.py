@@ -9,8 +9,6 @@ from scipy import linalg, sparse
 from scipy.sparse.csgraph import reverse_cuthill_mckee
 from scipy.sparse.linalg import splu
 
-from gdiv.velocity.stack.solver.numerics.banded import Banded
-
 #: Added to the diagonal, so that a cell without data or neighbours has a solution.
 RIDGE = 1e-6
 #: Width up to which a band is faster than a sparse factor; valley glaciers are narrower.
@@ -83,6 +81,24 @@ class Equations:
     def limited(self, error: float) -> "Equations":
         """Weaken the equations, so that the error of their solution is at least `error`."""
         return Equations(self.values / (1 + error**2 * self.information))
+
+
+class Banded:
+    """SciPy's Cholesky factor of a matrix whose entries lie near the diagonal in some order."""
+
+    def __init__(self, lower: Any, order: Any) -> None:
+        self._order, self._place = order, np.argsort(order)
+        rows, columns = self._place[lower.row], self._place[lower.col]
+        band = np.zeros((np.abs(rows - columns).max() + 1, len(order)), order="F")
+        band[np.abs(rows - columns), np.minimum(rows, columns)] = lower.data
+        factor = linalg.cholesky_banded(band, True, lower=True, check_finite=False)
+        self._factor = factor.astype(np.float32)  # each right side reads all of it
+
+    def solve(self, right: Any) -> Any:
+        """Solve for one right side, or for each column."""
+        sides = right[self._order].astype(np.float32)
+        solved = linalg.cho_solve_banded((self._factor, True), sides, check_finite=False)
+        return solved[self._place].astype(right.dtype)
 
 
 def solve_field(equations: Equations, rows: Any, field: Any) -> Any:

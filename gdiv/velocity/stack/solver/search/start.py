@@ -5,7 +5,9 @@ show the motion under it, and the scenes as they are keep still ice still. Pairs
 days take over where they show motion that the longer pairs have lost, as in icefalls and outlets.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cache
 from typing import Any, NamedTuple
 
 import cv2
@@ -61,7 +63,7 @@ class Searcher:
     def __init__(self, scenes: Scenes, zone: Mask, stationary: bool) -> None:
         self.patches = pool(zone, PATCH) > 0
         self._numbers = number_cells(self.patches)
-        self._plain = self._moving = Correlator(scenes.images * zone, self.patches)
+        self._plain = self._moving = Correlator(lambda n: scenes.images[n] * zone, self.patches)
         self._stationary = stationary
         if stationary:
             self._moving = Correlator(without_stationary(scenes, zone), self.patches)
@@ -154,8 +156,8 @@ class Searcher:
         return motion
 
 
-def without_stationary(scenes: Scenes, zone: Mask) -> Image:
-    """Regress the mean of the other seasons out of each scene."""
+def without_stationary(scenes: Scenes, zone: Mask) -> Callable[[int], Image]:
+    """Make the function that regresses the mean of the other seasons out of a scene."""
 
     def local_sum(values: Image, sigma: float = GAIN_WINDOW) -> Image:
         return blur(pool(values, CELL), sigma / CELL)
@@ -163,17 +165,16 @@ def without_stationary(scenes: Scenes, zone: Mask) -> Image:
     def to_pixels(values: Image) -> Any:
         return cv2.resize(values, None, fx=CELL, fy=CELL)[: len(zone), : zone.shape[1]]
 
-    def remove(season: int) -> None:
+    @cache
+    def others(season: int) -> tuple[Image, Image]:
         mean = scenes.mean_without(season) * zone
-        energy = local_sum(mean**2) + 1e-3
-        for scene in np.flatnonzero(scenes.seasons == season):
-            image = scenes.images[scene] * zone
-            gain = to_pixels(np.maximum(local_sum(image * mean) / energy, 0))
-            rest = (image != 0) * blur(image - gain * mean, SOFTEN)
-            rests[scene] = rest * to_pixels(
-                (local_sum(rest**2, REST_WINDOW) / VARIANCE + 0.1) ** -0.5
-            )
+        return mean, local_sum(mean**2) + 1e-3
 
-    rests = np.empty_like(scenes.images)
-    list(in_parallel(remove, np.unique(scenes.seasons).tolist()))
-    return rests
+    def remove(scene: int) -> Image:
+        mean, energy = others(int(scenes.seasons[scene]))
+        image = scenes.images[scene] * zone
+        gain = to_pixels(np.maximum(local_sum(image * mean) / energy, 0))
+        rest = (image != 0) * blur(image - gain * mean, SOFTEN)
+        return rest * to_pixels((local_sum(rest**2, REST_WINDOW) / VARIANCE + 0.1) ** -0.5)
+
+    return remove
