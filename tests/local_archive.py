@@ -6,6 +6,7 @@ from stac_server import StacServer
 
 from gdiv.catalog import load_catalog
 from gdiv.imagery import cube
+from gdiv.imagery.fetching.archive_stack import ArchiveStack
 from gdiv.imagery.judging import verdicts
 from gdiv.imagery.stac import archive
 
@@ -41,3 +42,14 @@ def load_lazily(server, glacier, twin, folder):
 def relocate(items, first, second):
     """Make the links of items point to another server."""
     return [json.loads(json.dumps(item).replace(first.url, second.url)) for item in items]
+
+
+def fetch_stack(twin, glacier, items=None, source=None):
+    """The cube of the twin's stack, as a study opens it."""
+    readable = set(twin["table"].dropna(subset="offset").id)
+    items = [item for item in items or twin["items"] if item["id"] in readable]
+    scenes = ArchiveStack(
+        items, source or twin["source"], glacier, twin["grid"], twin["masks"].glacier.values
+    )
+    scenes.screen(100)
+    return scenes.open()

@@ -192,6 +192,9 @@ def _add_glacier_options(command: argparse.ArgumentParser) -> None:
         help="use only the clearest N scenes of each season; default %(default)s",
     )
     command.add_argument("--plan", action="store_true", help="only state the scenes and the cost")
+    command.add_argument(
+        "--quick", action="store_true", help="a preview from a few scenes at half the resolution"
+    )
     _add_text(command, "--stakes", "FILE", "stakes or GPS to compare each year with")
     _add_solver_options(command)
     _add_shared_options(command, output="")

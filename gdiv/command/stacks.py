@@ -77,10 +77,16 @@ def solve_glacier(arguments: argparse.Namespace) -> None:
     """Find a glacier and its scenes, state the cost, fetch them and compute the velocity."""
     if arguments.max_speed is not None and not 0 < arguments.max_speed < np.inf:
         raise StudyError(f"--max-speed must be above 0 m/yr, got {arguments.max_speed:g}")
+    quick = getattr(arguments, "quick", False)
     with collecting_notes() as notes:
         glacier = " ".join(arguments.glacier)
         plan = plan_glacier(
-            glacier, arguments.years, arguments.season, arguments.source, arguments.max_scenes
+            glacier,
+            arguments.years,
+            arguments.season,
+            arguments.source,
+            arguments.max_scenes,
+            quick,
         )
         if arguments.plan:
             return
@@ -91,8 +97,11 @@ def solve_glacier(arguments: argparse.Namespace) -> None:
         located = masks.assign_attrs(crs=grid_crs(plan.scenes.grid).to_wkt())
         stakes = stake_report.find_stakes(arguments.stakes, None, located)
         other = _given_map(arguments, located)
-        arguments.output = arguments.output or key_of(plan.glacier.name)
+        arguments.output = arguments.output or key_of(plan.glacier.name) + (
+            "-preview" if quick else ""
+        )
         with holding(Path(arguments.output)):
+            plan.require_disk(Path(arguments.output))
             cube = load_planned(plan, masks=masks)
             table = plan.scenes.table
             context = replace(describe_cube(cube), notes=notes, other_map=other or _itslive(plan))

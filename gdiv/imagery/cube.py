@@ -8,7 +8,7 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 
 from gdiv.catalog import Source
-from gdiv.imagery.grid import map_scale
+from gdiv.imagery.grid import MAP_SCALE, lazy_if_large, map_scale
 from gdiv.imagery.stac.assets import classify, load_asset
 from gdiv.imagery.stac.items import PARTS, RESAMPLED, is_synthetic, read_id
 
@@ -127,7 +127,7 @@ def label_scenes(
         offset=("scene", used.offset.to_numpy(float)),
     )
     if not is_synthetic(items):  # the map plane of a twin is its ground
-        cube = cube.assign_coords(map_scale=map_scale(grid).variable)
+        cube = cube.assign_coords(map_scale=(("y", "x"), lazy_if_large(map_scale, grid), MAP_SCALE))
     # Store the source, so that an interrupted load resumes only with the same inputs.
     return cube.assign_attrs(
         spacing=abs(grid.resolution.x),

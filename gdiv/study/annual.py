@@ -1,14 +1,23 @@
 """The velocity of a study over all its years: from mosaics of pairs, and from the whole stack."""
 
+import warnings
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.errors import counted
+from gdiv.imagery.cube import scene_items
+from gdiv.imagery.fetching.archive_stack import ArchiveStack
+from gdiv.imagery.fetching.stack_cube import most_scenes_of
+from gdiv.imagery.files.locations import stored_file
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
+from gdiv.imagery.stac.items import parts_of
+from gdiv.images.arrays import Mask
 from gdiv.study.published import CHAIN
-from gdiv.study.stack_scenes import reading_stack
+from gdiv.study.stored.solving import remove_checkpoints, solve_into
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
 from gdiv.validation.comparison import ERRORS, UNFILTERED, add_errors_to_all
@@ -17,9 +26,8 @@ from gdiv.validation.stakes import compare_with_stakes, score_matchers, score_st
 from gdiv.velocity.flags import PAIR_FLAGS
 from gdiv.velocity.mosaic import combine_displacements, speed
 from gdiv.velocity.stack import STACK
-from gdiv.velocity.stack.checkpoints import CHECKPOINTS, remove_blocks
 from gdiv.velocity.stack.notes import ENOUGH_SEASONS
-from gdiv.velocity.stack.product import annual_velocity, velocity_from_stack
+from gdiv.velocity.stack.product import annual_velocity
 
 if TYPE_CHECKING:
     from bokeh.models import Column
@@ -141,12 +149,37 @@ def solve_stack(study: Study) -> xr.Dataset:
     if (elevation := study.elevation_on(study.grid)) is not None:
         masks["elevation"] = (("y", "x"), elevation)
     max_speed = SPEED_MARGIN * study.glacier.speed[1]
-    checkpoints = study.folder / CHECKPOINTS
-    with reading_stack(study) as cube:
-        located = cube.assign_attrs(crs=study.glacier.crs)
-        velocity = velocity_from_stack(located, masks, max_speed=max_speed, checkpoints=checkpoints)
-        remove_blocks(checkpoints)
-        return velocity.assign_attrs(scenes=" ".join(cube.scene.values.tolist()))
+    scenes = _fetch_scenes(study, masks.glacier.values)
+    cube = (scenes.open() if scenes else study.open("cube")).assign_attrs(crs=study.glacier.crs)
+    cube = cube.assign({name: layer.variable for name, layer in masks.items()})
+    names = {"scenes": " ".join(cube.scene.values.tolist())}
+    velocity = solve_into(study.folder, cube, names, max_speed=max_speed).velocity.compute()
+    remove_checkpoints(study.folder)
+    if scenes and study.source.kind != "stac":  # the user has the files
+        scenes.forget()
+    return velocity
+
+
+def _fetch_scenes(study: Study, ice: Mask) -> ArchiveStack | None:
+    """Fetch the scenes that notebook 01 could read; None if their files are gone."""
+    readable = study.open("scenes").dropna(subset="offset").assign(verdict="use")
+    joined = scene_items(study.open("items"), readable).values()
+    items = [tile for item in joined for tile in parts_of(item)]
+    links = (item["assets"][study.source.image]["href"] for item in items)
+    if not any("://" in link or stored_file(Path(link)).exists() for link in links):
+        warnings.warn(
+            "the files of the scenes are gone, so the stack has only the clear scenes and the one "
+            "band of the stored cube; restore them for a better result",
+            stacklevel=3,
+        )
+        return None
+    scenes = ArchiveStack(items, study.source, study.glacier, study.grid, ice)
+    scenes.screen(most_scenes_of(study.source))
+    scenes.fetch()
+    print(
+        f"the stack has {counted(len(scenes.used), 'scene')} in {', '.join(scenes.bands.values())}"
+    )
+    return scenes
 
 
 def stack_product(study: Study) -> xr.Dataset:

@@ -3,7 +3,6 @@
 import json
 import warnings
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -16,8 +15,9 @@ from gdiv.base.files import hash_parts
 from gdiv.base.parallel import load_in_task
 from gdiv.catalog import services_of
 from gdiv.imagery.elevation import ElevationError, read_elevation
-from gdiv.imagery.fetching.cached import DAMAGE, FOLDER, write_arrays
+from gdiv.imagery.fetching.cached import FOLDER
 from gdiv.imagery.fetching.stack_cube import MAX_SCENES
+from gdiv.imagery.files.cache import read_array, write_arrays
 from gdiv.imagery.files.locations import cache_folder
 from gdiv.imagery.grid import grid_crs
 from gdiv.imagery.inventory.finding import FoundGlacier, Place
@@ -38,7 +38,7 @@ from gdiv.velocity.stack.product import velocity_from_stack
 #: Fraction of the ice of the fullest scene that the background of a map must show. Chosen by eye.
 NEARLY_ALL = 0.9
 #: Attributes of a cube that its velocity keeps.
-PROVENANCE = ("glacier_name", "rgi_id", "outline", "imagery", "scenes")
+PROVENANCE = ("glacier_name", "rgi_id", "outline", "imagery", "scenes", "preview")
 
 
 def velocity_of_glacier(
@@ -151,7 +151,7 @@ def load_planned(
     masks = mask_planned(plan) if masks is None else masks
     water = scenes.screen(plan.max_scenes)
     if fetch:
-        size = scenes.missing_bytes(list(scenes.bands))
+        size = plan.estimate_bytes()
         print(f"{counted(len(scenes.used), 'useful scene')}, {size / 1e6:.1f} MB to read")
         scenes.fetch()
     cube = scenes.open().assign(masks.assign(stable=masks.stable & ~water))
@@ -162,10 +162,17 @@ def load_planned(
     if is_synthetic(list(scenes.items.values())):
         cube.attrs |= MARKS
         imagery = MARKS["description"]
+    if scenes.preview:
+        cube.attrs["preview"] = (
+            f"this is a preview from {len(scenes.used)} scenes with pixels of "
+            f"{scenes.grid.affine.a:g} m, which miss narrow and slow ice; for the full result, "
+            "leave out --quick"
+        )
+        warnings.warn(cube.attrs["preview"], stacklevel=2)
     return cube.assign_attrs(
         crs=grid_crs(scenes.grid).to_wkt(),
         glacier_name=plan.glacier.name,
-        title=plan.glacier.label,
+        title=f"Preview of {plan.glacier.label}" if scenes.preview else plan.glacier.label,
         rgi_id=plan.glacier.identifier,
         outline=plan.glacier.credit,
         imagery=imagery,
@@ -233,9 +240,8 @@ def _default_elevation(plan: GlacierPlan) -> Image | None:
     if not location:
         return None
     file = cache_folder(FOLDER) / f"{hash_parts(location, repr(grid))[:32]}.npz"
-    if "://" in location:
-        with suppress(*DAMAGE), file.open("rb") as stored:
-            return np.load(stored)["elevation"]
+    if "://" in location and (stored := read_array(file, "elevation")) is not None:
+        return stored
     try:
         elevation = read_elevation(location, plan.entry, grid)
     except ElevationError as error:  # the velocities do not depend on it

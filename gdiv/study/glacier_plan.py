@@ -1,15 +1,16 @@
 """Plan the stack of any glacier before a pixel is read: its outline, seasons, source and cost."""
 
+import shutil
 import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
+from pathlib import Path
 from typing import Any
 
 from pydantic import ValidationError
 
 from gdiv.base.errors import StudyError, counted
-from gdiv.base.parallel import FEW_THREADS, count_cores
 from gdiv.catalog import Glacier, Season, Source, load_catalog, services_of
 from gdiv.imagery.fetching.archive_stack import ArchiveStack
 from gdiv.imagery.fetching.by_place import (
@@ -19,9 +20,9 @@ from gdiv.imagery.fetching.by_place import (
     recent_years,
 )
 from gdiv.imagery.fetching.cached import FOLDER
-from gdiv.imagery.fetching.stack_cube import MAX_SCENES
+from gdiv.imagery.fetching.stack_cube import MAX_SCENES, PREVIEW_SCENES
+from gdiv.imagery.files.cache import require_room
 from gdiv.imagery.files.locations import cache_folder
-from gdiv.imagery.files.reprojection import CHUNK
 from gdiv.imagery.inventory.finding import (
     FoundGlacier,
     Place,
@@ -34,18 +35,15 @@ from gdiv.imagery.local.pair import masks_of
 from gdiv.imagery.outlines import middle_of_years
 from gdiv.imagery.stac.archive import SceneError, find_items
 from gdiv.imagery.stac.items import is_synthetic
+from gdiv.study import stack_cost
 from gdiv.study.opening import resolve_source
 
 #: Ground around the ice that the tiles of a scene should cover, m: the 40 pixels that a stack uses.
 SEARCHED = 400.0
 #: The first year of Landsat.
 EARLIEST = 1972
-#: Assumed rate of a download, bytes per second; a modest line of 40 Mbit/s.
-DOWNLOAD_RATE = 5e6
-#: Processor time of a stack with its files, seconds: fixed, and per megapixel of each scene.
-#: Rounded from the Rhone Glacier.
-FIXED_SECONDS = 15.0
-SCENE_SECONDS = 6.0
+#: Duration from which a plan suggests a preview, seconds.
+LONG = 600
 
 
 @dataclass(frozen=True)
@@ -57,17 +55,26 @@ class GlacierPlan:
     scenes: ArchiveStack
     max_scenes: int
 
-    @property
-    def most_scenes(self) -> int:
-        """Number of scenes if none is overcast."""
-        return int(self.scenes.used.season_year.value_counts().clip(upper=self.max_scenes).sum())
-
     def estimate_bytes(self) -> float:
         """Estimate the bytes to download if no scene is overcast."""
-        scenes = self.scenes
-        masks = scenes.missing_bytes([role for role in scenes.assets if role == "mask"])
-        share = self.most_scenes / len(scenes.used)
-        return masks + share * scenes.missing_bytes(list(scenes.bands))
+        return self.scenes.estimate_bytes(self.max_scenes)[0]
+
+    def estimate_results(self) -> float:
+        """Estimate the bytes of the output folder."""
+        return stack_cost.estimate_results(
+            int(self.scenes.ice.sum()), self.scenes.used.season_year.nunique()
+        )
+
+    def require_disk(self, folder: Path) -> None:
+        """Raise an error unless the cache and an existing output folder have room."""
+        results, free = self.estimate_results(), shutil.disk_usage(folder).free
+        if results > free:
+            raise StudyError(
+                f"the results need {_format_size(results)}, but {folder} has {_format_size(free)}; "
+                "free some space, or name another folder: -o DIR"
+            )
+        shares_disk = folder.stat().st_dev == cache_folder().stat().st_dev
+        require_room(self.scenes.estimate_bytes(self.max_scenes)[1] + results * shares_disk)
 
 
 def plan_glacier(
@@ -76,6 +83,7 @@ def plan_glacier(
     season: Sequence[str] | None = None,
     source: str = "",
     max_scenes: int = MAX_SCENES,
+    quick: bool = False,
 ) -> GlacierPlan:
     """Find a glacier and its scenes, and print each choice; the arguments are `open_glacier`'s."""
     if max_scenes < 1:
@@ -93,7 +101,8 @@ def plan_glacier(
     reason = "as given" if season else climate.name
     print(f"seasons: {first} to {last}, from {days.start} to {days.end} ({reason})", flush=True)
     entry = _describe(glacier, days, first, last)
-    plan = GlacierPlan(glacier, entry, _search(glacier, entry, sources), max_scenes)
+    max_scenes = min(max_scenes, PREVIEW_SCENES) if quick else max_scenes
+    plan = GlacierPlan(glacier, entry, _search(glacier, entry, sources, quick), max_scenes)
     print(_format_costs(plan), flush=True)
     return plan
 
@@ -163,21 +172,23 @@ def _describe(glacier: FoundGlacier, season: Season, first: int, last: int) -> G
         raise StudyError(f"the outline's {reason}; for many glaciers, use gdiv region") from None
 
 
-def _search(glacier: FoundGlacier, entry: Glacier, sources: list[Source]) -> ArchiveStack:
+def _search(
+    glacier: FoundGlacier, entry: Glacier, sources: list[Source], quick: bool
+) -> ArchiveStack:
     """Scenes of the first source that responds, and shows the glacier on two dates."""
     source, *others = sources
     print(f"source:  {source.label}", flush=True)
     try:
         items = find_items(source, entry, entry.years.spanned)
-        grid = grid_around(glacier.outline, items, source.image, int(entry.crs))
+        grid = grid_around(glacier.outline, items, source.image, int(entry.crs), 2 if quick else 1)
         ice = masks_of(glacier.outline, None, grid, 0, warn=False).glacier.values
-        return ArchiveStack(items, source, entry, grid, ice)
+        return ArchiveStack(items, source, entry, grid, ice, preview=quick)
     except SceneError as error:
         if not others:
             raise
         reason = str(error).partition(";")[0]  # without its advice
         warnings.warn(f"{reason}; trying the next source", stacklevel=2)
-        return _search(glacier, entry, others)
+        return _search(glacier, entry, others, quick)
 
 
 def _format_costs(plan: GlacierPlan) -> str:
@@ -186,18 +197,28 @@ def _format_costs(plan: GlacierPlan) -> str:
     counts = scenes.used.season_year.value_counts()
     by_year = ", ".join(f"{year}: {counts.get(year, 0)}" for year in plan.entry.years.spanned)
     kind = " synthetic, not satellite data," if is_synthetic(list(scenes.items.values())) else ""
-    pixels = min(grid.width * grid.height, len(scenes.chunks) * CHUNK**2)
-    cores = min(count_cores(), FEW_THREADS)
-    solving = FIXED_SECONDS + SCENE_SECONDS * plan.most_scenes * pixels / 1e6 / cores
-    size = plan.estimate_bytes()
+    count = scenes.count_scenes(plan.max_scenes)
+    solving = stack_cost.on_this_machine(stack_cost.estimate_seconds(int(scenes.ice.sum()), count))
+    size, cached = scenes.estimate_bytes(plan.max_scenes)
+    reading = size / stack_cost.DOWNLOAD_RATE
+    memory = stack_cost.estimate_memory(scenes.ice, count, len(scenes.bands))
+    is_long = reading + solving > LONG and not scenes.preview
+    advice = "\nfor a preview in about a tenth of that time, add --quick" if is_long else ""
     return (
         f"scenes:  {len(scenes.used)}{kind} in {', '.join(scenes.bands.values())} ({by_year})\n"
         f"grid:    {grid.width} x {grid.height} pixels of {grid.affine.a:g} m in {grid.crs}\n"
         f"to read: about {size / 1e6:.1f} MB, less under cloud; cache in {cache_folder(FOLDER)}\n"
-        f"time:    about {_format_time(size / DOWNLOAD_RATE)} to read at "
-        f"{DOWNLOAD_RATE / 1e6:g} MB/s, and {_format_time(solving)} to solve on idle cores; "
-        "fast ice takes longer"
+        f"disk:    about {_format_size(cached)} in the cache, "
+        f"and {_format_size(plan.estimate_results())} of results\n"
+        f"memory:  about {_format_size(memory)}\n"
+        f"time:    about {_format_time(reading)} to read at {stack_cost.DOWNLOAD_RATE / 1e6:g} "
+        f"MB/s, "
+        f"and {_format_time(solving)} to solve on idle cores; fast ice takes longer{advice}"
     )
+
+
+def _format_size(size: float) -> str:
+    return f"{size / 1e6:.0f} MB" if size < 1e9 else f"{size / 1e9:.1f} GB"
 
 
 def _format_time(seconds: float) -> str:

@@ -29,7 +29,7 @@ from gdiv.velocity.products import CHANGE_LAYERS, FILL, encode_as_cf
 #: Attributes repeated in every file.
 REPEATED_ATTRIBUTES = (
     "title", "description", "synthetic", "source", "licence", "date_start", "date_end", "matcher",
-    "resampled",
+    "resampled", "preview",
 )  # fmt: skip
 #: TIFF tags of attributes; other attributes become tags of the same name.
 TIFF_TAGS = {

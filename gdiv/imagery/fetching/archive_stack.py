@@ -2,9 +2,9 @@
 
 import sys
 import warnings
-from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterator
 from functools import partial
+from multiprocessing.pool import ThreadPool
 from typing import Any, TypeVar
 
 import dask.array as da
@@ -14,19 +14,30 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 from tqdm import tqdm
 
-from gdiv.base.errors import counted, listed
+from gdiv.base.errors import check_limit, counted, listed
 from gdiv.base.files import hash_parts
 from gdiv.catalog import Glacier, Source
 from gdiv.imagery.cube import apply_mask, label_scenes, scene_items
-from gdiv.imagery.fetching.cached import CachedAsset, UnreadableError, chunks_near, window_of
+from gdiv.imagery.fetching.by_place import find_corner
+from gdiv.imagery.fetching.cached import CachedAsset, UnreadableError
+from gdiv.imagery.fetching.lattice import Lattice
 from gdiv.imagery.fetching.stack_cube import choose_bands, find_useless, label_stack
+from gdiv.imagery.files.cache import require_room
 from gdiv.imagery.files.reprojection import CHUNK, Window
 from gdiv.imagery.grid import pixel_centres
 from gdiv.imagery.judging.verdicts import WORKERS, screen_acquisitions
 from gdiv.imagery.masks import MIN_WATER_FRACTION
 from gdiv.imagery.stac.archive import SceneError
-from gdiv.imagery.stac.assets import MASK_VOID, asset_bytes, classify
-from gdiv.imagery.stac.items import choose_offset, parse_item, parts_of, read_id
+from gdiv.imagery.stac.assets import BAND_BYTES, asset_bytes, classify
+from gdiv.imagery.stac.items import (
+    OVERVIEW,
+    PARTS,
+    RESAMPLED,
+    choose_offset,
+    parse_item,
+    parts_of,
+    read_id,
+)
 from gdiv.images.arrays import Image, Mask
 
 Result = TypeVar("Result")
@@ -40,7 +51,8 @@ NO_ICE = "has no data over the glacier"
 class ArchiveStack:
     """Scenes over some ice. Each step drops scenes from `table`, that of `gdiv.judge_scenes`.
 
-    Only chunks near the ice are read, or those near the `wanted` pixels.
+    Only squares near the ice are read, or those near the `wanted` pixels. A `preview` reads one
+    band from the overviews of the files, on a grid with pixels of twice their size.
     """
 
     def __init__(
@@ -51,57 +63,90 @@ class ArchiveStack:
         grid: GeoBox,
         ice: Mask,
         wanted: Mask | None = None,
+        preview: bool = False,
     ) -> None:
         self.source = source
         self.grid = grid
         self.ice = ice
-        self.chunks = chunks_near(ice if wanted is None else wanted)
-        self.table = screen_acquisitions(items, source, glacier, grid)
+        self.preview = preview
+        wanted = ice if wanted is None else wanted
+        corners = find_corner(items, source.image, grid), (grid.affine.c, grid.affine.f)
+        self._lattices = [Lattice(grid, wanted, corner) for corner in corners]
+        self.lattice = self._lattices[0]
+        self.table = screen_acquisitions(
+            items, source, glacier, grid.zoom_out(0.5) if preview else grid
+        )
         self._require_two_dates()
         self.items = scene_items(items, self.table)
         self.bands = choose_bands(list(self.items.values()), source)
+        if preview:
+            self.bands = {"image": source.image}
         self.assets = dict(self.bands)
         if source.mask and all(source.mask in each["assets"] for each in self.items.values()):
             self.assets["mask"] = source.mask
-        self._sizes: dict[str, float] = {}
+        self._sizes: dict[tuple[object, ...], float] = {}
+        self._cached: dict[tuple[str, str], CachedAsset] = {}
 
     @property
     def used(self) -> pd.DataFrame:
         """The rows of the scenes that remain."""
         return self.table[self.table.verdict == "use"]
 
-    def missing_bytes(self, roles: Sequence[str]) -> float:
-        """Estimate the bytes of some assets that are not in the cache, from a few headers."""
-        rows, columns = self.grid.shape.yx
-        parts = [
-            self.grid[y.start : min(y.stop, rows), x.start : min(x.stop, columns)]
-            for y, x in map(window_of, self.chunks)
+    def count_scenes(self, max_scenes: int) -> int:
+        """Count the scenes if none is overcast, and raise a `LimitError` if they are too many."""
+        count = int(self.used.season_year.value_counts().clip(upper=max_scenes).sum())
+        check_limit("pixels times scenes", self.ice.size * count, "the stack")
+        return count
+
+    def estimate_bytes(self, max_scenes: int) -> tuple[float, float]:
+        """Estimate the bytes to download and to add to the cache, if no scene is overcast."""
+        share = self.count_scenes(max_scenes) / len(self.used)
+        sizes = [
+            self._missing_bytes(role) * (1 if role == "mask" else share) for role in self.assets
         ]
-        total = 0.0
-        for role in roles:
-            assets = (self._asset(name, role) for name in self.used.id)
-            tiles = [t for asset in assets if not asset.path.exists() for t in parts_of(asset.item)]
-            if role not in self._sizes:
-                name = self.assets[role]
-                self._sizes[role] = asset_bytes(tiles, name, self.source, self.grid, parts=parts)
-            total += len(tiles) * self._sizes[role]
-        return total
+        download, disk = np.sum(sizes, 0).tolist()
+        return download, disk
+
+    def _missing_bytes(self, role: str) -> Any:
+        """Estimate both for one asset of all scenes, from a few headers."""
+        assets = [self._asset(name, role) for name in self.used.id]
+        missing = {asset: squares for asset in assets if (squares := asset.missing())}
+        squares = sorted({square for each in missing.values() for square in each})
+        tiles = [tile for asset in missing for tile in parts_of(asset.item)]
+        key = (role, *squares)
+        if key not in self._sizes:
+            parts = [self.lattice.grid_of(square) for square in squares]
+            self._sizes[key] = asset_bytes(
+                tiles, self.assets[role], self.source, self.grid, parts=parts
+            )
+        count = sum(map(len, missing.values()))
+        download = len(tiles) * self._sizes[key] * count / max(len(missing) * len(squares), 1)
+        # The cache compresses like the archive, but omits the squares of a block that are far away.
+        return np.array([download, min(download, count * CHUNK**2 * BAND_BYTES)])
 
     def screen(self, max_scenes: int) -> Mask:
         """Read the small classifications, drop the useless scenes, and return the usual water."""
+        self.count_scenes(max_scenes)
         clear_count, water_count = np.zeros((2, *self.ice.shape), np.uint16)
         if "mask" in self.assets:
-            for row, (clear, water) in self._each_scene(self._classify, "clouds"):
-                self.table.loc[row, "clear"] = clear[self.ice].mean()
-                clear_count += clear
-                water_count += water & clear
+            ice = max(np.count_nonzero(self.ice), 1)
+            for row, mask in self._each_scene(partial(self._fetch_asset, role="mask"), "clouds"):
+                clear_ice = 0
+                for square in self.lattice.squares:
+                    window = self.lattice.window(square)
+                    clear, _, water = classify(mask.read(square), self.source.mask_kind)
+                    clear_ice += int(np.count_nonzero(clear & self.ice[window]))
+                    clear_count[window] += clear
+                    water_count[window] += water & clear
+                self.table.loc[row, "clear"] = clear_ice / ice
         for row, reason in find_useless(self.used, "mask" in self.assets, max_scenes).items():
             self._drop(row, reason)
         self._require_two_dates()
-        return water_count >= np.maximum(MIN_WATER_FRACTION * clear_count, 1)
+        return (water_count > 0) & (water_count >= np.float32(MIN_WATER_FRACTION) * clear_count)
 
     def fetch(self) -> None:
         """Bring all bands into the cache, and drop the scenes that show nothing."""
+        require_room(self.estimate_bytes(len(self.used))[1])
         for row, has_ice in self._each_scene(self._fetch_scene, "images"):
             if not has_ice:
                 self._drop(row, NO_ICE)
@@ -110,8 +155,14 @@ class ArchiveStack:
             self.table.loc[row, ["offset", "offset_reason"]] = _find_offset(image)
         self._require_two_dates()
 
+    def forget(self) -> None:
+        """Remove these scenes from the cache."""
+        for asset in self._cached.values():
+            for square in self.lattice.squares:
+                asset.path(square).unlink(missing_ok=True)
+
     def open(self) -> xr.Dataset:
-        """Open the cube of `load_stack_cube`, NaN far from the ice; it reads through the cache."""
+        """Open ``reflectance`` (scene, band, y, x), NaN far from the ice, through the cache."""
         rows = self.used
         reflectance = self._open_assets(rows, list(self.bands))
         items = [self.items[name] for name in rows.id]
@@ -131,49 +182,61 @@ class ArchiveStack:
         is_mask = roles == ["mask"]
         scenes = [[self._asset(name, role) for role in roles] for name in rows.id]
         shape = (len(scenes), len(roles), *self.ice.shape)
-        token = hash_parts(*(asset.key for scene in scenes for asset in scene))
+        token = hash_parts(
+            repr((self.grid, self.lattice.squares)),
+            *(asset.key for scene in scenes for asset in scene),
+        )
         lazy = da.map_blocks(
             partial(_read_chunk, scenes),
             name=f"scenes-{token}",
-            chunks=da.core.normalize_chunks((1, 1, CHUNK, CHUNK), shape),
+            chunks=da.core.normalize_chunks((1, 1, *self.lattice.chunks), shape),
             meta=np.empty((0,) * len(shape), np.uint16 if is_mask else np.float32),
         )
         return xr.DataArray(lazy, pixel_centres(self.grid), ("time", "band", "y", "x"))
 
     def _asset(self, name: str, role: str) -> CachedAsset:
-        item = self.items[name]
-        return CachedAsset(item, self.source, role, self.assets[role], self.grid, self.chunks)
+        if (name, role) not in self._cached:
+            item = self.items[name]
+            if self.preview and role != "mask":
+                first, *others = (
+                    tile | {RESAMPLED: True, OVERVIEW: True} for tile in parts_of(item)
+                )
+                item = first | {PARTS: others}
+            self._cached[name, role] = CachedAsset(
+                item, self.source, role, self.assets[role], self._lattices
+            )
+        return self._cached[name, role]
 
-    def _classify(self, name: str) -> Mask:
-        mask = self._asset(name, "mask")
-        layers = np.zeros((2, *self.ice.shape), bool)
-        for chunk in self.chunks:
-            clear, _, water = classify(mask.read(chunk), self.source.mask_kind)
-            layers[:, *window_of(chunk)] = clear, water
-        return layers
+    def _fetch_asset(self, name: str, role: str) -> CachedAsset:
+        asset = self._asset(name, role)
+        for square in asset.missing():
+            if not asset.path(square).exists():
+                asset.read(square)
+        return asset
 
     def _fetch_scene(self, name: str) -> bool:
-        image, *colours = (self._asset(name, role) for role in self.bands)
-        on_ice = (image.read(chunk)[self.ice[window_of(chunk)]] for chunk in self.chunks)
+        image, lattice = self._asset(name, "image"), self.lattice
+        on_ice = (image.read(each)[self.ice[lattice.window(each)]] for each in lattice.squares)
         if not any(np.isfinite(values).any() for values in on_ice):
             return False
-        for colour in colours:
-            colour.read_dark()
+        image.read_dark()
+        for role in self.bands:
+            self._fetch_asset(name, role)
         return True
 
     def _each_scene(self, read: Callable[[str], Result], step: str) -> Iterator[tuple[int, Result]]:
         """Read scenes in parallel, and yield their rows and results; drop unreadable ones."""
         names = self.used.id
         lost = []
-        pool = ThreadPoolExecutor(WORKERS)
+        pool = ThreadPool(WORKERS)  # unlike an executor, it lets Ctrl-C leave a stalled request
         bar = tqdm(
             desc=step, total=len(names), unit="scene", file=sys.stdout, mininterval=1, delay=1
         )
         try:
-            futures = {row: pool.submit(read, name) for row, name in names.items()}
+            futures = {row: pool.apply_async(read, [name]) for row, name in names.items()}
             for done, row in enumerate(names.index, 1):
                 try:
-                    yield row, futures.pop(row).result()
+                    yield row, futures.pop(row).get()
                 except UnreadableError as error:
                     self._drop(row, str(error))
                     lost.append(names[row])
@@ -183,9 +246,13 @@ class ArchiveStack:
                             f"and repeat the command, which then resumes, or use another --source"
                         ) from None
                 bar.update()
+        except Exception:
+            pool.terminate()
+            pool.join()  # no thread may write after the error
+            raise
         finally:
             bar.close()
-            pool.shutdown(cancel_futures=True)
+            pool.terminate()
         if lost:
             warnings.warn(f"left out as unreadable: {listed(lost)}", stacklevel=2)
 
@@ -211,9 +278,8 @@ def _read_chunk(scenes: list[list[CachedAsset]], block_info: dict[None, Any]) ->
     scene, band, row, column = block["chunk-location"]
     asset = scenes[scene][band]
     is_mask = asset.role == "mask"
-    if (row, column) not in asset.chunks:
-        void = np.uint16(MASK_VOID[asset.source.mask_kind]) if is_mask else np.float32(np.nan)
-        return np.full(block["chunk-shape"], void)
+    if (row, column) not in asset.lattice.squares:
+        return np.full(block["chunk-shape"], asset.void)
     try:
         numbers = asset.read((row, column))[None, None]
         if is_mask:

@@ -12,7 +12,7 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import check_limit
 from gdiv.catalog import Season
 from gdiv.imagery.files.rasters import utm_code
-from gdiv.imagery.grid import Box, dictionary, read_epsg, read_transform, same_zone
+from gdiv.imagery.grid import Box, dictionary, grid_crs, read_epsg, read_transform, same_zone
 from gdiv.imagery.stac.archive import SceneError
 
 
@@ -69,11 +69,16 @@ def choose_projection(longitude: float, latitude: float) -> int:
 
 
 def grid_around(
-    outline: gpd.GeoDataFrame, items: list[dict[str, Any]], asset: str, preferred: int
+    outline: gpd.GeoDataFrame,
+    items: list[dict[str, Any]],
+    asset: str,
+    preferred: int,
+    factor: int = 1,
 ) -> GeoBox:
     """Make a grid of the scenes' own pixels around an outline, if possible in a `preferred` CRS.
 
-    It does not depend on which scene comes first, so that further years can use the same cache.
+    With a `factor`, its pixels are those of an overview. It does not depend on which scene comes
+    first, so that further years can use the same cache.
     """
     placed = [
         (epsg, transform, item)
@@ -87,7 +92,7 @@ def grid_around(
         )
     native = [each for each in placed if same_zone(each[0], preferred)]
     lattices = Counter(
-        (epsg, step, left % step, top % step)
+        (epsg, factor * step, left % (factor * step), top % (factor * step))
         for epsg, (step, _, left, _, _, top), _ in native or placed
     )
     epsg, step, *origin = lattices.most_common(1)[0][0]
@@ -102,6 +107,15 @@ def grid_around(
     grid = GeoBox.from_bbox((*low, *high), epsg, resolution=step, tight=True)
     check_limit("pixels", grid.width * grid.height, "the outline with its surroundings")
     return grid
+
+
+def find_corner(items: list[dict[str, Any]], asset: str, grid: GeoBox) -> tuple[float, float]:
+    """Find the corner of the westernmost scene in the CRS of a grid, or else the grid's."""
+    epsg = grid_crs(grid).epsg
+    transforms = (read_transform(item, asset) for item in items if read_epsg(item) == epsg)
+    return min(
+        ((each[2], each[5]) for each in transforms if each), default=(grid.affine.c, grid.affine.f)
+    )
 
 
 def _extent(item: dict[str, Any], asset: str, transform: list[float]) -> shapely.Geometry | None:

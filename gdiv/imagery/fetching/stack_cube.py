@@ -14,13 +14,10 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.files import hash_parts
 from gdiv.catalog import Source
-from gdiv.imagery.cube import label_scenes, scene_items
+from gdiv.imagery.cube import label_scenes
 from gdiv.imagery.files.reprojection import PixelError, locate_pixels
-from gdiv.imagery.judging.metadata import Candidate, drop_duplicates
-from gdiv.imagery.judging.pixels import Inspection
 from gdiv.imagery.local.stack import FURTHER_BANDS
-from gdiv.imagery.stac.assets import load_asset
-from gdiv.imagery.stac.items import parse_item, parts_of
+from gdiv.imagery.stac.items import parts_of
 
 #: Clear part of the glacier below which a scene is overcast. It is low, so that a bare tongue keeps
 #: a scene whose snow is classified as cloud.
@@ -31,29 +28,13 @@ MIN_SCENES = 4
 #: Scenes of a season, which bound the memory. Sentinel-2 passes the Alps up to 56 times in one,
 #: often above cloud, but the Arctic several times a day.
 MAX_SCENES = 30
+#: The same in a preview.
+PREVIEW_SCENES = 4
 
 
-def load_stack_cube(
-    items: list[dict[str, Any]], scenes: pd.DataFrame, source: Source, grid: GeoBox
-) -> xr.Dataset:
-    """Load all useful scenes lazily, as ``reflectance`` (scene, band, y, x).
-
-    `scenes` is the table of `gdiv.judge_scenes`. The coordinates are those of `gdiv.load_cube`.
-    """
-    # A scene has an offset if its pixels were read and show the glacier, whatever its verdict.
-    readable = scenes[scenes.offset.notna()]
-    by_id = scene_items(items, readable.assign(verdict="use"))
-    rows = readable[readable.id.isin(_one_per_acquisition(readable, by_id, source))]
-    is_classified = all(source.mask in by_id[name]["assets"] for name in rows.id)
-    limit = MAX_SCENES if source.kind == "stac" else len(rows)  # the user has chosen local files
-    rows = rows.drop(index=list(find_useless(rows, is_classified, limit)))
-    chosen = [by_id[name] for name in rows.id]
-    bands = choose_bands(chosen, source)
-    layers = [load_asset(chosen, source, role, grid) for role in bands]
-    numbers = xr.concat(layers, "band", coords="minimal", compat="override").transpose("time", ...)
-    offset = xr.DataArray(rows.offset.to_numpy(np.float32), dims="time")
-    reflectance = numbers * np.float32(source.scale) + offset
-    return label_stack(reflectance, bands, rows, chosen, source, grid)
+def most_scenes_of(source: Source) -> int:
+    """Limit the scenes of a season, unless the user has chosen them as files."""
+    return MAX_SCENES if source.kind == "stac" else np.iinfo(np.int32).max
 
 
 def label_stack(
@@ -93,24 +74,6 @@ def further_assets(source: Source) -> dict[str, str]:
     """Name the assets, by colour, that a stack adds to the image if the scenes have them."""
     assets = {colour: asset for colour, asset in source.colour.items() if asset != source.image}
     return {colour: assets[colour] for colour in FURTHER_BANDS if colour in assets}
-
-
-def _one_per_acquisition(
-    scenes: pd.DataFrame, by_id: dict[str, dict[str, Any]], source: Source
-) -> set[str]:
-    """Identifiers without duplicates, whose shared noise would look like a perfect match."""
-    candidates = []
-    for name, no_data, resampled in zip(
-        scenes.id, scenes.no_data, scenes.resampled.fillna(""), strict=True
-    ):
-        scene = parse_item(by_id[name], source.image)
-        inspection = Inspection(no_data=no_data)
-        candidates.append(
-            Candidate(by_id[name], scene, None, inspection=inspection, resampled=resampled)
-        )
-    # Versions of an acquisition have the same clouds, so their classifications are ignored.
-    drop_duplicates(candidates)
-    return {candidate.scene.id for candidate in candidates if not candidate.reason}
 
 
 def choose_bands(items: list[dict[str, Any]], source: Source) -> dict[str, str]:

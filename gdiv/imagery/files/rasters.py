@@ -1,6 +1,7 @@
 """Open rasters in the formats of scenes, check their pixels, and choose their grid in metres."""
 
 import math
+import os
 import shlex
 import warnings
 from collections import Counter
@@ -88,11 +89,14 @@ class GridError(PairError):
 
 
 @contextmanager
-def open_raster(path: str | Path, any_format: bool = False) -> Iterator[DatasetReader]:
+def open_raster(
+    path: str | Path, any_format: bool = False, overview: bool = False
+) -> Iterator[DatasetReader]:
     """Open a GeoTIFF or JPEG 2000, or a local file with an ending of `OTHER_DRIVERS`.
 
     `path` may be a URL, a member of an archive (``a.zip/b.tif``) or a variable (``a.nc/B08``).
-    `any_format` is for files that the user has named, and allows all formats of GDAL.
+    `any_format` is for files that the user has named, and allows all formats of GDAL. `overview`
+    opens the one with half the resolution, if the file has it.
     """
     text = str(path)
     remote = text.startswith(("https://", "http://", "/vsicurl", "s3://"))
@@ -100,7 +104,11 @@ def open_raster(path: str | Path, any_format: bool = False) -> Iterator[DatasetR
     settings = getenv() if hasenv() else {}
     # rasterio adds the user's keys to the settings, but refuses them as arguments.
     settings = {key: value for key, value in settings.items() if key not in AWS_KEYS}
-    options = REMOTE_OPTIONS | settings | ALONE if remote else LOCAL_OPTIONS | FORMAT_OPTIONS
+    options = (
+        REMOTE_OPTIONS | own_certificates() | settings | ALONE
+        if remote
+        else LOCAL_OPTIONS | FORMAT_OPTIONS
+    )
     drivers = DRIVERS
     endings = [Path(text.partition("?")[0] if remote else text).suffix]
     if not remote:
@@ -116,8 +124,32 @@ def open_raster(path: str | Path, any_format: bool = False) -> Iterator[DatasetR
         _require_drivers(endings, gdal)
         with _without_position_warning() if "netCDF" in drivers else nullcontext():
             file = rasterio.open(text) if any_format else DatasetReader(text, drivers, False)
+        if overview and file.overviews(1)[:1] == [2]:
+            file.close()
+            file = DatasetReader(text, drivers, False, overview_level=0)
         with file:
             yield file
+
+
+@contextmanager
+def forgetting_damage(link: str) -> Iterator[None]:
+    """After a failed read, make GDAL drop its copy of a file; it would repeat a cut response."""
+    try:
+        yield
+    except (OSError, RuntimeError):
+        if "://" in link or link.startswith("/vsicurl"):
+            once = rasterio.Env(
+                CPL_VSIL_CURL_NON_CACHED="/vsi", GDAL_HTTP_MAX_RETRY="0", GDAL_HTTP_TIMEOUT="5"
+            )
+            with suppress(OSError), once, open_raster(link):
+                pass
+        raise
+
+
+def own_certificates() -> dict[str, str]:
+    """Let GDAL trust the certificates that the user has named for requests or curl."""
+    bundle = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")
+    return {"GDAL_CURL_CA_BUNDLE": bundle} if bundle else {}
 
 
 def _require_drivers(endings: list[str], gdal: rasterio.Env) -> None:

@@ -28,6 +28,7 @@ from gdiv.imagery.files.rasters import (
     check_control,
     crs_name,
     exact_warp,
+    forgetting_damage,
     is_metric,
     metric_grid,
     open_raster,
@@ -236,6 +237,7 @@ def load_aligned(
     resampling: Resampling = Resampling.nearest,
     options: dict[str, str] | None = None,
     fills: list[float] | None = None,
+    overview: bool = False,
 ) -> xr.DataArray:
     """Load one band of each file lazily as ``(time, y, x)``, with `nodata` outside the files.
 
@@ -252,6 +254,7 @@ def load_aligned(
             nodata=nodata,
             resampling=resampling,
             settings=options or {},
+            overview=overview,
             dtype=np.float32,
             chunks=da.core.normalize_chunks(CHUNK, tuple(grid.shape)),
         )
@@ -269,10 +272,15 @@ def _read_block(
     nodata: float,
     resampling: Resampling,
     settings: dict[str, str],
+    overview: bool,
     block_info: dict[None, Any],
 ) -> npt.NDArray[np.float32]:
     block = grid[tuple(slice(*ends) for ends in block_info[None]["array-location"])]
-    with rasterio.Env(**settings), open_raster(file) as opened:
+    with (
+        rasterio.Env(**settings),
+        forgetting_damage(file),
+        open_raster(file, overview=overview) as opened,
+    ):
         # Files do not always state the value of pixels without data; in masks, zero may be a class.
         voids = (0, fill, np.inf, -np.inf, *FILL_VALUES) if np.isnan(nodata) else (nodata,)
         layer = file_layer(opened, band, file, voids)

@@ -6,7 +6,8 @@ from contextlib import suppress
 
 import requests
 
-from gdiv.base.files import hash_parts, read_record, remove, replacing, retry, write_json
+from gdiv.base.files import hash_parts, read_record, remove, retry, write_json
+from gdiv.imagery.files.cache import caching
 from gdiv.imagery.files.locations import cache_folder
 from gdiv.imagery.outlines import TIMEOUT
 
@@ -30,7 +31,8 @@ class RemoteFile(io.RawIOBase):
         if not self.version:
             self._forget()
             retry(lambda: self._request(0, 1))
-            write_json(record, self.version)
+            with caching(record) as partial:
+                write_json(partial, self.version)
 
     def readable(self) -> bool:
         """Confirm that the file can be read."""
@@ -52,7 +54,7 @@ class RemoteFile(io.RawIOBase):
         with suppress(OSError, zlib.error):  # the format has a checksum
             return zlib.decompress(file.read_bytes())
         content = retry(lambda: self._request(start, stop))
-        with replacing(file) as partial:
+        with caching(file) as partial:
             partial.write_bytes(zlib.compress(content, level=0))
         return content
 

@@ -24,7 +24,7 @@ from gdiv.imagery.stac.collections import (
     read_collection,
     remove_signatures,
 )
-from gdiv.imagery.stac.items import FILLED, PARTS, RESAMPLED, read_id, read_moment
+from gdiv.imagery.stac.items import FILLED, OVERVIEW, PARTS, RESAMPLED, read_id, read_moment
 
 if TYPE_CHECKING:
     from pystac_client import Client
@@ -196,7 +196,7 @@ def _require_signatures(items: list[dict[str, Any]], source: Source) -> None:
 def _migrated(item: dict[str, Any]) -> dict[str, Any]:
     """Item in the current version of STAC, or unchanged where pystac cannot read it."""
     # These fields are reserved for scenes in memory; ignore them in archives.
-    item = {key: value for key, value in item.items() if key not in (PARTS, RESAMPLED)}
+    item = {key: value for key, value in item.items() if key not in (PARTS, RESAMPLED, OVERVIEW)}
     try:
         with warnings.catch_warnings(action="ignore"):  # about extensions that gdiv does not read
             current = pystac.Item.from_dict(item)

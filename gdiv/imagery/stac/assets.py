@@ -30,11 +30,12 @@ from gdiv.imagery.files.rasters import (
     OTHER_DRIVERS,
     is_void,
     open_raster,
+    own_certificates,
 )
 from gdiv.imagery.files.reprojection import CHUNK, load_aligned
 from gdiv.imagery.files.signing import sign_link
 from gdiv.imagery.grid import dictionary, grid_crs, pixel_centres, read_epsg
-from gdiv.imagery.stac.items import OWN_SCALE, RESAMPLED, parts_of, read_scaling
+from gdiv.imagery.stac.items import OVERVIEW, OWN_SCALE, RESAMPLED, parts_of, read_scaling
 
 #: Classes of Sentinel-2's scene classification (SCL) that show the ground: shadowed terrain (2),
 #: vegetation, bare ground, water and unclassified (4 to 7), snow and ice (11). No data, saturated,
@@ -120,7 +121,7 @@ def _load_alike(
     epsg = grid_crs(grid).epsg
     resampled = tiles[0].get(RESAMPLED)
     link = tiles[0]["assets"][asset]["href"]
-    options = bucket_options(link) | connection_options(link)
+    options = bucket_options(link) | connection_options(link) | own_certificates()
     dtype: np.dtype = np.dtype(np.uint16 if role == "mask" else np.float32)
     role_nodata = _nodata_of_role(source, role)
     # Classes cannot be interpolated.
@@ -132,7 +133,7 @@ def _load_alike(
             files = [f"/vsicurl?pc_url_signing=yes&url={quote(file, safe='')}" for file in files]
         bands = [int(tile["assets"][asset].get("gdiv:band", 1)) for tile in tiles]
         fills = [float(tile["assets"][asset].get("gdiv:nodata", 0)) for tile in tiles]
-        settings = (grid, dtype, role_nodata, resampling, options, fills)
+        settings = (grid, dtype, role_nodata, resampling, options, fills, OVERVIEW in tiles[0])
         return load_udm2(files, *settings) if is_udm2 else load_aligned(files, bands, *settings)
     import stackstac  # it imports a web server, and commands on local scenes need neither
 
@@ -176,6 +177,7 @@ def _is_unusual(item: dict[str, Any], asset: str, source: Source) -> bool:
     path = Path(fields["href"])
     return (
         read_epsg(item) is None
+        or OVERVIEW in item
         or "gdiv:band" in fields
         or fields.get("gdiv:nodata", 0) not in (0, source.nodata)
         or "{" in fields["href"]
@@ -226,7 +228,7 @@ def _with_grid(item: dict[str, Any], asset: str, grid: GeoBox, epsg: int) -> dic
 def classify(mask: npt.NDArray[Any], kind: str) -> tuple[npt.NDArray[np.bool_], ...]:
     """Mark the clear, the snow or ice, and the water pixels of a mask of a kind in `MASK_VOID`."""
     if kind == "scl":
-        return np.isin(mask, SCL_CLEAR), mask == SCL_SNOW, mask == SCL_WATER
+        return np.any([mask == each for each in SCL_CLEAR], 0), mask == SCL_SNOW, mask == SCL_WATER
     if kind == "udm2":
         return mask > 0, mask == UDM2_SNOW, np.zeros(mask.shape, bool)
     hidden, snow, water = BITS[kind]
@@ -259,15 +261,22 @@ def asset_bytes(
     if measure and not any(map(access_note, links)):
         sample = links[:: max(len(links) // SAMPLED, 1)][:SAMPLED]
         with suppress(Exception):  # any server or file may fail; JPEG 2000 states no sizes
-            return mean(_measure_blocks(link, source, parts or [grid]) for link in sample)
+            return mean(
+                _measure_blocks(link, source, parts or [grid], OVERVIEW in items[0])
+                for link in sample
+            )
     return typical_bytes(grid) * (MASK_BYTES / BAND_BYTES if asset == source.mask else 1)
 
 
-def _measure_blocks(link: str, source: Source, grids: Sequence[GeoBox]) -> int:
+def _measure_blocks(link: str, source: Source, grids: Sequence[GeoBox], overview: bool) -> int:
     """Bytes of the header of a GeoTIFF and of its blocks that some grids touch."""
     if source.signing == "planetary-computer":
         link = sign_link(link)
-    with rasterio.Env(**bucket_options(link)), open_raster(link) as file:
+    with (
+        rasterio.Env(**bucket_options(link)),
+        open_raster(link) as whole,
+        open_raster(link, overview=overview) as file,
+    ):
         if file.driver != "GTiff":
             raise RasterBlockError(file.driver)
         blocks: set[tuple[int, ...]] = set()
@@ -277,9 +286,10 @@ def _measure_blocks(link: str, source: Source, grids: Sequence[GeoBox]) -> int:
             axes = zip(window.toranges(), file.block_shapes[0], strict=True)
             spans = [range(int(a // side), math.ceil(b / side)) for (a, b), side in axes]
             blocks.update(itertools.product(*spans))
+        level = None if file.shape == whole.shape else 0
         # Empty blocks of a sparse file have no size.
         sizes = (
-            file.get_tag_item(f"BLOCK_SIZE_{column}_{row}", "TIFF", bidx=1) or 0
+            whole.get_tag_item(f"BLOCK_SIZE_{column}_{row}", "TIFF", bidx=1, ovr=level) or 0
             for row, column in blocks
         )
         return HEADER + sum(map(int, sizes))

@@ -30,7 +30,7 @@ DARK_WITHOUT_OFFSET = 900
 DARK_WITH_OFFSET = (1000, 2000)
 #: Relative orbit in the name of a Sentinel-2 product, such as ``_R108_``, or path in that of a
 #: Landsat product, such as ``LC08_L2SP_195028_``.
-ORBIT_IN_NAME = re.compile(r"_R(\d{3})(?:_|$)|L[A-Z]\d\d_L\w{3}_(\d{3})\d{3}_")
+ORBIT_IN_NAME = re.compile(r"_R(\d{3})(?![^\W_])|L[A-Z]\d\d_(?:L\w{3}_)?(\d{3})\d{3}_")
 #: Tile in the name of a Sentinel-2 product.
 TILE_IN_NAME = re.compile(r"_T(\d{2}[A-Z]{3})(?:_|$)")
 #: Names of Harmonized Landsat Sentinel-2, such as ``HLS.S30.T32TLR.2020216T102559.v2.0``, with
@@ -54,6 +54,8 @@ OWN_SCALE = "gdiv:own_scale"
 #: Fields added to items in memory: further tiles, and a mark for resampled pixels.
 PARTS = "gdiv:parts"
 RESAMPLED = "gdiv:resampled"
+#: Mark of an item that is read from the first overviews of its files.
+OVERVIEW = "gdiv:overview"
 NOTICE = "Synthetic data: rendered by gdiv, not satellite imagery."
 #: Attributes that mark datasets and products of synthetic scenes.
 MARKS = {"synthetic": "true", "description": NOTICE}

@@ -3,6 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
+import rasterio
 import stackstac
 from rasterio.enums import Resampling
 from rasterio.windows import Window
@@ -12,7 +13,13 @@ from stackstac.rio_reader import AutoParallelRioReader
 
 from gdiv.base.files import redacted
 from gdiv.imagery.files.connections import holding_connection
-from gdiv.imagery.files.rasters import LOCAL_OPTIONS, REMOTE_OPTIONS, exact_warp, open_raster
+from gdiv.imagery.files.rasters import (
+    LOCAL_OPTIONS,
+    REMOTE_OPTIONS,
+    exact_warp,
+    forgetting_damage,
+    open_raster,
+)
 from gdiv.imagery.files.signing import sign_link
 
 #: Settings of GDAL while a file is read.
@@ -35,8 +42,16 @@ class GuardedReader(AutoParallelRioReader):
 
     def read(self, window: Window, **kwargs: Any) -> Any:
         """Read a window, once the bucket allows another connection."""
-        with holding_connection(self.url, self.gdal_env.always.options):
+        options = self.gdal_env.always.options
+        with (
+            rasterio.Env(**options),
+            forgetting_damage(self._link()),
+            holding_connection(self.url, options),
+        ):
             return super().read(window, **kwargs)
+
+    def _link(self) -> str:
+        return self.url
 
     def _open(self) -> Any:
         if "://" not in self.url:
@@ -57,6 +72,9 @@ class SigningReader(GuardedReader):
 
     Graphs and stores therefore never contain signatures, and signatures do not expire before use.
     """
+
+    def _link(self) -> str:
+        return sign_link(self.url)
 
     def _open(self) -> Any:
         unsigned = self.url

@@ -11,20 +11,11 @@ from gdiv.imagery.stac.archive import SceneError
 from gdiv.imagery.stac.items import parts_of
 from gdiv.study.region.groups import Group
 from gdiv.study.runner.plan import SCENE_BYTES
+from gdiv.study.stack_cost import estimate_results, estimate_seconds
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
 
 #: Reason why a glacier cannot run as a stack.
 ONE_DATE = "a stack needs readable scenes of two dates; widen the years or the season"
-#: Processor time, seconds: per glacier, per pixel of ice, and per such pixel in each scene. Fitted
-#: to the eleven Swiss glaciers of that run, and to the 200 scenes of ``bench/scale.py``.
-GLACIER_SECONDS = 15.0
-PIXEL_SECONDS = 200e-6
-SCENE_SECONDS = 3e-6
-#: Processor time to store one scene in the cube of a glacier, seconds; the mean of that run.
-CUBE_SECONDS = 0.09
-#: Stored bytes: per glacier for its report and pictures, and per pixel of ice in each season.
-GLACIER_BYTES = 3e6
-PIXEL_BYTES = 100.0
 
 
 class Cost(NamedTuple):
@@ -37,14 +28,9 @@ class Cost(NamedTuple):
     stored: float  # bytes
 
 
-def estimate_seconds(ice: float, scenes: int) -> float:
-    """Estimate the processor time for a glacier with some pixels of `ice`."""
-    return GLACIER_SECONDS + CUBE_SECONDS * scenes + ice * (PIXEL_SECONDS + SCENE_SECONDS * scenes)
-
-
 def estimate_stored(ice: float, seasons: int, cube: float) -> float:
     """Estimate the bytes of a glacier, from the pixels of its `ice` and of its whole `cube`."""
-    return GLACIER_BYTES + PIXEL_BYTES * ice * seasons + SCENE_BYTES * cube
+    return estimate_results(ice, seasons) + SCENE_BYTES * cube
 
 
 def estimate_member(group: Group, key: str) -> Cost:

@@ -15,7 +15,7 @@ from scipy.sparse.csgraph import connected_components
 from gdiv.base.errors import FixableError
 from gdiv.catalog import Glacier, Source, load_catalog
 from gdiv.imagery.fetching.archive_stack import ArchiveStack
-from gdiv.imagery.fetching.stack_cube import MAX_SCENES
+from gdiv.imagery.fetching.stack_cube import most_scenes_of
 from gdiv.imagery.files.reprojection import Window, cover
 from gdiv.imagery.grid import grid_of_items, study_grid
 from gdiv.imagery.masks import make_masks
@@ -76,10 +76,7 @@ class Group:
     def __init__(self, studies: Sequence[Study]) -> None:
         self.studies = {study.key: study for study in studies}
         self._first = studies[0]
-        #: The user has chosen the scenes of a file, so all of them count.
-        self.max_scenes = (
-            MAX_SCENES if self._first.source.kind == "stac" else np.iinfo(np.int32).max
-        )
+        self.max_scenes = most_scenes_of(self._first.source)
         #: Catalog entry with the box of all glaciers.
         self.entry = self._merge(list(self.studies))
 
@@ -151,7 +148,4 @@ class Group:
     @cached_property
     def missing_bytes(self) -> float:
         """Estimate of the bytes to download if no scene is overcast."""
-        scenes = self.scenes
-        kept = scenes.used.groupby("season_year").head(self.max_scenes)
-        masks = scenes.missing_bytes([role for role in scenes.assets if role == "mask"])
-        return masks + scenes.missing_bytes(list(scenes.bands)) * len(kept) / len(scenes.used)
+        return self.scenes.estimate_bytes(self.max_scenes)[0]

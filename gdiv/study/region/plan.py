@@ -25,9 +25,10 @@ from gdiv.imagery.stac.archive import SceneError, UnreachableError
 from gdiv.imagery.stac.assets import typical_bytes
 from gdiv.study.opening import PairingError, resolve_source, resolve_study
 from gdiv.study.own_glacier import key_of
-from gdiv.study.region.costs import Cost, estimate_member, estimate_seconds, estimate_stored
+from gdiv.study.region.costs import Cost, estimate_member, estimate_stored
 from gdiv.study.region.groups import Group, group_glaciers
 from gdiv.study.runner.plan import DIS_SECONDS, SCENE_BYTES, Plan, plan_run
+from gdiv.study.stack_cost import estimate_seconds
 from gdiv.study.stored.outputs import CHECKSUMS
 from gdiv.study.study import Study
 from gdiv.velocity.export import write_shapes

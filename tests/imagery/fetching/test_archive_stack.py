@@ -1,4 +1,4 @@
-"""The cube of a glacier has its useful scenes, reads each once, and equals that of a study."""
+"""The cube of a glacier has its useful scenes, and reads each once."""
 
 from datetime import date
 
@@ -7,13 +7,11 @@ import numpy as np
 import pandas as pd
 import pytest
 import shapely
-import xarray as xr
 from small_world import locate, write_scene, write_scenes
 
 from gdiv.catalog import Season
-from gdiv.imagery.fetching.archive_stack import ArchiveStack
 from gdiv.imagery.fetching.by_place import recent_years
-from gdiv.imagery.fetching.stack_cube import MAX_SCENES, find_useless, load_stack_cube
+from gdiv.imagery.fetching.stack_cube import find_useless
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.study.by_name import load_planned, open_glacier
 from gdiv.study.glacier_plan import plan_glacier
@@ -97,8 +95,8 @@ def test_only_blocks_near_the_ice_are_read_as_estimated(small_world):
     image = load_planned(plan).reflectance[0, 0].values
     assert small_world.bytes == pytest.approx(estimate, rel=0.15)
     assert small_world.bytes < 0.9 * sum(f.stat().st_size for f in small_world.folder.glob("*.tif"))
-    assert np.isnan(image[512:, 512:]).all()
-    assert np.abs(image[:512, :1400] - noise[70:582, 70:1470]).max() < 2e-4
+    assert np.isnan(image[442:, 442:]).all()
+    assert np.abs(image[:442, :1400] - noise[70:512, 70:1470]).max() < 2e-4
 
 
 def test_a_season_keeps_some_scenes_if_all_are_classified_as_cloud():
@@ -107,15 +105,3 @@ def test_a_season_keeps_some_scenes_if_all_are_classified_as_cloud():
     reasons = find_useless(table.assign(clear=clear), True, 5)
     assert "5 clearest" in reasons.pop(5)
     assert list(reasons.values()) == ["overcast: 0 % of the glacier is clear"]
-
-
-def test_a_study_has_the_same_cube(twin, glacier, use_catalog):
-    items, source, grid = twin["items"], twin["source"], twin["grid"]
-    items = [item for item in items if "-2020" in item["id"]]  # with snow, cloud and a duplicate
-    table = twin["table"].query("season_year == 2020")
-    scenes = ArchiveStack(items, source, glacier, grid, twin["masks"].glacier.values)
-    scenes.screen(MAX_SCENES)
-    scenes.fetch()
-    xr.testing.assert_equal(
-        scenes.open(), load_stack_cube(items, table, source, grid).drop_vars("offset")
-    )

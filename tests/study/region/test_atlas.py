@@ -59,7 +59,9 @@ def run(region):
         patch.delenv(OWN_CATALOG, raising=False)
         patch.setenv("XDG_CACHE_HOME", str(region.parent / "cache"))
         patch.setattr(running, "_run_pool", run_here)
-        patch.setattr(CachedAsset, "_fetch", lambda a: reads.update([a.item["id"]]) or fetch(a))
+        patch.setattr(
+            CachedAsset, "_fetch", lambda a, s: reads.update([a.item["id"]]) or fetch(a, s)
+        )
         options = "--years 2020 2022 --min-area 0.1 --source scenes/items.json --matcher stack"
         assert main(["region", "ice.gpkg", "--run", *options.split()]) == 0
     return reads

@@ -8,13 +8,12 @@ import numpy as np
 import pytest
 import rasterio
 from affine import Affine
-from local_archive import judge_from, relocate
+from local_archive import fetch_stack, judge_from, relocate
 from stac_server import StacServer
 
 from gdiv.catalog import CatalogError
 from gdiv.command import main
 from gdiv.imagery.cube import load_cube, load_picture, scene_items
-from gdiv.imagery.fetching.stack_cube import load_stack_cube
 from gdiv.study.runner.plan import format_plan, plan_run
 
 
@@ -82,7 +81,7 @@ def test_the_bytes_to_read_are_those_that_the_server_counts(
         load_picture(next(iter(scene_items(items, table).values())), source, twin["grid"])
         load_cube(relocate(items, first, second), table, source, twin["grid"]).load()
     with StacServer(tmp_path, items=tiles) as third:
-        load_stack_cube(relocate(items, first, third), table, source, twin["grid"]).load()
+        fetch_stack(twin, glacier, relocate(items, first, third), source).load()
     counted = first.bytes, second.bytes, third.bytes
     print(plan.bytes_read, *counted)
     assert plan.bytes_read == pytest.approx(sum(counted), rel=0.3)

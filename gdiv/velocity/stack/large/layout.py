@@ -39,7 +39,7 @@ class Place(NamedTuple):
 
 def place_blocks(ice: Mask, scenes: int, bands: int) -> list[Place]:
     """Place the blocks of a stack; the more scenes it has, the smaller they are."""
-    depth = scenes * max(SCENE_BYTES, FLOAT_BYTES * (bands + COPIES))
+    depth = _depth(scenes, bands)
     waiting = [_around_ice(ice, whole_of(ice.shape), SURROUNDINGS)]
     if _fits(ice[waiting[0]], depth):
         return [Place(waiting[0], waiting[0])]
@@ -88,11 +88,22 @@ def within(window: Window, outer: Window) -> Window:
     return rows, columns
 
 
-def _fits(ice: Mask, depth: int) -> bool:
-    if ice.size > WHOLE:
-        return False
+def estimate_block(ice: Mask, scenes: int, bands: int) -> int:
+    """Estimate the peak bytes of the solver in one block."""
+    return _bytes(ice, _depth(scenes, bands))
+
+
+def _depth(scenes: int, bands: int) -> int:
+    return scenes * max(SCENE_BYTES, FLOAT_BYTES * (bands + COPIES))
+
+
+def _bytes(ice: Mask, depth: int) -> int:
     used = min(2 * int(ice.sum()), ice.size)  # a valley glacier has as much ground as ice
-    return depth * ice.size + PIXEL_BYTES * used <= BUDGET
+    return depth * ice.size + PIXEL_BYTES * used
+
+
+def _fits(ice: Mask, depth: int) -> bool:
+    return ice.size <= WHOLE and _bytes(ice, depth) <= BUDGET
 
 
 def _lines_with_ice(ice: Mask, window: Window, axis: int) -> list[int]:

@@ -1,0 +1,60 @@
+"""Divide a grid into the squares in which scenes are fetched and cached.
+
+The squares begin at the corner of the scenes, like the blocks of their files, and not at that of
+the grid. Another outline therefore needs the same squares.
+"""
+
+from itertools import product
+from typing import TypeAlias
+
+import numpy as np
+from odc.geo.geobox import GeoBox
+
+from gdiv.imagery.fetching.by_place import RIM
+from gdiv.imagery.files.reprojection import CHUNK, Window
+from gdiv.images.arrays import Mask
+
+#: Row and column of a square.
+Square: TypeAlias = tuple[int, int]
+
+
+class Lattice:
+    """The squares near the `wanted` pixels of a grid; one has its top left at `corner`."""
+
+    def __init__(self, grid: GeoBox, wanted: Mask, corner: tuple[float, float]) -> None:
+        self.grid = grid
+        column, row = ~grid.affine @ corner
+        #: Pixels by which the first square begins before the grid.
+        self.lead = -round(row) % CHUNK, -round(column) % CHUNK
+        #: Row and column of the first square, counted from the corner.
+        self.first = -round(row) // CHUNK, -round(column) // CHUNK
+        self.chunks = tuple(
+            tuple(np.diff([0, *range(CHUNK - lead, side, CHUNK), side]).tolist())
+            for lead, side in zip(self.lead, wanted.shape, strict=True)
+        )
+        rows, columns = (range(len(each)) for each in self.chunks)
+        self.squares = [
+            each for each in product(rows, columns) if wanted[self.window(each, RIM)].any()
+        ]
+
+    def window(self, square: Square, rim: int = 0) -> Window:
+        """Locate a square and a rim on the grid."""
+        rows, columns = (
+            slice(max(n * CHUNK - lead - rim, 0), min((n + 1) * CHUNK - lead + rim, side))
+            for n, lead, side in zip(square, self.lead, self.grid.shape.yx, strict=True)
+        )
+        return rows, columns
+
+    def inside(self, square: Square) -> Window:
+        """Select the pixels of a square that lie on the grid."""
+        rows, columns = (
+            slice(span.start + lead - n * CHUNK, span.stop + lead - n * CHUNK)
+            for span, n, lead in zip(self.window(square), square, self.lead, strict=True)
+        )
+        return rows, columns
+
+    def grid_of(self, square: Square, count: tuple[int, int] = (1, 1)) -> GeoBox:
+        """Make the grid of whole squares, from one down and to the right."""
+        top, left = np.multiply(square, CHUNK) - self.lead
+        shape = count[0] * CHUNK, count[1] * CHUNK
+        return GeoBox(shape, self.grid.translate_pix(left, top).affine, self.grid.crs)
