@@ -57,7 +57,7 @@ VARIANTS: dict[str, Callable[[xr.Dataset], xr.Dataset]] = {
     "no stationary layer": lambda cube: solve(cube, stationary=False),
     "near infrared alone": lambda cube: solve(cube.sel(band=cube.band.isin(["nir", "B08"]))),
     "one orbit alone": lambda cube: solve(_main_orbit(cube)),
-    "no map of the orbits": lambda cube: solve(cube.drop_vars("orbit")),
+    "no map of the orbits": lambda cube: solve(cube.assign_coords(orbit=1 + 0 * cube.orbit)),
     "smoothness without physics": lambda cube: solve(cube, physics=False),
 }
 

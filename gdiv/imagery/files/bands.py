@@ -20,6 +20,7 @@ from rasterio.errors import RasterioIOError
 from rasterio.io import DatasetReader
 
 from gdiv.base.files import short_message
+from gdiv.imagery.files.dates import date_in_name
 from gdiv.imagery.files.rasters import GridError, check_values, open_raster
 
 #: Common names of bands, and other words for them.
@@ -105,7 +106,12 @@ def open_band(link: str, name: str, band: str, any_format: bool = False) -> Iter
 
 def _choose(file: DatasetReader, name: str, band: str) -> FileBand:
     by_time: dict[datetime | None, list[int]] = {}
-    for number, time in enumerate(band_times(file), 1):
+    # Earth Engine exports a collection as bands with dates; a number or a full name selects one.
+    dated = [date_in_name(text or "") for text in file.descriptions]
+    is_series = (
+        all(dated) and len(set(dated)) > 1 and not (band.isdecimal() or band in file.descriptions)
+    )
+    for number, time in enumerate(dated if is_series else band_times(file), 1):
         by_time.setdefault(time, []).append(number)
     numbers = next(iter(by_time.values()))
     kinds = [file.colorinterp[number - 1] for number in numbers]

@@ -5,6 +5,7 @@ import unicodedata
 from collections.abc import Iterable
 from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta
+from pathlib import PurePath
 
 import numpy as np
 import pandas as pd
@@ -119,6 +120,16 @@ def date_in_name(stem: str) -> datetime | None:
     """Find the acquisition date in a name without its suffix; None if there is no certain one."""
     with suppress(DateError):
         return _find_date(_plain(stem))
+    return None
+
+
+def date_of_folder(path: PurePath) -> datetime | None:
+    """Find the date of the nearest folder of a file, unless a name on the way is in doubt."""
+    with suppress(DateError):
+        return next(
+            filter(None, (_find_date(_plain(n)) for n in reversed(path.with_suffix("").parts))),
+            None,
+        )
     return None
 
 

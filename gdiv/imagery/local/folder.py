@@ -11,10 +11,11 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import FixableError, check_limit, counted
 from gdiv.imagery.files.bands import DamageError, FileBand, find_band, landsat_scaling, open_band
-from gdiv.imagery.files.dates import describe_undated
+from gdiv.imagery.files.dates import date_of_folder, describe_undated
 from gdiv.imagery.files.rasters import GridError, is_metric, metric_grid
 from gdiv.imagery.files.reprojection import describe_difference, file_grid
 from gdiv.imagery.files.tables import TableError
+from gdiv.imagery.local.image import orbit_in_tags
 from gdiv.imagery.local.names import (
     DAMAGED,
     MASK,
@@ -30,7 +31,7 @@ from gdiv.imagery.local.names import (
     sort_files,
 )
 from gdiv.imagery.local.visibility import file_void
-from gdiv.imagery.stac.items import read_orbit
+from gdiv.imagery.stac.items import read_orbit, read_track
 
 #: Reflectance per digital number if a file does not state it, by type: the convention of
 #: Sentinel-2 and Planet for 16-bit integers, and the full range for 8 bits.
@@ -188,13 +189,16 @@ def _describe(
         check_limit("scenes", len(chosen.numbers), name)
         for time, number in chosen.numbers.items():
             moment = time if len(chosen.numbers) > 1 else listed.date or time or read_date(path)
+            moment = moment or date_of_folder(Path(name))
             if moment is None:
                 raise FolderError(
                     f"{name} {describe_undated(path.stem)}; rename it, for example to "
                     f"scene_20200731.tif, or write a {SCENE_LIST} with the columns file and date; "
                     f"if it is not a scene, move it away"
                 )
-            scenes.append(_read_metadata(chosen, number, name, moment, orbit))
+            tags = chosen.file.tags(number) | chosen.file.tags()
+            found = orbit_in_tags(tags) or read_track(path.name, moment)
+            scenes.append(_read_metadata(chosen, number, name, moment, orbit or found))
     return scenes
 
 

@@ -126,7 +126,9 @@ def _of_band(paths: list[Path], folder: Path, band: str) -> list[Path]:
     named = {path: found.index(True) for path, found in places.items() if any(found)}
     chosen = [path for path, place in named.items() if place == min(named.values())]
     finest = {RESOLUTION.sub("", texts[path]): path for path in reversed(chosen)}
-    return list(finest.values()) or paths
+    # Snow is dark in the shortwave infrared, which some tools store beside the unnamed bands.
+    others = [path for path in paths if "swir" not in path.stem.lower()]
+    return list(finest.values()) or others or paths
 
 
 def mask_kind(name: str) -> str:

@@ -17,6 +17,7 @@ from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
 
 from gdiv.base.errors import FixableError, check_limit
+from gdiv.imagery.acquisitions import complete_orbits, join_duplicates
 from gdiv.imagery.elevation import ElevationError
 from gdiv.imagery.files.rasters import PairError, crs_name
 from gdiv.imagery.files.reprojection import describe_difference
@@ -117,14 +118,15 @@ def _read_cube(cube: Any, masks: Masks | None) -> xr.Dataset:
     resolution = cube.coords.get("resolution")
     if resolution is None or resolution.dims != ("scene",):
         resolution = xr.DataArray(np.full(len(times), standard.attrs["spacing"]))
-    return standard.assign_coords(
-        scene=cube.scene.values,
-        band=reflectance.band.values,
-        time=("scene", times),
-        orbit=("scene", find_orbits(cube)),
-        terrain=("scene", find_terrains(cube)),
-        resolution=("scene", resolution.values),
+    facts = {"orbit": find_orbits(cube), "terrain": find_terrains(cube)}
+    scenes = complete_orbits(
+        pd.DataFrame({"time": times, **facts, "resolution": resolution.values})
     )
+    columns = {name: ("scene", column.values) for name, column in scenes.items()}
+    standard = standard.assign_coords(
+        scene=cube.scene.values, band=reflectance.band.values, **columns
+    )
+    return join_duplicates(standard, scenes)
 
 
 def _read_pair(pair: xr.Dataset, masks: Masks | None) -> xr.Dataset:

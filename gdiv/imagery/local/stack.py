@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from itertools import chain, product
 from pathlib import Path
 from typing import TypeAlias
@@ -18,6 +19,7 @@ from rasterio.errors import RasterioIOError
 from gdiv.base.errors import check_limit, counted
 from gdiv.base.files import short_message
 from gdiv.base.parallel import in_parallel
+from gdiv.imagery.acquisitions import complete_orbits
 from gdiv.imagery.elevation import TERRAIN_FILE, open_elevation
 from gdiv.imagery.files.locations import find_companion
 from gdiv.imagery.files.rasters import open_raster
@@ -40,11 +42,13 @@ from gdiv.imagery.local.folder import (
 from gdiv.imagery.local.image import SYNTHETIC_MARK
 from gdiv.imagery.local.item_facts import read_geometries
 from gdiv.imagery.local.pair import SIMILAR, UNSTABLE_FILE, masks_of, read_unstable, read_within
-from gdiv.imagery.local.visibility import load_clear
+from gdiv.imagery.local.visibility import find_misclassified, load_clear
 from gdiv.imagery.masks import MARGIN, SURROUNDINGS
 
 #: Bands that are added to the first by default, where all scenes have them at its resolution.
 FURTHER_BANDS = ("blue", "red")
+#: Size of the pixels above which a finer panchromatic band takes the place of all others, m.
+FINEST_PAN = 10
 #: Largest factor by which the most common pixels are enlarged to match finer ones. It admits
 #: Landsat beside Sentinel-2 (3) and Sentinel-2 beside Planet (3.3), but no aerial images.
 MAX_ENLARGEMENT = 4
@@ -87,7 +91,7 @@ def open_stack(
         ``unstable``. Ground within `margin` of them is not stable.
     bands : str or sequence, optional
         Names or numbers of bands, perhaps separated by commas. By default near infrared, with blue
-        and red where the scenes have them.
+        and red where the scenes have them; or the finer panchromatic band of Landsat.
     elevation : path, optional
         Elevation model, to flag vectors that point uphill; by default ``dem.tif`` of the folder.
     margin : float, optional
@@ -136,7 +140,11 @@ def open_stack(
     require_two_dates(scenes, damage, folder)
     warn_of_damage(damage)
     passes = sorted({_pass_of(scene) for scene in scenes})
-    layers = [_load_band(folder, each, passes, grid) for each in by_band.values()]
+    clear = [
+        load_clear(folder / s.classification, s.band, grid) for s in scenes if s.classification
+    ]
+    exempt = find_misclassified(xr.concat(clear, "scene")) if clear else False
+    layers = [_load_band(folder, each, passes, grid, exempt) for each in by_band.values()]
     cube = masks_of(ice, ground, grid, margin, moving, warn=False).assign(
         reflectance=xr.concat(layers, "band").transpose("scene", ...)
     )
@@ -150,12 +158,16 @@ def open_stack(
     resampled = _describe_resampling(scenes, grid)
     with open_raster(folder / scenes[0].name) as file:
         is_synthetic = "SYNTHETIC" in file.tags()
+    table = pd.DataFrame(
+        [(moments[p], p[1] or stated[p].orbit or 0, stated[p].baseline, sizes[p]) for p in passes],
+        columns=["time", "orbit", "baseline", "resolution"],
+    )
     return cube.assign_coords(
         band=list(by_band),
-        time=("scene", pd.DatetimeIndex([moments[each] for each in passes])),
-        orbit=("scene", [each[1] or stated[each].orbit or 0 for each in passes]),
-        baseline=("scene", [stated[each].baseline for each in passes]),
-        resolution=("scene", [sizes[each] for each in passes], RESOLUTION),
+        time=("scene", table.time.values),
+        orbit=("scene", complete_orbits(table).orbit.values),
+        baseline=("scene", table.baseline.values),
+        resolution=("scene", table.resolution.values, RESOLUTION),
         map_scale=(("y", "x"), lazy_if_large(map_scale, grid), MAP_SCALE),
     ).assign_attrs(
         crs=grid_crs(grid).to_wkt(),
@@ -178,6 +190,12 @@ def _read_bands(folder: Path, names: list[str]) -> tuple[Bands, dict[str, str]]:
         return {name: scenes for name, (scenes, _) in read.items()}, damage
     first, fates = read_folder(folder)
     damage = find_damage(fates)
+    if min(map(_pixel_size, first)) > FINEST_PAN:
+        with suppress(FolderError):
+            pan, of_pan = read_folder(folder, "pan")
+            is_finer = max(map(_pixel_size, pan)) < min(map(_pixel_size, first))
+            if is_finer and {*map(_pass_of, pan)} >= {*map(_pass_of, first)}:
+                return {"pan": pan}, find_damage(of_pan)
     found = {first[0].band_name or ("nir" if first[0].is_near_infrared else "first"): first}
     used = {(scene.name, scene.band) for scene in first}
     places = {(_pass_of(scene), scene.grid) for scene in first}
@@ -280,7 +298,11 @@ def _describe_resampling(scenes: list[SceneFile], grid: GeoBox) -> str:
 
 
 def _load_band(
-    folder: Path, scenes: list[SceneFile], passes: list[tuple[pd.Timestamp, int]], grid: GeoBox
+    folder: Path,
+    scenes: list[SceneFile],
+    passes: list[tuple[pd.Timestamp, int]],
+    grid: GeoBox,
+    exempt: xr.DataArray | bool,
 ) -> xr.DataArray:
     """Reflectance of one band in each pass, without the pixels that its cloud mask hides.
 
@@ -293,7 +315,9 @@ def _load_band(
         numbers = load_aligned(files, [scene.band], grid, np.float32, resampling=how, fills=fills)
         layer = numbers[0] * np.float32(scene.scale) + np.float32(scene.offset)
         if scene.classification:
-            layer = layer.where(load_clear(folder / scene.classification, scene.band, grid))
+            layer = layer.where(
+                load_clear(folder / scene.classification, scene.band, grid) | exempt
+            )
         earlier = joined.get(_pass_of(scene))
         joined[_pass_of(scene)] = layer if earlier is None else earlier.fillna(layer)
     nothing = xr.full_like(layer, np.nan)

@@ -17,6 +17,7 @@ from odc.geo.geobox import GeoBox
 from rasterio.io import DatasetReader
 from scipy import ndimage
 
+from gdiv.base.parallel import load_in_task
 from gdiv.imagery.files.rasters import CORNER, FILL_VALUES, find_fill, open_raster
 from gdiv.imagery.files.reprojection import Layer, Window, load_aligned
 from gdiv.imagery.local.names import mask_kind
@@ -25,6 +26,9 @@ from gdiv.images.arrays import Mask
 
 #: Values that mean no data in any image of brightness.
 USUAL_VOIDS = (0, *FILL_VALUES)
+#: Part of the scenes in which a pixel must be clear for its masks to count, and the scenes from
+#: which that is judged. Users choose clear scenes, so real cloud seldom hides one place in most.
+SELDOM, ENOUGH_MASKS = 1 / 3, 6
 #: Attributes in which CF, odc-stac and rioxarray declare values for no data.
 NODATA_KEYS = ("_FillValue", "missing_value", "nodata", "nodatavals", "fill_value")
 
@@ -130,7 +134,22 @@ def without_clouds(images: xr.DataArray, classes: xr.DataArray, kind: str) -> xr
     void = MASK_VOID[kind]
     codes = classes.where(~classes.isin(declared_voids(classes.attrs))).fillna(void)
     codes = codes.astype(np.uint16)
-    return images.where(is_clear(codes, kind) | (codes == void))
+    clear = is_clear(codes, kind) | (codes == void)
+    return images.where(clear | find_misclassified(clear))
+
+
+def find_misclassified(clear: xr.DataArray) -> xr.DataArray | bool:
+    """Find the pixels that the masks of most scenes hide; bright ice is often taken for cloud.
+
+    They stay visible, as in an archive: the stack gives little weight to a real cloud.
+    """
+    if clear.sizes["scene"] < ENOUGH_MASKS:
+        return False
+    mostly_hidden = clear.sum("scene", dtype=np.uint16) < SELDOM * clear.sizes["scene"]
+    found = load_in_task(mostly_hidden)
+    return (
+        (found.chunk(mostly_hidden.chunksizes) if clear.chunks else found) if found.any() else False
+    )
 
 
 def classification_band(file: DatasetReader, image_band: int) -> int | None:

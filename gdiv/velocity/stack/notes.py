@@ -6,6 +6,7 @@ from typing import NamedTuple
 import numpy as np
 import xarray as xr
 
+from gdiv.imagery.acquisitions import INFERRED
 from gdiv.velocity.derived.same_ice import LARGE_GAP, hidden_shares
 from gdiv.velocity.flags import has_flag, is_trusted, share_flagged
 from gdiv.velocity.pair import format_speed
@@ -32,6 +33,7 @@ NO_ORBITS = (
     "unknown orbits count as one; if there are several, name them in a column orbit of "
     "scenes.csv or a coordinate orbit, or their false motion enters the map"
 )
+CYCLE = f"unknown orbits were inferred from the repeat cycle, and are numbered from {INFERRED}"
 NO_GROUND = (
     "too little stable ground is visible, so the scenes are registered on the ice, and all "
     "vectors may share an error; if you can, use scenes that show the rock around it"
@@ -73,6 +75,7 @@ def name_lacks(problem: Problem, has_ground: bool) -> list[str]:
     lacks = {
         FEW_SUMMERS: np.unique(problem.seasons).size < ENOUGH_SEASONS,
         NO_ORBITS: not problem.orbits.all(),
+        CYCLE: bool((problem.orbits >= INFERRED).any()),
         NO_GROUND: not has_ground,
     }
     return [note for note, applies in lacks.items() if applies]
@@ -81,7 +84,7 @@ def name_lacks(problem: Problem, has_ground: bool) -> list[str]:
 def warn_of_notes(velocity: xr.Dataset) -> None:
     """Issue the verdict and every note of a result, which its report shows too."""
     for text in filter(None, [velocity.attrs["verdict"], *velocity.attrs["notes"].splitlines()]):
-        kind = ScenesWarning if text in (FEW_SUMMERS, NO_ORBITS, NO_GROUND) else UserWarning
+        kind = ScenesWarning if text in (FEW_SUMMERS, NO_ORBITS, CYCLE, NO_GROUND) else UserWarning
         warnings.warn(text, kind, stacklevel=3)
 
 
