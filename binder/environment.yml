@@ -22,7 +22,8 @@ dependencies:
   - libgdal-netcdf
   - matplotlib-base>=3.10
   - nbclient>=0.10
-  - numba>=0.61.2
+  - netcdf4>=1.7
+  - numba>=0.61.2,<0.69
   - numpy>=2.1.3
   - odc-geo>=0.4.8
   - onnxruntime>=1.22

@@ -39,6 +39,8 @@ Location: TypeAlias = Union[Path, "UPath"]
 ATTEMPTS = 3
 #: Seconds before the second attempt; doubled before each further one.
 PAUSE = 1.0
+#: Seconds between the attempts to rename a file.
+RENAME_PAUSES = (0.01, 0.05, 0.2, 1.0)
 #: File without which a Zarr store cannot be opened.
 ZARR_ROOT = "zarr.json"
 #: Maximum length of an error message, characters.
@@ -95,15 +97,25 @@ def replacing(path: Path) -> Iterator[Path]:
         yield partial
         if path.is_dir() and not path.is_symlink():
             previous = path.with_name(f"{path.name}.{mark}.old")
-            path.rename(previous)
-            partial.rename(path)
+            rename(path, previous)
+            rename(partial, path)
             remove(previous)
         else:
             if partial.is_dir():
                 path.unlink(missing_ok=True)
-            partial.replace(path)
+            rename(partial, path)
     finally:
         remove(partial)
+
+
+def rename(source: Path, target: Path) -> None:
+    """Rename with patience: Windows refuses it while a virus scanner or a viewer has the file."""
+    for pause in RENAME_PAUSES:
+        with suppress(PermissionError):
+            source.replace(target)
+            return
+        time.sleep(pause)
+    source.replace(target)
 
 
 def remove_parts(folder: Path, names: Iterable[str] | None = None) -> None:
@@ -140,7 +152,7 @@ def publish(source: Location, target: Location) -> None:
     """
     remove(target)
     if isinstance(source, Path):
-        source.rename(str(target))
+        rename(source, Path(str(target)))
         return
     root = f"{source.path}/{ZARR_ROOT}"
     chunks = [name for name in source.fs.find(source.path) if name != root]

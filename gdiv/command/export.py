@@ -56,7 +56,9 @@ def _open_store(store: Path) -> xr.Dataset:
     if not store.is_dir():
         raise StudyError(f"{store} is not a folder; {fix}")
     try:
-        velocity = xr.open_zarr(store, decode_coords="all", consolidated=False, chunks=None)
+        velocity = xr.open_dataset(
+            store, engine="zarr", decode_coords="all", consolidated=False, cache=False
+        )
     except (OSError, ValueError) as error:
         raise StudyError(f"{store} has no velocity ({short_message(error)}); {fix}") from None
     if not {"vx", "vy"} <= set(velocity):

@@ -1,11 +1,13 @@
 """Write products as Zarr, netCDF, cloud-optimised GeoTIFF, GeoPackage and STAC item."""
 
+import errno
 import io
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+import dask
 import geopandas as gpd
 import numpy as np
 import pandas as pd
@@ -49,6 +51,9 @@ ITEM = "item.json"
 PRODUCT_FILES = (*(f"{layer}.tif" for layer in DEFAULT_LAYERS), STORE, ITEM)
 #: Files of which every Zarr store has one.
 STORE_FILES = (".zgroup", ZARR_ROOT)
+#: Side of a chunk of netCDF, pixels, and its compression; higher levels gain little.
+TILE = 512
+COMPRESSION = {"zlib": True, "complevel": 1, "shuffle": True, "contiguous": False}
 #: Maximum packed value.
 MAX_PACKED = 32000
 #: Packing steps of velocities, m/yr. The last one is used for any faster ice.
@@ -147,9 +152,28 @@ def write_netcdf(dataset: xr.Dataset, path: str | Path) -> Path:
     if path.is_dir():
         raise IsADirectoryError(f"{path} is a folder; name a file, such as {path / 'velocity.nc'}")
     path.parent.mkdir(parents=True, exist_ok=True)
-    with replacing(path) as partial:
-        _as_stored(dataset).to_netcdf(partial)
+    write_compressed(_as_stored(dataset), path)
     return path
+
+
+def write_compressed(dataset: xr.Dataset, path: Path) -> None:
+    """Write netCDF-4 tile by tile, so that maps on disk need little memory."""
+    import netCDF4  # slow to import
+
+    dataset = dataset.copy()
+    for layer in dataset.variables.values():
+        if {"y", "x"} <= set(layer.dims):
+            tile = {dim: min(n, TILE) if dim in ("y", "x") else 1 for dim, n in layer.sizes.items()}
+            layer.encoding = layer.encoding | COMPRESSION | {"chunksizes": tuple(tile.values())}
+    cache = netCDF4.get_chunk_cache()
+    netCDF4.set_chunk_cache(0)  # of each variable; every chunk is written once
+    try:
+        with replacing(path) as partial, dask.config.set(scheduler="synchronous"):
+            dataset.chunk(y=4 * TILE, x=4 * TILE).to_netcdf(partial, engine="netcdf4")
+    except RuntimeError as error:  # HDF5 reports a full disk in this way
+        raise OSError(errno.EIO, str(error)) from None
+    finally:
+        netCDF4.set_chunk_cache(*cache)
 
 
 def _as_stored(dataset: xr.Dataset) -> xr.Dataset:

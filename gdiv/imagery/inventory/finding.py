@@ -35,6 +35,10 @@ Place: TypeAlias = Shapes | tuple[float, float]
 POSITION = re.compile(r"([-+]?\d+(?:\.\d*)?)[,\s]+([-+]?\d+(?:\.\d*)?)")
 #: Distance within which a glacier is suggested for a position beside the ice, m; about a valley.
 SUGGESTED = 20_000
+#: Part of an outline along other ice from which it is a sector; valley glaciers touch only at cols.
+DIVIDED = 0.2
+#: Gap up to which outlines touch, degrees; about a metre.
+TOUCHING = 1e-5
 #: Evidence of surges, by its code in the inventory.
 SURGES = {2: "probable", 3: "observed"}
 
@@ -183,6 +187,7 @@ def _look_up(text: str, reader: Reader, inventory: Inventory) -> FoundGlacier:
             stacklevel=2,
         )
     around = reader.within(box_around(outline.geometry, SURROUNDINGS))
+    _warn_of_sector(outline, around[around.rgi_id != row.rgi_id])
     year = str(row.src_date)[:4]
     columns = ["rgi_id", "name", "geometry"]
     return FoundGlacier(
@@ -193,6 +198,19 @@ def _look_up(text: str, reader: Reader, inventory: Inventory) -> FoundGlacier:
         country=name_countries(outline.representative_point(), inventory.countries)[0],
         credit=f"mapped in {year}, {reader.credit}" if year.isdigit() else reader.credit,
     )
+
+
+def _warn_of_sector(outline: gpd.GeoDataFrame, others: gpd.GeoDataFrame) -> None:
+    """Warn if much of the edge is an ice divide; the inventory cuts ice caps into their basins."""
+    edge = outline.make_valid().union_all().buffer(0).boundary
+    shared = others.make_valid().map(lambda ice: ice.buffer(TOUCHING).intersection(edge).length)
+    if sum(shared) > DIVIDED * edge.length:
+        warnings.warn(
+            f"this outline of {measure_area(outline):.1f} km² is one basin of a larger body of "
+            f"ice; "
+            "for a whole ice cap, give a file with all its outlines, or use gdiv region",
+            stacklevel=3,
+        )
 
 
 def _name_of(outline: gpd.GeoDataFrame) -> str:

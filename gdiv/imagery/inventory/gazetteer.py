@@ -13,6 +13,8 @@ from gdiv.imagery.outlines import TIMEOUT, fetch_outlines, read_vector
 
 #: Query of Photon for glaciers. By default, it would merge different ones of the same name.
 QUERY = {"osm_tag": "natural:glacier", "limit": "20", "dedupe": "0"}
+#: Photon gives one name of a place, and a user may know the local or the English one.
+LANGUAGES = ("default", "en")
 #: Distance from a generalised coast within which a glacier belongs to its country, degrees.
 OFFSHORE = 0.2
 
@@ -21,9 +23,11 @@ def search_places(name: str, url: str | None) -> pd.DataFrame:
     """Search OpenStreetMap for glaciers of a similar name: ``name``, ``lon`` and ``lat``."""
     rows: list[list[object]] = []
     if url:
-        file = cache_folder("inventory") / f"{hash_parts(url, name)[:16]}.json"
+        file = cache_folder("inventory") / f"{hash_parts(url, name, *LANGUAGES)[:16]}.json"
         try:
-            rows = read_record(file).get("places") or _request_places(name, url)
+            rows = read_record(file).get("places") or [
+                row for language in LANGUAGES for row in _request_places(name, url, language)
+            ]
             write_json(file, {"places": rows})
         except (OSError, ValueError, KeyError, TypeError) as error:
             reason = short_message(error)
@@ -31,9 +35,11 @@ def search_places(name: str, url: str | None) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=["name", "lon", "lat"])
 
 
-def _request_places(name: str, url: str) -> list[list[object]]:
+def _request_places(name: str, url: str, language: str) -> list[list[object]]:
     headers = {"User-Agent": f"gdiv/{__version__}"}
-    response = requests.get(url, QUERY | {"q": name}, headers=headers, timeout=TIMEOUT)
+    response = requests.get(
+        url, QUERY | {"q": name, "lang": language}, headers=headers, timeout=TIMEOUT
+    )
     response.raise_for_status()
     return [
         [str(place["properties"]["name"]), *map(float, place["geometry"]["coordinates"][:2])]

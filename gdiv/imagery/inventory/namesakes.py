@@ -43,6 +43,12 @@ def select_named(text: str, reader: Reader, inventory: Inventory) -> gpd.GeoData
         spellings += list(places.name[~is_match])
         for place in places[is_match].itertuples():
             rows += _new_rows(nearest_outline(reader, place.lon, place.lat), place.name, rows)
+    containing = names[contain_name(name, names.name) & ~names.rgi_id.isin(named.rgi_id)]
+    if not rows and len(containing):  # the inventory adds cantons and codes to names
+        named = containing.drop_duplicates("rgi_id")
+        table = named[["rgi_id", "name"]].merge(reader.describe(list(named.rgi_id)))
+        table = table.assign(country="").sort_values("area_km2", ascending=False)
+        raise InventoryError(f"{name!r} is only part of a name in the inventory; {_offer(table)}")
     if not rows:
         similar = suggest_names(name, spellings)
         hint = f" Did you mean {', '.join(map(repr, similar))}?" if similar else ""
@@ -51,9 +57,7 @@ def select_named(text: str, reader: Reader, inventory: Inventory) -> gpd.GeoData
             f"give a position on the ice as LON,LAT, or for an ice sheet a file with an outline"
         )
     chosen = _choose(pd.DataFrame(rows), name, country, inventory)
-    _warn_of_larger(
-        chosen, names[contain_name(name, names.name) & ~names.rgi_id.isin(named.rgi_id)], reader
-    )
+    _warn_of_larger(chosen, containing, reader)
     outline = reader.select(chosen.rgi_id)
     own_name = outline["name"].dropna()
     is_elsewhere = chosen.rgi_id not in set(named.rgi_id)

@@ -18,6 +18,8 @@ GENERIC = re.compile(
     f"{ENDINGS}|glacier|glaciar|ghiacciaio|vedretta|vadret|vadrec|ventisquero|lednik"
     "|the|d|da|de|dei|del|della|des|di|du|l|la|le"
 )
+#: Separator of the names of one glacier, as in two languages.
+ALTERNATIVES = re.compile(r"[/:;]")
 #: Number of suggestions, and their least similarity: one wrong letter of four.
 SUGGESTIONS = 5
 SIMILAR = 0.75
@@ -30,8 +32,12 @@ def match_names(name: str, names: "pd.Series[str]") -> "pd.Series[bool]":
     Storglaciären.
     """
     wanted = _simplify(name)
-    keys = names.map(_simplify)
-    return keys.isin([wanted, _stem(wanted)]) | (keys.map(_stem) == wanted)
+
+    def matches(whole: str) -> bool:
+        keys = map(_simplify, {whole, *ALTERNATIVES.split(whole)})
+        return any(wanted in (key, _stem(key)) or key == _stem(wanted) for key in keys)
+
+    return names.map(matches).astype(bool)
 
 
 def suggest_names(name: str, names: Iterable[str]) -> list[str]:

@@ -165,9 +165,15 @@ def _remove_copies(place: Path, measures: dict[str, list[Any]]) -> None:
 
 
 def _not_written(folder: Path, error: OSError) -> StudyError:
+    is_held = isinstance(error, PermissionError) and error.filename2  # a refused renaming
+    fix = (
+        "close the programs that have its files open"
+        if is_held
+        else "if the disk is full, free some space"
+    )
     return StudyError(
-        f"cannot write to {folder} ({error.strerror or error}); if the disk is full, free some "
-        f"space and repeat the command, or else name another folder: {OPTION} DIR"
+        f"cannot write to {folder} ({error.strerror or error}); {fix} and repeat the command, "
+        f"or else name another folder: {OPTION} DIR"
     )
 
 

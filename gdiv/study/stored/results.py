@@ -8,6 +8,7 @@ still detected when it is read.
 
 import difflib
 import os
+import re
 from contextlib import suppress
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
@@ -62,7 +63,7 @@ OWN = "own"
 #: Files with the metadata of a store, in both formats of Zarr.
 METADATA = (ZARR_ROOT, ".zarray", ".zattrs", ".zgroup", ".zmetadata")
 #: Files that GDAL and file managers add to what they open.
-FOREIGN = (".aux.xml", ".DS_Store", "Thumbs.db")
+FOREIGN = re.compile(r"(\.aux\.xml|\.DS_Store|Thumbs\.db|desktop\.ini|\.directory)$|(^|/)\._", re.I)
 #: Length of a record that hashes every file of a store, and of one that hashes its metadata.
 WHOLE, BRIEF = 4, 3
 #: Stands for the record of a store in which an unreadable chunk was found.
@@ -205,7 +206,7 @@ def measure_size(path: Location, length: int = WHOLE) -> list[Any]:
     """
     if isinstance(path, Path) and path.is_file():
         return [1, path.stat().st_size, hash_file(path)[:16]]
-    sizes = {name: size for name, size in list_files(path).items() if not name.endswith(FOREIGN)}
+    sizes = {name: size for name, size in list_files(path).items() if not FOREIGN.search(name)}
     hashed = [[name for name in sizes if name.endswith(METADATA)]]
     if length >= WHOLE and isinstance(path, Path):
         hashed.append(list(sizes))

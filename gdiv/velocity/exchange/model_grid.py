@@ -1,7 +1,4 @@
-"""Read the grid of an ice-flow model, with its maps, from its netCDF file or a GeoTIFF.
-
-GDAL reads the files, because the core install has no other reader of netCDF-4.
-"""
+"""Read the grid of an ice-flow model, with its maps, from its netCDF file or a GeoTIFF."""
 
 import warnings
 from pathlib import Path

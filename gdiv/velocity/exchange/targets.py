@@ -10,14 +10,13 @@ from affine import Affine
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import check_limit, listed
-from gdiv.base.files import replacing
 from gdiv.imagery.grid import grid_crs, require_crs, without_cf_notes
 from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.exchange import TARGETS
 from gdiv.velocity.exchange.ice_models import arrange_for_igm, arrange_for_oggm, place_on_grid
 from gdiv.velocity.exchange.model_grid import read_model_file
 from gdiv.velocity.exchange.qgis_layers import SPEED_STYLE, write_layers
-from gdiv.velocity.export import write_netcdf
+from gdiv.velocity.export import write_compressed, write_netcdf
 from gdiv.velocity.periods import select_year
 from gdiv.velocity.products import reproject_velocity
 
@@ -50,8 +49,7 @@ def export_velocity(velocity: xr.Dataset, target: str, path: Path, request: Requ
             model = arrange_for_igm(observed, own, request.dem)
         else:
             model = arrange_for_oggm(observed, own)
-        with replacing(path) as partial:
-            model.to_netcdf(partial)
+        write_compressed(model, path)
         return path
     if grid != velocity.odc.geobox:
         velocity = reproject_velocity(velocity.compute(), grid, abs(grid.resolution.x))
