@@ -162,6 +162,9 @@ def write_compressed(dataset: xr.Dataset, path: Path) -> None:
 
     dataset = dataset.copy()
     for layer in dataset.variables.values():
+        # Zarr states the order of the bytes, of which netCDF4 warns.
+        if layer.dtype.kind in "iuf":
+            layer.encoding["dtype"] = np.dtype(layer.encoding.get("dtype", layer.dtype)).name
         if {"y", "x"} <= set(layer.dims):
             tile = {dim: min(n, TILE) if dim in ("y", "x") else 1 for dim, n in layer.sizes.items()}
             layer.encoding = layer.encoding | COMPRESSION | {"chunksizes": tuple(tile.values())}

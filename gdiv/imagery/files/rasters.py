@@ -96,7 +96,7 @@ def open_raster(
 
     `path` may be a URL, a member of an archive (``a.zip/b.tif``) or a variable (``a.nc/B08``).
     `any_format` is for files that the user has named, and allows all formats of GDAL. `overview`
-    opens the one with half the resolution, if the file has it.
+    opens the finest overview, if the file has one.
     """
     text = str(path)
     remote = text.startswith(("https://", "http://", "/vsicurl", "s3://"))
@@ -124,9 +124,10 @@ def open_raster(
         _require_drivers(endings, gdal)
         with _without_position_warning() if "netCDF" in drivers else nullcontext():
             file = rasterio.open(text) if any_format else DatasetReader(text, drivers, False)
-        if overview and file.overviews(1)[:1] == [2]:
-            file.close()
-            file = DatasetReader(text, drivers, False, overview_level=0)
+        if overview:
+            with suppress(OSError):  # it has none
+                whole, file = file, DatasetReader(text, drivers, False, overview_level=0)
+                whole.close()
         with file:
             yield file
 

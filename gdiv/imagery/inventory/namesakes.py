@@ -44,14 +44,12 @@ def select_named(text: str, reader: Reader, inventory: Inventory) -> gpd.GeoData
         for place in places[is_match].itertuples():
             rows += _new_rows(nearest_outline(reader, place.lon, place.lat), place.name, rows)
     containing = names[contain_name(name, names.name) & ~names.rgi_id.isin(named.rgi_id)]
-    if not rows and len(containing):  # the inventory adds cantons and codes to names
-        named = containing.drop_duplicates("rgi_id")
-        table = named[["rgi_id", "name"]].merge(reader.describe(list(named.rgi_id)))
-        table = table.assign(country="").sort_values("area_km2", ascending=False)
-        raise InventoryError(f"{name!r} is only part of a name in the inventory; {_offer(table)}")
     if not rows:
         similar = suggest_names(name, spellings)
         hint = f" Did you mean {', '.join(map(repr, similar))}?" if similar else ""
+        if len(containing):  # the inventory adds cantons and codes to names
+            offer = _offer(_describe(containing, reader))
+            raise InventoryError(f"no glacier is named just {name!r}.{hint} To choose, {offer}")
         raise InventoryError(
             f"the inventory has no glacier named {name!r}.{hint} Most glaciers have no name there; "
             f"give a position on the ice as LON,LAT, or for an ice sheet a file with an outline"
@@ -69,15 +67,21 @@ def select_named(text: str, reader: Reader, inventory: Inventory) -> gpd.GeoData
     return outline.assign(name=chosen["name"])
 
 
+def _describe(names: pd.DataFrame, reader: Reader) -> pd.DataFrame:
+    """Add the facts of some named glaciers, the largest first."""
+    names = names.drop_duplicates("rgi_id")
+    table = names[["rgi_id", "name"]].merge(reader.describe(list(names.rgi_id)))
+    return table.assign(country="").sort_values("area_km2", ascending=False)
+
+
 def _warn_of_larger(chosen: pd.Series, similar: pd.DataFrame, reader: Reader) -> None:
     """Name the larger glaciers whose names contain that of the chosen one, or doubt a tiny one."""
-    similar = similar[similar.rgi_id != chosen.rgi_id].drop_duplicates("rgi_id")
-    table = similar[["rgi_id", "name"]].merge(reader.describe(list(similar.rgi_id)))
-    larger = table[table.area_km2 > chosen.area_km2].sort_values("area_km2", ascending=False)
+    table = _describe(similar[similar.rgi_id != chosen.rgi_id], reader)
+    larger = table[table.area_km2 > chosen.area_km2]
     if len(larger):
         warnings.warn(
             f"{chosen['name']} has only {chosen.area_km2:.2f} km²; if you mean a larger glacier of "
-            f"a similar name, {_offer(larger.assign(country=''))}",
+            f"a similar name, {_offer(larger)}",
             stacklevel=3,
         )
     elif chosen.area_km2 < TINY:

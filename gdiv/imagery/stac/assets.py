@@ -274,7 +274,6 @@ def _measure_blocks(link: str, source: Source, grids: Sequence[GeoBox], overview
         link = sign_link(link)
     with (
         rasterio.Env(**bucket_options(link)),
-        open_raster(link) as whole,
         open_raster(link, overview=overview) as file,
     ):
         if file.driver != "GTiff":
@@ -286,10 +285,9 @@ def _measure_blocks(link: str, source: Source, grids: Sequence[GeoBox], overview
             axes = zip(window.toranges(), file.block_shapes[0], strict=True)
             spans = [range(int(a // side), math.ceil(b / side)) for (a, b), side in axes]
             blocks.update(itertools.product(*spans))
-        level = None if file.shape == whole.shape else 0
         # Empty blocks of a sparse file have no size.
         sizes = (
-            whole.get_tag_item(f"BLOCK_SIZE_{column}_{row}", "TIFF", bidx=1, ovr=level) or 0
+            file.get_tag_item(f"BLOCK_SIZE_{column}_{row}", "TIFF", bidx=1) or 0
             for row, column in blocks
         )
         return HEADER + sum(map(int, sizes))

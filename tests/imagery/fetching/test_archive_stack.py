@@ -1,17 +1,21 @@
 """The cube of a glacier has its useful scenes, and reads each once."""
 
+import shutil
 from datetime import date
 
 import geopandas as gpd
 import numpy as np
 import pandas as pd
 import pytest
+import rasterio
 import shapely
 from small_world import locate, write_scene, write_scenes
 
+from gdiv.base.errors import LIMITS, LimitError
 from gdiv.catalog import Season
 from gdiv.imagery.fetching.by_place import recent_years
 from gdiv.imagery.fetching.stack_cube import find_useless
+from gdiv.imagery.files.cache import CacheError, write_arrays
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.study.by_name import load_planned, open_glacier
 from gdiv.study.glacier_plan import plan_glacier
@@ -105,3 +109,65 @@ def test_a_season_keeps_some_scenes_if_all_are_classified_as_cloud():
     reasons = find_useless(table.assign(clear=clear), True, 5)
     assert "5 clearest" in reasons.pop(5)
     assert list(reasons.values()) == ["overcast: 0 % of the glacier is clear"]
+
+
+@pytest.fixture
+def wide(small_world):
+    """Plan a strip of ice, some metres long, in two scenes of 1536 pixels with overviews."""
+    noise = np.random.default_rng(0).random((1536, 1536))
+    for day in pd.to_datetime(DRY[:2]):
+        small_world.items.append(write_scene(small_world.folder, ZONGO, day, noise, 0 * noise + 11))
+    for path in small_world.folder.glob("*nir.tif"):
+        with rasterio.open(path, "r+") as file:
+            file.build_overviews([2], rasterio.enums.Resampling.average)
+    epsg, left, top = locate(ZONGO)
+
+    def plan(length, **options):
+        strip = shapely.box(left + 1500, top - 2500, left + 1500 + length, top - 1500)
+        return plan_glacier(gpd.GeoSeries([strip], crs=epsg), (2020, 2020), **options)
+
+    return plan
+
+
+def test_another_outline_fetches_only_new_squares(wide):
+    whole = wide(6000).estimate_bytes()
+    load_planned(wide(1000))
+    assert wide(2000).estimate_bytes() == 0
+    assert wide(6000).estimate_bytes() == pytest.approx(whole / 2, rel=0.1)
+
+
+def test_a_preview_has_the_overviews_in_place_and_says_so(wide):
+    with pytest.warns(UserWarning, match="--quick"):
+        preview = load_planned(wide(1000, quick=True))
+    full = load_planned(wide(1000)).reflectance[:, 0].coarsen(x=2, y=2).mean()
+    assert abs(preview.reflectance[:, 0] - full).max().compute() < 2e-4
+    assert preview.attrs["preview"] and preview.sizes["band"] == 1
+
+
+def test_a_cut_response_is_requested_again(wide, small_world):
+    plan = wide(1000)
+    small_world.broken = {"0801-nir": ["truncated"]}
+    assert load_planned(plan).reflectance.notnull().all() and not small_world.broken["0801-nir"]
+
+
+def test_limits_and_disk_are_checked_before_any_download(wide, tmp_path, monkeypatch):
+    plan, usage = wide(6000), shutil.disk_usage(tmp_path)
+    monkeypatch.setattr(
+        shutil, "disk_usage", lambda _: usage._replace(free=plan.estimate_results())
+    )
+    with pytest.raises(CacheError, match="XDG_CACHE_HOME"):
+        plan.require_disk(tmp_path)
+    monkeypatch.setitem(LIMITS, "pixels times scenes", (1000, "fewer scenes"))
+    with pytest.raises(LimitError):
+        wide(1000)
+    assert not list(tmp_path.glob("cache/gdiv/scenes/*"))
+
+
+def test_the_cache_of_an_earlier_release_is_read(wide, tmp_path):
+    scenes = wide(6000).scenes
+    numbers = np.random.default_rng(1).random(scenes.ice.shape, np.float32)
+    asset = scenes._asset(scenes.used.id.iloc[0], "image")
+    members = {"(0, 0)": numbers[:, :512], "(0, 1)": numbers[:, 512:]}
+    write_arrays(tmp_path / "cache/gdiv/scenes" / asset._old_name, members)
+    assert not asset.missing()
+    assert np.array_equal(np.hstack([*map(asset.read, scenes.lattice.squares)]), numbers)

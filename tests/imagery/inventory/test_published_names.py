@@ -9,6 +9,7 @@ import shapely
 import yaml
 
 import gdiv
+from gdiv.imagery.inventory.finding import _warn_of_sector
 from gdiv.imagery.inventory.spelling import match_names
 
 
@@ -23,6 +24,7 @@ def test_an_ending_counts_also_if_it_is_written_apart():
     ("name", "fix"),
     [
         ("Vadret del Forno", "11-02143"),
+        ("Fieschergletscher", "11-02611"),
         ("Fornogletscher", "11-02143"),
         ("Glacier de Leschaux", "LON,LAT"),
     ],
@@ -36,3 +38,15 @@ def test_a_small_namesake_is_not_taken_in_silence(name, fix, real, use_catalog, 
     warnings.simplefilter("error", UserWarning)
     with pytest.raises((LookupError, UserWarning), match=fix):
         gdiv.find_glacier(name)
+
+
+def test_each_of_two_names_finds_its_glacier():
+    assert match_names(
+        "Fox", pd.Series(["Fox Glacier / Te Moeka o Tuawe", "Foxfonna"])
+    ).tolist() == [True, False]
+
+
+def test_one_basin_of_an_ice_cap_is_named_as_such():
+    ice = gpd.GeoDataFrame(geometry=shapely.box([0, 0.01], 0, [0.01, 0.02], 0.02), crs=4326)
+    with pytest.warns(UserWarning, match="gdiv region"):
+        _warn_of_sector(ice[:1], ice[1:])

@@ -108,8 +108,8 @@ def test_sentinel_2_products_are_read_as_downloaded(twin, glacier, tmp_path):
             "qa_pixel",
             195,
         ),
-        ("HLS.S30.T32TLR.2020216T102559.v2.0.B8A.tif", ["B04", "Fmask"], "fmask", None),
-        ("HLS.L30.T32TLR.2020216T102559.v2.0.B05.tif", ["B04", "Fmask"], "fmask", None),
+        ("HLS.S30.T32TLR.2020216T102559.v2.0.B8A.tif", ["B04", "Fmask"], "fmask", 100),
+        ("HLS.L30.T32TLR.2020216T102559.v2.0.B05.tif", ["B04", "Fmask"], "fmask", 1100),
     ],
 )
 def test_products_of_landsat_and_hls_are_read_as_downloaded(image, others, kind, orbit, tmp_path):

@@ -391,4 +391,6 @@ def test_a_pair_of_your_own_keeps_its_order_and_takes_masks():
     with pytest.raises(PairError, match="outline is a DataArray; .* goes into masks="):
         gdiv.open_pair(*images(), outline=mask())
     with pytest.raises(PairError, match="a pair has two scenes, but the cube has 3"):
-        gdiv.velocity_from_pair(images()[[0, 1, 1]])
+        gdiv.velocity_from_pair(
+            images()[[0, 1, 1]].assign_coords(time=pd.date_range("2020", periods=3))
+        )

@@ -14,6 +14,8 @@ from gdiv.velocity.stack.composites.summers import seasonal_composites
 SHOWN = 144
 #: Side of the area that is registered, which must include ground or much of the glacier.
 REGISTERED = 512
+#: Most scenes that are averaged, which bounds the memory.
+SCENES = 50
 
 
 def clearest_summers(cube: xr.Dataset, stack: xr.Dataset) -> xr.DataArray | None:
@@ -30,6 +32,7 @@ def clearest_summers(cube: xr.Dataset, stack: xr.Dataset) -> xr.DataArray | None
     nearby = trusted * ndimage.gaussian_filter(clarity, sigma, mode="constant")
     row, column = np.unravel_index(nearby.argmax(), trusted.shape)
     centre = {"y": float(stack.y[row]), "x": float(stack.x[column])}
+    cube = cube.isel(scene=np.unique(np.linspace(0, cube.sizes["scene"] - 1, SCENES, dtype=int)))
     summers = north_up(
         _around(seasonal_composites(_around(cube, centre, REGISTERED)), centre, SHOWN)
     )

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterator
-from itertools import pairwise, product
+from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
@@ -131,14 +131,25 @@ def _split_at_gaps(ice: Mask, window: Window) -> list[Window]:
 
 
 def _cut(ice: Mask, window: Window, depth: int) -> Iterator[Place]:
-    """Cut connected ice into equal blocks that overlap by their halos."""
+    """Cut connected ice into strips across its length, and each into as few blocks as fit."""
     side = math.isqrt(int(BUDGET / (depth + PIXEL_BYTES)))
     halo = min(HALO, side // HALOS)
-    rows, columns = (_divide(each, min(BLOCK, side - 2 * halo)) for each in window)
-    for core in product(rows, columns):
-        if ice[core].any():
-            needed = overlap(_around_ice(ice, core, 0), window, halo)
-            yield Place(_around_ice(ice, needed, SURROUNDINGS), needed)
+    along = int(np.argmax(shape_of(window)))
+
+    def place(core: Window) -> Place:
+        needed = overlap(core, window, halo)
+        return Place(_around_ice(ice, needed, SURROUNDINGS), needed)
+
+    def pieces(outer: Window, axis: int, longest: int) -> list[Window]:
+        cores = ((outer[0], n) if axis else (n, outer[1]) for n in _divide(outer[axis], longest))
+        return [_around_ice(ice, core, 0) for core in cores if ice[core].any()]
+
+    for strip in pieces(window, along, min(BLOCK, side - 2 * halo)):
+        for longest in range(BLOCK, 0, -halo):
+            places = [place(core) for core in pieces(strip, 1 - along, longest)]
+            if all(_bytes(ice[each.window], depth) <= BUDGET for each in places):
+                break
+        yield from places
 
 
 def _divide(span: slice, longest: int) -> list[slice]:
