@@ -2,6 +2,7 @@
 
 import errno
 import io
+import warnings
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -162,16 +163,18 @@ def write_compressed(dataset: xr.Dataset, path: Path) -> None:
 
     dataset = dataset.copy()
     for layer in dataset.variables.values():
-        # Zarr states the order of the bytes, of which netCDF4 warns.
-        if layer.dtype.kind in "iuf":
-            layer.encoding["dtype"] = np.dtype(layer.encoding.get("dtype", layer.dtype)).name
         if {"y", "x"} <= set(layer.dims):
             tile = {dim: min(n, TILE) if dim in ("y", "x") else 1 for dim, n in layer.sizes.items()}
             layer.encoding = layer.encoding | COMPRESSION | {"chunksizes": tuple(tile.values())}
     cache = netCDF4.get_chunk_cache()
     netCDF4.set_chunk_cache(0)  # of each variable; every chunk is written once
     try:
-        with replacing(path) as partial, dask.config.set(scheduler="synchronous"):
+        with (
+            replacing(path) as partial,
+            dask.config.set(scheduler="synchronous"),
+            warnings.catch_warnings(),
+        ):
+            warnings.filterwarnings("ignore", "endian-ness")  # Zarr names the native order
             dataset.chunk(y=4 * TILE, x=4 * TILE).to_netcdf(partial, engine="netcdf4")
     except RuntimeError as error:  # HDF5 reports a full disk in this way
         raise OSError(errno.EIO, str(error)) from None

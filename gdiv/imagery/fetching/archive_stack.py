@@ -129,7 +129,7 @@ class ArchiveStack:
         self.count_scenes(max_scenes)
         clear_count, water_count = np.zeros((2, *self.ice.shape), np.uint16)
         if "mask" in self.assets:
-            ice = max(np.count_nonzero(self.ice), 1)
+            ice = max(int(self.ice.sum()), 1)
             for row, mask in self._each_scene(partial(self._fetch_asset, role="mask"), "clouds"):
                 clear_ice = 0
                 for square in self.lattice.squares:

@@ -122,7 +122,7 @@ def _read_cube(cube: Any, masks: Masks | None) -> xr.Dataset:
     scenes = complete_orbits(
         pd.DataFrame({"time": times, **facts, "resolution": resolution.values})
     )
-    columns = {name: ("scene", column.values) for name, column in scenes.items()}
+    columns: dict[str, Any] = {name: ("scene", column.values) for name, column in scenes.items()}
     standard = standard.assign_coords(
         scene=cube.scene.values, band=reflectance.band.values, **columns
     )

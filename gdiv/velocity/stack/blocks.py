@@ -100,6 +100,7 @@ def _solve_missing(
     name = "" if stored is None else name_block(problem, *loaded[0])
     if stored and name in stored:
         return name, None
+    return_freed_memory()  # of the threads that have read the scenes
     with single_blas_thread():  # on busy cores, its threads spin for longer than they work
         block = solve_block(problem, loaded.pop())
     return_freed_memory()

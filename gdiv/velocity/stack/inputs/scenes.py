@@ -1,6 +1,6 @@
 """The scenes of a stack as the model sees them: local contrast, with ice and ground apart."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import NamedTuple
 
@@ -87,6 +87,13 @@ class Scenes:
     @cached_property
     def _total(self) -> Image:
         return np.sum(list(self._sums.values()), 0)
+
+    def averaging(self, kept: Mask) -> "Scenes":
+        """Leave all other scenes out of the means, without a copy of any image."""
+        scenes = replace(self)
+        sums = {n: self.images[kept & (self.seasons == n)].sum(0) for n in self._sums}
+        vars(scenes).update(_sums=sums, splines=self.splines)
+        return scenes
 
     def mean_without(self, *seasons: int) -> Image:
         """Average the scenes of all other seasons, in which only the stationary layer adds up."""

@@ -91,6 +91,6 @@ def _search_with(state: Solution, reach: Reach, kept: Mask) -> Image:
     if len(kept) == 2:
         return state.velocity
     pairs = [pair for pair in stack.pairs if kept[pair.first] and kept[pair.second]]
-    scenes = replace(registered, images=registered.images * kept[:, None, None])
+    scenes = registered.averaging(kept)
     found = stack.cells.smooth(find_start(stack, scenes, pairs, reach, PAIRS), SMOOTHING)
     return found * state.prior.valley.profile[:, None]
