@@ -2,12 +2,11 @@
 
 from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from scipy import ndimage
 
-from gdiv.base.parallel import load_in_task
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.images.contrast import merge_bands
 from gdiv.velocity.stack.change.events import find_events
@@ -113,11 +112,10 @@ class _Stages(NamedTuple):
     counts: dict[Span, Image]  # pairs between every two seasons, in each cell
 
 
-def solve_block(problem: Problem, block: tuple[Any, Mask, Mask]) -> Block | None:
-    """Solve lazy images (scenes, bands, H, W) with ice and stable ground; None without a pair."""
+def solve_block(problem: Problem, block: tuple[Image, Mask, Mask]) -> Block | None:
+    """Solve images (scenes, bands, H, W) with ice and stable ground; None without a pair."""
     settings = problem.settings
-    lazy, ice, stable = block
-    loaded = np.asarray(load_in_task(lazy), np.float32)
+    loaded, ice, stable = block
     images, bands = merge_bands(loaded)
     shown = np.isfinite(images[:, ice]).any(1)
     years = problem.years[shown]
@@ -131,7 +129,7 @@ def solve_block(problem: Problem, block: tuple[Any, Mask, Mask]) -> Block | None
         water = images if problem.infrared is None else loaded[shown, problem.infrared]
         lost = find_lost_ice(images, water, ice, seasons)
         del water
-    del loaded, lazy, block
+    del loaded, block
     terrains = problem.terrains[shown]
     views = problem.views[shown]
     given = Brightness(images, years, seasons, views, ice, stable, problem.spacing)

@@ -24,7 +24,7 @@ BUDGET = 1.25e9
 #: Peak bytes of the solver per pixel on or beside the ice, and per pixel of each scene. Fitted to
 #: blocks full of ice, with 20 and with 200 scenes.
 PIXEL_BYTES = 1800
-SCENE_BYTES = 25
+SCENE_BYTES = 23
 #: Bytes per pixel of an image, and the copies of a scene that exist beside its bands.
 FLOAT_BYTES = 4
 COPIES = 3
