@@ -6,7 +6,7 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study test test-all archive comparison change gps stack quick lint lint-types lint-style constraints weights summers solver bench gate publish site links lab clean help
+.PHONY: study test test-all archive results comparison change gps stack quick lint lint-types lint-style constraints weights summers solver bench gate publish site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
@@ -30,24 +30,14 @@ SWISS := ../shared/swiss
 PROFILE := demo
 ARCHIVE = $(RUN)/python archive/run.py $(ENV)/archive --scenes $(SWISS)
 archive: $(ENV)/study.ready $(ENV)/archive/ready  ## run the study and gdiv glacier against a real STAC server on loopback (needs conda)
-	$(ARCHIVE) --profile $(PROFILE) $(if $(REDUCED),--reduced) $(if $(NO_STUDY),--no-study) $(if $(RESUME),--resume)
+	$(ARCHIVE) --profile $(PROFILE) --matchers "$(MATCHERS)" $(if $(REDUCED),--reduced) $(if $(NO_STUDY),--no-study) $(if $(RESUME),--resume)
 
-comparison: $(ENV)/bench.ready $(ENV)/autorift  ## publish the stack, autoRIFT and matchers of pairs on six real glaciers
-	$(ONE_THREAD) $(RUN)/python bench/comparison.py --swiss $(SWISS)
-	$(RUN)/python results/comparison_picture.py
-	$(RUN)/python results/stack_maps.py --swiss $(SWISS) --rhone
-	$(RUN)/python results/render.py
+# CHECK=1 only lists what is stale, and fails if anything is. ONLY="stack demo" selects results.
+results: $(ENV)/test.ready  ## repeat the published results whose code or data have changed, and rewrite their tables
+	$(RUN)/python results/refresh.py $(if $(CHECK),--check) $(if $(ONLY),--only $(ONLY))
+	$(RUN)/python results/render.py $(if $(CHECK),--check)
 
-gps: comparison
-
-change: $(ENV)/bench.ready $(ENV)/ticoi  ## publish the years of the stack beside TICOI, on synthetic glaciers that change
-	$(ONE_THREAD) $(RUN)/python bench/change.py
-	$(RUN)/python results/render.py
-
-stack: study comparison $(ENV)/bench.ready $(ENV)/autorift  ## publish the stack against GPS, on nine real glaciers and on synthetic ones
-	$(RUN)/python bench/stack.py --swiss $(SWISS)
-	$(RUN)/python results/stack_maps.py --swiss $(SWISS)
-	$(RUN)/python results/render.py
+comparison gps change stack bench publish: results
 
 quick: $(ENV)/test.ready  ## run the tests that take under a second
 	$(ONE_THREAD) $(RUN)/python -m pytest -n auto -m "not run and not slow"
@@ -82,30 +72,9 @@ summers: $(ENV)/study.ready  ## train the RAFT for composites on the Swiss scene
 solver: $(ENV)/weights.ready  ## train the learned solver on the Swiss scenes, and ship it (two core-hours, resumable)
 	OMP_NUM_THREADS=1 $(RUN)/python -m gdiv.pretraining.solver $(SWISS) --ship last
 
-bench: study $(ENV)/bench.ready  ## run all benchmarks and publish their results (hours)
-	$(RUN)/python bench/leaderboard.py
-	$(RUN)/python bench/learned.py
-	$(RUN)/python bench/calibration.py
-	$(RUN)/python bench/question.py
-	$(RUN)/python bench/real_chain.py
-	$(RUN)/python bench/composite_maps.py
-	$(RUN)/python bench/full_size.py
-	$(RUN)/python bench/whole_tile.py
-	$(RUN)/python results/render.py
-
 BASE := HEAD
 gate: $(ENV)/study.ready  ## check that no kernel is over 10 % slower than in the revision BASE (three minutes)
 	$(RUN)/python bench/gate.py $(BASE)
-
-FIGURES := motion speed differences figure-3
-publish: study $(ENV)/test.ready  ## publish the demo's claims and figures, and the executed notebooks of the real Rhone Glacier
-	cp runs/mer-de-glace-demo/claims.json results/published/claims.json
-	$(RUN)/python results/pictures.py $(FIGURES:%=runs/mer-de-glace-demo/figures/%.png)
-	$(RUN)/python results/checks.py
-	$(RUN)/python results/render.py
-	@# Notebook 00 shows the published results, which have just changed.
-	$(MAKE) archive
-	$(RUN)/python results/executed_notebooks.py
 
 site: study $(ENV)/site.ready  ## build the offline web site in site/
 	$(RUN)/sphinx-build -q -W --keep-going -E -b html docs site
@@ -139,7 +108,7 @@ $(ENV)/archive/ready: archive/environment.yml | $(ENV)/study.ready
 $(ENV)/autorift: bench/autorift.yml
 	$(or $(CONDA),conda) env create --yes --prefix $@ --file $<
 
-$(ENV)/ticoi: | $(ENV)/bench.ready
+$(ENV)/ticoi: | $(ENV)/test.ready
 	$(RUN)/python -m venv $@
 	$@/bin/pip install -q ticoi==0.1.2
 

@@ -1,11 +1,7 @@
 """Calibrate the stated errors of every matcher on the dev split, and score them on the test split.
 
-`python bench/calibration.py` fits the scale and powers of `gdiv.flow.calibration` to the
-dev split and further cases of its kinds with other seeds, and writes them beside that module. The
-stated errors are then evaluated on the test split and written to
-`results/published/bench-errors.json`, from which `python results/render.py` makes a page. This
-takes half an hour on two cores. Matches are stored in `runs/benchmark/errors`, so an interrupted
-run resumes. `--matchers` calibrates only some matchers, and keeps the other calibrations.
+`make results` runs the scoring. `--fit` first fits the scale and powers of `gdiv.flow.calibration`
+to the dev split and further cases of its kinds, and ships them; `--matchers` limits both steps.
 """
 
 import argparse
@@ -48,8 +44,9 @@ from gdiv.validation.benchmark.suite import list_cases, load_case
 __all__ = ["Sample", "collect", "fit", "list_all", "main", "score"]
 
 ROOT = Path(__file__).parent.parent
+SHIPPED = Path(str(files("gdiv.flow.matchers").joinpath(CALIBRATIONS)))
 TARGET = ROOT / "results" / "published" / "bench-errors.json"
-STORE = ROOT / "runs" / "benchmark"
+STORE = ROOT / "runs" / "results"
 MATCHERS = (
     "horn-schunck",
     "raft",
@@ -303,15 +300,7 @@ def _collect_split(split: Split, scenes: Path, matchers: Sequence[str]) -> dict[
     return {name: [samples[number] for samples in found] for number, name in enumerate(matchers)}
 
 
-def main() -> None:
-    """Run the command line."""
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--scenes", type=Path, default=ROOT.parent / "shared" / "real")
-    parser.add_argument("--matchers", nargs="+", choices=MATCHERS, default=MATCHERS)
-    arguments = parser.parse_args()
-    scenes, matchers = arguments.scenes, arguments.matchers
+def _fit_all(scenes: Path, matchers: Sequence[str]) -> None:
     dev = _collect_split("dev", scenes, matchers)
     together = [
         sample
@@ -327,10 +316,27 @@ def main() -> None:
         name: {kind: values._asdict() for kind, values in kinds.items()}
         for name, kinds in calibrations.items()
     }
-    shipped = Path(str(files("gdiv.flow.matchers").joinpath(CALIBRATIONS)))
     fitted_to = f"{len(dev[matchers[0]])} cases of the dev split's kinds"
-    stored = read_record(shipped).get("matchers", {}) | stored
-    write_json(shipped, {"fitted_to": fitted_to, "matchers": stored})
+    stored = read_record(SHIPPED).get("matchers", {}) | stored
+    write_json(SHIPPED, {"fitted_to": fitted_to, "matchers": stored})
+
+
+def main() -> None:
+    """Run the command line."""
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--scenes", type=Path, default=ROOT.parent / "shared" / "real")
+    parser.add_argument("--matchers", nargs="+", choices=MATCHERS, default=MATCHERS)
+    parser.add_argument("--fit", action="store_true", help="else score the shipped calibration")
+    arguments = parser.parse_args()
+    scenes, matchers = arguments.scenes, arguments.matchers
+    if arguments.fit:
+        _fit_all(scenes, matchers)
+    calibrations = {
+        name: {kind: Calibration(**values) for kind, values in kinds.items()}
+        for name, kinds in read_record(SHIPPED)["matchers"].items()
+    }
     test = _collect_split("test", scenes, matchers)
     results = read_record(TARGET).get("matchers", {})
     for name, samples in test.items():

@@ -1,13 +1,11 @@
 """Score the years of synthetic glaciers that change: the stack, and inversions of pairs.
 
-`make change` runs this script, which writes `results/published/bench-change.json`. It stores its
-steps in `runs/change`, and resumes. `--method stack steady --again` repeats only the rows of the
-stack, and keeps the published rows of the others.
+`make results` runs this script. It keeps the published settings, unless it is given `--tune`.
 """
 
-import argparse
 import json
 import subprocess
+import sys
 import tempfile
 import warnings
 from collections.abc import Callable
@@ -18,7 +16,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 import xarray as xr
-from method_rows import ROOT, parse_arguments, stack_pairs, stored
+from method_rows import ROOT, WORK, stack_pairs, stored
 
 import gdiv
 from gdiv.base.conventions import DAYS_PER_YEAR
@@ -29,7 +27,7 @@ from gdiv.velocity import mosaic
 __all__ = ["METHODS", "main", "mean_velocity", "score_years"]
 
 TARGET = ROOT / "results" / "published" / "bench-change.json"
-FOLDER = ROOT / "runs" / "change"
+FOLDER = WORK / "change"
 TICOI = ROOT / ".venv" / "ticoi" / "bin" / "python"
 #: Seeds with one case of each kind of change for tuning, and with two for the scores.
 DEVELOPMENT, TEST = range(4), range(1000, 1008)
@@ -228,12 +226,11 @@ def tune(key: str) -> Settings:
 
 def main() -> None:
     """Run the command line."""
-    arguments = parse_arguments(argparse.ArgumentParser(description=__doc__), METHODS, FOLDER)
     warnings.simplefilter("ignore")  # of surges, and of scenes without stable ground
     gdiv.velocity_from_stack(Tongue(scenes=3).render())  # so that compiling is not timed
-    for key in arguments.method:
+    for key in METHODS:
         print(key, flush=True)
-        settings = tune(key)
+        settings = tune(key) if "--tune" in sys.argv else read_record(TARGET)[key]["settings"]
         cases = [score_case(key, seed, settings) for seed in TEST]
         row = {"label": METHODS[key].label, "settings": settings, "cases": cases}
         write_json(TARGET, read_record(TARGET) | {key: row})

@@ -1,11 +1,9 @@
 """Compare the stack with matchers of pairs on real ice, with the same scenes, bands and sites.
 
-`make comparison` runs this script, which writes `results/published/bench-comparison.json`. It
-stores one map per method and glacier in `runs/comparison`, and resumes. `--method stack --again`
-repeats only the row of the stack, and keeps the published rows of the others.
+`make results` runs this script. Every method is scored in two ways: with a vector everywhere, and
+with only those that it trusts.
 """
 
-import argparse
 import warnings
 from collections.abc import Callable
 from functools import partial
@@ -18,12 +16,12 @@ import pandas as pd
 import pyproj
 import xarray as xr
 from chips import autorift_with_gaps
-from method_rows import ROOT, Ends, parse_arguments, stack_pairs, stored, years_of
+from method_rows import ROOT, SWISS, WORK, Ends, stack_pairs, stored, years_of
 from peers import PEERS
-from scipy import stats
+from scipy import ndimage, stats
 
 import gdiv
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import write_json
 from gdiv.imagery.local.own_data import standardise_pair
 from gdiv.images.arrays import Flow, Image
 from gdiv.images.contrast import local_contrast
@@ -33,7 +31,7 @@ from gdiv.velocity.stack.inputs.pairs import SEASON
 __all__ = ["METHODS", "main", "score_cells", "score_sites"]
 
 TARGET = ROOT / "results" / "published" / "bench-comparison.json"
-FOLDER = ROOT / "runs" / "comparison"
+FOLDER = WORK / "comparison"
 WITH_GPS = ("rhone", "silvretta")
 WITH_MAP = ("ischmeer", "lang", "mittelaletsch", "oberer-grindelwald")
 #: Speed from which a cell of Millan's map counts, m/yr: over three times its own error at GPS.
@@ -41,10 +39,8 @@ FAST = 40
 #: Scale of the local contrast for the peers, pixels, as tuned in the leaderboard. It also removes
 #: the edge of the mask, which would otherwise match itself.
 LIGHT = 5
-#: Pairs of RAFT hybrid, which takes 15 times as long for each as the default matcher.
-FEW = 4
-#: Months with the least snow and short shadows in the Alps.
-CLEAR = (7, 8, 9)
+#: Rows and columns that are cut off, which moves the cells and chips of each method on the ice.
+CROPS = (0, 1, 2)
 
 #: Displacement in pixels, and the seconds spent in another process.
 Peer = Callable[[Image, Image], tuple[Flow, float]]
@@ -55,15 +51,6 @@ def annual_pairs(cube: xr.Dataset) -> list[Ends]:
     years, orbits = years_of(cube), cube.orbit.values
     pairs = stack_pairs(cube)
     return [[i, j] for i, j in pairs if orbits[i] == orbits[j] and years[j] - years[i] > SEASON]
-
-
-def few_pairs(cube: xr.Dataset) -> list[Ends]:
-    """Select the annual pairs of clear months that are closest to one year."""
-    years, clear = years_of(cube), cube.time.dt.month.isin(CLEAR).values
-    ranked = sorted(
-        annual_pairs(cube), key=lambda ends: (not clear[ends].all(), abs(np.ptp(years[ends]) - 1))
-    )
-    return ranked[:FEW]
 
 
 def _autorift(reference: Image, secondary: Image, chip: int) -> tuple[Flow, float]:
@@ -94,7 +81,29 @@ def _with_peer(match: Peer, cube: xr.Dataset, pairs: list[Ends]) -> xr.Dataset:
 
 
 def _with_matcher(name: str, cube: xr.Dataset, pairs: list[Ends]) -> xr.Dataset:
-    return gdiv.combine_pairs([gdiv.velocity_from_pair(cube.isel(scene=p), name) for p in pairs])
+    return gdiv.combine_pairs([gdiv.velocity_from_pair(cube.isel(scene=p), name) for p in pairs])[
+        ["vx", "vy", "v"]
+    ]
+
+
+def _with_composites(matcher: Any, cube: xr.Dataset, _: list[Ends]) -> xr.Dataset:
+    return gdiv.velocity_from_composites(cube, matcher=matcher)[["vx", "vy", "v", "flags"]]
+
+
+def _autorift_on_composites(chip: int, cube: xr.Dataset, pairs: list[Ends]) -> xr.Dataset:
+    spent = []
+
+    def match(reference: Image, secondary: Image) -> Flow:
+        flow, seconds = _autorift(reference, secondary, chip)
+        spent.append(seconds)
+        return flow
+
+    return _with_composites(match, cube, pairs).assign_attrs(seconds=sum(spent))
+
+
+def successive_summers(cube: xr.Dataset) -> list[Ends]:
+    """List the pairs of composites."""
+    return [[n, n + 1] for n in range(np.unique(cube.time.dt.year).size - 1)]
 
 
 def _with_stack(cube: xr.Dataset, _: list[Ends]) -> xr.Dataset:
@@ -117,42 +126,67 @@ class Method(NamedTuple):
 SMALL, LARGE = (partial(_with_peer, partial(_autorift, chip=chip)) for chip in (16, 32))
 METHODS = {
     "stack": Method("the stack", _with_stack, stack_pairs),
-    "autorift-16-all": Method("autoRIFT 16", SMALL, stack_pairs),
+    "composites": Method(
+        "composites, learned solver",
+        partial(_with_composites, "learned-solver"),
+        successive_summers,
+    ),
+    "composites-raft": Method(
+        "composites, RAFT", partial(_with_composites, "raft-alone"), successive_summers
+    ),
+    "composites-autorift-16": Method(
+        "composites, autoRIFT 16", partial(_autorift_on_composites, 16), successive_summers
+    ),
+    "composites-autorift-32": Method(
+        "composites, autoRIFT 32", partial(_autorift_on_composites, 32), successive_summers
+    ),
     "autorift-16": Method("autoRIFT 16", SMALL),
-    "autorift-32-all": Method("autoRIFT 32", LARGE, stack_pairs),
     "autorift-32": Method("autoRIFT 32", LARGE),
-    "opencv-dis-all": Method("OpenCV DIS", partial(_with_peer, _dis), stack_pairs),
     "opencv-dis": Method("OpenCV DIS", partial(_with_peer, _dis)),
     "learned-solver": Method("learned solver", partial(_with_matcher, "learned-solver")),
     "horn-schunck": Method("Horn-Schunck", partial(_with_matcher, "horn-schunck")),
-    "correlation": Method("correlation", partial(_with_matcher, "correlation")),
-    "raft": Method("RAFT hybrid", partial(_with_matcher, "raft"), few_pairs),
     "zero": Method("zero motion", _without_motion, lambda _: []),
 }
 
 
 def _sample(velocity: xr.Dataset, points: pd.DataFrame) -> pd.DataFrame:
-    """Compare the nearest pixels with some points; a gap counts as zero motion."""
-    found = velocity.sel({axis: xr.DataArray(points[axis].values) for axis in "xy"}, "nearest")
-    vx, vy = found.vx.fillna(0).values, found.vy.fillna(0).values
+    """Compare a map with some points; a gap takes the nearest vector."""
+    at = {axis: velocity.indexes[axis].get_indexer(points[axis], "nearest") for axis in "yx"}
+    gaps = velocity.vx.isnull().values
+    nearest = ndimage.distance_transform_edt(gaps, return_indices=True)[1][:, at["y"], at["x"]]
+    vx, vy = (np.nan_to_num(velocity[name].values[*nearest]) for name in ("vx", "vy"))
     return points.assign(
         measured=np.hypot(points.vx, points.vy),
         estimated=np.hypot(vx, vy),
         error=np.hypot(vx - points.vx, vy - points.vy),
-        gap=found.vx.isnull().values,
-        flagged=found["flags"].values != 0 if "flags" in found else False,
+        gap=gaps[at["y"], at["x"]],
+        flagged=velocity["flags"].values[at["y"], at["x"]] != 0 if "flags" in velocity else False,
     )
 
 
-def score_sites(velocity: xr.Dataset, sites: pd.DataFrame) -> dict[str, Any]:
-    """Score a map at sites with ``x``, ``y``, ``vx`` and ``vy``, with a 95 % interval over them."""
-    table = _sample(velocity, sites)
-    drawn = stats.bootstrap([table.error], np.mean, method="percentile", random_state=0)
+def score_sites(maps: list[xr.Dataset], sites: pd.DataFrame) -> dict[str, Any]:
+    """Average the scores of some crops at sites with ``x``, ``y``, ``vx`` and ``vy``.
+
+    In ``trusted``, a gap or a flag counts as zero motion; ``kept`` leaves such sites out.
+    """
+    tables = [_sample(velocity, sites) for velocity in maps]
+    every = pd.concat(tables).assign(withheld=lambda rows: rows.gap | rows.flagged)
+    every["trusted"] = np.where(every.withheld, every.measured, every.error)
+    table = every.groupby(level=0).mean(numeric_only=True)
+
+    def with_interval(errors: pd.Series) -> list[float]:
+        drawn = stats.bootstrap([errors], np.mean, method="percentile", random_state=0)
+        return [errors.mean(), *drawn.confidence_interval]
+
     return {
-        "error": [table.error.mean(), *drawn.confidence_interval],
+        "error": with_interval(table.error),
+        "trusted": with_interval(table.trusted),
+        "kept": None if every.withheld.all() else every.error[~every.withheld.values].mean(),
+        "crops": [each.error.mean() for each in tables],
         "bias": table.estimated.sum() / table.measured.sum() - 1,
-        "gaps": int(table.gap.sum()),
-        "flagged": int(table.flagged.sum()),
+        "gaps": table.gap.sum(),
+        "flagged": table.flagged.sum(),
+        "withheld": table.withheld.sum(),
         "sites": table[["measured", "estimated", "error"]].astype(float).round(2).to_dict("list"),
     }
 
@@ -175,32 +209,37 @@ def _read_sites(path: Path, crs: str) -> pd.DataFrame:
     return sites.assign(x=x, y=y)
 
 
-def score_glacier(key: str, glacier: str, swiss: Path) -> dict[str, Any]:
+def score_glacier(key: str, glacier: str) -> dict[str, Any]:
     """Map a glacier with one method, unless the map is stored, and score it."""
-    more = swiss.parent / "more-ice"
-    folder = swiss if (swiss / glacier).exists() else more
+    more = SWISS.parent / "more-ice"
+    folder = SWISS if (SWISS / glacier).exists() else more
     cube = gdiv.open_stack(folder / glacier).load()
     pairs = METHODS[key].choose(cube)
-    velocity = stored(FOLDER / key / f"{glacier}.zarr", partial(METHODS[key].solve, cube, pairs))
+    maps = []
+    for crop in CROPS if glacier in WITH_GPS else CROPS[:1]:
+        solve = partial(METHODS[key].solve, cube.isel(y=np.s_[crop:], x=np.s_[crop:]), pairs)
+        maps.append(stored(FOLDER / key / f"{glacier}-{crop}.zarr", solve))
+    velocity = maps[0]
     row = {"scenes": cube.sizes["scene"], "pairs": len(pairs), "seconds": velocity.seconds}
     if glacier in WITH_GPS:
-        return row | score_sites(velocity, _read_sites(folder / f"{glacier}-gps.csv", cube.crs))
+        return row | score_sites(maps, _read_sites(folder / f"{glacier}-gps.csv", cube.crs))
     return row | score_cells(velocity, pd.read_csv(more / "millan" / f"{glacier}.csv"))
 
 
 def main() -> None:
     """Run the command line."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--swiss", type=Path, default=ROOT.parent / "shared" / "swiss")
-    arguments = parse_arguments(parser, METHODS, FOLDER)
     warnings.simplefilter("ignore")  # the scenes have no stable ground
     cv2.setNumThreads(1)
     small = Tongue().render()
-    for key in arguments.method:
+    rows = {}
+    for key, method in METHODS.items():
         print(key, flush=True)
-        METHODS[key].solve(small, few_pairs(small)[:1])  # so that compiling is not timed
-        row = {name: score_glacier(key, name, arguments.swiss) for name in WITH_GPS + WITH_MAP}
-        write_json(TARGET, read_record(TARGET) | {key: {"label": METHODS[key].label} | row})
+        method.solve(small, annual_pairs(small)[:1])  # so that compiling is not timed
+        rows[key] = {
+            "label": method.label,
+            **{name: score_glacier(key, name) for name in WITH_GPS + WITH_MAP},
+        }
+    write_json(TARGET, rows)
 
 
 if __name__ == "__main__":

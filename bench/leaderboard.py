@@ -1,11 +1,7 @@
 """Score every peer on the benchmark, with default settings and with those tuned on the dev split.
 
-`python bench/leaderboard.py [--scenes FOLDER]` takes about an hour on two cores and writes
-`results/published/benchmark.json`, from which `python results/render.py` makes the leaderboard.
-Scores are stored in `runs/benchmark`, so an interrupted run resumes. Settings are chosen on the
-cases of the dev split with glacier-like motion, by the geometric mean of the error on ice; the test
-split is scored once. `--site FOLDER` scores only the real pairs of one site again, and `--peers`
-only some peers without settings, whose times are scaled by that of DIS in both runs.
+`make results` runs this script. `--tune` first chooses the settings again, by the geometric mean of
+the error on the ice of the dev split, which takes an hour.
 """
 
 import argparse
@@ -29,19 +25,18 @@ from gdiv.base.files import read_record, write_json
 from gdiv.flow.learned.network import LearnedSolver
 from gdiv.flow.matchers.raft import shipped_network
 from gdiv.validation.benchmark.evaluation import Contestant, evaluate, evaluate_real
-from gdiv.validation.benchmark.real_scenes import SITES
 from gdiv.validation.benchmark.results import TUNED, UNIT, summarise_benchmark
 from gdiv.validation.benchmark.running import TRAINED_ON, contestant
 from gdiv.validation.benchmark.suite import list_cases, load_case
 from gdiv.validation.benchmark.textures import MissingSceneError
 
-__all__ = ["code_hash", "main", "merge_rows", "peer_contestant", "tune_on_dev"]
+__all__ = ["code_hash", "main", "peer_contestant", "tune_on_dev"]
 
 Row = dict[str, Any]
 
 ROOT = Path(__file__).parent.parent
 TARGET = ROOT / "results" / "published" / "benchmark.json"
-STORE = ROOT / "runs" / "benchmark"
+STORE = ROOT / "runs" / "results" / "leaderboard"
 #: Kinds of cases used to choose settings.
 TUNING_KINDS = ("drawn", "moved", "twin")
 #: Matchers not scored on real pairs, whose images are large: they take hours or 30 GB of memory.
@@ -162,91 +157,25 @@ def _list_rows(
             yield name + TUNED, name, tuned, tried
 
 
-def _score_site_again(folder: str, scenes: Path) -> None:
-    """Replace the published rows of one real site, with the published settings."""
-    set_threads(1)
-    results = read_record(TARGET)
-    names = [name for name in results["real"][folder]["scores"] if name != UNIT]
-    if absent := [name for name in names if name not in PEERS]:
-        raise SystemExit(f"not installed: {', '.join(absent)}; see docs/benchmark.md")
-    contestants = [contestant(UNIT)]
-    contestants += [peer_contestant(one, results["rows"][one]["settings"], one) for one in names]
-    sites = [site for site in SITES if site.folder == folder]
-    real, skipped = evaluate_real(contestants, STORE, scenes, sites)
-    if skipped:
-        raise SystemExit(skipped[folder])
-    results["real"] |= real
-    write_json(TARGET, results, indent=None)
-    print(f"wrote {TARGET.relative_to(ROOT)}; run python results/render.py to update the page")
-
-
-def merge_rows(old: list[Row], new: list[Row]) -> list[Row]:
-    """Replace rows by those of a later run that has fewer matchers, and keep the others.
-
-    A matcher is behind one of the other run if their intervals do not overlap.
-    """
-    merged = []
-    for group in dict.fromkeys(row["group"] for row in old):
-        before, now = (
-            {r["matcher"]: r for r in rows if r["group"] == group} for rows in (old, new)
-        )
-        factor = (
-            before[YARDSTICK]["seconds_per_megapixel"] / now[YARDSTICK]["seconds_per_megapixel"]
-        )
-        for name, row in (before | now).items():
-            together = now if name in now else before.keys() - now.keys()
-            behind = [other for other in row["behind"] if other in together]
-            behind += [
-                other
-                for other, rival in (before | now).items()
-                if other not in together and row["relative"]["ice"][1] > rival["relative"]["ice"][2]
-            ]
-            seconds = row["seconds_per_megapixel"] * (factor if name in now else 1)
-            merged.append(row | {"behind": behind, "seconds_per_megapixel": round(seconds, 3)})
-    return merged
-
-
-def _score_peers_again(names: Sequence[str], scenes: Path) -> None:
-    """Replace or add the published rows of some peers."""
-    set_threads(1)
-    results = read_record(TARGET)
-    unit = peer_contestant(YARDSTICK, results["rows"][YARDSTICK]["settings"], YARDSTICK)
-    contestants = [contestant(UNIT), unit, *(peer_contestant(name, {}, name) for name in names)]
-    for split in ("dev", "test"):
-        cases = list_cases(split, TUNING_KINDS if split == "dev" else ())
-        new = summarise_benchmark(contestants, cases, *evaluate(contestants, cases, STORE, scenes))
-        results[split]["rows"] = merge_rows(results[split]["rows"], new["rows"])
-    for place, real in evaluate_real(contestants[2:], STORE, scenes)[0].items():
-        results["real"][place]["scores"] |= real["scores"]
-    for name in names:
-        results["rows"][name] = {"settings": {}, "tried": 0, "parameters": _count_parameters(name)}
-    write_json(TARGET, results, indent=None)
-    print(f"wrote {TARGET.relative_to(ROOT)}; run python results/render.py to update the page")
-
-
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--scenes", type=Path, default=ROOT.parent / "shared" / "real")
-    parser.add_argument("--site", choices=[site.folder for site in SITES])
-    fixed = [name for name, peer in PEERS.items() if peer.choices == [{}]]
-    parser.add_argument("--peers", nargs="+", choices=fixed)
+    parser.add_argument("--tune", action="store_true", help="else keep the published settings")
     arguments = parser.parse_args()
     scenes = arguments.scenes
-    if arguments.peers:
-        _score_peers_again(arguments.peers, scenes)
-        return
-    if arguments.site:
-        _score_site_again(arguments.site, scenes)
-        return
-    rows = list(_list_rows(_tune_all(list(PEERS), scenes)))
+    published = read_record(TARGET)
+    tuned = {name: published["rows"].get(name + TUNED, {}) for name in PEERS}
+    kept = {name: (row.get("settings", {}), row.get("tried", 0)) for name, row in tuned.items()}
+    rows = list(_list_rows(_tune_all(list(PEERS), scenes) if arguments.tune else kept))
     set_threads(1)
     contestants = [contestant(UNIT)]
     contestants += [peer_contestant(name, settings, label) for label, name, settings, _ in rows]
     results: dict[str, Any] = {"machine": platform.processor() or platform.machine()}
-    for split in ("dev", "test"):
+    results["dev"] = published["dev"]  # the record of the tuning
+    for split in ("dev", "test") if arguments.tune else ("test",):
         cases = list_cases(split)
         scores, skipped = evaluate(contestants, cases, STORE, scenes)
         results[split] = summarise_benchmark(contestants, cases, scores, skipped)

@@ -1,9 +1,7 @@
-"""Parts of the benches that compare whole methods: their command line, pairs and stored maps."""
+"""Parts of the benches that compare whole methods: their folders, pairs and stored maps."""
 
-import argparse
-import shutil
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
 
 import numpy as np
@@ -13,24 +11,15 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.files import replacing
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
 
-__all__ = ["ROOT", "Ends", "parse_arguments", "stack_pairs", "stored", "years_of"]
+__all__ = ["ROOT", "SWISS", "WORK", "Ends", "stack_pairs", "stored", "years_of"]
 
 ROOT = Path(__file__).resolve().parent.parent
+#: Real scenes, which are not part of gdiv (docs/real_ice.md).
+SWISS = ROOT.parent / "shared" / "swiss"
+#: Each result keeps its steps in a folder here, which `make results` empties when they are stale.
+WORK = ROOT / "runs" / "results"
 #: Positions of the earlier and the later scene of a pair.
 Ends = list[int]
-
-
-def parse_arguments(
-    parser: argparse.ArgumentParser, methods: Iterable[str], folder: Path
-) -> argparse.Namespace:
-    """Read the command line, and remove the stored maps of the methods that are to run again."""
-    names = list(methods)
-    parser.add_argument("--method", nargs="+", choices=names, default=names, help="rows to score")
-    parser.add_argument("--again", action="store_true", help="discard their stored maps")
-    arguments = parser.parse_args()
-    for name in arguments.method if arguments.again else []:
-        shutil.rmtree(folder / name, ignore_errors=True)
-    return arguments
 
 
 def years_of(cube: xr.Dataset) -> np.ndarray:

@@ -2,12 +2,13 @@
 
 Each network starts from random weights, learns from the Horn-Schunck labels of 2017 to 2018, and
 maps the year before alone. Maps are compared with that year of the stack, and with GPS. It takes
-half an hour of one core, and resumes.
+a quarter of an hour of one core, and resumes.
 """
 
-import argparse
+import pickle
 import sys
 import warnings
+from collections.abc import Callable
 from functools import cached_property
 from itertools import product
 from pathlib import Path
@@ -17,13 +18,14 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 from matplotlib.figure import Figure
-from question import DEMO, ROOT, SEEDS, parse, stored
+from method_rows import ROOT, SWISS, WORK
 from rasterio.warp import transform
+from threads import set_threads
 
 import gdiv
 from gdiv import figures
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.base.files import write_json
+from gdiv.base.files import replacing, write_json
 from gdiv.catalog import Chain, Glacier, load_catalog
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.raft.checkpoints import SHIPPED
@@ -36,6 +38,9 @@ from gdiv.images.warping import remove_motion
 from gdiv.velocity import chain
 
 TARGET = ROOT / "results" / "published" / "bench-real-chain.json"
+FOLDER = WORK / "paper"
+DEMO = load_catalog().profiles["demo"]
+SEEDS = (0, 1, 2)
 #: Years in which the pairs end.
 TRAINED, MAPPED = 2018, 2017
 #: Pixels of each glacier; of Zmutt, the tongue.
@@ -47,7 +52,6 @@ MAX_SPEED = 60.0
 COMPOSITES = load_catalog().profiles["composites"].chain.model_copy(update={"split": "random"})
 ROWS = {
     "clear pairs": Chain(),
-    "composites, small RAFT": COMPOSITES.model_copy(update={"network": "small"}),
     "composites": COMPOSITES,
 }
 #: Variants of which only the labels are scored.
@@ -55,6 +59,14 @@ LABELS = {
     "all pairs": Chain(min_texture=0),
     "composites, the paper's solver": COMPOSITES.model_copy(update={"labels": "paper"}),
 }
+
+
+def stored(path: Path, compute: Callable[[], Any]) -> Any:
+    """Compute a value once, and keep it in a file of this script."""
+    if not path.exists():
+        with replacing(path) as partial:
+            partial.write_bytes(pickle.dumps(compute()))
+    return pickle.loads(path.read_bytes())
 
 
 def locate_sites(survey: pd.DataFrame) -> pd.DataFrame:
@@ -75,11 +87,11 @@ def error_at_sites(velocity: xr.Dataset, sites: pd.DataFrame) -> float:
 class RealSite:
     """The near infrared of a Swiss glacier, with its stack."""
 
-    def __init__(self, name: str, arguments: argparse.Namespace) -> None:
-        self.name, self.folder = name, arguments.folder
-        self.survey = arguments.swiss / f"{name}-gps.csv"
+    def __init__(self, name: str) -> None:
+        self.name, self.folder = name, FOLDER
+        self.survey = SWISS / f"{name}-gps.csv"
         self.bands, self.window = (
-            gdiv.open_stack(arguments.swiss / name).load(),
+            gdiv.open_stack(SWISS / name).load(),
             WINDOWS.get(name, {}),
         )
         whole = self.bands.sel(band="B08", drop=True)
@@ -264,9 +276,10 @@ def _plot_curves(sites: list[RealSite]) -> Figure:
 
 def main() -> None:
     """Run the command line."""
-    arguments = parse(__doc__)
+    set_threads(1)
+    FOLDER.mkdir(parents=True, exist_ok=True)
     warnings.simplefilter("ignore")  # the scenes have no stable ground
-    sites = [RealSite(name, arguments) for name in WINDOWS]
+    sites = [RealSite(name) for name in WINDOWS]
     rows = []
     for site, (name, steps) in product(sites, (LABELS | ROWS).items()):
         labels = site.labels(steps, MAPPED)

@@ -1,15 +1,8 @@
-"""Score the stack against GPS, on halves of real stacks, on synthetic stacks, and for time.
+"""Score the stack against GPS, a published map and synthetic tongues; `make results` runs this."""
 
-`python bench/stack.py` needs the scenes of eleven Swiss glaciers and the demo run, which
-`make stack` provides. It takes 15 minutes on one core, and resumes.
-`--part` repeats single parts; add `--again` after a change to the solver. It writes
-`results/published/bench-stack.json`, and the maps that `results/stack_maps.py` draws.
-"""
-
-import argparse
-import shutil
 import warnings
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -17,29 +10,20 @@ import numpy as np
 import pandas as pd
 import pyproj
 import xarray as xr
-from method_rows import stored
-from question import ROOT, TRAINING
-from scipy import ndimage
+from method_rows import ROOT, SWISS, WORK, stored
 from stack_time import measure_time
 
 import gdiv
 from gdiv.base.files import read_record, write_json
-from gdiv.study.annual import solve_stack
-from gdiv.twin.truth import read_truth
-from gdiv.validation.benchmark.stacks import make_stack, pair_speed, stack_cases
 from gdiv.validation.benchmark.tongues import draw_tongue
-from gdiv.validation.mosaics import true_mosaic
 from gdiv.validation.stakes import score_stakes
 
 __all__ = ["VARIANTS", "main"]
 
 TARGET = ROOT / "results" / "published" / "bench-stack.json"
-FOLDER = ROOT / "runs" / "stack"
-GLACIERS = ("rhone", "zmutt", *TRAINING)
+FOLDER = WORK / "stack"
 #: Sites on the tongue of the Rhone Glacier; the others are in the firn basin.
 TONGUE = ("S05", "S07", "S09", "S23")
-#: Half-width below which ice is narrow, pixels, and the speed from which it counts, m/yr.
-NARROW, MOVING = 16, 10.0
 #: Seeds of the drawn tongues that are scored.
 TEST_TONGUES = range(1000, 1024)
 #: Speed from which a cell of the other map counts as fast, m/yr.
@@ -93,29 +77,6 @@ def score_gps(swiss: Path) -> dict[str, Any]:
     return rows
 
 
-def score_halves(swiss: Path) -> dict[str, Any]:
-    """Solve the odd and the even scenes of each glacier apart, and compare them."""
-    rows = {}
-    for name in GLACIERS[1:]:
-        cube = gdiv.open_stack(swiss / name).load()
-        whole = _stored(f"{name}, the stack", lambda: solve(cube))  # noqa: B023
-        halves = (cube.isel(scene=slice(start, None, 2)) for start in (0, 1))
-        a, b = (solve(half).where(cube.glacier) for half in halves)
-        ice = cube.glacier.values
-        apart = np.array([(a.vx - b.vx).values[ice], (a.vy - b.vy).values[ice]])
-        sigmas = [np.hypot(a[key], b[key]).values[ice] for key in ("vx_error", "vy_error")]
-        speed = np.hypot(a.vx + b.vx, a.vy + b.vy).values[ice] / 2
-        rows[name] = _within(apart, sigmas) | {
-            "scenes": cube.sizes["scene"],
-            "pixels": int(ice.sum()),
-            "agree": float(np.mean(np.hypot(*apart) <= np.maximum(5, 0.2 * speed))),
-            "speed": float(np.nanmean(whole.v.values[ice])),
-            "halves_speed": float(np.nanmean(speed)),
-            "flagged": float((whole["flags"].values[ice] != 0).mean()),
-        }
-    return rows
-
-
 def _against_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Any) -> dict[str, float]:
     """Scores on all ice; a gap counts as zero motion."""
     found, true = (
@@ -127,20 +88,6 @@ def _against_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Any) -> dict[st
         "rmse": float(np.sqrt(np.mean((errors**2).sum(0)))),
         "bias": float(np.hypot(*np.nan_to_num(found)).mean() / np.hypot(*true).mean() - 1),
     }
-
-
-def score_synthetic(_: Path) -> dict[str, Any]:
-    """Score the test stacks, the variants on those with firn, and one pair on each."""
-    rows: dict[str, Any] = {}
-    for case in stack_cases("test"):
-        cube, truth = make_stack(case)
-        ice = cube.glacier.values
-        row = rows[case.name] = {"family": case.condition}
-        for name in VARIANTS if case.condition == "firn" else ["the stack"]:
-            row[name] = _against_truth(VARIANTS[name](cube), truth, ice)
-        speed = np.nan_to_num(pair_speed(cube, "raft").values[ice])
-        row["pair_bias"] = float(speed.mean() / np.hypot(truth.vx, truth.vy).values[ice].mean() - 1)
-    return rows
 
 
 def score_tongues(_: Path) -> dict[str, Any]:
@@ -207,60 +154,24 @@ def score_other_ice(swiss: Path) -> dict[str, Any]:
     return {"silvretta": silvretta, "millan": millan}
 
 
-def score_demo(_: Path) -> dict[str, Any]:
-    """Score the twin of the demo: all ice, its narrow branches, rock, and rock taken for ice."""
-    study = gdiv.open_study("mer-de-glace", "demo")
-    masks = study.open("masks").load()
-    velocity, ice = solve_stack(study), masks.glacier.values
-    known = read_truth(study.companions, masks)
-    assert known is not None
-    truth = true_mosaic(velocity, known)
-    speed = np.hypot(truth.vx, truth.vy).values
-    half_width = ndimage.maximum_filter(ndimage.distance_transform_edt(speed > 0), 2 * NARROW + 1)
-    narrow = ice & (half_width < NARROW) & (speed > MOVING)
-    # The widest piece of rock, with an outline that calls it ice.
-    clearance = ndimage.distance_transform_edt(np.pad(~ice, 1))[1:-1, 1:-1]
-    centre = np.unravel_index(clearance.argmax(), ice.shape)
-    disc = np.hypot(*(np.indices(ice.shape) - np.reshape(centre, (2, 1, 1)))) < clearance.max() - 45
-    still = solve(study.open("cube"), masks.assign(glacier=(("y", "x"), disc)))
-    rock = masks.stable.values
-    return _against_truth(velocity, truth, ice) | {
-        "narrow_bias": _against_truth(velocity, truth, narrow)["bias"],
-        "rock": float(np.nanmean(velocity.v.values[rock])),
-        "still_ice": float(np.nanmean(still.v.values[disc])),
-    }
-
-
 PARTS = {
     "gps": score_gps,
     "other": score_other_ice,
-    "halves": score_halves,
     "tongues": score_tongues,
-    "demo": score_demo,
-    "synthetic": score_synthetic,
     "time": measure_time,
 }
 
 
 def main() -> None:
     """Run the command line."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--swiss", type=Path, default=ROOT.parent / "shared" / "swiss")
-    parser.add_argument("--part", nargs="+", choices=list(PARTS), help="parts to run again")
-    parser.add_argument("--again", action="store_true", help="discard the stored maps")
-    arguments = parser.parse_args()
-    FOLDER.mkdir(parents=True, exist_ok=True)
     warnings.simplefilter("ignore")  # the scenes have no stable ground
-    for path in FOLDER.glob("*.zarr") if arguments.again else []:
-        shutil.rmtree(path)
-    missing = [n for n in PARTS if arguments.again or not (FOLDER / f"{n}.json").exists()]
-    for name in arguments.part or missing:
+    for folder in (path for path in SWISS.iterdir() if path.is_dir()):  # for the picture
+        _stored(f"{folder.name}, the stack", partial(solve, gdiv.open_stack(folder)))
+    for name, score in PARTS.items():
         print(name, flush=True)
-        write_json(FOLDER / f"{name}.json", PARTS[name](arguments.swiss))
-    write_json(
-        TARGET,
-        read_record(TARGET) | {p.stem: read_record(p) for p in sorted(FOLDER.glob("*.json"))},
-    )
+        if not (FOLDER / f"{name}.json").exists():
+            write_json(FOLDER / f"{name}.json", score(SWISS))
+    write_json(TARGET, {name: read_record(FOLDER / f"{name}.json") for name in PARTS})
 
 
 if __name__ == "__main__":

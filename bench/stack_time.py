@@ -13,6 +13,7 @@ from pathlib import Path
 
 import xarray as xr
 from large.revisions import ROOT, extracted
+from large.valleys import Valleys
 
 import gdiv
 from gdiv.validation.benchmark.tongues import Tongue
@@ -49,12 +50,15 @@ def _measure(checkout: Path, cube: xr.Dataset) -> dict[str, float]:
 
 
 def measure_time(swiss: Path) -> dict[str, dict[str, float]]:
-    """Measure the Rhone Glacier with both versions, and a drawn tongue with 20 and 200 scenes."""
+    """Measure Rhone and 150 scenes of a megapixel with both versions, and 20 and 200 scenes."""
     rhone = gdiv.open_stack(swiss / "rhone").load()
     with extracted(RELEASE) as folder:
         _measure(folder, Tongue().render())  # compiling would raise the peak of memory
         release = _measure(folder, rhone)
-    return {
+        large = Valleys(1000, 1000, 1, 150).cube()
+        megapixel = {"release, megapixel": _measure(folder, large)}
+    return megapixel | {
+        "megapixel": _measure(ROOT, large),
         "release": release,
         "few": _measure(ROOT, Tongue(summers=4, scenes=5).render()),
         "many": _measure(ROOT, Tongue(summers=10, scenes=20).render()),

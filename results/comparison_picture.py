@@ -18,32 +18,25 @@ CREDIT = "Contains modified Copernicus Sentinel data. GPS: GLAMOS (2025)."
 STYLES = {
     "stack": (matcher_colour("stack"), "o"),
     "autorift-16": ("#762A83", "s"),
-    "autorift-32": ("#8C510A", "D"),
-    "opencv-dis": (matcher_colour("dis"), "P"),
+    "composites-autorift-16": ("#C2A5CF", "D"),
     "learned-solver": (matcher_colour("learned-solver"), "^"),
-    "horn-schunck": (matcher_colour("horn-schunck"), "v"),
-    "correlation": (matcher_colour("correlation"), "X"),
-    "raft": (matcher_colour("raft"), "<"),
+    "composites-raft": (matcher_colour("raft"), "<"),
 }
-#: The stack, the best peer and the default for pairs.
-AT_SITES = ("stack", "autorift-16", "learned-solver")
+#: The stack, a network on composites, and the usual method.
+AT_SITES = ("stack", "composites-raft", "autorift-16")
 
 
 def _label(row: dict[str, Any]) -> str:
-    return f"{row['label']}, {row['rhone']['pairs']} pairs"
+    return str(row["label"])
 
 
 def draw_cost(axis: Axes, rows: dict[str, Any]) -> None:
-    """Plot the error of each method against its time; peers with all pairs are hollow."""
-    for key, row in rows.items():
-        error, low, high = row["rhone"]["error"]
-        if key == "zero":
-            axis.axhline(error, color=INK, lw=0.8, ls=":", label=row["label"])
-            continue
-        colour, marker = STYLES[key.removesuffix("-all")]
-        seconds, face = row["rhone"]["seconds"], colour if key in STYLES else "white"
+    """Plot the error of some methods against their time."""
+    axis.axhline(rows["zero"]["rhone"]["error"][0], color=INK, lw=0.8, ls=":", label="zero motion")
+    for key, (colour, marker) in STYLES.items():
+        (error, low, high), seconds = rows[key]["rhone"]["error"], rows[key]["rhone"]["seconds"]
         axis.vlines(seconds, low, high, colour, lw=0.8, alpha=0.5)
-        axis.plot(seconds, error, marker, color=colour, mfc=face, ms=7, label=_label(row))
+        axis.plot(seconds, error, marker, color=colour, ms=7, label=_label(rows[key]))
     axis.set(xlim=(0, None), ylim=(0, None), xlabel="processor time (s)")
     axis.set_ylabel("vector error at GPS sites (m/yr), with 95 % interval")
 
@@ -54,7 +47,7 @@ def draw_sites(axis: Axes, rows: dict[str, Any]) -> None:
     for key in AT_SITES:
         sites, (colour, marker) = rows[key]["rhone"]["sites"], STYLES[key]
         axis.plot(sites["measured"], sites["estimated"], marker, c=colour, label=_label(rows[key]))
-    axis.set(xlabel="speed from GPS (m/yr)", ylabel="speed from the images (m/yr); a gap is 0")
+    axis.set(xlabel="speed from GPS (m/yr)", ylabel="speed from the images (m/yr), every vector")
 
 
 @styled()
@@ -64,7 +57,7 @@ def main() -> None:
     figure, (cost, sites) = plt.subplots(1, 2, figsize=(9.5, 5), width_ratios=[3, 2])
     draw_cost(cost, rows)
     draw_sites(sites, rows)
-    figure.legend(*cost.get_legend_handles_labels(), loc="outside lower center", ncols=4)
+    figure.legend(*cost.get_legend_handles_labels(), loc="outside lower center", ncols=3)
     figure.suptitle(f"{TITLE}. {CREDIT}", x=0.01, ha="left")
     save_picture(figure, PUBLISHED / "rhone.png")
 

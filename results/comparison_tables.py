@@ -33,37 +33,46 @@ def _lead(rows: Published) -> str:
     """Differences from the best peer and from the default matcher, site by site."""
     errors = {key: np.array(row["rhone"]["sites"]["error"]) for key, row in rows.items()}
     best = min((key for key in rows if "autorift" in key), key=lambda key: errors[key].mean())
-    peer, own = (errors[key] - errors["stack"] for key in (best, "learned-solver"))
+    peer, own = (errors[key] - errors["stack"] for key in (best, "composites"))
     return (
         f"On Rhone, the stack errs by {mean_with_interval(peer)} m/yr less than the best autoRIFT, "
         f"and is closer at {sum(peer > 0)} of {len(peer)} sites. Its lead over the learned solver "
-        f"is {mean_with_interval(own)} m/yr."
+        f"on composites is {mean_with_interval(own)} m/yr."
     )
 
 
 def _gps(rows: Published) -> list[str]:
-    heads = ("method", "Rhone: pairs", "seconds", "error, m/yr", "gaps")
-    cells = [
-        (
-            row["label"],
-            str(row["rhone"]["pairs"]),
-            f"{row['rhone']['seconds']:.0f}",
-            *_at_sites(row["rhone"]),
-            *_at_sites(row["silvretta"]),
-        )
-        for row in rows.values()
+    heads = (
+        "method",
+        "seconds",
+        "every vector",
+        "its range over crops",
+        "trusted alone",
+        "sites withheld",
+        "at the other sites",
+        "Silvretta: every vector",
+        "trusted alone",
+    )
+    return format_table(heads, ((row["label"], *_at_sites(row)) for row in rows.values()))
+
+
+def _at_sites(row: Published) -> list[str]:
+    rhone, slow = row["rhone"], row["silvretta"]
+    return [
+        f"{rhone['seconds']:.0f}",
+        format_interval(rhone["error"], ".1f"),
+        f"{min(rhone['crops']):.1f} to {max(rhone['crops']):.1f}",
+        format_interval(rhone["trusted"], ".1f"),
+        f"{rhone['withheld']:.1f}",
+        "none" if rhone["kept"] is None else f"{rhone['kept']:.1f}",
+        f"{slow['error'][0]:.1f}",
+        f"{slow['trusted'][0]:.1f}",
     ]
-    return format_table((*heads, "Silvretta: error, m/yr", "gaps"), cells)
-
-
-def _at_sites(scores: Published) -> tuple[str, str]:
-    flagged = f"; {scores['flagged']} flagged" if scores["flagged"] else ""
-    return format_interval(scores["error"], ".1f"), f"{scores['gaps']}{flagged}"
 
 
 def _millan(rows: Published) -> list[str]:
     """The stack beside the closest mosaic of each glacier, which favours the pairs."""
-    heads = ("glacier", "scenes", "stack", "flagged", "closest mosaic", "its gaps")
+    heads = ("glacier", "scenes", "stack", "flagged", "closest other method", "its gaps")
     mosaics = [row for key, row in rows.items() if key not in ("stack", "zero")]
     cells = []
     for name, label in MAPPED.items():

@@ -1,26 +1,25 @@
 """Publish the executed notebooks of a run, in a form that GitHub displays.
 
-Run `python results/executed_notebooks.py`, after `make archive` on the real scenes. The copies
-have smaller pictures, and neither scripts nor times.
+`make results` runs this. The copies have smaller pictures, and neither scripts nor times.
 """
 
 import base64
 import io
 import json
 import re
-import shutil
 from pathlib import Path
 from typing import Any
 
-from pictures import reduce_colours
+from pictures import reduce_colours, screenshot
 from PIL import Image
 from reading_copy import arrange_cells
+from real_runs import TUTORIAL, WORK
 
 from gdiv.study.claims import read_claims
 from gdiv.study.runner.freshness import outline_code
 from gdiv.study.stored.workspace import EMBEDDED_PAGE
 
-__all__ = ["main", "publish_notebooks"]
+__all__ = ["copy_notebook", "main"]
 
 ROOT = Path(__file__).resolve().parent.parent
 TARGET = ROOT / "results" / "published" / "notebooks"
@@ -36,45 +35,37 @@ PROGRESS = re.compile(r"^(saved |published |.*\d%\|).*\n?", re.MULTILINE)
 CELL_FILE = re.compile(r"^\S*ipykernel_\d+\S*: ", re.MULTILINE)
 #: Warning of NumPy about the statistics of stable ground, which scenes masked to the ice lack.
 NO_GROUND = re.compile(r"^.*RuntimeWarning: Mean of empty slice\n.*\n?", re.MULTILINE)
-#: Text in place of the interactive map, which GitHub would not run.
-NO_MAP = "*The interactive map is left out of this copy. A run writes it to its folder `products`.*"
+#: The interactive maps, of which GitHub can show only a picture, and its size.
+MAPS = {"07": "products/map.html", "11": "products/stack/map.html"}
+MAP_SIZE = (900, 900)
+#: Notebooks that are shown on the tongue of Zmutt; the others have the Rhone Glacier.
+ON_TONGUE = ("01", "02", "03", "04", "05", "07", "08")
 CREDIT = (
-    "This copy was run on real Sentinel-2 scenes of the Rhone Glacier, masked to the ice, instead "
-    "of the default twin. A local STAC server provided them. Pictures of this glacier contain "
-    "modified Copernicus Sentinel data 2015 to 2018. "
-    "GPS: GLAMOS (2025), doi:10.18750/flowvelocity.2025.r2025."
+    "This copy was run on real Sentinel-2 scenes of {}. They are masked to the ice, so there is no "
+    "stable ground. Contains modified Copernicus Sentinel data 2015 to 2018."
 )
+GPS = " GPS: GLAMOS (2025), doi:10.18750/flowvelocity.2025.r2025."
 
 
-def publish_notebooks(run: Path, target: Path, credit: str = "") -> int:
-    """Replace the notebooks in `target` with those of a run, and return their size in bytes."""
-    texts = {}
-    for stored in sorted((ROOT / "notebooks").glob("*.ipynb")):
-        path = run / "notebooks" / stored.name
-        notebook = json.loads(path.read_text("utf-8")) if path.exists() else {"cells": []}
-        code = [cell for cell in notebook["cells"] if cell["cell_type"] == "code"]
-        if not code or not all(map(_has_succeeded, code)):
-            raise SystemExit(f"{path} has not run to its end; run: make archive")
-        notebook["metadata"].pop("papermill", None)
-        executed = [
-            _tidy_cell(cell)
-            for cell in code
-            if "injected-parameters" not in cell["metadata"].get("tags", [])
-        ]
-        current = json.loads(stored.read_text("utf-8"))["cells"]
-        if _outline_cells(current) != _outline_cells(executed):
-            raise SystemExit(f"{path} was run with older code; run: make archive")
-        cells = arrange_cells(path.name[:2], current, executed, credit)
-        notebook["cells"] = [cell | {"id": str(number)} for number, cell in enumerate(cells)]
-        texts[path.name] = (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode()
-    size = sum(map(len, texts.values()))
-    if size > MAX_BYTES:
-        raise SystemExit(f"the notebooks take {size / 1e6:.1f} MB; lower PIXEL_RATIO in {__file__}")
-    shutil.rmtree(target, ignore_errors=True)
-    target.mkdir(parents=True)
-    for name, text in texts.items():
-        (target / name).write_bytes(text)
-    return size
+def copy_notebook(stored: Path, path: Path, credit: str = "") -> bytes:
+    """Join the text of a stored notebook with the outputs of its executed copy."""
+    notebook = json.loads(path.read_text("utf-8")) if path.exists() else {"cells": []}
+    code = [cell for cell in notebook["cells"] if cell["cell_type"] == "code"]
+    if not code or not all(map(_has_succeeded, code)):
+        raise SystemExit(f"{path} has not run to its end; run: make results")
+    notebook["metadata"].pop("papermill", None)
+    page = path.parents[1] / MAPS.get(path.name[:2], "")
+    executed = [
+        _tidy_cell(cell, page)
+        for cell in code
+        if "injected-parameters" not in cell["metadata"].get("tags", [])
+    ]
+    current = json.loads(stored.read_text("utf-8"))["cells"]
+    if _outline_cells(current) != _outline_cells(executed):
+        raise SystemExit(f"{path} was run with older code; run: make results")
+    cells = arrange_cells(current, executed, credit)
+    notebook["cells"] = [cell | {"id": str(number)} for number, cell in enumerate(cells)]
+    return (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode()
 
 
 def _outline_cells(cells: list[dict[str, Any]]) -> list[Any]:
@@ -92,23 +83,26 @@ def _has_succeeded(cell: dict[str, Any]) -> bool:
     return bool(cell["execution_count"]) and "error" not in kinds
 
 
-def _tidy_cell(cell: dict[str, Any]) -> dict[str, Any]:
+def _tidy_cell(cell: dict[str, Any], page: Path) -> dict[str, Any]:
     """Remove the times of a cell, and tidy its outputs."""
     for key in ("papermill", "execution"):
         cell["metadata"].pop(key, None)
     if "outputs" in cell:
-        outputs = map(_tidy_output, cell["outputs"])
+        outputs = (_tidy_output(output, page) for output in cell["outputs"])
         cell["outputs"] = [output for output in outputs if output.get("text", True)]
     return cell
 
 
-def _tidy_output(output: dict[str, Any]) -> dict[str, Any]:
+def _tidy_output(output: dict[str, Any], page: Path) -> dict[str, Any]:
     """Remove progress from text, replace the interactive map, and shrink a picture."""
     if output["output_type"] == "stream":
         text = CELL_FILE.sub("", PROGRESS.sub("", "".join(output["text"])))
         return output | {"text": NO_GROUND.sub("", text).strip()}
     if EMBEDDED_PAGE in output["metadata"]:
-        return output | {"data": {"text/markdown": NO_MAP}, "metadata": {}}
+        file = io.BytesIO()
+        screenshot(page, *MAP_SIZE).save(file, "PNG")
+        output["data"] = {"image/png": base64.b64encode(file.getvalue()).decode()}
+        output["metadata"] = {"image/png": {"width": 740, "alt": "picture of the interactive map"}}
     if encoded := output["data"].pop("image/png", None):
         shown = output["metadata"].pop("image/png", {})
         kind, content = _shrink(base64.b64decode("".join(encoded)), shown.get("width"))
@@ -119,7 +113,10 @@ def _tidy_output(output: dict[str, Any]) -> dict[str, Any]:
 
 def _shrink(png: bytes, width: int | None) -> tuple[str, bytes]:
     """Media type and content of a smaller picture: a PNG for a graph, a JPEG for a map."""
-    picture = Image.open(io.BytesIO(png)).convert("RGB")
+    file = Image.open(io.BytesIO(png))
+    if getattr(file, "is_animated", False):
+        return "image/png", png
+    picture = file.convert("RGB")
     size = PIXEL_RATIO * (width or picture.width), picture.height
     picture.thumbnail(size, Image.Resampling.LANCZOS)
     graph, photo = io.BytesIO(), io.BytesIO()
@@ -133,10 +130,24 @@ def _shrink(png: bytes, width: int | None) -> tuple[str, bytes]:
 
 def main() -> None:
     """Run the command line."""
-    run = ROOT / "runs" / "archive"
-    if "scenes.synthetic" in read_claims(run):
-        raise SystemExit(f"{run} has synthetic scenes; run: make archive SWISS=FOLDER")
-    size = publish_notebooks(run, TARGET, CREDIT)
+    tongue = WORK / "zmutt", CREDIT.format("the tongue of the Zmutt Glacier")
+    rhone = ROOT / "runs" / "archive", CREDIT.format("the Rhone Glacier") + GPS
+    if "scenes.synthetic" in read_claims(rhone[0]):
+        raise SystemExit(f"{rhone[0]} has synthetic scenes; see docs/real_ice.md")
+    texts = {
+        TUTORIAL: copy_notebook(
+            ROOT / "notebooks/tutorials" / TUTORIAL,
+            WORK / TUTORIAL,
+            CREDIT.format("the Rhone Glacier"),
+        )
+    }
+    for stored in (ROOT / "notebooks").glob("*.ipynb"):
+        run, credit = tongue if stored.name.startswith(ON_TONGUE) else rhone
+        texts[stored.name] = copy_notebook(stored, run / "notebooks" / stored.name, credit)
+    if (size := sum(map(len, texts.values()))) > MAX_BYTES:
+        raise SystemExit(f"the notebooks take {size / 1e6:.1f} MB; lower PIXEL_RATIO in {__file__}")
+    for name, text in texts.items():
+        (TARGET / name).write_bytes(text)
     print(f"published the executed notebooks, {size / 1e6:.1f} MB")
 
 

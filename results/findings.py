@@ -10,6 +10,7 @@ def format_findings(docs: str) -> str:
     links = (
         "[the networks](results/networks.md)",
         "[the comparison](results/comparison.md)",
+        f"[composites]({docs}composites.md)",
         f"[the stack]({docs}stack.md)",
     )
     findings = zip(list_findings(), links, strict=True)

@@ -1,15 +1,14 @@
-"""Save a published figure as a small PNG.
+"""Save a published figure or a web page as a small PNG."""
 
-`python results/pictures.py FILE ...` publishes the pictures of a run in that form.
-"""
-
-import sys
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+from io import BytesIO
 from pathlib import Path
 
 from matplotlib.figure import Figure
 from PIL import Image
 
-__all__ = ["reduce_colours", "save_picture"]
+__all__ = ["reduce_colours", "save_picture", "screenshot"]
 
 PUBLISHED = Path(__file__).parent / "published"
 DOTS_PER_INCH = 110
@@ -34,6 +33,19 @@ def reduce_colours(picture: Image.Image) -> Image.Image:
     return picture.convert("RGB").quantize(method=Image.Quantize.MAXCOVERAGE)
 
 
-if __name__ == "__main__":
-    for file in map(Path, sys.argv[1:]):
-        reduce_colours(Image.open(file)).save(PUBLISHED / file.name, optimize=True)
+def screenshot(page: Path, width: int, height: int) -> Image.Image:
+    """Photograph the top of a local page in Chromium."""
+    with ThreadPoolExecutor() as pool:  # Playwright needs a thread without an event loop
+        return pool.submit(_screenshot, page, width, height).result()
+
+
+def _screenshot(page: Path, width: int, height: int) -> Image.Image:
+    from playwright.sync_api import sync_playwright
+
+    with sync_playwright() as driver:
+        browser = driver.chromium.launch(executable_path=shutil.which("chromium"))
+        tab = browser.new_page(viewport={"width": width, "height": height})
+        tab.goto(page.resolve().as_uri())
+        tab.wait_for_selector("canvas")
+        tab.wait_for_timeout(3000)  # Bokeh signals no end of its drawing
+        return Image.open(BytesIO(tab.screenshot()))

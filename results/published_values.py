@@ -1,16 +1,14 @@
 """Published numbers, names and sentences shared by several generated tables."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
-from gdiv import load_published
 from gdiv.study.claims import Claim
 from gdiv.study.published import STAKES
 
 __all__ = [
     "STUDY_MATCHERS",
     "Claims",
-    "check_values",
     "format_claim",
     "format_estimate",
     "format_interval",
@@ -65,11 +63,6 @@ def format_table(heads: Sequence[str], rows: Iterable[Sequence[str]]) -> list[st
 def _format_row(cells: Sequence[str]) -> str:
     """One line of a Markdown table."""
     return f"| {' | '.join(cells)} |"
-
-
-def check_values(name: str) -> dict[str, Any]:
-    """Values of a check of `results/checks.py` by name, as published."""
-    return load_published("checks")[name]["values"]
 
 
 def format_estimate(claims: Claims, key: str, form: str) -> str:

@@ -1,4 +1,4 @@
-"""Generated blocks from `bench/real_chain.py` and `bench/composite_maps.py`."""
+"""Generated blocks from `bench/real_chain.py`."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -6,9 +6,7 @@ from typing import Any
 import pandas as pd
 from published_values import format_table
 
-from gdiv.flow.registry import matcher_label
-
-__all__ = ["chain_table", "composite_table"]
+__all__ = ["chain_table"]
 
 MAPS = {"labels": "Horn-Schunck", "untrained": "RAFT before training", "network": "**RAFT**"}
 #: Place, score and format of each column.
@@ -39,20 +37,3 @@ def chain_table(results: Mapping[str, Any], names: list[str], maps: list[str]) -
         if (name, kind, "zmutt") in groups
     ]
     return "\n".join(format_table(("images", "map", *COLUMNS), rows))
-
-
-def composite_table(results: Mapping[str, Any]) -> str:
-    """Tabulate the matchers on composites beside the stack."""
-    groups = pd.DataFrame(results["rows"]).groupby("name", sort=False)
-    rows = [
-        (
-            matcher_label(str(name)),
-            _with_range(each.gps, ".1f"),
-            f"{100 * each.flagged.mean():.0f} %",
-            f"{each.seconds.mean() / groups.seconds.mean()['stack']:.2f}",
-            str(each.invented.sum()),
-        )
-        for name, each in groups
-    ]
-    heads = ("method", "error at GPS, m/yr", "ice flagged", "time", "false pixels")
-    return "\n".join(format_table(heads, rows))

@@ -16,12 +16,10 @@ from change_table import change_blocks
 from comparison_tables import comparison_blocks
 from findings import format_findings
 from launch_links import format_launch_links, read_origin
-from network_tables import network_blocks
 from paper_page import paper_page
-from real_tables import chain_table, composite_table
-from solver_tables import solver_blocks
+from real_tables import chain_table
 from stack_tables import stack_blocks
-from tables import demo_cost, demo_table, tile_cost
+from tables import demo_cost, demo_table
 
 from gdiv import load_published
 
@@ -36,21 +34,16 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
     """Generated blocks by file and by the name in their markers."""
     claims = load_published("claims")
     stack = load_published("bench-stack")
-    variants = ["clear pairs", "composites, small RAFT", "composites"]
+    variants = ["clear pairs", "composites"]
     return {
         README: {"findings": format_findings("docs/"), "costs": demo_cost(load_published("costs"))},
         DOCS / "stack.md": stack_blocks(stack),
         DOCS / "change.md": stack_blocks(stack) | change_blocks(load_published("bench-change")),
-        DOCS / "learned_solver.md": solver_blocks(load_published("bench-learned")),
-        RESULTS_FOLDER / "networks.md": network_blocks(
-            load_published("bench-question"), load_published("bench-full-size")
-        )
-        | {
+        RESULTS_FOLDER / "networks.md": {
             "real": chain_table(
                 load_published("bench-real-chain"), variants, ["untrained", "network"]
             )
         },
-        DOCS / "composites.md": {"scores": composite_table(load_published("bench-composites"))},
         RESULTS_FOLDER / "leaderboard.md": {
             "ranks": leaderboard_table(load_published("benchmark"))
         },
@@ -61,7 +54,6 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
         DOCS / "index.md": {"findings": format_findings("")},
         DOCS / "rerun.md": {
             "costs": demo_cost(load_published("costs")),
-            "tile": tile_cost(load_published("whole-tile")),
         },
         DOCS / "results.md": {"results": demo_table(claims)},
     }

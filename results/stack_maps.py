@@ -1,9 +1,5 @@
-"""Draw the stored maps of `bench/comparison.py` and `bench/stack.py`.
+"""Draw the stored maps of `bench/comparison.py` and `bench/stack.py`."""
 
-The scenes may not be redistributed, so the figures do not show them.
-"""
-
-import argparse
 from pathlib import Path
 
 import geopandas as gpd
@@ -13,6 +9,7 @@ from comparison_picture import AT_SITES, CREDIT, TITLE, draw_sites
 from matplotlib.axes import Axes
 from matplotlib.image import AxesImage
 from pictures import PUBLISHED, save_picture
+from real_runs import SWISS
 from stack_tables import GLACIERS
 
 import gdiv
@@ -28,7 +25,7 @@ ARROWS, SLOW = 24, 5
 
 
 def _open(glacier: str) -> xr.Dataset:
-    path = ROOT / "runs" / "stack" / f"{glacier}, the stack.zarr"
+    path = ROOT / "runs" / "results" / "stack" / f"{glacier}, the stack.zarr"
     return xr.open_zarr(path, decode_coords="all").load()
 
 
@@ -43,6 +40,17 @@ def _draw(
     """Draw speed and direction on the ice."""
     outline = gpd.read_file(folder / "outline.geojson").to_crs(32632)
     picture = draw_speed_and_stakes(axis, velocity.v, stakes, outline, title, limit)
+    if "flags" in velocity:
+        flagged = (velocity["flags"] != 0) & velocity.v.notnull()
+        axis.contourf(
+            velocity.x / 1000,
+            velocity.y / 1000,
+            flagged,
+            [0.5, 1.5],
+            colors="white",
+            alpha=0.6,
+            zorder=0.5,
+        )
     few = velocity.where(velocity.v > SLOW).thin(x=ARROWS, y=ARROWS)
     style = {"color": "white", "pivot": "middle", "scale_units": "xy", "scale": 5.5}
     axis.quiver(few.x / 1000, few.y / 1000, few.vx / few.v, few.vy / few.v, width=0.005, **style)
@@ -60,11 +68,11 @@ def save_rhone(swiss: Path) -> None:
     axes, graph = maps.subplots(1, len(AT_SITES)), right.subplots()
     rows = gdiv.load_published("bench-comparison")
     for axis, key in zip(axes, AT_SITES, strict=True):
-        path = ROOT / "runs" / "comparison" / key / "rhone.zarr"
+        path = ROOT / "runs" / "results" / "comparison" / key / "rhone-0.zarr"
         velocity = xr.open_zarr(path, decode_coords="all").load()
         picture = _draw(axis, velocity, swiss / "rhone", sites, rows[key]["label"], 70)
     draw_scale_bar(axes[1], mirrored=True)
-    label = "mean speed (m/yr); circles: GPS, in the same colours; grey: no vector"
+    label = "mean speed (m/yr); circles: GPS; pale: flagged; grey: no vector"
     maps.colorbar(
         picture, ax=axes, label=label, location="bottom", shrink=0.8, aspect=35, extend="max"
     )
@@ -82,9 +90,6 @@ def save_all(swiss: Path) -> None:
     for axis, (glacier, label) in zip(axes.flat, GLACIERS.items(), strict=True):
         velocity = _open(glacier)
         picture = _draw(axis, velocity, swiss / glacier, nowhere, label, 60)
-        flagged = (velocity["flags"] != 0) & velocity.v.notnull()
-        x, y = velocity.x / 1000, velocity.y / 1000
-        axis.contourf(x, y, flagged, [0.5, 1.5], colors="white", alpha=0.6)
         draw_scale_bar(axis, mirrored=glacier not in ("mittelaletsch", "ried"))
     label = "mean speed (m/yr); pale: flagged"
     figure.colorbar(picture, ax=axes, location="bottom", shrink=0.5, label=label, extend="max")
@@ -95,13 +100,8 @@ def save_all(swiss: Path) -> None:
 
 def main() -> None:
     """Run the command line."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--swiss", type=Path, default=ROOT.parent / "shared" / "swiss")
-    parser.add_argument("--rhone", action="store_true", help="only the figure of the README")
-    arguments = parser.parse_args()
-    save_rhone(arguments.swiss)
-    if not arguments.rhone:
-        save_all(arguments.swiss)
+    save_rhone(SWISS)
+    save_all(SWISS)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ GLACIERS = {
 
 def stack_blocks(stack: Published) -> dict[str, str]:
     """Generated blocks of docs/stack.md and docs/change.md, by the name in their markers."""
-    parts = {"gps": _gps, "halves": _halves, "synthetic": _synthetic, "ablation": _ablation}
+    parts = {"gps": _gps, "ablation": _ablation}
     parts |= {"other": _other, "tongues": _tongues, "time": _time, "years": _years}
     return {name: "\n".join(part(stack)) for name, part in parts.items()}
 
@@ -48,30 +48,6 @@ def _gps(stack: Published) -> list[str]:
     return [text, "", *format_table(heads, rows)]
 
 
-def _halves(stack: Published) -> list[str]:
-    halves = stack["halves"]
-    heads = (
-        "glacier", "scenes", "ice on which the halves agree, %", "mean speed, m/yr",
-        "the same from halves", "ice with a flag, %", "within 1 and 2 sigma",
-    )  # fmt: skip
-    rows = [
-        (
-            label,
-            str(row["scenes"]),
-            f"{100 * row['agree']:.0f}",
-            f"{row['speed']:.1f}",
-            f"{row['halves_speed']:.1f}",
-            f"{100 * row['flagged']:.0f}",
-            f"{row['one_sigma']:.2f}, {row['two_sigma']:.2f}",
-        )
-        for name, label in GLACIERS.items()
-        if (row := halves.get(name))
-    ]
-    agree, pixels = ([row[key] for row in halves.values()] for key in ("agree", "pixels"))
-    text = f"The halves agree on {100 * np.average(agree, weights=pixels):.0f} % of all this ice."
-    return [*format_table(heads, rows), "", text]
-
-
 def _years(stack: Published) -> list[str]:
     sites = stack["gps"]["the stack"]["by_year"]
     rows = [
@@ -89,7 +65,13 @@ def _other(stack: Published) -> list[str]:
         f"{slow['speed']:.1f} m/yr on average, and one of seven scenes shows it bare. The stack "
         f"errs by {slow['error']:.1f} m/yr, and flags {100 * slow['flagged']:.0f} % of the sites."
     )
-    heads = ("glacier", "fast cells", "speed found", "flagged, %", "too slow without a flag, %")
+    heads = (
+        "glacier",
+        "fast cells",
+        "speed found",
+        "flagged, %",
+        "underestimated without a flag, %",
+    )
     rows = [
         (
             GLACIERS.get(name, name.title()),
@@ -122,44 +104,17 @@ def _tongues(stack: Published) -> list[str]:
     return format_table(heads, rows)
 
 
-def _synthetic(stack: Published) -> list[str]:
-    heads = ("family", "RMSE, m/yr", "bias, %", "within 1 sigma", "bias of one pair, %")
-    rows = []
-    for family in ("firn", "ground", "bare"):
-        cases = [case for case in stack["synthetic"].values() if case["family"] == family]
-        own = [case["the stack"] for case in cases]
-        rows.append(
-            (
-                f"`{family}`",
-                _range([each["rmse"] for each in own], ".1f"),
-                _range([100 * each["bias"] for each in own], "+z.0f"),
-                _range([each["one_sigma"] for each in own], ".2f"),
-                _range([100 * case["pair_bias"] for case in cases], "+z.0f"),
-            )
-        )
-    demo = stack["demo"]
-    text = (
-        f"On all ice of the demo's twin, the RMSE is {demo['rmse']:.1f} m/yr. The bias is "
-        f"{_percent(demo['narrow_bias'])} % on its branches with a half-width below 16 px, where "
-        f"they move by more than 10 m/yr. Its rock has a mean speed of {demo['rock']:.1f} m/yr, "
-        f"and {demo['still_ice']:.1f} m/yr if an outline calls it ice."
-    )
-    return [*format_table(heads, rows), "", text]
-
-
 def _range(values: list[float], form: str) -> str:
     return format_interval([float(np.mean(values)), min(values), max(values)], form)
 
 
 def _ablation(stack: Published) -> list[str]:
-    heads = ("variant", "vector error at GPS, m/yr", "bias at GPS, %", "RMSE on `firn`, m/yr")
-    firn = [case for case in stack["synthetic"].values() if case["family"] == "firn"]
+    heads = ("variant", "vector error at GPS, m/yr", "bias at GPS, %")
     rows = [
         (
             name,
             _interval(gps, "vector_misfit", ".1f"),
             _percent(gps["speed_bias"]),
-            _range([case[name]["rmse"] for case in firn], ".1f"),
         )
         for name, gps in stack["gps"].items()
     ]
@@ -168,9 +123,11 @@ def _ablation(stack: Published) -> list[str]:
 
 def _time(stack: Published) -> list[str]:
     own, release, few, many = (stack["time"][n] for n in ("rhone", "release", "few", "many"))
+    large, before = (stack["time"][n]["seconds"] for n in ("megapixel", "release, megapixel"))
     return [
         f"The 19 scenes of the Rhone Glacier take {own['seconds']:.0f} s of one core and "
         f"{own['gigabytes']:.1f} GB. That is {own['seconds'] / release['seconds']:.2f} of the time "
-        f"of version 0.3 in the same run. On a drawn tongue, 200 scenes of ten summers take "
-        f"{many['seconds'] / few['seconds']:.1f} times as long as 20 scenes of four."
+        f"of version 0.3 in the same run. On a synthetic tongue, 200 scenes of ten summers take "
+        f"{many['seconds'] / few['seconds']:.1f} times as long as 20 scenes of four. "
+        f"150 scenes of a megapixel take {large:.0f} s, {large / before:.2f} of the time of 0.3."
     ]

@@ -6,7 +6,6 @@ from typing import Any
 from published_values import (
     STUDY_MATCHERS,
     Claims,
-    check_values,
     format_claim,
     format_estimate,
     format_table,
@@ -15,7 +14,7 @@ from published_values import (
 from gdiv.flow.registry import matcher_label
 from gdiv.study.published import CHAIN
 
-__all__ = ["demo_cost", "demo_table", "tile_cost"]
+__all__ = ["demo_cost", "demo_table"]
 
 #: Matchers of the demo, in the order of its table.
 DEMO_MATCHERS = (*CHAIN, "learned-solver", "raft-alone", *STUDY_MATCHERS[1:], "zero")
@@ -40,14 +39,7 @@ def demo_table(claims: Claims) -> str:
         )
         for name in DEMO_MATCHERS
     ]
-    tuned = check_values("tuned_rmse")
-    scale = (
-        f"The true median speed is {check_values('true_speed')['median']:.0f} m/yr. Perfect "
-        f"matching would leave {check_values('perfect_matching')['rmse'][0]:.1f} m/yr, from the "
-        "geolocation of the scenes. With settings tuned on the benchmark, the RMSE on valid ice "
-        f"is {tuned['correlation'][0]:.1f} for Correlation and {tuned['tv-l1'][0]:.1f} for TV-L1."
-    )
-    return "\n".join([*format_table(heads, rows), "", scale])
+    return "\n".join(format_table(heads, rows))
 
 
 def demo_cost(costs: Sequence[Mapping[str, Any]]) -> str:
@@ -56,14 +48,4 @@ def demo_cost(costs: Sequence[Mapping[str, Any]]) -> str:
     return (
         f"The demo takes about {run['minutes']:.0f} minutes on {run['cores']} idle cores without "
         f"a GPU, {run['memory']:.1f} GB of memory per notebook, and {run['disk']:.1f} GB of disk."
-    )
-
-
-def tile_cost(results: Mapping[str, Mapping[str, float]]) -> str:
-    """Time and memory of the default matcher, from `bench/whole_tile.py`."""
-    run = results["learned solver"]
-    return (
-        "The learned solver matches a synthetic pair of whole Sentinel-2 tiles in "
-        f"{run['seconds'] / 60:.1f} minutes on two cores, with {run['memory']:.1f} GB "
-        "(`python bench/whole_tile.py`)."
     )

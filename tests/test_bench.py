@@ -2,22 +2,14 @@
 
 import sys
 
-import cv2
 import numpy as np
 import pytest
-import torch
 from places import ROOT
-from texture_pairs import move_texture, shift_texture
-
-from gdiv.images.warping import remove_motion
 
 sys.path.insert(0, str(ROOT / "bench"))
 import calibration
-import full_size
 import gate
-import leaderboard
 import peers
-import question
 
 from gdiv.flow.calibration import IMAGES_ALONE, WITH_SECOND, calibrate
 from gdiv.validation.benchmark import smooth
@@ -83,86 +75,6 @@ def test_a_calibration_recovers_the_drawn_errors():
     alone = calibration.fit(samples, IMAGES_ALONE)
     worse = calibration.score(samples, [calibrate(s.image_error, None, alone) for s in samples])
     assert worse["crps"] > scores["crps"] and worse["ause"] > scores["ause"]
-
-
-def test_a_gap_in_a_map_scores_like_zero_motion_and_is_counted():
-    truth = np.zeros((2, 4, 4))
-    truth[0] = 40
-    easy = np.arange(16).reshape(4, 4) < 12
-    gaps, zeros = (
-        question.compare_maps(np.where(easy, truth, rest), truth, np.ones_like(easy))
-        for rest in (np.nan, 0)
-    )
-    assert gaps == {"rmse": 20, "bias": -0.25, "gaps": 0.25} and zeros == gaps | {"gaps": 0}
-
-
-@pytest.mark.parametrize("number", range(3))
-def test_a_rotated_and_moved_pair_still_matches_its_label(number):
-    flow = np.broadcast_to(np.float32([[[1.5]], [[-0.5]]]), (2, 64, 64))
-    batch = torch.tensor(np.array([move_texture(flow, size=64)])), torch.tensor(flow[None])
-    crops = full_size.draw_crops(lambda _: batch, 128, [number])
-    (pair,), (label,) = (each.numpy() for each in crops)
-    steps = 0.05 * full_size.ZOOM * np.float32([(0, 0), (1, 0), (-1, 0), (0, 1), (0, -1)])
-    vector = np.nanmedian(label, (1, 2))
-    flows = np.zeros_like(label) + (vector + steps)[..., None, None]
-    misfits = np.abs([remove_motion(each, pair[1]) - pair[0] for each in flows])
-    assert misfits[:, np.isfinite(misfits).all(0)].mean(1).argmin() == 0
-    assert np.hypot(*(vector - flow[:, 0, 0])) > 0.5
-
-
-def test_rows_of_a_later_run_join_the_leaderboard_on_its_scale_of_time():
-    def row(name, low, high, seconds, *behind):
-        facts = {"relative": {"ice": [low, low, high]}, "seconds_per_megapixel": seconds}
-        return {"matcher": name, "group": "ice", "behind": list(behind), **facts}
-
-    dis = leaderboard.YARDSTICK
-    old = [row(dis, 1, 1, 0.5), row("close", 0.45, 0.7, 3), row("far", 1.2, 2, 1, "close")]
-    merged = leaderboard.merge_rows(old, [row(dis, 1, 1, 1, "new"), row("new", 0.3, 0.5, 4)])
-    rows = {each["matcher"]: each for each in merged}
-    assert rows["new"]["seconds_per_megapixel"] == 2 and rows["new"]["behind"] == []
-    assert rows["close"]["behind"] == [] and set(rows["far"]["behind"]) == {"close", dis, "new"}
-
-
-def test_windows_hold_each_label_of_a_tile_once():
-    labels = np.arange(2.0 * 64 * 64).reshape(2, 64, 64)
-    padded = np.pad(labels, [(0, 0), (16, 16), (16, 16)], constant_values=np.nan)
-    parts = np.array([flow for _, flow in full_size.cut_windows([(padded, padded)], 32)])
-    assert np.array_equal(np.sort(parts[np.isfinite(parts)]), labels.ravel())
-
-
-def test_a_second_pass_finds_motion_beyond_the_reach_of_a_window(monkeypatch):
-    def short_sighted(_, windows):
-        """Find the whole-pixel shift of each window, but report at most four pixels."""
-        inner = np.s_[8:24, 8:24]
-        costs = (cv2.matchTemplate(b, a[inner], cv2.TM_SQDIFF) for (a, b), _ in windows)
-        found = (np.array(cv2.minMaxLoc(cost)[2]) - 8.0 for cost in costs)
-        return [np.tile(shift.clip(-4, 4)[:, None, None], (32, 32)) for shift in found]
-
-    monkeypatch.setattr(full_size, "predict_samples", short_sighted)
-    flow = np.broadcast_to(np.float32([[[6]], [[-1]]]), (2, 64, 64))
-    labels = np.pad(flow, [(0, 0), (16, 16), (16, 16)], constant_values=np.nan)
-    assert full_size.score_tiles(None, [(np.stack(shift_texture(6, -1, 96)), labels)]) == 0
-
-
-def test_the_enlarging_network_answers_in_pixels_of_its_images(monkeypatch):
-    def eight_pixels(network, reference, secondary, iterations):
-        return [torch.full((1, 2, *reference.shape[-2:]), 8.0)]
-
-    monkeypatch.setattr(full_size.Raft, "forward", eight_pixels)
-    (flow,) = full_size.Enlarging().eval()(*torch.rand(2, 3, 1, 16, 16))
-    assert flow.shape == (3, 2, 16, 16) and (flow == 8 / full_size.ZOOM).all()
-
-
-def test_the_cost_loss_is_least_for_the_true_displacement():
-    first = torch.randn(1, 64, 4, 4, generator=torch.Generator().manual_seed(0))
-    features = torch.cat([first, first.roll(1, dims=3)])
-    valid = torch.ones(1, 32, 32, dtype=torch.bool)
-    valid[..., 24:] = False
-    right, down = (
-        torch.tensor(each).view(1, 2, 1, 1).expand(1, 2, 32, 32) for each in ([8.0, 0], [0, 8.0])
-    )
-    assert full_size.cost_loss(features, right, valid) < 0.1
-    assert full_size.cost_loss(features, down, valid) > 5
 
 
 def test_the_gate_reports_only_kernels_that_are_slower_in_every_attempt(monkeypatch):

@@ -16,11 +16,14 @@ import chips
 import comparison
 
 
-def test_a_gap_at_a_site_counts_as_zero_motion():
+def test_a_gap_and_a_flag_cost_the_same():
     vx = xr.DataArray([[3, np.nan]], {"y": [0.0], "x": [0.0, 10]})
     sites = pd.DataFrame({"x": [0.0, 10], "y": 0.0, "vx": 3.0, "vy": 4.0})
-    scores = comparison.score_sites(xr.Dataset({"vx": vx, "vy": vx + 1}), sites)
-    assert (scores["error"][0], scores["gaps"], scores["bias"]) == (2.5, 1, -0.5)
+    gap = xr.Dataset({"vx": vx, "vy": vx + 1})
+    flag = gap.fillna({"vx": 3, "vy": 4}).assign(flags=vx.isnull())
+    for velocity in (gap, flag):
+        scores = comparison.score_sites([velocity, velocity], sites)
+        assert (scores["error"][0], scores["trusted"][0], scores["withheld"]) == (0, 2.5, 1)
 
 
 @pytest.mark.slow
@@ -30,7 +33,7 @@ def test_a_peer_measures_an_easy_tongue(key):
         pytest.skip("no environment of autoRIFT")
     tongue = Tongue(angle=0.7, half_width=60, snow=0, standing=0, noise=0.1, life=30)
     cube = tongue.render()
-    found = comparison.METHODS[key].solve(cube, comparison.few_pairs(cube))
+    found = comparison.METHODS[key].solve(cube, comparison.annual_pairs(cube)[:4])
     assert [found.vx[64, 88], found.vy[64, 88]] == pytest.approx(tongue.truth(1)[:, 64, 88], abs=6)
 
 

@@ -165,15 +165,19 @@ def with_old_claims(claims: dict[str, Any]) -> dict[str, Any]:
     return OldKeys(claims, partial(_find_claim, claims, False))
 
 
-def _find_stack_part(key: Any) -> tuple[str, Any]:
-    parts = json.loads((RETIRED / "bench-stack.json").read_text(encoding="utf-8"))
+def _find_part(name: str, key: Any) -> tuple[str, Any]:
+    parts = json.loads((RETIRED / f"{name}.json").read_text(encoding="utf-8"))
     return "this part is no longer measured, and its values are old", parts[key]
 
 
 def with_published_claims(content: Any) -> Any:
     """Let published claims answer to their old keys, and the demo's also to those it has lost."""
-    if isinstance(content, dict) and {"gps", "halves"} <= content.keys():
-        return OldKeys(content, _find_stack_part)
+    for name, marks in {
+        "bench-stack": {"gps", "tongues"},
+        "bench-comparison": {"autorift-16"},
+    }.items():
+        if isinstance(content, dict) and marks <= content.keys():
+            return OldKeys(content, partial(_find_part, name))
     if not isinstance(content, dict) or "scenes.used" not in content:
         return content
     is_demo = content.get("scenes.synthetic", {}).get("value") == 1

@@ -1,12 +1,10 @@
-"""Measure the time, memory and disk space of the first run of a profile, which compiles kernels.
+"""Run the demo from nothing on two cores, and publish its claims, figures and cost.
 
-`python results/costs.py demo --cores 1` adds a row to `published/costs.json`. Peak memory is that
-of the largest process, the kernel of a notebook.
+It needs an idle machine. Peak memory is that of the largest process, the kernel of a notebook.
 """
 
-import argparse
-import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -14,12 +12,17 @@ import time
 from pathlib import Path
 from typing import Any
 
+from pictures import PUBLISHED, reduce_colours
+from PIL import Image
+
 from gdiv.base.files import write_json
 
 __all__ = ["main", "measure"]
 
 ROOT = Path(__file__).parent.parent
-TARGET = ROOT / "results" / "published" / "costs.json"
+FOLDER = ROOT.resolve() / "runs" / "results" / "demo" / "run"
+FIGURES = ("motion", "speed", "differences", "figure-3")
+CORES = 2
 KIBIBYTES_PER_GIGABYTE = 1e9 / 1024  # Linux reports the memory of a process in kibibytes
 
 
@@ -47,24 +50,14 @@ def measure(profile: str, glacier: str, checkout: Path, folder: Path) -> dict[st
 
 def main() -> None:
     """Run the command line."""
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("profile")
-    parser.add_argument("--glacier", default="mer-de-glace")
-    parser.add_argument("--cores", type=int, default=2)
-    parser.add_argument("--keep", type=Path, help="a new folder that keeps this checkout's run")
-    options = parser.parse_args()
-    if options.keep and options.keep.exists():
-        parser.error(f"{options.keep} exists; name a new folder")
-    os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[: options.cores])
-    rows = json.loads(TARGET.read_text(encoding="utf-8")) if TARGET.exists() else []
-    run = {"profile": options.profile, "cores": options.cores}
-    with tempfile.TemporaryDirectory() as temporary:
-        folder = options.keep or Path(temporary)
-        row = run | measure(options.profile, options.glacier, ROOT.resolve(), folder.resolve())
-    write_json(TARGET, [*(old for old in rows if not run.items() <= old.items()), row])
-    print(row)
+    os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:CORES])
+    shutil.rmtree(FOLDER, ignore_errors=True)
+    cost = measure("demo", "mer-de-glace", ROOT.resolve(), FOLDER)
+    write_json(PUBLISHED / "costs.json", [{"profile": "demo", "cores": CORES} | cost])
+    shutil.copy(FOLDER / "claims.json", PUBLISHED)
+    for name in FIGURES:
+        picture = Image.open(FOLDER / "figures" / f"{name}.png")
+        reduce_colours(picture).save(PUBLISHED / f"{name}.png", optimize=True)
 
 
 if __name__ == "__main__":
