@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pandas as pd
+import xarray as xr
 
 from gdiv.base.installation import shipped_path
 from gdiv.study.claims import find_claim
@@ -101,27 +102,42 @@ def list_findings() -> list[str]:
     list of str
         Items of a numbered Markdown list: on the paper, on pairs and on the stack.
     """
-    paper = fill_in_claims(
-        "On a synthetic glacier, its RMSE is {mosaic.paper-raft.rmse:.1f} m/yr and theirs "
-        "{mosaic.paper-horn-schunck.rmse:.1f} m/yr.",
-        load_published(),
-    )
     rows = pd.DataFrame(load_published("bench-real-chain")["rows"])
     share = rows.groupby(["map", "place", "name"]).share.mean()["network"] * 100
-    paper += (
-        f" It finds {share['zmutt', 'clear pairs']:.0f} % of the motion of a real, bare tongue. On "
-        f"the Rhone Glacier it finds {share['rhone', 'clear pairs']:.0f} %, and with one mean "
-        f"image of each summer {share['rhone', 'composites']:.0f} %."
-    )
-    error, low, high = load_published("bench-comparison")["stack"]["rhone"]["error"]
+    scores = {key: row["rhone"] for key, row in load_published("bench-comparison").items()}
+    error, low, high = scores["stack"]["error"]
+    trusted = {key: row["trusted"][0] for key, row in scores.items()}
     return [
-        "1. **A small RAFT trained on Horn-Schunck optical flow is about as accurate as these "
-        f"labels.** {paper}",
-        f"2. **Pairs of images can lock onto patterns that stay in place.** {real_ice_finding()}",
-        "3. **The stack of all scenes finds the motion.** With the same scenes and sites, it errs "
-        f"by {error:.1f} m/yr (95 % interval {low:.1f} to {high:.1f}). These sites were also used "
-        "during development.",
+        "1. **The paper's method works on a bare tongue.** A small RAFT, trained on Horn-Schunck "
+        f"optical flow, finds {share['zmutt', 'clear pairs']:.0f} % of the motion on the tongue of "
+        f"Zmutt, but {share['rhone', 'clear pairs']:.0f} % on the snowy Rhone Glacier.",
+        f"2. **Single pairs lock onto patterns that stay in place.** {real_ice_finding()}",
+        "3. **One mean image per summer shows the ice.** On these composites, the learned solver "
+        f"errs by {scores['composites']['error'][0]:.1f} m/yr, a pretrained RAFT by "
+        f"{scores['composites-raft']['error'][0]:.1f} and autoRIFT by "
+        f"{_best(scores, 'composites-autorift'):.1f}.",
+        f"4. **The stack of all scenes errs by {error:.1f} m/yr** (95 % interval {low:.1f} to "
+        f"{high:.1f}). These figures count every vector. If gaps and flagged vectors count as zero "
+        f"motion, it errs by {trusted.pop('stack'):.1f} m/yr, and the best other method by "
+        f"{min(trusted.values()):.1f}.",
     ]
+
+
+def _best(scores: Mapping[str, Any], method: str) -> float:
+    return min(row["error"][0] for key, row in scores.items() if key.startswith(method))
+
+
+def example_stack() -> xr.Dataset:
+    """Render a small synthetic tongue, for readers who lack the real scenes.
+
+    Returns
+    -------
+    xarray.Dataset
+        A cube of four summers, as from `gdiv.open_stack`, with a strong stationary pattern.
+    """
+    from gdiv.validation.benchmark.tongues import Tongue
+
+    return Tongue(standing=1.5).render()
 
 
 def published_findings() -> str:
@@ -137,8 +153,7 @@ def published_findings() -> str:
     pairs = claims["pairs.validation"]["value"]
     raft_rmse = _estimate(claims, "mosaic.raft.rmse")
     horn_schunck_rmse = _estimate(claims, "mosaic.horn-schunck.rmse")
-    behind = load_published("checks")["difference_from_raft"]["values"]["horn-schunck"]
-    bias = 100 * load_published("bench-comparison")["raft"]["rhone"]["bias"]
+    bias = 100 * load_published("bench-comparison")["learned-solver"]["rhone"]["bias"]
     gps = load_published("bench-stack")["gps"]["the stack"]
     stack = [gps[f"vector_misfit{end}"] for end in ("", "_low", "_high")]
     paper = fill_in_claims(
@@ -148,13 +163,12 @@ def published_findings() -> str:
         f"1. **Accuracy.** The average (*mosaic*) of {pairs:.0f} synthetic pairs has an RMSE of "
         f"{_rmse(raft_rmse)} for RAFT hybrid and {_rmse(horn_schunck_rmse)} for Horn-Schunck, over "
         f"{100 * claims['mosaic.raft.valid']['value']:.0f} % and "
-        f"{100 * claims['mosaic.horn-schunck.valid']['value']:.0f} % of the ice. Where "
-        f"both have a velocity, the RMSE of Horn-Schunck is larger by {_rmse(behind)}. Assuming "
+        f"{100 * claims['mosaic.horn-schunck.valid']['value']:.0f} % of the ice. Assuming "
         f"no motion at all gives an RMSE of {zero:.0f} m/yr. {paper}\n"
         "2. **Uncertainty.** Every velocity has a one-sigma uncertainty, its *stated error*. For "
         f"RAFT hybrid, {_fraction(_estimate(claims, 'mosaic.raft.covered'))} of the true errors "
-        f"lie within it (ideally 68 %). On the real Rhone Glacier, however, its speeds are "
-        f"{-bias:.0f} % below those from GPS, with gaps counted. Only the stack comes close, to "
+        f"lie within it (ideally 68 %). On the real Rhone Glacier, however, pairs are "
+        f"{-bias:.0f} % below those from GPS. Only the stack comes close, to "
         f"{_rmse(stack)}.\n"
         "3. **Limitation.** In separate tests on warped images, RAFT hybrid underestimates the "
         f"motion by {_lost_motion(raft)} and Horn-Schunck by {_lost_motion(horn_schunck)} where "
@@ -183,11 +197,11 @@ def real_ice_finding() -> str:
     """State how mosaics of pairs compare with GPS on the Rhone Glacier."""
     rows = {key: row["rhone"] for key, row in load_published("bench-comparison").items()}
     own = rows["learned-solver"]
-    peer = min(row["error"][0] for key, row in rows.items() if key.startswith("autorift"))
+    peer = _best(rows, "autorift")
     return (
         f"At {len(own['sites']['error'])} GPS sites of the real Rhone Glacier, gdiv's learned "
-        f"solver errs by {own['error'][0]:.0f} m/yr and autoRIFT by {peer:.0f} m/yr, with gaps "
-        f"counted. The ice there moves by {rows['zero']['error'][0]:.0f} m/yr."
+        f"solver errs by {own['error'][0]:.0f} m/yr and autoRIFT by {peer:.0f} m/yr. "
+        f"The ice there moves by {rows['zero']['error'][0]:.0f} m/yr."
     )
 
 

@@ -19,7 +19,7 @@ SCENE_SECONDS = 1.5e-6
 PARALLEL = 0.5
 #: Stored bytes: per glacier for its report and pictures, and per pixel of ice in each season.
 GLACIER_BYTES = 3e6
-PIXEL_BYTES = 100.0
+PIXEL_BYTES = 55.0
 #: Memory of the libraries, and per pixel of the grid for its masks; bytes.
 LIBRARY_BYTES = 0.55e9
 MASK_BYTES = 6

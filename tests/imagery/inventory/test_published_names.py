@@ -41,9 +41,10 @@ def test_a_small_namesake_is_not_taken_in_silence(name, fix, real, use_catalog, 
 
 
 def test_each_of_two_names_finds_its_glacier():
-    assert match_names(
-        "Fox", pd.Series(["Fox Glacier / Te Moeka o Tuawe", "Foxfonna"])
-    ).tolist() == [True, False]
+    assert match_names("Fox", pd.Series(["Fox Glacier / Moeka o Tuawe", "Foxfonna"])).tolist() == [
+        True,
+        False,
+    ]
 
 
 def test_one_basin_of_an_ice_cap_is_named_as_such():

@@ -22,7 +22,7 @@ def test_no_cycle_holds_the_scenes_of_a_block(monkeypatch, request):
     monkeypatch.setattr(Part, "load", watched)
     request.addfinalizer(gc.enable)
     gc.disable()
-    gdiv.velocity_from_stack(
-        make_cube().expand_dims(band=["nir", "blue"]).reflectance.chunk(), make_cube().glacier
-    )
+    cube = make_cube()
+    bands = cube.reflectance.expand_dims(band=["nir", "blue"]).chunk()
+    gdiv.velocity_from_stack(cube.assign(reflectance=bands))
     assert loaded and loaded[0]() is None
