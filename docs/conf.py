@@ -189,6 +189,7 @@ def link_notebooks(app, name, source):
     """Link to the executed notebooks, which are copied beside the pages, not to the stored ones."""
     if "/" not in name:
         source[0] = source[0].replace("](../notebooks/", "](notebooks/")
+    source[0] = source[0].replace("](../../results/published/notebooks/", "](../notebooks/")
 
 
 def drop_empty_signature(app, what, name, value, options, signature, returns):
