@@ -97,7 +97,7 @@ def plot_speed_along(profile: xr.Dataset, others: dict[str, Image] | None = None
     for label, speeds in (others or {}).items():
         axis.plot(distance, speeds, "--", color=INK, label=escape_figure(label))
     axis.set(xlabel=DISTANCE, ylabel="speed (m/yr)", xlim=(0, distance[-1]), ylim=(0, None))
-    figure.legend(loc="lower center", ncols=2 if others else 3)
+    figure.legend(loc="outside lower center", ncols=2 if others else 3)
     draw_title(axis, "Speed along the glacier", profile)
     return figure
 
@@ -146,7 +146,7 @@ def plot_profile_in_time(profile: xr.Dataset) -> Figure:
         Patch(facecolor="none", edgecolor=INK, lw=0, hatch=DOUBT_HATCH, label="in doubt"),
         Patch(facecolor=NO_VALUE, label="no value"),
     ]
-    figure.legend(handles=handles, loc="lower center", ncols=2)
+    figure.legend(handles=handles, loc="outside lower center", ncols=2)
     return figure
 
 

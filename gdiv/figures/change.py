@@ -88,7 +88,7 @@ def plot_speed_in_time(velocity: xr.Dataset) -> Figure:
     axis.update_datalim([(day, 0) for day in mdates.date2num(dates)])  # also years without a speed
     axis.autoscale(axis="x")
     mark_dates(axis.xaxis)
-    figure.legend(loc="lower center", ncols=4, columnspacing=1, handlelength=1.2)
+    figure.legend(loc="outside lower center", ncols=4, columnspacing=1, handlelength=1.2)
     draw_title(axis, "Speed in time", velocity)
     _state_change(figure, velocity)
     return figure
@@ -141,7 +141,7 @@ def plot_trend(velocity: xr.Dataset, image: Image | None = None) -> Figure:
         handles.append(Patch(facecolor=colour, edgecolor=INK, lw=0, hatch=hatch, label=label))
     if not ice.all():
         axis.contour(ice, [0.5], colors=INK, linewidths=0.5, extent=extent, origin="upper")
-    figure.legend(handles=handles, loc="lower center", ncols=2)
+    figure.legend(handles=handles, loc="outside lower center", ncols=2)
     draw_scale_beside(axis, ice > 0)
     draw_title(axis, "Trend of the speed", velocity)
     _state_change(figure, velocity)  # such as that of a surge, which no trend describes
