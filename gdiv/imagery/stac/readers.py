@@ -27,6 +27,8 @@ GDAL_ENVIRONMENT = stackstac.DEFAULT_GDAL_ENV.updated(
     # Setting an option of AWS also makes GDAL forget that a file could not be opened, without which
     # no attempt could be repeated.
     always=dict(REMOTE_OPTIONS, AWS_REQUEST_PAYER="requester"),
+    # A further cache would request twice the bytes of a header.
+    open={"VSI_CACHE": False},
     # Without settings of its own, this step enters the previous environment twice, which leaves the
     # endpoint of one bucket in the thread for the next.
     open_vrt={"VSI_CACHE": True},
