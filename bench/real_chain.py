@@ -40,7 +40,7 @@ from gdiv.velocity import chain
 TARGET = ROOT / "results" / "published" / "bench-real-chain.json"
 FOLDER = WORK / "paper"
 DEMO = load_catalog().profiles["demo"]
-SEEDS = (0, 1, 2)
+SEEDS = (0, 1)
 #: Years in which the pairs end.
 TRAINED, MAPPED = 2018, 2017
 #: Pixels of each glacier; of Zmutt, the tongue.

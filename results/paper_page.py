@@ -87,7 +87,7 @@ modified Copernicus Sentinel data.*
 
 *Share* is the motion along the stack's flow over the stack's speed, and *distance* the mean length
 of their difference, on trusted ice faster than 10 m/yr. The paper's network finds 0.74 to 0.80 of
-the speed of its stakes. Gaps count as zero motion, and brackets span three seeds. Clear pairs pass
+the speed of its stakes. Gaps count as zero motion, and brackets span two seeds. Clear pairs pass
 the screening of a study. Composites are registered on the whole glacier, and have the robust
 Horn-Schunck and [a RAFT that compares pixels](networks.md), as in `--profile composites`.
 

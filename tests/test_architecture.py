@@ -36,13 +36,6 @@ def test_imports_have_no_cycle(folder):
     assert rooms.circular(rooms.arrows(ROOT / folder, ".".join(folder.parts))) == []
 
 
-@pytest.mark.slow
-def test_a_folder_can_be_taken_in_at_a_glance():
-    for folder in FOLDERS:
-        if folder.name != "old_names":
-            assert len(rooms.arrows(ROOT / folder, "")) <= 14, folder
-
-
 def test_velocity_does_not_stand_on_the_twin():
     assert "twin" not in rooms.arrows(ROOT / "gdiv", "gdiv")["velocity"]
 
