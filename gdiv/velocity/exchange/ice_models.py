@@ -48,19 +48,21 @@ def place_on_grid(field: Field, grid: GeoBox, keep_flagged: bool) -> Observed:
             "the ice has no vector that is free of doubt; see the flags, and export the vectors "
             "in doubt with --keep-flagged or keep_flagged=True"
         )
-    layers = {name: (AXES, np.where(usable, field.read(name), np.nan)) for name in DESCRIPTIONS}
-    layers["ice"] = (AXES, field.ice.astype(np.float32))
-    axes = {axis: field.dataset[axis].values for axis in AXES}
-    velocity = with_crs(xr.Dataset(layers, axes), field.crs.to_wkt())
+    maps = {name: np.where(usable, field.read(name), np.nan) for name in DESCRIPTIONS}
     ice = field.ice
     if grid != field.dataset.odc.geobox:
+        layers = {
+            name: (AXES, each) for name, each in (maps | {"ice": ice.astype(np.float32)}).items()
+        }
+        axes = {axis: field.dataset[axis].values for axis in AXES}
+        velocity = with_crs(xr.Dataset(layers, axes), field.crs.to_wkt())
         ice = velocity.ice.odc.reproject(grid, resampling="average").values >= HALF
         velocity = reproject_velocity(velocity, grid, abs(grid.resolution.x))
-    if velocity.vx.isnull().all():
+        maps = {name: np.asarray(velocity[name], np.float32) for name in DESCRIPTIONS}
+    if np.isnan(maps["vx"]).all():
         raise ProductError("no cell of the grid has a velocity; check its place, CRS and cell size")
     stated = with_own_period(field.dataset).attrs
     attributes = {name: stated[name] for name in REPEATED_ATTRIBUTES if name in stated}
-    maps = {name: velocity[name].values.astype(np.float32) for name in DESCRIPTIONS}
     return Observed(grid, maps, ice, attributes)
 
 
@@ -89,10 +91,15 @@ def arrange_for_igm(observed: Observed, own: xr.Dataset, dem: str | Path | None)
     for name, component in (("uvelsurfobs", "vx"), ("vvelsurfobs", "vy")):
         labels = {"units": "m/y", "long_name": DESCRIPTIONS[component]}
         model[name] = (AXES, observed.layers[component], labels)
-    errors = np.stack([observed.layers["vx_error"], observed.layers["vy_error"]])
+    errors = np.stack(
+        [
+            observed.layers[name][np.isfinite(observed.layers["vx"])]
+            for name in ("vx_error", "vy_error")
+        ]
+    )
     if np.isfinite(errors).any():
         model.attrs[IGM_ERROR] = float(np.sqrt(np.nanmean(errors**2)))
-    return model.sortby("y")
+    return model.isel(y=slice(None, None, -1))
 
 
 def arrange_for_oggm(observed: Observed, own: xr.Dataset) -> xr.Dataset:

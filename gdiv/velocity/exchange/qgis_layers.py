@@ -10,6 +10,7 @@ import shapely
 import xarray as xr
 from rasterio import features
 
+from gdiv.base.startup import return_freed_memory
 from gdiv.images.arrays import Image
 from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.derived.main_branch import SIGNIFICANT, find_centreline
@@ -58,6 +59,7 @@ def write_layers(field: Field, folder: Path, keep_flagged: bool) -> None:
 
 def _write_maps(field: Field, folder: Path, keep_flagged: bool) -> None:
     def write(dataset: xr.Dataset, name: str, values: Image, style: str) -> None:
+        return_freed_memory()
         layer = dataset.get(name, dataset.v).copy(data=values)
         write_geotiffs(dataset.assign({name: layer}), folder, [name])
         (folder / f"{name}.qml").write_text(style, encoding="utf-8")
@@ -67,13 +69,18 @@ def _write_maps(field: Field, folder: Path, keep_flagged: bool) -> None:
         values = field.read(name)
         if name != "flags" and np.isfinite(values).any():
             write(velocity, name, values, _choose_style(name, values))
+        del values
     if is_stack(velocity):
-        speeds = field.read("annual_v")
-        style = _choose_style("v", speeds)  # one scale, so that years can be compared
-        if not keep_flagged:  # the hatching shows only the doubts of the mean
-            speeds[is_doubted(velocity.annual_flags.values) & ~field.doubted] = np.nan
-        for year, speed in zip(velocity.year.values, speeds, strict=True):
-            write(select_year(velocity, year), f"v_{year}", speed, style)
+        # One scale, so that years can be compared; one year at a time is in memory.
+        style = _choose_style(
+            "v", np.concatenate([each.values[field.ice] for each in velocity.annual_v])
+        )
+        for year in velocity.year.values:
+            own = select_year(velocity, year)
+            speed = np.where(field.ice, own.v.values, np.float32("nan"))
+            if not keep_flagged:  # the hatching shows only the doubts of the mean
+                speed[is_doubted(own["flags"].values) & ~field.doubted] = np.nan
+            write(own, f"v_{year}", speed, style)
 
 
 def _choose_style(name: str, values: Image) -> str:
