@@ -20,7 +20,7 @@ FOLDER = ROOT / "runs" / "results" / "pictures" / "rhone"
 #: Pixels of the picture per pixel of a scene, the radius of a ring, and the time of a frame in ms.
 ZOOM, RING, PAUSE = 3, 11, 600
 #: Few grey levels keep the file small; the last colour is that of the rings.
-GREYS = 12
+GREYS = 8
 PALETTE = [*np.linspace(0, 255, GREYS).astype(int).repeat(3).tolist(), 255, 140, 0]
 
 

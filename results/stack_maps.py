@@ -85,7 +85,7 @@ def save_rhone(swiss: Path) -> None:
 @styled()
 def save_all(swiss: Path) -> None:
     """Save the map of every glacier, with its flags."""
-    figure, axes = plt.subplots(3, 3, figsize=(10, 11))
+    figure, axes = plt.subplots(3, 3, figsize=(8.2, 9))
     nowhere = gpd.GeoDataFrame({"speed": []}, geometry=[], crs=32632)
     for axis, (glacier, label) in zip(axes.flat, GLACIERS.items(), strict=True):
         velocity = _open(glacier)

@@ -184,7 +184,7 @@ def _draw_flags(figure: Figure, axis: Axes, velocity: xr.Dataset) -> None:
         figure.legend(
             handles=handles,
             title="vectors in doubt",
-            loc="lower center",
+            loc="outside lower center",
             ncols=min(len(handles), 2),
             fontsize="medium",
             title_fontsize="medium",

@@ -60,7 +60,7 @@ def run(region):
         patch.setenv("XDG_CACHE_HOME", str(region.parent / "cache"))
         patch.setattr(running, "_run_pool", run_here)
         patch.setattr(
-            CachedAsset, "_fetch", lambda a, s: reads.update([a.item["id"]]) or fetch(a, s)
+            CachedAsset, "_fetch", lambda a, s: reads.update([(a.item["id"], s)]) or fetch(a, s)
         )
         options = "--years 2020 2022 --min-area 0.1 --source scenes/items.json --matcher stack"
         assert main(["region", "ice.gpkg", "--run", *options.split()]) == 0
@@ -89,7 +89,7 @@ def test_groups_follow_overlaps_up_to_a_size():
 @pytest.mark.run
 def test_neighbours_read_each_scene_once_and_connected_ice_is_one_stack(valley):
     region, table, reads = valley
-    assert list(reads.values()) == [1] * 9
+    assert set(reads.values()) == {1} and len({scene for scene, _ in reads}) == 9
     assert table.solved_with[list(ROWS)].tolist() == ["slowing", "steady", "", ""]
     assert table.status["Unseen"] == "failed" and "two dates" in table.reason["Unseen"]
     assert len(json.loads((region / "collection.json").read_text())["links"]) == 3
