@@ -173,7 +173,10 @@ def _fetch_scenes(study: Study, ice: Mask) -> ArchiveStack | None:
             stacklevel=3,
         )
         return None
-    scenes = ArchiveStack(items, study.source, study.glacier, study.grid, ice)
+    source = study.source
+    if source.kind == "twin":  # links must stay within the folder of its scenes
+        source = source.model_copy(update={"path": str(study.companions / "items.json")})
+    scenes = ArchiveStack(items, source, study.glacier, study.grid, ice)
     scenes.screen(most_scenes_of(study.source))
     scenes.fetch()
     print(

@@ -5,7 +5,6 @@
 
 from gdiv.base.parallel import FEW_THREADS, count_cores
 from gdiv.images.arrays import Mask
-from gdiv.velocity.stack.large.layout import estimate_block, place_blocks
 
 #: Assumed rate of a download, bytes per second; a modest line of 40 Mbit/s.
 DOWNLOAD_RATE = 5e6
@@ -13,8 +12,8 @@ DOWNLOAD_RATE = 5e6
 #: scene.
 GLACIER_SECONDS = 15.0
 FILE_SECONDS = 0.09
-PIXEL_SECONDS = 150e-6
-SCENE_SECONDS = 1.5e-6
+PIXEL_SECONDS = 125e-6
+SCENE_SECONDS = 3e-6
 #: Part of that time that further cores share.
 PARALLEL = 0.5
 #: Stored bytes: per glacier for its report and pictures, and per pixel of ice in each season.
@@ -42,6 +41,8 @@ def estimate_results(ice: float, seasons: int) -> float:
 
 def estimate_memory(ice: Mask, scenes: int, bands: int) -> float:
     """Estimate the peak memory, bytes, which the largest block decides."""
+    from gdiv.velocity.stack.large.layout import estimate_block, place_blocks  # loads Numba
+
     blocks = (ice[place.window] for place in place_blocks(ice, scenes, bands))
     return (
         LIBRARY_BYTES
