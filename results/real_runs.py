@@ -3,6 +3,7 @@
 import shutil
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import papermill
@@ -47,9 +48,11 @@ def run_study(key: str, changes: dict[str, object]) -> None:
 
 def main() -> None:
     """Run the command line."""
-    run_study("zmutt", TONGUE)
-    # Through a real STAC server, which also gives the stack its second band.
-    subprocess.run(["make", "archive", f"MATCHERS={MATCHERS}"], cwd=ROOT, check=True)
+    with ThreadPoolExecutor() as pool:
+        tongue = pool.submit(run_study, "zmutt", TONGUE)
+        # Through a real STAC server, which also gives the stack its second band.
+        subprocess.run(["make", "archive", f"MATCHERS={MATCHERS}"], cwd=ROOT, check=True)
+        tongue.result()
     result = {"result": str(ROOT / "runs" / "archive" / "products" / "stack")}
     papermill.execute_notebook(
         ROOT / "notebooks" / "tutorials" / TUTORIAL, WORK / TUTORIAL, result, cwd=WORK

@@ -112,19 +112,20 @@ def test_every_survey_counts_for_every_matcher(study):
 
 
 @pytest.mark.slow
-def test_the_stack_has_scenes_that_pairs_drop_and_names_a_damaged_one(study, tmp_path, capsys):
+def test_the_stack_has_scenes_that_pairs_drop_and_names_a_damaged_one(study, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     study = copy_study(study, tmp_path)
     scenes = study.open("scenes")
     study.save("scenes", scenes.assign(verdict=["drop", "use", "use", "use"]))
     file = tmp_path / "copy" / "scene_20210801.tif"
     file.write_bytes(file.read_bytes()[:50_000])
-    study.save("stack", solve_stack(study))
-    assert "omitted: scene_20210801 could not be read" in capsys.readouterr().out
+    with pytest.warns(UserWarning, match="unreadable: scene_20210801"):
+        study.save("stack", solve_stack(study))
     product = stack_product(study)
     assert product.attrs["scenes"] == "scene_20180801 scene_20190801 scene_20200801"
     centre = product.sel(x=EAST + 1600, y=NORTH - 1600, method="nearest")
     assert float(centre.vx) == pytest.approx(15, abs=2)
-    assert not list(study.folder.glob("data/stack-scenes*"))
+    assert not list(tmp_path.glob("cache/gdiv/scenes/*"))
 
 
 @pytest.mark.slow
