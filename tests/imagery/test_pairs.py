@@ -1,19 +1,31 @@
 """Choose pairs of scenes by the rules of a glacier."""
 
-import sys
-
 import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
-from places import ROOT
 
 from gdiv.catalog import Pairing, load_catalog
 from gdiv.imagery import pairs
 
-sys.path.insert(0, str(ROOT / "results"))
 
-from checks import draw_clear_scenes
+def draw_clear_scenes(counts, seed):
+    """Draw clear scenes of each season from one orbit's calendar, with one scene per five days."""
+    rng = np.random.default_rng(seed)
+    dates = []
+    for year, count in counts.items():
+        calendar = pd.date_range(f"{year}-06-15", f"{year}-10-15", freq="5D")
+        dates += list(rng.choice(calendar, count, replace=False))
+    table = pd.DataFrame({"date": pd.to_datetime(sorted(dates))})
+    day_of_year = table.date.dt.dayofyear
+    return table.assign(
+        id=table.date.dt.strftime("scene-%Y%m%d"),
+        season_year=table.date.dt.year,
+        orbit=108,
+        verdict="use",
+        clear=1.0,
+        sun_azimuth=146 + 15 * (day_of_year - 166) / 122,
+    )
 
 
 def test_annual_pairs_share_orbit_and_time_of_year(twin, glacier):
