@@ -20,9 +20,8 @@ from gdiv.images.vectors import LANES
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, Cells, number_cells
 from gdiv.velocity.stack.inputs.pairs import ANNUAL, Pair
 from gdiv.velocity.stack.inputs.splines import PREFILTER, displace, spline_coefficients
-from gdiv.velocity.stack.solver.numerics.equations import Banded
 from gdiv.velocity.stack.solver.numerics.correlation import Correlator
-from gdiv.velocity.stack.solver.numerics.equations import Equations
+from gdiv.velocity.stack.solver.numerics.equations import Banded, Equations
 from gdiv.velocity.stack.solver.numerics.semi_global import sum_along_paths
 from gdiv.velocity.stack.solver.speed_factor_evidence import Nodes, measure_gradient
 from gdiv.velocity.stack.solver.stationary_layer import TERMS, Source, fit_pair, stationary_penalty
