@@ -86,7 +86,8 @@ def test_environment_and_pyproject_name_the_same_packages():
     wanted = set(CONDA_DRIVERS.values())  # the wheel of rasterio includes them
     for requirement in requirements:
         name = re.match(r"[\w-]+", requirement).group()
-        if name not in from_pip:
+        # The file has no conditions; its pip step applies the bounds of single platforms.
+        if name not in from_pip and "sys_platform" not in requirement:
             wanted.add(conda_names.get(name, name) + requirement.removeprefix(name))
     assert conda == wanted
 
