@@ -62,7 +62,7 @@ def test_every_notebook_has_its_page(site):
 
 def test_the_main_notebooks_show_real_scenes_with_their_credit(site):
     text = (site / "notebooks" / "11_the_whole_stack.html").read_text(encoding="utf-8")
-    assert "Copernicus Sentinel data" in text and "_images/11_the_whole_stack-opening" in text
+    assert "Copernicus Sentinel data" in text and '<img alt="Rhone Glacier: stack"' in text
 
 
 def test_every_public_name_has_its_page(site):
@@ -171,7 +171,7 @@ def test_the_first_screen_of_the_study_shows_the_map_and_the_findings(site, brow
     page, _, _ = watch_page(browser, width=1920, height=1000)
     page.goto((site / "notebooks" / "00_the_study_on_one_page.html").as_uri())
     findings = page.locator("article ol").first
-    assert findings.locator("li").count() == 3
+    assert findings.locator("li").count() == 4
     for element in (page.locator("article img").first, findings):
         box = element.bounding_box()
         assert box["y"] + box["height"] <= 1000
