@@ -163,7 +163,10 @@ def tidy_cell(cell):
     cell["source"] = DOCS_LINK.sub("](../", cell["source"])
     tags = cell["metadata"].setdefault("tags", [])
     is_bookkeeping = BOOKKEEPING.search(cell["source"]) and not SHOWS_DATA.search(cell["source"])
-    if "finding" in tags:  # its code is the template of its output
+    if cell.get("outputs") and not cell["source"]:
+        cell["source"] = "pass"  # MyST skips a cell without code, and its outputs too
+        tags.append("remove-input")
+    elif "finding" in tags:  # its code is the template of its output
         tags.append("remove-input")
     elif "parameters" in tags or is_bookkeeping:
         tags.append("hide-input")
