@@ -4,7 +4,6 @@
 map and a second set of notebooks come from the run ``-D study=FOLDER``.
 """
 
-import base64
 import inspect
 import json
 import pkgutil
@@ -121,21 +120,11 @@ def copy_notebooks(source, target):
     for path in sorted(source.glob("*.ipynb")):
         notebook = json.loads(path.read_text(encoding="utf-8"))
         notebook["cells"] = [
-            detach_pictures(tidy_cell(cell), target / path.stem)
+            tidy_cell(cell)
             for cell in notebook["cells"]
             if "injected-parameters" not in cell["metadata"].get("tags", [])
         ]
         (target / path.name).write_text(json.dumps(notebook), encoding="utf-8")
-
-
-def detach_pictures(cell, stem):
-    """Move the pictures of a text cell into files, because MyST does not read attachments."""
-    for name, forms in cell.pop("attachments", {}).items():
-        kind, encoded = next(iter(forms.items()))
-        file = Path(f"{stem}-{name}.{kind.removeprefix('image/')}")
-        file.write_bytes(base64.b64decode("".join(encoded)))
-        cell["source"] = cell["source"].replace(f"(attachment:{name})", f"({file.name})")
-    return cell
 
 
 def write_module_pages(app, config):
