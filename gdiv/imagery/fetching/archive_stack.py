@@ -28,7 +28,7 @@ from gdiv.imagery.grid import pixel_centres
 from gdiv.imagery.judging.verdicts import WORKERS, screen_acquisitions
 from gdiv.imagery.masks import MIN_WATER_FRACTION
 from gdiv.imagery.stac.archive import SceneError
-from gdiv.imagery.stac.assets import BAND_BYTES, asset_bytes, classify
+from gdiv.imagery.stac.assets import BAND_BYTES, SCL_SHADE, asset_bytes, classify
 from gdiv.imagery.stac.items import (
     OVERVIEW,
     PARTS,
@@ -128,21 +128,36 @@ class ArchiveStack:
         """Read the small classifications, drop the useless scenes, and return the usual water."""
         self.count_scenes(max_scenes)
         clear_count, water_count = np.zeros((2, *self.ice.shape), np.uint16)
+        bare = pd.Series(1.0, self.table.index)
         if "mask" in self.assets:
-            ice = max(int(self.ice.sum()), 1)
             for row, mask in self._each_scene(partial(self._fetch_asset, role="mask"), "clouds"):
-                clear_ice = 0
-                for square in self.lattice.squares:
-                    window = self.lattice.window(square)
-                    clear, _, water = classify(mask.read(square), self.source.mask_kind)
-                    clear_ice += int(np.count_nonzero(clear & self.ice[window]))
-                    clear_count[window] += clear
-                    water_count[window] += water & clear
-                self.table.loc[row, "clear"] = clear_ice / ice
-        for row, reason in find_useless(self.used, "mask" in self.assets, max_scenes).items():
+                shares = self._inspect(mask, clear_count, water_count)
+                self.table.loc[row, "clear"], bare[row] = shares
+        scenes = self.used.assign(bare=bare)
+        for row, reason in find_useless(scenes, "mask" in self.assets, max_scenes).items():
             self._drop(row, reason)
         self._require_two_dates()
         return (water_count > 0) & (water_count >= np.float32(MIN_WATER_FRACTION) * clear_count)
+
+    def _inspect(
+        self, mask: CachedAsset, clear_count: Any, water_count: Any
+    ) -> tuple[float, float]:
+        """Count a scene's classes; return the clear share of the ice, and the bare one near it.
+
+        Bare ice is often classified as snow, so the ground shows best whether snow has fallen.
+        """
+        kind = self.source.mask_kind
+        clear_ice = clear_pixels = bare_pixels = 0
+        for square in self.lattice.squares:
+            window, classes = self.lattice.window(square), mask.read(square)
+            clear, snow, water = classify(classes, kind)
+            is_shaded = (classes == SCL_SHADE) & (kind == "scl")
+            clear_ice += int(np.count_nonzero(clear & self.ice[window]))
+            clear_pixels += int(np.count_nonzero(clear))
+            bare_pixels += int(np.count_nonzero(clear & ~snow & ~is_shaded))
+            clear_count[window] += clear
+            water_count[window] += water & clear
+        return clear_ice / max(int(self.ice.sum()), 1), bare_pixels / max(clear_pixels, 1)
 
     def fetch(self) -> None:
         """Bring all bands into the cache, and drop the scenes that show nothing."""

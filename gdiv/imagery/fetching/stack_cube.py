@@ -30,6 +30,9 @@ MIN_SCENES = 4
 MAX_SCENES = 30
 #: The same in a preview.
 PREVIEW_SCENES = 4
+#: Worth of a clear scene that is all snow or shade, and of a scene of a second orbit. Such scenes
+#: show some motion, and fill a season that has no better ones.
+COVERED, OTHER_ORBIT = 0.25, 0.7
 
 
 def most_scenes_of(source: Source) -> int:
@@ -55,11 +58,17 @@ def label_stack(
 
 
 def find_useless(scenes: pd.DataFrame, is_classified: bool, max_scenes: int) -> dict[int, str]:
-    """Give a reason, by row, for each scene that is overcast or beyond its season's clearest."""
+    """Give a reason, by row, for each scene that is overcast or beyond its season's best.
+
+    The best scenes are clear, of one orbit, and ``bare``: free of snow and shade near the ice.
+    """
     # Without a classification, only the cloud cover of the whole scene is known before reading.
     clear = scenes.clear if is_classified else 1 - scenes.cloud_cover.fillna(0) / 100
-    # A fixed shuffle, so that equally clear scenes are not all taken from the start of a season.
-    shuffled = clear[scenes.id.map(hash_parts).sort_values().index]
+    worth = clear * (COVERED + (1 - COVERED) * scenes.get("bare", 1))
+    if "orbit" in scenes:
+        worth *= np.where(scenes.orbit == _best_orbit(scenes, worth, max_scenes), 1, OTHER_ORBIT)
+    # A fixed shuffle, so that equal scenes are not all taken from the start of a season.
+    shuffled = worth[scenes.id.map(hash_parts).sort_values().index]
     ranks = shuffled.groupby(scenes.season_year).rank(method="first", ascending=False)
     reasons = {}
     for row, rank in ranks.items():
@@ -68,6 +77,13 @@ def find_useless(scenes: pd.DataFrame, is_classified: bool, max_scenes: int) -> 
         elif rank > max_scenes:
             reasons[row] = f"not among the {max_scenes} clearest scenes of its season"
     return reasons
+
+
+def _best_orbit(scenes: pd.DataFrame, worth: pd.Series, max_scenes: int) -> object:
+    """Find the orbit whose best scenes of each season are worth most."""
+    ranks = worth.groupby([scenes.orbit, scenes.season_year]).rank(method="first", ascending=False)
+    totals = worth.where(ranks <= max_scenes).groupby(scenes.orbit).sum()
+    return totals.idxmax() if len(totals) else None
 
 
 def further_assets(source: Source) -> dict[str, str]:

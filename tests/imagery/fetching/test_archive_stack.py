@@ -111,6 +111,17 @@ def test_a_season_keeps_some_scenes_if_all_are_classified_as_cloud():
     assert list(reasons.values()) == ["overcast: 0 % of the glacier is clear"]
 
 
+def test_a_season_keeps_its_bare_scenes_of_one_orbit_before_snow_and_other_orbits():
+    rows = {
+        "snow": (1, 0.0, 65), "bare": (0.9, 0.8, 65), "thin cloud": (0.8, 0.8, 65),
+        "other orbit": (0.95, 0.8, 108), "cloud": (0.3, 0.9, 65),
+    }  # fmt: skip
+    table = pd.DataFrame(rows.values(), list(rows), ["clear", "bare", "orbit"])
+    table = table.assign(id=table.index, season_year=1)
+    assert set(rows) - set(find_useless(table, True, 2)) == {"bare", "thin cloud"}
+    assert set(find_useless(table, True, 3)) == {"snow", "cloud"}
+
+
 @pytest.fixture
 def wide(small_world):
     """Plan a strip of ice, some metres long, in two scenes of 1536 pixels with overviews."""
