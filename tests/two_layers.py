@@ -14,15 +14,20 @@ DATES = pd.to_datetime(
 MIDDLE = {"y": slice(36, 60), "x": slice(30, -30)}
 
 
-def make_cube(speed=40.0, standing=1.5, dates=DATES, width=112, masked=True, later=1.0, pixel=10):
-    """Ice between rows 12 and 84; `later` multiplies its speed after the second summer."""
+def make_cube(
+    speed=40.0, standing=1.5, dates=DATES, width=112, masked=True, later=1.0, pixel=10, second=4
+):
+    """Ice between rows 12 and 84; `later` multiplies its speed after the second summer.
+
+    One of `second` scenes is of another orbit; with 1, none is.
+    """
     rng = np.random.default_rng(0)
     moving, still, rock = (fractal_texture(512, 0.8, seed) for seed in (1, 2, 3))
     rows, columns = np.indices((96, width), float)
     ice = np.abs(rows - 47.5) < 36
     profile = np.clip((36 - np.abs(rows - 47.5)) / 16, 0, 1) * speed / pixel
     years = np.asarray((dates - dates[0]).days) / 365.25
-    orbits = np.where(np.arange(len(dates)) % 4 == 1, 65, 108)
+    orbits = np.where(np.arange(len(dates)) % second == 1, 65, 108)
     images = []
     for year, orbit in zip(years, orbits, strict=True):
         dy, dx = rng.uniform(-0.4, 0.4, 2)

@@ -26,7 +26,7 @@ from gdiv.validation.stakes import compare_with_stakes, score_matchers, score_st
 from gdiv.velocity.flags import PAIR_FLAGS
 from gdiv.velocity.mosaic import combine_displacements, speed
 from gdiv.velocity.stack import STACK
-from gdiv.velocity.stack.notes import ENOUGH_SEASONS
+from gdiv.velocity.stack.inputs.seasons import ENOUGH_SEASONS
 from gdiv.velocity.stack.product import annual_velocity
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from gdiv.velocity.derived.field import find_ice
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.stack.change.statement import Errors, relative_to_speed, with_change
 from gdiv.velocity.stack.large.tiled import blank_of, list_maps
-from gdiv.velocity.stack.notes import give_verdict
+from gdiv.velocity.stack.verdict import give_verdict, shows_motion, withhold_motion
 
 #: Attributes that `with_change` sets only where it has a value.
 RATES = ("relative_trend", "relative_trend_error", "summer_ratio", "summer_ratio_error")
@@ -22,6 +22,7 @@ def cut_out(velocity: xr.Dataset, ice: Mask, summer: float) -> xr.Dataset:
     other = find_ice(own) & ~ice
     for name in list_maps(own):
         own[name].values[..., other] = blank_of(own[name])
+    own = own if shows_motion(own) else withhold_motion(own)
     errors = _bound_errors(own, ice)
     notes = [f"on this glacier or those it touches, {n}" for n in own.attrs["notes"].splitlines()]
     own.attrs = {name: value for name, value in own.attrs.items() if name not in RATES + MONTHLY}

@@ -40,8 +40,8 @@ VERSIONS = {
     "07": "3",
     "08": "1",
     "09": "1",
-    "10": "4",
-    "11": "12",
+    "10": "5",
+    "11": "13",
 }
 #: Optional companion files beside the scenes of a source.
 COMPANIONS = (

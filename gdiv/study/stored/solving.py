@@ -76,7 +76,9 @@ def solve_into(
 
 def _headline(shown: xr.Dataset) -> dict[str, Any]:
     headline = find_headline(Field(shown))
-    return {"trusted_ice": headline._asdict()} if headline else {}
+    if not headline:
+        return {}
+    return {"trusted_ice": {k: v for k, v in headline._asdict().items() if v is not None}}
 
 
 def remove_checkpoints(folder: Path) -> None:

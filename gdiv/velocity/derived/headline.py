@@ -6,11 +6,13 @@ import numpy as np
 
 from gdiv.velocity.derived.areas import average_ice
 from gdiv.velocity.derived.field import Field
-from gdiv.velocity.flags import HALF
+from gdiv.velocity.flags import HALF, has_flag
 from gdiv.velocity.standard_errors import stated_length
 
 #: Percentile of the speeds that stands for the fast ice.
 FAST = 95
+#: Attribute of ice that is measured as still: the mean speed that it stays below, m/yr.
+STILL_KEY = "still_below"
 
 
 class Headline(NamedTuple):
@@ -23,9 +25,16 @@ class Headline(NamedTuple):
     share: float  # of all ice
     area: float  # of all ice, km²
     rough: float  # share of the trusted ice whose error exceeds half its speed
+    below: float | None = None  # limit of the speed, if these numbers are of still ice
 
     def state_speed(self, subject: str = "ice") -> str:
         """Give the mean, and name its ice."""
+        if self.below is not None:
+            return (
+                f"the {subject} is still: {100 * self.share:.0f} % of {self.area:,.1f} km² keeps "
+                f"its texture in place, and moves by less than {format_value(self.below)} m/yr on "
+                "average"
+            )
         return (
             f"the trusted {subject} ({100 * self.share:.0f} % of {self.area:,.1f} km²) moves at "
             f"{format_value(self.speed, self.error)} m/yr on average, and its fastest "
@@ -34,6 +43,8 @@ class Headline(NamedTuple):
 
     def state_errors(self) -> str:
         """Say how well its pixels are known."""
+        if self.below is not None:
+            return f"the median error of a still pixel is {format_value(self.pixel_error)} m/yr"
         return (
             f"the median error of a trusted pixel is {format_value(self.pixel_error)} m/yr; on "
             f"{100 * self.rough:.0f} % of them, the error exceeds half the speed"
@@ -41,12 +52,15 @@ class Headline(NamedTuple):
 
 
 def find_headline(field: Field) -> Headline | None:
-    """Summarise the trusted ice; None without any."""
-    if not field.trusted.any():
+    """Summarise the trusted ice, or that which is measured as still; None without any."""
+    chosen, below = field.trusted, field.dataset.attrs.get(STILL_KEY)
+    if below is not None:
+        chosen = field.measured & has_flag(field.dataset["flags"], "stationary").values
+    if not chosen.any():
         return None
-    mean = average_ice(field, field.trusted, stated_length(field.dataset))
-    speeds, errors = (field.read(name)[field.trusted] for name in ("v", "v_error"))
-    share = float(field.trusted.sum() / field.ice.sum())
+    mean = average_ice(field, chosen, stated_length(field.dataset))
+    speeds, errors = (field.read(name)[chosen] for name in ("v", "v_error"))
+    share = float(chosen.sum() / field.ice.sum())
     return Headline(
         speed=mean["v"],
         error=mean["v_error"],
@@ -55,6 +69,7 @@ def find_headline(field: Field) -> Headline | None:
         share=share,
         area=float(mean["area"] / share),
         rough=float(np.mean(errors > HALF * speeds)),
+        below=below,
     )
 
 

@@ -22,12 +22,15 @@ import scipy
 from gdiv.base.files import hash_file, hash_parts, replacing
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.change.periods import History, Period, Rate
+from gdiv.velocity.stack.change.spurts import Spurt
 from gdiv.velocity.stack.errors.assessment import Assessment
 from gdiv.velocity.stack.inputs.cells import ICE, Cells
 from gdiv.velocity.stack.one_block import Block, Findings, Problem
 
 #: The named tuples that a file may hold.
-RECORDS = {kind.__name__: kind for kind in (Block, Findings, Assessment, History, Period, Rate)}
+RECORDS = {
+    kind.__name__: kind for kind in (Block, Findings, Assessment, History, Period, Rate, Spurt)
+}
 #: Pattern of the name of a block: a SHA-256.
 NAME = "[0-9a-f]" * 64
 #: Folder among the results that holds the solved blocks until the product is written.

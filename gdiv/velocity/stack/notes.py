@@ -1,6 +1,7 @@
 """Say where a stack's assumptions fail, each time with what the user can do about it."""
 
 import warnings
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
@@ -10,23 +11,11 @@ from gdiv.imagery.acquisitions import INFERRED
 from gdiv.velocity.derived.same_ice import LARGE_GAP, hidden_shares
 from gdiv.velocity.flags import has_flag, is_trusted, share_flagged
 from gdiv.velocity.pair import format_speed
-from gdiv.velocity.stack.errors.parts import SHORT_PATH
+from gdiv.velocity.stack.errors.parts import ERRORS
+from gdiv.velocity.stack.inputs.seasons import ENOUGH_SEASONS
 from gdiv.velocity.stack.one_block import Findings, Problem
+from gdiv.velocity.stack.verdict import shows_motion
 
-#: Part of the ice without a flag below which a stack has no usable result.
-USABLE = 0.1
-#: Part of the ice near a given largest speed from which the limit may be too low.
-NEAR_LIMIT = 0.005
-#: Part of the stable ground that may seem to move, as shadows and snow do.
-MOVING_GROUND = 0.25
-#: Part of the ice on which a year must differ from the mean for a note.
-UNSTEADY = 0.08
-#: Pixels of the smallest event that is named: half a window of the fit.
-EVENT = 600
-#: Fewer seasons cannot show what stays in place, apart from what moves.
-ENOUGH_SEASONS = 3
-#: Fraction of the ice that seems still from which a note explains it.
-MOSTLY_STILL = 0.5
 #: Notes on what the scenes lack.
 FEW_SUMMERS = "few summers: three or more tell moving from stationary texture much better"
 NO_ORBITS = (
@@ -38,7 +27,25 @@ NO_GROUND = (
     "too little stable ground is visible, so the scenes are registered on the ice, and all "
     "vectors may share an error; if you can, use scenes that show the rock around it"
 )
-MORE_SCENES = "add clear scenes of late summer: more years for slow ice, days apart for fast ice"
+
+
+@dataclass(frozen=True)
+class Noted:
+    """Limits from which a note is given."""
+
+    #: Part of the ice near a given largest speed from which the limit may be too low.
+    near_limit: float = 0.005
+    #: Part of the stable ground that may seem to move, as shadows and snow do.
+    moving_ground: float = 0.25
+    #: Part of the ice on which a year must differ from the mean for a note.
+    unsteady: float = 0.08
+    #: Pixels of the smallest event that is named: half a window of the fit.
+    event: int = 600
+    #: Fraction of the ice that seems still from which a note explains it.
+    mostly_still: float = 0.5
+
+
+NOTED = Noted()
 
 
 class ScenesWarning(UserWarning):
@@ -53,21 +60,6 @@ class Departure(NamedTuple):
     x: float
     y: float
     speed: float
-
-
-def _is_usable(velocity: xr.Dataset) -> bool:
-    ice = ~has_flag(velocity["flags"], "outside_outline")
-    ice &= velocity.vx.notnull() | has_flag(velocity["flags"], "filled")  # also with fill=False
-    return int(is_trusted(velocity["flags"]).sum()) >= USABLE * max(int(ice.sum()), 1)
-
-
-def give_verdict(velocity: xr.Dataset, limit: float | None, fix: str = MORE_SCENES) -> str:
-    """Say that a stack cannot carry a result; empty if it can."""
-    if _is_usable(velocity):
-        return ""
-    if limit is not None:
-        fix = f"leave out max_speed= or --max-speed, or {fix}"
-    return f"these scenes show no motion that a check confirms, so do not use the speeds; {fix}"
 
 
 def name_lacks(problem: Problem, has_ground: bool) -> list[str]:
@@ -98,15 +90,15 @@ def collect_notes(
     """List the warnings of a stack, or of a sample of its `pixels` of ice, given its departures."""
     ice = ~has_flag(velocity["flags"], "outside_outline").values
     notes = []
-    is_usable = _is_usable(velocity)  # else the verdict warns of all speeds
+    is_usable = shows_motion(velocity)  # else the verdict warns of all speeds
     fastest = np.maximum(abs(velocity.vx), abs(velocity.vy)).values[ice]
-    if limit is not None and np.mean(fastest > 0.9 * limit) > NEAR_LIMIT:
+    if limit is not None and np.mean(fastest > 0.9 * limit) > NOTED.near_limit:
         notes.append(
             f"some ice is nearly as fast as the limit of the search, {limit:g} m/yr; raise it: "
             "max_speed=, or --max-speed"
         )
     moving = np.nan_to_num([each.moving_ground for each in findings]).max()
-    if moving > MOVING_GROUND:
+    if moving > NOTED.moving_ground:
         notes.append(
             f"{100 * moving:.0f} % of the stable ground does not agree with the rest, and was not "
             "used for the registration; if it is a glacier, mark it in a file named unstable"
@@ -121,17 +113,17 @@ def collect_notes(
             "the seasons hardly share an orbit and a terrain model, so false motion mixes with "
             "that of the ice, and the errors are wide; add scenes of one orbit in each season"
         )
-    if 0 < max(each.path for each in findings) < SHORT_PATH and is_usable:
+    if 0 < max(each.path for each in findings) < ERRORS.short_path and is_usable:
         notes.append(
-            f"the ice moves by less than {SHORT_PATH:g} pixels from the first scene to the last, "
-            "and may read up to twice too fast; add scenes of more years"
+            f"the ice moves by less than {ERRORS.short_path:g} pixels from the first scene to "
+            "the last, and may read up to twice too fast; add scenes of more years"
         )
     if unseen := [
         str(n) for n in velocity.year.values[(velocity.annual_count.values[:, ice] == 0).all(1)]
     ]:
         notes.append(f"no pair measures {', '.join(unseen)}; add clear scenes of those summers")
     notes += _name_gaps(velocity) if is_usable else []
-    if is_usable and share_flagged(velocity)["stationary"] > MOSTLY_STILL:
+    if not velocity.attrs["verdict"] and share_flagged(velocity)["stationary"] > NOTED.mostly_still:
         notes.append(
             "most ice seems still: it may be slow, or the scenes show only what stays in place; "
             "add scenes of late summer, or of more years"
@@ -143,7 +135,22 @@ def collect_notes(
             "years are flagged estimates; to measure them, use scenes of one processing baseline"
         )
     differing = {year: each for year, each in differing.items() if year not in hidden}
-    return notes + _name_departures(differing, pixels)
+    notes += _name_departures(differing, pixels)
+    return notes + _name_spurts(findings, pixels) * is_usable
+
+
+def _name_spurts(findings: list[Findings], pixels: int) -> list[str]:
+    areas = [(each.factor**2 * spurt.pixels, spurt) for each in findings for spurt in each.spurts]
+    if not areas:
+        return []
+    area, largest = max(areas)
+    seasons = ", ".join(map(str, sorted({spurt.season for _, spurt in areas})))
+    return [
+        f"the flow is not steady within {seasons}, as in a surge or a strong seasonal cycle: in "
+        f"{largest.season}, {min(100 * area / pixels, 100):.0f} % of the ice moved "
+        f"{largest.ratio:.1f} times as fast at the end of the season as at its start; to map "
+        "that, solve the early and the late scenes separately"
+    ]
 
 
 def _name_gaps(velocity: xr.Dataset) -> list[str]:
@@ -158,7 +165,7 @@ def _name_gaps(velocity: xr.Dataset) -> list[str]:
 
 def _name_departures(differing: dict[int, Departure], pixels: int) -> list[str]:
     notes = []
-    if events := {year: each for year, each in differing.items() if each.measured > EVENT}:
+    if events := {year: each for year, each in differing.items() if each.measured > NOTED.event}:
         year, largest = max(events.items(), key=lambda item: item[1].speed)
         x, y, speed = np.array(largest[2:]) / largest.measured
         notes.append(
@@ -167,7 +174,7 @@ def _name_departures(differing: dict[int, Departure], pixels: int) -> list[str]:
             f"moved at {format_speed(speed)}; use the years with their flags, not the mean or the "
             "trend"
         )
-    doubted = [n for n, each in differing.items() if each.doubted > UNSTEADY * pixels]
+    doubted = [n for n, each in differing.items() if each.doubted > NOTED.unsteady * pixels]
     if years := [str(year) for year in doubted if year not in events]:
         notes.append(
             f"the scenes of {', '.join(years)} do not show the mean motion on parts of the ice, "

@@ -12,11 +12,21 @@ from gdiv.images.contrast import merge_bands
 from gdiv.velocity.stack.change.events import find_events
 from gdiv.velocity.stack.change.months import measure_months
 from gdiv.velocity.stack.change.periods import History, trace_history
+from gdiv.velocity.stack.change.spurts import Spurt, find_spurts
 from gdiv.velocity.stack.errors.assessment import Assessment, assess
 from gdiv.velocity.stack.errors.parts import suspect_drift
+from gdiv.velocity.stack.inputs.bare_ice import find_clear, sample_places, share_bare
 from gdiv.velocity.stack.inputs.cells import CELL, Cells, coarsen
+from gdiv.velocity.stack.inputs.edges import mask_passing_edges
 from gdiv.velocity.stack.inputs.lost_ice import NEVER, find_lost_ice
-from gdiv.velocity.stack.inputs.pairs import Pairs, at_most, choose_pairs, split_by_terrain
+from gdiv.velocity.stack.inputs.pairs import (
+    Pairs,
+    at_most,
+    choose_pairs,
+    is_crowded,
+    split_by_orbit,
+    split_by_terrain,
+)
 from gdiv.velocity.stack.inputs.scenes import Brightness, Integers, prepare_scenes
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans
 from gdiv.velocity.stack.inputs.timeline import Timeline
@@ -35,14 +45,13 @@ from gdiv.velocity.stack.solver.model import (
 )
 from gdiv.velocity.stack.solver.search.neighbours import find_neighbours
 from gdiv.velocity.stack.solver.search.reach import (
-    LIKELY,
-    SEARCHED_PAIRS,
+    REACH,
     Plan,
     adapted,
     find_start,
     plan_searches,
 )
-from gdiv.velocity.stack.solver.support import Support
+from gdiv.velocity.stack.solver.support import SUPPORT, Support
 
 #: Smallest side of a block that can be solved, pixels.
 MIN_SIDE = 16
@@ -85,6 +94,8 @@ class Findings(NamedTuple):
     tied: tuple[Span, ...]  # periods that a change of the terrain model hides
     path: float  # of the faster supported ice from the first scene to the last, pixels; 0 without
     months: Series | None  # relative speeds and their errors
+    spurts: tuple[Spurt, ...]  # changes within a season
+    is_still: bool  # the ice is measured as still
 
 
 class Block(NamedTuple):
@@ -117,23 +128,22 @@ def solve_block(problem: Problem, block: tuple[Image, Mask, Mask]) -> Block | No
     settings = problem.settings
     loaded, ice, stable = block
     images, bands = merge_bands(loaded)
-    shown = np.isfinite(images[:, ice]).any(1)
-    years = problem.years[shown]
-    seasons = problem.seasons[shown]
-    chosen = choose_pairs(years, settings.seed)
-    if not chosen or min(ice.shape) < MIN_SIDE:
+    shown = np.isfinite(images[:, ice]).sum(1) > 0
+    if not choose_pairs(problem.years[shown]) or min(ice.shape) < MIN_SIDE:
         return None
     images = images[shown]
+    years = problem.years[shown]
+    seasons = problem.seasons[shown]
     lost = np.full(ice.shape, NEVER)
     if settings.lakes:
         water = images if problem.infrared is None else loaded[shown, problem.infrared]
-        lost = find_lost_ice(images, water, ice, seasons)
+        lost = find_lost_ice(water, ice, seasons)
         del water
     del loaded, block
-    terrains = problem.terrains[shown]
-    views = problem.views[shown]
-    given = Brightness(images, years, seasons, views, ice, stable, problem.spacing)
-    pairs, ties = split_by_terrain(chosen, terrains)
+    if settings.edges:
+        mask_passing_edges(images)
+    given = Brightness(images, years, seasons, problem.views[shown], ice, stable, problem.spacing)
+    pairs, ties = _pair_scenes(problem, shown, given)
 
     plans = plan_searches(given, pairs, problem.limit, settings)
     for plan in plans:
@@ -141,6 +151,19 @@ def solve_block(problem: Problem, block: tuple[Image, Mask, Mask]) -> Block | No
         if _exceeds(stages, plan, plans[-1]):
             break
     return _describe(problem, given, stages, plan, bands, lost)
+
+
+def _pair_scenes(problem: Problem, shown: Mask, given: Brightness) -> tuple[Pairs, Pairs]:
+    """Choose the pairs that measure motion, and those that only register the `shown` scenes."""
+    settings = problem.settings
+    clear = np.ones(len(given.years), bool)
+    if settings.clear_scenes:
+        clear = find_clear(share_bare(sample_places(given.images, given.ice)), given.seasons)
+    orbits = problem.orbits[shown] * (settings.one_orbit and is_crowded(given.seasons))
+    chosen = choose_pairs(given.years, settings.seed, orbits, clear)
+    pairs, of_terrains = split_by_terrain(chosen, problem.terrains[shown])
+    pairs, of_orbits = split_by_orbit(pairs, given.years, orbits, clear)
+    return pairs, [*of_terrains, *of_orbits]
 
 
 def _run_stages(
@@ -163,14 +186,14 @@ def _run_stages(
     state = register(stack, Timeline(problem.years, problem.seasons))
     report("searching")
     early = [pair for pair in pairs if pair.lag <= stack.main[-1].lag]
-    found = find_start(stack, state.registered, early, plan.reach, SEARCHED_PAIRS[0])
+    found = find_start(stack, state.registered, early, plan.reach, REACH.pairs[0])
     state = converge(start_from(state, found), early, ROUGH)
 
     # 3. The scenes are now registered well enough to show faint texture.
     report("searching again")
     reach = adapted(plan.reach, stack, state.velocity, limit)
-    found = find_start(stack, state.registered, pairs, reach, SEARCHED_PAIRS[1])
-    state = start_from(state, found, at_most(early, SEARCHED_PAIRS[0]))
+    found = find_start(stack, state.registered, pairs, reach, REACH.pairs[1])
+    state = start_from(state, found, at_most(early, REACH.pairs[0]))
 
     # 4. The margins are judged against the inner ice, which needs one step to be precise.
     report("solving")
@@ -185,7 +208,7 @@ def _run_stages(
     report("checking the solution with scenes that are held out")
     support = state.support(pairs)
     check = cross_validate(state, reach)
-    return _Stages(state, support, check, *assess(state, support, check))
+    return _Stages(state, support, check, *assess(given, state, support, check, found.disputed))
 
 
 def _exceeds(stages: _Stages, plan: Plan, finest: Plan) -> bool:
@@ -225,6 +248,8 @@ def _describe(
         tied=tuple(sorted(stack.tied_spans)),
         path=float(np.ptp(given.years) * np.quantile(speeds, 0.9)) if speeds.size else 0.0,
         months=measure_months(state, problem.first) if varies and speeds.size else None,
+        spurts=find_spurts(state) if varies else (),
+        is_still=assessment.is_still,
     )
     return Block(
         cells=stack.cells,
@@ -248,6 +273,6 @@ def _without_moving_lakes(state: Solution, lost: Integers, factor: int) -> Integ
     for number in range(1, count + 1):
         chosen = stack.cells.average(coarsen(lakes == number, factor)) > 0.5
         support = Support(stack, state.registered, late, state.velocity, chosen, state.weights)
-        if support.fitted[chosen].sum() > LIKELY * chosen.sum():
+        if support.fitted[chosen].sum() > SUPPORT.likely * chosen.sum():
             lost = np.where(lakes == number, NEVER, lost)
     return lost

@@ -37,12 +37,12 @@ from gdiv.velocity.stack.maps.periods import Periods
 from gdiv.velocity.stack.notes import (
     Departure,
     collect_notes,
-    give_verdict,
     name_lacks,
     warn_of_notes,
 )
 from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
 from gdiv.velocity.stack.settings import Settings
+from gdiv.velocity.stack.verdict import give_verdict, shows_motion, state_stillness, withhold_motion
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH, stated_length
 
 #: Part of the information from which a lag class is named.
@@ -170,13 +170,21 @@ class _Solved:
         self._departures = np.zeros((len(self._periods.spans), len(Departure._fields)))
 
     def load(self) -> xr.Dataset:
-        return self._judge(self._assemble(whole_of(self._ice.shape)))
+        velocity = self._assemble(whole_of(self._ice.shape))
+        return self._judge(velocity if shows_motion(velocity) else self._withhold(velocity))
 
     def write(self, path: Path) -> None:
         report("joining the blocks")
         write_tiles(self._each_tile(), self._cube.y.values, self._cube.x.values, path)
         stored = StoredMap(path)
-        stored.update(self._judge(stored.sample(JUDGED)))
+        sample = stored.sample(JUDGED)
+        if not shows_motion(sample):
+            stored.change_tiles(self._withhold)
+            sample = stored.sample(JUDGED)
+        stored.update(self._judge(sample))
+
+    def _withhold(self, velocity: xr.Dataset) -> xr.Dataset:
+        return withhold_motion(velocity, self._fill)
 
     def _assemble(self, window: Window) -> xr.Dataset:
         layers = Layers(self._blocks, self._periods, self._cube, self._fill, window)
@@ -201,10 +209,13 @@ class _Solved:
         departures = map(Departure._make, self._departures)
         by_year = dict(zip(velocity.year.values.tolist(), departures, strict=True))
         pixels = int(np.count_nonzero(self._ice))
-        notes = collect_notes(velocity, self._periods.findings, self._max_speed, by_year, pixels)
-        notes += self._lacks
-        texts = {"verdict": give_verdict(velocity, self._max_speed), "notes": "\n".join(notes)}
-        return self._with_change(velocity).assign_attrs(self._attributes | texts)
+        findings = self._periods.findings
+        velocity = self._with_change(velocity).assign_attrs(self._attributes)
+        if all(each.is_still for each in findings):
+            velocity.attrs |= state_stillness(velocity)
+        velocity.attrs["verdict"] = give_verdict(velocity, self._max_speed)
+        notes = collect_notes(velocity, findings, self._max_speed, by_year, pixels)
+        return velocity.assign_attrs(notes="\n".join(notes + self._lacks))
 
 
 def with_crs_of(velocity: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:

@@ -17,6 +17,22 @@ class Settings:
     physics: bool = True
     #: Let the speed vary in time (`solver/speed_in_time.py`).
     unsteady: bool = True
+    #: Mask the edges of shadows, snow, cloud and fronts (`inputs/edges.py`).
+    edges: bool = True
+    #: Join the seasons by their clear scenes (`inputs/bare_ice.py`).
+    clear_scenes: bool = True
+    #: Prefer pairs of one orbit (`inputs/pairs.py`).
+    one_orbit: bool = True
+    #: Test short pairs against the same days of other years (`solver/search/short_pairs.py`).
+    season_control: bool = True
+    #: Flag slow motion that rests on edges (`errors/slow_edges.py`).
+    slow_edges: bool = True
+    #: Widen the errors where moving ice loses its texture (`errors/icefalls.py`).
+    icefalls: bool = True
+    #: Weigh short pairs more where they have won the search (`solver/fitting.py`).
+    earned_weight: bool = True
+    #: Flag the ice on which lag classes contradict each other (`solver/search/short_pairs.py`).
+    disputes: bool = True
     #: Solve moving ice beside the outline too (`solver/search/neighbours.py`).
     neighbours: bool = True
     #: Let the images choose dead, sheared or free margins (`solver/margins.py`).

@@ -14,7 +14,7 @@ from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import find_headline
 from gdiv.velocity.flags import DOUBTS, FLAGS, share_flagged
 from gdiv.velocity.stack.change.statement import Errors, with_change
-from gdiv.velocity.stack.notes import give_verdict
+from gdiv.velocity.stack.verdict import give_verdict
 
 GATE = line((0, -450), (0, 450))
 FLUX = 40 * 600 * 100

@@ -76,10 +76,12 @@ class Pulsing(Tongue):
 
 def test_fast_ice_beside_stable_ground_has_a_speed_for_each_month():
     tongue = Pulsing(speed=100, half_width=40, life=0.4, snow=0, summers=2, scenes=12)
-    velocity = gdiv.velocity_from_stack(tongue.render())
+    with pytest.warns(UserWarning, match="not steady within"):
+        velocity = gdiv.velocity_from_stack(tongue.render())
     months = np.array(velocity.month)
     true = tongue._clock(months / 12, 0) - tongue._clock((months - 1) / 12, 0)
     assert {7, 8, 9} <= set(months) <= set(range(6, 11))
     np.testing.assert_allclose(velocity.monthly_ratio, true / true.mean(), atol=0.1)
     assert f"months: {velocity.months}" in format_stack(summarise_stack(velocity))
-    assert "months" not in gdiv.velocity_from_stack(replace(tongue, masked=True).render()).attrs
+    with pytest.warns(UserWarning, match="not steady within"):
+        assert "months" not in gdiv.velocity_from_stack(replace(tongue, masked=True).render()).attrs

@@ -13,7 +13,7 @@ from gdiv.imagery.local.own_scenes import find_terrains
 from gdiv.validation.benchmark.tongues import Tongue
 from gdiv.velocity.stack.errors.counterflow import find_counterflow
 from gdiv.velocity.stack.inputs.cells import Cells
-from gdiv.velocity.stack.solver.cross_validation import PASSED, score_against_chance
+from gdiv.velocity.stack.solver.cross_validation import FOLDS, score_against_chance
 
 pytestmark = pytest.mark.slow
 
@@ -91,8 +91,8 @@ def test_errors_that_belong_to_scenes_seldom_pass_the_check():
     shared = rng.normal(size=(500, 12))
     gains = shared[:, first] + shared[:, second] + rng.normal(size=(500, 66))
     decoys = rng.normal(size=66)
-    assert np.mean([score_against_chance(each, decoys, 12) > PASSED for each in gains]) < 0.05
-    assert score_against_chance(gains[0] + 3, decoys, 12) > PASSED
+    assert np.mean([score_against_chance(each, decoys, 12) > FOLDS.passed for each in gains]) < 0.05
+    assert score_against_chance(gains[0] + 3, decoys, 12) > FOLDS.passed
 
 
 def test_the_verdict_stands_without_the_filled_vectors():

@@ -5,7 +5,7 @@ and added, so that one pair of such sums holds the evidence of a whole year. An 
 field of vectors: it may begin in ice that was still.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from itertools import combinations
 from typing import NamedTuple
 
@@ -14,39 +14,55 @@ from scipy import ndimage
 
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, WINDOW
-from gdiv.velocity.stack.inputs.pairs import ANNUAL, WEEKS, Pair, Pairs, at_most, typical_interval
-from gdiv.velocity.stack.inputs.scenes import VARIANCE, Scenes, distance_from
+from gdiv.velocity.stack.inputs.pairs import ANNUAL, PAIRING, Pair, Pairs, at_most, typical_interval
+from gdiv.velocity.stack.inputs.scenes import VARIANCE, Scenes
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans
 from gdiv.velocity.stack.inputs.splines import displace
 from gdiv.velocity.stack.solver.model import Solution, refine
-from gdiv.velocity.stack.solver.search.reach import DISTINCT, to_cells
+from gdiv.velocity.stack.solver.search.reach import to_cells
 from gdiv.velocity.stack.solver.search.start import SEARCH, Searcher
 from gdiv.velocity.stack.solver.stationary_layer import FITTED
 
-#: Motion that is searched within a summer and over a year, pixels.
-REACH = (8.0, 30.0)
-#: Pairs of a summer: the fewest that can tell ice from shadows, and the most of a coarse search and
-#: a fit.
-FEWEST, COARSE_PAIRS, MOST = 3, 16, 32
-#: Score of a coarse search that asks for a search, and the cells that must have it.
-NOTICED, NOTICED_CELLS = 5.0, 24
-#: Score by which an event beats the mean motion at its edge, and at its best. The search follows
-#: noise up to about the first.
-LIKELY, CERTAIN = 2.5, 5.0
-#: Score that the solver adds to that of a search.
-REFINED = 0.5
-#: Cells of the smallest event: about one window of the fit.
-SMALLEST = 60
-#: Difference from the mean motion that the speed factor cannot follow, pixels.
-BEYOND = 1.2
-#: Cosine between an event and the mean flow, and the error of that flow, pixels per year.
-ALIGNED, UNDIRECTED = 0.95, 0.2
-#: Score from which the mean motion stands, and the distance from an event up to which it must.
-STANDS, NEAR = 2.5, 64.0
 #: Distance over which an event is continued, pixels: two windows of the fit.
 AROUND = 2 * WINDOW
-#: Error of an event: of its motion in pixels, and relative to its difference from the mean.
-ERROR, RELATIVE_ERROR = 0.3, 0.05
+
+
+@dataclass(frozen=True)
+class Events:
+    """Limits of the search for events; scores are standard scores."""
+
+    #: Motion that is searched within a summer and over a year, pixels.
+    reach: tuple[float, float] = (8.0, 30.0)
+    #: Pairs of a summer: the fewest that can tell ice from shadows, and the most of a coarse search
+    #: and a fit.
+    fewest_pairs: int = 3
+    coarse_pairs: int = 16
+    most_pairs: int = 32
+    #: Score of a coarse search that asks for a search, and the cells that must have it.
+    noticed: float = 5.0
+    noticed_cells: int = 24
+    #: Score by which an event beats the mean motion at its edge, and at its best. The search
+    #: follows noise up to about the first.
+    likely: float = 2.5
+    certain: float = 5.0
+    #: Score that the solver adds to that of a search.
+    refined: float = 0.5
+    #: Cells of the smallest event: about one window of the fit.
+    smallest: int = 60
+    #: Difference from the mean motion that the speed factor cannot follow, pixels.
+    beyond: float = 1.2
+    #: Cosine between an event and the mean flow, and the error of that flow, pixels per year.
+    aligned: float = 0.95
+    undirected: float = 0.2
+    #: Score from which the mean motion stands, and the distance from an event up to which it must.
+    stands: float = 2.5
+    near: float = 64.0
+    #: Error of an event: of its motion in pixels, and relative to its difference from the mean.
+    error: float = 0.3
+    relative_error: float = 0.05
+
+
+EVENTS = Events()
 
 
 class Event(NamedTuple):
@@ -102,7 +118,7 @@ def _search_periods(
 
     for span in summers:
         pairs = _pairs_within(registered, span[0])
-        if len(pairs) >= FEWEST:
+        if len(pairs) >= EVENTS.fewest_pairs:
             keep(span, search.find(pairs, flows[span], guide, suspected(span), []))
         if span in events:
             flows[span] += events[span].extra
@@ -119,7 +135,8 @@ def _pairs_within(scenes: Scenes, season: int) -> list[Pair]:
     """Choose the pairs of a summer that are a few weeks long."""
     own, years = np.flatnonzero(scenes.seasons == season).tolist(), scenes.years
     pairs = [Pair(i, j, float(years[j] - years[i]), 1) for i, j in combinations(own, 2)]
-    return at_most([pair for pair in pairs if WEEKS / 3 < pair.interval < 1.3 * WEEKS], MOST)
+    pairs = [pair for pair in pairs if 1 / 3 < pair.interval / PAIRING.weeks < 1.3]
+    return at_most(pairs, EVENTS.most_pairs)
 
 
 def _add_by_season(state: Solution, flows: dict[Span, Image]) -> Scenes:
@@ -162,16 +179,16 @@ class _Search:
         cells, is_year = self._cells, pairs[0].lag == ANNUAL
         known = np.any([np.zeros(cells.count), *(each.measured for each in beside)], 0)
         found, measured = self._measure(pairs, expected, guide, known if is_year else suspected)
-        distance = self._distance(known | measured)
+        distance = cells.distance_from(known | measured)
         # An event that begins or ends unseen leaves a year that does not show the mean motion.
-        is_near = (distance < NEAR) | (is_year & (self._distance(suspected) < AROUND))
+        is_near = (distance < EVENTS.near) | (is_year & (cells.distance_from(suspected) < AROUND))
         if not is_near.any():
             return None
         extra = (found - expected) * measured[:, None]
         # The mean motion must also beat that of the event beside it.
         rival = self._score(pairs, expected + self._widen(extra, measured))
-        rival *= self._distance(measured) < AROUND
-        standing = self._score(pairs, expected) > np.maximum(rival, STANDS)
+        rival *= cells.distance_from(measured) < AROUND
+        standing = self._score(pairs, expected) > np.maximum(rival, EVENTS.stands)
         doubted = cells.ice & ~measured & is_near & (~standing | (distance < WINDOW))
         if not (measured | doubted).any():
             return None
@@ -183,10 +200,6 @@ class _Search:
         own, unseen = self._errors(np.hypot(*extra.T), typical_interval(pairs))
         return Event(extra, measured * own + doubted * unseen, measured, doubted)
 
-    def _distance(self, chosen: Mask) -> Image:
-        """Measure the distance of each cell from the chosen ones, pixels."""
-        return CELL * self._cells.pick(distance_from(self._cells.to_grid(chosen)))
-
     def _widen(self, extra: Image, known: Mask) -> Image:
         """Continue a velocity beyond the cells in which it is known, along the profile."""
         profile = self._state.prior.valley.profile[:, None]
@@ -196,29 +209,29 @@ class _Search:
         """Estimate the error of an event of some size where it is measured, and around it."""
         smooth = self._cells.smooth
         rough = smooth((size - smooth(size, PATCH)) ** 2, CELL)
-        own = (ERROR / interval) ** 2 + (RELATIVE_ERROR * size) ** 2 + rough
-        return np.sqrt(own), np.sqrt(smooth(size**2, NEAR / 3)) / 2
+        own = (EVENTS.error / interval) ** 2 + (EVENTS.relative_error * size) ** 2 + rough
+        return np.sqrt(own), np.sqrt(smooth(size**2, EVENTS.near / 3)) / 2
 
     def _measure(
         self, pairs: Pairs, expected: Image, guide: Image | None, known: Mask
     ) -> tuple[Image, Mask]:
         """Find another velocity, and the cells in which it is confirmed."""
         cells, searcher, interval = self._cells, self._searcher, typical_interval(pairs)
-        fastest = min(REACH[pairs[0].lag == ANNUAL] / interval, self.limit)
+        fastest = min(EVENTS.reach[pairs[0].lag == ANNUAL] / interval, self.limit)
         nothing = expected, np.zeros(cells.count, bool)
 
         def differs(velocity: Image) -> Mask:
             # Shadows and snow lines move in any direction; ice that moves keeps its own.
             along = (velocity * expected).sum(1) / (np.hypot(*velocity.T) + 1e-9)
-            ahead = along >= ALIGNED * np.hypot(*expected.T) - UNDIRECTED
-            apart = np.hypot(*(velocity - expected).T) * interval > BEYOND
-            return cells.ice & ahead & apart & (np.hypot(*velocity.T) * interval > DISTINCT)
+            ahead = along >= EVENTS.aligned * np.hypot(*expected.T) - EVENTS.undirected
+            apart = np.hypot(*(velocity - expected).T) * interval > EVENTS.beyond
+            return cells.ice & ahead & apart & (np.hypot(*velocity.T) * interval > SEARCH.distinct)
 
         if guide is None:
-            coarse_search = searcher.coarse_search(at_most(pairs, COARSE_PAIRS), fastest)
+            coarse_search = searcher.coarse_search(at_most(pairs, EVENTS.coarse_pairs), fastest)
             velocity, score = (each[*(cells.places // (PATCH // CELL)).T] for each in coarse_search)
-            noticed = differs(velocity) & (score > NOTICED)
-            if noticed.sum() < NOTICED_CELLS:
+            noticed = differs(velocity) & (score > EVENTS.noticed)
+            if noticed.sum() < EVENTS.noticed_cells:
                 return nothing
         standing = self._score(pairs, expected).clip(0)
 
@@ -229,18 +242,18 @@ class _Search:
             return np.where(known, np.sqrt((score**2 - standing**2).clip(0)), score - standing)
 
         if guide is None:
-            is_better = gain(cells.smooth(velocity, PATCH, noticed)) > LIKELY
-            if np.sum(noticed & is_better) < NOTICED_CELLS:
+            is_better = gain(cells.smooth(velocity, PATCH, noticed)) > EVENTS.likely
+            if np.sum(noticed & is_better) < EVENTS.noticed_cells:
                 return nothing
         found = to_cells(searcher.search(pairs, fastest).velocity, searcher.patches, cells)
         if guide is not None:
             scanned = self._scan(pairs, guide, fastest)
             better = self._score(pairs, found) - self._score(pairs, scanned)
             found = np.where(cells.smooth(better, WINDOW)[:, None] > 1, found, scanned)
-        likely = self._confirmed(differs(found), gain(found) + REFINED, known)
+        likely = self._confirmed(differs(found), gain(found) + EVENTS.refined, known)
         if not likely.any():
             return nothing
-        taken = differs(found) & (cells.smooth(likely, AROUND) > 0.1) & (standing < STANDS)
+        taken = differs(found) & (cells.smooth(likely, AROUND) > 0.1) & (standing < EVENTS.stands)
         start = np.where((likely | taken)[:, None], found, expected)
         found = refine(self._state, self._scenes, pairs, start)
         return found, self._confirmed(differs(found), gain(found), known)
@@ -269,6 +282,6 @@ class _Search:
     def _confirmed(self, differs: Mask, gain: Image, known: Mask) -> Mask:
         """Keep the regions of which a large part is certain, or `known` from another period."""
         cells = self._cells
-        regions = cells.pick(ndimage.label(cells.to_grid(differs & (gain > LIKELY)))[0])
-        certain = np.bincount(regions, (gain > CERTAIN) | known)
-        return (regions > 0) & (certain >= SMALLEST)[regions]
+        regions = cells.pick(ndimage.label(cells.to_grid(differs & (gain > EVENTS.likely)))[0])
+        certain = np.bincount(regions, (gain > EVENTS.certain) | known)
+        return (regions > 0) & (certain >= EVENTS.smallest)[regions]

@@ -6,6 +6,7 @@ fast month beside a slow one.
 """
 
 from calendar import month_abbr
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
@@ -16,23 +17,29 @@ from gdiv.velocity.stack.solver.model import Solution
 from gdiv.velocity.stack.solver.stationary_layer import FITTED
 
 MONTHS = 12
-#: Motion of a pair from which the two layers are apart, and up to which it is searched, pixels.
-SHORTEST, LONGEST = 2.0, 20.0
+
+
+@dataclass(frozen=True)
+class Monthly:
+    """Limits of the search and of the fit; speeds are relative unless they have a unit."""
+
+    shortest: float = 2.0  # motion of a pair from which the two layers are apart, pixels
+    longest: float = 20.0  # up to which it is searched, pixels
+    slowest: float = shortest * MONTHS  # ice that moves so far in a month, pixels per year
+    cells: int = 1500  # of the clearest ice that are searched: about twenty windows of the fit
+    clear: float = 1.0  # mean score from which a pair counts: one sigma in every place
+    month_spread: float = 0.5  # expected change of a month, which leaves it nearly free
+    season_spread: float = 0.1  # and of a season
+    scene_error: float = 0.15  # false motion in one registered scene, pixels
+    pair_error: float = 0.15  # and in one pair
+    misfit: float = 0.7  # of a false match, pixels
+    roughest: float = 0.12  # error of a month with a value; most glaciers vary by little more
+    uneven: float = 0.2  # error over the spread of the months, which scenes sample unevenly
+
+
+MONTHLY = Monthly()
 #: Speed factors that are tried; they lie a pixel apart in the longest pair.
-SPEED_FACTORS = np.arange(0.2, 2.2, 1 / LONGEST)
-#: Cells that are searched: about twenty windows of the fit, on the clearest ice.
-SEARCHED = 1500
-#: Mean score of the best speed factor from which a pair counts; one sigma in every place, set by
-#: eye.
-CLEAR = 1.0
-#: Spread of the speed factor of a month, which leaves it nearly free, and of that of a season.
-MONTH_SPREAD, SEASON_SPREAD = 0.5, 0.1
-#: False motion in one registered scene and in one pair, and the misfit of a false match, pixels.
-SCENE_ERROR, PAIR_ERROR, MISFIT = 0.15, 0.15, 0.7
-#: Error of the speed factor above which a month has no value; most glaciers vary by little more.
-ROUGHEST = 0.12
-#: Error relative to the spread of the months, since scenes sample each of them unevenly.
-UNEVEN = 0.2
+SPEED_FACTORS = np.arange(0.2, 2.2, 1 / MONTHLY.longest)
 
 
 def measure_months(state: Solution, first: float) -> Series | None:
@@ -41,13 +48,15 @@ def measure_months(state: Solution, first: float) -> Series | None:
     `first` is the part of its calendar year that had passed at the first scene.
     """
     stack, speeds = state.stack, np.hypot(*state.velocity.T)
-    if np.median(speeds[stack.cells.ice]) < SHORTEST * MONTHS or not state.at_rest.any():
+    if np.median(speeds[stack.cells.ice]) < MONTHLY.slowest or not state.at_rest.any():
         return None
     clarity = state.weights[:ANNUAL].max(0) * state.prior.valley.profile * stack.cells.ice
-    chosen = stack.cells.ice & (clarity >= np.sort(clarity)[-SEARCHED:][0])
+    chosen = stack.cells.ice & (clarity >= np.sort(clarity)[-MONTHLY.cells :][0])
     speed = float(np.median(speeds[chosen]))
     short = [pair for pair in stack.pairs if pair.lag < ANNUAL]
-    pairs = [pair for pair in short if SHORTEST <= speed * abs(pair.interval) <= LONGEST]
+    pairs = [
+        pair for pair in short if MONTHLY.shortest <= speed * abs(pair.interval) <= MONTHLY.longest
+    ]
     speed_factors = _search(state, pairs, chosen)
     years, seasons = first + stack.scenes.years, stack.scenes.seasons
     return _relative(*_fit(speed_factors, years, seasons, speed)) if speed_factors else None
@@ -65,7 +74,7 @@ def _search(state: Solution, pairs: Pairs, chosen: Mask) -> dict[Pair, float]:
     found = {}
     for pair, own in scores.items():
         best = int(np.argmax(own))
-        if 0 < best < len(SPEED_FACTORS) - 1 and own[best] > CLEAR:
+        if 0 < best < len(SPEED_FACTORS) - 1 and own[best] > MONTHLY.clear:
             square, slope, _ = np.polyfit(
                 SPEED_FACTORS[best - 1 : best + 2], own[best - 1 : best + 2], 2
             )
@@ -83,19 +92,21 @@ def _fit(
         [years.clip(*years[seasons == season][[0, -1]]) for season in np.unique(seasons)]
     )
     # Pixels by which each scene is ahead, per unknown with a spread of one.
-    leads = np.hstack([MONTH_SPREAD * spent, SEASON_SPREAD * passed])
-    modes = np.hstack([speed * leads, SCENE_ERROR * np.eye(len(years))])
+    leads = np.hstack([MONTHLY.month_spread * spent, MONTHLY.season_spread * passed])
+    modes = np.hstack([speed * leads, MONTHLY.scene_error * np.eye(len(years))])
     rows = np.array([modes[pair.second] - modes[pair.first] for pair in speed_factors])
     ahead = speed * np.array(
         [(speed_factor - 1) * pair.interval for pair, speed_factor in speed_factors.items()]
     )
     misfit = np.zeros(len(speed_factors))
     for _ in range(6):  # false matches lose their weight
-        weights = 1 / (PAIR_ERROR * (1 + (misfit / MISFIT) ** 2)) ** 2
+        weights = 1 / (MONTHLY.pair_error * (1 + (misfit / MONTHLY.misfit) ** 2)) ** 2
         covariance = np.linalg.inv(rows.T * weights @ rows + np.eye(rows.shape[1]))
         amounts = covariance @ (weights * ahead @ rows)
         misfit = rows @ amounts - ahead
-    return 1 + MONTH_SPREAD * amounts[:MONTHS], MONTH_SPREAD**2 * covariance[:MONTHS, :MONTHS]
+    return 1 + MONTHLY.month_spread * amounts[:MONTHS], MONTHLY.month_spread**2 * covariance[
+        :MONTHS, :MONTHS
+    ]
 
 
 def _relative(speed_factors: Series, covariance: Series) -> Series:
@@ -105,10 +116,10 @@ def _relative(speed_factors: Series, covariance: Series) -> Series:
     while len(kept) > 1:
         centred = np.eye(len(kept)) - 1 / len(kept)
         errors = np.sqrt(np.diag(centred @ covariance[np.ix_(kept, kept)] @ centred))
-        if errors.max() < ROUGHEST:
+        if errors.max() < MONTHLY.roughest:
             result[:, kept] = (
                 speed_factors[kept],
-                np.hypot(errors, UNEVEN * speed_factors[kept].std()),
+                np.hypot(errors, MONTHLY.uneven * speed_factors[kept].std()),
             )
             return result / speed_factors[kept].mean()
         kept = np.delete(kept, np.diag(covariance)[kept].argmax())

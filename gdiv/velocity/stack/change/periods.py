@@ -3,29 +3,40 @@
 An error of change leaves out what all periods share, which cancels in their differences.
 """
 
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.velocity.stack.change.events import Event
-from gdiv.velocity.stack.errors.assessment import STILL
+from gdiv.velocity.stack.errors.assessment import FLAGGING
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.inputs.timeline import Kind
 from gdiv.velocity.stack.solver.model import Solution
-from gdiv.velocity.stack.solver.speed_in_time import SEASON_ERROR, SUN_ERROR, WHOLE
+from gdiv.velocity.stack.solver.speed_in_time import VARIATION, WHOLE
 from gdiv.velocity.stack.solver.support import CHECK_WINDOW, Support
 
-#: Score that a period should reach in a place, and the part of it below which it is in doubt.
-EXPECTED, MISSED = 3.0, 0.45
-#: Speed factor above the usual one from which a period is named in a warning.
-SURGE = 0.6
-#: Error relative to the spread of the prior above which a value would mostly repeat the prior.
-CARRIED = 0.3
-#: Largest relative error of a cycle that is given; most glaciers vary by less than twice that.
-ROUGHEST = 0.15
-#: Part of the mean speed that a winter may lack; a cycle that nearly stops the ice has diverged.
-STOPPED = 0.8
+
+@dataclass(frozen=True)
+class Stating:
+    """Limits within which a period or a rate is stated."""
+
+    #: Score that a period should reach in a place, and the part of it below which it is in doubt.
+    expected: float = 3.0
+    missed: float = 0.45
+    #: Speed factor above the usual one from which a period is named in a warning.
+    surge: float = 0.6
+    #: Error relative to the spread of the prior above which a value would mostly repeat the prior.
+    carried: float = 0.3
+    #: Largest relative error of a cycle that is given; most glaciers vary by less than twice that.
+    roughest: float = 0.15
+    #: Part of the mean speed that a winter may lack; a cycle that nearly stops the ice has
+    #: diverged.
+    stopped: float = 0.8
+
+
+STATING = Stating()
 
 
 class Period(NamedTuple):
@@ -81,11 +92,11 @@ def trace_history(
     total_speed = np.hypot(*state.velocity[state.stack.cells.ice].T).sum() + 1e-9
     total_speed += sum(np.hypot(*events.get(n, calm).extra.T).sum() for n in spans) / len(spans)
     # Warped scenes add the same false motion to slow and to fast ice.
-    warp = 2**0.5 * SEASON_ERROR[speed_factor.is_adrift] * (len(spans) > 1)
+    warp = 2**0.5 * VARIATION.season_error[speed_factor.is_adrift] * (len(spans) > 1)
     usual_speed_factor = np.median(speed_factors @ speed_factor.amounts.T, 0)
     # Where the mean is unknown, as in an icefall, an event may be the usual motion.
-    shown = support.fitted > EXPECTED
-    is_known = shown | (np.hypot(*state.velocity.T) * state.stack.interval < STILL)
+    shown = support.fitted > STATING.expected
+    is_known = shown | (np.hypot(*state.velocity.T) * state.stack.interval < FLAGGING.still)
     periods = {}
     for span, own, change, count in zip(spans, speed_factors, changes, pairs, strict=True):
         event = events.get(span, calm)
@@ -101,7 +112,10 @@ def trace_history(
             pairs=count,
             measured=event.measured,
             surging=is_known
-            & (event.measured | (speed_factor.amounts @ own - usual_speed_factor > SURGE) & shown),
+            & (
+                event.measured
+                | (speed_factor.amounts @ own - usual_speed_factor > STATING.surge) & shown
+            ),
             doubted=(event.doubted | _is_missed(state, support, span)) & ~event.measured,
         )
 
@@ -117,10 +131,16 @@ def trace_history(
     trend = trend._replace(mean_error=float(np.hypot(trend.mean_error, unsure / total_speed)))
     summers = (timeline.kinds == Kind.SUMMER) / len(timeline.seasons) / (1 - timeline.summer)
     cycle = _rate(state, (timeline.kinds == Kind.CYCLE) + summers)
-    cycle.error[:] = np.hypot(cycle.error, SUN_ERROR[speed_factor.is_adrift] / timeline.summer)
-    if spans[0][0] == spans[0][1] or cycle.mean_error > ROUGHEST:  # summers alone show no winter
+    cycle.error[:] = np.hypot(
+        cycle.error, VARIATION.sun_error[speed_factor.is_adrift] / timeline.summer
+    )
+    if (
+        spans[0][0] == spans[0][1] or cycle.mean_error > STATING.roughest
+    ):  # summers alone show no winter
         cycle.value[:] = np.nan
-    cycle.value[timeline.summer * cycle.value > STOPPED * np.hypot(*state.velocity.T)] = np.nan
+    cycle.value[timeline.summer * cycle.value > STATING.stopped * np.hypot(*state.velocity.T)] = (
+        np.nan
+    )
     for event in events.values():
         cycle.value[event.measured | event.doubted] = np.nan
     return History(periods, trend, cycle)
@@ -131,7 +151,9 @@ def _rate(state: Solution, weights: Series) -> Rate:
     speed_factor = state.speed_factor
     spread = np.linalg.norm(WHOLE[speed_factor.is_adrift, speed_factor.timeline.kinds] * weights)
     error = speed_factor.whole.variance(weights)[0] ** 0.5
-    is_carried = 0 < error < max(CARRIED * spread, abs(speed_factor.whole.amounts[0] @ weights) / 3)
+    is_carried = (
+        0 < error < max(STATING.carried * spread, abs(speed_factor.whole.amounts[0] @ weights) / 3)
+    )
     speed = np.hypot(*state.velocity.T) * (1 if is_carried else np.nan)
     value, errors = (
         speed * np.array([speed_factor.amounts @ weights, speed_factor.error(weights)])
@@ -167,4 +189,4 @@ def _is_missed(state: Solution, support: Support, span: Span) -> Mask:
     share = np.sqrt(support.count(own) / (support.count(alike) + 1e-6))
     scores = np.column_stack([support.score(own), share * support.score(alike)])
     found, expected = cells.smooth(scores, CHECK_WINDOW).T
-    return cells.ice & (expected > EXPECTED) & (found < MISSED * expected)
+    return cells.ice & (expected > STATING.expected) & (found < STATING.missed * expected)

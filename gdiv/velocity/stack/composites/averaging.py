@@ -10,9 +10,10 @@ import numpy as np
 
 from gdiv.images.arrays import Image, Mask
 from gdiv.images.contrast import Neighbourhoods, merge_bands
-from gdiv.velocity.stack.inputs.cells import WINDOW
+from gdiv.velocity.stack.inputs.cells import WINDOW, distance_from
+from gdiv.velocity.stack.inputs.edges import mask_passing_edges
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
-from gdiv.velocity.stack.inputs.scenes import Brightness, Scenes, prepare_scenes
+from gdiv.velocity.stack.inputs.scenes import SURROUNDINGS, Brightness, Scenes, prepare_scenes
 from gdiv.velocity.stack.one_block import Problem
 from gdiv.velocity.stack.solver.drift import visible_ground
 from gdiv.velocity.stack.solver.registration import find_registration
@@ -21,6 +22,8 @@ from gdiv.velocity.stack.solver.registration import find_registration
 LEAST_WEIGHT = 0.1
 #: Added to the variance of a contrast, of which it is a four-hundredth, for blank areas.
 FLOOR = 1e-3
+#: Contrast of a masked edge. Zero would be no data, and leave a hole in a summer of few scenes.
+BLANK = 1e-6
 
 
 class Composite(NamedTuple):
@@ -35,9 +38,13 @@ class Composite(NamedTuple):
 
 def register_scenes(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> Scenes:
     """Turn images (scenes, bands, H, W) into registered contrast, as the stack does first."""
-    images, _ = merge_bands(bands)
+    images = merge_bands(bands)[0].copy()
+    valid = np.isfinite(images)
+    mask_passing_edges(images)
     dates = problem.years, problem.seasons
     scenes = prepare_scenes(Brightness(images, *dates, problem.views, ice, stable, problem.spacing))
+    near = distance_from(ice) <= SURROUNDINGS
+    scenes.images[valid & near & np.isnan(images)] = BLANK
     pairs = choose_pairs(problem.years)
     return find_registration(scenes, pairs, visible_ground(scenes)).apply(scenes)
 

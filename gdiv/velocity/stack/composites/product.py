@@ -22,9 +22,10 @@ from gdiv.velocity.stack.inputs.seasons import Span, find_spans, time_coordinate
 from gdiv.velocity.stack.large.layout import whole_of
 from gdiv.velocity.stack.maps.layers import with_years
 from gdiv.velocity.stack.maps.surface import YX, Motion, Surface
-from gdiv.velocity.stack.notes import USABLE, give_verdict, name_lacks, warn_of_notes
+from gdiv.velocity.stack.notes import name_lacks, warn_of_notes
 from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
 from gdiv.velocity.stack.product import describe_problem, describe_scenes, with_crs_of
+from gdiv.velocity.stack.verdict import USABLE, give_verdict, shows_motion, withhold_motion
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH
 
 #: What to do where composites fail.
@@ -104,6 +105,7 @@ def velocity_from_composites(
     }
     whole = _with_spread(whole, list(annual.values()))
     velocity = _assemble(cube, problem, whole, annual)
+    velocity = velocity if shows_motion(velocity) else withhold_motion(velocity)
 
     notes = _collect_notes(cube, whole, annual, hidden)
     notes += name_lacks(problem, bool((stable & ~whole.missing).any()))

@@ -6,6 +6,7 @@ correlation along its motion minus that along the reverse. What stays in place a
 """
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -20,21 +21,32 @@ from gdiv.velocity.stack.composites.averaging import Composite, correlate
 from gdiv.velocity.stack.inputs.cells import WINDOW
 from gdiv.velocity.stack.maps.surface import Motion
 
-#: Support below which all matches count alike, a tenth of what chance gives.
-NO_SUPPORT = 0.01
-#: Sigma by which a flow is smoothed before it is judged, so that it cannot follow noise, pixels.
-SMOOTHING = 4.0
-#: Motion that looks like a pattern that stays, pixels.
-STILL = 0.7
-#: Motion that the removal of the stationary layer can invent on slower ice, pixels.
-MIXED = 2.0
-#: Spread of the positions of the ice within a summer that erases five sixths of its texture,
-#: pixels.
-BLURRED = 1.5
-#: Error of the registration of two summers with and without stable ground, pixels.
-ON_GROUND, ON_ICE = 0.1, 0.25
-#: Relative error of an interval, since the date of a composite's texture is not exactly its mean.
-DATING = 0.05
+
+@dataclass(frozen=True)
+class Tracking:
+    """Limits and errors of the motion between two composites."""
+
+    #: Support below which all matches count alike, a tenth of what chance gives.
+    no_support: float = 0.01
+    #: Sigma by which a flow is smoothed before it is judged, so that it cannot follow noise,
+    #: pixels.
+    smoothing: float = 4.0
+    #: Motion that looks like a pattern that stays, pixels.
+    still: float = 0.7
+    #: Motion that the removal of the stationary layer can invent on slower ice, pixels.
+    mixed: float = 2.0
+    #: Spread of the positions of the ice within a summer that erases five sixths of its texture,
+    #: pixels.
+    blurred: float = 1.5
+    #: Error of the registration of two summers with and without stable ground, pixels.
+    on_ground: float = 0.1
+    on_ice: float = 0.25
+    #: Relative error of an interval, since the date of a composite's texture is not exactly its
+    #: mean.
+    dating: float = 0.05
+
+
+TRACKING = Tracking()
 
 
 class Estimate(NamedTuple):
@@ -58,7 +70,7 @@ class Year:
         self.pairs = np.nan_to_num(first.scenes * second.scenes)
         self._moving = ice * np.nan_to_num(self.contrast - self.stationary)
         self._window = Neighbourhoods(self.ice, WINDOW)
-        self._nearby = Neighbourhoods(self.ice, SMOOTHING)
+        self._nearby = Neighbourhoods(self.ice, TRACKING.smoothing)
 
     def measure(self, matcher: Matcher, options: Mapping[str, Any], stable: Mask) -> Estimate:
         """Match the ice and the ground apart, so that neither drags the other."""
@@ -72,10 +84,12 @@ class Year:
         velocity, sigma, weight = (a + b for a, b in zip(ice, ground, strict=True))
 
         at_rest = ground.velocity[:, stable & (ground.weight > 0)]
-        shared = ON_ICE / self.interval
+        shared = TRACKING.on_ice / self.interval
         if at_rest.size:
-            shared = np.hypot(ON_GROUND / self.interval, np.median(np.abs(at_rest)))
-        return Estimate(velocity, np.sqrt(sigma**2 + shared**2 + (DATING * velocity) ** 2), weight)
+            shared = np.hypot(TRACKING.on_ground / self.interval, np.median(np.abs(at_rest)))
+        return Estimate(
+            velocity, np.sqrt(sigma**2 + shared**2 + (TRACKING.dating * velocity) ** 2), weight
+        )
 
     def _match(
         self, matcher: Matcher, images: Image, where: Mask, options: Mapping[str, Any]
@@ -93,7 +107,7 @@ class Year:
         return Estimate(*(np.nan_to_num(each) for each in (layers[:2], layers[2:], weight)))
 
     def _weighted_by_support(self, estimate: Estimate) -> Estimate:
-        support = self.support(estimate.velocity).clip(NO_SUPPORT)
+        support = self.support(estimate.velocity).clip(TRACKING.no_support)
         return estimate._replace(weight=estimate.weight * support**2)
 
     def support(self, velocity: Flow) -> Image:
@@ -124,8 +138,8 @@ def judge(estimate: Estimate, years: Sequence[Year], needed: float) -> Motion:
     speed = np.hypot(*velocity)
     ice = (counts > 0) & (weight > 0)
     motion = speed * np.min([year.interval for year in years], 0)
-    still = (motion < STILL) | ((motion < MIXED) & (speed < 2 * sigma.max(0)))
-    too_fast = speed * np.mean([year.duration for year in years], 0) > BLURRED
+    still = (motion < TRACKING.still) | ((motion < TRACKING.mixed) & (speed < 2 * sigma.max(0)))
+    too_fast = speed * np.mean([year.duration for year in years], 0) > TRACKING.blurred
     doubted = ice & ((support < needed) | too_fast | still)
     typical = np.median(speed[ice & ~doubted]) if (ice & ~doubted).any() else 0
     return Motion(

@@ -1,39 +1,50 @@
 """Assess a solution: the errors and flags of its mean velocity."""
 
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.errors.counterflow import find_counterflow
+from gdiv.velocity.stack.errors.icefalls import icefall_variance
 from gdiv.velocity.stack.errors.parts import (
     drift_error,
     find_resolution,
     fixed_variance,
     variance_parts,
 )
+from gdiv.velocity.stack.errors.slow_edges import find_slow_edges
+from gdiv.velocity.stack.errors.stillness import is_measured_still
 from gdiv.velocity.stack.inputs.cells import CELL, WINDOW
 from gdiv.velocity.stack.inputs.pairs import ANNUAL, LAG_CLASSES, at_most
+from gdiv.velocity.stack.inputs.scenes import Brightness
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.solver.cross_validation import Check
 from gdiv.velocity.stack.solver.model import Solution, System
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.physics.valley import SLIP
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X
-from gdiv.velocity.stack.solver.support import Support
+from gdiv.velocity.stack.solver.support import SUPPORT, Support
+from gdiv.velocity.stack.verdict import USABLE
 
-#: Motion below which ice counts as still, pixels in the pairs that carry it.
-STILL = 0.5
-#: Errors of the drift within which motion may be a stationary layer in misplaced scenes. All
-#: pairs would support that, also those that were held out.
-DRIFTS = 4.0
-#: Scores of the fitted pairs that suffice alone, and with `CONFIRMED` of the held-out scenes.
-CERTAIN, LIKELY, CONFIRMED = 5.0, 1.6, 0.8
-#: Correlation in place, over the main interval, that still ice must show; cloud and fresh snow
-#: show none. The number of pairs that measure it.
-LASTS, LASTING_PAIRS = 0.2, 24
-#: Weight from which a pair counts in a cell.
-COUNTS = 0.02
+
+@dataclass(frozen=True)
+class Flagging:
+    """Limits of the flags; scores are standard scores."""
+
+    still: float = 0.5  # motion below which ice counts as still, pixels in its pairs
+    # Errors of the drift within which motion may be a stationary layer in misplaced scenes. All
+    # pairs would support that, also those that were held out.
+    drifts: float = 4.0
+    likely: float = 1.6  # score of the fitted pairs that suffices if the held-out scenes agree
+    confirmed: float = 0.8  # their score for that
+    lasts: float = 0.2  # correlation in place of still ice; cloud and fresh snow have none
+    lasting_pairs: int = 24  # main pairs that measure it
+    counts: float = 0.02  # weight from which a pair counts in a cell
+
+
+FLAGGING = Flagging()
 
 
 class Assessment(NamedTuple):
@@ -46,6 +57,7 @@ class Assessment(NamedTuple):
     resolution: Image  # pixels
     interval: Image  # of the pairs that carry the cell, years
     lags: Image  # (lags, cells); their parts of the information
+    is_still: bool  # all ice together is measured as still
 
     @property
     def trusted(self) -> Mask:
@@ -53,26 +65,34 @@ class Assessment(NamedTuple):
         return ~(self.filled | self.stationary)
 
 
-def assess(state: Solution, support: Support, check: Check) -> tuple[Assessment, dict[Span, Image]]:
-    """Assess a solution, and count the pairs between every two seasons in each cell."""
+def assess(
+    given: Brightness, state: Solution, support: Support, check: Check, disputed: Mask
+) -> tuple[Assessment, dict[Span, Image]]:
+    """Assess a solution, and count the pairs between every two seasons in each cell.
+
+    In the `disputed` cells, two lag classes contradict each other.
+    """
     stack, cells = state.stack, state.stack.cells
     system, gradients, counts = _gather(state)
     parts = variance_parts(state, system, gradients, support, check)
     interval = system.interval
     count = np.sum(list(counts.values()), 0)
 
-    fitted = cells.smooth(support.fitted, 2 * CELL)
-    checked = check.local
-    supported = ((fitted > LIKELY) & (checked > CONFIRMED)) | ((fitted > CERTAIN) & (checked > 0))
-    if stack.settings.counterflow:
-        supported &= ~find_counterflow(cells, state.velocity)
     middle = np.hypot(*state.velocity.T) / state.prior.valley.profile
-    slowest = np.maximum(STILL / np.maximum(interval, stack.interval), DRIFTS * drift_error(state))
+    unseen = FLAGGING.still / np.maximum(interval, stack.interval)
+    slowest = np.maximum(unseen, FLAGGING.drifts * drift_error(state))
     is_slow = cells.ice & ((middle < slowest) | (state.prior.valley.profile < SLIP / 2))
-    stationary = is_slow & (_correlation_in_place(state) > LASTS)
-    measured = supported & check.passed & ~is_slow
+    stationary = is_slow & (_correlation_in_place(state) > FLAGGING.lasts)
+    measured = _is_supported(state, support, check) & ~is_slow
+    if stack.settings.disputes:
+        measured &= ~disputed
+    if stack.settings.slow_edges:
+        measured &= ~find_slow_edges(given, state)
     filled = (cells.ice & ~stationary & ~measured) | (count == 0)
-    variance = parts.sum(1) + fixed_variance(state, measured)
+    is_still = measured[cells.ice].mean() < USABLE and is_measured_still(given, state, stationary)
+    variance = parts.sum(1) + fixed_variance(state, measured | (stationary & is_still))
+    if stack.settings.icefalls:
+        variance += icefall_variance(state, support)
 
     resolution = find_resolution(state, system)
     information = np.array([lag.information for lag in system.lags])
@@ -84,14 +104,26 @@ def assess(state: Solution, support: Support, check: Check) -> tuple[Assessment,
         resolution=resolution,
         interval=interval,
         lags=information / (information.sum(0) + 1e-12),
+        is_still=bool(is_still),
     ), counts
+
+
+def _is_supported(state: Solution, support: Support, check: Check) -> Mask:
+    """Find the cells whose motion the fitted pairs show, and the held-out scenes confirm."""
+    cells = state.stack.cells
+    fitted = cells.smooth(support.fitted, 2 * CELL)
+    supported = (fitted > FLAGGING.likely) & (check.local > FLAGGING.confirmed)
+    supported |= (fitted > SUPPORT.certain) & (check.local > 0)
+    if state.stack.settings.counterflow:
+        supported &= ~find_counterflow(cells, state.velocity)
+    return supported & check.passed
 
 
 def _correlation_in_place(state: Solution) -> Image:
     """Correlate the main pairs without any motion, around each cell."""
     cells, images = state.stack.cells, state.registered.images
     product, energy = np.zeros((2, *images.shape[1:]), np.float32)
-    for pair in at_most(state.stack.main, LASTING_PAIRS):
+    for pair in at_most(state.stack.main, FLAGGING.lasting_pairs):
         own = images[pair.first] * images[pair.second]
         product += own
         energy += images[pair.first] ** 2 * (own != 0)
@@ -116,10 +148,10 @@ def _gather(state: Solution) -> tuple[System, Image, dict[Span, Image]]:
             by_scene[scene] += weighted
         # Texture that lasts for several years has lasted for each of them.
         lasting = state.weights[pair.lag :].max(0) if pair.lag == ANNUAL else weight
-        counted = fit.seen & (lasting >= COUNTS * strongest)
+        counted = fit.seen & (lasting >= FLAGGING.counts * strongest)
         counts[span] = counts.get(span, 0) + counted.astype(np.float32)
     # A year across a change of the terrain model keeps an estimate, which `periods.py` flags.
-    for pair, fit in state.fit(stack.ties, STILL_X):
+    for pair, fit in state.fit(stack.annual_ties, STILL_X):
         span = stack.span_of(pair)
         counts[span] = counts.get(span, 0) + fit.seen.astype(np.float32)
     lags = [state.weigh(each, lag) for lag, each in enumerate(lags)]

@@ -8,8 +8,7 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.images.arrays import Image, Mask
-from gdiv.velocity.stack.inputs.cells import CELL, ICE, WINDOW, Cells, Numbers
-from gdiv.velocity.stack.inputs.scenes import distance_from
+from gdiv.velocity.stack.inputs.cells import CELL, ICE, WINDOW, Cells, Numbers, distance_from
 
 #: Step of a path, cells; rounding would bend a shorter one.
 STEP = 2.5

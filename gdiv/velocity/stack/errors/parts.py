@@ -1,12 +1,14 @@
 """The parts of the variance of a solution: the things that can go wrong."""
 
+from dataclasses import dataclass
+
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.inputs.cells import CELL
 from gdiv.velocity.stack.inputs.pairs import ANNUAL
 from gdiv.velocity.stack.solver.cross_validation import Check
-from gdiv.velocity.stack.solver.fitting import MIXED
+from gdiv.velocity.stack.solver.fitting import LAGS
 from gdiv.velocity.stack.solver.model import Solution, System
 from gdiv.velocity.stack.solver.physics.prior import WEIGHTS
 from gdiv.velocity.stack.solver.registration import trend_of
@@ -27,28 +29,42 @@ FACTORS = {
     "mixed": 0.22,  # velocity, where it is too slow to part the layers in the pairs that carry it
     "drift": 0.4,  # uniform velocity that the shifts hide without stable ground
 }
-#: Weight of the prior at which these factors hold. Images that ask for less, as real ones do, have
-#: a rougher flow or errors that their scenes share.
-USUAL_STIFFNESS = 2.0
-#: Error across the flow relative to that along it, where the support is weak.
-ACROSS = 0.5
-#: Error relative to the speed, since real ice is not steady and pairs sample its time unevenly.
-UNSTEADY = 0.016
-#: Path of the ice through all scenes below which no pair parts the two layers, pixels.
-SHORT_PATH = 2.5
-#: Random fields with which the freedom that the prior leaves is sampled.
-DRAWS = 24
-#: Scores at which the fitted pairs and the held-out scenes leave 1 / e of their doubt.
-FITTED_SCORE, HELD_OUT_SCORE = 4.0, 1.5
-#: Sigmas of the windows of a gap in the support, and of the ice around it, pixels.
-GAP_WINDOWS = (6.0, 32.0)
-#: Motion of ice of which nothing is measured, pixels in the main interval, and the weight of that
-#: guess, cells. It is that of an Alpine tongue in annual pairs of Sentinel-2.
-GUESSED_MOTION, GUESS = 3.0, 10
-#: False motion of an orbit that may pass for motion, with and without ground, pixels.
-ORBIT_ERROR = (0.2, 0.6)
-#: Standard errors of the shifts' trend from which ground that follows it may be moving ice.
-SUSPECT = 6.0
+
+
+@dataclass(frozen=True)
+class Errors:
+    """Scales of the parts of the error."""
+
+    #: Weight of the prior at which these factors hold. Images that ask for less, as real ones do,
+    #: have a rougher flow or errors that their scenes share.
+    usual_stiffness: float = 2.0
+    #: Error across the flow relative to that along it, where the support is weak.
+    across: float = 0.5
+    #: Error relative to the speed, since real ice is not steady and pairs sample its time unevenly.
+    unsteady: float = 0.016
+    #: Error of the direction, radians. The prior and the walls turn the flow by about a degree,
+    #: however many scenes there are.
+    turned: float = 0.02
+    #: Path of the ice through all scenes below which no pair parts the two layers, pixels.
+    short_path: float = 2.5
+    #: Random fields with which the freedom that the prior leaves is sampled.
+    draws: int = 24
+    #: Scores at which the fitted pairs and the held-out scenes leave 1 / e of their doubt.
+    fitted_score: float = 4.0
+    held_out_score: float = 1.5
+    #: Sigmas of the windows of a gap in the support, and of the ice around it, pixels.
+    gap_windows: tuple[float, float] = (6.0, 32.0)
+    #: Motion of ice of which nothing is measured, pixels in the main interval, and the weight of
+    #: that guess, cells. It is that of an Alpine tongue in annual pairs of Sentinel-2.
+    guessed_motion: float = 3.0
+    guess: int = 10
+    #: False motion of an orbit that may pass for motion, with and without ground, pixels.
+    orbit_error: tuple[float, float] = (0.2, 0.6)
+    #: Standard errors of the shifts' trend from which ground that follows it may be moving ice.
+    suspect: float = 6.0
+
+
+ERRORS = Errors()
 
 
 def variance_parts(
@@ -60,24 +76,24 @@ def variance_parts(
     """
     stack, cells = state.stack, state.stack.cells
     local = state.prior.local_speed(state.velocity, 0.0)
-    weak = np.exp(-support.fitted.clip(0) / FITTED_SCORE) * cells.ice
-    unconfirmed = np.exp(-check.local.clip(0) / HELD_OUT_SCORE) * cells.ice
+    weak = np.exp(-support.fitted.clip(0) / ERRORS.fitted_score) * cells.ice
+    unconfirmed = np.exp(-check.local.clip(0) / ERRORS.held_out_score) * cells.ice
     # The direction of the flow varies less than its speed, so a weak place errs mostly along it.
     flow = cells.smooth(state.velocity, CHECK_WINDOW) ** 2 + 1e-12
     along = flow / flow.sum(1, keepdims=True)
-    loosely_along = np.maximum(along, ACROSS**2)
+    loosely_along = np.maximum(along, ERRORS.across**2)
     motion = np.hypot(*state.velocity.T) * np.maximum(system.interval, stack.interval)
-    mixed = cells.ice / (1 + (motion / MIXED) ** 3)
+    mixed = cells.ice / (1 + (motion / LAGS.mixed) ** 3)
     parts = _from_equations(state, system, gradients) | {
         "margin": along * (state.prior.valley.profile_error * local)[:, None] ** 2,
         "shear": _shear(state),
         "mixed": (state.velocity * mixed[:, None]) ** 2,
         "weak": loosely_along * (weak * local)[:, None] ** 2,
-        "gap": along * (_gap(state, support) * local)[:, None] ** 2,
+        "gap": along * (find_gaps(state, support) * local)[:, None] ** 2,
         "unconfirmed": loosely_along * (unconfirmed * local)[:, None] ** 2,
         "drift": np.full_like(along, drift_error(state) ** 2),
     }
-    roughness = (USUAL_STIFFNESS / state.stiffness) ** 0.5
+    roughness = (ERRORS.usual_stiffness / state.stiffness) ** 0.5
     scaled = [roughness * FACTORS[name] ** 2 * parts[name] for name in FACTORS]
     return np.stack(scaled, 1, dtype=np.float32)
 
@@ -87,23 +103,29 @@ def fixed_variance(state: Solution, measured: Mask) -> Image:
     stack, cells = state.stack, state.stack.cells
     # Ice that is not measured may move like the rest, and its own estimate may be all noise.
     square = (state.velocity**2).sum(1)
-    guessed = GUESS * (GUESSED_MOTION / stack.interval) ** 2
-    typical = (square[measured].sum() + guessed) / (measured.sum() + GUESS)
+    guessed = ERRORS.guess * (ERRORS.guessed_motion / stack.interval) ** 2
+    highest = np.quantile(square[measured], WEIGHTS.typical) if measured.any() else 0
+    typical = (square[measured].clip(None, highest).sum() + guessed) / (
+        measured.sum() + ERRORS.guess
+    )
     remote = (1 - cells.smooth(measured, CHECK_WINDOW)) * (cells.ice & ~measured)
     unknown = remote**2 * (typical + square) / 2
-    variance = (UNSTEADY * state.velocity) ** 2 + unknown[:, None]
+    variance = (ERRORS.unsteady * state.velocity) ** 2 + unknown[:, None]
+    across = state.velocity[:, ::-1] / (np.sqrt(square)[:, None] + 1e-9)
+    local = state.prior.local_speed(state.velocity, 0.0) * cells.ice
+    variance += (ERRORS.turned * local[:, None] * across) ** 2
     if not stack.separable:
-        variance += (ORBIT_ERROR[not state.at_rest.any()] / stack.interval) ** 2
+        variance += (ERRORS.orbit_error[not state.at_rest.any()] / stack.interval) ** 2
     return (variance + suspect_drift(state) ** 2).astype(np.float32)
 
 
-def _gap(state: Solution, support: Support) -> Image:
-    """Part of the support around a place that it lacks, although it is not slow."""
+def find_gaps(state: Solution, support: Support) -> Image:
+    """Compute the part of the support around a place that it lacks, although it is not slow."""
     stack = state.stack
     motion = np.hypot(*state.velocity.T) * stack.interval
     moving = state.prior.valley.profile**4 * (motion / 2).clip(0, 1) ** 2
     score = support.fitted.clip(0)
-    own, around = (stack.cells.smooth(score, sigma, moving + 1e-6) for sigma in GAP_WINDOWS)
+    own, around = (stack.cells.smooth(score, sigma, moving + 1e-6) for sigma in ERRORS.gap_windows)
     return ((around - own) / (around + 1)).clip(0) * moving**0.5
 
 
@@ -118,7 +140,7 @@ def suspect_drift(state: Solution) -> float:
     """Return the speed of the ground against the scenes' geolocation, if it is implausible."""
     trend, error = trend_of(state.stack.scenes, state.registration.shifts)
     speed = float(np.hypot(*trend))
-    return speed if state.at_rest.any() and speed > SUSPECT * error else 0.0
+    return speed if state.at_rest.any() and speed > ERRORS.suspect * error else 0.0
 
 
 def _from_equations(state: Solution, system: System, gradients: Image) -> dict[str, Image]:
@@ -127,10 +149,10 @@ def _from_equations(state: Solution, system: System, gradients: Image) -> dict[s
     rows, solver = system.rows, system.solver
     gradients = (gradients - gradients.mean(0)).reshape(len(gradients), -1).T
     rng = np.random.default_rng(0)
-    noise = rng.normal(0, DRAWS**-0.5, (rows.shape[0], DRAWS))
+    noise = rng.normal(0, ERRORS.draws**-0.5, (rows.shape[0], ERRORS.draws))
     # Sums of scenes with random signs keep the expected sum of squares, and bound the work.
     signed = gradients * rng.choice(np.array([-1, 1], np.float32), gradients.shape[1])
-    gradients = np.column_stack([signed[:, n::DRAWS].sum(1) for n in range(DRAWS)])
+    gradients = np.column_stack([signed[:, n :: ERRORS.draws].sum(1) for n in range(ERRORS.draws)])
     scenes, prior = (
         (solver.solve(each.astype(float)) ** 2).sum(1).reshape(-1, 2)
         for each in (gradients, rows.T @ noise)

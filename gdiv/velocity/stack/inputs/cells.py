@@ -77,6 +77,10 @@ class Cells:
             result[own] = total[own, 1:] / np.maximum(total[own, :1], 1e-9)
         return result.reshape(np.shape(values))
 
+    def distance_from(self, chosen: Mask) -> Image:
+        """Measure the distance of each cell from the chosen ones, pixels."""
+        return CELL * self.pick(distance_from(self.to_grid(chosen)))
+
     def patch_mean(self, values: Any) -> Image:
         """Average one value per cell over each patch."""
         return (np.bincount(self.patch, values) / np.bincount(self.patch)).astype(np.float32)
@@ -111,6 +115,13 @@ def coarsen(values: Any, factor: int) -> Any:
     return pooled.reshape(*values.shape[:-2], *pooled.shape[-2:])
 
 
+def distance_from(mask: Mask) -> Image:
+    """Measure the distance of each pixel from a mask, pixels; very large if the mask is empty."""
+    distance = cv2.distanceTransform((~mask).astype(np.uint8), cv2.DIST_L2, cv2.DIST_MASK_PRECISE)
+    # The last bit of OpenCV's roots depends on the address of the array; their squares are whole.
+    return np.sqrt(np.rint(np.minimum(np.asarray(distance, np.float32), 1e6) ** 2))
+
+
 def blur(image: Image, sigma: float) -> Image:
     """Blur the first two axes with a Gaussian; there is nothing beyond the frame."""
     flat = np.ascontiguousarray(image, np.float32).reshape(*image.shape[:2], -1)
@@ -122,6 +133,14 @@ def local_mean(image: Image, known: Mask, sigma: float) -> Image:
     """Average the known pixels of an image with a Gaussian."""
     weight = np.maximum(blur(known.astype(np.float32), sigma), 1e-6)
     return blur(np.where(known, image, 0), sigma) / weight
+
+
+def quantile_of_scenes(values: Image, quantile: float) -> Image:
+    """Take a quantile along the first axis, without NaN; `np.nanquantile` is far slower."""
+    ordered = np.sort(values, 0)
+    last = (np.isfinite(values).sum(0, keepdims=True) - 1).clip(0)
+    ranks = np.rint(quantile * last).astype(np.intp)
+    return np.take_along_axis(ordered, ranks, 0)[0]
 
 
 def pool(image: Image | Mask, cell: int) -> Image:

@@ -17,7 +17,7 @@ from gdiv.images.contrast import (
     gaussian_blur,
     log_brightness,
 )
-from gdiv.velocity.stack.inputs.cells import coarsen
+from gdiv.velocity.stack.inputs.cells import coarsen, distance_from
 from gdiv.velocity.stack.inputs.splines import spline_coefficients
 
 Integers = npt.NDArray[np.int64]
@@ -127,13 +127,6 @@ def prepare_scenes(given: Brightness, neighbours: Mask | bool = False) -> Scenes
     ranks = np.argsort(np.argsort(-counts, kind="stable"))
     stable = stable & ~ice & images.any(0)
     return Scenes(images, years, seasons, ranks[groups], ice, stable, spacing)
-
-
-def distance_from(mask: Mask) -> Image:
-    """Measure the distance of each pixel from a mask, pixels; very large if the mask is empty."""
-    distance = cv2.distanceTransform((~mask).astype(np.uint8), cv2.DIST_L2, cv2.DIST_MASK_PRECISE)
-    # The last bit of OpenCV's roots depends on the address of the array; their squares are whole.
-    return np.sqrt(np.rint(np.minimum(np.asarray(distance, np.float32), 1e6) ** 2))
 
 
 def _contrast(image: Image, ice: Mask, near: Mask) -> Image:

@@ -20,6 +20,8 @@ NORTHERN_START, SOUTHERN_START = 0.0, -3 / 12
 WINTER = 0.2
 #: Month of the middle of the southern winter.
 JULY = 7
+#: Fewer seasons cannot show what stays in place, apart from what moves.
+ENOUGH_SEASONS = 3
 
 
 def name_seasons(dates: pd.DatetimeIndex, latitude: float | None) -> Integers:

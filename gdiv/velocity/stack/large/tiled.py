@@ -4,7 +4,7 @@ Tiles far from the ice take no space, except for their integers, which have no v
 """
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property
 from itertools import product
 from pathlib import Path
@@ -124,6 +124,14 @@ class StoredMap:
         """Open the occupied tiles; a map is read when it is used."""
         for rows, columns in self.occupied:
             yield (rows, columns), self.dataset.isel(y=rows, x=columns)
+
+    def change_tiles(self, change: Callable[[xr.Dataset], xr.Dataset]) -> None:
+        """Replace the maps of each occupied tile by a function of them."""
+        group: Any = zarr.open_group(self.path, mode="r+", use_consolidated=False)
+        for window, tile in self.tiles():
+            changed = change(tile.compute())
+            for name in list_maps(changed):
+                group[name][..., *window] = changed[name].values
 
     def update(self, described: xr.Dataset) -> None:
         """Store the attributes of a dataset, and its variables without pixels."""

@@ -18,8 +18,9 @@ from gdiv.velocity.stack.one_block import Block, Findings, Problem
 
 #: Speed up to which vectors and periods span a year, pixels per year; faster ice has no such pairs.
 ANNUAL_REACH = 60
-#: Difference between the speeds of summer and of the year, where only short pairs measure.
-SEASONAL = 0.1
+#: Relative error where only short pairs measure. They show the summer instead of the year, and such
+#: ice is strained more than the prior expects: a synthetic icefall reads a fifth too slow.
+SEASONAL = 0.2
 #: Usual difference of a year from the mean speed of a glacier; warped scenes hide no more.
 YEARLY = 0.1
 #: Blocks of which all cells enter the percentiles, at most a million; more blocks are thinned.
@@ -31,7 +32,7 @@ class _Digest(NamedTuple):
 
     findings: Findings
     is_measured: bool
-    speeds: Image  # pixels of the cube per year
+    speeds: Image  # pixels of the cube per year; zero where they are in doubt
     intervals: Image
     lags: Series
 
@@ -143,7 +144,7 @@ def _digest(block: Block, step: int) -> _Digest:
     return _Digest(
         findings=block.findings,
         is_measured=bool(block.assessment.pairs[ice].any()),
-        speeds=block.findings.factor * np.hypot(*block.velocity[sample].T),
+        speeds=block.findings.factor * np.hypot(*block.velocity[sample].T) * _moves(block)[sample],
         intervals=block.assessment.interval[sample],
         lags=block.assessment.lags[:, ice].mean(1),
     )

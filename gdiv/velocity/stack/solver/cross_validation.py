@@ -5,7 +5,7 @@ fold then compare its result with the reverse motion. Chance is measured on the 
 two ways: by the pairs that favour the reverse, and by a decoy motion across the flow.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 import numpy as np
@@ -17,20 +17,29 @@ from gdiv.velocity.stack.solver.model import Solution
 from gdiv.velocity.stack.solver.search.reach import Reach, find_start
 from gdiv.velocity.stack.solver.support import CHECK_WINDOW, WINDOW_AREA
 
-#: Number of folds; each search then keeps more than half of the pairs.
-FOLDS = 4
-#: Most pairs of a lag class in the search of a fold; all folds then cost as much as one full
-#: search.
-PAIRS = 24
-#: Most pairs that judge a fold: as many as a stack of 25 scenes has, which is ample for a verdict.
-JUDGES = 48
-#: Sigma of the smoothing that removes the steps between the candidates of a search, pixels.
-SMOOTHING = 6.0
-#: Score over all ice from which there is a result. Chance has longer tails than a Gaussian: real
-#: scenes with shuffled dates reach 3.
-PASSED = 3.5
-#: Weight from which a lag class carries a cell.
-CARRIES = 0.5
+
+@dataclass(frozen=True)
+class Folds:
+    """Size and limits of the check."""
+
+    #: Number of folds; each search then keeps more than half of the pairs.
+    count: int = 4
+    #: Most pairs of a lag class in the search of a fold; all folds then cost as much as one full
+    #: search.
+    pairs: int = 24
+    #: Most pairs that judge a fold: as many as a stack of 25 scenes has, which is ample for a
+    #: verdict.
+    judges: int = 48
+    #: Sigma of the smoothing that removes the steps between the candidates of a search, pixels.
+    smoothing: float = 6.0
+    #: Score over all ice from which there is a result. Chance has longer tails than a Gaussian:
+    #: real scenes with shuffled dates reach 3.
+    passed: float = 3.5
+    #: Weight from which a lag class carries a cell.
+    carries: float = 0.5
+
+
+FOLDS = Folds()
 
 
 class Check(NamedTuple):
@@ -42,20 +51,20 @@ class Check(NamedTuple):
     @property
     def passed(self) -> bool:
         """Whether the scenes confirm any motion."""
-        return self.whole >= PASSED
+        return self.whole >= FOLDS.passed
 
 
 def cross_validate(state: Solution, reach: Reach) -> Check:
     """Let each scene judge a motion that was found without it; two scenes judge the solution."""
     stack, cells = state.stack, state.stack.cells
     reach = _carrying(state, reach)
-    folds = np.arange(len(stack.scenes.years)) % FOLDS
+    folds = np.arange(len(stack.scenes.years)) % FOLDS.count
     held_out = state.support([])
     decoy = state.support([])
     for fold in np.unique(folds):
         found = _search_with(state, reach, folds != fold)
         across = found[:, ::-1] * np.array([1, -1], np.float32)
-        judges = at_most([pair for pair in stack.pairs if folds[pair.first] == fold], JUDGES)
+        judges = at_most([pair for pair in stack.pairs if folds[pair.first] == fold], FOLDS.judges)
         held_out.include(replace(state, velocity=found).support(judges))
         decoy.include(replace(state, velocity=across).support(judges))
     local_chance = np.sqrt(np.mean(decoy.fitted[cells.ice] ** 2))
@@ -80,7 +89,7 @@ def score_against_chance(gains: Series, decoys: Series, scenes: int) -> float:
 def _carrying(state: Solution, reach: Reach) -> Reach:
     """Keep the longest lag class, and the shorter ones that carry some ice; this saves time."""
     weights = state.weights[:, state.stack.cells.ice]
-    needs_short = (weights.max(0) > CARRIES) & (weights[ANNUAL:].max(0) < CARRIES)
+    needs_short = (weights.max(0) > FOLDS.carries) & (weights[ANNUAL:].max(0) < FOLDS.carries)
     areas = CELL**2 * np.bincount(weights.argmax(0), needs_short, len(weights))
     return {lag: reach[lag] for lag in reach if lag == max(reach) or areas[lag] > WINDOW_AREA / 2}
 
@@ -92,5 +101,5 @@ def _search_with(state: Solution, reach: Reach, kept: Mask) -> Image:
         return state.velocity
     pairs = [pair for pair in stack.pairs if kept[pair.first] and kept[pair.second]]
     scenes = registered.averaging(kept)
-    found = stack.cells.smooth(find_start(stack, scenes, pairs, reach, PAIRS), SMOOTHING)
-    return found * state.prior.valley.profile[:, None]
+    found = find_start(stack, scenes, pairs, reach, FOLDS.pairs)
+    return stack.cells.smooth(found.velocity, FOLDS.smoothing) * state.prior.valley.profile[:, None]

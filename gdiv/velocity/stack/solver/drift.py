@@ -4,6 +4,7 @@ Ground fixes it, but only the ground that agrees with itself: a neighbouring gla
 outline does not. Without such ground, the stationary layer and the slow walls take its place.
 """
 
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
@@ -13,28 +14,37 @@ from gdiv.velocity.stack.inputs.cells import CELL, pool
 from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.physics.prior import WEIGHTS
-from gdiv.velocity.stack.solver.registration import SHIFT_FLOOR
+from gdiv.velocity.stack.solver.registration import PLACEMENT
 
-#: Fewest cells of ground on which scenes are registered.
-MIN_GROUND = 100
-#: Difference up to which two cells of ground agree, pixels in the main interval.
-AGREEMENT = 0.4
-#: Smallest part of the ground that must agree.
-MAJORITY = 0.3
-#: Drift at which a group of agreeing ground counts half, in errors of the trend of the shifts.
-UNLIKELY = 4.0
-#: Strength of a stationary layer, relative to the moving one, below which it may be mere noise.
-FAINT = 0.02
-#: Error of the drift from the stationary layer, pixels in the main interval. Shading follows the
-#: sun: on real stacks, snow and bare ice disagree by this much.
-STILL_ERROR = 0.1
-#: Error of the drift from the walls, whose profile is only a model, pixels in the main interval.
-WALL_ERROR = 0.15
+
+@dataclass(frozen=True)
+class Drift:
+    """Limits of the ground, and errors of what replaces it."""
+
+    #: Fewest cells of ground on which scenes are registered.
+    min_ground: int = 100
+    #: Difference up to which two cells of ground agree, pixels in the main interval.
+    agreement: float = 0.4
+    #: Smallest part of the ground that must agree.
+    majority: float = 0.3
+    #: Drift at which a group of agreeing ground counts half, in errors of the trend of the shifts.
+    unlikely: float = 4.0
+    #: Strength of a stationary layer, relative to the moving one, below which it may be mere noise.
+    faint: float = 0.02
+    #: Error of the drift from the stationary layer, pixels in the main interval. Shading follows
+    #: the sun: on real stacks, snow and bare ice disagree by this much.
+    still_error: float = 0.1
+    #: Error of the drift from the walls, whose profile is only a model, pixels in the main
+    #: interval.
+    wall_error: float = 0.15
+
+
+DRIFT = Drift()
 
 
 def visible_ground(scenes: Scenes) -> Mask | None:
     """Return the stable ground if there is enough to register on it."""
-    return scenes.stable if (pool(scenes.stable, CELL) == 1).sum() >= MIN_GROUND else None
+    return scenes.stable if (pool(scenes.stable, CELL) == 1).sum() >= DRIFT.min_ground else None
 
 
 def ground_at_rest(
@@ -46,28 +56,28 @@ def ground_at_rest(
     """
     own = velocity[ground]
     candidates = own[:: len(own) // 200 + 1]
-    agree = np.linalg.norm(own - candidates[:, None], axis=-1) * interval < AGREEMENT
-    likely = 1 / (1 + ((candidates + trend) ** 2).sum(1) / (UNLIKELY * trend_error) ** 2)
+    agree = np.linalg.norm(own - candidates[:, None], axis=-1) * interval < DRIFT.agreement
+    likely = 1 / (1 + ((candidates + trend) ** 2).sum(1) / (DRIFT.unlikely * trend_error) ** 2)
     best = agree[(agree.sum(1) * likely).argmax()]
     # Twice as wide around its middle, so that the group includes the tails of its noise.
-    group = np.hypot(*(own - np.median(own[best], 0)).T) * interval < 2 * AGREEMENT
+    group = np.hypot(*(own - np.median(own[best], 0)).T) * interval < 2 * DRIFT.agreement
     at_rest = np.zeros_like(ground)
-    at_rest[ground] = group & (group.sum() >= max(MAJORITY * len(own), MIN_GROUND / 2))
+    at_rest[ground] = group & (group.sum() >= max(DRIFT.majority * len(own), DRIFT.min_ground / 2))
     return at_rest
 
 
 def little_ground_at_rest(velocity: Image, ground: Mask, interval: float) -> Mask:
     """Find the cells of a small ground that are still in scenes that were registered without it.
 
-    The result is empty unless they are most of it, and at least half of `MIN_GROUND`.
+    The result is empty unless they are most of it, and at least half of `DRIFT.min_ground`.
     """
-    still = ground & (np.hypot(*velocity.T) * interval < AGREEMENT)
-    return still & (2 * still.sum() >= max(ground.sum(), MIN_GROUND))
+    still = ground & (np.hypot(*velocity.T) * interval < DRIFT.agreement)
+    return still & (2 * still.sum() >= max(ground.sum(), DRIFT.min_ground))
 
 
 def gradient_of_ground(velocity: Image, interval: float) -> Equations:
     """Form the equations by which a few cells of stable ground ask for a drift."""
-    precision = len(velocity) / MIN_GROUND * (interval / SHIFT_FLOOR) ** 2
+    precision = len(velocity) / DRIFT.min_ground * (interval / PLACEMENT.shift_floor) ** 2
     return Equations(precision * np.array([1, 0, 1, *np.median(velocity, 0)]))
 
 
@@ -84,7 +94,7 @@ def gradient_of_walls(
     gradient = Equations(np.array([matrix[0, 0], matrix[0, 1], matrix[1, 1], *right]))
     # A large gradient comes from a wrong start or a wrong profile, not from the shifts.
     drift = np.linalg.solve(gradient.matrix + 1e-9 * np.eye(2), gradient.right) * interval
-    error = np.hypot(WALL_ERROR, np.hypot(*drift) / 2) / interval
+    error = np.hypot(DRIFT.wall_error, np.hypot(*drift) / 2) / interval
     return gradient.limited(error), response.reshape(-1, 2, 2)
 
 
@@ -97,8 +107,8 @@ def drift_without_ground(
     interval: float,
 ) -> Series:
     """Keep the stationary layer still, the walls slow, and the trend of the shifts small."""
-    trust = min(staying.information / (FAINT * moving.information + 1e-9), 1) ** 2
-    still = staying.weighted(1 / WEIGHTS.redundancy).limited(STILL_ERROR / interval)
+    trust = min(staying.information / (DRIFT.faint * moving.information + 1e-9), 1) ** 2
+    still = staying.weighted(1 / WEIGHTS.redundancy).limited(DRIFT.still_error / interval)
     total = still.weighted(trust) + walls
     matrix = total.matrix + np.eye(2) / trend_error**2
     return np.linalg.solve(matrix, total.right - trend / trend_error**2)

@@ -25,30 +25,39 @@ from gdiv.velocity.stack.inputs.stripes import find_stripes
 from gdiv.velocity.stack.settings import Settings
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.physics.valley import Valley, find_valley
-from gdiv.velocity.stack.solver.registration import SEPARABLE, orbits_are_separable
+from gdiv.velocity.stack.solver.registration import PLACEMENT, orbits_are_separable
 from gdiv.velocity.stack.solver.stationary_layer import Fit, Source, fit_pair, stationary_penalty
 
-#: Motion beyond which a pair is not used if there are shorter ones, pixels; paths bend, and cells
-#: deform.
-FARTHEST = 45.0
-#: Sigma of the window in which the scores of a lag class are averaged, pixels.
-LAG_WINDOW = 5.0
-#: Weight of short pairs where the texture does not last a year. Such ice is strained more than the
-#: prior expects; with a weight of one, an icefall reads a fifth too slow.
-BROKEN = 4.0
-#: Squared mean score at which a lag class counts half; chance gives a single pair 0.5.
-CHANCE = 0.3
-#: Weight of the main pairs where no pair shows motion, as on still ice.
-FLOOR = 0.2
-#: Motion from which the score of a pair counts fully, pixels.
-DISTINCT = 1.6
-#: Motion of the ice nearby from which a pair without a score has no weight, pixels.
-LASTING = 8.0
-#: Motion up to which the two layers mix, pixels.
-MIXED = 1.5
-#: Further penalty of the stationary layer on slow ice with stripes, relative to the usual one.
-#: With more, real stationary patterns slow the ice.
-ON_STRIPES = 120.0
+
+@dataclass(frozen=True)
+class Weighing:
+    """How much each pair and each lag class counts."""
+
+    #: Motion beyond which a pair is not used if there are shorter ones, pixels; paths bend, and
+    #: cells deform.
+    farthest: float = 45.0
+    #: Sigma of the window in which the scores of a lag class are averaged, pixels.
+    window: float = 5.0
+    #: Squared mean score at which a lag class counts half; chance gives a single pair 0.5.
+    chance: float = 0.3
+    #: Weight of the main pairs where no pair shows motion, as on still ice.
+    floor: float = 0.2
+    #: Motion from which the score of a pair counts fully, pixels.
+    full_motion: float = 1.6
+    #: Motion of the ice nearby from which a pair without a score has no weight, pixels.
+    lasting: float = 8.0
+    #: Motion up to which the two layers mix, pixels.
+    mixed: float = 1.5
+    #: Further penalty of the stationary layer on slow ice with stripes, relative to the usual one.
+    #: With more, real stationary patterns slow the ice.
+    on_stripes: float = 120.0
+    #: Weight of short pairs where they have won the search, and the texture does not last a year.
+    #: Such ice is strained more than the prior expects, which would pull it back. Anywhere else,
+    #: this weight turns their errors into false maxima, as in the middle of the Rhone Glacier.
+    earned: float = 4.0
+
+
+LAGS = Weighing()
 
 
 class Stack:
@@ -62,13 +71,17 @@ class Stack:
         self.cells = Cells(scenes.ice, scenes.seen)
         self.penalty = stationary_penalty(self.cells, settings.stationary)
         self.main = main_pairs(pairs)
-        # Beside ties, the dates say nothing: a new terrain model always comes with new years.
+        #: Those of them that span a change of the terrain model between two seasons.
+        self.annual_ties = [pair for pair in ties if pair.lag >= ANNUAL]
+        # Beside such ties, the dates say nothing: a new terrain model always comes with new years.
         in_one_view = [
             scenes.orbits[pair.first] == scenes.orbits[pair.second] for pair in self.main
         ]
         #: The maps of the orbits cannot absorb motion.
         self.separable = (
-            bool(np.mean(in_one_view) >= SEPARABLE) if ties else orbits_are_separable(scenes)
+            bool(np.mean(in_one_view) >= PLACEMENT.separable)
+            if self.annual_ties
+            else orbits_are_separable(scenes)
         )
         #: Typical interval of the main pairs, years.
         self.interval = typical_interval(self.main)
@@ -87,7 +100,7 @@ class Stack:
         striped = find_stripes(self.scenes.images, cells, velocity)
         motion = cells.smooth(np.hypot(*velocity.T), WINDOW) * self.interval
         clear = cells.smooth(weights.max(0).clip(0, 1), WINDOW) ** 4
-        extra = ON_STRIPES * clear * striped * np.exp(-((motion / MIXED) ** 2))
+        extra = LAGS.on_stripes * clear * striped * np.exp(-((motion / LAGS.mixed) ** 2))
         stack.penalty = self.penalty * (1 + cells.patch_mean(extra))
         return stack
 
@@ -99,7 +112,7 @@ class Stack:
     @cached_property
     def tied_spans(self) -> set[Span]:
         """The periods whose pairs all span a change of the terrain model."""
-        return set(map(self.span_of, self.ties)) - set(map(self.span_of, self.pairs))
+        return set(map(self.span_of, self.annual_ties)) - set(map(self.span_of, self.pairs))
 
     def carrying_interval(self, lags: list[Equations]) -> Image:
         """Average the intervals of each cell by the information of their lag classes, years."""
@@ -133,7 +146,7 @@ class Stack:
             first = registered.images[pair.first]
             second = Source(registered.images[pair.second], splines[pair.second])
             mean = mean_without(seasons_left_out(pair))
-            near = chosen & ((speed * abs(pair.interval) <= FARTHEST) | (pair.lag == shortest))
+            near = chosen & ((speed * abs(pair.interval) <= LAGS.farthest) | (pair.lag == shortest))
             motion = follow_ice(velocity, leads, pair)
             return pair, fit_pair(
                 first, second, mean, motion, near, self.cells, self.penalty, terms
@@ -170,7 +183,7 @@ class Scores:
         self.total[pair.lag] += fit.score
         self.count[pair.lag] += 1
 
-    def weights(self, stack: Stack, velocity: Image, local: Image) -> Image:
+    def weights(self, stack: Stack, velocity: Image, local: Image, won: Mask) -> Image:
         """Weigh each lag class, (lags, cells), by the part of its fit that is no chance.
 
         A pair that has lost its texture still correlates by chance, which holds the velocity where
@@ -178,16 +191,16 @@ class Scores:
         """
         cells = stack.cells
         of_patches = self.total / self.count.clip(1)
-        score = cells.smooth(of_patches.T[cells.patch], LAG_WINDOW).T.clip(0)
+        score = cells.smooth(of_patches.T[cells.patch], LAGS.window).T.clip(0)
         # Below a pixel, a moved scene also helps to average the noise of a stationary layer.
         motion = np.outer(stack.intervals, np.hypot(*velocity.T))
-        distinct = (motion / DISTINCT).clip(0, 1) ** 2
-        shown = distinct * score**2 / (score**2 + CHANCE)
+        distinct = (motion / LAGS.full_motion).clip(0, 1) ** 2
+        shown = distinct * score**2 / (score**2 + LAGS.chance)
 
         is_short = np.arange(len(LAG_CLASSES)) <= max(pair.lag for pair in stack.main)
-        floor = FLOOR * np.outer(is_short, (1 - shown.max(0)) ** 2)
+        floor = LAGS.floor * np.outer(is_short, (1 - shown.max(0)) ** 2)
         # Ice among fast ice is not still because its texture does not last.
-        floor /= 1 + (np.outer(stack.intervals, local) / LASTING) ** 4
+        floor /= 1 + (np.outer(stack.intervals, local) / LAGS.lasting) ** 4
         weights = np.maximum(shown, floor)
 
         if stack.settings.short_pairs:
@@ -197,5 +210,5 @@ class Scores:
             between = score[ANNUAL:].max(0).clip(1e-3)
             lasts = 1 / (1 + (within / between) ** 4)
             weights[ANNUAL:] *= lasts
-            weights[:ANNUAL] *= lasts + BROKEN * (1 - lasts)
+            weights[:ANNUAL] *= 1 + (LAGS.earned - 1) * (1 - lasts) * won
         return np.where(cells.ice, weights, 1)

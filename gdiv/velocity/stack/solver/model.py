@@ -5,7 +5,7 @@ The local contrast of scene ``i`` at time ``t[i]`` is::
     I[i](x + s[i] + o(x)) = m[i](x) M(x - V(x) (t[i] + lead(x, t[i]))) + a[i](x) S(x) + noise[i](x)
 
 ``M`` is a layer that moves with the ice (crevasses, debris, dirt on firn) at the mean velocity
-``V``. The lead is the time by which the ice is ahead of steady flow (`speed factor.py`).
+``V``. The lead is the time by which the ice is ahead of steady flow (`speed_in_time.py`).
 ``S`` is a layer that stays: shading of bumps, crevasse fields that open again in place, the snow
 line. ``s`` is the shift of the scene, and ``o`` the fixed false motion of its orbit; with another
 terrain model, an orbit counts as a new one. The strengths ``m`` and ``a`` and the noise vary with
@@ -42,33 +42,46 @@ from gdiv.velocity.stack.solver.registration import (
     solve_shifts,
     trend_of,
 )
+from gdiv.velocity.stack.solver.search.reach import Start
 from gdiv.velocity.stack.solver.speed_factor_evidence import Gradient, Nodes, measure_gradient
 from gdiv.velocity.stack.solver.speed_in_time import SpeedFactor
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X, TERMS, Fit
 from gdiv.velocity.stack.solver.support import Support
 
-#: Mean step at which the solver stops, pixels: a fraction of the error of a clear stack.
-TOLERANCE = 0.03
-#: Most steps of one call, since ice without texture wanders with its noise.
-MAX_STEPS = 5
-#: Factor of a step, which falls short because noise adds to the gradients.
-STRIDE = 1.3
-#: Longest step in the pairs that carry a cell, pixels; the linearisation holds no farther.
-LONGEST_STEP = 0.8
-#: Motion from which the two layers are separated with certainty, pixels.
-APART = 3.0
-#: Smallest local speed of the prior, pixels in the main interval; less would freeze a slow start.
-SLOWEST = 1.0
-#: Sigma of the window that gives the direction of the flow, pixels.
-FLOW_WINDOW = 12.0
-#: Support by which a search must exceed a solution to replace it; on still ice, neither has any.
-BETTER = 0.5
-#: Range of the factor of the prior. Real scenes share errors that the images would take for detail
-#: of the flow, so they always ask for less. Clear scenes of a uniform flow ask for about seven.
-STIFFNESS = (0.5, 8.0)
 #: Part of the information across a wall that is dropped; the rest keeps a solution.
 RIM = 0.99
 report = logging.getLogger(__name__).info
+
+
+@dataclass(frozen=True)
+class Stepping:
+    """Limits of the Gauss-Newton steps."""
+
+    #: Mean step at which the solver stops, pixels: a fraction of the error of a clear stack.
+    tolerance: float = 0.03
+    #: Most steps of one call, since ice without texture wanders with its noise.
+    most: int = 5
+    #: Factor of a step, which falls short because noise adds to the gradients.
+    stride: float = 1.3
+    #: Longest step in the pairs that carry a cell, pixels; the linearisation holds no farther.
+    longest: float = 0.8
+    #: Motion from which the two layers are separated with certainty, pixels.
+    apart: float = 3.0
+    #: Smallest local speed of the prior, pixels in the main interval; less would freeze a slow
+    #: start.
+    slowest: float = 1.0
+    #: Sigma of the window that gives the direction of the flow, pixels.
+    flow_window: float = 12.0
+    #: Support by which a search must exceed a solution to replace it; on still ice, neither has
+    #: any.
+    better: float = 0.5
+    #: Range of the factor of the prior. Real scenes share errors that the images would take for
+    #: detail of the flow, so they always ask for less. Clear scenes of a uniform flow ask for about
+    #: seven.
+    stiffness: tuple[float, float] = (0.5, 8.0)
+
+
+STEPS = Stepping()
 
 
 @dataclass(frozen=True)
@@ -84,6 +97,7 @@ class Solution:
     at_rest: Mask  # cells of ground on which the scenes are registered; perhaps none
     had_ground: bool  # there was enough stable ground to try
     weights: Image  # (lags, cells) of the last step
+    won: Mask  # cells in which short pairs have won a search
     stiffness: float = 1.0  # factor of the prior on the ice
 
     @cached_property
@@ -140,7 +154,7 @@ class Solution:
 
     def local_speed(self) -> Image:
         """Estimate the scale of the velocity in each cell, for the prior."""
-        speed = self.prior.local_speed(self.velocity, SLOWEST / self.stack.interval)
+        speed = self.prior.local_speed(self.velocity, STEPS.slowest / self.stack.interval)
         return speed / np.where(self.stack.cells.ice, self.stiffness**0.5, 1)
 
 
@@ -176,13 +190,13 @@ class Evidence:
 def converge(
     state: Solution,
     pairs: Pairs,
-    tolerance: float = TOLERANCE,
+    tolerance: float = STEPS.tolerance,
     *,
     registers: bool = True,
     varies: bool = False,
 ) -> Solution:
     """Take Gauss-Newton steps until the ice changes by less than the `tolerance`, pixels."""
-    for _ in range(MAX_STEPS):
+    for _ in range(STEPS.most):
         state, change = take_step(state, pairs, registers, varies)
         if change < tolerance:
             break
@@ -222,6 +236,7 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
         at_rest,
         ground is not None,
         weights,
+        np.zeros(cells.count, bool),
     )
 
 
@@ -235,19 +250,21 @@ def _find_rest(stack: Stack, velocity: Image, registration: Registration) -> Mas
     return drift.ground_at_rest(velocity, stable_cells(stack), stack.interval, *trend)
 
 
-def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
+def start_from(state: Solution, search: Start, judges: Pairs = ()) -> Solution:
     """Take the velocity of a search, except where the `judges` favour the present one."""
     stack, cells = state.stack, state.stack.cells
-    flow = cells.smooth(found, FLOW_WINDOW)
+    found = search.velocity
+    flow = cells.smooth(found, STEPS.flow_window)
     start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
     if stack.settings.warm_start and judges:
         new = Support(stack, state.registered, judges, start, cells.ice).fitted
         old = Support(stack, state.registered, judges, state.velocity, cells.ice).fitted
-        is_better = cells.smooth(new - old, FLOW_WINDOW / 2) > BETTER
+        is_better = cells.smooth(new - old, STEPS.flow_window / 2) > STEPS.better
         start = np.where(is_better[:, None], start, state.velocity)
     speed_factor = SpeedFactor.steady(state.speed_factor.timeline, stack.scenes, Nodes(cells, flow))
     velocity = np.where(cells.ice[:, None], start, state.velocity).astype(np.float32)
-    return replace(state, velocity=velocity, speed_factor=speed_factor)
+    won = (state.won | search.won) & stack.settings.earned_weight
+    return replace(state, velocity=velocity, speed_factor=speed_factor, won=won)
 
 
 def with_margins(state: Solution) -> Solution:
@@ -271,7 +288,9 @@ def take_step(
     evidence = _gather(state, pairs, registers, varies)
     has_ground = bool(state.still_ground.any())
     nearby = state.prior.local_speed(state.velocity, 0.0)
-    state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
+    state = replace(
+        state, weights=evidence.scores.weights(state.stack, state.velocity, nearby, state.won)
+    )
     system = System(state, [state.weigh(each, lag) for lag, each in enumerate(evidence.lags)])
     before = state
     state = _improve_velocity(state, system)
@@ -307,11 +326,11 @@ def _improve_velocity(state: Solution, system: System) -> Solution:
     equations, on_ice = system.equations.weighted(ice), system.optimum * ice[:, None]
     factor = favoured_factor(equations, system.rows, system.solver, on_ice, state.stiffness)
     length = np.hypot(*step.T) * system.interval
-    stride = np.clip(LONGEST_STEP / np.maximum(length, 1e-6), 1, STRIDE)
+    stride = np.clip(STEPS.longest / np.maximum(length, 1e-6), 1, STEPS.stride)
     return replace(
         state,
         velocity=(state.velocity + stride[:, None] * step).astype(np.float32),
-        stiffness=float(np.clip(factor, *STIFFNESS)),
+        stiffness=float(np.clip(factor, *STEPS.stiffness)),
     )
 
 
@@ -367,15 +386,17 @@ def _gather(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evi
             if still.any():
                 anchor = fit.both.total(still)
             else:
-                anchor = fit.staying.total(patch_speed * abs(interval) > APART / 2)
+                anchor = fit.staying.total(patch_speed * abs(interval) > STEPS.apart / 2)
             total.gradients[pair] = measure_gradient(
                 fit.moving, anchor, state.velocity, weights[lag], pair, state.speed_factor.nodes
             )
         if not registers:
             continue
         total.offsets[pair] = fit.both.total(anchors)
-        total.moving += fit.moving.total(speed * abs(interval) > APART).chain(interval)
-        total.staying += fit.staying.total(patch_speed * abs(interval) > APART).chain(interval)
+        total.moving += fit.moving.total(speed * abs(interval) > STEPS.apart).chain(interval)
+        total.staying += fit.staying.total(patch_speed * abs(interval) > STEPS.apart).chain(
+            interval
+        )
         if orbits[i] != orbits[j]:
             own = fit.both
             if not separable:  # the moving layer would put the motion of the ice into the map

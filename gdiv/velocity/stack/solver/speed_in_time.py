@@ -25,21 +25,32 @@ SCALES = ((48.0, 48.0), (32.0, 9.0))
 WHOLE = np.array([[0.5, 0.5, 0.03, 0.02, 0.03], [0.5, 0.1, 0.03, 0.02, 0.03]])
 #: The same on each smaller scale: what may change unseen, and so enters the errors.
 LOCAL = np.array([0.03, 0.02, 0.01, 0.01, 0.01])
-#: Spread from which the choice begins and the largest one, and the rounds of the choice.
-FIRST, LARGEST, ROUNDS = 0.1, 1.0, 5
-#: Degrees of freedom of the local prior, a Student's t: a place that changes much may do so.
-FREEDOM = 3.0
-#: False motion that all scenes of a season share, with and without stable ground, pixels.
-SEASON_ERROR = (0.03, 0.1)
-#: The same within every summer. Without ground, scenes rest on shading, which follows the sun: real
-#: Alpine stacks then show up to 0.3 pixels, of either sign.
-SUN_ERROR = (0.08, 0.4)
-#: False motion of all pairs of a lag class, pixels.
-LAG_ERROR = 0.1
-#: Smallest false motion of one scene, pixels.
-SCENE_ERROR = 0.02
-#: Smallest factor by which the equations overstate their precision.
-REDUNDANCY = 3.0
+
+
+@dataclass(frozen=True)
+class Variation:
+    """Expected changes of the speed, and the false motions that imitate them."""
+
+    #: Spread from which the choice begins and the largest one, and the rounds of the choice.
+    first_spread: float = 0.1
+    largest_spread: float = 1.0
+    rounds: int = 5
+    #: Degrees of freedom of the local prior, a Student's t: a place that changes much may do so.
+    freedom: float = 3.0
+    #: False motion that all scenes of a season share, with and without stable ground, pixels.
+    season_error: tuple[float, float] = (0.03, 0.1)
+    #: The same within every summer. Without ground, scenes rest on shading, which follows the sun:
+    #: real Alpine stacks then show up to 0.3 pixels, of either sign.
+    sun_error: tuple[float, float] = (0.08, 0.4)
+    #: False motion of all pairs of a lag class, pixels.
+    lag_error: float = 0.1
+    #: Smallest false motion of one scene, pixels.
+    scene_error: float = 0.02
+    #: Smallest factor by which the equations overstate their precision.
+    redundancy: float = 3.0
+
+
+VARIATION = Variation()
 
 
 class Estimate(NamedTuple):
@@ -129,25 +140,31 @@ class SpeedFactor:
     ) -> Estimate:
         """Fit the modes on all ice, together with false motions that many pairs share."""
         first, second, intervals, lags = map(np.array, zip(*gradients, strict=True))
-        gradient, weight = np.array([each.whole for each in gradients.values()]).T / REDUNDANCY
+        gradient, weight = (
+            np.array([each.whole for each in gradients.values()]).T / VARIATION.redundancy
+        )
         gradient += weight * (modes @ self.whole.amounts[0])
         unit, timeline = np.eye(len(self._modes)), self.timeline
         scenes = unit[second] - unit[first]
         seasons = self.scenes.seasons
         false = np.column_stack(
             [
-                SEASON_ERROR[not has_ground] * scenes @ (seasons[:, None] == timeline.seasons),
-                SUN_ERROR[not has_ground]
+                VARIATION.season_error[not has_ground]
+                * scenes
+                @ (seasons[:, None] == timeline.seasons),
+                VARIATION.sun_error[not has_ground]
                 * scenes
                 @ (self.scenes.years - seasons)
                 / timeline.summer,
-                LAG_ERROR * np.sign(intervals)[:, None] * np.eye(len(LAG_CLASSES))[lags],
+                VARIATION.lag_error * np.sign(intervals)[:, None] * np.eye(len(LAG_CLASSES))[lags],
             ]
         )
         rows = np.column_stack([modes, scenes / speed, false / speed, intervals])
         # The scenes are one more kind; the other false motions and the mean have a spread of one.
         kinds = np.repeat(len(Kind) + np.arange(2), [len(unit), false.shape[1] + 1])
-        lowest = np.append(WHOLE[int(not has_ground)], [SCENE_ERROR, LARGEST])
+        lowest = np.append(
+            WHOLE[int(not has_ground)], [VARIATION.scene_error, VARIATION.largest_spread]
+        )
         matrix, right = rows.T * weight @ rows, gradient @ rows
         found = _fit(matrix[None], right[None], np.append(timeline.kinds, kinds), lowest)
         count = len(timeline.kinds)
@@ -170,10 +187,10 @@ def _normal(
 
 def _redundancy(matrix: Series, right: Series) -> float:
     """Measure how far equations whose solution should be zero overstate their precision."""
-    softened = matrix + np.eye(right.shape[1]) * REDUNDANCY / FIRST**2
+    softened = matrix + np.eye(right.shape[1]) * VARIATION.redundancy / VARIATION.first_spread**2
     inverse = np.linalg.inv(softened)
     found = np.einsum("ni,nij,nj", right, inverse, right)
-    return max(float(found / ((inverse * matrix).sum() + 1e-9)), REDUNDANCY)
+    return max(float(found / ((inverse * matrix).sum() + 1e-9)), VARIATION.redundancy)
 
 
 def _fit(matrix: Series, right: Series, kinds: Any, lowest: Series) -> Estimate:
@@ -182,14 +199,14 @@ def _fit(matrix: Series, right: Series, kinds: Any, lowest: Series) -> Estimate:
     At that spread, the squared amounts equal its square times the number that the images determine.
     """
     member = np.eye(len(lowest))[kinds]
-    variance = np.maximum(lowest, FIRST)[None] ** 2
-    for _ in range(ROUNDS):
+    variance = np.maximum(lowest, VARIATION.first_spread)[None] ** 2
+    for _ in range(VARIATION.rounds):
         prior = variance[:, kinds]
         covariance = np.linalg.inv(matrix + np.eye(len(kinds)) / prior[..., None])
         amounts = (covariance @ right[..., None])[..., 0]
         determined = (1 - np.einsum("nii->ni", covariance) / prior) @ member
         squares = amounts**2 @ member
         typical = squares.sum(0) / (determined.sum(0) + 1e-3)
-        variance = (FREEDOM * typical + squares) / (FREEDOM + determined)
-        variance = variance.clip(lowest**2, LARGEST**2)
+        variance = (VARIATION.freedom * typical + squares) / (VARIATION.freedom + determined)
+        variance = variance.clip(lowest**2, VARIATION.largest_spread**2)
     return Estimate(amounts, covariance)

@@ -6,6 +6,7 @@ Pairs that the solution has used overstate the support, since it has followed th
 """
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from functools import cached_property
 
 import numpy as np
@@ -17,12 +18,19 @@ from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.stationary_layer import FITTED
 
-#: Range of the score of one pair, so that no single pair can carry a false motion.
-SCORES = (-1.0, 5.0)
-#: Motion from which a velocity differs fully from its reverse, pixels.
-DISTINCT = 1.0
-#: Correlation of the noise of two pairs that join the same seasons, whose own texture they share.
-SHARED = 0.1
+
+@dataclass(frozen=True)
+class Levels:
+    """Scores are standard scores, which chance spreads by one."""
+
+    pair: tuple[float, float] = (-1.0, 5.0)  # range of one pair, so that none carries a motion
+    apart: float = 1.0  # motion from which a velocity differs fully from its reverse, pixels
+    shared: float = 0.1  # correlation of two pairs of the same seasons, which share their texture
+    likely: float = 2.5  # score that a search reaches by chance
+    certain: float = 5.0  # score that it does not reach by chance
+
+
+SUPPORT = Levels()
 #: Area of which the scores are independent, pixels.
 WINDOW_AREA = 4 * np.pi * WINDOW**2
 #: Sigma of the window of the check, pixels; its searches are coarser than the solution.
@@ -53,14 +61,14 @@ class Support:
         )
         relative = [cells.patch_mean(each) for each in weights / weights.max(0).clip(1e-9)]
         forward = stack.fit(registered, pairs, velocity, chosen, FITTED, leads)
-        self._gains = {pair: fit.score.clip(*SCORES) for pair, fit in forward}
+        self._gains = {pair: fit.score.clip(*SUPPORT.pair) for pair, fit in forward}
         self._weights = {}
         for pair, reverse in stack.fit(registered, pairs, -velocity, chosen, FITTED, leads):
-            apart = np.minimum(speed * abs(pair.interval) / DISTINCT, 1)
+            apart = np.minimum(speed * abs(pair.interval) / SUPPORT.apart, 1)
             # A pair that fits only the reverse counts too, or any motion would find support.
             is_fitted = (self._gains[pair] != 0) | (reverse.score != 0)
             self._weights[pair] = apart * relative[pair.lag] * is_fitted
-            self._gains[pair] -= reverse.score.clip(*SCORES)
+            self._gains[pair] -= reverse.score.clip(*SUPPORT.pair)
 
     def count(self, pairs: Iterable[Pair]) -> Image:
         """Count the pairs in each cell by their squared weight."""
@@ -78,7 +86,7 @@ class Support:
             seasons = frozenset(self._stack.scenes.seasons[[pair.first, pair.second]].tolist())
             groups[seasons] = groups.get(seasons, nothing) + self._weights[pair]
         shared = sum((weight**2 for weight in groups.values()), nothing)[cells.patch]
-        return total[cells.patch] / np.sqrt(2 * (self.count(pairs) + SHARED * shared) + 0.5)
+        return total[cells.patch] / np.sqrt(2 * (self.count(pairs) + SUPPORT.shared * shared) + 0.5)
 
     @cached_property
     def fitted(self) -> Image:

@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from gdiv.velocity.stack.inputs.pairs import choose_pairs, main_pairs
+from gdiv.velocity.stack.inputs.pairs import choose_pairs, main_pairs, split_by_orbit
 from gdiv.velocity.stack.inputs.seasons import name_seasons
 
 
@@ -62,3 +62,26 @@ def test_many_scenes_give_annual_pairs_that_show_the_seasons(scenes):
 def test_a_stack_of_four_weeks_uses_its_longest_interval():
     years = np.array([0, 3, 5, 8, 13, 18, 23, 28]) / 365.25
     assert max(abs(pair.interval) for pair in main_pairs(choose_pairs(years))) == years[-1]
+
+
+def test_only_clear_scenes_join_the_seasons():
+    years, clear = summers(3, 20), np.arange(60) % 20 >= 10
+    pairs = choose_pairs(years, clear=clear)
+    assert all(clear[list(pair[:2])].all() for pair in pairs if pair.lag >= 2)
+    assert {scene for pair in pairs for scene in pair[:2]} == set(range(60))
+    assert all(pair.interval == years[pair.second] - years[pair.first] for pair in pairs)
+
+
+@pytest.mark.parametrize("count", [2, 7])
+def test_short_pairs_across_orbits_only_tie_them(count):
+    years, orbits, clear = summers(3, 28), np.arange(84) % count, np.ones(84, bool)
+    pairs, ties = split_by_orbit(choose_pairs(years, 0, orbits), years, orbits, clear)
+    assert all(orbits[pair.first] == orbits[pair.second] for pair in pairs if pair.lag < 2)
+    assert all(orbits[pair.first] != orbits[pair.second] for pair in ties)
+    assert {orbits[scene] for pair in ties for scene in pair[:2]} == set(range(count))
+
+
+def test_too_few_short_pairs_within_orbits_keep_those_across():
+    years, orbits = summers(1, 10), np.arange(10) % 7
+    chosen = choose_pairs(years, 0, orbits)
+    assert split_by_orbit(chosen, years, orbits, np.ones(10, bool))[0] == chosen

@@ -3,7 +3,7 @@
 import numpy as np
 from scipy import ndimage
 
-from gdiv.velocity.stack.inputs.scenes import distance_from
+from gdiv.velocity.stack.inputs.cells import distance_from
 
 
 def test_distances_equal_those_of_scipy_in_every_bit():

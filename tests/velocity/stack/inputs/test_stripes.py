@@ -7,6 +7,7 @@ import gdiv
 from gdiv.validation.benchmark.tongues import Tongue
 from gdiv.velocity.stack.inputs.cells import Cells
 from gdiv.velocity.stack.inputs.stripes import find_stripes
+from gdiv.velocity.stack.solver import fitting
 
 
 class Striped(Tongue):
@@ -33,7 +34,7 @@ def test_the_false_speed_of_slow_striped_ice_is_halved_and_within_its_errors(mon
     tongue = Striped(speed=0.9, power=4, snow=0, life=2, standing=0.5, summers=3)
     cube = tongue.render()
     found = gdiv.velocity_from_stack(cube, steady=True).where(cube.glacier)
-    monkeypatch.setattr("gdiv.velocity.stack.solver.fitting.ON_STRIPES", 0)
+    monkeypatch.setattr(fitting, "LAGS", fitting.Weighing(on_stripes=0))
     plain = gdiv.velocity_from_stack(cube, steady=True).where(cube.glacier)
     true = np.hypot(*tongue.truth(1))
     assert abs((found.v - true).mean()) < (plain.v - true).mean() / 2

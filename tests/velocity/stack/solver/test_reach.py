@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from gdiv.velocity.stack.inputs.cells import Cells
-from gdiv.velocity.stack.solver.search.reach import join_region
+from gdiv.velocity.stack.solver.search.short_pairs import join_region
 
 
 @pytest.mark.parametrize("is_undecided", [True, False], ids=["no texture", "slow island"])

@@ -43,6 +43,7 @@ class Weights:
     # The local speed includes this part of the mean square speed of all ice, or ice that seems
     # still could never start to move.
     shared: float = 0.25
+    typical: float = 0.8  # quantile that caps that mean, so that a fast patch stays local
     # Sigma of the window of the factor that restores the speed, pixels, and its expected size.
     factor_window: float = 32.0
     factor_spread: float = 0.1
@@ -95,7 +96,9 @@ class Prior:
         cells = self.cells
         square = (velocity**2).sum(1) / self.valley.profile**2
         local = cells.smooth(square, WEIGHTS.speed_window, self.valley.profile**2)
-        shared = WEIGHTS.shared * local[cells.ice].mean() * cells.ice
+        on_ice = local[cells.ice]
+        typical = on_ice.clip(None, np.quantile(on_ice, WEIGHTS.typical)).mean()
+        shared = WEIGHTS.shared * typical * cells.ice
         return np.sqrt(local + shared + slowest**2)
 
     def rows(self, speed: Image) -> Any:

@@ -7,8 +7,7 @@ import numpy as np
 
 from gdiv.images.arrays import Image
 from gdiv.images.contrast import gaussian_blur
-from gdiv.velocity.stack.inputs.cells import CELL, ICE, Cells, coarsen
-from gdiv.velocity.stack.inputs.scenes import distance_from
+from gdiv.velocity.stack.inputs.cells import CELL, ICE, Cells, coarsen, distance_from
 
 #: Half-width beyond which the bed holds the ice rather than the walls, m; a few ice thicknesses.
 WIDEST = 500.0

@@ -16,16 +16,9 @@ from gdiv.velocity.stack.inputs.scenes import Scenes
 from gdiv.velocity.stack.settings import Settings
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.registration import find_registration, trend_of
-from gdiv.velocity.stack.solver.search.reach import (
-    CLEAR,
-    LIKELY,
-    PROBE_PAIRS,
-    Plan,
-    searched_pairs,
-    to_cells,
-)
-from gdiv.velocity.stack.solver.search.start import Searcher
-from gdiv.velocity.stack.solver.support import WINDOW_AREA, Support
+from gdiv.velocity.stack.solver.search.reach import PROBES, Plan, searched_pairs, to_cells
+from gdiv.velocity.stack.solver.search.start import SEARCH, Searcher
+from gdiv.velocity.stack.solver.support import SUPPORT, WINDOW_AREA, Support
 
 #: Mean support that a region needs in the earlier and in the later half of the scenes. A jump of
 #: the geolocation also moves the ground, but only in one of them.
@@ -40,27 +33,27 @@ def find_neighbours(scenes: Scenes, pairs: Pairs, plan: Plan, settings: Settings
     scenes = replace(scenes, ice=outside)
     stack = Stack(scenes, pairs, settings)
     cells = stack.cells
-    searched = at_most(searched_pairs(pairs)[plan.lag], PROBE_PAIRS)
+    searched = at_most(searched_pairs(pairs)[plan.lag], PROBES.pairs)
     interval = typical_interval(searched)
     registration = find_registration(scenes, pairs, outside)
     drift, _ = trend_of(scenes, registration.shifts)
-    if np.hypot(*drift) * interval > CLEAR / 2:  # the scenes may have been registered on ice
+    if np.hypot(*drift) * interval > SEARCH.clear / 2:  # the scenes may have been registered on ice
         registration = find_registration(scenes, pairs, None)
     registered = registration.apply(scenes)
     searcher = Searcher(registered, outside, settings.stationary)
     found = searcher.search(searched, plan.reach[plan.lag])
     velocity = to_cells(found.velocity, searcher.patches, cells)
-    moves = cells.ice & (np.hypot(*velocity.T) * interval > CLEAR)
+    moves = cells.ice & (np.hypot(*velocity.T) * interval > SEARCH.clear)
 
     judges = [pair for pair in pairs if pair.lag <= searched[-1].lag]
     # Without ground, the orbits are not registered well enough to judge slow motion.
     judges = [pair for pair in judges if scenes.orbits[pair.first] == scenes.orbits[pair.second]]
     support = Support(stack, registered, judges, velocity, moves)
-    moves &= support.fitted > LIKELY
+    moves &= support.fitted > SUPPORT.likely
     regions = cells.pick(ndimage.label(cells.to_grid(moves))[0])
     sizes = np.bincount(regions)
     # A region must exceed chance by one sigma over a whole window, or by more over less.
-    is_ice = np.bincount(regions, support.fitted - LIKELY) * CELL**2 > WINDOW_AREA
+    is_ice = np.bincount(regions, support.fitted - SUPPORT.likely) * CELL**2 > WINDOW_AREA
     middle = len(scenes.years) // 2
     earlier = [pair for pair in judges if max(pair[:2]) <= middle]
     later = [pair for pair in judges if min(pair[:2]) >= middle]

@@ -40,14 +40,16 @@ class Search:
     change: float = 2.5  # penalty of neighbours per pixel of their difference
     jump: float = 30.0  # its limit
     outlier: float = 2.0  # difference from the median of 5 x 5 patches that is replaced, pixels
+    gain_window: float = 12.0  # sigma of the window that scales the stationary layer, pixels
+    rest_window: float = 3.5  # the same for what remains without it
+    soften: float = 0.55  # sigma of a blur of that rest, pixels; a peak must span a step
+    clear: float = 1.2  # motion that differs from a small error of the registration, pixels
+    # Motion that a region must reach in short pairs, pixels. Their search also finds `clear` on
+    # much slower ice, since it compares a velocity with its reverse.
+    distinct: float = 1.7
 
 
 SEARCH = Search()
-#: Sigmas of the windows that scale the stationary layer, and what remains without it, pixels.
-GAIN_WINDOW = 12
-REST_WINDOW = 3.5
-#: Sigma of a blur of what remains, pixels; the peak of a correlation must span a step.
-SOFTEN = 0.55
 
 
 class Found(NamedTuple):
@@ -159,7 +161,7 @@ class Searcher:
 def without_stationary(scenes: Scenes, zone: Mask) -> Callable[[int], Image]:
     """Make the function that regresses the mean of the other seasons out of a scene."""
 
-    def local_sum(values: Image, sigma: float = GAIN_WINDOW) -> Image:
+    def local_sum(values: Image, sigma: float = SEARCH.gain_window) -> Image:
         return blur(pool(values, CELL), sigma / CELL)
 
     def to_pixels(values: Image) -> Any:
@@ -174,7 +176,7 @@ def without_stationary(scenes: Scenes, zone: Mask) -> Callable[[int], Image]:
         mean, energy = others(int(scenes.seasons[scene]))
         image = scenes.images[scene] * zone
         gain = to_pixels(np.maximum(local_sum(image * mean) / energy, 0))
-        rest = (image != 0) * blur(image - gain * mean, SOFTEN)
-        return rest * to_pixels((local_sum(rest**2, REST_WINDOW) / VARIANCE + 0.1) ** -0.5)
+        rest = (image != 0) * blur(image - gain * mean, SEARCH.soften)
+        return rest * to_pixels((local_sum(rest**2, SEARCH.rest_window) / VARIANCE + 0.1) ** -0.5)
 
     return remove

@@ -1,0 +1,104 @@
+"""Decide where the motion of short pairs replaces that of longer ones.
+
+Icefalls and outlets need pairs of days or weeks. But in such pairs, the edge of a shadow or one
+pixel of parallax looks like very fast ice, so their motion must pass three tests: it is distinct,
+it is clearer than that of the longer pairs, and it does not recur between different years.
+"""
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import numpy as np
+from scipy import ndimage
+
+from gdiv.images.arrays import Image, Mask
+from gdiv.velocity.stack.inputs.cells import CELL, PATCH, Cells
+from gdiv.velocity.stack.inputs.pairs import Pair, Pairs, typical_interval
+from gdiv.velocity.stack.inputs.scenes import Scenes
+from gdiv.velocity.stack.solver.fitting import Stack
+from gdiv.velocity.stack.solver.search.start import SEARCH
+from gdiv.velocity.stack.solver.support import SUPPORT, WINDOW_AREA, Support
+
+
+@dataclass(frozen=True)
+class Contest:
+    """Limits of the contest between two lag classes."""
+
+    # Weight of the support between years. A shadow has only about half of its support there,
+    # since the days and the weather differ.
+    recurring: float = 2.0
+    close: float = 0.5  # part of the winner's support from which the loser disputes it
+    hole: float = 24.0  # sigma of the majority that decides where no pairs do, pixels
+    speck: float = 0.4  # part of a patch's surroundings below which a region is a speck
+
+
+CONTEST = Contest()
+
+
+class Proposal(NamedTuple):
+    """A velocity (cells, 2), and the pairs in which a search has found it."""
+
+    pairs: Pairs
+    velocity: Image
+
+
+class Outcome(NamedTuple):
+    """Result of a contest, in each cell."""
+
+    taken: Mask  # the shorter pairs win
+    disputed: Mask  # both show their own motion about as clearly
+
+
+def compare_lags(stack: Stack, registered: Scenes, longer: Proposal, shorter: Proposal) -> Outcome:
+    """Find where shorter pairs show another motion more clearly than the longer show theirs."""
+    cells = stack.cells
+    interval = typical_interval(shorter.pairs)
+    motion = np.hypot(*shorter.velocity.T) * interval
+    differs = np.hypot(*(shorter.velocity - longer.velocity).T) * interval > SEARCH.clear
+    proposed = cells.ice & differs & (motion > SEARCH.clear)
+    if not proposed.any():
+        return Outcome(proposed, proposed)
+
+    own = Support(stack, registered, *shorter, proposed).fitted
+    other = Support(stack, registered, *longer, proposed).fitted
+    if stack.settings.season_control:
+        controls = across_years(registered, shorter.pairs)
+        recurring = Support(stack, registered, controls, shorter.velocity, proposed).fitted
+        own -= CONTEST.recurring * recurring.clip(0)
+
+    def confirmed(chosen: Mask, support: Image) -> Mask:
+        regions = cells.pick(ndimage.label(cells.to_grid(chosen))[0])
+        # A region must exceed chance by one sigma over a whole window, or by more over less.
+        excess = np.bincount(regions, (support - SUPPORT.likely).clip(0)) * CELL**2 / WINDOW_AREA
+        is_distinct = np.bincount(regions, motion - SEARCH.distinct) > 0
+        return chosen & (is_distinct & (excess > 1))[regions]
+
+    won = confirmed(proposed & (own > other), own)
+    weaker = np.minimum(own, other)
+    is_close = (weaker > SUPPORT.likely) & (weaker > CONTEST.close * np.maximum(own, other))
+    return Outcome(
+        taken=join_region(cells, won, differs & (other < SUPPORT.likely)),
+        disputed=confirmed(proposed & is_close, weaker),
+    )
+
+
+def across_years(scenes: Scenes, pairs: Pairs) -> list[Pair]:
+    """Replace the second scene of each short pair by one of the same view and day in another year.
+
+    The ice has moved on since then. Shadows, snow lines and parallax are back in their places.
+    """
+    controls = set()
+    for first, second, interval, lag in pairs:
+        later = (scenes.years - scenes.years[second] + 0.5) % 1 - 0.5
+        is_alike = scenes.orbits == scenes.orbits[second]
+        is_alike &= np.abs(scenes.years - scenes.years[second]) > 0.5
+        other = int(np.where(is_alike, np.abs(later), np.inf).argmin())
+        if is_alike[other] and abs(later[other]) < abs(interval) / 2:
+            controls.add(Pair(first, other, interval + float(later[other]), lag))
+    return sorted(controls)
+
+
+def join_region(cells: Cells, confirmed: Mask, undecided: Mask) -> Mask:
+    """Remove specks from a region of fast ice, and close its holes; no flux would allow them."""
+    enclosed = undecided & (cells.smooth(confirmed, CONTEST.hole) > 0.5)
+    return cells.smooth(confirmed | enclosed, PATCH) > CONTEST.speck
