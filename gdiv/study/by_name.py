@@ -1,12 +1,12 @@
 """The cube and the velocity of any glacier, from its name."""
 
 import json
+import math
 import warnings
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-import numpy as np
 import pandas as pd
 import xarray as xr
 
@@ -31,12 +31,13 @@ from gdiv.study.own_glacier import key_of
 from gdiv.study.stored.outputs import REPORT, Context, holding, save_product
 from gdiv.study.stored.replaced import Replaced
 from gdiv.velocity.stack.composites.excerpt import clearest_summers
+from gdiv.velocity.stack.inputs.bare_ice import share_bare
 from gdiv.velocity.stack.large.layout import whole_of
 from gdiv.velocity.stack.large.tiled import list_tiles
 from gdiv.velocity.stack.product import velocity_from_stack
 
-#: Fraction of the ice of the fullest scene that the background of a map must show. Chosen by eye.
-NEARLY_ALL = 0.9
+#: Pixels of each scene by which the background of a map is chosen; this bounds the memory.
+INSPECTED = 50_000
 #: Attributes of a cube that its velocity keeps.
 PROVENANCE = ("glacier_name", "rgi_id", "outline", "imagery", "scenes", "preview")
 
@@ -216,19 +217,16 @@ def describe_cube(cube: xr.Dataset) -> Context:
 
 
 def with_background(context: Context, cube: xr.Dataset, step: int = 1) -> Context:
-    """Add the darkest of the scenes with nearly the most data: it has the least snow and cloud.
+    """Add the scene that shows the most bare ice, by the measure of the stack.
 
     The image has every `step`-th row and column, and is then chosen on the tile with the most ice.
     """
     ice, images = cube.glacier.values, cube.reflectance.data[:, 0]
     tiles = list_tiles(ice.shape) if step > 1 else [whole_of(ice.shape)]
     tile = max(tiles, key=lambda each: ice[each].sum())
-    scenes = xr.DataArray(images[:, *tile], dims=("scene", "y", "x"))
-    # With other chunks for the mask, Dask would import `distributed` to change them.
-    on_ice = scenes.where(xr.DataArray(ice[tile], dims=("y", "x")).chunk(scenes[0].chunksizes))
-    pixels, level = load_in_task((on_ice.count(("y", "x")), on_ice.mean(("y", "x"))))
-    level = level.where(pixels >= NEARLY_ALL * pixels.max()).fillna(np.inf)
-    scene = int(level.values.argmin())
+    thin = slice(None, None, math.isqrt(ice[tile].size // INSPECTED) + 1)
+    brightness = load_in_task(images[:, *tile][:, thin, thin])[:, ice[tile][thin, thin]]
+    scene = int(share_bare(brightness).argmax()) if brightness.size else 0
     image = load_in_task(images[scene, ::step, ::step])
     return replace(context, image=image, image_date=str(cube.time.values[scene])[:10])
 
