@@ -15,7 +15,7 @@ from gdiv.velocity.stack.change.periods import History, trace_history
 from gdiv.velocity.stack.change.spurts import Spurt, find_spurts
 from gdiv.velocity.stack.errors.assessment import Assessment, assess
 from gdiv.velocity.stack.errors.parts import suspect_drift
-from gdiv.velocity.stack.inputs.bare_ice import find_clear, sample_places, share_bare
+from gdiv.velocity.stack.inputs.bare_ice import find_clear, sample_places
 from gdiv.velocity.stack.inputs.cells import CELL, Cells, coarsen
 from gdiv.velocity.stack.inputs.edges import mask_passing_edges
 from gdiv.velocity.stack.inputs.lost_ice import NEVER, find_lost_ice
@@ -158,7 +158,7 @@ def _pair_scenes(problem: Problem, shown: Mask, given: Brightness) -> tuple[Pair
     settings = problem.settings
     clear = np.ones(len(given.years), bool)
     if settings.clear_scenes:
-        clear = find_clear(share_bare(sample_places(given.images, given.ice)), given.seasons)
+        clear = find_clear(sample_places(given.images, given.ice), given.seasons)
     orbits = problem.orbits[shown] * (settings.one_orbit and is_crowded(given.seasons))
     chosen = choose_pairs(given.years, settings.seed, orbits, clear)
     pairs, of_terrains = split_by_terrain(chosen, problem.terrains[shown])

@@ -60,5 +60,13 @@ def test_bare_scenes_rank_above_snow_cloud_shadow_and_gaps():
 
 def test_only_a_season_with_many_scenes_loses_its_poor_ones():
     shares = np.array([*np.linspace(0, 1, 6), *[0.1] * 5, *np.linspace(0.8, 1, 10)])
-    clear = find_clear(shares, np.repeat([2020, 2021], [6, 15]))
+    places = np.where(np.linspace(0, 1, 100) <= shares[:, None], 0.3, 0.8)
+    clear = find_clear(places, np.repeat([2020, 2021], [6, 15]))
     assert clear.tolist() == [True] * 6 + [False] * 5 + [True] * 10
+
+
+def test_ice_beyond_the_swath_of_the_best_scenes_keeps_its_own():
+    places = np.full((22, 100), 0.3)
+    places[:10, 75:], places[10:20, :75], places[20:] = np.nan, np.nan, 0.8
+    places[20:, 75:] = np.nan
+    assert find_clear(places, np.zeros(22, int)).tolist() == [True] * 20 + [False] * 2
