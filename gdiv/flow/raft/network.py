@@ -329,10 +329,16 @@ class _Residual(nn.Module):
             nn.ReLU(inplace=True),
         )
         same = inputs == outputs and stride == 1
-        self.skip = nn.Identity() if same else nn.Conv2d(inputs, outputs, 1, stride)
+        # On processors with AVX-512, oneDNN crashes in the gradient of a strided 1 x 1 convolution
+        # whose channels do not fill a register of 16. Thinning the pixels first is equivalent.
+        self.thinning = stride if inputs < 16 else 1
+        self.skip = (
+            nn.Identity() if same else nn.Conv2d(inputs, outputs, 1, stride // self.thinning)
+        )
 
     def forward(self, x: torch.Tensor) -> torch.Tensor:
-        return (self.skip(x) + self.body(x)).relu_()
+        thinned = x[..., :: self.thinning, :: self.thinning]
+        return (self.skip(thinned) + self.body(x)).relu_()
 
 
 class CostVolume:
