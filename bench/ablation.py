@@ -1,114 +1,109 @@
-"""Switch each rule of the stack in turn, beside the scatter that seeds and crops cause.
+"""Switch each rule of the stack off in turn, beside the scatter that seeds and crops cause.
 
-`python bench/ablation.py` needs the real scenes and the two synthetic sets in `--data`. It takes
-15 minutes on two cores, or an hour with `--all`. It resumes as long as the code is unchanged.
+`python bench/ablation.py` needs the real scenes and the synthetic sets in `--data`. It takes about
+15 minutes on two cores, and resumes as long as the code is unchanged.
 """
 
 import argparse
-import importlib
-import sys
 import warnings
-from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
-from dataclasses import asdict, replace
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from types import ModuleType
+from typing import Any
 
 import numpy as np
-import pandas as pd
-import xarray as xr
+from method_rows import ROOT
+from stack_cases import Score, open_case
 
-import gdiv
 from gdiv.base.files import read_record, write_json
 from gdiv.velocity.stack.checkpoints import hash_code
 from gdiv.velocity.stack.product import solve_with
 from gdiv.velocity.stack.settings import Settings
 
-__all__ = ["main", "tabulate"]
+__all__ = ["RULES", "main", "summarise"]
 
-ROOT = Path(__file__).parents[1]
-#: Cases of each set in which the rules act; the real ones have a table of references.
-REAL = {"rhone": "swiss/rhone-gps.csv", "ischmeer": "more-ice/millan/ischmeer.csv"}
-WORLD = ("icecap", "icefall", "shelf", "shrunk", "stream", "newdem")
-CHANGING = ("surge", "slow", "fast", "lake", "narrow", "landsat15")
+RHONE, ISCHMEER = "real/rhone", "real/ischmeer"
+LATE = "archive/slow late"
+ALLALIN, STEEP = "real/allalin-landsat", "world/steep icefall"
+#: Cases of `stack_cases.py` in which each rule acts.
+RULES = {
+    "edges": [LATE, RHONE, "changing/lake"],
+    "clear_scenes": [LATE, "archive/arctic"],
+    "one_orbit": [LATE, "archive/arctic"],
+    "short_pairs": [ISCHMEER, STEEP],
+    "season_control": [LATE, ISCHMEER],
+    "disputes": [ISCHMEER, STEEP],
+    "earned_weight": [ISCHMEER, STEEP],
+    "icefalls": ["real/everest-hillshades", ISCHMEER],
+    "slow_edges": [ALLALIN, "world/shrunk"],
+    "counterflow": [ALLALIN, "world/shrunk"],
+    "rims": [RHONE, "world/aletsch"],
+    "lakes": ["changing/lake"],
+    "neighbours": ["world/offset"],
+    "margins": ["world/shrunk"],
+    "stripes": [LATE],
+    "warm_start": ["changing/narrow"],
+    "restored_speed": ["changing/narrow"],
+    "view_maps": [LATE],
+    "wall_drift": [RHONE, ISCHMEER],
+    "events": ["changing/surge"],
+}
 #: Seeds of the pairs with which the default is repeated; real scenes lose as many rows and columns.
 REPEATS = {f"seed {seed}": Settings(seed=seed) for seed in range(3)}
-#: Speed from which a cell of Millan et al. (2022) counts, m/yr; slower ones are mostly noise.
-FAST = 40
-Scorer = Callable[[xr.Dataset], float]
+#: Scores of one case, by variant.
+Scores = dict[str, list[float]]
 
 
-def _load_set(data: Path, name: str) -> ModuleType:
-    sys.path.append(str(data / "more-ice"))
-    return importlib.import_module(name)
-
-
-def _open_case(data: Path, name: str) -> tuple[xr.Dataset, Scorer]:
-    """Open the cube of a case, and give the function that measures the error of a result."""
-    swiss = str(data / "swiss")
-    if name in REAL:
-        checks, path = _load_set(data, "real_checks"), data / REAL[name]
-        places = pd.read_csv(path)
-        fast = places[np.hypot(places.vx, places.vy) > FAST]
-        places = checks.read_sites(path) if "lon" in places else fast
-        cube = gdiv.open_stack(data / Path(REAL[name]).parts[0] / name).load()
-        return cube, lambda found: checks.compare(found, places).error
-    changing = _load_set(data, "changing_ice")
-    if case := changing.CASES.get(name):
-        cube = changing.render(case, swiss)
-        return cube, lambda found: changing.score(case, cube, found)["annual"]
-    world = _load_set(data, "world_ice")
-    glacier, cube = world.render(name, swiss, 0, data / "real" / "narrow-warped")
-    if np.any(glacier.relief_step):
-        cube.coords["terrain"] = "scene", world.in_years(cube.time) > np.mean(glacier.years) + 0.6
-    no_peers = np.zeros((2, 2, *cube.glacier.shape))
-    return cube, lambda found: world.score(glacier, cube, found, no_peers)["mean"]
-
-
-def _score_case(data: Path, variants: dict[str, Settings], name: str) -> dict[str, float]:
+def _score_case(data: Path, rules: dict[str, list[str]], name: str) -> Scores:
     warnings.simplefilter("ignore")
     path = ROOT / "runs" / "ablation" / hash_code()[:12] / f"{name}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
-    errors = read_record(path)
-    cube, score = _open_case(data, name)
-    for variant in sorted(variants.keys() - errors.keys()):
-        crop = slice(variants[variant].seed if name in REAL else 0, None)
-        errors[variant] = float(score(solve_with(cube.isel(x=crop, y=crop), variants[variant])))
-        write_json(path, errors)
-    print(f"{name} is scored", flush=True)
-    return {variant: errors[variant] for variant in variants}
+    scores = read_record(path)
+    switches: dict[str, Any] = {rule: {rule: False} for rule in rules if name in rules[rule]}
+    variants = REPEATS | {rule: replace(Settings(), **off) for rule, off in switches.items()}
+    if missing := sorted(variants.keys() - scores.keys()):
+        cube, score = open_case(data, name)
+    for variant in missing:
+        settings = variants[variant]
+        crop = slice(settings.seed if name.startswith("real") else 0, None)
+        scores[variant] = list(map(float, score(solve_with(cube.isel(x=crop, y=crop), settings))))
+        write_json(path, scores)
+        print(name, variant, np.round(scores[variant], 1), flush=True)
+    return scores
 
 
-def tabulate(errors: pd.DataFrame) -> pd.DataFrame:
-    """Turn errors (variants, cases) into changes, %, below the range of the repeated default."""
-    changes = 100 * (errors / errors.loc["seed 0"] - 1)
-    changes["mean"] = changes.mean(axis=1)
-    repeats = changes.loc[list(REPEATS)]
-    scatter = (repeats.max() - repeats.min()).to_frame("scatter").T
-    return pd.concat([scatter, changes.drop(index=list(REPEATS))])
+def summarise(rule: str, cases: dict[str, Scores]) -> dict[str, Any]:
+    """Average each score over some cases: with the rule, its range over the seeds, and without."""
+    variants = [*REPEATS, rule]
+    values = np.array([[each[variant] for variant in variants] for each in cases.values()], float)
+    *repeats, without = np.nanmean(values, 0)
+    columns = zip(np.mean(repeats, 0), np.ptp(repeats, 0), without, strict=True)
+    return {"cases": list(cases)} | {
+        name: dict(zip(("with", "scatter", "without"), np.round(each, 2).tolist(), strict=True))
+        for name, each in zip(Score._fields, columns, strict=True)
+    }
 
 
 def main() -> None:
     """Run the command line."""
-    switches = {name: on for name, on in asdict(Settings()).items() if isinstance(on, bool)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--data", type=Path, default=ROOT.parent / "shared")
-    parser.add_argument("--rules", nargs="+", choices=list(switches), default=list(switches))
-    parser.add_argument("--all", action="store_true", help="use every synthetic case")
+    parser.add_argument("--rules", nargs="+", choices=list(RULES), default=list(RULES))
+    parser.add_argument(
+        "--cases", nargs="+", metavar="KIND/NAME", help="instead of each rule's own"
+    )
     arguments = parser.parse_args()
-    data = arguments.data
-    if not (data / "more-ice").is_dir():
-        parser.error(f"{data} has no folder more-ice; name the folder of the cases with --data")
-    cases = [*REAL, *CHANGING, *WORLD]
-    if arguments.all:
-        cases = [*REAL, *_load_set(data, "changing_ice").CASES, *_load_set(data, "world_ice").CASES]
-    switched = {name: replace(Settings(), **{name: not switches[name]}) for name in arguments.rules}
+    if not (arguments.data / "more-ice").is_dir():
+        parser.error(f"{arguments.data} has no folder more-ice; name that of the cases with --data")
+    rules = {rule: arguments.cases or RULES[rule] for rule in arguments.rules}
+    names = list(dict.fromkeys(name for cases in rules.values() for name in cases))
     with ProcessPoolExecutor(2) as pool:
-        scores = pool.map(partial(_score_case, data, REPEATS | switched), cases)
-        errors = pd.DataFrame(dict(zip(cases, scores, strict=True)))
-    print("change of the error when a rule is switched, %")
-    print(tabulate(errors).to_string(float_format="{:+.0f}".format))
+        found = pool.map(partial(_score_case, arguments.data, rules), names)
+        scores = dict(zip(names, found, strict=True))
+    table = {rule: summarise(rule, {n: scores[n] for n in cases}) for rule, cases in rules.items()}
+    for rule, row in table.items():
+        print(rule, row)
 
 
 if __name__ == "__main__":
