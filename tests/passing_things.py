@@ -30,7 +30,7 @@ def with_shadow(cube):
 
 
 def with_front(cube, start, rate):
-    """Dark, still rock replaces the ice from the east; the front retreats by pixels a year."""
+    """Dark rock replaces the ice from the east; the front retreats by pixels a year."""
     rows, columns = np.indices(cube.glacier.shape)
     years = (cube.time - cube.time[0]).dt.days.values[:, None, None] / 365.25
     is_rock = expit(2 * (columns + ragged_line(len(rows))[rows] - start + rate * years))
