@@ -66,7 +66,7 @@ def find_useless(scenes: pd.DataFrame, is_classified: bool, max_scenes: int) -> 
     clear = scenes.clear if is_classified else 1 - scenes.cloud_cover.fillna(0) / 100
     worth = clear * (COVERED + (1 - COVERED) * scenes.get("bare", 1))
     if "orbit" in scenes:
-        worth *= np.where(scenes.orbit == _best_orbit(scenes, worth, max_scenes), 1, OTHER_ORBIT)
+        worth *= np.where(_in_best_orbit(scenes, worth, max_scenes), 1, OTHER_ORBIT)
     # A fixed shuffle, so that equal scenes are not all taken from the start of a season.
     shuffled = worth[scenes.id.map(hash_parts).sort_values().index]
     ranks = shuffled.groupby(scenes.season_year).rank(method="first", ascending=False)
@@ -79,11 +79,12 @@ def find_useless(scenes: pd.DataFrame, is_classified: bool, max_scenes: int) -> 
     return reasons
 
 
-def _best_orbit(scenes: pd.DataFrame, worth: pd.Series, max_scenes: int) -> object:
-    """Find the orbit whose best scenes of each season are worth most."""
-    ranks = worth.groupby([scenes.orbit, scenes.season_year]).rank(method="first", ascending=False)
-    totals = worth.where(ranks <= max_scenes).groupby(scenes.orbit).sum()
-    return totals.idxmax() if len(totals) else None
+def _in_best_orbit(scenes: pd.DataFrame, worth: pd.Series, max_scenes: int) -> Any:
+    """Find the orbit whose best scenes of each season are worth most; unknown ones count as one."""
+    orbits, _ = pd.factorize(scenes.orbit, use_na_sentinel=False)
+    ranks = worth.groupby([orbits, scenes.season_year]).rank(method="first", ascending=False)
+    totals = np.bincount(orbits, worth.where(ranks <= max_scenes).fillna(0), minlength=1)
+    return orbits == totals.argmax()
 
 
 def further_assets(source: Source) -> dict[str, str]:
