@@ -21,7 +21,7 @@ def ragged_line(length, seed=5):
 
 
 def with_shadow(cube):
-    """The shadow of a jagged ridge crosses the ice in each autumn, by nearly a pixel a day."""
+    """The shadow of a jagged ridge crosses the ice in each autumn, by nearly one pixel per day."""
     rows, columns = np.indices(cube.glacier.shape)
     ridge = ragged_line(cube.sizes["x"])[columns]
     days = cube.time.dt.dayofyear.values[:, None, None] - 215
