@@ -32,7 +32,7 @@ FACTORS = {
 
 
 @dataclass(frozen=True)
-class Errors:
+class Scales:
     """Scales of the parts of the error."""
 
     #: Weight of the prior at which these factors hold. Images that ask for less, as real ones do,
@@ -64,7 +64,7 @@ class Errors:
     suspect: float = 6.0
 
 
-ERRORS = Errors()
+ERRORS = Scales()
 
 
 def variance_parts(

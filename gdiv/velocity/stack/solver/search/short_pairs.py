@@ -24,8 +24,8 @@ from gdiv.velocity.stack.solver.support import SUPPORT, WINDOW_AREA, Support
 class Contest:
     """Limits of the contest between two lag classes."""
 
-    # Weight of the support between years. A shadow has only about half of its support there,
-    # since the days and the weather differ.
+    # Weight of the support between years. It is above one, since other days and weather weaken a
+    # shadow there; the value is a guess.
     recurring: float = 2.0
     close: float = 0.5  # part of the winner's support from which the loser disputes it
     hole: float = 24.0  # sigma of the majority that decides where no pairs do, pixels
