@@ -187,13 +187,13 @@ def _run_stages(
     report("searching")
     early = [pair for pair in pairs if pair.lag <= stack.main[-1].lag]
     found = find_start(stack, state.registered, early, plan.reach, REACH.pairs[0])
-    state = converge(start_from(state, found), early, ROUGH)
+    state = converge(start_from(state, found.velocity), early, ROUGH)
 
     # 3. The scenes are now registered well enough to show faint texture.
     report("searching again")
     reach = adapted(plan.reach, stack, state.velocity, limit)
     found = find_start(stack, state.registered, pairs, reach, REACH.pairs[1])
-    state = start_from(state, found, at_most(early, REACH.pairs[0]))
+    state = start_from(state, found.velocity, at_most(early, REACH.pairs[0]))
 
     # 4. The margins are judged against the inner ice, which needs one step to be precise.
     report("solving")

@@ -29,8 +29,6 @@ class Settings:
     slow_edges: bool = True
     #: Widen the errors where moving ice loses its texture (`errors/icefalls.py`).
     icefalls: bool = True
-    #: Weigh short pairs more where they have won the search (`solver/fitting.py`).
-    earned_weight: bool = True
     #: Flag the ice on which lag classes contradict each other (`solver/search/short_pairs.py`).
     disputes: bool = True
     #: Solve moving ice beside the outline too (`solver/search/neighbours.py`).

@@ -51,10 +51,6 @@ class Weighing:
     #: Further penalty of the stationary layer on slow ice with stripes, relative to the usual one.
     #: With more, real stationary patterns slow the ice.
     on_stripes: float = 120.0
-    #: Weight of short pairs where they have won the search, and the texture does not last a year.
-    #: Such ice is strained more than the prior expects, which would pull it back. Anywhere else,
-    #: this weight turns their errors into false maxima, as in the middle of the Rhone Glacier.
-    earned: float = 4.0
 
 
 LAGS = Weighing()
@@ -183,7 +179,7 @@ class Scores:
         self.total[pair.lag] += fit.score
         self.count[pair.lag] += 1
 
-    def weights(self, stack: Stack, velocity: Image, local: Image, won: Mask) -> Image:
+    def weights(self, stack: Stack, velocity: Image, local: Image) -> Image:
         """Weigh each lag class, (lags, cells), by the part of its fit that is no chance.
 
         A pair that has lost its texture still correlates by chance, which holds the velocity where
@@ -210,5 +206,4 @@ class Scores:
             between = score[ANNUAL:].max(0).clip(1e-3)
             lasts = 1 / (1 + (within / between) ** 4)
             weights[ANNUAL:] *= lasts
-            weights[:ANNUAL] *= 1 + (LAGS.earned - 1) * (1 - lasts) * won
         return np.where(cells.ice, weights, 1)

@@ -42,7 +42,6 @@ from gdiv.velocity.stack.solver.registration import (
     solve_shifts,
     trend_of,
 )
-from gdiv.velocity.stack.solver.search.reach import Start
 from gdiv.velocity.stack.solver.speed_factor_evidence import Gradient, Nodes, measure_gradient
 from gdiv.velocity.stack.solver.speed_in_time import SpeedFactor
 from gdiv.velocity.stack.solver.stationary_layer import STILL_X, TERMS, Fit
@@ -97,7 +96,6 @@ class Solution:
     at_rest: Mask  # cells of ground on which the scenes are registered; perhaps none
     had_ground: bool  # there was enough stable ground to try
     weights: Image  # (lags, cells) of the last step
-    won: Mask  # cells in which short pairs have won a search
     stiffness: float = 1.0  # factor of the prior on the ice
 
     @cached_property
@@ -236,7 +234,6 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
         at_rest,
         ground is not None,
         weights,
-        np.zeros(cells.count, bool),
     )
 
 
@@ -250,10 +247,9 @@ def _find_rest(stack: Stack, velocity: Image, registration: Registration) -> Mas
     return drift.ground_at_rest(velocity, stable_cells(stack), stack.interval, *trend)
 
 
-def start_from(state: Solution, search: Start, judges: Pairs = ()) -> Solution:
+def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
     """Take the velocity of a search, except where the `judges` favour the present one."""
     stack, cells = state.stack, state.stack.cells
-    found = search.velocity
     flow = cells.smooth(found, STEPS.flow_window)
     start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
     if stack.settings.warm_start and judges:
@@ -263,8 +259,7 @@ def start_from(state: Solution, search: Start, judges: Pairs = ()) -> Solution:
         start = np.where(is_better[:, None], start, state.velocity)
     speed_factor = SpeedFactor.steady(state.speed_factor.timeline, stack.scenes, Nodes(cells, flow))
     velocity = np.where(cells.ice[:, None], start, state.velocity).astype(np.float32)
-    won = (state.won | search.won) & stack.settings.earned_weight
-    return replace(state, velocity=velocity, speed_factor=speed_factor, won=won)
+    return replace(state, velocity=velocity, speed_factor=speed_factor)
 
 
 def with_margins(state: Solution) -> Solution:
@@ -288,9 +283,7 @@ def take_step(
     evidence = _gather(state, pairs, registers, varies)
     has_ground = bool(state.still_ground.any())
     nearby = state.prior.local_speed(state.velocity, 0.0)
-    state = replace(
-        state, weights=evidence.scores.weights(state.stack, state.velocity, nearby, state.won)
-    )
+    state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
     system = System(state, [state.weigh(each, lag) for lag, each in enumerate(evidence.lags)])
     before = state
     state = _improve_velocity(state, system)

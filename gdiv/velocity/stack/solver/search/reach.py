@@ -66,7 +66,6 @@ class Start(NamedTuple):
     """The joined searches of all lag classes, in each cell."""
 
     velocity: Image  # (cells, 2)
-    won: Mask  # by pairs within a season, against those between seasons
     disputed: Mask  # two lag classes contradict each other
 
 
@@ -152,7 +151,7 @@ def find_start(stack: Stack, registered: Scenes, pairs: Pairs, reach: Reach, mos
     """Search at `most` so many pairs per lag class in `reach`, from the longest to the shortest."""
     searcher = Searcher(registered, registered.ice, stack.settings.stationary)
     best = np.zeros((stack.cells.count, 2), np.float32)
-    won, disputed = np.zeros((2, stack.cells.count), bool)
+    disputed = np.zeros(stack.cells.count, bool)
     longer: list[Pair] = []
     for lag, group in searched_pairs(pairs).items():
         if lag not in reach or (longer and not stack.settings.short_pairs):
@@ -168,11 +167,10 @@ def find_start(stack: Stack, registered: Scenes, pairs: Pairs, reach: Reach, mos
             rivals = Proposal(longer, best), Proposal(group, velocity)
             outcome = compare_lags(stack, registered, *rivals)
             velocity = np.where(outcome.taken[:, None], velocity, best)
-            won |= outcome.taken & (longer[0].lag >= ANNUAL)
             disputed |= outcome.disputed
         best = velocity
         longer += group
-    return Start(best, won, disputed)
+    return Start(best, disputed)
 
 
 def to_cells(velocity: Image, known: Mask, cells: Cells) -> Image:
