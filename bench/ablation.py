@@ -1,7 +1,8 @@
 """Switch each rule of the stack off in turn, beside the scatter that seeds and crops cause.
 
 `python bench/ablation.py` needs the real scenes and the synthetic sets in `--data`. It takes about
-15 minutes on two cores, and resumes as long as the code is unchanged.
+15 minutes on two cores, and resumes as long as the code is unchanged. Only a run of all rules on
+their own cases is published.
 """
 
 import argparse
@@ -23,6 +24,7 @@ from gdiv.velocity.stack.settings import Settings
 
 __all__ = ["RULES", "main", "summarise"]
 
+TARGET = ROOT / "results" / "published" / "bench-rules.json"
 RHONE, ISCHMEER = "real/rhone", "real/ischmeer"
 LATE = "archive/slow late"
 ALLALIN, STEEP = "real/allalin-landsat", "world/steep icefall"
@@ -32,20 +34,19 @@ RULES = {
     "clear_scenes": [LATE, "archive/arctic"],
     "one_orbit": [LATE, "archive/arctic"],
     "short_pairs": [ISCHMEER, STEEP],
-    "season_control": [LATE, ISCHMEER],
+    "season_control": [LATE, RHONE, ISCHMEER],
     "disputes": [ISCHMEER, STEEP],
-    "earned_weight": [ISCHMEER, STEEP],
     "icefalls": ["real/everest-hillshades", ISCHMEER],
     "slow_edges": [ALLALIN, "world/shrunk"],
-    "counterflow": [ALLALIN, "world/shrunk"],
+    "counterflow": ["real/forno"],
     "rims": [RHONE, "world/aletsch"],
     "lakes": ["changing/lake"],
-    "neighbours": ["world/offset"],
+    "neighbours": ["world/half"],
     "margins": ["world/shrunk"],
-    "stripes": [LATE],
+    "stripes": [LATE, "changing/slow"],
     "warm_start": ["changing/narrow"],
     "restored_speed": ["changing/narrow"],
-    "view_maps": [LATE],
+    "view_maps": [LATE, "archive/arctic", RHONE],
     "wall_drift": [RHONE, ISCHMEER],
     "events": ["changing/surge"],
 }
@@ -77,7 +78,7 @@ def summarise(rule: str, cases: dict[str, Scores]) -> dict[str, Any]:
     """Average each score over some cases: with the rule, its range over the seeds, and without."""
     variants = [*REPEATS, rule]
     values = np.array([[each[variant] for variant in variants] for each in cases.values()], float)
-    *repeats, without = np.nanmean(values, 0)
+    *repeats, without = np.ma.masked_invalid(values).mean(0).filled(np.nan)
     columns = zip(np.mean(repeats, 0), np.ptp(repeats, 0), without, strict=True)
     return {"cases": list(cases)} | {
         name: dict(zip(("with", "scatter", "without"), np.round(each, 2).tolist(), strict=True))
@@ -104,6 +105,8 @@ def main() -> None:
     table = {rule: summarise(rule, {n: scores[n] for n in cases}) for rule, cases in rules.items()}
     for rule, row in table.items():
         print(rule, row)
+    if rules == RULES:
+        write_json(TARGET, table)
 
 
 if __name__ == "__main__":

@@ -28,12 +28,15 @@ REAL = {
     "ischmeer": ("more-ice", "more-ice/millan/ischmeer.csv"),
     "allalin-landsat": ("far-ice", "far-ice/allalin-landsat/reference.csv"),
     "everest-hillshades": ("far-ice", ""),
+    "forno": ("swiss", ""),
 }
 #: Speed from which a cell of that peer counts, m/yr; slower ones are mostly noise.
 FAST = 40
 #: Window of the Khumbu icefall, and a speed that it certainly exceeds, m/yr (Altena and Kääb 2020).
 ICEFALL = {"x": slice(487150, 487450), "y": slice(3096850, 3096550)}
 ICEFALL_SPEED = 200
+#: Rows of Forno's snout, which flows to the north.
+SNOUT = {"y": slice(0, 60)}
 #: Seed of the imitated archive, and the first day of its late season.
 ARCHIVE_SEED, LATE = 1, "08-15"
 
@@ -69,7 +72,7 @@ def _real(data: Path, name: str) -> Case:
     folder, reference = REAL[name]
     cube = gdiv.open_stack(data / folder / name).load()
     if not reference:
-        return Case(cube, _score_icefall)
+        return Case(cube, _score_snout if name == "forno" else _score_icefall)
     checks, places = _load(data, "more-ice", "real_checks"), pd.read_csv(data / reference)
     if "lon" in places:
         places = checks.read_sites(data / reference)
@@ -85,11 +88,19 @@ def _real(data: Path, name: str) -> Case:
 
 def _score_icefall(found: xr.Dataset) -> Score:
     fall = found.sel(ICEFALL)
-    is_flagged = fall["flags"] != 0
-    is_slow = fall.v + 3 * fall.v_error < ICEFALL_SPEED
-    return Score(
-        np.nan, 100 * float((is_slow & ~is_flagged).mean()), 100 * float(is_flagged.mean())
-    )
+    return _score_window(fall, fall.v + 3 * fall.v_error < ICEFALL_SPEED)
+
+
+def _score_snout(found: xr.Dataset) -> Score:
+    snout = found.isel(SNOUT)
+    return _score_window(snout, snout.vy + 3 * snout.vy_error < 0)
+
+
+def _score_window(found: xr.Dataset, is_wrong: xr.DataArray) -> Score:
+    """Score ice without a reference, of which only a bound is known."""
+    ice = found.v.notnull().values
+    is_flagged = found["flags"].values[ice] != 0
+    return Score(np.nan, 100 * np.mean(is_wrong.values[ice] & ~is_flagged), 100 * is_flagged.mean())
 
 
 def _changing(data: Path, name: str) -> Case:

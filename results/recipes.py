@@ -67,6 +67,12 @@ RECIPES = {
         f"{MAPPING} {TONGUES} gdiv/validation/stake*.py bench/stack*.py bench/large/valleys.py",
         "swiss more-ice",
     ),
+    "rules": Recipe(
+        ["python bench/ablation.py"],
+        "bench-rules.json",
+        f"{MAPPING} bench/ablation.py bench/stack_cases.py",
+        "swiss more-ice far-ice archive",
+    ),
     "change": Recipe(
         ["make .venv/ticoi", "python bench/change.py"],
         "bench-change.json",

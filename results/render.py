@@ -18,7 +18,7 @@ from findings import format_findings
 from launch_links import format_launch_links, read_origin
 from paper_page import paper_page
 from real_tables import chain_table
-from stack_tables import stack_blocks
+from stack_tables import rules_table, stack_blocks
 from tables import demo_cost, demo_table
 
 from gdiv import load_published
@@ -37,7 +37,8 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
     variants = ["clear pairs", "composites"]
     return {
         README: {"findings": format_findings("docs/"), "costs": demo_cost(load_published("costs"))},
-        DOCS / "stack.md": stack_blocks(stack),
+        DOCS / "stack.md": stack_blocks(stack)
+        | {"rules": rules_table(load_published("bench-rules"))},
         DOCS / "change.md": stack_blocks(stack) | change_blocks(load_published("bench-change")),
         RESULTS_FOLDER / "networks.md": {
             "real": chain_table(

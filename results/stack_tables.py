@@ -1,5 +1,6 @@
 """Text and tables of the stack, from the results of `bench/stack.py`."""
 
+import math
 from collections.abc import Mapping
 from typing import Any
 
@@ -8,7 +9,7 @@ from published_values import format_interval, format_table
 
 from gdiv.study.published import stack_finding
 
-__all__ = ["GLACIERS", "stack_blocks"]
+__all__ = ["GLACIERS", "rules_table", "stack_blocks"]
 
 Published = Mapping[str, Any]
 GLACIERS = {
@@ -119,6 +120,31 @@ def _ablation(stack: Published) -> list[str]:
         for name, gps in stack["gps"].items()
     ]
     return format_table(heads, rows)
+
+
+def rules_table(rules: Published) -> str:
+    """Table of the results of `bench/ablation.py`."""
+    heads = ("rule", "cases", "error, % of the speed", "silent, %", "flagged, %")
+    rows = [
+        (
+            f"`{rule}`",
+            ", ".join(map(_name_case, row["cases"])),
+            *(_with_and_without(row[score]) for score in ("error", "silent", "flagged")),
+        )
+        for rule, row in rules.items()
+    ]
+    return "\n".join(format_table(heads, rows))
+
+
+def _name_case(case: str) -> str:
+    kind, _, name = case.partition("/")
+    return name.split("-")[0].title() if kind == "real" else name
+
+
+def _with_and_without(score: Published) -> str:
+    if math.isnan(score["with"]):  # no case has a reference
+        return ""
+    return f"{score['with']:.1f} ({score['scatter']:.1f}) → {score['without']:.1f}"
 
 
 def _time(stack: Published) -> list[str]:
