@@ -83,6 +83,7 @@ def summarise(rule: str, cases: dict[str, Scores]) -> dict[str, Any]:
     return {"cases": list(cases)} | {
         name: dict(zip(("with", "scatter", "without"), np.round(each, 2).tolist(), strict=True))
         for name, each in zip(Score._fields, columns, strict=True)
+        if np.isfinite(each).all()  # a case without a reference has no error
     }
 
 

@@ -1,6 +1,5 @@
 """Text and tables of the stack, from the results of `bench/stack.py`."""
 
-import math
 from collections.abc import Mapping
 from typing import Any
 
@@ -124,12 +123,13 @@ def _ablation(stack: Published) -> list[str]:
 
 def rules_table(rules: Published) -> str:
     """Table of the results of `bench/ablation.py`."""
+    scores = ("error", "silent", "flagged")
     heads = ("rule", "cases", "error, % of the speed", "silent, %", "flagged, %")
     rows = [
         (
             f"`{rule}`",
             ", ".join(map(_name_case, row["cases"])),
-            *(_with_and_without(row[score]) for score in ("error", "silent", "flagged")),
+            *(_with_and_without(row[score]) if score in row else "" for score in scores),
         )
         for rule, row in rules.items()
     ]
@@ -142,8 +142,6 @@ def _name_case(case: str) -> str:
 
 
 def _with_and_without(score: Published) -> str:
-    if math.isnan(score["with"]):  # no case has a reference
-        return ""
     return f"{score['with']:.1f} ({score['scatter']:.1f}) → {score['without']:.1f}"
 
 
