@@ -26,7 +26,7 @@ from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.inverse_search import to_bytes
 from gdiv.flow.matchers.correlation import correlate_chips
 from gdiv.flow.matchers.raft import shipped_network
-from gdiv.flow.raft.network import predict_flow
+from gdiv.flow.raft.prediction import predict_flow
 from gdiv.flow.registry import matcher_label
 from gdiv.images.arrays import Component, Flow, Image
 from gdiv.images.contrast import local_contrast

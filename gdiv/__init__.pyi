@@ -5,7 +5,7 @@ from .catalog import load_catalog as load_catalog
 from .figures.scenes import draw_outline as draw_outline
 from .flow.matching import match_images as match_images
 from .flow.raft.checkpoints import load_weights as load_weights, save_weights as save_weights
-from .flow.raft.network import predict_flow as predict_flow
+from .flow.raft.prediction import predict_flow as predict_flow
 from .flow.registry import (
     Matcher as Matcher,
     list_matchers as list_matchers,

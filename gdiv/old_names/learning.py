@@ -7,8 +7,9 @@ from functools import partial
 import torch
 
 from gdiv.flow.blocks import predict_in_blocks
-from gdiv.flow.raft import network as update
-from gdiv.flow.raft.network import Raft, predict_flow
+from gdiv.flow.raft import update
+from gdiv.flow.raft.network import Raft
+from gdiv.flow.raft.prediction import predict_flow
 from gdiv.flow.training.tiles import Tile, list_tiles
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.tensors import pixel_grid, sample, stays_inside

@@ -28,7 +28,8 @@ from tqdm import tqdm
 from gdiv.base.files import write_json
 from gdiv.base.installation import code_hash
 from gdiv.flow.raft.checkpoints import load_weights, save_weights
-from gdiv.flow.raft.network import PRESETS, Raft
+from gdiv.flow.raft.config import PRESETS
+from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.device import choose_device, device_name, supports_bfloat16, synchronise
 from gdiv.flow.training.loop import TrainConfig, sequence_loss, train_network
 from gdiv.pretraining.sources import Sources, held_out

@@ -26,7 +26,8 @@ from tqdm import tqdm
 from gdiv.base.files import replacing
 from gdiv.base.installation import code_hash
 from gdiv.flow.raft.checkpoints import SHIPPED, load_weights, save_weights, transfer
-from gdiv.flow.raft.network import PRESETS, Raft
+from gdiv.flow.raft.config import PRESETS
+from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.device import choose_device, device_name
 from gdiv.flow.training.loop import TrainConfig, train_network
 from gdiv.flow.training.samples import prewarp

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from gdiv.flow.raft.checkpoints import load_weights
-from gdiv.flow.raft.network import PRESETS
+from gdiv.flow.raft.config import PRESETS
 from gdiv.pretraining import gpu
 
 

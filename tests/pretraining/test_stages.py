@@ -5,7 +5,7 @@ import hashlib
 import pytest
 
 from gdiv.flow.raft.checkpoints import SHIPPED, load_weights
-from gdiv.flow.raft.network import PRESETS
+from gdiv.flow.raft.config import PRESETS
 from gdiv.flow.training.samples import prewarp
 from gdiv.flow.training.scores import score_network, score_zero_motion
 from gdiv.pretraining import sources, stages

@@ -7,7 +7,7 @@ from velocity_fields import make_pair_table
 
 from gdiv.catalog import Chain, load_catalog
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
-from gdiv.flow.raft.network import predict_flow
+from gdiv.flow.raft.prediction import predict_flow
 from gdiv.flow.training.recipe import new_network
 from gdiv.images.contrast import sobel_gradient
 from gdiv.images.textures import fractal_texture

@@ -39,7 +39,7 @@ class RaftAlone:
         """
         with requires("train", "RAFT"):
             from gdiv.flow.raft.checkpoints import load_weights
-            from gdiv.flow.raft.network import predict_flow
+            from gdiv.flow.raft.prediction import predict_flow
         if isinstance(network, str | Path):
             network, _ = load_weights(Path(network))
         if stationary is not None:

@@ -17,7 +17,8 @@ from safetensors.torch import save
 from gdiv.base.files import free_name, hash_parts, replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.flow.precision import torch_in_float32
-from gdiv.flow.raft.network import Raft, RaftConfig
+from gdiv.flow.raft.config import RaftConfig
+from gdiv.flow.raft.network import Raft
 
 #: The weights shipped with gdiv; those of the other presets are in the same folder.
 SHIPPED = Path(__file__).parent / "weights" / "gdiv.safetensors"

@@ -43,7 +43,8 @@ from gdiv.flow.horn_schunck.search import chip_correlation
 from gdiv.flow.horn_schunck.settings import DEFAULT, Settings
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.horn_schunck.start import FinestLevel
-from gdiv.flow.raft.network import Raft, predict_flow
+from gdiv.flow.raft.network import Raft
+from gdiv.flow.raft.prediction import predict_flow
 from gdiv.images.arrays import Component, Flow, Image, Layers, Mask
 from gdiv.images.contrast import gaussian_blur, local_contrast
 from gdiv.images.sampling import compose_flows

@@ -31,7 +31,8 @@ from gdiv.flow.raft.checkpoints import (
     round_moments,
     save_state,
 )
-from gdiv.flow.raft.network import Raft, RaftConfig
+from gdiv.flow.raft.config import RaftConfig
+from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.device import supports_bfloat16
 from gdiv.flow.training.scores import Network, Sample, score_network
 from gdiv.images.tensors import stays_inside

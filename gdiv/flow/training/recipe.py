@@ -2,7 +2,8 @@
 
 import torch
 
-from gdiv.flow.raft.network import PRESETS, Raft
+from gdiv.flow.raft.config import PRESETS
+from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.loop import TrainConfig
 
 #: Largest learning rate of each preset, chosen on synthetic twins.
@@ -17,7 +18,7 @@ def new_network(preset: str, seed: int = 0) -> Raft:
     Parameters
     ----------
     preset : {"small", "pixels", "gdiv", "paper"}
-        Sizes of the network, from `gdiv.flow.raft.network.PRESETS`.
+        Sizes of the network, from `gdiv.flow.raft.config.PRESETS`.
     seed : int, optional
         Seed of the weights; other random numbers are not affected.
 

@@ -7,7 +7,7 @@ from texture_pairs import shift_texture
 
 from gdiv.flow.matchers.raft_alone import MATCHER
 from gdiv.flow.raft.checkpoints import load_weights, save_weights
-from gdiv.flow.raft.network import predict_flow
+from gdiv.flow.raft.prediction import predict_flow
 
 
 def test_the_flow_is_that_of_the_shipped_or_the_given_network(tmp_path):

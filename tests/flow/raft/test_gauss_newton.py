@@ -6,17 +6,19 @@ import numpy as np
 import torch
 from small_networks import make_renderer
 
-from gdiv.flow.raft import network as raft
+from gdiv.flow.raft.config import PRESETS
+from gdiv.flow.raft.network import Raft
+from gdiv.flow.raft.prediction import predict_flow
 
 
 def test_an_untrained_network_recovers_small_motion():
     """Gauss-Newton steps from zero motion need no training."""
     torch.manual_seed(0)
-    network = raft.Raft(replace(raft.PRESETS["gdiv"], first_flow=False)).eval()
+    network = Raft(replace(PRESETS["gdiv"], first_flow=False)).eval()
     # Near the frame, the secondary shows texture that the reference does not contain.
     inner = (slice(None), slice(16, -16), slice(16, -16))
     ratios = [
-        np.hypot(*(raft.predict_flow(network, *pair) - flow)[inner]).mean()
+        np.hypot(*(predict_flow(network, *pair) - flow)[inner]).mean()
         / np.hypot(*flow[inner]).mean()
         for pair, flow in make_renderer(128, reach=2).samples(12)
     ]

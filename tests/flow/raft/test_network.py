@@ -7,8 +7,13 @@ import pytest
 import torch
 from small_networks import TINY, make_network, make_renderer
 
-from gdiv.flow.raft import checkpoints, network as raft
-from gdiv.flow.raft.network import CostVolume, Encoder, Update, Upsampling
+from gdiv.flow.raft import checkpoints
+from gdiv.flow.raft.config import PRESETS, RaftConfig
+from gdiv.flow.raft.encoders import Encoder
+from gdiv.flow.raft.nearby_costs import CostVolume
+from gdiv.flow.raft.network import Raft
+from gdiv.flow.raft.prediction import predict_flow
+from gdiv.flow.raft.update import Update, Upsampling
 from gdiv.flow.training import tiles
 from gdiv.flow.training.loop import sequence_loss
 from gdiv.flow.training.samples import Samples
@@ -16,10 +21,10 @@ from gdiv.flow.training.scores import score_network
 
 
 @pytest.mark.parametrize("shape", [(64, 64), (70, 93), (33, 128)])
-@pytest.mark.parametrize("preset", raft.PRESETS)
+@pytest.mark.parametrize("preset", PRESETS)
 def test_the_flow_has_the_size_of_the_images(preset, shape):
     torch.manual_seed(0)
-    network = raft.Raft(raft.PRESETS[preset]).eval()
+    network = Raft(PRESETS[preset]).eval()
     images = torch.randn(2, 1, network.config.channels, *shape)
     with torch.inference_mode():
         (flow,) = network(*images, iterations=1)
@@ -28,7 +33,7 @@ def test_the_flow_has_the_size_of_the_images(preset, shape):
 
 
 def test_the_paper_preset_has_the_size_of_the_paper():
-    network = raft.Raft(raft.PRESETS["paper"])
+    network = Raft(PRESETS["paper"])
     assert sum(p.numel() for p in network.parameters()) == pytest.approx(5.3e6, rel=0.02)
 
 
@@ -36,8 +41,8 @@ def test_padding_affects_nearby_pixels_only():
     """Widths that are not a multiple of a cell are padded with no data."""
     network, _ = checkpoints.load_weights()
     for pair, _ in make_renderer(120).samples(6):
-        whole = raft.predict_flow(network, *pair)
-        cut = raft.predict_flow(network, *pair[:, :117, :115])
+        whole = predict_flow(network, *pair)
+        cut = predict_flow(network, *pair[:, :117, :115])
         assert cut.shape == (2, 117, 115)
         assert np.abs(whole[:, :60, :60] - cut[:, :60, :60]).max() < 0.05
 
@@ -49,16 +54,16 @@ def test_images_with_several_bands_are_learned_and_predicted():
     whole = np.ones((64, 64), bool)
     samples = Samples(images, [(0, 1)], flow[None], [tiles.Tile(0, 0, 0, 0, "train")], 64)
     assert samples[0][0].shape == (6, 64, 64) and np.array_equal(samples[0][0][3:], images[1])
-    network = raft.Raft(replace(TINY, channels=3))
+    network = Raft(replace(TINY, channels=3))
     assert np.isfinite(score_network(network, [samples[0]]))
-    assert raft.predict_flow(network, *images)[:, whole].shape == (2, 64 * 64)
+    assert predict_flow(network, *images)[:, whole].shape == (2, 64 * 64)
 
 
 @pytest.mark.parametrize("shape", [(3, 64, 64), (64, 64, 3), (2, 1, 64, 64)])
 def test_images_with_other_bands_raise_an_error(shape):
     image = np.zeros(shape, np.float32)
     with pytest.raises(ValueError, match=r"takes images \(1, H, W\), got shape"):
-        raft.predict_flow(make_network(), image, image)
+        predict_flow(make_network(), image, image)
 
 
 def test_contrast_and_steps_do_not_depend_on_autocast():
@@ -85,9 +90,9 @@ def test_fill_values_count_as_no_data():
     masked = np.ma.array(pair.astype(np.int32), mask=filled > 1e15)
     void = pair.copy()
     void[:, :10] = np.nan
-    expected = raft.predict_flow(make_network(), *void)
-    assert np.array_equal(raft.predict_flow(make_network(), *filled), expected)
-    assert np.array_equal(raft.predict_flow(make_network(), *masked), expected)
+    expected = predict_flow(make_network(), *void)
+    assert np.array_equal(predict_flow(make_network(), *filled), expected)
+    assert np.array_equal(predict_flow(make_network(), *masked), expected)
 
 
 def test_the_flow_does_not_depend_on_the_scale_of_brightness():
@@ -95,8 +100,8 @@ def test_the_flow_does_not_depend_on_the_scale_of_brightness():
     network = make_network().eval()
     assert (
         np.abs(
-            raft.predict_flow(network, *pair)
-            - raft.predict_flow(network, 500 * pair[0] + 3000, 0.1 * pair[1])
+            predict_flow(network, *pair)
+            - predict_flow(network, 500 * pair[0] + 3000, 0.1 * pair[1])
         ).max()
         < 1e-2
     )
@@ -108,20 +113,20 @@ def test_missing_data_does_not_affect_other_pixels():
     degraded = pair.copy()
     degraded[1, 40:60, 40:60] = np.nan
     network = checkpoints.load_weights()[0]
-    result = raft.predict_flow(network, *degraded)
+    result = predict_flow(network, *degraded)
     beside = np.ones((96, 96), bool)
     beside[28:72, 28:72] = False
     assert np.isfinite(result).all()
-    assert np.abs(result - raft.predict_flow(network, *pair))[:, beside].mean() < 0.05
+    assert np.abs(result - predict_flow(network, *pair))[:, beside].mean() < 0.05
 
 
 def test_gradients_reach_all_parameters():
     for config in (
         TINY,
-        replace(raft.PRESETS["paper"], features=16, narrow=8, hidden=16, iterations=2),
+        replace(PRESETS["paper"], features=16, narrow=8, hidden=16, iterations=2),
     ):
         torch.manual_seed(0)
-        network = raft.Raft(config).train()
+        network = Raft(config).train()
         pair, flow = make_renderer(difficulty=1).draw(range(2))
         # The flow head starts at zero, which stops the gradients of all layers before it.
         for parameter in network.update.head[-1].parameters():
@@ -140,7 +145,7 @@ def test_gradients_reach_all_parameters():
 
 def test_a_cost_volume_of_limited_reach_has_one_level():
     with pytest.raises(ValueError, match="reach 4 and 2 levels"):
-        raft.Raft(raft.RaftConfig(levels=2))
+        Raft(RaftConfig(levels=2))
 
 
 @pytest.mark.parametrize("stride", [4, 8])

@@ -15,7 +15,7 @@ from safetensors import safe_open
 from safetensors.torch import load_file, save_file
 from small_networks import TINY, make_network, make_renderer
 
-from gdiv.flow.raft import network as raft
+from gdiv.flow.raft.network import Raft
 from gdiv.flow.training import loop as train
 from gdiv.flow.training.loop import sequence_loss
 from gdiv.flow.training.samples import Mixture
@@ -27,7 +27,7 @@ def test_training_overfits_four_tiles(tmp_path):
     samples = make_renderer(64, reach=5, difficulty=0.6).samples(4)
     pair, flow = (torch.from_numpy(np.stack(part)) for part in zip(*samples, strict=True))
     torch.manual_seed(0)
-    network = raft.Raft(replace(TINY, reach=4, radius=2, hidden=32, features=32))
+    network = Raft(replace(TINY, reach=4, radius=2, hidden=32, features=32))
     config = train.TrainConfig(steps=150, batch=4, rate=3e-3, bf16=False, validate_every=150)
     history = train.train_network(
         network, lambda numbers: (pair, flow), samples, config, tmp_path / "s.safetensors"

@@ -1,0 +1,106 @@
+"""The flow between two images of any size, block by block."""
+
+from functools import partial
+
+import numpy as np
+import numpy.typing as npt
+import torch
+
+from gdiv.base.conventions import MAX_BRIGHTNESS
+from gdiv.base.parallel import without_nested_threads
+from gdiv.flow.blocks import predict_in_blocks
+from gdiv.flow.precision import torch_in_float32
+from gdiv.flow.raft.network import Raft
+
+#: Side of the blocks in which images are matched, in pixels. Larger blocks take more memory, and
+#: more time per pixel because they do not fit into the cache.
+BLOCK = 640
+#: Width of the halo of a block, in cells. The flow then agrees with that of the whole image to a
+#: few thousandths of a pixel.
+HALO = 16
+#: The halo of a tile is an eighth of its side, in multiples of this many pixels.
+TILE_HALO = 16
+
+
+@torch.inference_mode()
+@torch_in_float32()
+def predict_flow(
+    network: Raft,
+    reference: npt.NDArray[np.floating],
+    secondary: npt.NDArray[np.floating],
+    tile: int | None = None,
+) -> npt.NDArray[np.float32]:
+    """Predict the displacement between two images.
+
+    Parameters
+    ----------
+    network : Raft
+        Network, on any device. It is evaluated and then returned to its previous mode.
+    reference, secondary : ndarray, shape (H, W) or (C, H, W)
+        Brightness on any scale. NaN and values of 1e15 or more are no data.
+    tile : int, optional
+        Predict overlapping tiles of about this side, in pixels, and keep their centres. Give the
+        side of the training tiles for a network with instance normalisation.
+
+    Returns
+    -------
+    ndarray, shape (2, H, W)
+        Displacement from the reference to the secondary in pixels, along columns and along rows.
+        It is finite everywhere, and arbitrary where an image has no data. For a network that
+        predicts errors, the shape is ``(4, H, W)``, with the logarithm of the scale of each error.
+
+    Raises
+    ------
+    ValueError
+        If the shapes differ, or the images do not have as many bands as the network takes.
+
+    Examples
+    --------
+    A texture that moves three pixels to the right and two up:
+
+    >>> from gdiv.flow.raft.checkpoints import load_weights
+    >>> from gdiv.images.textures import fractal_texture
+    >>> texture = fractal_texture(256, slope=1.3, seed=3)
+    >>> network, card = load_weights()
+    >>> flow = predict_flow(network, texture[40:136, 40:136], texture[42:138, 37:133])
+    >>> flow.shape
+    (2, 96, 96)
+    >>> [round(float(np.median(component))) for component in flow]
+    [3, -2]
+    """
+    numbers = (np.asanyarray(image, np.float32) for image in (reference, secondary))
+    images = np.stack([np.ma.filled(image, np.nan) for image in numbers])
+    channels = network.config.channels
+    if (images.shape[1:-2] or (1,)) != (channels,):
+        raise ValueError(
+            f"the network takes images ({channels}, H, W), got shape {images.shape[1:]}; "
+            f"select its bands, and predict one pair at a time"
+        )
+    images = np.where(np.abs(images) < MAX_BRIGHTNESS, images, np.float32(np.nan))
+    training = network.training
+    predict = partial(_predict_block, network.eval())
+    block, halo = BLOCK, HALO * network.config.stride
+    if tile is not None:
+        halo = TILE_HALO * max(tile // (8 * TILE_HALO), 1)
+        block = max(tile - 2 * halo, TILE_HALO) // 8 * 8
+    torch.get_num_threads()  # the first call of PyTorch in a thread would undo the limit
+    with without_nested_threads():
+        flow = predict_in_blocks(predict, images[0], images[1], block, halo)
+    network.train(training)
+    return flow
+
+
+def _predict_block(
+    network: Raft, reference: npt.NDArray[np.float32], secondary: npt.NDArray[np.float32]
+) -> npt.NDArray[np.float32]:
+    """Flow between two images of at most 1.5 blocks a side, as in `predict_flow`."""
+    device = next(network.parameters()).device
+    height, width = reference.shape[-2:]
+    if np.isnan(reference).all():  # as in most tiles of a masked scene
+        return np.zeros((4 if network.config.errors else 2, height, width), np.float32)
+    pair = (
+        torch.from_numpy(image.reshape(1, -1, height, width)).to(device)
+        for image in (reference, secondary)
+    )
+    flow: npt.NDArray[np.float32] = network(*pair)[-1][0].cpu().numpy()
+    return flow

@@ -1,0 +1,140 @@
+"""The recurrent update of the flow in cells, and its upsampling to pixels."""
+
+import torch
+import torch.nn.functional as F
+from torch import nn
+
+from gdiv.flow.raft.config import RaftConfig
+
+#: Channels of the motion features that hold the flow itself.
+FLOW_CHANNELS = 2
+#: Factor of the upsampling's weights before the softmax, which balances their gradients (Teed and
+#: Deng 2020).
+MASK_SCALE = 0.25
+#: Minimum bilinear weight before the logarithm, so that no combination is excluded.
+MIN_BILINEAR = 0.01
+
+
+class Update(nn.Module):
+    """A convolutional GRU that updates a flow from costs and Gauss-Newton steps."""
+
+    def __init__(self, config: RaftConfig):
+        super().__init__()
+        hidden = config.hidden
+        self.offers = config.steps  # Gauss-Newton steps to choose from
+        narrow, wide = config.cost_layers
+        self.costs = nn.Sequential(
+            nn.Conv2d(config.costs, narrow, 1),
+            nn.ReLU(inplace=True),
+            nn.Conv2d(narrow, wide, 3, padding=1),
+            nn.ReLU(inplace=True),
+        )
+        self.flow = _flow_layers(config)
+        self.motion = nn.Sequential(
+            nn.Conv2d(wide + config.flow_layers[-1], hidden - FLOW_CHANNELS, 3, padding=1),
+            nn.ReLU(inplace=True),
+        )
+        if config.separable:
+            shapes = [((1, 5), (0, 2)), ((5, 1), (2, 0))]
+        else:
+            shapes = [((3, 3), (1, 1))]
+        # The context is the same in every refinement, so its part of each gate is computed once.
+        self.given = nn.ModuleList(nn.Conv2d(hidden, 3 * hidden, k, padding=p) for k, p in shapes)
+        self.gates = nn.ModuleList(
+            nn.Conv2d(2 * hidden, 2 * hidden, k, padding=p, bias=False) for k, p in shapes
+        )
+        self.candidate = nn.ModuleList(
+            nn.Conv2d(2 * hidden, hidden, k, padding=p, bias=False) for k, p in shapes
+        )
+        trust = self.offers + 1 if self.offers else 0
+        first = nn.Conv2d(hidden, 2 * hidden, 3, padding=1)
+        last = nn.Conv2d(2 * hidden, FLOW_CHANNELS + trust, 3, padding=1)
+        self.head = nn.Sequential(first, nn.ReLU(inplace=True), last)
+        # The untrained network relies only on the costs and the steps.
+        for parameter in last.parameters():
+            nn.init.zeros_(parameter)
+
+    def prepare(self, context: torch.Tensor) -> list[torch.Tensor]:
+        """Compute the context's part of the gates, ``(B, 3 hidden, h, w)`` for each kernel."""
+        return [given(context) for given in self.given]
+
+    def forward(
+        self,
+        state: torch.Tensor,
+        context: list[torch.Tensor],
+        costs: torch.Tensor,
+        steps: torch.Tensor,
+        flow: torch.Tensor,
+    ) -> tuple[torch.Tensor, torch.Tensor]:
+        """Refine the state ``(B, hidden, h, w)`` and the flow ``(B, 2, h, w)``, in cells, once.
+
+        `context` is from `prepare`. `steps` is from `GaussNewton`, or else has no channel.
+        """
+        # bfloat16 resolves a flow of a few cells only to a few hundredths of a cell.
+        with torch.autocast(flow.device.type, enabled=False):
+            flow_features = self.flow(torch.cat([flow, steps], dim=1))
+        motion = self.motion(torch.cat([self.costs(costs), flow_features], dim=1))
+        state = self._recur(state, context, torch.cat([motion, flow], dim=1))
+        output = self.head(state).float()
+        flow = flow + output[:, :FLOW_CHANNELS]
+        if self.offers:
+            # Weights of the windows' steps; the last one is the weight of no step.
+            trust = output[:, FLOW_CHANNELS:].softmax(dim=1)
+            offers = steps[:, : 2 * self.offers].unflatten(1, (self.offers, 2))
+            flow = flow + (trust[:, :-1, None] * offers).sum(1)
+        return state, flow
+
+    def _recur(
+        self, state: torch.Tensor, context: list[torch.Tensor], inputs: torch.Tensor
+    ) -> torch.Tensor:
+        """Next state of the GRU, ``(B, hidden, h, w)``."""
+        hidden = state.shape[1]
+        for given, gates, candidate in zip(context, self.gates, self.candidate, strict=True):
+            gates_given, candidate_given = given.split([2 * hidden, hidden], dim=1)
+            # In place, because large images are limited by the speed of the memory.
+            opened = gates(torch.cat([state, inputs], dim=1)).add_(gates_given).sigmoid_()
+            update, reset = opened.chunk(2, dim=1)
+            proposal = candidate(torch.cat([reset * state, inputs], dim=1)).add_(candidate_given)
+            state = torch.addcmul(state, update, proposal.tanh_() - state)
+        return state
+
+
+def _flow_layers(config: RaftConfig) -> nn.Sequential:
+    # One layer has a kernel of 5 x 5 cells; two have 7 x 7 and then 3 x 3, as in the original.
+    first, *others = config.flow_layers
+    side = 7 if others else 5
+    inputs = FLOW_CHANNELS + 4 * config.steps
+    layers: list[nn.Module] = [
+        nn.Conv2d(inputs, first, side, padding=side // 2),
+        nn.ReLU(inplace=True),
+    ]
+    for width in others:
+        layers += [nn.Conv2d(first, width, 3, padding=1), nn.ReLU(inplace=True)]
+    return nn.Sequential(*layers)
+
+
+class Upsampling(nn.Module):
+    """Each pixel as a learned convex combination of 3 x 3 cells; bilinear before training."""
+
+    def __init__(self, config: RaftConfig):
+        super().__init__()
+        self.stride = config.stride
+        first = nn.Conv2d(config.hidden, 2 * config.hidden, 3, padding=1)
+        last = nn.Conv2d(2 * config.hidden, 9 * config.stride**2, 1)
+        self.weights = nn.Sequential(first, nn.ReLU(inplace=True), last)
+        # Position of each pixel of a cell relative to the cell's centre, in cells.
+        position = (torch.arange(config.stride) + 0.5) / config.stride - 0.5
+        distance = (position[None] - torch.tensor([-1.0, 0.0, 1.0])[:, None]).abs()  # (3, stride)
+        linear = (1 - distance).clamp(min=MIN_BILINEAR)
+        bilinear = torch.einsum("ir,jc->ijrc", linear, linear)
+        with torch.no_grad():
+            last.get_parameter("bias").copy_(bilinear.log().flatten() / MASK_SCALE)
+
+    def forward(self, coarse: torch.Tensor, state: torch.Tensor) -> torch.Tensor:
+        """Interpolate values from cells ``(B, C, h, w)`` to pixels ``(B, C, H, W)``."""
+        batch, _, rows, columns = coarse.shape
+        logits = (MASK_SCALE * self.weights(state)).float().contiguous()
+        weights = logits.view(batch, 1, 9, self.stride**2, rows, columns).softmax(dim=2)
+        neighbours = F.unfold(F.pad(coarse, (1, 1, 1, 1), mode="replicate"), 3)
+        fine = (weights * neighbours.view(batch, -1, 9, 1, rows, columns)).sum(2)
+        return F.pixel_shuffle(fine.flatten(1, 2), self.stride)
