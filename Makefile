@@ -113,8 +113,8 @@ $(ENV)/ticoi: | $(ENV)/test.ready
 	$@/bin/pip install -q ticoi==0.1.2
 
 # Each .ready file marks an extra of pyproject.toml as installed in the shared environment.
-# TORCH=cuda replaces the CPU build with the CUDA build.
-$(ENV)/%.ready: constraints.txt pyproject.toml .ci/environment $(if $(filter cuda,$(TORCH)),FORCE)
+# TORCH=cuda replaces the installed PyTorch with the CUDA build that suits the card.
+$(ENV)/%.ready: constraints.txt pyproject.toml .ci/environment $(if $(filter cu%,$(TORCH)),FORCE)
 	sh .ci/environment $(ENV) $*
 	touch $@
 

@@ -48,6 +48,14 @@ def make_environment(path, **variables):
     )
 
 
+# An environment whose pip prints its arguments, and knows which build of PyTorch it has fetched.
+PIP = """#!/bin/sh
+case "$*" in
+    *freeze*) cat "$0.build" ;;
+    *--index-url*) echo "$*" | sed 's|.*/whl/|torch==2+|' > "$0.build" ;;
+    *install*) echo "asked: $*" ;;
+esac
+"""
 # A Python that is too old, one that does not start (like a shim of pyenv), and this one.
 OLD = '#!/bin/sh\ncase "$2" in *platform*) echo 3.10.4;; *) exit 1;; esac\n'
 SHIM = "#!/bin/sh\necho 'command not found' >&2\nexit 127\n"
@@ -224,3 +232,31 @@ def test_the_wheel_alone_runs_the_study_in_an_empty_folder(wheel, twin_folder, t
     assert len(list(here.glob("runs/mer-de-glace-smoke-*/notebooks/*.ipynb"))) == 2
     assert str(site / "gdiv" / "data_catalog.yaml") in run("catalog")
     assert [path.name for path in here.iterdir()] == ["runs"]
+
+
+@posix
+@pytest.mark.parametrize(
+    ("system", "card", "asked", "build"),
+    [
+        ("Linux", "7.0", "cuda", "cu126"),
+        ("MINGW64_NT", "8.6", "cuda", "cu126"),
+        ("MINGW64_NT", "12.0", "cuda", "cu130"),
+        ("Linux", "", "cu130", "cu130"),
+        ("Linux", "7.0", "", "cpu"),
+    ],
+)
+def test_the_cuda_build_suits_the_card_and_replaces_another_only_on_request(
+    path, system, card, asked, build
+):
+    scripts = path.parent / "made" / "bin"
+    scripts.mkdir(parents=True)
+    write_script(scripts, "python", PIP)
+    installed = write_script(scripts, "python.build", "torch==2+cpu")
+    (path / "uname").unlink()
+    write_script(path, "uname", f"#!/bin/sh\necho {system}\n")
+    write_script(path, "nvidia-smi", f"#!/bin/sh\necho {card}\n")
+    done = make_environment(path, PATH=f"{path}:/bin:/usr/bin", TORCH=asked)
+    assert done.returncode == 0, done.stderr
+    assert installed.read_text().startswith(f"torch==2+{build}")
+    pins = (ROOT / re.findall(r"--constraint (\S+)", done.stdout)[-1]).read_text()
+    assert "numpy==" in pins and ("cuda-toolkit" in pins) == (build == "cpu")
