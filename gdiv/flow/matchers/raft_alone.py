@@ -35,13 +35,15 @@ class RaftAlone:
 
         The stated errors are calibrated for the default, the shipped network. `stationary`
         ``(2, H, W)`` is the layer that stays in each of two composites; it selects the network for
-        composites, which states its own errors.
+        composites, which states its own errors. A given network runs on a GPU where there is one.
         """
         with requires("train", "RAFT"):
             from gdiv.flow.raft.checkpoints import load_weights
             from gdiv.flow.raft.prediction import predict_flow
+            from gdiv.flow.training.device import on_fastest_device
         if isinstance(network, str | Path):
             network, _ = load_weights(Path(network))
+        network = network and on_fastest_device(network)
         if stationary is not None:
             first, second = (
                 np.stack([image - stays, image])

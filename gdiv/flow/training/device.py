@@ -1,7 +1,8 @@
-"""The device that trains networks, and the precision that it supports."""
+"""The device that trains and runs networks, and the precision that it supports."""
 
 import os
 import warnings
+from copy import deepcopy
 
 import torch
 
@@ -49,6 +50,13 @@ def choose_device() -> str:
         else:
             return device
     return "cpu"
+
+
+def on_fastest_device(network: Raft) -> Raft:
+    """Copy a network from the CPU to the device of `choose_device`; any other one stays."""
+    if not next(network.parameters()).is_cpu or (device := choose_device()) == "cpu":
+        return network
+    return deepcopy(network).to(device)
 
 
 def _trial_step(device: str) -> None:
