@@ -1,0 +1,25 @@
+"""The controls tell a network that measures from one that remembers."""
+
+import numpy as np
+import pytest
+import torch
+from texture_pairs import shift_texture
+
+from gdiv.flow.raft.checkpoints import load_weights
+from gdiv.flow.training.controls import run_controls
+
+
+class Remembering(torch.nn.Module):
+    def forward(self, reference, secondary):
+        return [torch.tensor([3.0, -2.0]).view(1, 2, 1, 1) * torch.ones_like(reference)]
+
+
+@pytest.mark.parametrize(
+    ("make", "expected"), [(lambda: load_weights()[0], [1, 0, -1, 1]), (Remembering, [1, 1, 1, 0])]
+)
+def test_only_the_controls_tell_the_two_apart(make, expected):
+    pair = np.float32(shift_texture(3, -2))[:, :96, :96]
+    label = np.full_like(pair, np.nan)
+    label[:, 16:-16, 16:-16] = np.reshape([3, -2], (2, 1, 1))
+    scores = run_controls(make(), [(pair, label)])
+    assert list(scores.values()) == pytest.approx(expected, abs=0.1)
