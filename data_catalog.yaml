@@ -528,16 +528,17 @@ profiles:
     train_steps: 8
     batch: 2
     matchers: [horn-schunck, raft, correlation, dis]
-    chain: {split: space}
+    chain: {network: narrow, shifts: 3, split: space}
   demo:
     label: the twin with all matchers of the study; takes about 5 minutes on two idle cores; the default
     source: twin
     usable_scenes: [4, 6, 8]
     max_pairs: 12
     tile: 64
-    train_steps: 600
+    train_steps: 1000
+    batch: 3
     matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
-    chain: {split: space} # the steps of the profile paper, with the small RAFT, scored on unseen ice
+    chain: {network: narrow, shifts: 3, split: space} # the paper's steps at the size of a CPU, scored on unseen ice
   full:
     label: the real archive; takes hours and needs a GPU for training. Pairs follow the rule of the glacier, within one orbit and with similar sun
     source: earth-search-c1 # reprocessed with one elevation model, except for filled seasons and baseline 05.09
@@ -547,7 +548,7 @@ profiles:
     train_steps: 20000
     batch: 8
     matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
-    chain: {split: space}
+    chain: {network: narrow, shifts: 3, split: space}
   paper:
     label: the paper's method at its size, with every pair of two seasons and a RAFT of the original size; needs a GPU
     source: earth-search-c1 # reprocessed with one elevation model, except for filled seasons and baseline 05.09
@@ -568,7 +569,8 @@ profiles:
       reliable_only: false
       split: random # or space, date
       rotations: true
-      network: paper # or small, pixels, gdiv
+      shifts: 0
+      network: paper # or narrow
       mosaic: mean # or median, robust
   composites:
     label: the demo with the paper's method on one image of each summer, which works on real ice
@@ -576,6 +578,7 @@ profiles:
     usable_scenes: [4, 6, 8]
     max_pairs: 12
     tile: 64
-    train_steps: 600
+    train_steps: 1000
+    batch: 3
     matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
-    chain: {composites: true, filter: none, labels: robust, network: pixels, split: space}
+    chain: {composites: true, filter: none, labels: robust, network: narrow, shifts: 3, split: space}

@@ -185,10 +185,15 @@ class Chain(Entry):
         "paper's counts, space shares no pixel and date no scene between the sets",
     )
     rotations: bool = Field(True, description="rotate tiles by quarter turns, and mirror them")
-    network: Literal["small", "pixels", "gdiv", "paper"] = Field(
+    shifts: Annotated[int, Field(ge=0, le=16)] = Field(
+        0,
+        description="largest random shift of a training tile's second image, pixels; it keeps a "
+        "network from remembering its glacier. The paper has none",
+    )
+    network: Literal["narrow", "paper", "small", "pixels", "gdiv"] = Field(
         "small",
-        description="preset of the RAFT that is trained from random weights; small learns on a "
-        "CPU, pixels too and suits composites, paper has the original size and needs a GPU",
+        description="preset of the RAFT that is trained from random weights; paper has the "
+        "original size, and narrow learns in minutes on a CPU. The others start from a match",
     )
     mosaic: Literal["mean", "median", "robust"] = Field(
         "mean", description="combination of the pairs of a year"

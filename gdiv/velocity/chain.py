@@ -141,7 +141,7 @@ def predict_pairs(
     images, pairs, stable, chain : xarray.Dataset, pandas.DataFrame, ndarray, gdiv.catalog.Chain
         As in `label_pairs`.
     network : Raft
-        The trained network.
+        The trained network. It matches on a GPU where there is one.
     tile : int, optional
         Side of its training tiles, in pixels. A network that normalises its features over the
         whole input, as the preset ``paper`` does, is given tiles of this size.
@@ -218,8 +218,8 @@ def cut_tiles(
     ice : ndarray of bool, shape (H, W)
         True on the glacier. A small glacier gets smaller tiles.
     profile : gdiv.catalog.Profile
-        Settings; ``tile``, ``seed``, and ``split``, ``rotations`` and ``reliable_only`` of its
-        chain apply.
+        Settings; ``tile``, ``seed``, and ``split``, ``rotations``, ``shifts`` and
+        ``reliable_only`` of its chain apply.
 
     Returns
     -------
@@ -238,8 +238,9 @@ def cut_tiles(
     train, *held_out = ([tile for tile in tiles if tile.set == name] for name in SETS)
     on_ice = flows if chain.mask == "before" else np.where(ice, flows, np.float32("nan"))
     training = (pixels, scenes, flows, train, size, profile.seed)
+    reliable = is_reliable(labels)
     sets = [
-        MovingSamples(*training, reliable=is_reliable(labels), mirror=chain.rotations),
+        MovingSamples(*training, reliable=reliable, mirror=chain.rotations, shifts=chain.shifts),
         *(Samples(pixels, scenes, on_ice, part, size, margin=MARGIN) for part in held_out),
     ]
     return dict(zip(SETS, sets, strict=True))

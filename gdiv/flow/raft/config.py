@@ -1,4 +1,8 @@
-"""The sizes of a RAFT, and their presets."""
+"""The sizes of a RAFT, and their presets.
+
+``paper`` has the sizes of Teed and Deng (2020), since the paper that this study follows states
+none. ``narrow`` is that design at a size that learns in minutes on a CPU.
+"""
 
 from dataclasses import dataclass, replace
 
@@ -33,6 +37,9 @@ class RaftConfig:
     #: Compute matching features and costs in steps of half a cell, which a network learns from
     #: much sooner. `reach` and `radius` then count these steps. Needs a stride of 4.
     half_steps: bool = False
+    #: Centre the features of all pairs, and give them one length. Without this or `norm`, their
+    #: common part saturates the GRU. Unlike `norm`, it holds on tiles of any size.
+    cosines: bool = False
 
     def check(self) -> None:
         """Raise a ValueError if no network has these sizes."""
@@ -73,11 +80,48 @@ class RaftConfig:
 
 
 _PIXELS = RaftConfig(contrast=(12.0,), narrow=8, features=0, fine=0, reach=12, iterations=3)
+_PAPER = RaftConfig(
+    contrast=(5.0,),
+    stride=8,
+    narrow=64,
+    features=256,
+    hidden=128,
+    fine=0,
+    blocks=2,
+    norm=True,
+    cost_layers=(256, 192),
+    flow_layers=(128, 64),
+    separable=True,
+    reach=0,
+    levels=4,
+    radius=4,
+    first_flow=False,
+    iterations=16,
+)
 PRESETS = {
+    "paper": _PAPER,
+    "narrow": replace(
+        _PAPER,
+        stride=4,
+        narrow=24,
+        features=48,
+        hidden=24,
+        blocks=1,
+        norm=False,
+        cosines=True,
+        cost_layers=(32, 24),
+        flow_layers=(8,),
+        separable=False,
+        levels=2,
+        radius=2,
+        iterations=4,
+    ),
+    # The shipped networks.
     "gdiv": RaftConfig(),
     "refinement": RaftConfig(contrast=(2.0, 8.0), stride=2, errors=True),
-    "pixels": _PIXELS,
     "composites": replace(_PIXELS, channels=2, errors=True),
+    # Networks that start from a match, for the catalogs that name them.
+    "pixels": _PIXELS,
     "small": RaftConfig(
         contrast=(5.0,),
         narrow=16,
@@ -87,23 +131,5 @@ PRESETS = {
         radius=2,
         iterations=2,
         half_steps=True,
-    ),
-    "paper": RaftConfig(
-        contrast=(5.0,),
-        stride=8,
-        narrow=64,
-        features=256,
-        hidden=128,
-        fine=0,
-        blocks=2,
-        norm=True,
-        cost_layers=(256, 192),
-        flow_layers=(128, 64),
-        separable=True,
-        reach=0,
-        levels=4,
-        radius=4,
-        first_flow=False,
-        iterations=16,
     ),
 }

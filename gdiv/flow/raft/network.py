@@ -21,13 +21,15 @@ import torch.nn.functional as F
 from torch import nn
 
 from gdiv.flow.raft.config import PRESETS, RaftConfig
-from gdiv.flow.raft.costs import AllPairsCosts
+from gdiv.flow.raft.costs import AllPairsCosts, unit_features
 from gdiv.flow.raft.encoders import Encoder
 from gdiv.flow.raft.gauss_newton import GaussNewton
 from gdiv.flow.raft.nearby_costs import CostVolume, HalfStepCosts, PixelCosts
 from gdiv.flow.raft.update import Update, Upsampling
 from gdiv.images.tensors import local_contrast
 
+#: Root mean square of a feature with `cosines`; the costs then have about unit spread.
+FEATURE_SIZE = 0.6
 #: Logarithm of the similarities' factor before training.
 FIRST_SHARPNESS = 2.7
 #: Logarithm of the scale of errors before training, in pixels.
@@ -120,7 +122,11 @@ class Raft(nn.Module):
         if config.reach or config.first_flow:
             nearby = self._match_nearby(reference, secondary)
             return nearby, nearby.expected_flow() if config.first_flow else nearby.no_flow()
-        costs = AllPairsCosts(*self._encode(reference, secondary), config.radius, config.levels)
+        first, second = self._encode(reference, secondary)
+        if config.cosines:
+            length = FEATURE_SIZE * config.features**0.5
+            first, second = length * unit_features(first), length * unit_features(second)
+        costs = AllPairsCosts(first, second, config.radius, config.levels)
         return costs, costs.no_flow()
 
     def _encode(

@@ -15,6 +15,8 @@ from gdiv.flow.raft.network import Raft
 #: Side of the blocks in which images are matched, in pixels. Larger blocks take more memory, and
 #: more time per pixel because they do not fit into the cache.
 BLOCK = 640
+#: The same side for the costs of all pairs, in cells. Their memory grows with its fourth power.
+ALL_PAIRS_BLOCK = 32
 #: Width of the halo of a block, in cells. The flow then agrees with that of the whole image to a
 #: few thousandths of a pixel.
 HALO = 16
@@ -80,6 +82,8 @@ def predict_flow(
     training = network.training
     predict = partial(_predict_block, network.eval())
     block, halo = BLOCK, HALO * network.config.stride
+    if not network.config.reach and not network.config.norm:
+        block = ALL_PAIRS_BLOCK * network.config.stride
     if tile is not None:
         halo = TILE_HALO * max(tile // (8 * TILE_HALO), 1)
         block = max(tile - 2 * halo, TILE_HALO) // 8 * 8

@@ -346,16 +346,16 @@ def _run_identity(network: Network, draw: Draw, config: TrainConfig) -> str:
     batch = draw(range(first, first + config.batch))
     parts = {
         "train": _settings(config, "muon"),
-        "network": _settings(network.config, "half_steps"),
+        "network": _settings(network.config, "half_steps", "cosines"),
         "from": fingerprint(network),
         "data": hash_batch(batch, config.batch, 2 * network.config.channels),
     }
     return json.dumps(parts)
 
 
-def _settings(config: TrainConfig | RaftConfig | SolverConfig, newer: str) -> dict[str, object]:
-    """Settings without a newer one that is off, so that checkpoints of earlier versions resume."""
-    return {name: value for name, value in asdict(config).items() if name != newer or value}
+def _settings(config: TrainConfig | RaftConfig | SolverConfig, *newer: str) -> dict[str, object]:
+    """Settings without newer ones that are off, so that checkpoints of earlier versions resume."""
+    return {name: value for name, value in asdict(config).items() if name not in newer or value}
 
 
 def sequence_loss(

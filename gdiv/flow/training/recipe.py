@@ -5,9 +5,10 @@ import torch
 from gdiv.flow.raft.config import PRESETS
 from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.loop import TrainConfig
+from gdiv.flow.training.slopes import pass_on_slopes
 
 #: Largest learning rate of each preset, chosen on synthetic twins.
-RATES = {"small": 3e-3, "pixels": 1.5e-3, "gdiv": 3e-3, "paper": 1e-3}
+RATES = {"narrow": 2e-3, "paper": 1e-3, "small": 3e-3, "pixels": 1.5e-3, "gdiv": 3e-3}
 #: Points of a learning curve.
 VALIDATIONS = 25
 
@@ -17,7 +18,7 @@ def new_network(preset: str, seed: int = 0) -> Raft:
 
     Parameters
     ----------
-    preset : {"small", "pixels", "gdiv", "paper"}
+    preset : {"narrow", "paper", "small", "pixels", "gdiv"}
         Sizes of the network, from `gdiv.flow.raft.config.PRESETS`.
     seed : int, optional
         Seed of the weights; other random numbers are not affected.
@@ -29,7 +30,10 @@ def new_network(preset: str, seed: int = 0) -> Raft:
     """
     with torch.random.fork_rng(devices=[]):
         torch.default_generator.manual_seed(seed)
-        return Raft(PRESETS[preset])
+        network = Raft(PRESETS[preset])
+    if preset == "narrow":  # the others have time enough, or start from a match
+        pass_on_slopes(network)
+    return network
 
 
 def training_config(
@@ -41,7 +45,7 @@ def training_config(
     ----------
     steps, batch, seed : int
         As in `gdiv.flow.training.loop.TrainConfig`.
-    preset : {"small", "pixels", "gdiv", "paper"}, optional
+    preset : {"narrow", "paper", "small", "pixels", "gdiv"}, optional
         Preset of the network, which determines the learning rate.
 
     Returns

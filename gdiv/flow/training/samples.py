@@ -80,12 +80,21 @@ class Samples:
         samples.labels = torch.from_numpy(labels).to(self.labels.device)
         return samples
 
-    def _cut(self, index: int, mirrored: bool = False) -> tuple[torch.Tensor, torch.Tensor]:
+    def _cut(
+        self, index: int, mirrored: bool = False, right: int = 0, down: int = 0
+    ) -> tuple[torch.Tensor, torch.Tensor]:
+        """Cut a tile whose secondary image lies further `right` and `down`, pixels."""
         tile = self.tiles[index]
-        scenes = self.scenes[tile.pair]
-        images = [self._crop(self.images[scene], tile, self.margin) for scene in scenes]
+        windows = tile, tile._replace(row=tile.row - down, column=tile.column - right)
+        parts = zip(self.scenes[tile.pair], windows, strict=True)
+        images = [self._crop(self.images[scene], window, self.margin) for scene, window in parts]
+        pair = torch.stack(images).flatten(0, -3)
         flow = F.pad(self._crop(self.labels[tile.pair], tile), [self.margin] * 4, value=torch.nan)
-        return rotate(torch.stack(images).flatten(0, -3), flow, tile.turns, mirrored)
+        if right or down:
+            # With a mask of its own, each image would give the shift away.
+            pair = torch.where(pair.isfinite().all(0), pair, torch.nan)
+            flow = flow + flow.new_tensor([right, down]).view(2, 1, 1)
+        return rotate(pair, flow, tile.turns, mirrored)
 
     def _crop(self, layers: torch.Tensor, tile: Tile, margin: int = 0) -> torch.Tensor:
         """The window of a tile with a margin; NaN outside the frame."""
@@ -111,12 +120,16 @@ class MovingSamples(Samples):
     """Samples that are drawn in proportion to their motion, from which a network learns most.
 
     Only the length of `reliable` labels ``(pair, H, W)`` counts, because failed matches are long
-    too. All labels are learned.
+    too. All labels are learned. The secondary image moves further by up to `shifts` pixels along
+    each axis, so that the look of a place does not tell its motion.
     """
 
-    def __init__(self, *arguments: Any, reliable: npt.NDArray[np.bool_], mirror: bool = True):
+    def __init__(
+        self, *arguments: Any, reliable: npt.NDArray[np.bool_], mirror: bool = True, shifts: int = 0
+    ):
         super().__init__(*arguments)
         self.mirror = mirror
+        self.shifts = shifts
 
         @cache
         def weigh(pair: int, row: int, column: int) -> float:
@@ -131,9 +144,11 @@ class MovingSamples(Samples):
         weights = self._cumulative_weights
         samples = []
         for number in numbers:
-            position, coin = np.random.default_rng([self.seed, number]).random(2)
+            rng = np.random.default_rng([self.seed, number])
+            position, coin = rng.random(2)
+            shift = rng.integers(-self.shifts, self.shifts + 1, 2).tolist()
             index = int(np.searchsorted(weights, position * weights[-1]))
-            samples.append(self._cut(index, self.mirror and coin < 0.5))
+            samples.append(self._cut(index, self.mirror and coin < 0.5, *shift))
         return tuple(default_collate(samples))
 
 

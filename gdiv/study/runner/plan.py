@@ -32,7 +32,7 @@ DIS_SECONDS = 0.7
 #: all of them pass, the bytes read differ from the estimate by at most about 20 %.
 PASSING = 0.7
 #: Seconds of one core per pixel of a sample, by preset; for tiles of 64 px on an AMD EPYC.
-SECONDS_PER_PIXEL = {"small": 8e-6, "pixels": 8e-6, "gdiv": 11e-6, "paper": 160e-6}
+SECONDS_PER_PIXEL = {"narrow": 9e-6, "small": 8e-6, "pixels": 8e-6, "gdiv": 11e-6, "paper": 160e-6}
 #: Speed grows with this power of the number of cores: two are 1.6 times as fast as one
 #: (timed on x86-64). More cores were not measured, and are counted up to `MAX_CORES`.
 CORE_EXPONENT = 0.7

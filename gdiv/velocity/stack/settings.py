@@ -1,7 +1,7 @@
 """The rules of the stack, each with a switch.
 
 `python bench/ablation.py` switches them off in turn. `docs/stack.md` has the gain of each, beside
-the scatter between seeds and crops. The thresholds of a rule stand in the module that is named here.
+the scatter between seeds and crops. A rule's thresholds stand in the module that is named here.
 """
 
 from dataclasses import dataclass

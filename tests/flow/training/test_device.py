@@ -10,6 +10,8 @@ from places import ROOT
 from small_networks import make_network, make_renderer
 from torch.utils._python_dispatch import TorchDispatchMode
 
+from gdiv.flow.matchers.raft_alone import MATCHER
+from gdiv.flow.raft import prediction
 from gdiv.flow.training import device, loop
 from gdiv.flow.training.device import DeviceError, choose_device, supports_bfloat16
 from gdiv.flow.training.loop import Muon
@@ -99,11 +101,28 @@ def test_drawing_and_training_need_no_float64_which_mps_lacks(tmp_path):
     assert not doubles
 
 
-def test_the_small_network_runs_in_mixed_precision_and_muon_on_another_device():
+def test_a_given_network_matches_on_the_gpu_and_stays_where_it_is(monkeypatch):
+    monkeypatch.setattr(device, "choose_device", lambda: "meta")
+    used = []
+
+    def predict(network, reference, secondary, tile):
+        images = torch.empty(2, 1, 1, 64, 64, device="meta")
+        used.append(network(*images)[-1].device.type)
+        return reference, secondary
+
+    monkeypatch.setattr(prediction, "predict_flow", predict)
+    monkeypatch.setattr(torch, "autocast", lambda *_, **__: nullcontext())  # "meta" has none
+    network = new_network("narrow")
+    MATCHER.match(*torch.rand(2, 64, 64).numpy(), network=network)
+    assert used == ["meta"] and next(network.parameters()).is_cpu
+
+
+@pytest.mark.parametrize("preset", ["narrow", "small"])
+def test_a_network_runs_in_mixed_precision_and_muon_on_another_device(preset):
     """The device "meta" has no data, but refuses tensors of the CPU as a GPU does."""
     images = torch.rand(2, 1, 1, 32, 32)
     with torch.autocast("cpu", torch.bfloat16):
-        flow = new_network("small")(*images)[-1]
+        flow = new_network(preset)(*images)[-1]
     assert flow.dtype == torch.float32 and flow.isfinite().all()
     weight = torch.nn.Parameter(torch.empty(16, 16, 3, 3, device="meta"))
     weight.grad = torch.empty_like(weight)

@@ -1,4 +1,4 @@
-"""The small RAFT and its recipe: learning from random weights, and resuming."""
+"""The recipe: learning from random weights, and resuming."""
 
 import numpy as np
 import pytest
@@ -6,6 +6,7 @@ import torch
 from small_networks import TEXTURES, make_renderer
 
 from gdiv.flow.raft.checkpoints import fingerprint
+from gdiv.flow.raft.prediction import predict_flow
 from gdiv.flow.training.loop import Training, sequence_loss, train_network, valid_pixels
 from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.flow.training.scores import score_network, score_zero_motion
@@ -18,16 +19,17 @@ def test_the_seed_alone_determines_the_weights():
 
 
 @pytest.mark.slow
-def test_the_small_network_fits_a_batch(tmp_path):
+@pytest.mark.parametrize("preset", ["narrow", "small"])
+def test_a_network_fits_a_batch(tmp_path, preset):
     texture = TEXTURES[0].astype(np.float32)
     pair = np.stack([texture[8:56, 8:56], texture[10:58, 5:53]])
     flow = np.ones_like(pair) * np.float32([3, -2])[:, None, None]
     samples = [(pair, flow)]
     batch = torch.from_numpy(pair[None]), torch.from_numpy(flow[None])
-    network = new_network("small")
+    network = new_network(preset)
     before = min(score_network(network, samples), score_zero_motion(samples))
     history = train_network(
-        network, lambda _: batch, samples, training_config(24, 1), tmp_path / "state"
+        network, lambda _: batch, samples, training_config(24, 1, 0, preset), tmp_path / "state"
     )
     assert history[-1]["validation"] < 0.6 * before
 
@@ -52,3 +54,21 @@ def test_a_loop_without_an_update_is_refused(tmp_path):
     )
     with pytest.raises(RuntimeError, match="call training.update"):
         list(training)
+
+
+def test_the_narrow_network_has_the_design_of_the_original_and_starts_from_zero():
+    narrow, paper = new_network("narrow"), new_network("paper")
+    assert not narrow.config.reach and narrow.config.levels > 1
+    assert [name for name, _ in narrow.named_children()] == [n for n, _ in paper.named_children()]
+    ((pair, _),) = make_renderer().samples(1)
+    assert not predict_flow(narrow, *pair).any()
+
+
+@pytest.mark.parametrize(("right", "down"), [(1, 0), (-1, 0), (0, 1), (0, -1)])
+def test_the_direction_of_a_peak_reaches_the_head_of_the_untrained_update(right, down):
+    update = new_network("narrow").update
+    costs, state, flow = torch.zeros(1, 50, 9, 9), torch.zeros(1, 24, 9, 9), torch.zeros(1, 2, 9, 9)
+    costs[:, 5 * (2 + down) + 2 + right] = 2
+    state, _ = update(state, update.prepare(state), costs, flow[:, :0], flow)
+    signed = update.head[0](state)[0, [0, 2], 4, 4]
+    assert (signed / signed.norm()).tolist() == pytest.approx([right, down], abs=0.2)

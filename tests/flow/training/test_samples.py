@@ -150,3 +150,19 @@ def test_samples_are_a_pure_function_of_their_numbers():
     single, several = (draw_prewarped(draw, half, numbers) for numbers in ([5], [4, 5]))
     for alone, among in zip(single, several, strict=True):
         assert torch.allclose(alone[0], among[1], atol=1e-4, equal_nan=True)
+
+
+def test_a_shifted_tile_has_the_label_of_its_images_and_one_mask():
+    images = np.float32(shift_texture(3, -2))
+    images[:, 40:44] = np.nan
+    labels = np.ones((1, *images.shape), np.float32) * np.float32([3, -2])[:, None, None]
+    windows = [tiles.Tile(0, 20, 20, turns, "train") for turns in range(4)]
+    reliable = np.ones(labels[:, 0].shape, bool)
+    samples = MovingSamples(images, [(0, 1)], labels, windows, 48, reliable=reliable, shifts=2)
+    pairs, flows = (each.numpy() for each in samples.draw(range(24)))
+    for (first, second), flow in zip(pairs, flows, strict=True):
+        right, down = flow[:, 0, 0].astype(int)
+        difference = (np.roll(second, (-down, -right), (0, 1)) - first)[8:-8, 8:-8]
+        assert np.nanmax(abs(difference)) < 1e-4
+        assert np.array_equal(np.isnan(first), np.isnan(second))
+    assert len(np.unique(np.hypot(*flows[:, :, 0, 0].T))) > 5
