@@ -1,0 +1,111 @@
+"""Train RAFT in both sizes on the paper's 170 pairs of the twin, and ask what it has learned.
+
+`python bench/learning.py NAME...` trains these runs on one core, resumably, and prints their
+learning curves and controls. The run `paper` takes over three hours, and the others three minutes
+each. `--score` only scores the steps that are done.
+"""
+
+import argparse
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pandas as pd
+import torch
+from learning_tiles import FOLDER, SIDE, TESTS, Test, Twin
+from threads import set_threads
+
+import gdiv
+from gdiv.catalog import load_catalog
+from gdiv.flow.raft.network import Raft
+from gdiv.flow.training import recipe
+from gdiv.flow.training.controls import run_controls, share_of_motion
+from gdiv.flow.training.scores import predict_samples, score_flows, score_zero_motion
+
+__all__ = ["RUNS", "Run", "main", "score", "train"]
+
+DEMO = load_catalog().profiles["demo"]
+
+
+class Run(NamedTuple):
+    """Settings of one training; by default those of the demo."""
+
+    preset: str = DEMO.chain.network
+    steps: int = DEMO.train_steps
+    batch: int = DEMO.batch
+    shifts: int = DEMO.chain.shifts
+    seed: int = 0
+    refinements: int | None = None  # None: those of the preset
+
+
+RUNS = {
+    "paper": Run("paper", steps=7000, batch=8, shifts=0, refinements=3),
+    "narrow": Run(),
+    "narrow-seed-1": Run(seed=1),
+    "narrow-no-shifts": Run(shifts=0),
+    "small": Run("small", steps=600, batch=4, shifts=0),
+}
+#: Steps between the weights that are kept for the learning curve.
+EVERY = 200
+
+
+def train(twin: Twin, run: Run, folder: Path) -> None:
+    """Train a network or resume, and keep its weights at each validation."""
+    profile = twin.study.profile
+    steps = profile.chain.model_copy(update={"shifts": run.shifts})
+    sets = twin.cut(profile.model_copy(update={"tile": SIDE, "seed": run.seed, "chain": steps}))
+    network = recipe.new_network(run.preset, run.seed)
+    iterations = run.refinements or network.config.iterations
+    network.config = replace(network.config, iterations=iterations)
+    config = recipe.training_config(run.steps, run.batch, run.seed, run.preset)
+
+    def keep(row: dict[str, float]) -> None:
+        gdiv.save_weights(network, folder / f"{row['step']}.safetensors", **row)
+
+    samples = sets["train"].draw, sets["validation"].spread(12)
+    settings = replace(config, validate_every=EVERY), folder / "checkpoint.safetensors"
+    gdiv.train_network(network, *samples, *settings, report=keep, title=folder.name)
+
+
+def score(network: Raft, test: Test) -> dict[str, Any]:
+    """Find the distances in pixels, and the share of the true motion in network and labels."""
+    flows = predict_samples(network, test.labelled)
+    return {
+        "zero motion": score_zero_motion(test.labelled),
+        "from labels": score_flows(flows, test.labelled),
+        "from truth": score_flows(flows, test.exact),
+        "of truth": share_of_motion(flows, test.exact),
+        "labels of truth": share_of_motion([label for _, label in test.labelled], test.exact),
+    }
+
+
+def _print_scores(folder: Path, tests: dict[str, Test]) -> None:
+    files = {int(path.stem): path for path in folder.glob("[0-9]*.safetensors")}
+    if not files:
+        return print(f"{folder.name} has done fewer than {EVERY} steps")
+    networks = {step: gdiv.load_weights(files[step])[0] for step in sorted(files)}
+    curve = {step: score(network, tests["seen ice"]) for step, network in networks.items()}
+    last = networks[max(networks)]
+    rows = {key: score(last, t) | run_controls(last, t.labelled) for key, t in tests.items()}
+    for table in (curve, rows):
+        print(folder.name, pd.DataFrame(table).T.round(2).to_string(), sep="\n")
+
+
+def main() -> None:
+    """Run the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("names", nargs="+", choices=list(RUNS), metavar="NAME")
+    parser.add_argument("--score", action="store_true", help="do not train")
+    arguments = parser.parse_args()
+    set_threads(1)
+    torch.set_flush_denormal(True)  # tiny gradients slow a CPU
+    twin = Twin()
+    for name in [] if arguments.score else arguments.names:
+        train(twin, RUNS[name], FOLDER / name)
+    tests = {name: twin.test(name) for name in TESTS}
+    for name in arguments.names:
+        _print_scores(FOLDER / name, tests)
+
+
+if __name__ == "__main__":
+    main()
