@@ -38,7 +38,7 @@ class RaftConfig:
     #: much sooner. `reach` and `radius` then count these steps. Needs a stride of 4.
     half_steps: bool = False
     #: Centre the features of all pairs, and give them one length. Without this or `norm`, their
-    #: common part saturates the GRU. Unlike `norm`, it holds on tiles of any size.
+    #: common part saturates the GRU.
     cosines: bool = False
 
     def check(self) -> None:
@@ -120,7 +120,7 @@ PRESETS = {
     "gdiv": RaftConfig(),
     "refinement": RaftConfig(contrast=(2.0, 8.0), stride=2, errors=True),
     "composites": replace(_PIXELS, channels=2, errors=True),
-    # Networks that start from a match, for the catalogs that name them.
+    # Networks that start from a match, and so learn from few labels.
     "pixels": _PIXELS,
     "small": RaftConfig(
         contrast=(5.0,),

@@ -49,6 +49,6 @@ class AllPairsCosts:
 
 
 def unit_features(features: torch.Tensor) -> torch.Tensor:
-    """Features minus their mean over the image, scaled to unit length in each cell."""
+    """Subtract the mean of the image from features, and scale each cell to unit length."""
     mean = features.float().mean((2, 3), keepdim=True)
     return F.normalize(features.float() - mean, dim=1)
