@@ -578,7 +578,6 @@ profiles:
     usable_scenes: [4, 6, 8]
     max_pairs: 12
     tile: 64
-    train_steps: 1000
-    batch: 3
+    train_steps: 600
     matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
-    chain: {composites: true, filter: none, labels: robust, network: narrow, shifts: 3, split: space}
+    chain: {composites: true, filter: none, labels: robust, network: pixels, split: space} # one pair is too little for narrow

@@ -1,8 +1,8 @@
-"""Run the paper's method on real ice, on single pairs and on composites.
+"""Run the paper's method on real ice, on pairs of one orbit and on composites.
 
 Each network starts from random weights, learns from the Horn-Schunck labels of 2017 to 2018, and
-maps the year before alone. Maps are compared with that year of the stack, and with GPS. It takes
-a quarter of an hour of one core, and resumes.
+maps the year before alone. Maps are compared with GPS, and with that year of the stack. It takes
+half an hour of one core, and resumes.
 """
 
 import pickle
@@ -10,7 +10,7 @@ import sys
 import warnings
 from collections.abc import Callable
 from functools import cached_property
-from itertools import product
+from itertools import combinations, product
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +33,7 @@ from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.flow.training.scores import score_zero_motion
 from gdiv.imagery.judging.pixels import judge_appearance, sample_glacier
 from gdiv.imagery.judging.verdicts import COARSENING
+from gdiv.images.arrays import Mask
 from gdiv.images.contrast import local_contrast, sobel_gradient
 from gdiv.images.warping import remove_motion
 from gdiv.velocity import chain
@@ -49,16 +50,18 @@ WINDOWS = {"zmutt": {"y": slice(330, 506), "x": slice(280, 488)}, "rhone": {}}
 MOVING = 10.0
 #: End of the colour scales, m/yr.
 MAX_SPEED = 60.0
-COMPOSITES = load_catalog().profiles["composites"].chain.model_copy(update={"split": "random"})
-ROWS = {
-    "clear pairs": Chain(),
-    "composites": COMPOSITES,
-}
+#: The glaciers are too small to hold out ice; the test is another year.
+PAIRS = DEMO.chain.model_copy(update={"split": "random"})
+COMPOSITES = PAIRS.model_copy(update={"composites": True, "filter": "none", "labels": "robust"})
+ROWS = {"clear pairs": PAIRS, "composites": COMPOSITES}
 #: Variants of which only the labels are scored.
 LABELS = {
     "all pairs": Chain(min_texture=0),
     "composites, the paper's solver": COMPOSITES.model_copy(update={"labels": "paper"}),
 }
+#: Maps of each network; the last is of pairs within one summer, each taken for a year.
+MAPS = ("untrained", "network", "one summer")
+Inputs = tuple[xr.Dataset, pd.DataFrame, Mask, Chain]
 
 
 def stored(path: Path, compute: Callable[[], Any]) -> Any:
@@ -121,19 +124,43 @@ class RealSite:
         """Its part that is scored."""
         return self.whole_stack.isel(self.window)
 
-    def inputs(self, steps: Chain, year: int) -> tuple[xr.Dataset, pd.DataFrame, Any, Chain]:
-        """Arguments of the matching of every clear scene with those of the year before."""
-        dates = pd.Series(self.cube.time.values, self.cube.scene.values.tolist())
-        dates = dates[self.clear] if steps.min_texture else dates
-        summers = (dates[dates.dt.year == each].items() for each in (year - 1, year))
+    def pairs(self, steps: Chain, year: int, gap: int) -> pd.DataFrame:
+        """Pair the scenes of a year with those `gap` years before.
+
+        The scenes have no ground to register them on. Single pairs therefore share an orbit, since
+        the offset between two orbits would pass for motion.
+        """
+        scenes = self.cube[["time", "orbit"]].to_dataframe().sort_values("time")
+        scenes = scenes[self.clear] if steps.min_texture else scenes
+        rows = [
+            (first.Index, first.time, second.Index, second.time)
+            for first, second in combinations(scenes.itertuples(), 2)
+            if (first.time.year, second.time.year) == (year - gap, year)
+            and (steps.composites or first.orbit == second.orbit)
+        ]
         columns = ["reference", "reference_date", "secondary", "secondary_date"]
-        pairs = pd.DataFrame([a + b for a, b in product(*summers)], columns=columns)
-        days = (pairs.secondary_date - pairs.reference_date).dt.days
-        pairs = pairs.assign(days=days, years=days / DAYS_PER_YEAR)
-        # The scenes have no ground, so composites are registered on the whole glacier.
+        pairs = pd.DataFrame(rows, columns=columns)
+        days = pd.to_timedelta(pairs.secondary_date - pairs.reference_date).dt.days
+        return pairs.assign(days=days, years=days / DAYS_PER_YEAR)
+
+    def images(self, steps: Chain) -> xr.Dataset:
+        """The images to match; composites are registered on the whole glacier."""
         images = chain.prepare_images(self.whole, self.whole.glacier.values, steps)
-        images = images.isel(self.window).compute()
-        return images, chain.screen_pairs(self.cube, self.ice, pairs, steps), ~self.ice, steps
+        return images.isel(self.window).compute()
+
+    def inputs(self, steps: Chain, year: int) -> Inputs:
+        """Arguments of the matching of a year with the year before."""
+        pairs = chain.screen_pairs(self.cube, self.ice, self.pairs(steps, year, 1), steps)
+        return self.images(steps), pairs, ~self.ice, steps
+
+    def one_summer(self, steps: Chain) -> Inputs:
+        """Arguments of the matching of single scenes within each summer, as if a year apart."""
+        single = steps.model_copy(update={"composites": False})
+        parts = [self.pairs(single, year, 0) for year in (MAPPED - 1, MAPPED)]
+        pairs = pd.concat([each for each in parts if len(each)], ignore_index=True)
+        later = pairs.reference_date + pd.Timedelta(days=DAYS_PER_YEAR)
+        pairs = pairs.assign(secondary_date=later, days=DAYS_PER_YEAR, years=1.0)
+        return self.images(single), pairs, ~self.ice, single
 
     def score(self, velocity: xr.Dataset) -> dict[str, float]:
         """Compare a map with the stack's moving ice, and with GPS; a gap counts as zero motion."""
@@ -170,16 +197,18 @@ class RealSite:
         sets = chain.cut_tiles(inputs[0], self.labels(steps, TRAINED), self.ice, profile)
         network = new_network(steps.network, seed)
 
-        def map_year() -> xr.Dataset:
-            return chain.average_pairs(chain.predict_pairs(*inputs, network).load(), steps)
+        def map_year(given: Inputs) -> xr.Dataset:
+            matched = chain.predict_pairs(*given, network).load()
+            return chain.average_pairs(matched, steps)[["vx", "vy"]]
 
-        untrained, validation = map_year(), sets["validation"].spread(6)
+        untrained, validation = map_year(inputs), sets["validation"].spread(6)
         config = training_config(DEMO.train_steps, DEMO.batch, seed, steps.network)
         history = gdiv.train_network(network, sets["train"].draw, validation, config, checkpoint)
         tiles = sorted(sets["test"].spread(12), key=lambda tile: np.isnan(tile[1]).sum())[:3]
         return {
-            "untrained": untrained[["vx", "vy"]],
-            "network": map_year()[["vx", "vy"]],
+            "untrained": untrained,
+            "network": map_year(inputs),
+            "one summer": map_year(self.one_summer(steps)),
             "history": history,
             "zero": score_zero_motion(validation),
             "tiles": tiles,
@@ -213,11 +242,10 @@ class RealSite:
         rows = []
         for pair in pairs.itertuples():
             both = self.cube.sel(scene=[pair.reference, pair.secondary])
-            if np.ptp(both.orbit.values) == 0:
-                first, second = (local_contrast(each, 2.0) for each in both.reflectance.values)
-                moved = remove_motion(np.float32(pair.years * flow), second)
-                pixels = {"first": first[moving], "still": second[moving], "moved": moved[moving]}
-                rows.append(pd.DataFrame(pixels).corr()["first"][["still", "moved"]])
+            first, second = (local_contrast(each, 2.0) for each in both.reflectance.values)
+            moved = remove_motion(np.float32(pair.years * flow), second)
+            pixels = {"first": first[moving], "still": second[moving], "moved": moved[moving]}
+            rows.append(pd.DataFrame(pixels).corr()["first"][["still", "moved"]])
         return pd.DataFrame(rows).mean().to_dict()
 
 
@@ -280,13 +308,17 @@ def main() -> None:
     FOLDER.mkdir(parents=True, exist_ok=True)
     warnings.simplefilter("ignore")  # the scenes have no stable ground
     sites = [RealSite(name) for name in WINDOWS]
-    rows = []
+    rows = [
+        {"place": site.name, "name": "any", "map": "zero"}
+        | site.score(0 * site.stack[["vx", "vy"]])
+        for site in sites
+    ]
     for site, (name, steps) in product(sites, (LABELS | ROWS).items()):
         labels = site.labels(steps, MAPPED)
         scores = site.score(chain.average_pairs(labels, steps)) | {"pairs": labels.sizes["pair"]}
         rows.append({"place": site.name, "name": name, "map": "labels"} | scores)
         print(rows[-1], flush=True)
-    for seed, site, name, kind in product(SEEDS, sites, ROWS, ("untrained", "network")):
+    for seed, site, name, kind in product(SEEDS, sites, ROWS, MAPS):
         scores = site.score(site.run(name, seed)[kind])
         rows.append({"place": site.name, "name": name, "map": kind, "seed": seed} | scores)
         print(rows[-1], flush=True)

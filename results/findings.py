@@ -8,7 +8,7 @@ __all__ = ["format_findings"]
 def format_findings(docs: str) -> str:
     """Numbered list in Markdown; `docs` is the path from the page to the folder of the manual."""
     links = (
-        "[the networks](results/networks.md)",
+        "[the paper and this study](results/paper.md)",
         "[the comparison](results/comparison.md)",
         f"[composites]({docs}composites.md)",
         f"[the stack]({docs}stack.md)",

@@ -42,6 +42,7 @@ STEPS: tuple[tuple[str, str, str, Any, str], ...] = (
     ("selection of vectors", "none is described", "reliable_only", False, ""),
     ("tiles", "256 x 256 pixels, overlapping", "tile", 256, "the overlap"),
     ("augmentation", "rotations", "rotations", True, "quarter turns, and mirroring"),
+    ("further shifts", "none is described", "shifts", 0, ""),
     (
         "split",
         "14,871 tiles for training, 1,653 for validation, 1,836 for testing",
@@ -69,35 +70,33 @@ INTRODUCTION = """\
 # Comparison with the paper
 
 The paper is Tlhomole, Piggott and Hughes (2023), *Deep Glacier Image Velocimetry*, which maps the
-real Mer de Glace. **Its method finds most of the motion of a bare tongue, and fails on a glacier
-with much firn and faster ice. With one composite of each summer, it finds that motion too.**
+real Mer de Glace. **On two other glaciers, its method removes less than half of the error of
+assuming no motion. Its labels do better on one composite of each summer, but the network does not.**
 
 ## On real ice
 
-`python bench/real_chain.py` trains a RAFT from random weights on the Horn-Schunck labels of 2017
-to 2018, for 600 steps. The network then maps the year before alone. Zmutt is the tongue of the
-Zmutt Glacier; Rhone is the whole Rhone Glacier.
+`python bench/real_chain.py` trains [the narrow RAFT](networks.md) on the Horn-Schunck labels of
+2017 to 2018. The network then maps the year before alone. Zmutt is the tongue of the Zmutt Glacier;
+Rhone is the whole Rhone Glacier.
 
 ![Speed of Zmutt's tongue and of the Rhone Glacier by five methods](published/real-maps.png)
 
-*The paper's Figure 3 on real ice, 2016 to 2017. Dots are GPS speeds (GLAMOS 2025). Contains
+*The paper's Figure 3 on real ice, 2016 to 2017. Dots are GPS speeds (GLAMOS 2025). The squares
+are the tiles of the network, which disagree where the texture is weak. Contains
 modified Copernicus Sentinel data.*
 
 {table}
 
-*Share* is the motion along the stack's flow over the stack's speed, and *distance* the mean length
-of their difference, on trusted ice faster than 10 m/yr. The paper's network finds 0.74 to 0.80 of
-the speed of its stakes. Gaps count as zero motion, and brackets span two seeds. Clear pairs pass
-the screening of a study. Composites are registered on the whole glacier, and have the robust
-Horn-Schunck and [a RAFT that compares pixels](networks.md), as in `--profile composites`.
+Cells are mean distances in m/yr, from six GPS sites or from the stack's trusted ice above 10 m/yr.
+Gaps count as zero motion, and brackets span two seeds. The scenes have no ground, so pairs share
+an orbit instead of being registered; Zmutt has one such clear pair. *One summer* is a control:
+scenes that are weeks apart are taken for a year, and should score nearly as zero motion does.
 
 - **The solver is not the limit.** From real scenes that are warped by known motion, it recovers
   {recovered[zmutt]:.2f} on Zmutt and {recovered[rhone]:.2f} on Rhone.
 - **Texture that lasts separates the two.** After a year, clear scenes of one orbit correlate by
   {zmutt[moved]:.2f} along the flow on Zmutt, and by {rhone[moved]:.2f} on Rhone. In place, they
   correlate by {zmutt[still]:.2f} and {rhone[still]:.2f}, which holds the match back.
-- **The share flatters single pairs.** They are not registered, and two of Zmutt's three join two
-  orbits, so their vectors stay far from the stack's.
 
 ![Three tiles of Zmutt: change, label, network and difference](published/real-tiles.png)
 
@@ -120,8 +119,7 @@ RESULTS = """\
 ## On the twin
 
 The numbers of the demo are of its synthetic twin, not of satellite data, so the two columns are not
-directly comparable. [The page on networks](networks.md) explains how the small RAFT differs from
-RAFT, and measures the effect of each step.
+directly comparable. They are of version 0.4.0, whose network started from a match.
 """
 FIGURE = """\
 ![The synthetic Mer de Glace, and its speed by the paper's method](published/figure-3.png)
@@ -142,8 +140,7 @@ def paper_page(claims: Claims, real: dict[str, Any]) -> str:
     heads = ("step", "paper", "profile `paper`", "our choice where the paper has no detail", "demo")
     steps = format_table(heads, rows)
     results = format_table(("result", "paper", "demo"), _result_rows(claims))
-    names = ["all pairs", "clear pairs", "composites, the paper's solver", "composites"]
-    table = chain_table(real, names, ["labels", "network"])
+    table = chain_table(real)
     introduction = INTRODUCTION.format(table=table, **real, **real["correlations"])
     return "\n".join([introduction, *steps, "", RESULTS, *results, "", FIGURE])
 

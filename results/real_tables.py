@@ -8,32 +8,37 @@ from published_values import format_table
 
 __all__ = ["chain_table"]
 
-MAPS = {"labels": "Horn-Schunck", "untrained": "RAFT before training", "network": "**RAFT**"}
-#: Place, score and format of each column.
+#: Images, map and title of each row.
+ROWS = (
+    ("any", "zero", "zero motion"),
+    ("all pairs", "labels", "Horn-Schunck"),
+    ("clear pairs", "labels", "Horn-Schunck"),
+    ("clear pairs", "untrained", "RAFT before training"),
+    ("clear pairs", "network", "**RAFT**"),
+    ("clear pairs", "one summer", "RAFT, given one summer"),
+    ("composites", "labels", "Horn-Schunck, robust"),
+    ("composites", "untrained", "RAFT before training"),
+    ("composites", "network", "**RAFT**"),
+    ("composites", "one summer", "RAFT, given one summer"),
+)
+#: Place and score of each column.
 COLUMNS = {
-    "Zmutt: share": ("zmutt", "share", ".2f"),
-    "Zmutt: distance, m/yr": ("zmutt", "distance", ".1f"),
-    "Rhone: share": ("rhone", "share", ".2f"),
-    "Rhone: error at GPS, m/yr": ("rhone", "gps", ".1f"),
+    "Rhone, from GPS": ("rhone", "gps"),
+    "Rhone, from the stack": ("rhone", "distance"),
+    "Zmutt, from the stack": ("zmutt", "distance"),
 }
 
 
-def _with_range(values: pd.Series, form: str) -> str:
-    mean, low, high = (format(each, form) for each in values.agg(["mean", "min", "max"]))
+def _with_range(values: pd.Series) -> str:
+    mean, low, high = (f"{each:.1f}" for each in values.agg(["mean", "min", "max"]))
     return mean if low == high else f"{mean} ({low} to {high})"
 
 
-def chain_table(results: Mapping[str, Any], names: list[str], maps: list[str]) -> str:
-    """Tabulate some maps of some variants of the paper's method."""
+def chain_table(results: Mapping[str, Any]) -> str:
+    """Tabulate the distances of the paper's method and of its controls."""
     groups = dict(list(pd.DataFrame(results["rows"]).groupby(["name", "map", "place"])))
     rows = [
-        (
-            name,
-            MAPS[kind],
-            *(_with_range(groups[name, kind, at][key], form) for at, key, form in COLUMNS.values()),
-        )
-        for name in names
-        for kind in maps
-        if (name, kind, "zmutt") in groups
+        (name, title, *(_with_range(groups[name, kind, at][key]) for at, key in COLUMNS.values()))
+        for name, kind, title in ROWS
     ]
     return "\n".join(format_table(("images", "map", *COLUMNS), rows))

@@ -17,7 +17,6 @@ from comparison_tables import comparison_blocks
 from findings import format_findings
 from launch_links import format_launch_links, read_origin
 from paper_page import paper_page
-from real_tables import chain_table
 from stack_tables import rules_table, stack_blocks
 from tables import demo_cost, demo_table
 
@@ -34,17 +33,11 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
     """Generated blocks by file and by the name in their markers."""
     claims = load_published("claims")
     stack = load_published("bench-stack")
-    variants = ["clear pairs", "composites"]
     return {
         README: {"findings": format_findings("docs/"), "costs": demo_cost(load_published("costs"))},
         DOCS / "stack.md": stack_blocks(stack)
         | {"rules": rules_table(load_published("bench-rules"))},
         DOCS / "change.md": stack_blocks(stack) | change_blocks(load_published("bench-change")),
-        RESULTS_FOLDER / "networks.md": {
-            "real": chain_table(
-                load_published("bench-real-chain"), variants, ["untrained", "network"]
-            )
-        },
         RESULTS_FOLDER / "leaderboard.md": {
             "ranks": leaderboard_table(load_published("benchmark"))
         },

@@ -103,14 +103,15 @@ def list_findings() -> list[str]:
         Items of a numbered Markdown list: on the paper, on pairs and on the stack.
     """
     rows = pd.DataFrame(load_published("bench-real-chain")["rows"])
-    share = rows.groupby(["map", "place", "name"]).share.mean()["network"] * 100
+    gps = rows.groupby(["name", "map"]).gps.mean()
     scores = {key: row["rhone"] for key, row in load_published("bench-comparison").items()}
     error, low, high = scores["stack"]["error"]
     trusted = {key: row["trusted"][0] for key, row in scores.items()}
     return [
-        "1. **The paper's method works on a bare tongue.** A small RAFT, trained on Horn-Schunck "
-        f"optical flow, finds {share['zmutt', 'clear pairs']:.0f} % of the motion on the tongue of "
-        f"Zmutt, but {share['rhone', 'clear pairs']:.0f} % on the snowy Rhone Glacier.",
+        "1. **The paper's method misses much of the motion.** A narrow RAFT, trained on "
+        f"Horn-Schunck optical flow, errs by {gps['clear pairs', 'network']:.0f} m/yr at the GPS "
+        f"sites of the Rhone Glacier. Its labels err by {gps['clear pairs', 'labels']:.0f} m/yr, "
+        f"and zero motion by {gps['any', 'zero']:.0f}.",
         f"2. **Single pairs lock onto patterns that stay in place.** {real_ice_finding()}",
         "3. **One mean image per summer shows the ice.** On these composites, the learned solver "
         f"errs by {scores['composites']['error'][0]:.1f} m/yr, a pretrained RAFT by "
