@@ -528,7 +528,7 @@ profiles:
     train_steps: 8
     batch: 2
     matchers: [horn-schunck, raft, correlation, dis]
-    chain: {network: narrow, shifts: 3, split: space}
+    chain: {split: space} # its numbers stay those of earlier releases
   demo:
     label: the twin with all matchers of the study; takes about 5 minutes on two idle cores; the default
     source: twin

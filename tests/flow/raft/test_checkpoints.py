@@ -8,7 +8,8 @@ import torch
 from safetensors.torch import save_file
 from small_networks import TINY, make_network
 
-from gdiv.flow.raft import checkpoints, network as raft
+from gdiv.flow.raft import checkpoints
+from gdiv.flow.raft.prediction import predict_flow
 
 
 def test_saved_weights_load_unchanged(tmp_path):
@@ -17,7 +18,7 @@ def test_saved_weights_load_unchanged(tmp_path):
     loaded, card = checkpoints.load_weights(tmp_path / "w.safetensors")
     assert card == {"steps": 1} and loaded.config == TINY
     pair = np.random.default_rng(0).normal(size=(2, 40, 40)).astype(np.float32)
-    assert np.array_equal(raft.predict_flow(network, *pair), raft.predict_flow(loaded, *pair))
+    assert np.array_equal(predict_flow(network, *pair), predict_flow(loaded, *pair))
 
 
 def test_saved_weights_are_not_replaced_by_a_checkpoint(tmp_path):

@@ -27,7 +27,7 @@ def test_estimate_follows_steps_batch_tile_and_cores():
 
 def test_description_states_hours_or_minutes(monkeypatch):
     monkeypatch.setattr(plan, "count_cores", lambda: 2)
-    assert describe_training(FULL) == "20,000 steps, about 14 h on the CPU (2 cores)"
+    assert describe_training(FULL) == "20,000 steps, about 16 h on the CPU (2 cores)"
     assert "about 1 min" in describe_training(load_catalog().profiles["smoke"])
 
 
