@@ -71,7 +71,7 @@ INTRODUCTION = """\
 
 The paper is Tlhomole, Piggott and Hughes (2023), *Deep Glacier Image Velocimetry*, which maps the
 real Mer de Glace. **On two other glaciers, its method removes less than half of the error of
-assuming no motion. Its labels do better on one composite of each summer, but the network does not.**
+assuming no motion. On one composite of each summer, the labels do better, but not the network.**
 
 ## On real ice
 

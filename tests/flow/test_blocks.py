@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from gdiv.flow.blocks import block_spans, block_windows
-from gdiv.flow.raft import checkpoints, network as raft
+from gdiv.flow.raft import checkpoints, prediction
 from gdiv.flow.raft.prediction import predict_flow
 from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 
@@ -43,6 +43,6 @@ def test_blocks_agree_with_the_whole_image(monkeypatch):
     network, _ = checkpoints.load_weights()
     whole = predict_flow(network, *pair[:, :500])
     assert np.nanmedian(np.hypot(*(whole - flow[:, :500]))) < 0.1
-    monkeypatch.setattr(raft, "BLOCK", 192)
+    monkeypatch.setattr(prediction, "BLOCK", 192)
     difference = np.hypot(*(whole - predict_flow(network, *pair[:, :500])))
     assert np.median(difference) < 0.001 and np.percentile(difference, 99) < 0.01
