@@ -82,7 +82,8 @@ def score(network: Raft, test: Test) -> dict[str, Any]:
 def _print_scores(folder: Path, tests: dict[str, Test]) -> None:
     files = {int(path.stem): path for path in folder.glob("[0-9]*.safetensors")}
     if not files:
-        return print(f"{folder.name} has done fewer than {EVERY} steps")
+        print(f"{folder.name} has done fewer than {EVERY} steps")
+        return
     networks = {step: gdiv.load_weights(files[step])[0] for step in sorted(files)}
     curve = {step: score(network, tests["seen ice"]) for step, network in networks.items()}
     last = networks[max(networks)]
@@ -100,8 +101,9 @@ def main() -> None:
     set_threads(1)
     torch.set_flush_denormal(True)  # tiny gradients slow a CPU
     twin = Twin()
-    for name in [] if arguments.score else arguments.names:
-        train(twin, RUNS[name], FOLDER / name)
+    if not arguments.score:
+        for name in arguments.names:
+            train(twin, RUNS[name], FOLDER / name)
     tests = {name: twin.test(name) for name in TESTS}
     for name in arguments.names:
         _print_scores(FOLDER / name, tests)
