@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import pandas as pd
 import torch
-from learning_tiles import FOLDER, SIDE, TESTS, Test, Twin
+from learning_tiles import FOLDER, TESTS, Test, Twin
 from threads import set_threads
 
 import gdiv
@@ -33,13 +33,14 @@ class Run(NamedTuple):
     preset: str = DEMO.chain.network
     steps: int = DEMO.train_steps
     batch: int = DEMO.batch
+    tile: int = DEMO.tile
     shifts: int = DEMO.chain.shifts
     seed: int = 0
     refinements: int | None = None  # None: those of the preset
 
 
 RUNS = {
-    "paper": Run("paper", steps=7000, batch=8, shifts=0, refinements=3),
+    "paper": Run("paper", steps=7600, batch=2, tile=128, shifts=0, refinements=4),
     "narrow": Run(),
     "narrow-seed-1": Run(seed=1),
     "narrow-no-shifts": Run(shifts=0),
@@ -53,15 +54,14 @@ def train(twin: Twin, run: Run, folder: Path) -> None:
     """Train a network or resume, and keep its weights at each validation."""
     profile = twin.study.profile
     steps = profile.chain.model_copy(update={"shifts": run.shifts})
-    sets = twin.cut(profile.model_copy(update={"tile": SIDE, "seed": run.seed, "chain": steps}))
-    network = recipe.new_network(run.preset, run.seed)
-    iterations = run.refinements or network.config.iterations
-    network.config = replace(network.config, iterations=iterations)
+    sets = twin.cut(profile.model_copy(update={"tile": run.tile, "seed": run.seed, "chain": steps}))
+    network = recipe.new_network(run.preset, run.seed, run.refinements)
     config = recipe.training_config(run.steps, run.batch, run.seed, run.preset)
 
     def keep(row: dict[str, float]) -> None:
         gdiv.save_weights(network, folder / f"{row['step']}.safetensors", **row)
 
+    sets["validation"].margin = 0  # a margin would be padded to the next multiple of 64 pixels
     samples = sets["train"].draw, sets["validation"].spread(12)
     settings = replace(config, validate_every=EVERY), folder / "checkpoint.safetensors"
     gdiv.train_network(network, *samples, *settings, report=keep, title=folder.name)

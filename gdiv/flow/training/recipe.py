@@ -1,5 +1,7 @@
 """The recipe by which a RAFT learns from labels, starting with random weights."""
 
+from dataclasses import replace
+
 import torch
 
 from gdiv.flow.raft.config import PRESETS
@@ -8,12 +10,12 @@ from gdiv.flow.training.loop import TrainConfig
 from gdiv.flow.training.slopes import pass_on_slopes
 
 #: Largest learning rate of each preset, chosen on synthetic twins.
-RATES = {"narrow": 2e-3, "paper": 1e-3, "small": 3e-3, "pixels": 1.5e-3, "gdiv": 3e-3}
+RATES = {"narrow": 2e-3, "paper": 5e-4, "small": 3e-3, "pixels": 1.5e-3, "gdiv": 3e-3}
 #: Points of a learning curve.
 VALIDATIONS = 25
 
 
-def new_network(preset: str, seed: int = 0) -> Raft:
+def new_network(preset: str, seed: int = 0, refinements: int | None = None) -> Raft:
     """Make a network with random weights.
 
     Parameters
@@ -22,15 +24,18 @@ def new_network(preset: str, seed: int = 0) -> Raft:
         Sizes of the network, from `gdiv.flow.raft.config.PRESETS`.
     seed : int, optional
         Seed of the weights; other random numbers are not affected.
+    refinements : int, optional
+        Updates of the flow; by default those of the preset.
 
     Returns
     -------
     Raft
         The untrained network.
     """
+    sizes = PRESETS[preset]
     with torch.random.fork_rng(devices=[]):
         torch.default_generator.manual_seed(seed)
-        network = Raft(PRESETS[preset])
+        network = Raft(replace(sizes, iterations=refinements or sizes.iterations))
     if preset == "narrow":  # the others have time enough, or start from a match
         pass_on_slopes(network)
     return network
