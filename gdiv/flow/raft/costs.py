@@ -5,6 +5,9 @@ import torch.nn.functional as F
 
 from gdiv.images.tensors import pixel_grid, sample
 
+#: Side of the square over which features are centred, cells; half of a small training tile.
+NEARBY = 9
+
 
 class AllPairsCosts:
     """Dot products of each cell's features with those of all cells of the secondary.
@@ -51,4 +54,10 @@ class AllPairsCosts:
 def unit_features(features: torch.Tensor) -> torch.Tensor:
     """Subtract the mean of the image from features, and scale each cell to unit length."""
     mean = features.float().mean((2, 3), keepdim=True)
+    return F.normalize(features.float() - mean, dim=1)
+
+
+def local_unit_features(features: torch.Tensor) -> torch.Tensor:
+    """The same with the mean of the nearby cells, so that the size of the image has no effect."""
+    mean = F.avg_pool2d(features.float(), NEARBY, 1, NEARBY // 2, count_include_pad=False)
     return F.normalize(features.float() - mean, dim=1)

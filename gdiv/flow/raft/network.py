@@ -21,7 +21,7 @@ import torch.nn.functional as F
 from torch import nn
 
 from gdiv.flow.raft.config import PRESETS, RaftConfig
-from gdiv.flow.raft.costs import AllPairsCosts, unit_features
+from gdiv.flow.raft.costs import AllPairsCosts, local_unit_features
 from gdiv.flow.raft.encoders import Encoder
 from gdiv.flow.raft.gauss_newton import GaussNewton
 from gdiv.flow.raft.nearby_costs import CostVolume, HalfStepCosts, PixelCosts
@@ -125,7 +125,10 @@ class Raft(nn.Module):
         first, second = self._encode(reference, secondary)
         if config.cosines:
             length = FEATURE_SIZE * config.features**0.5
-            first, second = length * unit_features(first), length * unit_features(second)
+            first, second = (
+                length * local_unit_features(first),
+                length * local_unit_features(second),
+            )
         costs = AllPairsCosts(first, second, config.radius, config.levels)
         return costs, costs.no_flow()
 

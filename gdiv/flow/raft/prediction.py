@@ -15,9 +15,9 @@ from gdiv.flow.raft.network import Raft
 #: Side of the blocks in which images are matched, in pixels. Larger blocks take more memory, and
 #: more time per pixel because they do not fit into the cache.
 BLOCK = 640
-#: Side of a tile for the costs of all pairs, pixels. Their memory grows with its fourth power, and
-#: the centred features of larger tiles differ more from those of the training.
-ALL_PAIRS_TILE = 96
+#: Side of a block and of its halo for the costs of all pairs, pixels. Their memory grows with the
+#: fourth power of the side.
+ALL_PAIRS_BLOCK = 128, 32
 #: Width of the halo of a block, in cells. The flow then agrees with that of the whole image to a
 #: few thousandths of a pixel.
 HALO = 16
@@ -82,9 +82,9 @@ def predict_flow(
     images = np.where(np.abs(images) < MAX_BRIGHTNESS, images, np.float32(np.nan))
     training = network.training
     predict = partial(_predict_block, network.eval())
-    block, halo = BLOCK, HALO * network.config.stride
-    if tile is None and network.config.cosines:
-        tile = ALL_PAIRS_TILE
+    block, halo = (
+        ALL_PAIRS_BLOCK if network.config.cosines else (BLOCK, HALO * network.config.stride)
+    )
     if tile is not None:
         halo = TILE_HALO * max(tile // (8 * TILE_HALO), 1)
         block = max(tile - 2 * halo, TILE_HALO) // 8 * 8
