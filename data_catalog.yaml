@@ -571,6 +571,7 @@ profiles:
       rotations: true
       shifts: 0
       network: paper # or narrow
+      refinements: 4 # as in bench/learning.py; the preset has 16
       mosaic: mean # or median, robust
   composites:
     label: the demo with the paper's method on one image of each summer, which works on real ice

@@ -195,6 +195,9 @@ class Chain(Entry):
         description="preset of the RAFT that is trained from random weights; paper has the "
         "original size, and narrow learns in minutes on a CPU. The others start from a match",
     )
+    refinements: PositiveInt | None = Field(
+        None, description="updates of the flow by the network; by default those of its preset"
+    )
     mosaic: Literal["mean", "median", "robust"] = Field(
         "mean", description="combination of the pairs of a year"
     )
