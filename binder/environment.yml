@@ -24,6 +24,7 @@ dependencies:
   - nbclient>=0.10
   - netcdf4>=1.7
   - numba>=0.61.2,<0.69
+  - numcodecs>=0.14
   - numpy>=2.1.3
   - odc-geo>=0.4.8
   - onnxruntime>=1.22
