@@ -9,9 +9,9 @@ import gdiv
 from gdiv.flow.raft.checkpoints import SHIPPED
 from gdiv.flow.training.recipe import new_network
 from gdiv.flow.training.scores import score_network, score_zero_motion
-from gdiv.pretraining import composite_raft
-from gdiv.pretraining.drawn_summers import DrawnSummers, label_summers
-from gdiv.pretraining.real_ice import RealIce
+from training import composite_raft
+from training.drawn_summers import DrawnSummers, label_summers
+from training.real_ice import RealIce
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ from texture_pairs import move_texture
 
 from gdiv.images.contrast import local_contrast
 from gdiv.images.warping import remove_motion
-from gdiv.pretraining import real_ice, solver
+from training import real_ice, solver
 
 
 @pytest.fixture(scope="module")

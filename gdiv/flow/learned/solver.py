@@ -183,7 +183,7 @@ def open_networks(folder: Path = SHIPPED) -> Steps:
     if not all((folder / name).is_file() for name in FILES):
         raise ValueError(
             f"{folder} has no networks of the learned solver; name the folder of a stage that "
-            "python -m gdiv.pretraining.solver has written"
+            "python -m training.solver has written"
         )
     onnxruntime = import_onnxruntime()
     options = onnxruntime.SessionOptions()

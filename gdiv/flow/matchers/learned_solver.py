@@ -30,7 +30,7 @@ class LearnedSolverMatcher:
     ) -> tuple[Component, Component, Image, Image]:
         """Predict the displacement and its error.
 
-        `weights` is a folder that ``python -m gdiv.pretraining.solver`` has written.
+        `weights` is a folder that ``python -m training.solver`` has written.
         """
         steps = open_networks(Path(weights))
         found = np.empty((4, *reference.shape), np.float32)

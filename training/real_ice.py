@@ -26,7 +26,7 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.files import replacing
 from gdiv.flow.training.draws import RandomDraws, degrade, draw_motion
 from gdiv.imagery.local.stack import open_stack
-from gdiv.imagery.registration import MAX_SPREAD, MIN_BLOCKS, measure_shift
+from gdiv.imagery.shifts import MAX_SPREAD, MIN_BLOCKS, measure_shift
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.contrast import gaussian_blur
 from gdiv.images.sampling import pixel_grid

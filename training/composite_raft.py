@@ -1,6 +1,6 @@
-"""Train the RAFT for composites: ``python -m gdiv.pretraining.composite_raft SCENES``.
+"""Train the RAFT for composites: ``python -m training.composite_raft SCENES``.
 
-SCENES has a folder of Sentinel-2 scenes for each Swiss glacier of `gdiv.pretraining.real_ice`.
+SCENES has a folder of Sentinel-2 scenes for each Swiss glacier of `training.real_ice`.
 The network trains on a GPU where there is one, and resumes.
 """
 
@@ -20,8 +20,8 @@ from gdiv.flow.training.loop import TrainConfig, train_network
 from gdiv.flow.training.recipe import new_network
 from gdiv.flow.training.samples import Samples
 from gdiv.imagery.local.stack import open_stack
-from gdiv.pretraining.drawn_summers import DrawnSummers, label_summers
-from gdiv.pretraining.real_ice import GLACIERS, open_real_ice
+from training.drawn_summers import DrawnSummers, label_summers
+from training.real_ice import GLACIERS, open_real_ice
 
 PRESET = "composites"
 TRAINING = TrainConfig(steps=15000, batch=4, rate=1.5e-3, validate_every=500, muon=True)

@@ -1,6 +1,6 @@
-"""Train the learned solver on real ice: ``python -m gdiv.pretraining.solver SCENES``.
+"""Train the learned solver on real ice: ``python -m training.solver SCENES``.
 
-SCENES has a folder of Sentinel-2 scenes for each Swiss glacier of `gdiv.pretraining.real_ice`. The
+SCENES has a folder of Sentinel-2 scenes for each Swiss glacier of `training.real_ice`. The
 first stage learns from exact motion: moved real textures, and the synthetic twins of two glaciers.
 Three further stages each continue it on the same budget, with one source in a third of each batch:
 
@@ -33,8 +33,9 @@ from gdiv.flow.learned.solver import FILES, SHIPPED, Solution
 from gdiv.flow.training.loop import Draw, TrainConfig, Training, valid_pixels
 from gdiv.flow.training.samples import Samples
 from gdiv.images.tensors import local_contrast, pixel_grid, sample
-from gdiv.pretraining import real_ice, sources
-from gdiv.pretraining.real_ice import MovedIce
+from gdiv.pretraining import sources
+from training import real_ice
+from training.real_ice import MovedIce
 
 BATCH = 6
 SOURCES = ("exact", "stack", "photometric")

@@ -15,8 +15,6 @@ from gdiv.imagery.local.own_data import standardise_cube
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.contrast import gaussian_blur, local_contrast
 from gdiv.images.sampling import pixel_grid
-from gdiv.pretraining import real_ice
-from gdiv.pretraining.real_ice import RealIce, log_uniform, read_texture, smooth_noise
 from gdiv.pretraining.sources import list_windows
 from gdiv.velocity.stack.composites.averaging import (
     average_summer,
@@ -25,6 +23,8 @@ from gdiv.velocity.stack.composites.averaging import (
 )
 from gdiv.velocity.stack.inputs.scenes import DETAIL
 from gdiv.velocity.stack.product import describe_problem
+from training import real_ice
+from training.real_ice import RealIce, log_uniform, read_texture, smooth_noise
 
 #: Side of a sample, and the longest motion in it, pixels. Faster ice blurs its composites.
 SIDE, REACH = 96, 12.0
