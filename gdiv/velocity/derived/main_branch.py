@@ -3,7 +3,8 @@
 1. The search begins at an anchor: the fastest wide ice, or a point of the user.
 2. From there, the cheapest route to every cell follows the flow and avoids the margins.
 3. The line ends at the cell whose route makes the most progress along the flow. A route into a
-   tributary runs against the flow and loses progress; one over dead ice gains a little.
+   tributary runs against the flow and loses progress; one that leads away over dead ice gains a
+   little.
 4. The same with the reversed flow leads to the head, from the terminus or the user's point.
 """
 
@@ -27,7 +28,9 @@ SIGNIFICANT = 2.0
 # The following weights were chosen by eye on six Swiss glaciers.
 #: Extra cost of a move across the flow, relative to one along it.
 CROSSING = 6.0
-#: Progress per length over ice without a direction, and the weight of moves against the flow.
+#: Weight of flagged vectors on the way down.
+IN_DOUBT = 0.3
+#: Progress per straight distance from the anchor, and the weight of moves against the flow.
 DEAD_PROGRESS = 0.2
 BACKWARD_LOSS = 2.0
 #: Part of its cost by which a move must lead away from the terminus, to stay in one branch.
@@ -85,6 +88,7 @@ class _Cells:
         self.direction = vectors / np.where(speed > 0, speed, np.inf)[:, None]
         #: Weight of the direction: 1 where it is significant, and 0 on still ice.
         self.trust = speed / np.where(speed > 0, np.maximum(speed, SIGNIFICANT * error), np.inf)
+        self.belief = np.where(field.doubted[rows, columns], IN_DOUBT, 1)
         # Capped, so that outliers attract neither the anchor nor the route.
         self.speed = np.minimum(speed / np.percentile(speed[moves], 95), 1)
         self.sources, self.targets = self._connect()
@@ -113,6 +117,10 @@ class _Cells:
         # Clearance grows by a cell per cell across a branch, and by far less along it.
         return int(np.argmax(self.clearance - distance / 2))
 
+    def _weigh(self, sign: int) -> Image:
+        """Weigh the directions. Flagged ice must not bar the way down to the tongue."""
+        return self.trust * self.belief if sign > 0 else self.trust
+
     def _measure(self, sources: Indices, targets: Indices, sign: int) -> tuple[Image, Image]:
         """Length of moves, and the cosine of their angle with the flow times `sign`."""
         shift = self.points[targets] - self.points[sources]
@@ -125,7 +133,7 @@ class _Cells:
         count = len(self.points)
         sources, targets = self.sources, self.targets
         length, cosine = self._measure(sources, targets, sign)
-        crossing = CROSSING * self.trust[targets] * (1 - cosine)
+        crossing = CROSSING * self._weigh(sign)[targets] * (1 - cosine)
         cost = length * (1 + crossing) / self.clearance[targets]
         graph = sparse.csr_matrix((cost, (sources, targets)), (count, count))
         if terminus is not None:
@@ -139,11 +147,15 @@ class _Cells:
         """List the cells down the flow, or up if `sign` is -1, always away from a `terminus`."""
         previous = self._find_routes(start, sign, terminus)
         length, cosine = self._measure(previous, np.arange(previous.size), sign)
-        forward = np.minimum(cosine, BACKWARD_LOSS * cosine) * np.sqrt(self.speed)
+        # Down the flow, a slow tongue must count; up the flow, the faster branch must win.
+        worth = np.sqrt(self.speed) if sign > 0 else self.speed
+        forward = np.minimum(cosine, BACKWARD_LOSS * cosine) * worth
         # Slow ice, as at a collapsing snout, may be crossed; a fast stream may not.
         sideways = self.speed * np.sqrt(1 - cosine**2)
-        gain = DEAD_PROGRESS + self.trust * (forward - sideways)
-        progress = _sum_routes(length * gain, previous)
+        progress = _sum_routes(length * self._weigh(sign) * (forward - sideways), previous)
+        # A dead tongue leads on, but a tributary of unknown flow leads back beside the trunk.
+        progress += DEAD_PROGRESS * np.hypot(*(self.points - self.points[start]).T)
+        progress[previous == np.arange(previous.size)] = 0  # no route leads there
         route = [int(progress.argmax()) if progress.max() > 0 else start]
         while route[-1] != start:
             route.append(previous[route[-1]])

@@ -66,3 +66,13 @@ def test_requests_without_an_answer_state_the_fix():
         channel.gdiv.profile(shapely.LineString([(11.3, 46.0), (11.4, 46.0)]))
     with pytest.raises(ProductError, match="square pixels"):
         channel.isel(x=slice(None, None, 2)).gdiv.profile()
+
+
+def test_the_centreline_prefers_a_dead_tongue_to_a_longer_tributary_of_unknown_flow():
+    def is_ice(x, y):
+        trunk = (abs(y + 350) < 100) & (x < 950)
+        return trunk | ((abs(x - 400) < 60) & (y > -350)) | ((y > 380) & (x < 400))
+
+    velocity = make_flow(lambda x, y: (40.0 * ((y < -250) & (x < 400)), 0 * y), is_ice)
+    x, y = corners(velocity.gdiv.centreline())
+    assert x[-1] > 900 and y.max() < -250
