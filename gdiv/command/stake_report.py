@@ -13,6 +13,7 @@ from gdiv.base.errors import counted
 from gdiv.imagery.files.locations import find_companion
 from gdiv.validation.stake_files import StakeError, has_vectors, read_stake_file
 from gdiv.validation.stakes import COMPARED, STAKES, compare_with_stakes, score_stakes
+from gdiv.velocity.derived.headline import format_value
 from gdiv.velocity.stack.product import annual_velocity
 
 #: File of the comparison. Under the name of the stakes, it could replace them or be read as them.
@@ -94,10 +95,10 @@ def format_stakes(summary: dict[str, Any]) -> str:
     for label, scores in rows.items():
         parts = [
             counted(scores["compared"], "survey"),
-            f"mean absolute difference {scores['misfit']:.1f} m/yr",
+            f"mean absolute difference {format_value(scores['misfit'])} m/yr",
         ]
         if scores["vector_misfit"] is not None:
-            parts.append(f"of the vectors {scores['vector_misfit']:.1f} m/yr")
+            parts.append(f"of the vectors {format_value(scores['vector_misfit'])} m/yr")
         if scores["speed_bias"] is not None:
             parts.append(f"bias {100 * scores['speed_bias']:+z.0f} %")
         lines.append(f"  {label}: {', '.join(parts)}")

@@ -41,6 +41,8 @@ MOTIONS = (
 )
 #: Fastest plausible stake, m/yr, as in the catalog.
 MAX_SPEED = 20_000
+#: Distance by which a logger may jump at any speed, m.
+JITTER = 30
 #: Latitude south of which summer spans the new year, and the first month that counts towards it.
 #: In the tropics, glaciers are surveyed in the dry season, within a calendar year.
 SOUTHERN_TROPIC = -23.4
@@ -391,7 +393,7 @@ def standardise_surveys(stakes: gpd.GeoDataFrame, map_crs: Any) -> gpd.GeoDataFr
         ahead = points.x + STEP * np.cos(direction), points.y + STEP * np.sin(direction)
         azimuth, _ = _course(stakes, *ahead, axes)
         speed = np.hypot(first, second) / (years if columns[0] == "dx" else 1)
-    impossible = np.isfinite(first + second) & ~(speed <= MAX_SPEED)
+    impossible = np.isfinite(first + second) & ~((speed <= MAX_SPEED) | (speed * years < JITTER))
     fault = f"moves more than {MAX_SPEED:,} m/yr; check the unit and CRS of {' and '.join(columns)}"
     _reject(stakes, impossible, fault)
     replaced = {"crs", "epsg", *(column for pair in MOTIONS for column in pair)}

@@ -29,6 +29,7 @@ from gdiv.validation.stake_files import (
     standardise_surveys,
     surveyed_ends,
 )
+from gdiv.validation.tracks import join_tracks, warn_of_short_surveys
 from gdiv.velocity.flags import DOUBTS, FLAGS, PAIR_DOUBTS
 from gdiv.velocity.periods import PERIOD_ATTRIBUTES, as_selected, own_periods, with_own_period
 
@@ -131,7 +132,8 @@ def compare_with_stakes(
 
         Years with flags add ``flags``, those of at least half of the path, and ``count``. An
         estimate that is filled, stationary or uncertain has the status "flagged". A repeated row of
-        the stakes counts once.
+        the stakes counts once. The track of a logger, whose steps are too short for their scatter,
+        gives one survey for each period of the velocity.
 
     Raises
     ------
@@ -170,10 +172,14 @@ def compare_with_stakes(
     if has_vectors(stakes):
         stakes = standardise_surveys(stakes, map_crs)
     stakes = stakes[~find_repeated(stakes, SURVEY)]
-    chosen = stakes if year is None else stakes[stakes.year == year]
     velocity = as_selected(velocity).transpose(..., "y", "x")
+    if has_vectors(stakes):
+        stakes = join_tracks(stakes, _find_bounds(velocity))
+    chosen = stakes if year is None else stakes[stakes.year == year]
     if has_vectors(chosen):
-        return compare_along_paths(velocity, chosen, map_crs)
+        table = compare_along_paths(velocity, chosen, map_crs)
+        warn_of_short_surveys(table)
+        return table
     if "year" in velocity.vx.dims and "year" not in chosen:
         raise StakeError("the velocity has several years; add the column year to the stakes")
     if _has_years(velocity) and "year" in chosen:
@@ -343,6 +349,13 @@ def _find_days(velocity: xr.Dataset) -> tuple[Series, Series]:
         days = _to_days(velocity.attrs["scene_dates"].split())
         return days.min(keepdims=True), days.max(keepdims=True)
     return np.array([np.nan]), np.array([np.nan])
+
+
+def _find_bounds(velocity: xr.Dataset) -> pd.DatetimeIndex:
+    """The days on which the maps begin, and the end of the last."""
+    with warnings.catch_warnings(action="ignore"):  # the comparison gives them
+        first, last = _find_days(velocity)
+    return (EPOCH + pd.to_timedelta([*first, last.max()], "D")).dropna()
 
 
 def _choose_layers(times: Series, first: Series, last: Series) -> Any:
