@@ -27,6 +27,10 @@ OUTLINE = ["rgi_id", *NAMES, "src_date", "surge_type", "geometry"]
 SAME_GLACIER = 0.7
 
 
+class _ColumnError(ValueError):
+    """A copy of the inventory lacks a column."""
+
+
 @dataclass
 class ParquetReader:
     """A `Reader` of a file or URL; `names` is an optional table with only the names."""
@@ -80,7 +84,10 @@ class ParquetReader:
             first, last = ranges["o1region"]
             return first <= region <= last
 
-        table = _read(self.address, ["rgi_id", "rgi6_links"], holds)
+        try:
+            table = _read(self.address, ["rgi_id", "rgi6_links"], holds)
+        except _ColumnError:  # RGI 7 as it is published; only the mirror links both versions
+            return []
         links = table.set_index("rgi_id").rgi6_links.explode().dropna()
         overlaps = {name: link for name, link in links.items() if link["rgi6_id"] == identifier}
         if not overlaps:
@@ -109,7 +116,7 @@ def _read(
         with parquet.ParquetFile(source, pre_buffer=False) as file:
             present = [name for name in columns if name in file.schema_arrow.names]
             if missing := set(columns) - {*present, CLEANED}:
-                raise ValueError(f"it lacks the columns {', '.join(sorted(missing))}")
+                raise _ColumnError(f"it lacks the columns {', '.join(sorted(missing))}")
             tables = [
                 file.read_row_group(number, present, use_threads=False)
                 for number in range(file.num_row_groups)

@@ -33,6 +33,10 @@ Result = TypeVar("Result")
 #: A name, an identifier, a longitude and a latitude, or an outline.
 Place: TypeAlias = Shapes | tuple[float, float]
 POSITION = re.compile(r"([-+]?\d+(?:\.\d*)?)[,\s]+([-+]?\d+(?:\.\d*)?)")
+#: An identifier of GLIMS names a point on its glacier, in thousandths of a degree.
+GLIMS = re.compile(r"G(\d{6})E(\d{5})([NS])", re.I)
+DEGREES = r"(\d+(?:\.\d*)?)[°\s]*([NSEWnsew])"
+HEMISPHERES = re.compile(rf"{DEGREES}[,\s]*{DEGREES}")
 #: Distance within which a glacier is suggested for a position beside the ice, m; about a valley.
 SUGGESTED = 20_000
 #: Part of an outline along other ice from which it is a sector; valley glaciers touch only at cols.
@@ -80,8 +84,8 @@ def find_glacier(glacier: Place) -> FoundGlacier:
     Parameters
     ----------
     glacier : str, tuple of float, path or geopandas.GeoDataFrame
-        A name, perhaps as "NAME, COUNTRY"; an identifier of RGI 6 or 7; a longitude and a latitude
-        on the ice, in degrees; or polygons of your own, which all count as the glacier.
+        A name, perhaps as "NAME, COUNTRY"; an identifier of RGI 6, RGI 7 or GLIMS; a longitude and
+        a latitude on the ice, in degrees; or your own polygons, which all count as the glacier.
 
     Returns
     -------
@@ -102,7 +106,7 @@ def find_glacier(glacier: Place) -> FoundGlacier:
         glacier = ",".join(f"{degrees:f}" for degrees in glacier)
     if is_outline(glacier):
         return read_own_glacier(glacier, services, datetime.now())
-    text = str(glacier).strip()
+    text = _as_position(str(glacier).strip())
     _check_request(text)
     inventory = services.inventory or Inventory.model_construct()
     return _from_any_copy(lambda reader: _look_up(text, reader, inventory), services)
@@ -132,6 +136,18 @@ def read_own_glacier(shapes: Shapes, services: Services, when: datetime) -> Foun
             stacklevel=2,
         )
         return glacier
+
+
+def _as_position(text: str) -> str:
+    """Write a GLIMS identifier, or degrees with hemispheres, as LON,LAT; other texts stay."""
+    if match := GLIMS.fullmatch(text):
+        east, north = int(match[1]) / 1000, int(match[2]) / 1000
+        return f"{(east + 180) % 360 - 180:.3f},{-north if match[3] in 'Ss' else north:.3f}"
+    if HEMISPHERES.fullmatch(text):
+        parts = {side.upper(): number for number, side in re.findall(DEGREES, text)}
+        signed = [f"{'-' * (side in 'WS')}{parts[side]}" for side in "EWNS" if side in parts]
+        return ",".join(signed) if len(parts.keys() & "EW") == 1 else text
+    return text
 
 
 def _check_request(text: str) -> None:

@@ -100,3 +100,8 @@ def test_only_an_outline_works_without_any_inventory(small_world):
         assert find_glacier(outline).neighbours.empty
     small_world.broken = {}
     assert len(find_glacier(outline).neighbours) == 2
+
+
+@pytest.mark.parametrize("text", ["G291855E16274S", "16.274S 68.145W", "68.145° W, 16.274° S"])
+def test_a_glims_identifier_and_hemispheres_name_a_position(small_world, text):
+    assert find_glacier(text).name == "Zongo"
