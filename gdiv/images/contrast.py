@@ -16,6 +16,7 @@ from scipy import ndimage
 
 from gdiv.base.conventions import MAX_BRIGHTNESS
 from gdiv.images.arrays import Image, Mask, Series
+from gdiv.images.enlargement import ENLARGED, measure_enlargement
 
 #: Floor of the local spread, as a fraction of its median over the image. It prevents sensor noise
 #: in featureless snow from being amplified to full contrast. Chosen by eye on Alpine scenes.
@@ -35,8 +36,6 @@ REACH = 8
 #: Scenes and pixels along each side on which bands are judged.
 SCENES = 7
 SIDE = 512
-#: Fraction of equal neighbours above which a band was enlarged from coarser pixels.
-REPEATED = 0.4
 
 
 def local_contrast(image: Image, sigma: float = 5.0) -> Image:
@@ -173,8 +172,13 @@ def merge_bands(images: Image) -> tuple[Image, Series]:
         return images[:, 0], np.ones(1)
     first = max(len(images) - SCENES, 0) // 2
     sample = images[first : first + SCENES, :, *_busiest(np.isfinite(images[:, 0]).mean(0))]
-    scores = np.array([_score(band) for band in sample.swapaxes(0, 1)])
-    weights = scores / scores.sum() if scores.any() else np.eye(len(scores))[0]
+    bands = sample.swapaxes(0, 1)
+    sizes = np.array([np.median([measure_enlargement(image) for image in band]) for band in bands])
+    is_fine = sizes < ENLARGED * sizes.min()
+    scores = np.array(
+        [_score(band) if fine else 0 for band, fine in zip(bands, is_fine, strict=True)]
+    )
+    weights = scores / scores.sum() if scores.any() else np.eye(len(scores))[is_fine.argmax()]
     merged = np.full(images[:, 0].shape, np.nan, np.float32)
     for out, scene in zip(merged, images, strict=True):
         shown = np.flatnonzero(np.isfinite(scene).any((1, 2)) * weights)
@@ -197,9 +201,7 @@ def _busiest(valid: Image) -> tuple[slice, ...]:
 
 def _score(band: Image) -> float:
     """Squared correlation between successive scenes, per unit of the band's detail."""
-    steps = np.diff(band, axis=-1)
-    steps = steps[np.isfinite(steps)]
-    if not steps.size or (steps == 0).mean() > REPEATED:
+    if not (np.abs(np.diff(band)) > 0).any():
         return 0.0
     logs = [log_brightness(image) for image in band]
     details = [np.nan_to_num(local_contrast(image, DETAIL)) for image in logs]

@@ -18,13 +18,18 @@ from gdiv.flow.plugins import MatcherLike, choose_matcher, make_trial_pair, warn
 from gdiv.flow.registry import Matcher
 from gdiv.imagery.files.rasters import PairError
 from gdiv.imagery.grid import with_crs
-from gdiv.imagery.ground_agreement import Registration, register_on_agreeing_ground
+from gdiv.imagery.ground_agreement import (
+    Registration,
+    describe_moving_ground,
+    register_on_agreeing_ground,
+)
 from gdiv.imagery.local.image import ORBIT_ADVICE, SYNTHETIC_MARK
 from gdiv.imagery.local.own_data import restore_order, standardise_pair
-from gdiv.imagery.local.own_masks import Masks
-from gdiv.imagery.registration import MAX_SPREAD, MIN_BLOCKS
+from gdiv.imagery.local.own_masks import MIN_COVER, Masks
+from gdiv.imagery.shifts import MAX_SPREAD, MIN_BLOCKS
 from gdiv.imagery.stac.items import MARKS
 from gdiv.images.arrays import Image, Mask
+from gdiv.images.enlargement import describe_enlargement, measure_enlargement, whole_factor
 from gdiv.velocity.displacement import (
     ATTRIBUTES,
     crop_options,
@@ -154,7 +159,7 @@ def velocity_from_pair(
     matcher = choose_matcher(matcher, options)
     if is_own:
         _try_matcher(matcher, options)
-    pair = standardise_pair(pair, masks)
+    given = pair = standardise_pair(pair, masks)
     reference = pair.reference.values
     secondary = pair.secondary.values
     for name, image in (("reference", reference), ("secondary", secondary)):
@@ -162,15 +167,12 @@ def velocity_from_pair(
             raise PairError(f"the {name} has no pixel with data; check its no-data value")
         if np.nanmin(image) == np.nanmax(image):
             raise PairError(f"the {name} has the same value in all pixels; check its file and band")
-    if is_large(*reference.shape):
-
-        def match_window(first: Image, second: Image, window: tuple[slice, ...]) -> RatedMatch:
-            cropped = crop_options(options, window, reference.shape)
-            return rate_match(first, second, matcher, check_consistency=True, **cropped)
-
-        match = match_in_blocks(match_window, reference, secondary)
-    else:
-        match = rate_match(reference, secondary, matcher, check_consistency=True, **options)
+    enlargement = max(measure_enlargement(image) for image in (reference, secondary))
+    if enlargement > 1:
+        warnings.warn(describe_enlargement(enlargement, pair.attrs["spacing"]), stacklevel=2)
+        pair = _with_true_pixels(pair, whole_factor(enlargement))
+        reference, secondary = pair.reference.values, pair.secondary.values
+    match = _match(reference, secondary, matcher, options)
     logging.getLogger(__name__).info("registering on stable ground")
     registration = _register(pair, match)
     shift = registration.shift
@@ -214,8 +216,29 @@ def velocity_from_pair(
         **{name: pair.attrs[name] for name in ("resampled", "bands") if name in pair.attrs},
         **(MARKS if SYNTHETIC_MARK in pair.attrs else {}),
     }
+    if pair is not given:
+        velocity = velocity.reindex(y=given.y.values, x=given.x.values, method="nearest")
     velocity = restore_order(velocity, pair)
     return with_crs(velocity, pair.attrs["crs"]) if "crs" in pair.attrs else velocity
+
+
+def _with_true_pixels(pair: xr.Dataset, factor: int) -> xr.Dataset:
+    """Average a pair whose pixels are repeated."""
+    coarse = pair.coarsen(y=factor, x=factor, boundary="trim").mean()
+    masks = {name: coarse[name] >= least for name, least in MIN_COVER.items() if name in pair}
+    return coarse.assign(masks).assign_attrs(pair.attrs, spacing=factor * pair.attrs["spacing"])
+
+
+def _match(reference: Image, secondary: Image, matcher: Matcher, options: Any) -> RatedMatch:
+    """Match in both directions; large images in blocks."""
+
+    def match_window(first: Image, second: Image, window: tuple[slice, ...]) -> RatedMatch:
+        cropped = crop_options(options, window, reference.shape)
+        return rate_match(first, second, matcher, check_consistency=True, **cropped)
+
+    if is_large(*reference.shape):
+        return match_in_blocks(match_window, reference, secondary)
+    return match_window(reference, secondary, (slice(None), slice(None)))
 
 
 def _try_matcher(matcher: Matcher, options: dict[str, Any]) -> None:
@@ -245,15 +268,8 @@ def _warn_of_ground(registration: Registration, pair: xr.Dataset) -> None:
         "if enough of its pixels were matched. To register the images, {}"
     )
     if registration.moving:
-        outcome = "The images are registered on the rest"
-        if registration.is_ambiguous:
-            outcome = "The part with the smaller shift is taken as stable, which may be wrong"
-        if blocks < MIN_BLOCKS:
-            outcome = "The rest is too small to register the images"
-        message = (
-            f"{100 * registration.moving:.0f} % of the stable ground moves against the rest, as a "
-            f"glacier without an outline does. {outcome}. Mark what moves with unstable= of "
-            f"open_pair or a file named unstable beside the images, or pass stable= or --stable"
+        message = describe_moving_ground(
+            registration.moving, registration.is_ambiguous, blocks >= MIN_BLOCKS
         )
     elif "stable" not in pair or not pair.stable.any():
         message = (

@@ -8,6 +8,7 @@ import numpy as np
 import xarray as xr
 
 from gdiv.imagery.acquisitions import INFERRED
+from gdiv.images.enlargement import describe_enlargement
 from gdiv.velocity.derived.same_ice import LARGE_GAP, hidden_shares
 from gdiv.velocity.flags import has_flag, is_trusted, share_flagged
 from gdiv.velocity.pair import format_speed
@@ -25,7 +26,7 @@ NO_ORBITS = (
 CYCLE = f"unknown orbits were inferred from the repeat cycle, and are numbered from {INFERRED}"
 NO_GROUND = (
     "too little stable ground is visible, so the scenes are registered on the ice, and all "
-    "vectors may share an error; if you can, use scenes that show the rock around it"
+    "vectors may share an error; use scenes that show the rock around it, or a smaller --margin"
 )
 
 
@@ -86,6 +87,7 @@ def collect_notes(
     limit: float | None,
     differing: dict[int, Departure],
     pixels: int,
+    spacing: float,
 ) -> list[str]:
     """List the warnings of a stack, or of a sample of its `pixels` of ice, given its departures."""
     ice = ~has_flag(velocity["flags"], "outside_outline").values
@@ -97,6 +99,8 @@ def collect_notes(
             f"some ice is nearly as fast as the limit of the search, {limit:g} m/yr; raise it: "
             "max_speed=, or --max-speed"
         )
+    if (true_pixel := max(each.true_pixel for each in findings)) > 1:
+        notes.append(describe_enlargement(true_pixel, spacing))
     moving = np.nan_to_num([each.moving_ground for each in findings]).max()
     if moving > NOTED.moving_ground:
         notes.append(

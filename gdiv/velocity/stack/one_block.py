@@ -9,6 +9,7 @@ from scipy import ndimage
 
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.images.contrast import merge_bands
+from gdiv.images.enlargement import measure_enlargement, whole_factor, without_blocks
 from gdiv.velocity.stack.change.events import find_events
 from gdiv.velocity.stack.change.months import measure_months
 from gdiv.velocity.stack.change.periods import History, trace_history
@@ -86,6 +87,7 @@ class Findings(NamedTuple):
     bands: Series  # weights
     pairs: int
     factor: int  # by which the pixels were enlarged
+    true_pixel: int  # side of the scenes' own pixels, in the given ones
     searched: float  # largest speed, pixels per year
     confirmation: float  # score of the held-out scenes
     moving_ground: float  # part of the stable ground; NaN without any
@@ -140,17 +142,28 @@ def solve_block(problem: Problem, block: tuple[Image, Mask, Mask]) -> Block | No
         lost = find_lost_ice(water, ice, seasons)
         del water
     del loaded, block
+    true_pixel = _smooth_enlarged(images)
     if settings.edges:
         mask_passing_edges(images)
     given = Brightness(images, years, seasons, problem.views[shown], ice, stable, problem.spacing)
     pairs, ties = _pair_scenes(problem, shown, given)
 
-    plans = plan_searches(given, pairs, problem.limit, settings)
+    plans = plan_searches(given.coarsened(true_pixel), pairs, problem.limit / true_pixel, settings)
+    plans = [plan._replace(factor=true_pixel * plan.factor) for plan in plans]
     for plan in plans:
         stages = _run_stages(problem, given.coarsened(plan.factor), pairs, ties, plan)
         if _exceeds(stages, plan, plans[-1]):
             break
-    return _describe(problem, given, stages, plan, bands, lost)
+    return _describe(problem, given, stages, plan, bands, lost, true_pixel)
+
+
+def _smooth_enlarged(images: Image) -> int:
+    """Smooth the scenes whose pixels are repeated, in place; return the usual true pixel."""
+    factors = [measure_enlargement(image) for image in images]
+    for image, factor in zip(images, factors, strict=True):
+        if factor > 1:
+            image[:] = without_blocks(image, factor)
+    return whole_factor(float(np.median(factors)))
 
 
 def _pair_scenes(problem: Problem, shown: Mask, given: Brightness) -> tuple[Pairs, Pairs]:
@@ -213,13 +226,19 @@ def _run_stages(
 
 def _exceeds(stages: _Stages, plan: Plan, finest: Plan) -> bool:
     """Check that enlarged pixels show motion that the given ones can hardly reach."""
-    speed = plan.factor * np.abs(stages.state.velocity).max(1)
+    speed = plan.factor / finest.factor * np.abs(stages.state.velocity).max(1)
     beyond = (speed > 0.7 * finest.reach[max(finest.reach)]) & ~stages.assessment.filled
     return bool(beyond[stages.state.stack.cells.ice].mean() >= BEYOND)
 
 
 def _describe(
-    problem: Problem, given: Brightness, stages: _Stages, plan: Plan, bands: Series, lost: Integers
+    problem: Problem,
+    given: Brightness,
+    stages: _Stages,
+    plan: Plan,
+    bands: Series,
+    lost: Integers,
+    true_pixel: int,
 ) -> Block:
     """Add the periods and the findings to a solution."""
     state, support, check, assessment, counts = stages
@@ -240,6 +259,7 @@ def _describe(
         bands=bands,
         pairs=len(stack.pairs),
         factor=factor,
+        true_pixel=true_pixel,
         searched=factor * max(plan.reach.values()),
         confirmation=check.whole,
         moving_ground=1 - state.at_rest.sum() / ground if ground else np.nan,
