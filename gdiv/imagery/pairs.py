@@ -15,10 +15,12 @@ from gdiv.images.arrays import Image
 
 #: First processing baseline of Sentinel-2 with the Copernicus elevation model, of 30 March 2021.
 TERRAIN_BASELINE = "03.00"
-#: First baseline of ESA's reprocessed Collection 1, and later ones that are not part of it and
-#: still use the model of 90 m (Element84/earth-search, issue 68).
+#: First baseline of ESA's reprocessed Collection 1, and later ones that are not part of it
+#: (Element84/earth-search, issue 68). Their terrain is not documented.
 COLLECTION_BASELINE = "05.00"
 OUTSIDE_COLLECTION = ("05.09",)
+#: Names of the terrain before Collection 1, and within it.
+COARSE_TERRAIN, FINE_TERRAIN = "Copernicus DEM of 90 m", "Collection 1"
 #: Effect of mixed elevation models, and the fix.
 TERRAIN_ADVICE = (
     "slopes and thinned ice can appear to move. Use the source copernicus, which is processed "
@@ -206,9 +208,9 @@ def terrain_models(baselines: Iterable[Any]) -> set[str]:
         if baseline < TERRAIN_BASELINE:
             models.add("PlanetDEM")
         elif baseline < COLLECTION_BASELINE or baseline in OUTSIDE_COLLECTION:
-            models.add("Copernicus DEM of 90 m")
+            models.add(COARSE_TERRAIN)
         else:
-            models.add("Collection 1")
+            models.add(FINE_TERRAIN)
     return models
 
 

@@ -18,11 +18,10 @@ from gdiv.imagery.grid import with_crs
 from gdiv.imagery.local.image import SYNTHETIC_MARK
 from gdiv.imagery.local.own_data import StackError, restore_order, standardise_cube
 from gdiv.imagery.local.own_masks import Masks
-from gdiv.imagery.local.own_scenes import find_terrains
 from gdiv.imagery.stac.items import MARKS
 from gdiv.images.contrast import describe_weights
 from gdiv.velocity.export import require_replaceable
-from gdiv.velocity.periods import PERIODS, complete_years, with_own_period
+from gdiv.velocity.periods import PERIODS, complete_years, is_stack, own_periods, with_own_period
 from gdiv.velocity.products import CF_ATTRIBUTES
 from gdiv.velocity.stack import STACK
 from gdiv.velocity.stack.blocks import Blocks, report
@@ -214,7 +213,8 @@ class _Solved:
         if all(each.is_still for each in findings):
             velocity.attrs |= state_stillness(velocity)
         velocity.attrs["verdict"] = give_verdict(velocity, self._max_speed)
-        notes = collect_notes(velocity, findings, self._max_speed, by_year, pixels)
+        spacing = self._cube.attrs["spacing"]
+        notes = collect_notes(velocity, findings, self._max_speed, by_year, pixels, spacing)
         return velocity.assign_attrs(notes="\n".join(notes + self._lacks))
 
 
@@ -246,6 +246,12 @@ def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
         `gdiv.compare_with_stakes`. A year has no value where no pair measured it. Compare
         years by ``v_change_error``, which leaves out the errors that they share.
     """
+    if not is_stack(velocity):
+        if own_periods(velocity) is not None and "year" in velocity.coords:
+            return velocity  # the years of a stack already
+        raise StackError(
+            "this velocity has no years; pass the whole result of gdiv.velocity_from_stack"
+        )
     velocity = velocity if "time" in velocity.dims else complete_years(velocity)
     names = {f"annual_{name}": name for name in ANNUAL if f"annual_{name}" in velocity}
     velocity = velocity.set_coords([name for name in ["spatial_ref"] if name in velocity])
@@ -276,7 +282,7 @@ def describe_problem(
         limit=limit,
         settings=settings or Settings(),
         first=(dates[0].dayofyear - 1) / DAYS_PER_YEAR,
-        terrains=find_terrains(cube),
+        terrains=cube.terrain.values,
         infrared=infrared - 1 if infrared else None,
     )
 
