@@ -6,13 +6,16 @@ each move as one piece. Orthoimages are nearly aligned, so the large group neare
 for rock. Where that choice is open, the pair is registered but in doubt.
 """
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+import cv2
 import numpy as np
 from scipy.spatial import KDTree
 
-from gdiv.imagery.registration import MAX_SPREAD, MIN_BLOCKS, measure_shift
+from gdiv.imagery.masks import ice_window
+from gdiv.imagery.shifts import MAX_SPREAD, MIN_BLOCKS, measure_shift
 from gdiv.images.arrays import Flow, Image, Mask, Series
+from gdiv.images.contrast import LIMIT, gaussian_blur, quick_contrast
 
 #: Side of the cells over which the displacement is pooled, pixels: a quarter of that of a block.
 CELL = 16
@@ -42,6 +45,9 @@ NEGLIGIBLE = 0.1
 #: lie up to a pixel apart.
 USUAL_SHIFT = 1.0
 RARE_SHIFT = 1.5
+#: Side of the window of a quick match, pixels, and the local correlation from which it counts.
+QUICK_SIDE = 1536
+MATCHED = 0.6
 
 
 class Registration(NamedTuple):
@@ -107,6 +113,50 @@ def register_on_agreeing_ground(
     if len(groups) == 1 and change < NEGLIGIBLE and not plain.is_doubtful:  # the rest is noise
         return plain
     return Registration(shift, ground, moving, ambiguous)
+
+
+def register_quickly(reference: Image, secondary: Image, stable: Mask, ice: Mask) -> Registration:
+    """The same before any matcher has run, with OpenCV's DIS on a window around the ice."""
+    window = tuple(ice_window(ice, QUICK_SIDE).values())
+    images, masks = (reference[window], secondary[window]), (stable[window], ice[window])
+    is_whole = masks[0].shape == stable.shape
+    if stable[window].any() and min(masks[0].shape) >= CELL:
+        found = register_on_agreeing_ground(*images, _quick_flow(*images), *masks)
+        if is_whole or found.moving:
+            return found
+    return Registration(measure_shift(reference, secondary, stable), stable)
+
+
+def _quick_flow(reference: Image, secondary: Image) -> Flow:
+    """Displacement in pixels; NaN where the images do not correlate along it."""
+    first, second = (np.nan_to_num(quick_contrast(each)) for each in (reference, secondary))
+    levels = [np.uint8(np.rint(127.5 * (1 + each / LIMIT))) for each in (first, second)]
+    matcher: Any = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
+    matcher.setFinestScale(0)
+    matcher.setVariationalRefinementIterations(0)
+    matcher.setPatchStride(CELL // 2 - 2)
+    flow = matcher.calc(*levels, None)
+    places = flow + np.indices(first.shape, np.float32)[::-1].transpose(1, 2, 0)
+    moved = cv2.remap(second, places, None, cv2.INTER_LINEAR)  # type: ignore[call-overload]
+    both, own, other = (
+        gaussian_blur(each, CELL / 4) for each in (first * moved, first**2, moved**2)
+    )
+    is_matched = both > MATCHED * np.sqrt(own * other) + 1e-6
+    return np.where(is_matched, flow.transpose(2, 0, 1), np.float32("nan"))
+
+
+def describe_moving_ground(moving: float, is_ambiguous: bool, is_enough: bool = True) -> str:
+    """Tell the user that a fraction of the ground was left out, and how to mark it."""
+    outcome = "The images are registered on the rest"
+    if is_ambiguous:
+        outcome = "The part with the smaller shift is taken as stable, which may be wrong"
+    if not is_enough:
+        outcome = "The rest is too small to register the images"
+    return (
+        f"{100 * moving:.0f} % of the stable ground moves against the rest, as a glacier without "
+        f"an outline does. {outcome}. Mark what moves with unstable= of open_pair or a file named "
+        "unstable beside the images, or pass stable= or --stable"
+    )
 
 
 def _is_ramp(cells: Image, groups: list[Group]) -> bool:

@@ -1,6 +1,7 @@
 """Ground that moves does not bias a pair without a warning, and clean ground keeps its shift."""
 
 import numpy as np
+import pandas as pd
 import pytest
 import xarray as xr
 from affine import Affine
@@ -88,3 +89,19 @@ def test_the_velocity_of_a_pair_is_right_beside_a_larger_glacier():
     reliable = velocity.where(velocity["flags"] == 0)
     assert float(reliable.vx.median()) == pytest.approx(30, abs=0.5)
     assert float(reliable.vx_error.median()) < 3
+
+
+@pytest.mark.slow
+def test_both_engines_of_pairs_leave_out_ground_that_moves():
+    _, secondary = make_scene(0.4, 2.5, 112)
+    images = ("scene", "y", "x"), 9 + np.float32([TEXTURE, secondary])
+    dates = np.array(["2020-08-01", "2021-08-01"], "M8[ns]")
+    axes = {"y": 5.09e6 - 10 * ROWS[:, 0], "x": 5e5 + 10 * COLUMNS[0], "time": ("scene", dates)}
+    layers = {"glacier": (("y", "x"), ICE), "stable": (("y", "x"), STABLE), "reflectance": images}
+    cube = xr.Dataset(layers, axes | {"scene": ["a", "b"]}, {"crs": 32632})
+    with pytest.warns(UserWarning, match="moves against"):
+        velocity = gdiv.velocity_from_pair(cube, "dis")
+    pairs = pd.DataFrame({"reference": ["a"], "secondary": ["b"]})
+    with pytest.warns(UserWarning, match="moves against"):
+        table = gdiv.register_pairs(cube.assign(snow=cube.reflectance < 0), pairs, cube)
+    assert [velocity.shift_x, table.shift_x.item()] == pytest.approx([0.4, 0.4], abs=0.05)

@@ -39,5 +39,5 @@ def test_strips_of_a_large_scene_give_the_shift_of_the_whole(monkeypatch):
     texture = ndimage.gaussian_filter(np.random.default_rng(0).normal(size=(390, 160)), 1.5)
     inputs = texture, ndimage.shift(texture, (0.3, -0.6)), np.ones(texture.shape, bool)
     whole = registration.measure_shift(*inputs)
-    monkeypatch.setattr("gdiv.imagery.registration.STRIP_PIXELS", 128 * 160)
+    monkeypatch.setattr("gdiv.imagery.shifts.STRIP_PIXELS", 128 * 160)
     assert registration.measure_shift(*inputs) == pytest.approx(whole, abs=1e-3)
