@@ -7,6 +7,7 @@ It has one row per scene, in order of time, with ``time`` (UTC), ``orbit`` (0 wh
 import math
 
 import numpy as np
+import numpy.typing as npt
 import pandas as pd
 import xarray as xr
 
@@ -15,6 +16,9 @@ from gdiv.imagery.judging.metadata import SAME_MOMENT, SAME_PASS
 #: Days after which a ground track repeats, by the size of the pixels: the two satellites of
 #: Sentinel-2, and those of Landsat.
 CYCLES = {10: (5,), 15: (8,), 20: (5,), 30: (8, 5)}
+#: From this day on, Sentinel-2A passes each track two days after 2C (ESA's extension campaign). A
+#: day in the cycle of five then belongs to two tracks.
+THREE_SATELLITES = pd.Timestamp("2025-03-01")
 #: Chance of so few tracks among arbitrary dates, below which the dates count as following a cycle.
 CHANCE = 0.02
 #: Tracks that only the dates show are numbered from here, beyond the orbits of any provider.
@@ -25,7 +29,8 @@ def complete_orbits(scenes: pd.DataFrame) -> pd.DataFrame:
     """Fill unknown orbits from the repeat cycle, where the dates of a sensor show one."""
     scenes = scenes.copy()
     for size, own in scenes.groupby(scenes.resolution.round()):
-        tracks = _find_tracks(own.time, CYCLES.get(size, ()))
+        own = own[own.time < THREE_SATELLITES] if CYCLES.get(size) == (5,) else own
+        tracks = _find_tracks(own.time, CYCLES.get(size, ())) if len(own) else None
         for _, track in own.groupby(tracks) if tracks is not None else ():
             named = set(track.orbit) - {0} or {max(scenes.orbit.max() + 1, INFERRED)}
             if len(named) == 1:
@@ -48,13 +53,19 @@ def _find_tracks(times: pd.Series, cycles: tuple[int, ...]) -> pd.Series | None:
     return None
 
 
-def join_duplicates(cube: xr.Dataset, scenes: pd.DataFrame) -> xr.Dataset:
-    """Join the tiles and versions of each acquisition; their shared noise would match perfectly."""
+def find_acquisitions(scenes: pd.DataFrame) -> npt.NDArray[np.intp]:
+    """Give each row the position of the first one of its acquisition, such as another tile."""
     first = np.arange(len(scenes))
     seconds = (scenes.time - scenes.time.iloc[0]).dt.total_seconds().to_numpy()
     for orbit, rows in scenes.groupby("orbit").indices.items():
         is_new = np.diff(seconds[rows], prepend=-np.inf) > (SAME_PASS if orbit else SAME_MOMENT)
         first[rows] = np.maximum.accumulate(rows * is_new)
+    return first
+
+
+def join_duplicates(cube: xr.Dataset, scenes: pd.DataFrame) -> xr.Dataset:
+    """Join the tiles and versions of each acquisition; their shared noise would match perfectly."""
+    first = find_acquisitions(scenes)
     kept = np.unique(first)
     if len(kept) in (1, len(scenes)):  # images seconds apart are no satellite's
         return cube

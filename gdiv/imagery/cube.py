@@ -128,11 +128,12 @@ def label_scenes(
     )
     if not is_synthetic(items):  # the map plane of a twin is its ground
         cube = cube.assign_coords(map_scale=(("y", "x"), lazy_if_large(map_scale, grid), MAP_SCALE))
-    # Store the source, so that an interrupted load resumes only with the same inputs.
-    return cube.assign_attrs(
-        spacing=abs(grid.resolution.x),
-        source=source.model_dump_json(exclude={"path", "label", "url"}),
-    )
+    return cube.assign_attrs(spacing=abs(grid.resolution.x), source=describe_source(source))
+
+
+def describe_source(source: Source) -> str:
+    """Make the attribute ``source``, so that an interrupted load resumes only with equal inputs."""
+    return source.model_dump_json(exclude={"path", "label", "url"})
 
 
 def scene_items(items: list[dict[str, Any]], scenes: pd.DataFrame) -> dict[str, dict[str, Any]]:

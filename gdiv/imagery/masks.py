@@ -1,5 +1,8 @@
 """Make masks of ice and of stable ground."""
 
+from collections.abc import Callable
+from functools import reduce
+
 import cv2
 import geopandas as gpd
 import numpy as np
@@ -14,6 +17,9 @@ from gdiv.images.arrays import Mask
 #: Distance from the ice at which stable ground begins, in metres (ten pixels of Sentinel-2). Ice
 #: beyond an old outline, shaded rims and mixed pixels are not stable.
 MARGIN = 100.0
+#: The same in pixels, where it would leave a drone's mosaic less ground than a few blocks, pixels.
+MARGIN_PIXELS = 10
+LITTLE_GROUND = 10_000
 #: Width of the ground around the ice to which images are cropped, in metres.
 SURROUNDINGS = 2000.0
 #: A pixel counts as water if it is water in at least this fraction of the scenes with data there.
@@ -30,7 +36,7 @@ STRIP = 2**24
 def make_masks(
     outlines: gpd.GeoDataFrame,
     grid: GeoBox,
-    margin: float = MARGIN,
+    margin: float | None = None,
     ground: gpd.GeoDataFrame | None = None,
     moving: gpd.GeoDataFrame | None = None,
 ) -> xr.Dataset:
@@ -44,7 +50,8 @@ def make_masks(
         Grid of the study.
     margin : float, optional
         Minimum distance of stable ground from the ice, in metres. A larger value leaves less stable
-        ground, but also less ice mistaken for it.
+        ground, but also less ice mistaken for it. By default 100 m, or ten pixels if these are
+        finer than 10 m and little ground would be left.
     ground : geopandas.GeoDataFrame, optional
         Polygons of stable ground. By default, all ground far enough from the ice counts as stable.
     moving : geopandas.GeoDataFrame, optional
@@ -68,13 +75,22 @@ def make_masks(
     (84, 20, 54)
     """
     ice = _merge(outlines, grid)
-    stable = ~_rasterize(_widen(ice, margin), grid)
+    allowed = np.ones(grid.shape, bool)
     if ground is not None:
-        stable &= _rasterize(_merge(ground, grid), grid)
-    if moving is not None:
-        stable &= ~_rasterize(_widen(_merge(moving, grid), margin), grid)
+        allowed = _rasterize(_merge(ground, grid), grid)
+    bodies = [ice] if moving is None else [ice, _merge(moving, grid)]
+
+    def beyond_ice(margin: float) -> Mask:
+        return reduce(
+            np.logical_and, (~_rasterize(_widen(b, margin), grid) for b in bodies), allowed
+        )
+
+    if margin is None:
+        margin, stable = _choose_margin(beyond_ice, abs(grid.resolution.x))
+    else:
+        stable = beyond_ice(margin)
     inside = {"long_name": "ice inside the outline", "units": "1"}
-    beyond = {"long_name": f"ground at least {margin:.0f} m from the ice", "units": "1"}
+    beyond = {"long_name": f"ground at least {margin:g} m from the ice", "units": "1"}
     return xr.Dataset(
         {
             "glacier": (("y", "x"), _rasterize(ice, grid), inside),
@@ -84,10 +100,20 @@ def make_masks(
     )
 
 
+def _choose_margin(beyond_ice: Callable[[float], Mask], spacing: float) -> tuple[float, Mask]:
+    """The default margin in metres, and the ground beyond it."""
+    stable, narrow = beyond_ice(MARGIN), MARGIN_PIXELS * spacing
+    if narrow < MARGIN and np.count_nonzero(stable) < LITTLE_GROUND:
+        return narrow, beyond_ice(narrow)
+    return MARGIN, stable
+
+
 def ground_beyond(ice: Mask, spacing: float) -> Mask:
-    """Find the pixels farther than `MARGIN` from a mask of ice with pixels of `spacing` metres."""
+    """Find the pixels beyond the default margin of a mask of ice with pixels of `spacing` m."""
     to_centres = cv2.distanceTransform((~ice).astype(np.uint8), cv2.DIST_L2, cv2.DIST_MASK_PRECISE)
-    return np.asarray(to_centres > MARGIN / spacing + 0.5)
+    return _choose_margin(lambda margin: np.asarray(to_centres > margin / spacing + 0.5), spacing)[
+        1
+    ]
 
 
 def leave_out_water(masks: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:

@@ -98,3 +98,10 @@ def test_the_way_in_does_not_change_the_velocity(small_world, tmp_path):
     assert expected.where(archive.glacier).median() == pytest.approx(40, abs=4)
     for cube in (files.assign(stable=archive.stable), twice):
         np.testing.assert_allclose(gdiv.velocity_from_stack(cube).vx, expected, atol=0.05)
+
+
+def test_no_orbit_is_inferred_while_three_satellites_fly():
+    dates = pd.date_range("2024-07-01", periods=8, freq="5D")
+    times = dates.union(dates + pd.Timedelta(days=365))
+    orbits = complete_orbits(pd.DataFrame({"time": times, "orbit": 0, "resolution": 10.0})).orbit
+    assert orbits[:8].all() and not orbits[8:].any()

@@ -3,11 +3,9 @@
 import sys
 import warnings
 from collections.abc import Callable, Iterator
-from functools import partial
 from multiprocessing.pool import ThreadPool
 from typing import Any, TypeVar
 
-import dask.array as da
 import numpy as np
 import pandas as pd
 import xarray as xr
@@ -15,30 +13,21 @@ from odc.geo.geobox import GeoBox
 from tqdm import tqdm
 
 from gdiv.base.errors import check_limit, counted, listed
-from gdiv.base.files import hash_parts
 from gdiv.catalog import Glacier, Source
-from gdiv.imagery.cube import apply_mask, label_scenes, scene_items
+from gdiv.imagery.cube import apply_mask, describe_source, label_scenes, scene_items
 from gdiv.imagery.fetching.by_place import find_corner
-from gdiv.imagery.fetching.cached import CachedAsset, UnreadableError
+from gdiv.imagery.fetching.cached import AssetReader, CachedAsset, UnreadableError, ViewReader
 from gdiv.imagery.fetching.lattice import Lattice
-from gdiv.imagery.fetching.stack_cube import choose_bands, find_useless, label_stack
+from gdiv.imagery.fetching.stack_cube import choose_bands, find_cloudiest, find_useless
 from gdiv.imagery.files.cache import require_room
 from gdiv.imagery.files.reprojection import CHUNK, Window
 from gdiv.imagery.grid import pixel_centres
 from gdiv.imagery.judging.verdicts import WORKERS, screen_acquisitions
-from gdiv.imagery.masks import MIN_WATER_FRACTION
+from gdiv.imagery.loading import load_scenes, open_layer
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.imagery.stac.assets import BAND_BYTES, SCL_SHADE, asset_bytes, classify
-from gdiv.imagery.stac.items import (
-    OVERVIEW,
-    PARTS,
-    RESAMPLED,
-    choose_offset,
-    parse_item,
-    parts_of,
-    read_id,
-)
-from gdiv.images.arrays import Image, Mask
+from gdiv.imagery.stac.items import OVERVIEW, PARTS, RESAMPLED, is_synthetic, parts_of
+from gdiv.images.arrays import Mask
 
 Result = TypeVar("Result")
 #: Part of the scenes that may be unreadable. Archives have single damaged files; more point to the
@@ -124,40 +113,37 @@ class ArchiveStack:
         # The cache compresses like the archive, but omits the squares of a block that are far away.
         return np.array([download, min(download, count * CHUNK**2 * BAND_BYTES)])
 
-    def screen(self, max_scenes: int) -> Mask:
-        """Read the small classifications, drop the useless scenes, and return the usual water."""
+    def screen(self, max_scenes: int) -> None:
+        """Read the small classifications, and drop the useless scenes."""
         self.count_scenes(max_scenes)
-        clear_count, water_count = np.zeros((2, *self.ice.shape), np.uint16)
         bare = pd.Series(1.0, self.table.index)
         if "mask" in self.assets:
-            for row, mask in self._each_scene(partial(self._fetch_asset, role="mask"), "clouds"):
-                shares = self._inspect(mask, clear_count, water_count)
+            for row, reason in find_cloudiest(self.used, max_scenes).items():
+                self._drop(row, reason)
+            for row, shares in self._each_scene(self._inspect, "clouds"):
                 self.table.loc[row, "clear"], bare[row] = shares
         scenes = self.used.assign(bare=bare)
         for row, reason in find_useless(scenes, "mask" in self.assets, max_scenes).items():
             self._drop(row, reason)
         self._require_two_dates()
-        return (water_count > 0) & (water_count >= np.float32(MIN_WATER_FRACTION) * clear_count)
 
-    def _inspect(
-        self, mask: CachedAsset, clear_count: Any, water_count: Any
-    ) -> tuple[float, float]:
-        """Count a scene's classes; return the clear share of the ice, and the bare one near it.
+    def _inspect(self, name: str) -> tuple[float, float]:
+        """Find the clear share of the ice in a scene, and the bare share near it.
 
         Bare ice is often classified as snow, so the ground shows best whether snow has fallen.
         """
         kind = self.source.mask_kind
         clear_ice = clear_pixels = bare_pixels = 0
         for square in self.lattice.squares:
-            window, classes = self.lattice.window(square), mask.read(square)
-            clear, snow, water = classify(classes, kind)
+            classes = self._asset(name, "mask").read(square)
+            clear, snow, _ = classify(classes, kind)
             is_shaded = (classes == SCL_SHADE) & (kind == "scl")
-            clear_ice += int(np.count_nonzero(clear & self.ice[window]))
+            clear_ice += int(np.count_nonzero(clear & self.ice[self.lattice.window(square)]))
             clear_pixels += int(np.count_nonzero(clear))
             bare_pixels += int(np.count_nonzero(clear & ~snow & ~is_shaded))
-            clear_count[window] += clear
-            water_count[window] += water & clear
-        return clear_ice / max(int(self.ice.sum()), 1), bare_pixels / max(clear_pixels, 1)
+        return clear_ice / max(int(np.count_nonzero(self.ice)), 1), bare_pixels / max(
+            clear_pixels, 1
+        )
 
     def fetch(self) -> None:
         """Bring all bands into the cache, and drop the scenes that show nothing."""
@@ -167,7 +153,7 @@ class ArchiveStack:
                 self._drop(row, NO_ICE)
                 continue
             image = self._asset(self.table.id[row], "image")
-            self.table.loc[row, ["offset", "offset_reason"]] = _find_offset(image)
+            self.table.loc[row, ["offset", "offset_reason"]] = image.find_offset()
         self._require_two_dates()
 
     def forget(self) -> None:
@@ -177,37 +163,43 @@ class ArchiveStack:
                 asset.path(square).unlink(missing_ok=True)
 
     def open(self) -> xr.Dataset:
-        """Open ``reflectance`` (scene, band, y, x), NaN far from the ice, through the cache."""
+        """Open the cube of `load_scenes`, NaN far from the ice, through the cache."""
         rows = self.used
-        reflectance = self._open_assets(rows, list(self.bands))
-        items = [self.items[name] for name in rows.id]
-        cube = label_stack(reflectance, self.bands, rows, items, self.source, self.grid)
-        return cube.drop_vars("offset")  # it is known only when a scene is read
+        scenes = pd.DataFrame(
+            {
+                "time": rows.date.to_numpy("datetime64[ns]"),
+                "season_year": rows.season_year.to_numpy(np.int32),
+                "orbit": rows.orbit.fillna(0).to_numpy(np.int32),
+                # As a number, which every format stores.
+                "baseline": pd.to_numeric(rows.baseline, errors="coerce").to_numpy(float),
+                "resolution": float(self.grid.affine.a),
+            }
+        )
+        bands = {asset: self._readers(rows, role) for role, asset in self.bands.items()}
+        views = self._readers(rows, "mask", ViewReader) if "mask" in self.assets else []
+        cube = load_scenes(scenes, bands, views, self.grid, self.lattice.chunks)
+        if is_synthetic([self.items[name] for name in rows.id]):
+            cube = cube.drop_vars("map_scale")  # the map plane of a twin is its ground
+        cube = cube.assign_coords(scene=np.array(list(rows.id), np.dtypes.StringDType()))
+        return cube.assign_attrs(source=describe_source(self.source))
 
     def open_clear(self, rows: pd.DataFrame, window: Window) -> xr.Dataset:
         """Open a window of some fetched scenes as the cube of `gdiv.load_cube`, from the cache."""
-        image = self._open_assets(rows, ["image"])[:, 0, *window]
-        mask = self._open_assets(rows, ["mask"])[:, 0, *window] if "mask" in self.assets else None
-        cube = apply_mask(image, mask, self.source)
+
+        def open_role(role: str) -> xr.DataArray:
+            readers = self._readers(rows, role)
+            lazy = open_layer(readers, readers[0].asset.void, self.grid, self.lattice.chunks)
+            return xr.DataArray(lazy, pixel_centres(self.grid), ("time", "y", "x"))[:, *window]
+
+        mask = open_role("mask") if "mask" in self.assets else None
+        cube = apply_mask(open_role("image"), mask, self.source)
         items = [self.items[name] for name in rows.id]
         return label_scenes(cube, rows, items, self.source, self.grid[window])
 
-    def _open_assets(self, rows: pd.DataFrame, roles: list[str]) -> xr.DataArray:
-        """Open either the mask, or the reflectance of the image and of further bands."""
-        is_mask = roles == ["mask"]
-        scenes = [[self._asset(name, role) for role in roles] for name in rows.id]
-        shape = (len(scenes), len(roles), *self.ice.shape)
-        token = hash_parts(
-            repr((self.grid, self.lattice.squares)),
-            *(asset.key for scene in scenes for asset in scene),
-        )
-        lazy = da.map_blocks(
-            partial(_read_chunk, scenes),
-            name=f"scenes-{token}",
-            chunks=da.core.normalize_chunks((1, 1, *self.lattice.chunks), shape),
-            meta=np.empty((0,) * len(shape), np.uint16 if is_mask else np.float32),
-        )
-        return xr.DataArray(lazy, pixel_centres(self.grid), ("time", "band", "y", "x"))
+    def _readers(
+        self, rows: pd.DataFrame, role: str, kind: type[AssetReader] = AssetReader
+    ) -> list[AssetReader]:
+        return [kind(self._asset(name, role), self._asset(name, "image")) for name in rows.id]
 
     def _asset(self, name: str, role: str) -> CachedAsset:
         if (name, role) not in self._cached:
@@ -222,13 +214,6 @@ class ArchiveStack:
             )
         return self._cached[name, role]
 
-    def _fetch_asset(self, name: str, role: str) -> CachedAsset:
-        asset = self._asset(name, role)
-        for square in asset.missing():
-            if not asset.path(square).exists():
-                asset.read(square)
-        return asset
-
     def _fetch_scene(self, name: str) -> bool:
         image, lattice = self._asset(name, "image"), self.lattice
         on_ice = (image.read(each)[self.ice[lattice.window(each)]] for each in lattice.squares)
@@ -236,7 +221,7 @@ class ArchiveStack:
             return False
         image.read_dark()
         for role in self.bands:
-            self._fetch_asset(name, role)
+            self._asset(name, role).fetch()
         return True
 
     def _each_scene(self, read: Callable[[str], Result], step: str) -> Iterator[tuple[int, Result]]:
@@ -281,26 +266,3 @@ class ArchiveStack:
                 f"{self.source.label} has {counted(len(self.used), 'usable scene')}, but a stack "
                 f"needs two dates; widen --years or --season. Left out: {reasons or 'none'}"
             )
-
-
-def _find_offset(image: CachedAsset) -> tuple[float, str]:
-    stated = parse_item(image.item, image.source.image).offset
-    return choose_offset(stated, image.source.offset, image.read_dark())
-
-
-def _read_chunk(scenes: list[list[CachedAsset]], block_info: dict[None, Any]) -> Image:
-    block = block_info[None]
-    scene, band, row, column = block["chunk-location"]
-    asset = scenes[scene][band]
-    is_mask = asset.role == "mask"
-    if (row, column) not in asset.lattice.squares:
-        return np.full(block["chunk-shape"], asset.void)
-    try:
-        numbers = asset.read((row, column))[None, None]
-        if is_mask:
-            return numbers
-        offset, _ = _find_offset(scenes[scene][0])
-    except UnreadableError as error:
-        name = read_id(asset.item)
-        raise SceneError(f"{name} {error}; try again, or leave this scene out") from None
-    return numbers * np.float32(asset.source.scale) + np.float32(offset)

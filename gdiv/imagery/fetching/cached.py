@@ -2,22 +2,26 @@
 
 import threading
 from collections import defaultdict
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import numpy as np
+from numcodecs import Blosc
 
 from gdiv.base.files import hash_parts, retry
-from gdiv.base.parallel import load_in_task
 from gdiv.catalog import Source
+from gdiv.imagery.clouds import to_view
 from gdiv.imagery.fetching import first_cache
 from gdiv.imagery.fetching.lattice import Lattice, Square
 from gdiv.imagery.files.cache import read_array, write_arrays
 from gdiv.imagery.files.locations import cache_folder, stored_file
+from gdiv.imagery.files.reprojection import CHUNK, Window
 from gdiv.imagery.judging.pixels import DARK_PERCENTILE, describe_failure
-from gdiv.imagery.stac.assets import MASK_VOID, load_asset
-from gdiv.imagery.stac.items import RESAMPLED, parts_of
+from gdiv.imagery.stac.archive import SceneError
+from gdiv.imagery.stac.assets import MASK_VOID, read_asset
+from gdiv.imagery.stac.items import RESAMPLED, choose_offset, parse_item, parts_of, read_id
 from gdiv.images.arrays import Image
 
 #: Folder in the user's cache, and the version of its files.
@@ -26,6 +30,8 @@ VERSION = 2
 #: Squares along a side that one thread reads from an open file: 16 MB, in whole blocks of an
 #: archive.
 BATCH = 4
+#: As small as zlib makes the squares, and several times faster.
+CODEC = Blosc("zstd", clevel=1, shuffle=Blosc.SHUFFLE)
 #: One lock per asset, so that the tasks of its squares fetch each only once.
 _LOCKS: dict[str, threading.Lock] = defaultdict(threading.Lock)
 
@@ -35,7 +41,7 @@ class UnreadableError(Exception):
 
 
 class CachedAsset:
-    """The digital numbers of `load_asset` in the squares of a lattice, each in one file."""
+    """The digital numbers of `read_asset` in the squares of a lattice, each in one file."""
 
     def __init__(
         self, item: dict[str, Any], source: Source, role: str, name: str, lattices: list[Lattice]
@@ -55,8 +61,7 @@ class CachedAsset:
 
     def path(self, square: Square) -> Path:
         """Name the file in the cache of this machine, which may be a worker of a cluster."""
-        corner = self.lattice.grid_of(square).affine
-        return cache_folder(FOLDER) / f"{self.key}_{corner.c:.2f}_{corner.f:.2f}.npz"
+        return cache_folder(FOLDER) / f"{self.key}_{self.lattice.corners[square]}.npz"
 
     def missing(self) -> list[Square]:
         """List the squares that are not in the cache."""
@@ -73,8 +78,8 @@ class CachedAsset:
             if values is not None:
                 return values
         with _LOCKS[self.key]:
-            stored = read_array(self.path(square), "numbers")
-            numbers = self._fetch(square) if stored is None else self._unpack(stored)
+            stored = self._unpack(self.path(square))
+            numbers = self._fetch(square) if stored is None else stored
         return numbers[self.lattice.inside(square)]
 
     def read_dark(self) -> float:
@@ -85,6 +90,17 @@ class CachedAsset:
             self._dark = float(np.percentile(valid, DARK_PERCENTILE)) if valid.size else np.nan
         return self._dark
 
+    def find_offset(self) -> tuple[float, str]:
+        """Choose the offset of an image's reflectance, with the reason."""
+        stated = parse_item(self.item, self.source.image).offset
+        return choose_offset(stated, self.source.offset, self.read_dark())
+
+    def fetch(self) -> None:
+        """Bring all squares into the cache."""
+        for square in self.missing():
+            if not self.path(square).exists():
+                self.read(square)
+
     def _fetch(self, square: Square) -> Image:
         """Fetch a square, and the missing ones of its batch, which may share its block."""
         top, left = square - np.add(square, self.lattice.first) % BATCH
@@ -94,33 +110,73 @@ class CachedAsset:
             if 0 <= y - top < BATCH and 0 <= x - left < BATCH
         ]
         squares = [each for each in near if each == square or not self.path(each).exists()]
-        grid = self.lattice.grid_of((top, left), (BATCH, BATCH))
+        grids = [self.lattice.grid_of(each) for each in squares]
         try:
-            lazy = load_asset([self.item], self.source, self.role, grid).data
-            parts = retry(
-                partial(load_in_task, [lazy.blocks[0, y - top, x - left] for y, x in squares])
-            )
+            parts = retry(partial(read_asset, self.item, self.source, self.role, grids))
         except MemoryError:
             raise
         except Exception as error:  # any reader may fail
             link = self.item["assets"][self.name]["href"]
             raise UnreadableError(describe_failure(error, link)) from None
-        for each, (numbers,) in zip(squares, parts, strict=True):
-            write_arrays(self.path(each), {"numbers": self._pack(numbers)})
-        return parts[squares.index(square)][0]
+        for each, numbers in zip(squares, parts, strict=True):
+            write_arrays(self.path(each), self._pack(numbers), compress=False)
+        return parts[squares.index(square)]
 
-    def _pack(self, numbers: Image) -> Any:
-        """Split whole numbers into their two bytes, which compress better than floats."""
+    def _pack(self, numbers: Image) -> dict[str, Any]:
+        """Compress a square; whole numbers take two bytes, with zero for NaN."""
         with np.errstate(invalid="ignore"):
-            whole = np.where(np.isnan(numbers), 0, numbers).astype(np.uint16)
-        packed = np.stack([whole >> 8, whole & 255]).astype(np.uint8)
-        return packed if np.array_equal(self._unpack(packed), numbers, equal_nan=True) else numbers
+            whole = np.nan_to_num(numbers).astype(np.uint16)
+        is_whole = (
+            self.role == "mask" or ((whole == numbers) & (whole > 0) | np.isnan(numbers)).all()
+        )
+        return {"blosc": np.frombuffer(CODEC.encode(whole if is_whole else numbers), np.uint8)}
 
-    def _unpack(self, stored: Any) -> Image:
-        if stored.ndim == 2:
+    def _unpack(self, path: Path) -> Image | None:
+        """Read a square; None if its file is missing or damaged."""
+        if (packed := read_array(path, "blosc")) is not None:
+            content = CODEC.decode(packed)
+            stored = np.frombuffer(content, "u2" if len(content) == 2 * CHUNK**2 else "f4")
+        elif (stored := read_array(path, "numbers")) is None:  # the form of release 0.4.0
+            return None
+        elif stored.ndim == 3:
+            stored = stored[0].astype(np.uint16) << 8 | stored[1]
+        stored = stored.reshape(CHUNK, CHUNK)
+        if self.role == "mask" or stored.dtype != np.uint16:
             return stored
-        whole = stored[0].astype(np.uint16) << 8 | stored[1]
-        return whole if self.role == "mask" else np.where(whole, whole, self.void)
+        return np.where(stored, stored, self.void)
+
+
+@dataclass(frozen=True, repr=False)
+class AssetReader:
+    """A `gdiv.imagery.loading.Reader` of reflectance or classes, for the chunks of the lattice."""
+
+    asset: CachedAsset
+    image: CachedAsset  # of the same scene; it reveals the offset
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__} {self.asset.key} {self.asset.lattice.squares}"
+
+    def __call__(self, window: Window) -> Any:
+        asset = self.asset
+        square = asset.lattice.square_of(window)
+        if square not in asset.lattice.squares:
+            return np.full([span.stop - span.start for span in window], asset.void)
+        try:
+            numbers = asset.read(square)
+            if asset.role == "mask":
+                return numbers
+            offset, _ = self.image.find_offset()
+        except UnreadableError as error:
+            name = read_id(asset.item)
+            raise SceneError(f"{name} {error}; try again, or leave this scene out") from None
+        return numbers * np.float32(asset.source.scale) + np.float32(offset)
+
+
+class ViewReader(AssetReader):
+    """The same for the view of a classification."""
+
+    def __call__(self, window: Window) -> Any:
+        return to_view(super().__call__(window), self.asset.source.mask_kind)
 
 
 def _identify(tile: dict[str, Any], name: str) -> tuple[object, ...]:

@@ -36,6 +36,10 @@ class Lattice:
         self.squares = [
             each for each in product(rows, columns) if wanted[self.window(each, RIM)].any()
         ]
+        #: Map coordinates of each square's top left, as text.
+        self.corners = {
+            each: "{0.c:.2f}_{0.f:.2f}".format(self.grid_of(each).affine) for each in self.squares
+        }
 
     def window(self, square: Square, rim: int = 0) -> Window:
         """Locate a square and a rim on the grid."""
@@ -44,6 +48,11 @@ class Lattice:
             for n, lead, side in zip(square, self.lead, self.grid.shape.yx, strict=True)
         )
         return rows, columns
+
+    def square_of(self, window: Window) -> Square:
+        """Find the square in which a window of the grid begins."""
+        row, column = (span.start + lead for span, lead in zip(window, self.lead, strict=True))
+        return row // CHUNK, column // CHUNK
 
     def inside(self, square: Square) -> Window:
         """Select the pixels of a square that lie on the grid."""

@@ -1,20 +1,16 @@
-"""The cube of a stack from STAC items: all useful scenes, in several bands, without cloud masks.
+"""Choose the scenes and the bands of a stack from STAC items.
 
-Pairs need clear scenes of one orbit. The stack weighs each scene and place itself, and a
-classification can take snow for cloud, so it masks no pixel here. It only saves reading the scenes
-in which nearly all of the glacier is hidden.
+Pairs need clear scenes of one orbit. The stack weighs each scene and place itself, so it only
+leaves out the scenes in which nearly all of the glacier is hidden, and a season's worst.
 """
 
 from typing import Any
 
 import numpy as np
 import pandas as pd
-import xarray as xr
-from odc.geo.geobox import GeoBox
 
 from gdiv.base.files import hash_parts
 from gdiv.catalog import Source
-from gdiv.imagery.cube import label_scenes
 from gdiv.imagery.files.reprojection import PixelError, locate_pixels
 from gdiv.imagery.local.stack import FURTHER_BANDS
 from gdiv.imagery.stac.items import parts_of
@@ -30,6 +26,9 @@ MIN_SCENES = 4
 MAX_SCENES = 30
 #: The same in a preview.
 PREVIEW_SCENES = 4
+#: Scenes whose classification is read for each that is kept. The cloud cover of a whole scene says
+#: little about one glacier, and only a third of the clear scenes are bare and of the best orbit.
+SCREENED = 5
 #: Worth of a clear scene that is all snow or shade, and of a scene of a second orbit. Such scenes
 #: show some motion, and fill a season that has no better ones.
 COVERED, OTHER_ORBIT = 0.25, 0.7
@@ -40,21 +39,12 @@ def most_scenes_of(source: Source) -> int:
     return MAX_SCENES if source.kind == "stac" else np.iinfo(np.int32).max
 
 
-def label_stack(
-    reflectance: xr.DataArray,
-    bands: dict[str, str],
-    rows: pd.DataFrame,
-    items: list[dict[str, Any]],
-    source: Source,
-    grid: GeoBox,
-) -> xr.Dataset:
-    """Make the cube of reflectance (time, band, y, x), given the rows and items of its scenes."""
-    cube = xr.Dataset({"reflectance": reflectance.assign_attrs(units="1")})
-    cube = cube.assign_coords(band=np.array(list(bands.values()), np.dtypes.StringDType()))
-    # As a number, which every format stores; the solver derives the terrain model from it.
-    baselines = pd.to_numeric(rows.baseline, errors="coerce").to_numpy(float)
-    cube = label_scenes(cube, rows, items, source, grid)
-    return cube.assign_coords(baseline=("scene", baselines))
+def find_cloudiest(scenes: pd.DataFrame, max_scenes: int) -> dict[int, str]:
+    """Give a reason, by row, for each scene whose classification is not worth its requests."""
+    most = SCREENED * max_scenes
+    ranks = scenes.cloud_cover.groupby(scenes.season_year).rank(method="first")
+    reason = f"not among the {most} scenes of its season with the least cloud cover"
+    return dict.fromkeys(scenes.index[ranks > most], reason)
 
 
 def find_useless(scenes: pd.DataFrame, is_classified: bool, max_scenes: int) -> dict[int, str]:

@@ -22,6 +22,7 @@ from rasterio.io import DatasetReader
 from gdiv.base.files import short_message
 from gdiv.imagery.files.dates import date_in_name
 from gdiv.imagery.files.rasters import GridError, check_values, open_raster
+from gdiv.images.enlargement import ENLARGED, SIDE, measure_enlargement
 
 #: Common names of bands, and other words for them.
 COLOURS = ("blue", "green", "red", "nir", "swir1", "swir2", "pan")
@@ -34,8 +35,10 @@ SYNONYMS = {
 #: Bands of each sensor in the order of `COLOURS`, by a pattern of the names of its files or bands.
 #: The last row is Sentinel-2, which is assumed for all other names.
 SENSORS = {
-    r"_(l[cot]0?[89](\d{13}\w+)?|l[89]|landsat_?[89]|l30|sr_b6|st_b10)_": "b2 b3 b4 b5 b6 b7 b8",
-    r"_(l[et]0?[457](\d{13}\w+)?|l[457]|landsat_?[457]|st_b6|b6_vcid)_": "b1 b2 b3 b4 b5 b7 b8",
+    r"_(l[cot]0?[89](\d{13}\w+)?|l0?[89]|landsat_?[89]|(hls)?l30|sr_b6|st_b10)_": (
+        "b2 b3 b4 b5 b6 b7 b8"
+    ),
+    r"_(l[et]0?[457](\d{13}\w+)?|l0?[457]|landsat_?[457]|st_b6|b6_vcid)_": "b1 b2 b3 b4 b5 b7 b8",
     r"_sr_b5_sr_b7_": "b1 b2 b3 b4 b5 b7 -",
     r"_lm0?[45](\d{13}\w+)?_": "- b1 b2 b4 - - -",
     r"_lm0?[123](\d{13}\w+)?_": "- b4 b5 b7 - - -",
@@ -57,7 +60,7 @@ MAX_UNEVENNESS = 0.1
 #: Note for files of several bands without a known name.
 FIRST_BAND = (
     "no band is described as near infrared, so the first one is matched; choose another by its "
-    "number: band=N, or --bands N"
+    "number: band=N, or --bands N. Bands with enlarged pixels are skipped"
 )
 RGB = (ColorInterp.red, ColorInterp.green, ColorInterp.blue)
 
@@ -123,7 +126,9 @@ def _choose(file: DatasetReader, name: str, band: str) -> FileBand:
     images = [n for n, kind in enumerate(kinds, 1) if kind != ColorInterp.alpha] or [1]
     found = find_band(names if file.driver != "netCDF" or len(names) == 1 else [], band, name)
     is_named = len(images) == 1 and any(has_name(name, each) for each in band_names(band, name))
-    chosen = found or (images[0] if is_named or not band else _require_band(names, name, band))
+    if not (found or is_named or not band):
+        found = _require_band(names, name, band)
+    chosen = found or images[_find_finest(file, [numbers[n - 1] for n in images])]
     check_values(file, numbers[chosen - 1], name)
     return FileBand(
         file=file,
@@ -132,6 +137,19 @@ def _choose(file: DatasetReader, name: str, band: str) -> FileBand:
         is_near_infrared=None if band or len(images) == 1 else found is not None,
         variables=[],
     )
+
+
+def _find_finest(file: DatasetReader, numbers: list[int]) -> int:
+    """Position of the first band that is not enlarged; Sentinel-2's own first has 60 m."""
+    if len(numbers) == 1:
+        return 0
+    rows, columns = (slice(max(n // 2 - SIDE, 0), min(n // 2 + SIDE, n)) for n in file.shape)
+    sizes: list[float] = []
+    for number in numbers:
+        sizes.append(measure_enlargement(file.read(number, window=(rows, columns)).real))
+        if sizes[-1] == 1:
+            break
+    return int(np.argmax(np.less(sizes, ENLARGED * min(sizes))))
 
 
 def _require_band(descriptions: list[str] | list[str | None], name: str, band: str) -> int:

@@ -54,11 +54,12 @@ def read_array(path: Path, name: str) -> Any:
         return None
 
 
-def write_arrays(path: Path, arrays: dict[str, Any]) -> None:
+def write_arrays(path: Path, arrays: dict[str, Any], compress: bool = True) -> None:
     """Write a file for `numpy.load`; NumPy's own compression would be slower than the download."""
+    method = zipfile.ZIP_DEFLATED if compress else zipfile.ZIP_STORED
     with (
         caching(path) as partial,
-        zipfile.ZipFile(partial, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive,
+        zipfile.ZipFile(partial, "w", method, compresslevel=1) as archive,
     ):
         for name, values in arrays.items():
             with archive.open(f"{name}.npy", "w", force_zip64=True) as member:

@@ -69,6 +69,8 @@ NAMES = (
     rf"(?P<day>0[1-9]|[12]\d|3[01])(?!\d|c?m(?![a-z]))(?:[t_]{TIME}(?!\d))?",
     # Landsat before Collection 1: LC81970282020213LGN00.
     rf"(?<![a-z0-9])l[coetm]\d{{7}}{RECENT}(?P<number>\d{{3}})[a-z]{{3}}",
+    # AppEEARS: HLSL30.020_B05_doy2020228_aid0001, perhaps with a time.
+    rf"doy{RECENT}(?P<number>\d{{3}})(?:{TIME})?(?!\d)",
     # HLS and MODIS: HLS.S30.T32TLR.2020216T102559.v2.0, MOD09GA.A2020216.
     rf"(?<!\d){RECENT}(?P<number>\d{{3}})(?:t{TIME})?(?!\d)",
     # WorldView and QuickBird: 20AUG03102559-P2AS-...

@@ -26,7 +26,7 @@ from gdiv.images.arrays import Image
 
 #: Metres, and years, by the pattern of a unit.
 LENGTHS = {
-    "m|met(er|re)s?|masl": 1.0,
+    "m|met(er|re)s?|m?[ah]m?sl|mosl": 1.0,
     "km|kilomet(er|re)s?": 1e3,
     "dm|decimet(er|re)s?": 0.1,
     "cm|centimet(er|re)s?": 0.01,
@@ -38,6 +38,9 @@ TIMES = {
     "d|days?": 1 / DAYS_PER_YEAR,
     "s|sec|seconds?": 1 / (86_400 * DAYS_PER_YEAR),
 }
+#: A rate without a gap, such as ma-1, and words that stand for no unit.
+JOINED_RATE = r"^([kcm]?m)(a|yr?|d|s)(?=\^?-1)"
+UNSTATED = ("unknown", "none", "unspecified", "undefined")
 #: Numbers that mean no data even if a file does not say so; ITS_LIVE uses -32767.
 VOIDS = np.array([*FILL_VALUES, -32767, 32767, 65535], np.float32)
 #: Larger numbers are fill values too, such as that of netCDF.
@@ -71,8 +74,9 @@ SPEED = Quantity("(.*_)?v|speed|velocity|velsurf_mag", 0, 50_000, True)
 
 def unit_factor(unit: str | None, is_rate: bool) -> float:
     """Find the factor to metres, or to m/yr; a map without a unit is taken to have these."""
-    words = [word for word in re.findall("[a-z]+", str(unit or "").lower()) if word != "per"]
-    if not words:
+    text = re.sub(JOINED_RATE, r"\1 \2", str(unit or "").lower())
+    words = [word for word in re.findall("[a-z]+", text) if word != "per"]
+    if not words or words[0] in UNSTATED:
         return 1.0
     tables = [LENGTHS, TIMES][: 1 + is_rate]
     factors = [

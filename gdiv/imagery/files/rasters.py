@@ -122,7 +122,7 @@ def open_raster(
         rasterio.Env(**({} if remote and any_format else options)) as gdal,
     ):
         _require_drivers(endings, gdal)
-        with _without_position_warning() if "netCDF" in drivers else nullcontext():
+        with nullcontext() if remote else _without_position_warning():
             file = rasterio.open(text) if any_format else DatasetReader(text, drivers, False)
         if overview:
             with suppress(OSError):  # it has none
@@ -166,7 +166,7 @@ def _require_drivers(endings: list[str], gdal: rasterio.Env) -> None:
 
 @contextmanager
 def _without_position_warning() -> Iterator[None]:
-    """Ignore that a netCDF file has no position; only its images have one."""
+    """Ignore that a file has no position; gdiv says so itself where it needs one."""
     with _FILTERS, warnings.catch_warnings(action="ignore", category=NotGeoreferencedWarning):
         yield
 

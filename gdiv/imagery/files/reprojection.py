@@ -5,7 +5,7 @@ are resampled once. Projections need no EPSG code, and bands are numbered from 1
 """
 
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
@@ -54,6 +54,8 @@ KERNEL = 4
 EDGE_POINTS = 33
 #: Maximum difference from the identity of a transform that gives positions in pixels.
 PIXEL_POSITIONS = 0.51
+#: Part of a pixel by which a centre on an edge counts as beyond it, as in GDAL.
+TIE = 1e-10
 #: Side of a chunk, pixels.
 CHUNK = 512
 #: Minimum pixel size relative to the grid; cubic resampling would alias finer pixels.
@@ -80,7 +82,14 @@ class Layer:
         self, grid: GeoBox, resampling: Resampling = Resampling.cubic
     ) -> npt.NDArray[np.float32]:
         """Read the pixels on a grid, NaN without data; only those not on it are resampled."""
-        steps = self._steps(grid)
+        steps, mapping = self._steps(grid), self._parallel(grid)
+        is_picked = steps or resampling == Resampling.nearest
+        if (
+            is_picked
+            and mapping
+            and abs(mapping.determinant) * np.prod(grid.shape.yx) <= MAX_WINDOW
+        ):
+            return self._pick(mapping, grid)
         window = cover(self.grid, grid, 0 if steps else KERNEL)
         shape = tuple(part.stop - part.start for part in window)
         if not all(shape):
@@ -107,6 +116,27 @@ class Layer:
                 kernel = Resampling.nearest if steps else resampling
                 return warp_band(file, 1, stored, grid, resampling=kernel, **scales)
 
+    def _parallel(self, grid: GeoBox) -> Affine | None:
+        """Transform from the pixels of a grid to the stored ones, if their axes are parallel."""
+        stored = _in_projection(self.grid, grid)
+        mapping = ~stored.affine @ grid.affine
+        return mapping if stored.crs == grid.crs and mapping.b == mapping.d == 0 else None
+
+    def _pick(self, mapping: Affine, grid: GeoBox) -> npt.NDArray[np.float32]:
+        """Read the nearest pixels by their indices, which takes a tenth of the time of GDAL."""
+        centres = (np.arange(side) + 0.5 for side in grid.shape.yx)
+        axes = zip((mapping.f, mapping.c), (mapping.e, mapping.a), centres, strict=True)
+        rows, columns = (np.floor(first + step * at + TIE).astype(int) for first, step, at in axes)
+        has_row = (rows >= 0) & (rows < self.grid.height)
+        has_column = (columns >= 0) & (columns < self.grid.width)
+        values = np.full(grid.shape.yx, np.nan, np.float32)
+        if has_row.any() and has_column.any():
+            rows, columns = rows[has_row], columns[has_column]
+            top, left = int(rows.min()), int(columns.min())
+            part = self.read((slice(top, rows.max() + 1), slice(left, columns.max() + 1)))
+            values[_span(has_row), _span(has_column)] = part[rows - top].take(columns - left, 1)
+        return values
+
     def _steps(self, grid: GeoBox) -> Affine | None:
         """Transform from the pixels of a grid to the stored ones; None unless they coincide."""
         stored = _in_projection(self.grid, grid)
@@ -116,6 +146,39 @@ class Layer:
         error = np.abs(np.subtract(exact @ corners, whole @ corners)).max()
         coincide = whole.is_orthonormal and error <= 2 * GRID_TOLERANCE
         return whole if stored.crs == grid.crs and coincide else None
+
+
+def _span(chosen: npt.NDArray[np.bool_]) -> slice:
+    first = int(chosen.argmax())
+    return slice(first, first + int(chosen.sum()))
+
+
+def first_with_data(parts: Iterable[npt.NDArray[Any]], void: float = np.nan) -> npt.NDArray[Any]:
+    """Join the tiles of one acquisition on one grid; later ones are only read for the gaps."""
+    parts = iter(parts)
+    joined = next(parts)
+    while (gaps := (joined == void) | np.isnan(joined)).any():
+        if (part := next(parts, None)) is None:
+            break
+        joined = np.where(gaps, part, joined)
+    return joined
+
+
+def spanning_grid(grid: GeoBox, others: Iterable[GeoBox]) -> GeoBox:
+    """Extend the pixels of a grid over others in any projection."""
+    outlines = (each.extent.to_crs(grid_crs(grid)).exterior.points for each in others)
+    corners = np.array([~grid.affine @ point for points in outlines for point in points]).round(3)
+    (left, top), (right, bottom) = np.floor(corners.min(0)), np.ceil(corners.max(0))
+    shape = (int(bottom - top), int(right - left))
+    return GeoBox(shape, grid.translate_pix(left, top).affine, grid.crs)
+
+
+def join_layers(tiles: Sequence[Layer]) -> Layer:
+    """Join the tiles of one acquisition on the pixels of the first."""
+    if len(tiles) == 1:
+        return tiles[0]
+    grid = spanning_grid(tiles[0].grid, [tile.grid for tile in tiles])
+    return Layer(grid, lambda window: first_with_data(tile.on_grid(grid[window]) for tile in tiles))
 
 
 def file_layer(
@@ -264,34 +327,40 @@ def load_aligned(
     return xr.DataArray(stack, coords=pixel_centres(grid), dims=("time", "y", "x"))
 
 
-def _read_block(
+def _read_block(grid: GeoBox, block_info: dict[None, Any], **band: Any) -> npt.NDArray[np.float32]:
+    block = grid[tuple(slice(*ends) for ends in block_info[None]["array-location"])]
+    return read_aligned(grids=[block], **band)[0]
+
+
+def read_aligned(
     file: str,
     band: int,
-    fill: float,
-    grid: GeoBox,
-    nodata: float,
-    resampling: Resampling,
-    settings: dict[str, str],
-    overview: bool,
-    block_info: dict[None, Any],
-) -> npt.NDArray[np.float32]:
-    block = grid[tuple(slice(*ends) for ends in block_info[None]["array-location"])]
+    grids: Sequence[GeoBox],
+    nodata: float = np.nan,
+    resampling: Resampling = Resampling.nearest,
+    settings: dict[str, str] | None = None,
+    fill: float = 0,
+    overview: bool = False,
+) -> list[npt.NDArray[np.float32]]:
+    """Open a file once, and read one band on some grids; the arguments are `load_aligned`'s."""
     with (
-        rasterio.Env(**settings),
+        rasterio.Env(**settings or {}),
         forgetting_damage(file),
         open_raster(file, overview=overview) as opened,
     ):
         # Files do not always state the value of pixels without data; in masks, zero may be a class.
         voids = (0, fill, np.inf, -np.inf, *FILL_VALUES) if np.isnan(nodata) else (nodata,)
         layer = file_layer(opened, band, file, voids)
-        has_frame = fill not in (0, opened.nodata)
-        is_plain = opened.driver != "netCDF" and not has_frame and is_metric(layer.grid)
-        if is_plain and resampling != Resampling.nearest and not layer.lies_on(block):
-            # Directly from the file, as the scenes that stackstac reads.
-            pixels = warp_band(opened, band, layer.grid, block, resampling=resampling)
-        else:
-            pixels = layer.on_grid(block, resampling)
-    return np.where(np.isnan(pixels), np.float32(nodata), pixels)
+        is_plain = opened.driver != "netCDF" and fill in (0, opened.nodata)
+
+        def read(grid: GeoBox) -> npt.NDArray[np.float32]:
+            is_warped = resampling != Resampling.nearest and not layer.lies_on(grid)
+            if is_warped and is_plain and is_metric(layer.grid):
+                # Directly from the file, as the scenes that stackstac reads.
+                return warp_band(opened, band, layer.grid, grid, resampling=resampling)
+            return layer.on_grid(grid, resampling)
+
+        return [np.where(np.isnan(each), np.float32(nodata), each) for each in map(read, grids)]
 
 
 def locate_pixels(item: dict[str, Any], asset: str) -> tuple[CRS | None, Affine | None]:

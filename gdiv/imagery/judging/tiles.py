@@ -16,7 +16,7 @@ from scipy.ndimage import binary_erosion
 from gdiv.catalog import Glacier, Source
 from gdiv.imagery.grid import box_polygon, read_box, same_zone
 from gdiv.imagery.judging.metadata import Candidate, group_acquisitions
-from gdiv.imagery.registration import MIN_BLOCKS, measure_shift
+from gdiv.imagery.shifts import MIN_BLOCKS, measure_shift
 from gdiv.imagery.stac.assets import load_asset
 from gdiv.imagery.stac.items import parts_of
 

@@ -2,6 +2,7 @@
 
 import warnings
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
@@ -10,9 +11,11 @@ from typing import Any
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import FixableError, check_limit, counted
+from gdiv.base.formats import FORMAT_KEY
 from gdiv.imagery.files.bands import DamageError, FileBand, find_band, landsat_scaling, open_band
-from gdiv.imagery.files.dates import date_of_folder, describe_undated
-from gdiv.imagery.files.rasters import GridError, is_metric, metric_grid
+from gdiv.imagery.files.dates import date_in_name, date_of_folder, describe_undated
+from gdiv.imagery.files.parts import are_tiles
+from gdiv.imagery.files.rasters import GridError, is_metric, metric_grid, open_raster
 from gdiv.imagery.files.reprojection import describe_difference, file_grid
 from gdiv.imagery.files.tables import TableError
 from gdiv.imagery.local.image import orbit_in_tags
@@ -20,6 +23,8 @@ from gdiv.imagery.local.names import (
     DAMAGED,
     MASK,
     OTHER_FILE,
+    OWN_FILE,
+    PICTURE,
     SCENE_LIST,
     SUFFIXES,
     Listed,
@@ -42,6 +47,10 @@ MAX_FAULTS = 20
 
 class FolderError(FixableError, ValueError):
     """A folder without scenes, or with unusable files; the message names each and the fix."""
+
+
+class _NoSceneError(Exception):
+    """A raster is something else than a scene; the message is its fate."""
 
 
 @dataclass(frozen=True)
@@ -112,6 +121,11 @@ def require_two_dates(scenes: Sequence[SceneFile], damage: dict[str, str], folde
         )
 
 
+def folder_of(source: Path) -> Path:
+    """Return a folder of scenes, or the folder of one file that holds them all."""
+    return source.parent if source.is_file() or source.suffix == ".zarr" else source
+
+
 def read_folder(folder: Path, band: str = "") -> tuple[list[SceneFile], dict[str, str]]:
     """Describe the scenes of a folder, oldest first, and the fate of each other file by its path.
 
@@ -119,10 +133,10 @@ def read_folder(folder: Path, band: str = "") -> tuple[list[SceneFile], dict[str
     axes or ``scenes.csv``. One FolderError lists all files that cannot be used. Damaged files are
     only left out, unless they leave fewer than two dates.
     """
-    folder = Path(folder)
-    if not folder.is_dir():
+    source, folder = Path(folder), folder_of(Path(folder))
+    if not source.exists():
         raise FolderError(f"the folder {folder} does not exist")
-    files = sort_files(folder, band)
+    files = sort_files(source, band)
     fates = {path.relative_to(folder).as_posix(): fate for path, fate in files.items()}
     images = [name for name, fate in fates.items() if not fate]
     check_limit("scenes", len(images), str(folder))
@@ -138,6 +152,8 @@ def read_folder(folder: Path, band: str = "") -> tuple[list[SceneFile], dict[str
         try:
             scenes += _describe(folder, name, table, band, has_geotiffs)
             del fates[name]
+        except _NoSceneError as reason:
+            fates[name] = str(reason)
         except DamageError as fault:
             fates[name] = f"left out: {fault}{DAMAGED}"
             damage |= {} if rank(folder / name) else {name: str(fault)}
@@ -153,7 +169,7 @@ def read_folder(folder: Path, band: str = "") -> tuple[list[SceneFile], dict[str
         for name in table
         if name not in known and not (folder / name).is_file()
     ]
-    faults += _repeated_scenes(scenes) + _mixed_bands(scenes)
+    faults += _repeated_scenes(scenes, folder) + _mixed_bands(scenes)
     if faults:
         faults += damage.values()
         problems, count = counted(len(faults), "problem"), counted(len(images), "file")
@@ -163,7 +179,7 @@ def read_folder(folder: Path, band: str = "") -> tuple[list[SceneFile], dict[str
         endings = ", ".join(f"*{suffix}" for suffix in SUFFIXES)
         others = [f"{name}: {fate}" for name, fate in fates.items() if fate != OTHER_FILE]
         raise FolderError(
-            f"{folder} contains no GeoTIFF or JPEG 2000 ({endings}) or other image that can be "
+            f"{source} contains no GeoTIFF or JPEG 2000 ({endings}) or other image that can be "
             f"matched{_listed(others)}"
         )
     return sorted(_on_one_scale(scenes), key=lambda scene: (scene.moment, scene.name)), fates
@@ -182,6 +198,7 @@ def _describe(
     listed = next((table[key] for key in _table_keys(name) if key in table), Listed())
     orbit = read_orbit(name, {}) if listed.orbit is None else listed.orbit
     scenes = []
+    _require_scene(path)
     with open_band(str(path), name, band) as chosen:
         is_band = find_band([f"{chosen.description} {path.stem}"], band, name)
         if has_geotiffs and chosen.file.driver == "netCDF" and not is_band:  # such as weather
@@ -200,6 +217,16 @@ def _describe(
             found = orbit_in_tags(tags) or read_track(path.name, moment)
             scenes.append(_read_metadata(chosen, number, name, moment, orbit or found))
     return scenes
+
+
+def _require_scene(path: Path) -> None:
+    """Leave out gdiv's own files, wherever they were copied, and pictures without a position."""
+    with suppress(OSError), open_raster(path) as file:  # `open_band` describes any damage
+        tags = {key.removeprefix("NC_GLOBAL#").lower() for key in file.tags()}
+        if FORMAT_KEY in tags or {"matcher", "date_start"} <= tags:
+            raise _NoSceneError(OWN_FILE)
+        if file.driver in ("PNG", "JPEG") and file.transform.is_identity:
+            raise _NoSceneError(PICTURE)
 
 
 def _table_keys(name: str) -> list[str]:
@@ -294,12 +321,15 @@ def _with_classifications(scenes: list[SceneFile], fates: dict[str, str]) -> lis
 
 def _scene_key(path: Path) -> str:
     """Name of the scene of a file; that of its folder if the name is a band alone."""
-    return scene_name(path.with_name(f"_{path.name}")) or str(path.parent)
+    name = scene_name(path.with_name(f"_{path.name}"))
+    date = None if date_in_name(name) else date_in_name(path.stem)  # it may follow the band
+    return f"{name} {date}" if date else name or str(path.parent)
 
 
-def _repeated_scenes(scenes: Sequence[SceneFile]) -> list[str]:
+def _repeated_scenes(scenes: Sequence[SceneFile], folder: Path) -> list[str]:
     """One fault for all files with the same time and position, which are usually bands."""
-    repeated = [[scene.name for scene in group] for group in _by_extent(scenes) if len(group) > 1]
+    groups = [[scene.name for scene in group] for group in _by_extent(scenes) if len(group) > 1]
+    repeated = [names for names in groups if not are_tiles([folder / name for name in names])]
     if not repeated:
         return []
     more = len(repeated) - 1

@@ -1,7 +1,7 @@
 """Open one image of a pair, with its orbit, from a file, a product, a DataArray or an array."""
 
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple, TypeAlias
 
@@ -15,8 +15,9 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import check_limit
 from gdiv.imagery.files.bands import open_band
 from gdiv.imagery.files.locations import list_members
+from gdiv.imagery.files.parts import are_tiles
 from gdiv.imagery.files.rasters import PairError
-from gdiv.imagery.files.reprojection import Layer, Window, file_layer, place_image
+from gdiv.imagery.files.reprojection import Layer, Window, file_layer, join_layers, place_image
 from gdiv.imagery.grid import pixel_centres, without_cf_notes
 from gdiv.imagery.local.names import (
     ARCHIVES,
@@ -83,24 +84,28 @@ def open_lazily(
         yield _from_array(image, nodata, geobox, date)
         return
     wanted = "" if band is None else str(band)
-    link, name = str(image), Path(image).name
     is_packed = Path(image).is_file() and Path(image).suffix.lower() in ARCHIVES
-    if is_packed or Path(image).is_dir():
-        path = _file_of_product(Path(image), wanted)
-        link, name = str(path), path.relative_to(Path(image).parent).as_posix()
-    with open_band(link, name, wanted, any_format=True) as chosen:
-        time, number = list(chosen.numbers.items())[_choose_time(list(chosen.numbers), date, name)]
-        layer = file_layer(chosen.file, number, name, [], masked=nodata is None)
-        tags = chosen.file.tags(number) | chosen.file.tags()
+    is_product = is_packed or Path(image).is_dir()
+    links = [str(each) for each in _find_tiles(Path(image), wanted)] if is_product else [str(image)]
+    with ExitStack() as opened:
+        tiles: list[Any] = []
+        for link in reversed(links):  # the first one describes the image
+            name = Path(link).relative_to(Path(image).parent).as_posix()
+            chosen = opened.enter_context(open_band(link, name, wanted, any_format=True))
+            times = list(chosen.numbers)
+            time = times[_choose_time(times, date, name)]
+            layer = file_layer(chosen.file, chosen.numbers[time], name, [], masked=nodata is None)
+            tiles.insert(0, without_voids(layer, nodata))
+        tags = chosen.file.tags(chosen.numbers[time]) | chosen.file.tags()
         attrs = _attributes(image, tags) | {NEAR_INFRARED: chosen.is_near_infrared}
         attrs[ORBIT] = attrs[ORBIT] or find_orbit(link, None)
         dated = link if is_packed and not read_date(Path(image)) else image
         timed = dated if time is None else xr.DataArray(0, {"time": time})
-        yield PairImage(Path(name).name, without_voids(layer, nodata), attrs, timed)
+        yield PairImage(Path(name).name, join_layers(tiles), attrs, timed)
 
 
-def _file_of_product(product: Path, band: str) -> Path:
-    """Image of a band in the folder or archive of a product, such as ``.SAFE``."""
+def _find_tiles(product: Path, band: str) -> list[Path]:
+    """Images of a band in the folder or archive of one acquisition, such as ``.SAFE``."""
     if product.is_file():
         try:
             list_members(product)
@@ -110,12 +115,13 @@ def _file_of_product(product: Path, band: str) -> Path:
     found = [path for path in found if rank(path) == min(map(rank, found))]
     if not found:
         raise PairError(f"{product} contains no GeoTIFF or JPEG 2000 ({', '.join(SUFFIXES)})")
-    if len(found) > 1:
+    days = {date and date.date() for date in map(read_date, found)}
+    if len(found) > 1 and (len(days) > 1 or not are_tiles(found)):
         raise PairError(
             f"{product} contains {len(found)} images that may be matched, such as "
             f"{found[0]} and {found[1]}; pass one of them, or choose a band: --bands NAME"
         )
-    return found[0]
+    return found
 
 
 def _choose_time(times: Any, date: pd.Timestamp | None, name: str) -> int:

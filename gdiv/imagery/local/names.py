@@ -24,7 +24,8 @@ SUFFIXES = (".tif", ".tiff", ".jp2")
 ARCHIVES = (".zip", ".tar", ".gz", ".tgz")
 #: Endings of archives and of rasters that are not read in a folder.
 OTHER_ARCHIVES = (".7z", ".rar", ".bz2", ".xz", ".zst")
-OTHER_RASTERS = (".vrt", ".hdf", ".h5", ".he5", ".ntf", ".ecw", ".sid", ".zarr", ".dat", ".bsq")
+CONTAINERS = (".hdf", ".h5", ".he5", ".zarr")
+OTHER_RASTERS = (".vrt", ".ntf", ".ecw", ".sid", ".dat", ".bsq", *CONTAINERS)
 #: Endings of files that GDAL reads together with an image or a shapefile.
 SIDECARS = (".msk", ".ovr", ".tfw", ".j2w", ".pgw", ".jgw", ".wld", ".hdr", ".prj", ".dbf", ".shx")
 #: Store that `gdiv pair` and `gdiv run` write beside the GeoTIFFs of its variables.
@@ -48,6 +49,10 @@ RESOLUTION = re.compile(r"(?<=[_R])[126]0m\b")
 #: Reasons why a file is not matched.
 MASK = "left out, because the name is that of a mask; rename it if it is a scene"
 OTHER_BAND = "left out: not the band that is matched on its date (see --bands)"
+OWN_FILE = "left out: result of gdiv"
+PICTURE = "not read: a preview, or a picture without a position"
+#: Names of the small pictures that come with products.
+PREVIEW = re.compile(r"(?:^|[_.-])(thumb(nail)?|preview|quick.?look|browse|pvi)(?:[_.-]|$)", re.I)
 #: End of the fate of a damaged file.
 DAMAGED = "; download it again"
 OTHER_FILE = (
@@ -78,7 +83,12 @@ def sort_files(folder: Path, band: str) -> dict[Path, str]:
     `band` names a band, or a part of the name of a file or folder; near infrared if empty. If any
     image of an acquisition has such a name, the others are bands that are not needed.
     """
-    fates = dict(sorted(_walk(folder, set()) if folder.is_dir() else _unpack(folder)))
+    if folder.is_dir() and folder.suffix != ".zarr":
+        fates = dict(sorted(_walk(folder, set())))
+    elif folder.suffix.lower() in ARCHIVES:
+        fates = dict(sorted(_unpack(folder)))
+    else:
+        folder, fates = folder.parent, {folder: ""}
     moments: dict[tuple[object, ...], list[Path]] = {}
     for path in [path for path, fate in fates.items() if not fate]:
         fates[path] = _name_fate(path, folder)
@@ -180,15 +190,22 @@ def _name_fate(path: Path, folder: Path) -> str:
     if path.name.startswith("."):  # macOS writes such files to other disks
         return "left out: hidden file"
     if path.name == RESULT or (path.parent / RESULT / path.stem).exists():
-        return "left out: result of gdiv"
+        return OWN_FILE
     if suffix in ARCHIVES + OTHER_ARCHIVES:
         return "left out until you unpack it; gdiv reads zip and tar archives, but not nested ones"
+    if suffix in CONTAINERS:
+        return (
+            "left out: this format is not read in a folder; open its bands with xarray, join the "
+            "dates along time, and pass that cube to gdiv.velocity_from_stack"
+        )
     if suffix in OTHER_RASTERS:
         return "left out: this format is not read in a folder; convert it: rio convert FILE out.tif"
     if suffix in SIDECARS or path.name.lower().endswith(".aux.xml"):
         return "part of the file with the same name"
     if suffix not in (*SUFFIXES, *OTHER_DRIVERS) or path == folder / TERRAIN_FILE:
         return OTHER_FILE
+    if PREVIEW.search(path.stem):
+        return PICTURE
     return MASK if MASK_NAME.search(CLEANED.sub("", path.stem)) else ""
 
 

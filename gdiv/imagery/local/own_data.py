@@ -18,6 +18,7 @@ from rasterio.enums import Resampling
 
 from gdiv.base.errors import FixableError, check_limit
 from gdiv.imagery.acquisitions import complete_orbits, join_duplicates
+from gdiv.imagery.clouds import with_masks
 from gdiv.imagery.elevation import ElevationError
 from gdiv.imagery.files.rasters import PairError, crs_name
 from gdiv.imagery.files.reprojection import describe_difference
@@ -38,13 +39,14 @@ from gdiv.imagery.local.own_scenes import (
     HOW_TO_MAKE,
     find_orbits,
     find_reflectance,
-    find_terrains,
+    name_terrains,
     to_brightness,
     with_scenes,
 )
 from gdiv.imagery.local.pair import find_dates
 from gdiv.imagery.local.visibility import NODATA_KEYS
 from gdiv.imagery.masks import ground_beyond
+from gdiv.imagery.terrain import number_terrains
 from gdiv.images.contrast import describe_weights, merge_bands
 
 #: The two images of a pair.
@@ -81,7 +83,12 @@ def standardise_cube(cube: Any, masks: Masks | None = None, min_side: int = 2) -
         standard["stable"] = (("y", "x"), ground)
     if not standard.glacier.any():
         raise StackError("the outline contains no pixel with data; check its size and CRS")
-    return standard
+    standard = _without_water(standard)
+    return standard.assign_coords(terrain=("scene", number_terrains(standard)))
+
+
+def _without_water(cube: xr.Dataset) -> xr.Dataset:
+    return with_masks(cube, cube[["stable"] if "stable" in cube else []])
 
 
 def standardise_pair(pair: xr.Dataset | xr.DataArray, masks: Masks | None = None) -> xr.Dataset:
@@ -89,7 +96,7 @@ def standardise_pair(pair: xr.Dataset | xr.DataArray, masks: Masks | None = None
     if isinstance(pair, xr.Dataset) and all(role in pair for role in ROLES):
         standard = _read_pair(pair, masks)
     else:
-        standard = _as_pair(_read_cube(pair, masks))
+        standard = _as_pair(_without_water(_read_cube(pair, masks)))
     for name in {"map_scale", "elevation"} & set(standard.variables):
         standard.variables[name].load()  # a pair is matched in memory
     if "glacier" in standard and not standard.glacier.any():
@@ -112,13 +119,14 @@ def _read_cube(cube: Any, masks: Masks | None) -> xr.Dataset:
     placed = _place(with_scenes(cube), "the cube")
     cube = placed.data
     check_limit("pixels times scenes", cube.y.size * cube.x.size * cube.scene.size, "the cube")
-    reflectance = find_reflectance(cube, _is_prepared(cube))
+    layers = find_reflectance(cube, _is_prepared(cube))
+    reflectance = layers.reflectance
     times = pd.DatetimeIndex(cube.time.values)
-    standard = _assemble({"reflectance": reflectance}, placed, masks, times.mean(), "the cube")
+    standard = _assemble(dict(layers.data_vars), placed, masks, times.mean(), "the cube")
     resolution = cube.coords.get("resolution")
     if resolution is None or resolution.dims != ("scene",):
         resolution = xr.DataArray(np.full(len(times), standard.attrs["spacing"]))
-    facts = {"orbit": find_orbits(cube), "terrain": find_terrains(cube)}
+    facts = {"orbit": find_orbits(cube), "terrain": name_terrains(cube)}
     scenes = complete_orbits(
         pd.DataFrame({"time": times, **facts, "resolution": resolution.values})
     )
@@ -179,7 +187,7 @@ def _place(data: xr.Dataset, name: str) -> Placed:
 
 
 def _assemble(
-    images: dict[str, xr.DataArray], placed: Placed, masks: Masks | None, when: datetime, name: str
+    images: dict[Any, xr.DataArray], placed: Placed, masks: Masks | None, when: datetime, name: str
 ) -> xr.Dataset:
     """Images ``(..., y, x)`` and masks on the standard grid."""
     data, stored, _ = placed
@@ -195,7 +203,11 @@ def _assemble(
     spacing = float(grid.affine.a)
     standard = xr.Dataset(coords=axes, attrs=attributes)
     for key, image in images.items():
-        standard[key] = (image.dims, regrid(image.data, stored, grid, Resampling.cubic))
+        is_mask = image.dtype == bool
+        values = regrid(
+            image.data, stored, grid, Resampling.nearest if is_mask else Resampling.cubic
+        )
+        standard[key] = (image.dims, values == 1 if is_mask else values)
     for key, layer in align_masks(masks, Target(placed, grid, when)).items():
         standard[key] = (("y", "x"), layer)
     if new_grid is None and "map_scale" in data.variables:

@@ -31,9 +31,9 @@ from gdiv.imagery.local.own_grid import (
     regrid,
     with_yx,
 )
-from gdiv.imagery.local.pair import read_unstable, read_within
+from gdiv.imagery.local.polygons import read_unstable, read_within
 from gdiv.imagery.local.visibility import declared_voids, unpack
-from gdiv.imagery.masks import MARGIN, ground_beyond, make_masks
+from gdiv.imagery.masks import ground_beyond, make_masks
 from gdiv.images.arrays import Mask
 
 #: A dataset or a dictionary of layers by their names in `ROLES`, or the ice alone.
@@ -93,10 +93,10 @@ def align_masks(masks: Masks | None, target: Target) -> dict[str, npt.NDArray[An
             layers[role] = _read_raster(source, role, target.grid)
         elif role == "unstable":
             moving = read_unstable(source, target.grid)
-            layers[role] = ~make_masks(moving, target.grid, MARGIN).stable.values
+            layers[role] = ~make_masks(moving, target.grid).stable.values
         else:
             polygons = read_within(source, target.grid, KINDS[role], target.when)
-            drawn = make_masks(polygons, target.grid, MARGIN)
+            drawn = make_masks(polygons, target.grid)
             layers[role] = drawn.glacier.values
             beyond_ice = drawn.stable.values if role == "glacier" else beyond_ice
     if "glacier" not in layers:

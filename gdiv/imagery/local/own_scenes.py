@@ -3,6 +3,7 @@
 import re
 from collections.abc import Hashable
 from contextlib import suppress
+from functools import reduce
 from numbers import Real
 
 import numpy as np
@@ -11,13 +12,14 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import listed
+from gdiv.imagery.clouds import UNKNOWN as UNCLASSIFIED, apply_views
 from gdiv.imagery.files.bands import COLOURS, find_band
 from gdiv.imagery.files.dates import DateError, day_comes_first, parse_date
 from gdiv.imagery.files.rasters import PairError
 from gdiv.imagery.local.image import ORBIT_TAGS, PRODUCT_TAGS
 from gdiv.imagery.local.names import CLEANED, MASK_NAME, mask_kind, parse_orbit
 from gdiv.imagery.local.own_masks import layer_role
-from gdiv.imagery.local.visibility import unpack, unpack_images, without_blank_areas, without_clouds
+from gdiv.imagery.local.visibility import read_view, unpack, unpack_images, without_blank_areas
 from gdiv.imagery.pairs import terrain_models
 from gdiv.imagery.stac.items import BASELINE_IN_NAME, read_orbit
 
@@ -112,8 +114,8 @@ def find_orbits(cube: xr.Dataset) -> npt.NDArray[np.int64]:
     return orbits
 
 
-def find_terrains(cube: xr.Dataset) -> npt.NDArray[np.int64]:
-    """Number the elevation models with which the scenes were rectified; unknown ones count as one.
+def name_terrains(cube: xr.Dataset) -> list[str]:
+    """Name the elevation models with which the scenes were rectified; empty where unknown.
 
     They follow from ``terrain``, or from Sentinel-2's processing baseline in a coordinate or name.
     """
@@ -129,7 +131,7 @@ def find_terrains(cube: xr.Dataset) -> npt.NDArray[np.int64]:
         if name in ("id", "scene") or name.endswith(("baseline", *PRODUCT_TAGS)):
             found = [_terrain_of(text, name.endswith("baseline")) for text in texts]
             models = [earlier or each for earlier, each in zip(models, found, strict=True)]
-    return np.unique(models, return_inverse=True)[1].astype(np.int64)
+    return models
 
 
 def _terrain_of(text: str, is_baseline: bool) -> str:
@@ -165,8 +167,8 @@ def to_brightness(image: xr.DataArray, is_prepared: bool) -> xr.DataArray:
     return unpack(image) if set(image.attrs) - {"units", "long_name", "grid_mapping"} else image
 
 
-def find_reflectance(cube: xr.Dataset, is_prepared: bool) -> xr.DataArray:
-    """Join the bands of a cube as ``(scene, band, y, x)``, without no-data and clouds."""
+def find_reflectance(cube: xr.Dataset, is_prepared: bool) -> xr.Dataset:
+    """Join the bands as ``reflectance`` (scene, band, y, x), and apply any classification."""
     layers = {
         str(key): each.reset_coords(drop=True)
         for key, each in cube.data_vars.items()
@@ -190,11 +192,16 @@ def find_reflectance(cube: xr.Dataset, is_prepared: bool) -> xr.DataArray:
     reflectance = images[0] if len(images) == 1 else xr.concat(images, "band")
     if is_prepared:
         reflectance = without_blank_areas(reflectance)
-    for name, layer in classes.items():
-        if mask_kind(name) != "udm2":  # one band of it does not tell snow from cloud
-            codes = _with_bands(layer, name).isel(band=0, drop=True)
-            reflectance = without_clouds(reflectance, codes, mask_kind(name))
-    return reflectance
+    views = [
+        read_view(_with_bands(layer, name).isel(band=0, drop=True), mask_kind(name))
+        for name, layer in classes.items()
+        if mask_kind(name) != "udm2"  # one band of it does not tell snow from cloud
+    ]
+    if not views:
+        return xr.Dataset({"reflectance": reflectance})
+    # A cube of several sensors has each scene's classes in one of its variables.
+    view = reduce(lambda first, other: first.where(first != UNCLASSIFIED, other), views)
+    return apply_views(reflectance, view)
 
 
 def _image_variables(layers: dict[str, xr.DataArray]) -> list[str]:

@@ -14,8 +14,15 @@ import shapely
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
+from gdiv.imagery.clouds import with_masks
 from gdiv.imagery.files.bands import FIRST_BAND
-from gdiv.imagery.files.dates import DateError, day_comes_first, describe_undated, parse_date
+from gdiv.imagery.files.dates import (
+    DateError,
+    date_of_folder,
+    day_comes_first,
+    describe_undated,
+    parse_date,
+)
 from gdiv.imagery.files.locations import find_companion
 from gdiv.imagery.files.rasters import PairError, crs_name, is_metric, metric_grid, utm_code
 from gdiv.imagery.files.reprojection import cover, describe_difference
@@ -29,8 +36,8 @@ from gdiv.imagery.local.image import (
     open_lazily,
 )
 from gdiv.imagery.local.names import find_images, look_up, read_date
-from gdiv.imagery.masks import MARGIN, SURROUNDINGS, make_masks
-from gdiv.imagery.outlines import Shapes, VectorError, read_area, read_polygons
+from gdiv.imagery.local.polygons import UNSTABLE_FILE, check_margin, draw_masks, read_within
+from gdiv.imagery.masks import MARGIN, SURROUNDINGS
 from gdiv.images.contrast import describe_weights, merge_bands
 
 #: Hint for error messages about dates.
@@ -40,8 +47,6 @@ Date: TypeAlias = str | datetime | np.datetime64
 #: Maximum ratio of two pixel sizes that count as similar. Beyond it, the larger pixels are used,
 #: since smaller ones would show details of one image only.
 SIMILAR = 1.25
-#: Optional file beside the images with polygons of other moving terrain.
-UNSTABLE_FILE = "unstable.geojson"
 
 
 def open_pair(
@@ -52,7 +57,7 @@ def open_pair(
     stable: str | Path | gpd.GeoDataFrame | None = None,
     unstable: str | Path | gpd.GeoDataFrame | None = None,
     dates: tuple[Date, Date] | None = None,
-    margin: float = MARGIN,
+    margin: float | None = None,
     band: int | str | None = None,
     nodata: float | None = None,
     geobox: GeoBox | None = None,
@@ -82,7 +87,7 @@ def open_pair(
         times, the dates choose among them.
     margin : float, optional
         Minimum distance of stable ground from the ice, in metres. The default of 100 m suits pixels
-        of 10 m and outlines that are a few years old. A larger value leaves less stable ground.
+        of 10 m and outlines that are a few years old; `gdiv.make_masks` narrows it for finer ones.
     band : int or str, optional
         Number of the band of the files, from 1, or a name such as "red" or "B04". By default near
         infrared, which is best on ice, if a band has such a name, otherwise the first band.
@@ -125,8 +130,7 @@ def open_pair(
     >>> pair.sizes["x"], pair.attrs["spacing"]
     (64, 10.0)
     """
-    if not margin >= 0:
-        raise PairError(f"the margin must be at least 0 m, got {margin:g}")
+    check_margin(margin)
     if isinstance(band, str) and "," in band:
         shapes = {"outline": outline, "stable": stable, "unstable": unstable}
         options: dict[str, Any] = shapes | {"dates": dates, "margin": margin}
@@ -164,13 +168,16 @@ def open_pair(
     is_synthetic = any(SYNTHETIC_MARK in image.attrs for image in images)
     pair = xr.Dataset({"reference": first, "secondary": second.drop_vars("spatial_ref")})
     if ice is not None or stable is not None:
-        ice = None if ice is None else ice.to_crs(grid_crs(grid).to_wkt())
-        ground = None if stable is None else read_within(stable, grid, "stable ground", middle)
         if unstable is None and isinstance(reference, str | Path) and Path(reference).exists():
             unstable = find_companion(Path(reference).parent, UNSTABLE_FILE)
-        moving = None if unstable is None else read_unstable(unstable, grid)
-        for name, mask in masks_of(ice, ground, grid, margin, moving).items():
-            pair[name] = (("y", "x"), mask.values, mask.attrs)
+        masks = draw_masks(ice, grid, middle, margin, stable, unstable)
+        if not masks.stable.any():
+            warnings.warn(
+                f"no stable pixel is farther than {MARGIN if margin is None else margin:g} m from "
+                "the ice, so the images are not registered; pass a smaller margin",
+                stacklevel=2,
+            )
+        pair = with_masks(pair, masks)
     return pair.assign_coords(map_scale=map_scale(grid).variable).assign_attrs(
         reference_date=start.isoformat(),
         secondary_date=end.isoformat(),
@@ -218,47 +225,6 @@ def _describe_resampling(images: Sequence[PairImage], grid: GeoBox) -> str:
     return f"{' and '.join(reasons)} once to {target}, by cubic convolution" if reasons else ""
 
 
-def masks_of(
-    ice: gpd.GeoDataFrame | None,
-    ground: gpd.GeoDataFrame | None,
-    grid: GeoBox,
-    margin: float,
-    moving: gpd.GeoDataFrame | None = None,
-    warn: bool = True,
-) -> xr.Dataset:
-    """Make masks of the ice, where there is an outline, and of stable ground."""
-    outlines = gpd.GeoDataFrame(geometry=[]) if ice is None else ice
-    masks = make_masks(outlines, grid, margin, ground, moving)
-    if ice is None:
-        masks = masks[["stable"]]
-    elif not masks.glacier.any():
-        raise PairError("the outline contains no pixel centre; check its size and CRS")
-    if warn and not masks.stable.any():
-        warnings.warn(
-            f"no stable pixel is farther than {margin:g} m from the ice, so the images are "
-            f"not registered; pass a smaller margin",
-            stacklevel=3,
-        )
-    return masks
-
-
-def read_within(source: Shapes, grid: GeoBox, kind: str, when: datetime) -> gpd.GeoDataFrame:
-    """Read polygons in the CRS of a grid, which may be rotated; one must lie within its box."""
-    box = GeoBox.from_bbox(grid.extent.boundingbox, shape=grid.shape, tight=True)
-    try:
-        return read_area(source, kind, box, when)
-    except VectorError as error:
-        raise PairError(f"the {error}") from None
-
-
-def read_unstable(source: Shapes, grid: GeoBox) -> gpd.GeoDataFrame:
-    """Read polygons of other moving terrain as a study does; all may lie outside the grid."""
-    try:
-        return read_polygons(source, "unstable ground", grid)
-    except VectorError as error:
-        raise PairError(f"the {error}") from None
-
-
 def find_dates(
     images: tuple[Picture, Picture], dates: tuple[Date, Date] | str | None
 ) -> tuple[pd.Timestamp, pd.Timestamp]:
@@ -290,7 +256,7 @@ def _parse(date: object, day_first: bool | None) -> pd.Timestamp:
 
 
 def _date_of(image: Picture) -> Any:
-    """Date in the coordinate ``time`` of a DataArray, in a table, or in the name of a file."""
+    """Date in the ``time`` of a DataArray, in a table, or in the name of a file or folder."""
     if isinstance(image, xr.DataArray) and "time" in image.coords and image.time.size == 1:
         return image.time.values.ravel()[0]
     if not isinstance(image, str | Path):
@@ -303,7 +269,9 @@ def _date_of(image: Picture) -> Any:
     listed = look_up(path).date
     if listed and not (date and date.date() == listed.date()):  # a name may add the time of day
         return listed
-    if date is None:
+    if not date and "://" not in name:
+        date = date_of_folder(path)
+    if not date:
         raise PairError(f"{path.name} {describe_undated(path.stem)}; {HINT}")
     return date
 

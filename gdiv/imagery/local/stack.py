@@ -1,11 +1,13 @@
 """All scenes of a folder as one lazy cube of several bands, without a catalog."""
 
-from collections import Counter
-from collections.abc import Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from datetime import datetime
+from functools import partial
 from itertools import chain, product
 from pathlib import Path
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 import geopandas as gpd
 import numpy as np
@@ -19,31 +21,41 @@ from rasterio.errors import RasterioIOError
 from gdiv.base.errors import check_limit, counted
 from gdiv.base.files import short_message
 from gdiv.base.parallel import in_parallel
-from gdiv.imagery.acquisitions import complete_orbits
+from gdiv.imagery.acquisitions import find_acquisitions
+from gdiv.imagery.clouds import UNKNOWN, View, to_view, with_masks
 from gdiv.imagery.elevation import TERRAIN_FILE, open_elevation
 from gdiv.imagery.files.locations import find_companion
 from gdiv.imagery.files.rasters import open_raster
 from gdiv.imagery.files.reprojection import (
     KERNEL,
+    Window,
     cover,
     describe_difference,
     file_grid,
-    load_aligned,
+    first_with_data,
+    read_aligned,
+    spanning_grid,
 )
-from gdiv.imagery.grid import MAP_SCALE, grid_crs, lazy_if_large, map_scale
+from gdiv.imagery.grid import grid_crs
+from gdiv.imagery.loading import Reader, load_scenes
 from gdiv.imagery.local.folder import (
     FolderError,
     SceneFile,
     find_damage,
+    folder_of,
     read_folder,
     require_two_dates,
     warn_of_damage,
 )
 from gdiv.imagery.local.image import SYNTHETIC_MARK
 from gdiv.imagery.local.item_facts import read_geometries
-from gdiv.imagery.local.pair import SIMILAR, UNSTABLE_FILE, masks_of, read_unstable, read_within
-from gdiv.imagery.local.visibility import find_misclassified, load_clear
-from gdiv.imagery.masks import MARGIN, SURROUNDINGS
+from gdiv.imagery.local.names import mask_kind
+from gdiv.imagery.local.pair import SIMILAR
+from gdiv.imagery.local.polygons import UNSTABLE_FILE, check_margin, draw_masks, read_within
+from gdiv.imagery.local.visibility import classification_band
+from gdiv.imagery.masks import SURROUNDINGS
+from gdiv.imagery.stac.assets import read_classes
+from gdiv.images.arrays import Image
 
 #: Bands that are added to the first by default, where all scenes have them at its resolution.
 FURTHER_BANDS = ("blue", "red")
@@ -56,8 +68,6 @@ MAX_ENLARGEMENT = 4
 CHECKED_ROWS = 1024
 #: Cache of GDAL during that check, bytes; by default it would keep the whole file.
 CHECK_CACHE = 64 * 2**20
-#: Attributes of the coordinate ``resolution``.
-RESOLUTION = {"units": "m", "long_name": "size of the scene's own pixels"}
 #: Scenes of each band, by its name; the first band decides which scenes the cube has.
 Bands: TypeAlias = dict[str, list[SceneFile]]
 
@@ -70,7 +80,7 @@ def open_stack(
     unstable: str | Path | gpd.GeoDataFrame | None = None,
     bands: str | Sequence[str | int] = "",
     elevation: str | Path | None = None,
-    margin: float = MARGIN,
+    margin: float | None = None,
 ) -> xr.Dataset:
     """Open all scenes of a folder for `gdiv.velocity_from_stack`.
 
@@ -81,7 +91,7 @@ def open_stack(
     Parameters
     ----------
     folder : path
-        Folder of scenes.
+        Folder of scenes, or one file with all of them: an archive, or netCDF with a time axis.
     outline : path or geopandas.GeoDataFrame, optional
         Polygons of the ice; by default the file ``outline`` of the folder.
     stable : path or geopandas.GeoDataFrame, optional
@@ -95,7 +105,7 @@ def open_stack(
     elevation : path, optional
         Elevation model, to flag vectors that point uphill; by default ``dem.tif`` of the folder.
     margin : float, optional
-        Smallest distance of stable ground from the ice, m.
+        Smallest distance of stable ground from the ice, m; by default as in `gdiv.make_masks`.
 
     Returns
     -------
@@ -111,75 +121,99 @@ def open_stack(
         If a file cannot be used, damaged files leave fewer than two dates, or the outline is
         missing or lies elsewhere.
     """
-    folder = Path(folder)
+    source = Path(folder)
+    folder = folder_of(source)
     listed = [each.strip() for each in bands.split(",")] if isinstance(bands, str) else bands
-    by_band, damage = _read_bands(folder, [str(each) for each in listed if each != ""])
+    by_band, damage = _read_bands(source, [str(each) for each in listed if each != ""])
     scenes = next(iter(by_band.values()))
     outline = find_companion(folder, "outline.geojson") if outline is None else outline
     if outline is None:
         raise FolderError(f"{folder} has no file named outline; name one: --outline FILE")
-    if not margin >= 0:
-        raise FolderError(f"the margin must be at least 0 m, got {margin:g}")
+    check_margin(margin, FolderError)
     when = scenes[len(scenes) // 2].moment
-    whole = _whole_grid(scenes)
+    whole = spanning_grid(_finest_common_grid(scenes), {scene.grid for scene in scenes})
     ice = read_within(outline, whole, "outline", when)
-    box = ice.to_crs(grid_crs(whole).to_wkt()).total_bounds + SURROUNDINGS * np.array(
-        [-1, -1, 1, 1]
-    )
-    grid = whole[cover(whole, GeoBox.from_bbox(tuple(box), whole.crs, shape=(8, 8), tight=True))]
+    grid = _around(ice, whole)
     check_limit("pixels", grid.width * grid.height, "the outline with its surroundings")
-    count = len({_pass_of(scene) for scene in scenes})
+    count = len(_by_acquisition({"": scenes}))
     check_limit("pixels times scenes", grid.width * grid.height * count, "the stack")
     stable = find_companion(folder, "stable.geojson") if stable is None else stable
-    ground = None if stable is None else read_within(stable, grid, "stable ground", when)
     unstable = find_companion(folder, UNSTABLE_FILE) if unstable is None else unstable
-    moving = None if unstable is None else read_unstable(unstable, grid)
+    masks = draw_masks(ice, grid, when, margin, stable, unstable)
+    if model := elevation or next(folder.glob(TERRAIN_FILE), None):
+        masks["elevation"] = (("y", "x"), open_elevation(model, grid))
 
     by_band, damage = _without_damage(folder, by_band, damage, grid)
-    scenes = next(iter(by_band.values()))
-    require_two_dates(scenes, damage, folder)
+    require_two_dates(next(iter(by_band.values())), damage, folder)
     warn_of_damage(damage)
-    passes = sorted({_pass_of(scene) for scene in scenes})
-    clear = [
-        load_clear(folder / s.classification, s.band, grid) for s in scenes if s.classification
-    ]
-    exempt = find_misclassified(xr.concat(clear, "scene")) if clear else False
-    layers = [_load_band(folder, each, passes, grid, exempt) for each in by_band.values()]
-    cube = masks_of(ice, ground, grid, margin, moving, warn=False).assign(
-        reflectance=xr.concat(layers, "band").transpose("scene", ...)
-    )
-    model = elevation or next(folder.glob(TERRAIN_FILE), None)
-    if model:
-        cube["elevation"] = (("y", "x"), open_elevation(model, grid))
-    moments = {_pass_of(scene): scene.moment for scene in scenes}
-    sizes = {_pass_of(scene): _pixel_size(scene) for scene in sorted(scenes, key=_pixel_size)}
-    geometries = read_geometries(folder, [scene.name for scene in scenes])
-    stated = {_pass_of(scene): geometries[scene.name] for scene in scenes}
-    resampled = _describe_resampling(scenes, grid)
+    return with_masks(_load(folder, by_band, grid), masks)
+
+
+def _around(ice: gpd.GeoDataFrame, grid: GeoBox) -> GeoBox:
+    box = ice.to_crs(grid_crs(grid).to_wkt()).total_bounds + SURROUNDINGS * np.array([-1, -1, 1, 1])
+    return grid[cover(grid, GeoBox.from_bbox(tuple(box), grid.crs, shape=(8, 8), tight=True))]
+
+
+def _by_acquisition(by_band: Bands) -> list[Bands]:
+    """The tiles of each band in each acquisition of the first band, in order of time."""
+    files = [(band, scene) for band, scenes in by_band.items() for scene in scenes]
+    files.sort(key=lambda file: file[1].moment)
+    rows = [(scene.moment, scene.orbit or 0) for _, scene in files]
+    firsts = find_acquisitions(pd.DataFrame(rows, columns=["time", "orbit"]))
+    groups: dict[int, Bands] = defaultdict(lambda: {band: [] for band in by_band})
+    for first, (band, scene) in zip(firsts, files, strict=True):
+        groups[first][band].append(scene)
+    return [group for group in groups.values() if next(iter(group.values()))]
+
+
+def _load(folder: Path, by_band: Bands, grid: GeoBox) -> xr.Dataset:
+    """Fill the table of scenes, and open its cube."""
+    first, scenes = next(iter(by_band.items()))
+    groups = _by_acquisition(by_band)
+    stated = read_geometries(folder, [scene.name for scene in scenes])
+    rows = []
+    for tiles in (group[first] for group in groups):
+        last = tiles[-1]
+        orbit = last.orbit or stated[last.name].orbit or 0
+        rows.append((last.moment, orbit, stated[last.name].baseline, max(map(_pixel_size, tiles))))
+    table = pd.DataFrame(rows, columns=["time", "orbit", "baseline", "resolution"])
+
+    def bind(read: Callable[..., Any], tiles: list[SceneFile]) -> Reader | None:
+        return partial(read, folder, tiles, grid) if tiles else None
+
+    bands = {band: [bind(_read_image, group[band]) for group in groups] for band in by_band}
+    classified = ([tile for tile in group[first] if tile.classification] for group in groups)
+    cube = load_scenes(table, bands, [bind(_read_view, tiles) for tiles in classified], grid)
+    if resampled := _describe_resampling(scenes, grid):
+        cube.attrs["resampled"] = resampled
     with open_raster(folder / scenes[0].name) as file:
-        is_synthetic = "SYNTHETIC" in file.tags()
-    table = pd.DataFrame(
-        [(moments[p], p[1] or stated[p].orbit or 0, stated[p].baseline, sizes[p]) for p in passes],
-        columns=["time", "orbit", "baseline", "resolution"],
-    )
-    return cube.assign_coords(
-        band=list(by_band),
-        time=("scene", table.time.values),
-        orbit=("scene", complete_orbits(table).orbit.values),
-        baseline=("scene", table.baseline.values),
-        resolution=("scene", table.resolution.values, RESOLUTION),
-        map_scale=(("y", "x"), lazy_if_large(map_scale, grid), MAP_SCALE),
-    ).assign_attrs(
-        crs=grid_crs(grid).to_wkt(),
-        spacing=float(abs(grid.resolution.x)),
-        **({"resampled": resampled} if resampled else {}),
-        **({SYNTHETIC_MARK: "true"} if is_synthetic else {}),
-    )
+        return cube.assign_attrs({SYNTHETIC_MARK: "true"} if "SYNTHETIC" in file.tags() else {})
 
 
-def _pass_of(scene: SceneFile) -> tuple[pd.Timestamp, int]:
-    """Hour and orbit of an acquisition; its tiles are seconds apart."""
-    return pd.Timestamp(scene.moment).floor("h"), scene.orbit or 0
+def _read_image(folder: Path, tiles: list[SceneFile], grid: GeoBox, window: Window) -> Image:
+    """Reflectance of one band of an acquisition; each file keeps its own scale."""
+
+    def read(tile: SceneFile) -> Image:
+        how = Resampling.cubic if _difference(tile, grid) else Resampling.nearest
+        file, fill = str(folder / tile.name), tile.nodata or 0
+        (numbers,) = read_aligned(file, tile.band, [grid[window]], resampling=how, fill=fill)
+        return numbers * np.float32(tile.scale) + np.float32(tile.offset)
+
+    return first_with_data(map(read, tiles))
+
+
+def _read_view(folder: Path, tiles: list[SceneFile], grid: GeoBox, window: Window) -> View:
+    def read(tile: SceneFile) -> View:
+        path, kind = folder / tile.classification, mask_kind(tile.classification)
+        with open_raster(path) as file:
+            band = classification_band(file, tile.band) or 1
+        return to_view(read_classes(str(path), kind, band, [grid[window]])[0], kind)
+
+    return first_with_data(map(read, tiles), int(UNKNOWN))
+
+
+def _times(scenes: list[SceneFile]) -> set[datetime]:
+    return {scene.moment for scene in scenes}
 
 
 def _read_bands(folder: Path, names: list[str]) -> tuple[Bands, dict[str, str]]:
@@ -194,23 +228,29 @@ def _read_bands(folder: Path, names: list[str]) -> tuple[Bands, dict[str, str]]:
         with suppress(FolderError):
             pan, of_pan = read_folder(folder, "pan")
             is_finer = max(map(_pixel_size, pan)) < min(map(_pixel_size, first))
-            if is_finer and {*map(_pass_of, pan)} >= {*map(_pass_of, first)}:
+            if is_finer and _times(pan) >= _times(first):
                 return {"pan": pan}, find_damage(of_pan)
-    found = {first[0].band_name or ("nir" if first[0].is_near_infrared else "first"): first}
+    found = {_name_band(first[0]): first}
     used = {(scene.name, scene.band) for scene in first}
-    places = {(_pass_of(scene), scene.grid) for scene in first}
+    places = {(scene.moment, scene.grid) for scene in first}
     for name in FURTHER_BANDS:
         try:
             scenes, fates = read_folder(folder, name)
         except FolderError:
             continue
         lost = {key: why for key, why in find_damage(fates).items() if key not in damage}
-        scenes = [scene for scene in scenes if (_pass_of(scene), scene.grid) in places]
+        scenes = [scene for scene in scenes if (scene.moment, scene.grid) in places]
         is_complete = bool(scenes) and len(scenes) + len(lost) >= len(first)
         if is_complete and used.isdisjoint((scene.name, scene.band) for scene in scenes):
             found[scenes[0].band_name or name] = scenes
             damage |= lost
     return found, damage
+
+
+def _name_band(scene: SceneFile) -> str:
+    if scene.band_name or scene.is_near_infrared:
+        return scene.band_name or "nir"
+    return f"band {scene.band}" if scene.is_near_infrared is False and scene.band > 1 else "first"
 
 
 def _without_damage(
@@ -260,25 +300,10 @@ def _finest_common_grid(scenes: list[SceneFile]) -> GeoBox:
     fine = scenes
     for size in sorted({*map(_pixel_size, scenes)}):
         similar = [scene for scene in scenes if size <= _pixel_size(scene) <= SIMILAR * size]
-        if MAX_ENLARGEMENT * size >= usual and len({*map(_pass_of, similar)}) > 1:
+        if MAX_ENLARGEMENT * size >= usual and len(_by_acquisition({"": similar})) > 1:
             fine = similar
             break
     return Counter(scene.grid for scene in fine).most_common(1)[0][0]
-
-
-def _whole_grid(scenes: list[SceneFile]) -> GeoBox:
-    """Pixels of one grid, over all scenes."""
-    grid = _finest_common_grid(scenes)
-    corners = np.array(
-        [
-            ~grid.affine @ point
-            for each in {scene.grid for scene in scenes}
-            for point in each.extent.to_crs(grid_crs(grid)).exterior.points
-        ]
-    ).round(3)
-    (left, top), (right, bottom) = np.floor(corners.min(0)), np.ceil(corners.max(0))
-    shape = (int(bottom - top), int(right - left))
-    return GeoBox(shape, grid.translate_pix(left, top).affine, grid.crs)
 
 
 def _difference(scene: SceneFile, grid: GeoBox) -> str:
@@ -295,30 +320,3 @@ def _describe_resampling(scenes: list[SceneFile], grid: GeoBox) -> str:
             is_coarser = _pixel_size(scene) > SIMILAR * size
             reasons[f"{reason}, interpolated to {size:g} m" if is_coarser else reason] += 1
     return "; ".join(f"{counted(count, 'scene')} ({why})" for why, count in reasons.items())
-
-
-def _load_band(
-    folder: Path,
-    scenes: list[SceneFile],
-    passes: list[tuple[pd.Timestamp, int]],
-    grid: GeoBox,
-    exempt: xr.DataArray | bool,
-) -> xr.DataArray:
-    """Reflectance of one band in each pass, without the pixels that its cloud mask hides.
-
-    Each file keeps its own scale. `load_asset` converts to that of a source, which rounds values.
-    """
-    joined: dict[tuple[pd.Timestamp, int], xr.DataArray] = {}
-    for scene in scenes:
-        how = Resampling.cubic if _difference(scene, grid) else Resampling.nearest
-        files, fills = [str(folder / scene.name)], [scene.nodata or 0]
-        numbers = load_aligned(files, [scene.band], grid, np.float32, resampling=how, fills=fills)
-        layer = numbers[0] * np.float32(scene.scale) + np.float32(scene.offset)
-        if scene.classification:
-            layer = layer.where(
-                load_clear(folder / scene.classification, scene.band, grid) | exempt
-            )
-        earlier = joined.get(_pass_of(scene))
-        joined[_pass_of(scene)] = layer if earlier is None else earlier.fillna(layer)
-    nothing = xr.full_like(layer, np.nan)
-    return xr.concat([joined.get(each, nothing) for each in passes], "scene")

@@ -1,34 +1,28 @@
 """Decide which pixels show the ground, for pairs, folders and cubes alike.
 
 A pixel has no data if it has the value that its image declares, zero, a usual fill value, or the
-value of a frame around the image. A classification hides clouds and their shadows as well.
-`gdiv.imagery.files.reprojection.load_aligned` applies the same values to the files of a folder.
+value of a frame around the image.
+`gdiv.imagery.files.reprojection.read_aligned` applies the same values to the files of a folder.
 """
 
 from collections.abc import Mapping
+from functools import partial
 from numbers import Real
-from pathlib import Path
 from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 import xarray as xr
-from odc.geo.geobox import GeoBox
 from rasterio.io import DatasetReader
 from scipy import ndimage
 
-from gdiv.base.parallel import load_in_task
-from gdiv.imagery.files.rasters import CORNER, FILL_VALUES, find_fill, open_raster
-from gdiv.imagery.files.reprojection import Layer, Window, load_aligned
-from gdiv.imagery.local.names import mask_kind
-from gdiv.imagery.stac.assets import MASK_VOID, classify, load_udm2
-from gdiv.images.arrays import Mask
+from gdiv.imagery.clouds import to_view
+from gdiv.imagery.files.rasters import CORNER, FILL_VALUES, find_fill
+from gdiv.imagery.files.reprojection import Layer, Window
+from gdiv.imagery.stac.assets import MASK_VOID
 
 #: Values that mean no data in any image of brightness.
 USUAL_VOIDS = (0, *FILL_VALUES)
-#: Part of the scenes in which a pixel must be clear for its masks to count, and the scenes from
-#: which that is judged. Users choose clear scenes, so real cloud seldom hides one place in most.
-SELDOM, ENOUGH_MASKS = 1 / 3, 6
 #: Attributes in which CF, odc-stac and rioxarray declare values for no data.
 NODATA_KEYS = ("_FillValue", "missing_value", "nodata", "nodatavals", "fill_value")
 
@@ -119,50 +113,18 @@ def _frame_value(image: npt.NDArray[np.float32]) -> float:
     return find_fill(image.__getitem__, image.shape) or np.nan
 
 
-def is_clear(classes: xr.DataArray, kind: str) -> xr.DataArray:
-    """Find the pixels that a classification of a kind in `MASK_VOID` does not hide, lazily."""
-
-    def clear(block: npt.NDArray[np.uint16]) -> Mask:
-        return classify(block, kind)[0]
-
-    found: xr.DataArray = xr.apply_ufunc(clear, classes, dask="parallelized", output_dtypes=[bool])
-    return found
-
-
-def without_clouds(images: xr.DataArray, classes: xr.DataArray, kind: str) -> xr.DataArray:
-    """Hide what a classification in a cube hides; a scene without one stays as it is."""
-    void = MASK_VOID[kind]
-    codes = classes.where(~classes.isin(declared_voids(classes.attrs))).fillna(void)
-    codes = codes.astype(np.uint16)
-    clear = is_clear(codes, kind) | (codes == void)
-    return images.where(clear | find_misclassified(clear))
-
-
-def find_misclassified(clear: xr.DataArray) -> xr.DataArray | bool:
-    """Find the pixels that the masks of most scenes hide; bright ice is often taken for cloud.
-
-    They stay visible, as in an archive: the stack gives little weight to a real cloud.
-    """
-    if clear.sizes["scene"] < ENOUGH_MASKS:
-        return False
-    mostly_hidden = clear.sum("scene", dtype=np.uint16) < SELDOM * clear.sizes["scene"]
-    found = load_in_task(mostly_hidden)
-    return (
-        (found.chunk(mostly_hidden.chunksizes) if clear.chunks else found) if found.any() else False
+def read_view(classes: xr.DataArray, kind: str) -> xr.Variable:
+    """Reduce a classification in a user's cube to the view of `gdiv.imagery.clouds`, lazily."""
+    codes = classes.where(~classes.isin(declared_voids(classes.attrs))).fillna(MASK_VOID[kind])
+    view: xr.Variable = xr.apply_ufunc(
+        partial(to_view, kind=kind),
+        codes.variable.astype(np.uint16),
+        dask="parallelized",
+        output_dtypes=[np.uint8],
     )
+    return view
 
 
 def classification_band(file: DatasetReader, image_band: int) -> int | None:
     """Find the band of a classification that has the time axis of its image; None without one."""
     return image_band if file.driver == "netCDF" and file.count > 1 else None
-
-
-def load_clear(path: Path, image_band: int, grid: GeoBox) -> xr.DataArray:
-    """Load the pixels ``(y, x)`` that the file of a classification does not hide, lazily."""
-    kind = mask_kind(path.name)
-    settings = (grid, np.dtype(np.uint16), MASK_VOID[kind])
-    if kind == "udm2":
-        return is_clear(load_udm2([str(path)], *settings)[0], kind)
-    with open_raster(path) as file:
-        band = classification_band(file, image_band) or 1
-    return is_clear(load_aligned([str(path)], [band], *settings)[0], kind)

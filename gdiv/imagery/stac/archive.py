@@ -240,9 +240,10 @@ def _items_of_service(source: Source, glacier: Glacier, years: list[int]) -> lis
         season = _search_season(client, source, source.collection, glacier, year)
         items |= season | _fill_season(client, source, glacier, year, season)
         check_limit("scenes", len(items), f"the search over {glacier.label}")
-    for item in items.values():
+    migrated = [_migrated(item) for item in items.values()]
+    for item in migrated:
         _relink(item, source)
-    return list(items.values())
+    return migrated
 
 
 def _search_season(
@@ -260,7 +261,7 @@ def _search_season(
         if not isinstance(features, list):
             raise SceneError(f"{location} returned no scenes: {redacted(str(page))[:200]}")
         page_items = {read_id(each): each for each in features if isinstance(each, dict)}
-        new = {name: _migrated(each) for name, each in page_items.items() if name not in items}
+        new = {name: each for name, each in page_items.items() if name not in items}
         # Some services repeat the last scenes on a page of their own, or link the last page to
         # itself.
         if features and not new and stalled:

@@ -9,6 +9,7 @@ import math
 from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from statistics import mean
 from typing import Any
@@ -32,7 +33,7 @@ from gdiv.imagery.files.rasters import (
     open_raster,
     own_certificates,
 )
-from gdiv.imagery.files.reprojection import CHUNK, load_aligned
+from gdiv.imagery.files.reprojection import CHUNK, first_with_data, load_aligned, read_aligned
 from gdiv.imagery.files.signing import sign_link
 from gdiv.imagery.grid import dictionary, grid_crs, pixel_centres, read_epsg
 from gdiv.imagery.stac.items import OVERVIEW, OWN_SCALE, RESAMPLED, parts_of, read_scaling
@@ -91,13 +92,57 @@ def load_asset(
     return xr.concat(scenes, "time", coords="minimal", compat="override")
 
 
+def read_asset(
+    item: dict[str, Any], source: Source, role: str, grids: Sequence[GeoBox]
+) -> list[npt.NDArray[Any]]:
+    """Read the numbers of `load_asset` for one scene now; its graph takes longer than the read."""
+    tiles = [_read_tile(tile, source, role, grids) for tile in parts_of(item)]
+    void = _nodata_of_role(source, role)
+    return [first_with_data(parts, void) for parts in zip(*tiles, strict=True)]
+
+
+def _read_tile(
+    tile: dict[str, Any], source: Source, role: str, grids: Sequence[GeoBox]
+) -> list[npt.NDArray[Any]]:
+    asset = tile["assets"][_name_of_role(source, role)]
+    link, band = asset["href"], int(asset.get("gdiv:band", 1))
+    options = _access_options(link)
+    link = sign_link(link) if source.signing == "planetary-computer" else link
+    if role == "mask":
+        return read_classes(link, source.mask_kind, band, grids, options)
+    how = Resampling.cubic if tile.get(RESAMPLED) else Resampling.nearest
+    fill = float(asset.get("gdiv:nodata", 0))
+    parts = read_aligned(link, band, grids, np.nan, how, options, fill, OVERVIEW in tile)
+    gain, shift = _own_scale(asset, source) if asset.get(OWN_SCALE) else (1.0, 0.0)
+    return [np.where(part == source.nodata, np.nan, part * gain + shift) for part in parts]
+
+
+def read_classes(
+    file: str, kind: str, band: int, grids: Sequence[GeoBox], options: dict[str, str] | None = None
+) -> list[npt.NDArray[np.uint16]]:
+    """Read a classification of a kind in `MASK_VOID` on some grids, as one band of classes."""
+    read = partial(read_aligned, file, grids=grids, nodata=MASK_VOID[kind], settings=options)
+    if kind != "udm2":
+        return [part.astype(np.uint16) for part in read(band)]
+    parts = zip(read(UDM2_CLEAR), read(UDM2_SNOW), strict=True)
+    return [np.where(snow == 1, UDM2_SNOW, clear == 1).astype(np.uint16) for clear, snow in parts]
+
+
+def _name_of_role(source: Source, role: str) -> str:
+    assets: dict[Any, str | None] = {"image": source.image, "mask": source.mask, **source.colour}
+    return assets[role] or ""
+
+
+def _access_options(link: str) -> dict[str, str]:
+    return bucket_options(link) | connection_options(link) | own_certificates()
+
+
 def _load_tiles(
     tiles: list[dict[str, Any]], source: Source, role: str, grid: GeoBox
 ) -> xr.DataArray:
     loaded = []
     order: list[int] = []
-    assets: dict[Any, str | None] = {"image": source.image, "mask": source.mask, **source.colour}
-    asset = assets[role] or ""
+    asset = _name_of_role(source, role)
     groups = defaultdict(list)
     for index, tile in enumerate(tiles):
         options = bucket_options(tile["assets"][asset]["href"])
@@ -120,8 +165,7 @@ def _load_alike(
 ) -> xr.DataArray:
     epsg = grid_crs(grid).epsg
     resampled = tiles[0].get(RESAMPLED)
-    link = tiles[0]["assets"][asset]["href"]
-    options = bucket_options(link) | connection_options(link) | own_certificates()
+    options = _access_options(tiles[0]["assets"][asset]["href"])
     dtype: np.dtype = np.dtype(np.uint16 if role == "mask" else np.float32)
     role_nodata = _nodata_of_role(source, role)
     # Classes cannot be interpolated.
@@ -190,12 +234,16 @@ def _on_scale(numbers: xr.DataArray, assets: list[dict[str, Any]], source: Sourc
     """Convert the numbers of scenes with a scale of their own to the scale of the source."""
     if not any(asset.get(OWN_SCALE) for asset in assets):
         return numbers
-    common = 0 if isinstance(source.offset, str) else source.offset
-    scalings = [read_scaling(asset) for asset in assets]
-    gains = [scale or source.scale for scale, _ in scalings]
-    shifts = [0 if offset is None else offset - common for _, offset in scalings]
-    gain, shift = (np.array([gains, shifts]) / source.scale).astype(np.float32)[..., None, None]
+    gain, shift = np.transpose([_own_scale(asset, source) for asset in assets])[..., None, None]
     return numbers.copy(data=numbers.data * gain + shift)
+
+
+def _own_scale(asset: dict[str, Any], source: Source) -> npt.NDArray[np.float32]:
+    """Gain and shift from the numbers of an asset to those of its source."""
+    common = 0 if isinstance(source.offset, str) else source.offset
+    scale, offset = read_scaling(asset)
+    scaling = scale or source.scale, 0 if offset is None else offset - common
+    return (np.array(scaling) / source.scale).astype(np.float32)
 
 
 def _without_nodata(numbers: xr.DataArray, nodata: float) -> xr.DataArray:

@@ -9,7 +9,7 @@ from scipy import ndimage
 from two_layers import MIDDLE, make_cube
 
 import gdiv
-from gdiv.imagery.local.own_scenes import find_terrains
+from gdiv.imagery.local.own_scenes import name_terrains
 from gdiv.validation.benchmark.tongues import Tongue
 from gdiv.velocity.stack.errors.counterflow import find_counterflow
 from gdiv.velocity.stack.inputs.cells import Cells
@@ -81,7 +81,7 @@ def test_a_new_terrain_model_is_no_motion_and_its_year_is_flagged():
     ],
 )
 def test_terrain_models_are_read_from_the_metadata(name, values):
-    first, second, third = find_terrains(xr.Dataset(coords={name: ("scene", values)}))
+    first, second, third = name_terrains(xr.Dataset(coords={name: ("scene", values)}))
     assert first == second != third
 
 

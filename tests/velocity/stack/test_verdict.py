@@ -8,7 +8,7 @@ from passing_things import crowded_dates
 from two_layers import make_cube
 
 import gdiv
-from gdiv.study.stored.solving import solve_into
+from gdiv.study.job import solve_into
 from gdiv.velocity.flags import has_flag, is_trusted
 from gdiv.velocity.stack.summary import format_stack
 

@@ -1,0 +1,54 @@
+"""Apply the classifications of scenes: one rule for folders, archives and a user's own cube.
+
+Every kind of classification is first reduced to a *view*, with one of four codes for each pixel.
+"""
+
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+import xarray as xr
+
+from gdiv.base.parallel import load_in_task
+from gdiv.imagery.masks import MIN_WATER_FRACTION
+from gdiv.imagery.stac.assets import MASK_VOID, classify
+
+#: Codes of a view. A pixel without a classification stays visible.
+UNKNOWN, HIDDEN, CLEAR, WATER = np.arange(4, dtype=np.uint8)
+#: Part of the scenes in which a pixel must be clear for its masks to count. Overcast scenes are
+#: left out before, so real cloud seldom hides one place in most.
+SELDOM = 1 / 3
+#: Classified scenes from which that is judged.
+ENOUGH_MASKS = 6
+View = npt.NDArray[np.uint8]
+
+
+def to_view(classes: npt.NDArray[Any], kind: str) -> View:
+    """Reduce a classification of a kind in `MASK_VOID` to a view."""
+    clear, _, water = classify(classes, kind)
+    view = np.where(clear, np.where(water, WATER, CLEAR), HIDDEN)
+    # Planet's masks have one number for cloud and for no data.
+    return view if kind == "udm2" else np.where(classes == MASK_VOID[kind], UNKNOWN, view)
+
+
+def apply_views(images: xr.DataArray, views: xr.Variable) -> xr.Dataset:
+    """Make ``reflectance`` without cloud, lazily, and the mask of the usual ``water``.
+
+    Pixels that most scenes hide stay visible, since bright ice is often taken for cloud. The stack
+    gives little weight to a real cloud.
+    """
+    marks = (views > UNKNOWN, views >= CLEAR, views == WATER)
+    known, clear, water = load_in_task([each.sum("scene", dtype=np.uint16) for each in marks])
+    counts = (known < ENOUGH_MASKS) | (clear >= np.float32(SELDOM) * known)
+    counts = counts.chunk(views.chunksizes) if views.chunks else counts
+    is_hidden = xr.DataArray((views == HIDDEN) & counts)
+    is_water = (water > 0) & (water >= np.float32(MIN_WATER_FRACTION) * clear)
+    return xr.Dataset({"reflectance": images.where(~is_hidden), "water": is_water})
+
+
+def with_masks(cube: xr.Dataset, masks: xr.Dataset) -> xr.Dataset:
+    """Add masks on the same pixels to a cube; its ``water`` is no stable ground."""
+    layers = {name: layer.variable for name, layer in masks.items()}
+    if "water" in cube and cube.water.ndim == 2 and "stable" in layers:
+        layers["stable"] = layers["stable"].copy(data=masks.stable.values & ~cube.water.values)
+    return cube.drop_vars("water", errors="ignore").assign(layers)
