@@ -20,7 +20,7 @@ from gdiv.velocity.derived.shapes import (
     read_features,
     tabulate_features,
 )
-from gdiv.velocity.flags import is_doubted, is_trusted
+from gdiv.velocity.flags import FLAGS, is_doubted, is_trusted
 from gdiv.velocity.periods import complete_years
 from gdiv.velocity.standard_errors import error_of_mean, stated_length
 
@@ -116,6 +116,10 @@ def average_years(stack: xr.Dataset) -> pd.DataFrame:
     The error is that of changes if `states_change`, and else the whole error.
     """
     stack = complete_years(stack)
+    if "flags" not in stack:  # then all vectors count
+        stack = complete_years(
+            stack.assign(flags=stack.annual_v.isnull().all("time") * FLAGS["no_vector"])
+        )
     ice = is_trusted(stack["flags"].transpose("y", "x"))
 
     def read(name: str) -> Image:

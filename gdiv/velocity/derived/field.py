@@ -33,7 +33,16 @@ def find_ice(velocity: xr.Dataset) -> Mask:
     """Pixels inside the outline, (H, W); all pixels of a velocity that has no outline."""
     if "flags" not in velocity:
         return np.ones((velocity.sizes["y"], velocity.sizes["x"]), bool)
-    return ~has_flag(velocity["flags"], "outside_outline").transpose("y", "x").values
+    flags = velocity["flags"]
+    # Clipping fills the flags with zero and all else with NaN. gdiv flags each of its own gaps.
+    maps = [
+        layer for layer in velocity.values() if layer.dims == flags.dims and layer.dtype.kind == "f"
+    ]
+    is_clipped = np.logical_and.reduce(
+        [flags.values == 0, *(np.isnan(each.values) for each in maps)]
+    )
+    is_outside = has_flag(flags, "outside_outline") | (is_clipped & (len(maps) > 1))
+    return ~is_outside.transpose("y", "x").values
 
 
 def each_period(velocity: xr.Dataset) -> Iterator[tuple[dict[str, Any], "Field"]]:

@@ -1,5 +1,6 @@
 """Flux of ice through lines across a glacier."""
 
+import warnings
 from typing import Any
 
 import numpy as np
@@ -93,7 +94,7 @@ def _cross(
     # An interpolated part may be wholly wrong.
     errors = _bridge(field.error_along(points, normals), known) + abs(crossing) * ~known
     from_velocity = (errors * depths).sum()
-    from_thickness = (abs(crossing) * _bridge(field.sample(depth_error, points), known)).sum()
+    from_thickness = (abs(crossing) * _with_largest(field.sample(depth_error, points), known)).sum()
     width = np.hypot(east, north).sum()
     return {
         "flux": (crossing * depths).sum(),
@@ -107,6 +108,20 @@ def _cross(
         "spans_ice": not (on_map[0] or on_map[-1] or skips_ice),
         "reason": "" if known.mean() >= MIN_COVERED else GAPS,
     }
+
+
+def _with_largest(errors: Image, known: Mask) -> Image:
+    """Bridge the error of the thickness; where its map ends, the largest of the gate is taken."""
+    stated = known & np.isfinite(errors)
+    if known.mean() >= MIN_COVERED > stated.mean():
+        outcome = "its largest value is used there" if stated.any() else "the flux has no error"
+        warnings.warn(
+            f"thickness_error has no data on {100 * (1 - stated.mean()):.0f} % of a gate, so "
+            f"{outcome}; pass a larger map, or one number",
+            stacklevel=2,
+        )
+        errors = np.where(stated, errors, errors[stated].max() if stated.any() else np.nan)
+    return _bridge(errors, known)
 
 
 def _bridge(values: Image, known: Mask) -> Image:

@@ -1,5 +1,6 @@
 """The one mean speed of a result, in the words of the terminal and of the report."""
 
+import math
 from typing import NamedTuple
 
 import numpy as np
@@ -11,6 +12,8 @@ from gdiv.velocity.standard_errors import stated_length
 
 #: Percentile of the speeds that stands for the fast ice.
 FAST = 95
+#: Smallest speed that gets digits of its own, m/yr.
+FINEST = 0.001
 #: Attribute of ice that is measured as still: the mean speed that it stays below, m/yr.
 STILL_KEY = "still_below"
 
@@ -29,14 +32,15 @@ class Headline(NamedTuple):
 
     def state_speed(self, subject: str = "ice") -> str:
         """Give the mean, and name its ice."""
+        part = f"{100 * self.share:.0f} % of {format_area(self.area)}"
         if self.below is not None:
             return (
-                f"the {subject} is still: {100 * self.share:.0f} % of {self.area:,.1f} km² keeps "
+                f"the {subject} is still: {part} keeps "
                 f"its texture in place, and moves by less than {format_value(self.below)} m/yr on "
                 "average"
             )
         return (
-            f"the trusted {subject} ({100 * self.share:.0f} % of {self.area:,.1f} km²) moves at "
+            f"the trusted {subject} ({part}) moves at "
             f"{format_value(self.speed, self.error)} m/yr on average, and its fastest "
             f"{100 - FAST} % at more than {format_value(self.fast)} m/yr"
         )
@@ -74,10 +78,23 @@ def find_headline(field: Field) -> Headline | None:
 
 
 def format_value(value: float, error: float = np.nan) -> str:
-    """Format a speed with its error, if it has one; a small error does not round to zero."""
+    """Format a speed with its error, if it has one; the digits follow the error, or the speed."""
     if not np.isfinite(value):
         return "–"
-    digits = 0 if error >= 10 else 2 if error < 0.1 else 1
-    return f"{value:z.{digits}f}" + (
-        f" ± {max(error, 0.01):.{digits}f}" if np.isfinite(error) else ""
-    )
+    if error >= 10:
+        digits = 0
+    elif error > 0:  # and so not NaN
+        digits = max(1, -math.floor(math.log10(max(error, FINEST))))
+    else:
+        digits = (
+            1
+            if abs(value) >= 1 or not value
+            else 1 - math.floor(math.log10(max(abs(value), FINEST)))
+        )
+    spread = f" ± {max(error, 10**-digits):.{digits}f}" if np.isfinite(error) else ""
+    return f"{value:z.{digits}f}{spread}"
+
+
+def format_area(area: float) -> str:
+    """Format an area in km² with its unit; that of a rock glacier is in hectares."""
+    return f"{area:,.1f} km²" if area >= 0.5 else f"{100 * area:.2g} ha"

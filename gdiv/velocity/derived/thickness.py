@@ -1,5 +1,6 @@
 """Read the thickness of the ice, or its error, on the grid of a velocity."""
 
+import re
 from pathlib import Path
 from typing import TypeAlias
 
@@ -7,6 +8,7 @@ import numpy as np
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
+from gdiv.base.errors import listed
 from gdiv.base.files import redacted
 from gdiv.imagery.files.quantities import THICKNESS, THICKNESS_ERROR, VOIDS, read_map, resample_map
 from gdiv.imagery.local.visibility import unpack
@@ -14,13 +16,17 @@ from gdiv.images.arrays import Image
 from gdiv.velocity.derived.field import Field, ProductError
 
 #: Metres: one number, a raster file, or a map with a CRS.
-Thickness: TypeAlias = float | str | Path | xr.DataArray
+Thickness: TypeAlias = float | str | Path | xr.DataArray | xr.Dataset
 QUANTITIES = {"thickness": THICKNESS, "thickness_error": THICKNESS_ERROR}
 
 
 def read_thickness(source: Thickness, field: Field, name: str) -> Image:
     """Read metres (H, W), NaN without data; `name` is that of the argument."""
     grid, quantity = field.dataset.odc.geobox, QUANTITIES[name]
+    if isinstance(source, xr.Dataset):
+        source = _choose_variable(source, name)
+    if not isinstance(source, xr.DataArray) and getattr(source, "shape", ()) == field.ice.shape:
+        raise ProductError(f"{name} needs coordinates; pass velocity.v.copy(data={name})")
     if isinstance(source, str | Path):
         try:
             values = read_map(source, quantity, grid)
@@ -34,7 +40,11 @@ def read_thickness(source: Thickness, field: Field, name: str) -> Image:
         own = GeoBox(source.rio.shape, source.rio.transform(recalc=True), source.rio.crs)
         numbers = unpack(source, tuple(VOIDS)).values
         values = resample_map(numbers, source.attrs.get("units"), own, quantity, grid)
-    elif np.ndim(source) == 0 and 0 <= source <= quantity.highest:
+    elif (
+        np.ndim(source) == 0
+        and np.asarray(source).dtype.kind in "iuf"
+        and 0 <= source <= quantity.highest
+    ):
         return np.full(field.ice.shape, source, np.float32)
     else:
         raise ProductError(
@@ -46,3 +56,13 @@ def read_thickness(source: Thickness, field: Field, name: str) -> Image:
         moves = np.hypot(*field.vectors) > 2 * np.nan_to_num(field.errors.max(0))
         values[(values == 0) & moves] = np.nan
     return values
+
+
+def _choose_variable(maps: xr.Dataset, name: str) -> xr.DataArray:
+    """The only map of a dataset, or the one with a usual name."""
+    names = [str(key) for key, layer in maps.items() if layer.ndim >= 2]
+    fitting = [key for key in names if re.fullmatch(QUANTITIES[name].names, key.lower())] or names
+    if len(fitting) != 1:
+        raise ProductError(f"{name} has the variables {listed(fitting)}; pass one of them")
+    crs = maps.rio.crs or maps.attrs.get("pyproj_srs")  # as OGGM and IGM state it
+    return maps[fitting[0]].rio.write_crs(crs) if crs else maps[fitting[0]]

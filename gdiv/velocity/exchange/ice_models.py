@@ -1,5 +1,6 @@
 """One velocity map with the names, units, axes and gaps of IGM and of OGGM."""
 
+import warnings
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -26,6 +27,8 @@ DESCRIPTIONS = {
     "vx_error": "uncertainty (1 sigma) of the velocity along x",
     "vy_error": "uncertainty (1 sigma) of the velocity along y",
 }
+#: Difference of two surfaces that resampling may cause, m.
+SAME_SURFACE = 5.0
 #: Name of IGM's one number for the error of all vectors.
 IGM_ERROR = "velsurfobs_std"
 
@@ -78,6 +81,7 @@ def arrange_for_igm(observed: Observed, own: xr.Dataset, dem: str | Path | None)
                 "and IGM needs all; fill its gaps, or pass a smaller grid with --grid"
             )
         model["usurf"] = (AXES, surface, {"units": "m", "long_name": "surface elevation"})
+        _follow_surface(model)
     if not {"usurf", "topg"} & set(model):
         raise ProductError(
             "IGM cannot start without a surface; add an elevation model (--dem FILE), or IGM's "
@@ -100,6 +104,21 @@ def arrange_for_igm(observed: Observed, own: xr.Dataset, dem: str | Path | None)
     if np.isfinite(errors).any():
         model.attrs[IGM_ERROR] = float(np.sqrt(np.nanmean(errors**2)))
     return model.isel(y=slice(None, None, -1))
+
+
+def _follow_surface(model: xr.Dataset) -> None:
+    """Let the user's other maps agree with a new surface, in place, and say so."""
+    if "usurfobs" in model:
+        model["usurfobs"] = model.usurf
+        warnings.warn("the elevation model replaces usurfobs of the grid too", stacklevel=2)
+    if {"topg", "thk"} <= set(model):
+        misfit = float(abs(model.usurf - model.topg - model.thk).where(model.thk > 0).mean())
+        if misfit > SAME_SURFACE:
+            warnings.warn(
+                f"topg plus thk of the grid differs from the new surface by {misfit:.0f} m on "
+                "average; correct one of them, or leave out the elevation model",
+                stacklevel=2,
+            )
 
 
 def arrange_for_oggm(observed: Observed, own: xr.Dataset) -> xr.Dataset:

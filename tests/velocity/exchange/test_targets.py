@@ -150,3 +150,16 @@ def test_years_stored_without_flags_take_those_of_their_mean(stack, tmp_path):
     np.testing.assert_array_equal(years_as_cube(older)["flags"], stack.annual_flags)
     model = xr.load_dataset(older.isel(time=0).gdiv.export("oggm", tmp_path / "a.nc", year=2021))
     np.testing.assert_array_equal(model.gdiv_v.notnull(), stack["flags"] == 0)
+
+
+def test_a_new_surface_for_igm_replaces_the_observed_one_and_names_a_bed_that_differs(
+    stack, tmp_path
+):
+    old = xr.full_like(stack.v, 3000).drop_attrs(deep=False)
+    maps = {"usurf": old, "usurfobs": old, "thk": 0 * old + 100, "topg": old - 100}
+    xr.Dataset(maps, attrs={"pyproj_srs": "EPSG:32632"}).to_netcdf(tmp_path / "input.nc")
+    (old - 40).rio.to_raster(tmp_path / "dem.tif")
+    files = {"grid": tmp_path / "input.nc", "dem": tmp_path / "dem.tif"}
+    with pytest.warns(UserWarning, match="topg"), pytest.warns(UserWarning, match="usurfobs"):
+        model = xr.load_dataset(stack.gdiv.export("igm", tmp_path / "igm.nc", **files))
+    np.testing.assert_allclose(model.usurfobs, 2960)
