@@ -12,10 +12,12 @@ import rasterio
 import surface
 import xarray as xr
 import yaml
+from known_flow import make_channel, with_years
 from places import ROOT, SHARED
 from two_layers import make_cube
 
 import gdiv
+from gdiv.figures.report.methods import _describe_stack
 from gdiv.old_names.hook import BothForms
 from gdiv.study.annual import stack_product
 
@@ -188,3 +190,10 @@ def test_everyday_xarray_works_on_other_results(solve, tmp_path):
         assert 35 < each.where(each.v > 30).median().v < 45
         assert (each.fillna(0) / 365.25).v.max() < 0.2
         each.where(each.flags == 0).to_netcdf(tmp_path / "good.nc")
+
+
+def test_a_stack_of_0_3_0_is_described_and_stored_as_what_it_is(tmp_path):
+    for version, number, check in (("0.3.0", 2, "Pairs that"), ("0.4.0", 3, "over whole scenes")):
+        stack = with_years(make_channel()).assign_attrs(source=f"gdiv {version}")
+        assert xr.open_zarr(stack.gdiv.to_zarr(tmp_path / "v.zarr")).gdiv_format == number
+        assert check in _describe_stack(stack.attrs)

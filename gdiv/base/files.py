@@ -14,6 +14,7 @@ import re
 import shutil
 import socket
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -209,6 +210,23 @@ def hash_file(path: Location) -> str:
     """Compute the hexadecimal SHA-256 of a file, without holding it in memory."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
+
+
+@contextmanager
+def under_ascii_name(path: Path) -> Iterator[Path]:
+    """Yield a name for a new file, which is then moved to `path`.
+
+    On Windows, netCDF4 refuses folders that are not ASCII (netcdf4-python, issue 1482). The folder
+    of temporary files contains the user's name there, but the public one does not.
+    """
+    folders = [tempfile.gettempdir(), *filter(None, map(os.environ.get, ("PUBLIC", "ProgramData")))]
+    plain = next(filter(str.isascii, folders), None)
+    if str(path.absolute()).isascii() or plain is None:
+        yield path
+        return
+    with tempfile.TemporaryDirectory(dir=plain) as folder:
+        yield Path(folder, "file")
+        shutil.copyfile(Path(folder, "file"), path)
 
 
 def retry(read: Callable[[], T]) -> T:

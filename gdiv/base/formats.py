@@ -3,13 +3,17 @@
 Formats 0 and 1 did not record their version. `gdiv.study.stored.run_record` opens their results.
 """
 
+import re
+from collections.abc import Mapping
+from typing import Any
+
 import numpy as np
 import xarray as xr
 
 from gdiv.base.errors import FixableError
 
 #: Raise it, and add a migration, when a stored name changes its meaning or a new one is required.
-FORMAT = 2
+FORMAT = 3
 #: Name of the attribute, tag or key that records the format.
 FORMAT_KEY = "gdiv_format"
 
@@ -25,6 +29,21 @@ def check_format(recorded: object, name: object) -> None:
             f"{name} has format {recorded}, but this gdiv reads formats up to {FORMAT}; "
             "upgrade gdiv"
         )
+
+
+def is_early_stack(attributes: Mapping[Any, Any]) -> bool:
+    """Recognise a stack of a release up to 0.3.0; 0.4.0 wrote format 2 with today's meanings.
+
+    Its ``annual_count`` has only the pairs of that year, its ``held_out_score`` is of held-out
+    pairs instead of scenes, and its ``glacier_speed`` includes uphill vectors.
+    """
+    is_early = re.match(r"gdiv 0\.[123]\.", str(attributes.get("source", "")))
+    return bool(is_early) and "scene_dates" in attributes
+
+
+def format_of(attributes: Mapping[Any, Any]) -> int:
+    """Choose the format under which a dataset is stored; an early stack keeps its own."""
+    return 2 if is_early_stack(attributes) else FORMAT
 
 
 def with_scene_ids(cube: xr.Dataset) -> xr.Dataset:

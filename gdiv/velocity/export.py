@@ -21,8 +21,8 @@ from pystac.extensions.file import FileExtension
 from pystac.extensions.projection import ProjectionExtension
 from rasterio.io import MemoryFile
 
-from gdiv.base.files import ZARR_ROOT, hash_file, replacing, write_json
-from gdiv.base.formats import FORMAT, FORMAT_KEY
+from gdiv.base.files import ZARR_ROOT, hash_file, replacing, under_ascii_name, write_json
+from gdiv.base.formats import FORMAT, FORMAT_KEY, format_of
 from gdiv.base.installation import __version__
 from gdiv.imagery.grid import box_polygon, require_crs
 from gdiv.imagery.stac.items import SYNTHETIC
@@ -129,7 +129,7 @@ def tiff_tags(product: xr.Dataset) -> dict[str, Any]:
         TIFF_TAGS.get(key, key.upper()): product.attrs[key]
         for key in REPEATED_ATTRIBUTES
         if key in product.attrs
-    } | {FORMAT_KEY.upper(): FORMAT}
+    } | {FORMAT_KEY.upper(): format_of(product.attrs)}
 
 
 def _with_dated_bands(product: xr.Dataset, name: str) -> xr.DataArray:
@@ -171,11 +171,12 @@ def write_compressed(dataset: xr.Dataset, path: Path) -> None:
     try:
         with (
             replacing(path) as partial,
+            under_ascii_name(partial) as plain,
             dask.config.set(scheduler="synchronous"),
             warnings.catch_warnings(),
         ):
             warnings.filterwarnings("ignore", "endian-ness")  # Zarr names the native order
-            dataset.chunk(y=4 * TILE, x=4 * TILE).to_netcdf(partial, engine="netcdf4")
+            dataset.chunk(y=4 * TILE, x=4 * TILE).to_netcdf(plain, engine="netcdf4")
     except RuntimeError as error:  # HDF5 reports a full disk in this way
         raise OSError(errno.EIO, str(error)) from None
     finally:
@@ -185,7 +186,7 @@ def write_compressed(dataset: xr.Dataset, path: Path) -> None:
 def _as_stored(dataset: xr.Dataset) -> xr.Dataset:
     """Copy a dataset with its own dates, its format and the encodings of CF."""
     dated = with_own_period(require_crs(dataset))
-    return encode_as_cf(dated.assign_attrs({FORMAT_KEY: FORMAT}))
+    return encode_as_cf(dated.assign_attrs({FORMAT_KEY: format_of(dataset.attrs)}))
 
 
 def write_zarr(dataset: xr.Dataset, path: str | Path, packed: bool = False) -> Path:
@@ -265,7 +266,7 @@ def write_stac_item(
             **({SYNTHETIC: True} if product.attrs.get("synthetic") == "true" else {}),
             "processing:software": {"gdiv": __version__},
             "processing:lineage": lineage,
-            FORMAT_KEY: FORMAT,
+            FORMAT_KEY: format_of(product.attrs),
         },
         stac_extensions=[PROCESSING],
     )

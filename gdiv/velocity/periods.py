@@ -34,9 +34,9 @@ MAX_GAPS = 0.1
 AVERAGED = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
 #: Attribute with the number of years in the mean of a stack.
 PERIODS = "periods"
-#: Beginnings of the variables and attributes that hold only for all years together.
-RATES = ("v_trend", "v_seasonal")
-STATEMENTS = ("change", "seasons", "month", "relative_trend", "summer_ratio")
+#: Attributes that hold only for all years together, and their beginning after a selection.
+STATEMENTS = ("change", "seasons", "months")
+OF_ALL_YEARS = "in all years of the stack, not only the selected ones: "
 #: Longest time from a scene to the middle of its season.
 LONGEST_SEASON = pd.Timedelta(days=270)
 Periods = tuple[pd.DatetimeIndex, pd.DatetimeIndex]
@@ -76,7 +76,8 @@ def select_year(velocity: xr.Dataset, year: int) -> xr.Dataset:
 def as_selected(velocity: xr.Dataset) -> xr.Dataset:
     """Replace the mean of a stack by that of the years which the user has selected from it.
 
-    xarray selects only in the variables that have years, and leaves the mean of all.
+    xarray selects only in the variables that have years, and leaves the mean of all. The trend and
+    the seasons stay those of all years.
     """
     if not {"year", "start", "end"} <= set(velocity.coords):
         return velocity
@@ -90,11 +91,14 @@ def as_selected(velocity: xr.Dataset) -> xr.Dataset:
     mean = mean_over_time(stack[stored].rename({n: n.removeprefix(ANNUAL_PREFIX) for n in stored}))
     if {"vx", "vy"} <= set(mean) and "v" in velocity:
         mean["v"] = ((mean.vx**2 + mean.vy**2) ** 0.5).assign_attrs(velocity.v.attrs)
-    selected = velocity.drop_vars([name for name in velocity if str(name).startswith(RATES)])
+    selected = velocity.copy()
     for name in mean.keys() & velocity.keys():
         layer = velocity[name]
         selected[name] = layer.copy(data=mean[name].transpose(*layer.dims).data.astype(layer.dtype))
-    selected.attrs = {k: v for k, v in mean.attrs.items() if not k.startswith(STATEMENTS)}
+    selected.attrs = dict(mean.attrs)
+    if not any(selected.attrs.get(name, "").startswith(OF_ALL_YEARS) for name in STATEMENTS):
+        stated = {name: selected.attrs[name] for name in STATEMENTS if selected.attrs.get(name)}
+        selected.attrs |= {name: OF_ALL_YEARS + text for name, text in stated.items()}
     return selected.assign_attrs({PERIODS: velocity["year"].size})
 
 

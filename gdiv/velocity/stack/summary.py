@@ -6,11 +6,15 @@ import numpy as np
 import xarray as xr
 
 from gdiv.base.errors import counted
+from gdiv.base.formats import is_early_stack
+from gdiv.velocity.derived.areas import states_change
 from gdiv.velocity.derived.headline import Headline, format_value
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
 from gdiv.velocity.pair import UNITS, format_speed, summarise_speeds
+from gdiv.velocity.periods import as_selected, complete_years
 
-#: Attributes that a summary repeats, unless they are empty.
+#: Attributes that a summary repeats, unless they are missing or empty.
+SCENES = ("date_start", "date_end", "matcher", "bands", "pairs")
 CHOICES = ("verdict", "resampled", "intervals", "max_speed", "solved_pixel")
 CHANGES = ("change", "seasons", "months")
 #: Maps that a summary reads.
@@ -19,21 +23,25 @@ SUMMARISED = ("flags", "v", "vx", "vy", "v_error", "resolution", "annual_v")
 
 def summarise_stack(velocity: xr.Dataset, stable: xr.DataArray | None = None) -> dict[str, Any]:
     """Summarise the result of `gdiv.velocity_from_stack`, for ``summary.json``."""
+    velocity = complete_years(as_selected(velocity))
     ice = ~has_flag(velocity.flags, "outside_outline").values
     ground = np.zeros_like(ice) if stable is None else stable.values & velocity.v.notnull().values
     annual = velocity.annual_v.where(ice).median(("y", "x"))
-    series = [velocity[name].values for name in ("year", "glacier_speed", "glacier_speed_error")]
+    names = ("year", "glacier_speed", "glacier_speed_error")
+    series = [np.ravel(velocity[name]) for name in names] if states_change(velocity) else []
     attributes = velocity.attrs
     summary = {
-        **{name: attributes[name] for name in ("date_start", "date_end", "matcher", "bands")},
+        **{name: attributes[name] for name in SCENES if name in attributes},
         "scenes": len(attributes["scene_dates"].split()),
-        "pairs": attributes["pairs"],
         "relative_orbits": sorted(set(attributes["relative_orbits"].split())),
         **{name: attributes[name] for name in CHOICES + CHANGES if attributes.get(name)},
-        "held_out_score": attributes["held_out_score"],
+        # The score of an early stack is of held-out pairs, on another scale.
+        "held_out_score": None if is_early_stack(attributes) else attributes.get("held_out_score"),
         "flagged": share_flagged(velocity),
         **summarise_speeds(velocity, ice, ground),
-        "resolution": float(np.nanmedian(velocity.resolution.values[ice])),
+        "resolution": float(velocity.resolution.where(ice).median())
+        if "resolution" in velocity
+        else None,
         "glacier_speed": {
             str(year): [float(speed), float(error)]
             for year, speed, error in zip(*series, strict=True)
