@@ -505,9 +505,9 @@ def _add_shared_options(command: argparse.ArgumentParser, output: str = "velocit
     command.add_argument(
         "--margin",
         type=float,
-        default=100.0,
         metavar="M",
-        help="minimum distance of stable ground from the outline in metres; default 100",
+        help="minimum distance of stable ground from the outline in metres; default 100, or ten "
+        "pixels where that leaves little ground",
     )
     command.add_argument(
         "-o",

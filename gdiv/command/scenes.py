@@ -2,36 +2,20 @@
 
 import argparse
 import shlex
-from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
 
-import pandas as pd
-import xarray as xr
-
-from gdiv.base.escaping import escape_file_name, write_csv
-from gdiv.base.files import write_json
-from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.command.notes import collecting_notes
 from gdiv.imagery.files.rasters import PairError
-from gdiv.imagery.local.folder import read_folder
+from gdiv.imagery.local.folder import folder_of, read_folder
 from gdiv.imagery.local.folder_items import format_fates, format_files, write_items
-from gdiv.study.stored.outputs import REPORT, Context, Writer, holding, save_product
+from gdiv.study.stored.outputs import Context, holding, list_written, save_velocity
 from gdiv.study.stored.replaced import Replaced
-from gdiv.study.stored.writing import MARK
-
-if TYPE_CHECKING:
-    from gdiv.velocity.stack.large.tiled import StoredMap
-
-#: Figure that a user opens first, and the resolution of figures, dots per inch.
-MAP = "map.png"
-DPI = 150
 
 
 def describe_folder(arguments: argparse.Namespace) -> None:
     """Describe a folder of GeoTIFFs."""
-    folder = Path(arguments.folder)
-    scenes, fates = read_folder(folder, arguments.band)
+    scenes, fates = read_folder(arguments.folder, arguments.band)
+    folder = folder_of(Path(arguments.folder))
     print(format_files(scenes), format_fates(folder, fates), sep="\n")
     file = write_items(folder, scenes, arguments.aligned)
     print(
@@ -121,34 +105,6 @@ def _compute_pair(arguments: argparse.Namespace, notes: list[str]) -> None:
         overwrite = getattr(arguments, "overwrite", False)
         replaced = Replaced(folder, overwrite)
         context = Context(image=images.reference.values)
-        written = save_velocity(velocity, context, summary, {}, replaced)
+        names = save_velocity(velocity, summary, context, replaced)
     print(format_summary(summary))
-    print(written)
-
-
-def save_velocity(
-    velocity: xr.Dataset,
-    context: Context,
-    summary: dict[str, Any],
-    tables: dict[str, pd.DataFrame],
-    replaced: Replaced,
-    stored: "StoredMap | None" = None,
-) -> str:
-    """Write a velocity, its summary, its tables and its maps on an image; return a list of them."""
-    from gdiv.figures.report.contents import as_png  # loads Matplotlib
-
-    image = context.image
-    summary = summary | {FORMAT_KEY: str(FORMAT)}
-    marks = {MARK: velocity.attrs[MARK]} if MARK in velocity.attrs else {}
-    further: dict[str, Writer] = {
-        "summary.json": partial(write_json, content=summary),
-        **{name: partial(write_csv, table.assign(**marks)) for name, table in tables.items()},
-        "errors.png": lambda path: path.write_bytes(as_png(velocity.gdiv.plot(image=image), DPI)),
-        MAP: lambda path: path.write_bytes(as_png(velocity.gdiv.plot_map(image=image), DPI)),
-    }
-    dates = (velocity.attrs[name][:10] for name in ("date_start", "date_end"))
-    identifier = escape_file_name(" ".join([velocity.attrs["matcher"], *dates]))
-    content = [summary, *(table.to_csv() for table in tables.values())]
-    names = save_product(velocity, identifier, replaced, further, content, context, stored)
-    first = replaced.folder / (REPORT if REPORT in names else MAP)
-    return f"\nwrote to {replaced.folder}: {', '.join(names)}\nstart with: {first}"
+    print(list_written(folder, names))

@@ -14,10 +14,9 @@ from gdiv.base.errors import StudyError, counted
 from gdiv.catalog.loading import services_of
 from gdiv.command import stake_report
 from gdiv.command.notes import collecting_notes
-from gdiv.command.scenes import save_velocity
 from gdiv.command.step_reports import show_progress
 from gdiv.imagery.grid import grid_crs, with_crs
-from gdiv.imagery.local.folder import read_folder
+from gdiv.imagery.local.folder import folder_of, read_folder
 from gdiv.imagery.local.folder_items import format_fates
 from gdiv.imagery.local.names import OTHER_BAND
 from gdiv.study.by_name import (
@@ -25,17 +24,15 @@ from gdiv.study.by_name import (
     load_planned,
     mask_planned,
     provenance_of,
-    with_background,
 )
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
+from gdiv.study.job import remove_checkpoints, solve_into, with_images, write_stack
 from gdiv.study.own_glacier import key_of
 from gdiv.study.stored.cluster import connect, use_cluster
-from gdiv.study.stored.outputs import Context, holding
+from gdiv.study.stored.outputs import Context, holding, list_written
 from gdiv.study.stored.replaced import Replaced
-from gdiv.study.stored.solving import remove_checkpoints, solve_into
 from gdiv.validation.other_map import OtherMap, fetch_mosaic, read_other_map
 from gdiv.velocity.derived.field import Field
-from gdiv.velocity.stack.composites.excerpt import clearest_summers
 from gdiv.velocity.stack.summary import format_stack
 
 #: File with the verdict on each scene of an archive, and its columns.
@@ -59,14 +56,14 @@ def solve_folder(arguments: argparse.Namespace) -> None:
             margin=arguments.margin,
         )
         _, fates = read_folder(scenes, arguments.bands.split(",")[0].strip())
-        if text := format_fates(scenes, fates):
+        if text := format_fates(folder_of(scenes), fates):
             print(text)
         left_out = [
             (name, fate.removeprefix(LEFT_OUT))
             for name, fate in fates.items()
             if fate.startswith(LEFT_OUT) and fate != OTHER_BAND
         ]
-        stakes = stake_report.find_stakes(getattr(arguments, "stakes", ""), scenes, cube)
+        stakes = stake_report.find_stakes(getattr(arguments, "stakes", ""), folder_of(scenes), cube)
         context = Context(name=scenes.resolve().name, left_out=left_out, notes=notes)
         context = replace(context, other_map=_given_map(arguments, cube))
         with holding(Path(arguments.output)):
@@ -149,13 +146,7 @@ def _solve(
             summary["stakes"] = stake_report.summarise_stakes(table, path)
             texts.append(stake_report.format_stakes(summary["stakes"]))
         report("writing files and maps")
-        context = with_background(context, cube, solved.step)
-        context = replace(context, summers=clearest_summers(cube, solved.shown))
-        # The user's filters of warnings must not remove the notes of the solver.
-        own = solved.shown.attrs["notes"].splitlines()
-        summary["notes"] = list(dict.fromkeys([*context.notes, *own]))
-        solved = solved.with_notes(context.notes)
         replaced = Replaced(folder, arguments.overwrite)
-        texts.append(save_velocity(solved.shown, context, summary, tables, replaced, solved.stored))
+        names = write_stack(solved, with_images(context, cube, solved), replaced, further=tables)
     remove_checkpoints(folder)
-    print(*texts, sep="\n")
+    print(*texts, list_written(folder, names), sep="\n")

@@ -9,6 +9,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import counted
+from gdiv.imagery.clouds import with_masks
 from gdiv.imagery.cube import scene_items
 from gdiv.imagery.fetching.archive_stack import ArchiveStack
 from gdiv.imagery.fetching.stack_cube import most_scenes_of
@@ -16,8 +17,8 @@ from gdiv.imagery.files.locations import stored_file
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
 from gdiv.imagery.stac.items import parts_of
 from gdiv.images.arrays import Mask
+from gdiv.study.job import remove_checkpoints, solve_into
 from gdiv.study.published import CHAIN
-from gdiv.study.stored.solving import remove_checkpoints, solve_into
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
 from gdiv.validation.comparison import ERRORS, UNFILTERED, add_errors_to_all
@@ -35,8 +36,6 @@ if TYPE_CHECKING:
 #: Variables of each year; the last are those that a product needs for its flags.
 LAYERS = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
 FLAG_LAYERS = ("spread_x", "spread_y", "sigma_x", "sigma_y", PAIR_FLAGS)
-#: Factor of the catalog's largest speed up to which the search goes.
-SPEED_MARGIN = 1.5
 
 
 def combine_years(study: Study, matcher: str) -> xr.Dataset:
@@ -132,8 +131,8 @@ def _join_years(mosaics: dict[int, xr.Dataset]) -> xr.Dataset:
 def solve_stack(study: Study) -> xr.Dataset:
     """Solve all scenes of a study at once; blocks run on its cluster, if it has one.
 
-    The scenes are read from their source again: also those that pairs cannot use, without their
-    cloud masks, and with blue and red where all of them have these bands.
+    The scenes are read from their source again: also those that pairs cannot use, and
+    with blue and red where all of them have these bands.
 
     Parameters
     ----------
@@ -148,12 +147,11 @@ def solve_stack(study: Study) -> xr.Dataset:
     masks = study.open("masks").load()
     if (elevation := study.elevation_on(study.grid)) is not None:
         masks["elevation"] = (("y", "x"), elevation)
-    max_speed = SPEED_MARGIN * study.glacier.speed[1]
     scenes = _fetch_scenes(study, masks.glacier.values)
     cube = (scenes.open() if scenes else study.open("cube")).assign_attrs(crs=study.glacier.crs)
-    cube = cube.assign({name: layer.variable for name, layer in masks.items()})
+    cube = with_masks(cube, masks)
     names = {"scenes": " ".join(cube.scene.values.tolist())}
-    velocity = solve_into(study.folder, cube, names, max_speed=max_speed).velocity.compute()
+    velocity = solve_into(study.folder, cube, names).velocity.compute()
     remove_checkpoints(study.folder)
     if scenes and study.source.kind != "stac":  # the user has the files
         scenes.forget()
@@ -202,7 +200,11 @@ def stack_product(study: Study) -> xr.Dataset:
     # Up to release 0.2.0, the stack was solved from the cube of the pairs.
     scenes = stack.attrs.get("scenes") or " ".join(study.open("cube").scene.values.tolist())
     title = f"Surface velocity from the stack: {study.subject}"
-    stack = stack.assign_attrs(study.provenance(), title=title, scenes=scenes)
+    # The release that has solved a stack decides what its numbers mean.
+    solver = {
+        name: stack.attrs[name] for name in ("source", "code", "versions") if name in stack.attrs
+    }
+    stack = stack.assign_attrs(study.provenance() | solver, title=title, scenes=scenes)
     return with_crs(stack.drop_vars(GRID_MAPPING, errors="ignore"), study.glacier.crs)
 
 

@@ -1,43 +1,33 @@
 """The cube and the velocity of any glacier, from its name."""
 
 import json
-import math
 import warnings
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 
-import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import StudyError, counted
 from gdiv.base.files import hash_parts
-from gdiv.base.parallel import load_in_task
 from gdiv.catalog import services_of
+from gdiv.imagery.clouds import with_masks
 from gdiv.imagery.elevation import ElevationError, read_elevation
 from gdiv.imagery.fetching.cached import FOLDER
 from gdiv.imagery.fetching.stack_cube import MAX_SCENES
 from gdiv.imagery.files.cache import read_array, write_arrays
 from gdiv.imagery.files.locations import cache_folder
-from gdiv.imagery.grid import grid_crs
 from gdiv.imagery.inventory.finding import FoundGlacier, Place
-from gdiv.imagery.local.pair import read_unstable, read_within
-from gdiv.imagery.masks import MARGIN, make_masks
+from gdiv.imagery.local.polygons import check_margin, draw_masks
 from gdiv.imagery.outlines import middle_of_years
 from gdiv.imagery.stac.items import MARKS, is_synthetic
 from gdiv.images.arrays import Image
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
+from gdiv.study.job import Solved, with_images, write_stack
 from gdiv.study.own_glacier import key_of
-from gdiv.study.stored.outputs import REPORT, Context, holding, save_product
+from gdiv.study.stored.outputs import REPORT, Context, holding
 from gdiv.study.stored.replaced import Replaced
-from gdiv.velocity.stack.composites.excerpt import clearest_summers
-from gdiv.velocity.stack.inputs.bare_ice import share_bare
-from gdiv.velocity.stack.large.layout import whole_of
-from gdiv.velocity.stack.large.tiled import list_tiles
 from gdiv.velocity.stack.product import velocity_from_stack
 
-#: Pixels of each scene by which the background of a map is chosen; this bounds the memory.
-INSPECTED = 50_000
 #: Attributes of a cube that its velocity keeps.
 PROVENANCE = ("glacier_name", "rgi_id", "outline", "imagery", "scenes", "preview")
 
@@ -81,7 +71,7 @@ def open_glacier(
 ) -> xr.Dataset:
     """Open all useful scenes of any glacier as a lazy cube, and print what it will read.
 
-    The small classifications are read at once, to leave out overcast scenes. They mask no pixel. A
+    The small classifications are read at once, to leave out overcast scenes and to mask cloud. A
     band of a scene is fetched when it is first needed, only near the ice, and then cached.
 
     Parameters
@@ -137,10 +127,10 @@ def save_glacier(velocity: xr.Dataset, cube: xr.Dataset, folder: str | Path = ""
     """
     key = key_of(cube.attrs["glacier_name"])
     folder = Path(folder or key)
-    context = with_background(describe_cube(cube), cube)
-    context = replace(context, summers=clearest_summers(cube, velocity))
+    solved = Solved.of(with_provenance(velocity, cube), cube.stable.reindex_like(velocity.v))
+    context = with_images(describe_cube(cube), cube, solved)
     with holding(folder):
-        save_product(with_provenance(velocity, cube), key, Replaced(folder), {}, context=context)
+        write_stack(solved, context, Replaced(folder), key)
     return folder / REPORT
 
 
@@ -150,12 +140,12 @@ def load_planned(
     """Screen the scenes of a plan and open their cube, with the masks of `mask_planned`."""
     scenes = plan.scenes
     masks = mask_planned(plan) if masks is None else masks
-    water = scenes.screen(plan.max_scenes)
+    scenes.screen(plan.max_scenes)
     if fetch:
         size = plan.estimate_bytes()
         print(f"{counted(len(scenes.used), 'useful scene')}, {size / 1e6:.1f} MB to read")
         scenes.fetch()
-    cube = scenes.open().assign(masks.assign(stable=masks.stable & ~water))
+    cube = with_masks(scenes.open(), masks)
     if resampled := int((scenes.used.resampled != "").sum()):
         cube.attrs["resampled"] = f"{counted(resampled, 'scene')} of other grids"
     dropped = scenes.table[scenes.table.verdict == "drop"]
@@ -171,7 +161,6 @@ def load_planned(
         )
         warnings.warn(cube.attrs["preview"], stacklevel=2)
     return cube.assign_attrs(
-        crs=grid_crs(scenes.grid).to_wkt(),
         glacier_name=plan.glacier.name,
         title=f"Preview of {plan.glacier.label}" if scenes.preview else plan.glacier.label,
         rgi_id=plan.glacier.identifier,
@@ -183,18 +172,18 @@ def load_planned(
 
 
 def mask_planned(
-    plan: GlacierPlan, stable: str = "", unstable: str = "", dem: str = "", margin: float = MARGIN
+    plan: GlacierPlan,
+    stable: str = "",
+    unstable: str = "",
+    dem: str = "",
+    margin: float | None = None,
 ) -> xr.Dataset:
     """Make ``glacier``, ``stable`` without the neighbours, and perhaps ``elevation``."""
-    if not margin >= 0:
-        raise StudyError(f"the margin must be at least 0 m, got {margin:g}")
-    grid = plan.scenes.grid
+    check_margin(margin, StudyError)
+    grid, glacier = plan.scenes.grid, plan.glacier
     when = middle_of_years(plan.entry.years.seasons)
-    ground = read_within(stable, grid, "stable ground", when) if stable else None
-    moving = plan.glacier.neighbours[["geometry"]]
-    if unstable:
-        moving = pd.concat([moving, read_unstable(unstable, grid).to_crs(4326)[["geometry"]]])
-    masks = make_masks(plan.glacier.outline, grid, margin, ground, moving)
+    given = stable or None, unstable or None
+    masks = draw_masks(glacier.outline, grid, when, margin, *given, glacier.neighbours)
     elevation = read_elevation(dem, plan.entry, grid) if dem else _default_elevation(plan)
     return masks if elevation is None else masks.assign(elevation=(("y", "x"), elevation))
 
@@ -214,21 +203,6 @@ def describe_cube(cube: xr.Dataset) -> Context:
     credits = [f"{kind.title()}: {cube.attrs[kind]}" for kind in ("imagery", "outline")]
     left_out = [(name, reason) for name, reason in json.loads(cube.attrs["left_out"])]
     return Context(name=cube.attrs["title"], left_out=left_out, credits=credits)
-
-
-def with_background(context: Context, cube: xr.Dataset, step: int = 1) -> Context:
-    """Add the scene that shows the most bare ice, by the measure of the stack.
-
-    The image has every `step`-th row and column, and is then chosen on the tile with the most ice.
-    """
-    ice, images = cube.glacier.values, cube.reflectance.data[:, 0]
-    tiles = list_tiles(ice.shape) if step > 1 else [whole_of(ice.shape)]
-    tile = max(tiles, key=lambda each: ice[each].sum())
-    thin = slice(None, None, math.isqrt(ice[tile].size // INSPECTED) + 1)
-    brightness = load_in_task(images[:, *tile][:, thin, thin])[:, ice[tile][thin, thin]]
-    scene = int(share_bare(brightness).argmax()) if brightness.size else 0
-    image = load_in_task(images[scene, ::step, ::step])
-    return replace(context, image=image, image_date=str(cube.time.values[scene])[:10])
 
 
 def _default_elevation(plan: GlacierPlan) -> Image | None:

@@ -31,7 +31,7 @@ from gdiv.imagery.inventory.finding import (
     read_own_glacier,
 )
 from gdiv.imagery.inventory.tables import box_around
-from gdiv.imagery.local.pair import masks_of
+from gdiv.imagery.local.polygons import draw_masks
 from gdiv.imagery.outlines import middle_of_years
 from gdiv.imagery.stac.archive import SceneError, find_items
 from gdiv.imagery.stac.items import is_synthetic
@@ -181,7 +181,9 @@ def _search(
     try:
         items = find_items(source, entry, entry.years.spanned)
         grid = grid_around(glacier.outline, items, source.image, int(entry.crs), 2 if quick else 1)
-        ice = masks_of(glacier.outline, None, grid, 0, warn=False).glacier.values
+        ice = draw_masks(
+            glacier.outline, grid, middle_of_years(entry.years.seasons), 0
+        ).glacier.values
         return ArchiveStack(items, source, entry, grid, ice, preview=quick)
     except SceneError as error:
         if not others:

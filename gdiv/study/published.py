@@ -13,6 +13,7 @@ from typing import Any
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.files import read_record
 from gdiv.base.installation import shipped_path
 from gdiv.study.claims import find_claim
 from gdiv.study.stored.workspace import log_access
@@ -104,7 +105,7 @@ def list_findings() -> list[str]:
     """
     rows = pd.DataFrame(load_published("bench-real-chain")["rows"])
     gps = rows.groupby(["name", "map"]).gps.mean()
-    scores = {key: row["rhone"] for key, row in load_published("bench-comparison").items()}
+    scores = {key: row["rhone"] for key, row in read_comparison().items()}
     error, low, high = scores["stack"]["error"]
     trusted = {key: row["trusted"][0] for key, row in scores.items()}
     return [
@@ -154,7 +155,7 @@ def published_findings() -> str:
     pairs = claims["pairs.validation"]["value"]
     raft_rmse = _estimate(claims, "mosaic.raft.rmse")
     horn_schunck_rmse = _estimate(claims, "mosaic.horn-schunck.rmse")
-    bias = 100 * load_published("bench-comparison")["learned-solver"]["rhone"]["bias"]
+    bias = 100 * read_comparison()["learned-solver"]["rhone"]["bias"]
     gps = load_published("bench-stack")["gps"]["the stack"]
     stack = [gps[f"vector_misfit{end}"] for end in ("", "_low", "_high")]
     paper = fill_in_claims(
@@ -194,9 +195,14 @@ def published_errors() -> pd.DataFrame:
     return errors.assign(along=errors.along / 100)  # claims state it in per cent
 
 
+def read_comparison() -> dict[str, Any]:
+    """Read ``bench-comparison`` without the rows that `load_published` keeps from 0.3.0."""
+    return read_record(shipped_path("published") / "bench-comparison.json")
+
+
 def real_ice_finding() -> str:
     """State how mosaics of pairs compare with GPS on the Rhone Glacier."""
-    rows = {key: row["rhone"] for key, row in load_published("bench-comparison").items()}
+    rows = {key: row["rhone"] for key, row in read_comparison().items()}
     own = rows["learned-solver"]
     peer = _best(rows, "autorift")
     return (

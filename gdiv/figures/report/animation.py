@@ -36,7 +36,7 @@ def show_motion(contents: Contents) -> Html:
         "Each image is the mean texture of one summer, made without the velocity. The rings travel "
         "at the measured velocity: if it is right, each stays on its crevasse or debris. Dashed "
         "rings are in doubt. Shading can stay in place. This is the best measured ice, "
-        f"{summers.sizes['x'] * pixel / 1000:.1f} km wide, around x = {float(summers.x.mean()):.0f}"
+        f"{summers.sizes['x'] * pixel:,.0f} m wide, around x = {float(summers.x.mean()):.0f}"
         f", y = {float(summers.y.mean()):.0f}."
     )
     controls = tag("div", tag("div", tag("button", "Play"), *years), class_="controls")

@@ -16,15 +16,15 @@ from gdiv.figures.report.markup import Html, join, tabulate, tag
 from gdiv.figures.report.page import write_page
 from gdiv.figures.report.sections import SYNTHETIC
 from gdiv.velocity.derived.field import Field
-from gdiv.velocity.derived.headline import format_value
+from gdiv.velocity.derived.headline import format_area, format_value
 from gdiv.velocity.flags import HALF
 
 #: Most cells of the map. A browser visits all of them for each change of the layer.
 MAX_CELLS = 3_000_000
 HEADINGS = ("glacier", "", "area, km²", "speed, m/yr", "flagged", "scenes", "verdict", "change")
 EXPLANATION = (
-    "A name opens the report of its glacier, with its years and warnings. The speed and its "
-    "standard error are medians of the pixels. Flagged is the share of the ice whose vector is "
+    "A name opens the report of its glacier, with its years and warnings. The speed is the "
+    "mean of the trusted ice, as there. Flagged is the share of the ice whose vector is "
     "missing or in doubt. Each glacier has its own scenes, so the periods can differ."
 )
 
@@ -63,7 +63,9 @@ def write_atlas_page(
 def _count_results(table: pd.DataFrame, mapped: int) -> Html:
     done = table[table.status == "done"]
     usable = done[done.verdict == ""]
-    text = f"{len(usable)} of {counted(len(table), 'glacier')}, with {usable.area.sum():,.1f} km²"
+    text = (
+        f"{len(usable)} of {counted(len(table), 'glacier')}, with {format_area(usable.area.sum())}"
+    )
     if elsewhere := len(done) - mapped:
         text += f". The table links to the maps of {counted(elsewhere, 'glacier')} on other grids"
     return tag("p", f"There are results for {text}.", class_="lead")
@@ -94,8 +96,8 @@ def _row(row: Any, is_here: bool) -> list[object]:
     return [
         tag("a", row.name, href=quote(row.report)),
         tag("a", "map", href=f"{'' if is_here else row.page}#{quote(row.glacier)}"),
-        f"{row.area:,.1f}",
-        "–" if row.verdict else format_value(row.speed, row.error),
+        format_value(row.area),
+        "–" if row.verdict else format_value(row.mean_speed, row.mean_error),
         f"{100 * row.flagged:.0f} %",
         f"{row.scenes:.0f}",
         tag("span", f"no result: {row.verdict}", class_="doubt") if row.verdict else verdict,

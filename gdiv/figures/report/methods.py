@@ -3,6 +3,7 @@
 from typing import Any
 
 from gdiv.base.errors import counted
+from gdiv.base.formats import is_early_stack
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.markup import Html, bullets, join, tag
 
@@ -20,11 +21,16 @@ STACK = (
     "fields that stay in place, and solves for the misregistration of each scene. Its prior "
     "expects smooth flow, little divergence, and the profile of Glen's flow law between the "
     "margins (Glen, 1955). The prior therefore shapes the shear margins, small icefalls and all "
-    "vectors that are flagged as filled. Cross-validation over whole scenes checks the motion. "
+    "vectors that are flagged as filled."
+)
+CHECKS = {
+    False: "Cross-validation over whole scenes checks the motion.",
+    True: "Pairs that were held out of the fit check the motion.",  # of an early stack
+}
+IN_TIME = (
     "The velocity of each period is the mean field times a smooth factor, whose freedom is "
     "estimated from the images; a separate search finds motion that no such factor explains, "
-    "such as a surge. "
-    "The errors are calibrated on simulated glaciers."
+    "such as a surge."
 )
 #: Attributes with choices of the method, and their sentences.
 CHOICES = {
@@ -61,7 +67,10 @@ def _describe_stack(attributes: dict[Any, Any]) -> str:
     dates = attributes["scene_dates"].split()
     pairs = f", in {counted(attributes['pairs'], 'pair')}" if "pairs" in attributes else ""
     scenes = f"{len(dates)} scenes from {min(dates)} to {max(dates)}"
-    return f"All {scenes} were solved at once{pairs}. {STACK}"
+    sentences = [f"All {scenes} were solved at once{pairs}.", STACK]
+    sentences += [CHECKS[is_early_stack(attributes)]]
+    sentences += [IN_TIME] if "change" in attributes else []
+    return " ".join([*sentences, "The errors are calibrated on simulated glaciers."])
 
 
 def _describe_pairs(attributes: dict[Any, Any]) -> str:

@@ -4,6 +4,7 @@ import numpy as np
 import pandas as pd
 
 from gdiv.base.errors import counted
+from gdiv.base.formats import is_early_stack
 from gdiv.figures.change import shows_change, shows_trend
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.markup import (
@@ -128,6 +129,8 @@ def show_change(contents: Contents) -> Html:
             " These errors serve to compare the years. They leave out the part that all years "
             "share, which the error of the mean at the top includes."
         )
+    if states_change(velocity) and is_early_stack(velocity.attrs):
+        series += " The release that solved this stack included uphill vectors in these means."
     captions = {}
     if shows_change(velocity):
         captions["speed_in_time"] = "Mean speed of the trusted ice in each year."
@@ -155,8 +158,8 @@ def show_stakes(contents: Contents) -> Html:
     text = f"{len(compared)} of {counted(len(table), 'survey')} could be compared."
     scores = score_stakes(compared)
     sentences = {
-        "misfit": f" The speeds differ by {scores['misfit']:.1f} m/yr on average.",
-        "vector_misfit": f" The vectors differ by {scores['vector_misfit']:.1f} m/yr.",
+        "misfit": f" The speeds differ by {format_value(scores['misfit'])} m/yr on average.",
+        "vector_misfit": f" The vectors differ by {format_value(scores['vector_misfit'])} m/yr.",
         "speed_bias": f" The bias of the map is {100 * scores['speed_bias']:+z.0f} %.",
     }
     text += "".join(each for name, each in sentences.items() if np.isfinite(scores[name]))

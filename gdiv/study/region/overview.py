@@ -47,6 +47,10 @@ def write_summary(table: pd.DataFrame, folder: Path) -> None:
     write_shapes(mapped, folder / "map.gpkg", driver="GPKG", layer="glaciers")
     if "verdict" in mapped:
         mapped = mapped[mapped.verdict == ""]
+    if "mean_speed" in mapped:  # the numbers that the reports state
+        mapped = mapped.assign(speed=mapped.mean_speed, error=mapped.mean_error).dropna(
+            subset="speed"
+        )
     if mapped.speed.notna().any():
         figure = _plot(mapped)
         with replacing(folder / "map.png") as partial:
@@ -94,7 +98,7 @@ def _plot(mapped: gpd.GeoDataFrame) -> Figure:
         if len(mapped) <= MAX_NAMES:
             for name, x, y in zip(mapped.name, points.x, points.y, strict=True):
                 axis.annotate(escape_figure(name), (x, y), ha="center", fontsize=7)
-        axis.set_title(f"{synthetic}median {quantity} (m/yr)")
+        axis.set_title(f"{synthetic}{quantity} of the trusted ice (m/yr)")
         axis.set(xlabel="longitude (°E)", ylabel="latitude (°N)" if quantity == "speed" else "")
         bar = figure.colorbar(picture, ax=axis, shrink=0.8)
         if quantity == "speed":

@@ -1,7 +1,4 @@
-"""Run the glaciers of a region without notebooks, and combine their results.
-
-Each step of a glacier stores its result in the folder of its study, and is skipped if that exists.
-"""
+"""Run the glaciers of a region in a pool of processes, and combine their results."""
 
 import logging
 import multiprocessing
@@ -13,64 +10,42 @@ from concurrent.futures import ProcessPoolExecutor, as_completed
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from textwrap import shorten
 from typing import Any, TypeAlias
 
 import pandas as pd
-import xarray as xr
 
-from gdiv.base.errors import FixableError, counted
-from gdiv.base.files import locked, read_record, remove_parts, write_json
+from gdiv.base.errors import counted
 from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
 from gdiv.catalog import load_catalog
-from gdiv.flow.plugins import source_hash
-from gdiv.imagery.cube import load_cube
-from gdiv.imagery.judging.verdicts import judge_scenes, mark_unreadable, require_enough
-from gdiv.imagery.masks import leave_out_water, make_masks
-from gdiv.imagery.pairs import choose_pairs
-from gdiv.imagery.registration import register_pairs
-from gdiv.imagery.stac.archive import find_items
-from gdiv.study.annual import stack_product
 from gdiv.study.opening import open_study
 from gdiv.study.region.atlas import write_atlas
+from gdiv.study.region.glacier import run_steps
 from gdiv.study.region.groups import group_glaciers
 from gdiv.study.region.overview import SUMMARY_FILES, write_summary
-from gdiv.study.region.plan import KM2, OUTLINE, PRODUCTS, SUMMARY, list_sheets
-from gdiv.study.region.together import Complex, FetchedGroup, hash_inputs
-from gdiv.study.runner.freshness import VERSIONS, recipe_hash, shared_hash
+from gdiv.study.region.plan import list_sheets
+from gdiv.study.region.together import Complex, FetchedGroup
+from gdiv.study.runner.freshness import recipe_hash
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.outputs import (
-    CHECKSUMS,
-    Context,
-    check_outputs,
     holding,
     mark_unfinished,
     recording_outputs,
-    save_product,
 )
-from gdiv.study.stored.replaced import Replaced, repair_record
-from gdiv.study.stored.results import find_damage, locate, measure_size, record_step, recorded_sizes
-from gdiv.study.stored.run_record import SHARED, choose_storage, read_run, write_run
+from gdiv.study.stored.replaced import Replaced
 from gdiv.study.study import Study
-from gdiv.velocity.displacement import match_pairs
-from gdiv.velocity.export import write_shapes
-from gdiv.velocity.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within
-from gdiv.velocity.mosaic import combine_displacements
+from gdiv.velocity.derived.headline import format_value
 from gdiv.velocity.stack import STACK, blocks
-from gdiv.velocity.standard_errors import add_errors
 
-#: Notebooks whose methods the steps use.
-NOTEBOOKS = ("01", "02", "05", "06", "07")
-#: Results that the step of a stack stores together.
-STACK_RESULTS = ("items", "scenes", "cube", "masks", STACK)
 #: Columns of the summary of a region.
 COLUMNS = (
     "glacier", "name", "status", "reason", "scenes", "pairs", "area", "covered", "speed", "error",
     "gcos_goal", "gcos_threshold", "synthetic",
 )  # fmt: skip
 STACK_COLUMNS = ("flagged", "verdict", "change", "notes", "solved_with")
+#: The mean speed that a report states, its error, and the trusted part of the ice.
+HEADLINE_COLUMNS = ("mean_speed", "mean_error", "trusted")
 #: Rows of that summary by the key of their glacier.
 Rows: TypeAlias = dict[str, dict[str, Any]]
 
@@ -108,7 +83,8 @@ def run_region(
                 reason = "its process was killed, most likely because it ran out of memory"
                 _add(rows, {key: _failure(key, reason) for key in groups[first]}, len(glaciers))
         named = [{"name": load_catalog().glaciers[key].label} | rows[key] for key in glaciers]
-        table = pd.DataFrame(named, columns=[*COLUMNS, *(STACK_COLUMNS if is_stack else ())])
+        columns = [*COLUMNS, *(STACK_COLUMNS if is_stack else ()), *HEADLINE_COLUMNS]
+        table = pd.DataFrame(named, columns=columns)
         replaced = Replaced(folder)
         with recording_outputs(replaced, SUMMARY_FILES, recipe_hash(table.to_csv())):
             write_summary(table, folder)
@@ -226,7 +202,7 @@ class _Task:
         store = f"{self.store.rstrip('/')}/{study.key}" if self.store else ""
         with _logging_to(study.folder):
             try:
-                summary = _run_steps(study, self.source, self.matcher, store, ice)
+                summary = run_steps(study, self.source, self.matcher, store, ice)
             except Exception as error:
                 return _failure(study.key, _explain(error))
         return {"glacier": study.key, "status": "done", "reason": ""} | summary
@@ -238,224 +214,7 @@ def _line(row: dict[str, Any]) -> str:
     if row.get("verdict"):
         return f"{row['glacier']}: no result: {row['verdict']}"
     pairs = counted(row["pairs"], "pair")
-    return f"{row['glacier']}: {pairs}, {row['speed']} ± {row['error']} m/yr"
-
-
-def compute_glacier(
-    glacier: str, profile: str, source: str, matcher: str, folder: Path, store: str = ""
-) -> dict[str, Any]:
-    """Compute the velocity and the products of one glacier, and return its summary.
-
-    A call with the same inputs and methods resumes after the last finished step, also after a
-    failure. Results of other inputs are kept in the subfolder ``replaced``.
-    """
-    study = open_study(glacier, profile, source, str(folder))
-    ice = Complex(FetchedGroup([study]), [glacier]) if matcher == STACK else None
-    summary = _run_steps(study, source, matcher, store, ice)
-    if ice:
-        ice.remove_checkpoints()
-    return summary
-
-
-def _run_steps(
-    study: Study, source: str, matcher: str, store: str, ice: Complex | None
-) -> dict[str, Any]:
-    inputs = ice.group.recipe if ice else hash_inputs(study)
-    versions = [VERSIONS[number] for number in NOTEBOOKS]
-    methods = versions, (VERSIONS["11"], STACK_RESULTS) if ice else source_hash([matcher])
-    recipe = recipe_hash(shared_hash(study), methods, matcher, source, inputs)
-    with locked(study.folder):
-        remove_parts(study.folder)
-        remove_parts(study.folder / "data")
-        repair_record(Replaced(study.folder))
-        choose_storage(study.folder, store)
-        steps = _Steps(study, recipe, _has_new_scenes(study, ice))
-        if ice:
-            steps.run(STACK, lambda: _solve(study, ice))
-        else:
-            steps.run("items", lambda: _find(study))
-            steps.run("scenes", lambda: _judge(study))
-            steps.run("cube", lambda: _load(study))
-            steps.run("masks", lambda: _mask(study))
-            steps.run("pairs", lambda: _pair(study))
-            steps.run(f"displacement-{matcher}", lambda: _match(study, matcher))
-            steps.run(f"mosaic-{matcher}", lambda: _combine(study, matcher))
-        steps.run(PRODUCTS, lambda: _publish(study, matcher, steps.replaced))
-        return read_record(study.folder / SUMMARY)
-
-
-def _has_new_scenes(study: Study, ice: Complex | None) -> bool:
-    """Ask an archive for scenes that a result lacks; without an answer, the result stays."""
-    if study.source.kind != "stac" or not study.path("items").exists():
-        return False
-    years = study.glacier.years.validation
-    try:
-        known = {item.get("id") for item in study.open("items")}
-        found = ice.group.items if ice else find_items(study.scene_source(), study.glacier, years)
-    except FixableError:
-        return False
-    return any(item.get("id") not in known for item in found)
-
-
-class _Steps:
-    """Finished steps of a study, recorded like notebooks, for `gdiv check`."""
-
-    def __init__(self, study: Study, recipe: str, is_outdated: bool = False) -> None:
-        self.study = study
-        self.replaced = Replaced(study.folder)
-        self.past = read_run(study.folder)
-        self.state: dict[str, Any] = {"recipe": recipe, SHARED: self.past.get(SHARED, {})}
-        self.changed = is_outdated or self.past.get("recipe") != recipe
-        recorded = recorded_sizes(study.folder)
-        if self.changed and self.replaced.set_aside([*recorded, SUMMARY]):
-            print(f"the inputs or methods have changed; results are kept in {self.replaced.name}")
-        # Before a step is repeated, which makes the record forget those after it.
-        self.damage = {} if self.changed else find_damage(study.folder, recorded)
-        self.replaced.set_aside(self.damage)
-
-    def run(self, name: str, step: Callable[[], None]) -> None:
-        """Run a step unless its results exist undamaged and no earlier step was repeated."""
-        folder = self.study.folder
-        recorded = self.past.get(name, {}).get("measures", {})
-        if recorded and self.damage.keys().isdisjoint(recorded) and not self.changed:
-            self.state[name] = self.past[name]
-            return
-        self.changed = True
-        # Forget this step and those after it, so that an interrupted call repeats them.
-        write_run(folder, self.state)
-        (folder / SUMMARY).unlink(missing_ok=True)
-        step()
-        saved = recorded_sizes(folder)  # `Study.save` has hashed them already
-        results = {
-            path: saved.get(path) or measure_size(locate(folder, path))
-            for path in self._results(name)
-        }
-        record_step(folder, self.state, name, {"measures": results})
-
-    def _results(self, name: str) -> list[str]:
-        if name != PRODUCTS:
-            names = STACK_RESULTS if name == STACK else (name,)
-            has_twin = "items" in names and (self.study.folder / "twin").exists()
-            paths = [f"data/{self.study.path(each).name}" for each in names]
-            return [*paths, *(["twin"] if has_twin else [])]
-        written = [*check_outputs(self.study.folder / PRODUCTS), CHECKSUMS]
-        return [SUMMARY, *(f"{PRODUCTS}/{file}" for file in written)]
-
-
-def _solve(study: Study, ice: Complex) -> None:
-    for name, result in ice.solve(study.key).items():
-        study.save(name, result)
-
-
-def _find(study: Study) -> None:
-    years = study.glacier.years.validation
-    study.save("items", find_items(study.scene_source(), study.glacier, years))
-
-
-def _judge(study: Study) -> None:
-    masks = _outlined(study)
-    table = judge_scenes(
-        study.open("items"),
-        study.scene_source(),
-        study.glacier,
-        study.grid,
-        masks.glacier.values,
-        masks.stable.values,
-    )
-    require_enough(table, study.glacier, study.glacier.years.validation)
-    study.save("scenes", table)
-
-
-def _load(study: Study) -> None:
-    scenes = study.open("scenes")
-    study.save("cube", load_cube(study.open("items"), scenes, study.source, study.grid))
-
-
-def _mask(study: Study) -> None:
-    study.save("masks", leave_out_water(_outlined(study), study.open("cube")))
-
-
-def _outlined(study: Study) -> xr.Dataset:
-    """Masks from the outlines alone."""
-    grid = study.grid
-    ground, moving = study.stable_ground_on(grid), study.moving_ground_on(grid)
-    return make_masks(study.outline(), grid, ground=ground, moving=moving)
-
-
-def _pair(study: Study) -> None:
-    cube = study.open("cube")
-    judged = mark_unreadable(study.open("scenes"), cube.scene.values)
-    years = study.glacier.years.validation
-    table = choose_pairs(judged, study.glacier, years, study.profile.max_pairs)
-    masks = study.open("masks").load()
-    table = register_pairs(cube, table.assign(set="validation"), masks, study.source.aligned)
-    kept = table[table.verdict == "use"].drop(columns=["verdict", "reason"])
-    study.save("pairs", kept.reset_index(drop=True))
-
-
-def _match(study: Study, matcher: str) -> None:
-    """Match the pairs, with the shipped network if the matcher uses one."""
-    stable = study.open("masks").stable.values
-    matched = match_pairs(study.open("cube"), study.open("pairs"), stable, matcher)
-    study.save(f"displacement-{matcher}", matched)
-
-
-def _combine(study: Study, matcher: str) -> None:
-    masks = study.open("masks").load()
-    mosaic = combine_displacements(study.open(f"displacement-{matcher}"))
-    mosaic = add_errors(mosaic, masks.glacier.values, masks.stable.values)
-    study.save(f"mosaic-{matcher}", mosaic)
-
-
-def _describe_stack(study: Study, product: xr.Dataset) -> Context:
-    scenes = study.open("scenes")
-    unused = scenes[~scenes.id.isin(product.attrs["scenes"].split())]
-    background = study.open("masks").background
-    return Context(
-        name=study.subject,
-        image=background.values,
-        image_date=background.attrs["date"],
-        left_out=list(zip(unused.id, unused.reason, strict=True)),
-        credits=[f"Imagery: {study.source.label} ({study.source.licence})"],
-    )
-
-
-def _publish(study: Study, matcher: str, replaced: Replaced) -> None:
-    product = stack_product(study) if matcher == STACK else study.product(matcher)
-    outline = study.outline().to_crs(4326).dissolve()[["geometry"]]
-    further = {OUTLINE: partial(write_shapes, outline, driver="GeoJSON", layer="outline")}
-    context = _describe_stack(study, product) if matcher == STACK else None
-    save_product(
-        product, f"{study.key}-{matcher}", replaced.within(PRODUCTS), further, context=context
-    )
-    ice = study.open("masks").glacier.load()
-    on_ice = product.where(ice)
-    area = study.grid.resolution.x**2 / KM2
-    usable = int((study.open("scenes").verdict == "use").sum())
-    summary = {
-        "scenes": len(product.attrs["scenes"].split()) if matcher == STACK else usable,
-        "pairs": product.attrs.get("pairs") or len(study.open("pairs")),
-        "area": round(float(ice.sum()) * area, 3),
-        "covered": round(float(on_ice.v.notnull().sum() / ice.sum()), 3),
-        "speed": round(float(on_ice.v.median()), 2),
-        "error": round(float(on_ice.v_error.median()), 2),
-        "gcos_goal": round(share_within(on_ice.v_error, GCOS_GOAL), 3),
-        "gcos_threshold": round(share_within(on_ice.v_error, GCOS_THRESHOLD), 3),
-        "synthetic": study.synthetic,
-    }
-    if matcher == STACK:
-        summary |= _judge_stack(product, ice)
-    write_json(study.folder / SUMMARY, summary)
-
-
-def _judge_stack(product: xr.Dataset, ice: xr.DataArray) -> dict[str, Any]:
-    """The `STACK_COLUMNS` of a glacier."""
-    flagged = ~is_trusted(product["flags"])
-    verdict = product.attrs["verdict"]
-    return {
-        "flagged": round(float(flagged[ice.values].mean()), 3),
-        "verdict": verdict,
-        "change": "" if verdict else product.attrs["change"],
-        "notes": " | ".join(product.attrs["notes"].splitlines()),
-        "solved_with": product.attrs.get("solved_with", ""),
-    }
+    if row.get("mean_speed") is None:
+        return f"{row['glacier']}: {pairs}, no vector that is free of doubt"
+    speed = format_value(row["mean_speed"], row["mean_error"])
+    return f"{row['glacier']}: {pairs}, {speed} m/yr on {100 * row['trusted']:.0f} % of the ice"

@@ -11,17 +11,17 @@ import xarray as xr
 
 from gdiv.base.errors import listed
 from gdiv.base.parallel import load_in_task
+from gdiv.imagery.clouds import with_masks
 from gdiv.imagery.fetching.archive_stack import NO_ICE
-from gdiv.imagery.grid import grid_crs
+from gdiv.imagery.local.own_data import standardise_cube
 from gdiv.imagery.masks import make_masks
 from gdiv.imagery.stac.archive import SceneError
-from gdiv.study.by_name import with_background
+from gdiv.study.job import remove_checkpoints, solve_into, with_background
 from gdiv.study.region.costs import ONE_DATE
 from gdiv.study.region.groups import Group
 from gdiv.study.region.member import cut_out
 from gdiv.study.runner.freshness import recipe_hash, shared_hash, signatures
 from gdiv.study.stored.outputs import Context
-from gdiv.study.stored.solving import remove_checkpoints, solve_into
 from gdiv.study.study import Study
 from gdiv.velocity.stack.inputs.timeline import Timeline
 from gdiv.velocity.stack.large.layout import within
@@ -45,13 +45,11 @@ class FetchedGroup(Group):
     def _fetched(self) -> xr.Dataset | SceneError:
         """The cube, or its error: a second attempt would lack the scenes that have failed."""
         try:
-            water = self.scenes.screen(self.max_scenes)
+            self.scenes.screen(self.max_scenes)
             self.scenes.fetch()
         except SceneError as error:
             return error
-        grid = self.scenes.grid
-        cube = self.scenes.open().assign(water=(("y", "x"), water))
-        return cube.assign_attrs(crs=grid_crs(grid).to_wkt(), spacing=grid.resolution.x)
+        return self.scenes.open()
 
     def open(self, keys: Sequence[str]) -> xr.Dataset:
         """Open the scenes that show some glaciers as a lazy cube with masks."""
@@ -59,16 +57,16 @@ class FetchedGroup(Group):
             raise self._fetched
         rows, columns = self.window(keys)
         cube = self._fetched.isel(y=rows, x=columns)
-        if not cube.water.size:
+        if not cube.reflectance.size:
             raise SceneError(ONE_DATE)
         grid = self.scenes.grid[rows, columns]
         ground = self.studies[keys[0]].stable_ground_on(grid)
         moving = pd.concat([self.studies[key].moving_ground_on(grid) for key in keys])
         masks = make_masks(self.outline(keys), grid, ground=ground, moving=moving)
-        unstable = cube.water.values | self.scenes.ice[rows, columns]
-        cube = cube.assign(glacier=masks.glacier.variable, stable=masks.stable.variable & ~unstable)
+        masks.stable.values &= ~self.scenes.ice[rows, columns]
+        cube = with_masks(cube, masks)
         shows_ice = (cube.reflectance[:, 0].notnull() & cube.glacier).any(("y", "x"))
-        cube = cube.drop_vars("water").isel(scene=load_in_task(shows_ice).values)
+        cube = cube.isel(scene=load_in_task(shows_ice).values)
         if len(set(cube.time.dt.date.values)) < 2:
             raise SceneError(ONE_DATE)
         return cube
@@ -102,7 +100,7 @@ class Complex:
         rows, columns = within(self.group.window([key]), self.group.window(self._keys))
         velocity = self._velocity.isel(y=rows, x=columns).compute().drop_encoding()
         if not is_alone:
-            problem = describe_problem(self._cube)
+            problem = describe_problem(standardise_cube(self._cube))
             summer = Timeline(problem.years, problem.seasons).summer
             velocity = cut_out(velocity, cube.glacier.values, summer).assign_attrs(
                 solved_with=" ".join(other for other in self._keys if other != key),

@@ -17,13 +17,14 @@ from gdiv.base.installation import shipped_path
 from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.files.locations import stored_file
 from gdiv.imagery.grid import dictionary
-from gdiv.imagery.local.pair import UNSTABLE_FILE
+from gdiv.imagery.local.polygons import UNSTABLE_FILE
 from gdiv.imagery.outlines import outline_addresses
 from gdiv.imagery.stac.collections import local_path, read_collection
+from gdiv.study.bases.inputs import STABLE_FILES
 from gdiv.study.claims import read_claims
 from gdiv.study.stored.results import find_result, locate, measure_size
 from gdiv.study.stored.run_record import State
-from gdiv.study.study import STABLE_FILES, Study
+from gdiv.study.study import Study
 from gdiv.twin.acquisitions import VERSION as TWIN_VERSION
 
 #: Version of the method of each notebook. Raise it when a change in the package changes the
@@ -32,16 +33,16 @@ from gdiv.twin.acquisitions import VERSION as TWIN_VERSION
 VERSIONS = {
     "00": "1",
     "01": f"2.{TWIN_VERSION}",
-    "02": "1",
+    "02": "2",
     "03": "4",
-    "04": "1",
+    "04": "2",
     "05": "5",
     "06": "4",
     "07": "3",
     "08": "1",
     "09": "1",
     "10": "5",
-    "11": "13",
+    "11": "14",
 }
 #: Optional companion files beside the scenes of a source.
 COMPANIONS = (

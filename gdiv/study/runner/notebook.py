@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from gdiv.base.escaping import escape_markdown
 from gdiv.base.files import write_json
 from gdiv.imagery.stac.items import NOTICE
+from gdiv.study.bases.storage import INTACT
 from gdiv.study.claims import Claims, adopt_claims, forget_claims, read_claims
 from gdiv.study.runner import freshness
 from gdiv.study.runner.execution import Outcome, prepare_for_jupyter, read_notebook, run_notebook
@@ -25,7 +26,7 @@ from gdiv.study.stored.results import (
 )
 from gdiv.study.stored.run_record import UNFINISHED, State, is_earlier, read_run, write_run
 from gdiv.study.stored.writing import ATTEMPT
-from gdiv.study.study import INTACT, Study
+from gdiv.study.study import Study
 
 #: Folders that notebooks fill as a whole. Rendering and training resume from their content.
 TWIN, CHECKPOINTS = "twin", "checkpoints"

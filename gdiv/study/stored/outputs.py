@@ -10,19 +10,24 @@ import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+import pandas as pd
 import xarray as xr
 from dask.base import tokenize
 
 from gdiv.base.errors import StudyError, listed
-from gdiv.base.files import locked, remove, remove_parts, replacing
+from gdiv.base.escaping import escape_file_name, write_csv
+from gdiv.base.files import locked, remove, remove_parts, replacing, write_json
+from gdiv.base.formats import FORMAT_KEY, format_of
 from gdiv.figures.report import COMPANIONS, REPORT as REPORT
 from gdiv.figures.report.context import Context as Context
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import describe_damage, find_damage, measure_size
 from gdiv.study.stored.run_record import UNFINISHED, read_sealed, write_sealed
+from gdiv.study.stored.writing import MARK
 from gdiv.velocity.exchange import TARGETS
 from gdiv.velocity.exchange.ticoi import years_as_cube
 from gdiv.velocity.export import PRODUCT_FILES, write_product, write_zarr
@@ -35,6 +40,9 @@ if TYPE_CHECKING:
 CHECKSUMS = "checksums.json"
 #: Option of the commands that names their output folder.
 OPTION = "-o"
+#: Figure that a user opens first, and the resolution of figures, dots per inch.
+MAP = "map.png"
+DPI = 150
 #: Store with the years of a stack in the form that TICOI loads.
 YEARS = "years.zarr"
 #: Bytes of a netCDF file within which its attributes stand.
@@ -52,6 +60,43 @@ def holding(folder: Path) -> Iterator[None]:
         raise _not_written(folder, error) from None
     with locked(folder, option=OPTION, keep_file=False):
         yield
+
+
+def save_velocity(
+    velocity: xr.Dataset,
+    summary: dict[str, Any],
+    context: Context,
+    replaced: Replaced,
+    identifier: str = "",
+    further: Mapping[str, Writer | pd.DataFrame] | None = None,
+    stored: "StoredMap | None" = None,
+) -> list[str]:
+    """Write a product with its summary and its maps; `further` may have tables for CSV files."""
+    from gdiv.figures.report.contents import as_png  # loads Matplotlib
+
+    def drawing(plot: Callable[..., Any]) -> Writer:
+        return lambda path: path.write_bytes(as_png(plot(image=context.image), DPI))
+
+    summary = summary | {FORMAT_KEY: str(format_of(velocity.attrs))}
+    marks = {MARK: velocity.attrs[MARK]} if MARK in velocity.attrs else {}
+    writers: dict[str, Writer] = {"summary.json": partial(write_json, content=summary)}
+    content: list[object] = [summary]
+    for name, each in (further or {}).items():
+        if isinstance(each, pd.DataFrame):
+            content.append(each.to_csv())
+            each = partial(write_csv, each.assign(**marks))
+        writers[name] = each
+    writers |= {"errors.png": drawing(velocity.gdiv.plot), MAP: drawing(velocity.gdiv.plot_map)}
+    if not identifier:
+        dates = (velocity.attrs[name][:10] for name in ("date_start", "date_end"))
+        identifier = escape_file_name(" ".join([velocity.attrs["matcher"], *dates]))
+    return save_product(velocity, identifier, replaced, writers, content, context, stored)
+
+
+def list_written(folder: Path, names: Sequence[str]) -> str:
+    """Tell the user which files were written, and which to open first."""
+    first = folder / (REPORT if REPORT in names else MAP)
+    return f"\nwrote to {folder}: {', '.join(names)}\nstart with: {first}"
 
 
 def save_product(
@@ -84,8 +129,8 @@ def save_product(
         else:
             paths = write_product(velocity, folder, identifier)
         for name, write in further.items():
-            with replacing(folder / name) as partial:
-                write(partial)
+            with replacing(folder / name) as unfinished:
+                write(unfinished)
         if of_stack:
             from gdiv.figures.report.companions import write_companions  # loads Matplotlib
 
@@ -142,11 +187,11 @@ def _retire_exports(replaced: Replaced) -> None:
 
 
 def _is_export(path: Path) -> bool:
-    """Recognise an export by its default name, or by gdiv's mark in the head of a netCDF file."""
-    if re.sub(r"-\d{4}", "", path.name) in TARGETS.values():
-        return True
-    if path.suffix != ".nc" or not path.is_file():
+    """Recognise an export by its default name and gdiv's mark; a user's copy may have the mark."""
+    if re.sub(r"-\d{4}", "", path.name) not in TARGETS.values():
         return False
+    if path.is_dir():
+        return (path / "v.qml").exists()
     with path.open("rb") as file:
         return b"gdiv " in file.read(HEAD)
 

@@ -8,8 +8,9 @@ import xarray as xr
 from gdiv.command import main
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.study.opening import open_study
-from gdiv.study.region import running
-from gdiv.study.region.running import compute_glacier
+from gdiv.study.region import from_pairs, glacier
+from gdiv.study.region.glacier import compute_glacier
+from gdiv.study.region.ledger import Ledger
 
 pytestmark = pytest.mark.run
 
@@ -65,7 +66,7 @@ def test_lost_products_are_written_again(finished):
 
 def test_a_finished_glacier_is_not_computed_again(finished, monkeypatch):
     folder, source, summary = finished
-    monkeypatch.setattr(running, "_publish", None)
+    monkeypatch.setattr(glacier, "_publish", None)
     assert compute_glacier("mer-de-glace", "smoke", source, "dis", folder) == summary
 
 
@@ -73,13 +74,13 @@ def test_a_damaged_step_and_those_after_it_are_repeated(finished, monkeypatch):
     folder, source, summary = finished
     done = []
     for name in ("_find", "_judge", "_load", "_mask", "_pair", "_match", "_combine"):
-        step = getattr(running, name)
+        step = getattr(from_pairs, name)
 
         def counted(*arguments, step=step, name=name):
             done.append(name)
             step(*arguments)
 
-        monkeypatch.setattr(running, name, counted)
+        monkeypatch.setattr(from_pairs, name, counted)
     chunk = next(f for f in (folder / "data" / "masks.zarr").rglob("c/**/*") if f.is_file())
     chunk.unlink()
     assert compute_glacier("mer-de-glace", "smoke", source, "dis", folder) == summary
@@ -97,7 +98,7 @@ def test_steps_after_a_repeated_one_are_repeated_even_after_an_interruption(tmp_
 
     def run(interrupted=False):
         done.clear()
-        steps = running._Steps(study, "recipe")
+        steps = Ledger(study, "recipe")
         for name in ("items", "scenes", "pairs"):
 
             def step(name=name):

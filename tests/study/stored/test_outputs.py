@@ -219,7 +219,7 @@ def test_an_interrupted_region_is_reported_and_resumed(scenes, tmp_path, monkeyp
     for unfinished in (region, glacier):
         capsys.readouterr()
         assert main(["check", str(unfinished)]) == 1 and "unfinished" in capsys.readouterr().err
-    monkeypatch.setattr(running, "_solve", None)  # it is stored
+    monkeypatch.setattr("gdiv.study.region.glacier._solve", None)  # it is stored
     assert main(command) == 0 == main(["check", str(region)])
     assert not list_parts(region) and not (glacier / "replaced").exists()
     truncate(glacier / "products" / "vx.tif")

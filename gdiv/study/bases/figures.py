@@ -1,0 +1,123 @@
+"""The figures and the interactive maps of a study, and their backgrounds."""
+
+import sys
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from gdiv.base.escaping import escape_figure
+from gdiv.base.startup import return_freed_memory
+from gdiv.imagery.elevation import shade_terrain
+from gdiv.imagery.stac.items import NOTICE
+from gdiv.images.arrays import Image
+from gdiv.study.bases.claims import StudyClaims
+from gdiv.study.stored.workspace import (
+    EMBEDDED_PAGE,
+)
+from gdiv.velocity.mosaic import combine_displacements
+
+#: Pairs, and pixels per side, from which the colour limit of speeds is estimated.
+SAMPLED_PAIRS = 3
+SAMPLED_SIDE = 300
+#: Fraction of the ice that the colour scale covers at least; faster vectors are often outliers.
+FAST_QUANTILE = 0.95
+
+
+class StudyFigures(StudyClaims):
+    """Saving and showing of figures."""
+
+    def figure(self, name: str, figure: Any) -> None:
+        """Save a Matplotlib figure as PNG and SVG, with a notice if the scenes are synthetic.
+
+        A notebook shows the PNG.
+
+        Parameters
+        ----------
+        name : str
+            Name of the files.
+        figure : matplotlib.figure.Figure
+            Figure to save.
+        """
+        import matplotlib.pyplot as plt
+
+        from gdiv.figures.panels import fixed_layout
+
+        folder = self.folder / "figures"
+        folder.mkdir(exist_ok=True)
+        metadata: dict[str, Any] = {"Title": f"{self.subject}: {name}"}
+        if self.synthetic:
+            metadata["Description"] = NOTICE
+            if not figure.get_suptitle():  # figures of other subjects have their own title
+                name_of_twin = f"Synthetic {escape_figure(self.glacier.label)}"
+                title = f"{name_of_twin} (rendered by gdiv, not satellite imagery)"
+                figure.suptitle(title, x=0.01, ha="left", fontsize=9)
+        options: dict[str, dict[str, Any]] = {
+            "png": {"dpi": 150, "metadata": metadata},
+            "svg": {"metadata": metadata | {"Date": None}},
+        }
+        # With the salt, the same figure gives the same file.
+        with plt.rc_context({"svg.hashsalt": "gdiv"}), fixed_layout(figure) as box:
+            for suffix, settings in options.items():
+                path = folder / f"{name}.{suffix}"
+                figure.savefig(path, bbox_inches=box, **settings)
+                self._note_written(f"figures/{path.name}")
+        return_freed_memory()
+        if "inline" in plt.get_backend():  # a notebook, which would draw the figure once more
+            from IPython.display import Image, display
+
+            plt.close(figure)
+            width = round(figure.get_figwidth() * figure.dpi)
+            picture = Image(folder / f"{name}.png", width=width)
+            picture.alt = metadata["Title"]  # no argument in the IPython of Colab
+            display(picture)
+
+    def background(self) -> Image:
+        """Reflectance of the clearest scene, as a background for maps."""
+        reflectance = self.open("cube").reflectance
+        clearest = reflectance.notnull().sum(("y", "x")).argmax("scene")
+        return reflectance.isel(scene=int(clearest)).values
+
+    def hillshade(self) -> Image:
+        """Shaded terrain as a background for maps; `background` if there is no elevation model."""
+        from gdiv.twin.truth import read_truth  # loads Numba, which most commands do not need
+
+        truth = read_truth(self.companions, self.open("masks"), ["elevation"])
+        elevation = self.elevation_on(self.grid) if truth is None else truth.elevation.values
+        if elevation is None:
+            return self.background()
+        return shade_terrain(elevation, self.grid.resolution.x)
+
+    def speed_limit(self) -> float:
+        """Upper colour limit of speeds, m/yr: that of the catalog, unless much ice is faster."""
+        every = slice(None, None, max(self.grid.shape) // SAMPLED_SIDE + 1)
+        labels = self.open("labels").isel(pair=slice(SAMPLED_PAIRS), y=every, x=every)
+        ice = self.open("masks").glacier.isel(y=every, x=every).values
+        speeds = pd.Series(combine_displacements(labels, "median").v.values[ice])
+        return float(np.fmax(self.glacier.speed[1], speeds.quantile(FAST_QUANTILE)))
+
+    def publish_map(self, view: Any, name: str = "map.html") -> None:
+        """Save an interactive map as one offline HTML file in ``products``.
+
+        A notebook shows the page.
+
+        Parameters
+        ----------
+        view : bokeh.model.Model
+            Map, from `gdiv.figures.interactive_map`.
+        name : str, optional
+            Path of the file within that folder.
+        """
+        from gdiv.figures.interactive_page import embed_page, render_page
+
+        page = render_page(view, f"gdiv: {self.subject}")
+        path = self.folder / "products" / name
+        path.write_text(page, encoding="utf-8")
+        self._note_written(f"products/{name}")
+        print(f"published products/{name}, {path.stat().st_size / 1e6:.1f} MB")
+        if "ipykernel.zmqshell" in sys.modules:  # the kernel of a notebook
+            from IPython.display import display
+
+            title = f"Interactive map: {self.subject}"
+            output = {"text/html": embed_page(page, title), "text/plain": title}
+            display(output, raw=True, metadata={EMBEDDED_PAGE: True})

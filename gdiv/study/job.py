@@ -1,0 +1,143 @@
+"""The one job behind every command, a region and the study: solve, summarise and write.
+
+`solve_into` turns a cube into a velocity, in memory if its maps are small, else through a store.
+`write_stack` gives it the same files wherever its scenes came from.
+"""
+
+import math
+import warnings
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+import gdiv
+from gdiv.base.files import remove
+from gdiv.base.parallel import load_in_task
+from gdiv.study.stored.outputs import Context, Writer, save_velocity
+from gdiv.study.stored.replaced import Replaced
+from gdiv.velocity.derived.field import Field
+from gdiv.velocity.derived.headline import find_headline
+from gdiv.velocity.export import STORE
+from gdiv.velocity.stack.checkpoints import CHECKPOINTS, remove_blocks
+from gdiv.velocity.stack.composites.excerpt import clearest_summers
+from gdiv.velocity.stack.inputs.bare_ice import share_bare
+from gdiv.velocity.stack.large import tiled
+from gdiv.velocity.stack.large.layout import whole_of
+from gdiv.velocity.stack.large.tiled import list_tiles
+from gdiv.velocity.stack.maps.layers import ANNUAL
+from gdiv.velocity.stack.summary import SUMMARISED, summarise_stack
+
+#: Pixels of each scene by which the background of a map is chosen; this bounds the memory.
+INSPECTED = 50_000
+#: Folder among the checkpoints that holds the store until the product is written.
+JOINED = "joined"
+
+
+class Solved(NamedTuple):
+    """A solved stack."""
+
+    shown: xr.Dataset  # in memory; every `step`-th row and column
+    summary: dict[str, Any]
+    stored: tiled.StoredMap | None = None
+    step: int = 1
+
+    @classmethod
+    def of(cls, velocity: xr.Dataset, stable: xr.DataArray | None) -> "Solved":
+        """Summarise a stack that is in memory; `stable` is its stable ground."""
+        return cls(velocity, summarise_stack(velocity, stable) | _headline(velocity))
+
+    @property
+    def velocity(self) -> xr.Dataset:
+        """All pixels; select a part before reading them."""
+        return self.stored.dataset if self.stored else self.shown
+
+    def with_notes(self, notes: Sequence[str]) -> "Solved":
+        """Store the warnings of a command with the velocity, after its own."""
+        attributes = self.shown.attrs
+        every = dict.fromkeys([*attributes.get("notes", "").splitlines(), *notes])
+        text = "\n".join(note for note in every if note != attributes.get("verdict"))
+        if self.stored:
+            self.stored.update(xr.Dataset(attrs={"notes": text}))
+        return self._replace(shown=self.shown.assign_attrs(notes=text))
+
+
+def solve_into(
+    folder: Path, cube: xr.Dataset, attributes: dict[str, Any], **options: Any
+) -> Solved:
+    """Solve a north-up cube with checkpoints in a locked folder, and add `attributes`."""
+    checkpoints = folder / CHECKPOINTS
+    # The mean and the periods between the years.
+    maps = len(ANNUAL) * np.unique(cube.time.dt.year).size
+    if maps * cube.glacier.size <= tiled.MAX_VALUES:
+        velocity = gdiv.velocity_from_stack(cube, checkpoints=checkpoints, **options)
+        return Solved.of(velocity.assign_attrs(attributes), cube.get("stable"))
+    path = checkpoints / JOINED / STORE
+    remove(path.parent)
+    gdiv.velocity_from_stack(cube, checkpoints=checkpoints, store=path, **options)
+    stored = tiled.StoredMap(path)
+    stored.update(xr.Dataset(attrs=attributes))
+    sample = stored.sample(SUMMARISED, stable=cube.stable.values)
+    shown, step = stored.thin()
+    if step > 1:
+        warnings.warn(
+            f"the map is large, so the pictures, the profile and the report use one of {step} x "
+            f"{step} pixels; the GeoTIFFs and the stores have all of them",
+            stacklevel=2,
+        )
+    return Solved(shown, summarise_stack(sample, sample.stable) | _headline(shown), stored, step)
+
+
+def _headline(shown: xr.Dataset) -> dict[str, Any]:
+    headline = find_headline(Field(shown))
+    if not headline:
+        return {}
+    return {"trusted_ice": {k: v for k, v in headline._asdict().items() if v is not None}}
+
+
+def with_background(context: Context, cube: xr.Dataset, step: int = 1) -> Context:
+    """Add the scene that shows the most bare ice, by the measure of the stack.
+
+    The image has every `step`-th row and column, and is then chosen on the tile with the most ice.
+    """
+    ice, images = cube.glacier.values, cube.reflectance.data[:, 0]
+    tiles = list_tiles(ice.shape) if step > 1 else [whole_of(ice.shape)]
+    tile = max(tiles, key=lambda each: ice[each].sum())
+    thin = slice(None, None, math.isqrt(ice[tile].size // INSPECTED) + 1)
+    brightness = load_in_task(images[:, *tile][:, thin, thin])[:, ice[tile][thin, thin]]
+    scene = int(share_bare(brightness).argmax()) if brightness.size else 0
+    image = load_in_task(images[scene, ::step, ::step])
+    return replace(context, image=image, image_date=str(cube.time.values[scene])[:10])
+
+
+def with_images(context: Context, cube: xr.Dataset, solved: Solved) -> Context:
+    """Add what a report shows of the scenes: one below its maps, and the summers that move."""
+    context = with_background(context, cube, solved.step)
+    return replace(context, summers=clearest_summers(cube, solved.shown))
+
+
+def write_stack(
+    solved: Solved,
+    context: Context,
+    replaced: Replaced,
+    identifier: str = "",
+    further: Mapping[str, Writer | pd.DataFrame] | None = None,
+) -> list[str]:
+    """Write a stack with its notes to the locked ``replaced.folder``; list the files."""
+    solved = solved.with_notes(context.notes)
+    # The user's filters of warnings must not remove the notes of the solver.
+    own = solved.shown.attrs["notes"].splitlines()
+    summary = solved.summary | {"notes": list(dict.fromkeys([*context.notes, *own]))}
+    return save_velocity(
+        solved.shown, summary, context, replaced, identifier, further, solved.stored
+    )
+
+
+def remove_checkpoints(folder: Path) -> None:
+    """Remove the files of `solve_into`, once the product is written."""
+    remove(folder / CHECKPOINTS / JOINED)
+    remove_blocks(folder / CHECKPOINTS)

@@ -1,0 +1,63 @@
+"""The record of the finished steps of a glacier, from which a region resumes."""
+
+from collections.abc import Callable
+from typing import Any
+
+from gdiv.study.region.plan import PRODUCTS, SUMMARY
+from gdiv.study.stored.outputs import (
+    CHECKSUMS,
+    check_outputs,
+)
+from gdiv.study.stored.replaced import Replaced
+from gdiv.study.stored.results import find_damage, locate, measure_size, record_step, recorded_sizes
+from gdiv.study.stored.run_record import SHARED, read_run, write_run
+from gdiv.study.study import Study
+from gdiv.velocity.stack import STACK
+
+#: Results that the step of a stack stores together.
+STACK_RESULTS = ("items", "scenes", "cube", "masks", STACK)
+
+
+class Ledger:
+    """Finished steps of a study, recorded like notebooks, for `gdiv check`."""
+
+    def __init__(self, study: Study, recipe: str, is_outdated: bool = False) -> None:
+        self.study = study
+        self.replaced = Replaced(study.folder)
+        self.past = read_run(study.folder)
+        self.state: dict[str, Any] = {"recipe": recipe, SHARED: self.past.get(SHARED, {})}
+        self.changed = is_outdated or self.past.get("recipe") != recipe
+        recorded = recorded_sizes(study.folder)
+        if self.changed and self.replaced.set_aside([*recorded, SUMMARY]):
+            print(f"the inputs or methods have changed; results are kept in {self.replaced.name}")
+        # Before a step is repeated, which makes the record forget those after it.
+        self.damage = {} if self.changed else find_damage(study.folder, recorded)
+        self.replaced.set_aside(self.damage)
+
+    def run(self, name: str, step: Callable[[], None]) -> None:
+        """Run a step unless its results exist undamaged and no earlier step was repeated."""
+        folder = self.study.folder
+        recorded = self.past.get(name, {}).get("measures", {})
+        if recorded and self.damage.keys().isdisjoint(recorded) and not self.changed:
+            self.state[name] = self.past[name]
+            return
+        self.changed = True
+        # Forget this step and those after it, so that an interrupted call repeats them.
+        write_run(folder, self.state)
+        (folder / SUMMARY).unlink(missing_ok=True)
+        step()
+        saved = recorded_sizes(folder)  # `Study.save` has hashed them already
+        results = {
+            path: saved.get(path) or measure_size(locate(folder, path))
+            for path in self._results(name)
+        }
+        record_step(folder, self.state, name, {"measures": results})
+
+    def _results(self, name: str) -> list[str]:
+        if name != PRODUCTS:
+            names = STACK_RESULTS if name == STACK else (name,)
+            has_twin = "items" in names and (self.study.folder / "twin").exists()
+            paths = [f"data/{self.study.path(each).name}" for each in names]
+            return [*paths, *(["twin"] if has_twin else [])]
+        written = [*check_outputs(self.study.folder / PRODUCTS), CHECKSUMS]
+        return [SUMMARY, *(f"{PRODUCTS}/{file}" for file in written)]

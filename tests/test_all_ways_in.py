@@ -1,0 +1,177 @@
+"""The same scenes give the same velocity, flags and stated mean, however they reach gdiv."""
+
+import json
+import shutil
+
+import geopandas as gpd
+import numpy as np
+import pandas as pd
+import pytest
+import rioxarray
+import shapely
+import xarray as xr
+from small_world import locate, write_scene
+from stac_server import StacServer
+from two_layers import make_cube
+
+import gdiv
+from gdiv.catalog import OWN_CATALOG
+from gdiv.command import main
+from gdiv.study.annual import solve_stack, stack_product
+from gdiv.study.region import from_pairs, running
+
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
+PLACE = "11-00897"
+YEARS = ["--years", "2020", "2022"]
+CLOUD = np.s_[30:60, 20:50]
+LAKE = np.s_[:8, 90:]
+#: Rows of ground above and below the stream of `make_cube`, so that its scenes are registered.
+GROUND = 24
+
+
+@pytest.fixture(scope="module")
+def scenes(tmp_path_factory):
+    """Nine scenes with classes; one has a cloud, and a lake lies in the stable ground."""
+    root = tmp_path_factory.mktemp("ways")
+    (folder := root / "scenes").mkdir()
+    items, cube = [], make_cube(masked=False)
+    for number, image in enumerate(cube.reflectance):
+        pixels = np.pad(image.values, [(GROUND, GROUND), (0, 0)], "reflect")
+        pixels[:GROUND], pixels[-GROUND:] = (
+            np.tile(part, (2, 1)) for part in (image.values[:12], image.values[-12:])
+        )
+        classes = np.full(pixels.shape, 5)
+        classes[LAKE] = 6
+        if number == 4:
+            pixels[CLOUD], classes[CLOUD] = pixels[CLOUD].T, 9
+        day = pd.Timestamp(image.time.values)
+        item = write_scene(folder, PLACE, day, pixels - 0.1, classes, int(image.orbit))
+        item["properties"]["s2:processing_baseline"] = "03.01"  # without an offset, like the files
+        del item["properties"]["gdiv:synthetic"]
+        items.append(item)
+    listed = [
+        (asset["href"], each["properties"]["datetime"], each["properties"]["sat:relative_orbit"])
+        for each in items
+        for name, asset in each["assets"].items()
+        if name != "scl"
+    ]
+    table = pd.DataFrame(listed, columns=["file", "date", "orbit"])
+    table.to_csv(folder / "scenes.csv", index=False)
+    epsg, left, top = locate(PLACE)
+    ice = shapely.box(left, top - 840 - 10 * GROUND, left + 1120, top - 120 - 10 * GROUND)
+    gpd.GeoDataFrame({"name": ["ice"]}, geometry=[ice], crs=epsg).to_file(root / "ice.gpkg")
+    (root / "offline.yaml").write_text(
+        "services: {inventory: null, outlines: null, elevation: null, itslive: null}"
+    )
+    with pytest.MonkeyPatch.context() as patch, StacServer(folder, 100, items=items) as server:
+        patch.setenv("XDG_CACHE_HOME", str(root / "cache"))
+        patch.setenv(OWN_CATALOG, str(root / "offline.yaml"))
+        patch.chdir(root)
+        yield server
+
+
+def read(folder):
+    with open(f"{folder}/summary.json") as file:  # noqa: PTH123
+        return xr.open_zarr(f"{folder}/velocity.zarr").load(), json.load(file)["trusted_ice"]
+
+
+def stack(source):
+    assert main(["stack", source, "--outline", "ice.gpkg", "-o", f"{source}-out"]) == 0
+    return read(f"{source}-out")
+
+
+def own_cube(server):
+    def layer(band):
+        files = (server.folder / item["assets"][band]["href"] for item in server.items)
+        return xr.concat([rioxarray.open_rasterio(file)[0].load() for file in files], "time")
+
+    stated = pd.DataFrame(item["properties"] for item in server.items)
+    cube = xr.Dataset({band: layer(band) for band in ("nir", "blue", "scl")}).drop_vars("band")
+    times = pd.to_datetime(stated.datetime).dt.tz_localize(None).values
+    return cube.assign_coords(time=times, orbit=("time", stated["sat:relative_orbit"].values))
+
+
+def by_zip(server):
+    (server.folder.parent / "packed").mkdir()
+    shutil.make_archive("packed/all", "zip", server.folder)
+    table = pd.read_csv("scenes/scenes.csv")
+    table.assign(file="all.zip/" + table.file).to_csv("packed/scenes.csv", index=False)
+    return stack("packed/all.zip")
+
+
+def by_netcdf(server):
+    cube = own_cube(server)
+    for band in ("nir", "blue"):
+        cube[band].attrs = {"scale_factor": 1e-4, "grid_mapping": "spatial_ref"}
+    cube.to_netcdf("cube.nc")
+    return stack("cube.nc")
+
+
+def by_own_cube(server):
+    velocity = gdiv.velocity_from_stack(own_cube(server), "ice.gpkg")
+    trusted = velocity.where(velocity["flags"] == 0)
+    return velocity, {"speed": float(trusted.v.mean())}
+
+
+def by_stac(server):
+    source = ["--source", f"earth-search@{server.url}"]
+    assert main(["glacier", "ice.gpkg", *YEARS, *source, "-o", "stac"]) == 0
+    return read("stac")
+
+
+def run_region(server, monkeypatch):
+    def run_here(keys, task, workers, rows, count):
+        for key in keys:
+            rows |= task(key)
+        return []
+
+    monkeypatch.setattr(running, "_run_pool", run_here)
+    options = ["--min-area", "0.1", "--source", f"earth-search@{server.url}", "--matcher", "stack"]
+    assert main(["region", "ice.gpkg", "--run", *YEARS, *options]) == 0
+
+
+@pytest.fixture(scope="module")
+def expected(scenes):
+    velocity, headline = stack("scenes")
+    assert 25 < headline["speed"] < 40 and headline["share"] > 0.8
+    return velocity, headline
+
+
+def check(found, expected):
+    (velocity, headline), (wanted, stated) = found, expected
+    is_ice = wanted["flags"].values & 16 == 0
+    velocity = velocity.sel(x=wanted.x, y=wanted.y)
+    for name in ("vx", "vy", "v_error", "annual_v"):
+        values = (each[name].values[..., is_ice] for each in (velocity, wanted))
+        np.testing.assert_allclose(*values, atol=0.02, err_msg=name)
+    np.testing.assert_array_equal(velocity["flags"].values[is_ice], wanted["flags"].values[is_ice])
+    assert headline["speed"] == pytest.approx(stated["speed"], abs=0.01)
+
+
+@pytest.mark.parametrize("way", [by_zip, by_netcdf, by_own_cube, by_stac])
+def test_files_cubes_and_archives_agree_with_a_folder(scenes, expected, way):
+    check(way(scenes), expected)
+
+
+def test_a_region_and_a_study_agree_with_a_folder(scenes, expected, monkeypatch):
+    run_region(scenes, monkeypatch)
+    check(read("region/ice/products"), expected)
+    (row,) = pd.read_csv("region/summary.csv").itertuples()
+    assert row.mean_speed == pytest.approx(expected[1]["speed"], abs=0.01)
+
+    monkeypatch.setenv(OWN_CATALOG, "region/glaciers.yaml")
+    study = gdiv.open_study("ice", "full", f"earth-search@{scenes.url}", "study")
+    found = gdiv.find_items(study.source, study.glacier, [2020, 2021, 2022])
+    study.save("items", found)
+    for name in ("scenes", "cube", "masks"):
+        from_pairs.list_steps(study, "dis")[name]()
+    study.save("stack", solve_stack(study))
+    study.publish_stack(stack_product(study))
+    check(read("study/products/stack"), expected)
+
+
+def test_cloud_and_water_are_masked(scenes):
+    cube = gdiv.open_stack("scenes", outline="ice.gpkg")
+    assert cube.reflectance[4, :, *CLOUD].isnull().all()
+    assert cube.reflectance[3].notnull().all()
+    assert not cube.stable[LAKE].any() and cube.stable[0, 0]
