@@ -6,9 +6,9 @@ import matplotlib.pyplot as plt
 from matplotlib.axes import Axes
 from pictures import PUBLISHED, save_picture
 
-from gdiv import load_published
 from gdiv.figures.panels import INK, styled
 from gdiv.flow.registry import matcher_colour
+from gdiv.study.published import read_comparison
 
 __all__ = ["AT_SITES", "CREDIT", "TITLE", "draw_sites", "main"]
 
@@ -53,7 +53,7 @@ def draw_sites(axis: Axes, rows: dict[str, Any]) -> None:
 @styled()
 def main() -> None:
     """Run the command line."""
-    rows = load_published("bench-comparison")
+    rows = read_comparison()
     figure, (cost, sites) = plt.subplots(1, 2, figsize=(9.5, 5), width_ratios=[3, 2])
     draw_cost(cost, rows)
     draw_sites(sites, rows)

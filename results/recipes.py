@@ -27,7 +27,7 @@ MAPPING = f"""{MATCHING} bench/method_rows.py gdiv/imagery/local gdiv/imagery/*.
     gdiv/velocity/stack/*.py gdiv/velocity/stack/[!l_]*/ gdiv/velocity/stack/large/layout.py"""
 TONGUES = "gdiv/validation/benchmark/tongues.py"
 STUDY = f"""{MAPPING} gdiv/catalog gdiv/imagery gdiv/twin gdiv/validation gdiv/velocity
-    gdiv/figures gdiv/study/study.py gdiv/study/annual.py gdiv/study/stored/solving.py
+    gdiv/figures gdiv/study/bases gdiv/study/annual.py gdiv/study/job.py
     data_catalog.yaml"""
 PUBLISHED = "results/published"
 

@@ -21,6 +21,7 @@ from stack_tables import rules_table, stack_blocks
 from tables import demo_cost, demo_table
 
 from gdiv import load_published
+from gdiv.study.published import read_comparison
 
 __all__ = ["main"]
 
@@ -44,7 +45,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
         RESULTS_FOLDER / "errors.md": {
             "calibration": calibration_table(load_published("bench-errors"))
         },
-        RESULTS_FOLDER / "comparison.md": comparison_blocks(load_published("bench-comparison")),
+        RESULTS_FOLDER / "comparison.md": comparison_blocks(read_comparison()),
         DOCS / "index.md": {"findings": format_findings("")},
         DOCS / "rerun.md": {
             "costs": demo_cost(load_published("costs")),

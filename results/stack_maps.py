@@ -15,6 +15,7 @@ from stack_tables import GLACIERS
 import gdiv
 from gdiv.figures.panels import draw_scale_bar, styled
 from gdiv.figures.velocity import draw_speed_and_stakes
+from gdiv.study.published import read_comparison
 from gdiv.validation.stakes import read_stakes
 
 __all__ = ["main"]
@@ -66,7 +67,7 @@ def save_rhone(swiss: Path) -> None:
     figure = plt.figure(figsize=(9.5, 5.2))
     maps, right = figure.subfigures(1, 2, width_ratios=[3, 2])
     axes, graph = maps.subplots(1, len(AT_SITES)), right.subplots()
-    rows = gdiv.load_published("bench-comparison")
+    rows = read_comparison()
     for axis, key in zip(axes, AT_SITES, strict=True):
         path = ROOT / "runs" / "results" / "comparison" / key / "rhone-0.zarr"
         velocity = xr.open_zarr(path, decode_coords="all").load()

@@ -99,7 +99,14 @@ def _load_merged(own: Path | None, edited: int) -> Catalog:
     merged: dict[str, Any] = dict(built_in)
     for kind, entries in added.items():
         merged[kind] = merged.get(kind, {}) | entries
+    if _is_self_contained(added.get("services", {})):
+        merged["services"]["itslive"] = built_in["services"]["itslive"] | {"mosaic": None}
     return _validate(merged, own.name)
+
+
+def _is_self_contained(services: dict[str, Any]) -> bool:
+    """Check for a catalog that replaces all that `gdiv glacier` requested in release 0.3.0."""
+    return {"inventory", "scenes", "elevation"} <= services.keys() and "itslive" not in services
 
 
 def _anchor_paths(entry: Any, keys: tuple[str, ...], folder: Path) -> None:

@@ -172,12 +172,15 @@ def _find_part(name: str, key: Any) -> tuple[str, Any]:
 
 def with_published_claims(content: Any) -> Any:
     """Let published claims answer to their old keys, and the demo's also to those it has lost."""
-    for name, marks in {
-        "bench-stack": {"gps", "tongues"},
-        "bench-comparison": {"autorift-16"},
-    }.items():
-        if isinstance(content, dict) and marks <= content.keys():
-            return OldKeys(content, partial(_find_part, name))
+    if isinstance(content, dict) and {"gps", "tongues"} <= content.keys():
+        return OldKeys(content, partial(_find_part, "bench-stack"))
+    if isinstance(content, dict) and "autorift-16" in content:
+        # Programs make a table of this result, which takes only the keys that are listed.
+        retired = json.loads((RETIRED / "bench-comparison.json").read_text(encoding="utf-8"))
+        rows = {
+            key: row | {"label": f"{row['label']} (release 0.3.0)"} for key, row in retired.items()
+        }
+        return content | {key: row for key, row in rows.items() if key not in content}
     if not isinstance(content, dict) or "scenes.used" not in content:
         return content
     is_demo = content.get("scenes.synthetic", {}).get("value") == 1
