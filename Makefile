@@ -6,7 +6,7 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study test test-all archive results comparison change gps stack quick lint lint-types lint-style constraints weights summers solver bench gate publish site links lab clean help
+.PHONY: study test test-all archive live results comparison change gps stack quick lint lint-types lint-style constraints weights summers solver bench gate publish site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
@@ -31,6 +31,9 @@ PROFILE := demo
 ARCHIVE = $(RUN)/python archive/run.py $(ENV)/archive --scenes $(SWISS)
 archive: $(ENV)/study.ready $(ENV)/archive/ready  ## run the study and gdiv glacier against a real STAC server on loopback (needs conda)
 	$(ARCHIVE) --profile $(PROFILE) --matchers "$(MATCHERS)" $(if $(REDUCED),--reduced) $(if $(NO_STUDY),--no-study) $(if $(RESUME),--resume)
+
+live: $(ENV)/study.ready  ## map two surveyed glaciers from the public services, and say which of them work (downloads gigabytes)
+	$(RUN)/python archive/live.py
 
 # CHECK=1 only lists what is stale, and fails if anything is. ONLY="stack demo" selects results.
 results: $(ENV)/test.ready  ## repeat the published results whose code or data have changed, and rewrite their tables
@@ -67,10 +70,10 @@ weights: $(ENV)/study.ready  ## train both shipped networks (2.5 hours on two co
 		--preset refinement --stages rest --begin gdiv/flow/raft/weights/gdiv.safetensors --ship
 
 summers: $(ENV)/study.ready  ## train the RAFT for composites on the Swiss scenes, and ship it (one core-hour, resumable)
-	$(RUN)/python -m gdiv.pretraining.composite_raft $(SWISS) --ship
+	$(RUN)/python -m training.composite_raft $(SWISS) --ship
 
 solver: $(ENV)/weights.ready  ## train the learned solver on the Swiss scenes, and ship it (two core-hours, resumable)
-	OMP_NUM_THREADS=1 $(RUN)/python -m gdiv.pretraining.solver $(SWISS) --ship last
+	OMP_NUM_THREADS=1 $(RUN)/python -m training.solver $(SWISS) --ship last
 
 BASE := HEAD
 gate: $(ENV)/study.ready  ## check that no kernel is over 10 % slower than in the revision BASE (three minutes)
