@@ -3,6 +3,7 @@
 import os
 import warnings
 from copy import deepcopy
+from functools import cache
 
 import torch
 
@@ -59,6 +60,7 @@ def on_fastest_device(network: Raft) -> Raft:
     return deepcopy(network).to(device)
 
 
+@cache  # every pair that is matched asks again
 def _trial_step(device: str) -> None:
     """Run a forward and a backward pass, without changing the state of random numbers."""
     with torch.random.fork_rng(devices=[]):

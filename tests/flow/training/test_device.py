@@ -64,7 +64,7 @@ def test_each_process_of_torchrun_gets_its_own_gpu(monkeypatch):
 
 def test_the_trial_step_does_not_change_random_numbers():
     before = torch.get_rng_state()
-    device._trial_step("cpu")
+    device._trial_step.__wrapped__("cpu")
     assert torch.equal(torch.get_rng_state(), before)
 
 
