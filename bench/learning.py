@@ -2,27 +2,30 @@
 
 `python bench/learning.py NAME...` trains these runs on one core, resumably, and prints their
 learning curves and controls. The run `paper` takes over three hours, and the others three minutes
-each. `--score` only scores the steps that are done.
+each. `--score` only scores the steps that are done. Scores and figures go to `runs/learning`.
 """
 
 import argparse
+import math
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import pandas as pd
 import torch
+from learning_figures import draw_bias, draw_map, draw_tiles
 from learning_tiles import FOLDER, TESTS, Test, Twin
 from threads import set_threads
 
 import gdiv
+from gdiv.base.files import write_json
 from gdiv.catalog import load_catalog
 from gdiv.flow.raft.network import Raft
 from gdiv.flow.training import recipe
 from gdiv.flow.training.controls import run_controls, share_of_motion
 from gdiv.flow.training.scores import predict_samples, score_flows, score_zero_motion
 
-__all__ = ["RUNS", "Run", "main", "score", "train"]
+__all__ = ["RUNS", "Run", "assess", "main", "score", "train"]
 
 DEMO = load_catalog().profiles["demo"]
 
@@ -48,6 +51,9 @@ RUNS = {
 }
 #: Steps between the weights that are kept for the learning curve.
 EVERY = 200
+#: Most points of a curve that are scored; each takes the full size half a minute.
+POINTS = 10
+SCORES = "scores.json"
 
 
 def train(twin: Twin, run: Run, folder: Path) -> None:
@@ -79,17 +85,24 @@ def score(network: Raft, test: Test) -> dict[str, Any]:
     }
 
 
-def _print_scores(folder: Path, tests: dict[str, Test]) -> None:
-    files = {int(path.stem): path for path in folder.glob("[0-9]*.safetensors")}
-    if not files:
+def assess(twin: Twin, run: Run, folder: Path) -> None:
+    """Print and store the learning curve and the controls of a run, and draw its figures."""
+    steps = sorted(int(path.stem) for path in folder.glob("[0-9]*.safetensors"))
+    if not steps:
         print(f"{folder.name} has done fewer than {EVERY} steps")
         return
-    networks = {step: gdiv.load_weights(files[step])[0] for step in sorted(files)}
-    curve = {step: score(network, tests["seen ice"]) for step, network in networks.items()}
-    last = networks[max(networks)]
-    rows = {key: score(last, t) | run_controls(last, t.labelled) for key, t in tests.items()}
-    for table in (curve, rows):
+    steps = steps[::-1][:: math.ceil(len(steps) / POINTS)][::-1]
+    tests = {name: twin.test(name, run.tile) for name in TESTS}
+    curve = {}
+    for step in steps:
+        network = gdiv.load_weights(folder / f"{step}.safetensors")[0]
+        curve[step] = score(network, tests["seen ice"])
+    controls = {k: score(network, t) | run_controls(network, t.labelled) for k, t in tests.items()}
+    for table in (curve, controls):
         print(folder.name, pd.DataFrame(table).T.round(2).to_string(), sep="\n")
+    write_json(folder / SCORES, {"run": run._asdict(), "curve": curve, "controls": controls})
+    draw_tiles(twin, network, tests["seen ice"], folder / "figure-2.png")
+    draw_map(twin, network, run.tile, folder / "figure-3.png")
 
 
 def main() -> None:
@@ -104,9 +117,9 @@ def main() -> None:
     if not arguments.score:
         for name in arguments.names:
             train(twin, RUNS[name], FOLDER / name)
-    tests = {name: twin.test(name) for name in TESTS}
     for name in arguments.names:
-        _print_scores(FOLDER / name, tests)
+        assess(twin, RUNS[name], FOLDER / name)
+    draw_bias(sorted(FOLDER.glob(f"*/{SCORES}")), FOLDER / "bias.png")
 
 
 if __name__ == "__main__":

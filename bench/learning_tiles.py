@@ -63,6 +63,7 @@ class Twin:
         self.study = gdiv.open_study(GLACIER, "paper", "twin", folder)
         self.masks = self.study.open("masks").load()
         self.ice: Mask = self.masks.glacier.values
+        self._labels: dict[str, xr.Dataset] = {}
         self.images = stored(FOLDER / "images", self._filter_scenes)
 
     def _filter_scenes(self) -> xr.Dataset:
@@ -78,7 +79,9 @@ class Twin:
             within = around_ice(self.ice, stable)
             return chain.label_pairs(self.images, pairs, stable, steps, within)
 
-        return stored(FOLDER / f"labels-{name}", match)
+        if name not in self._labels:
+            self._labels[name] = stored(FOLDER / f"labels-{name}", match)
+        return self._labels[name]
 
     @cached_property
     def held_out(self) -> Mask:
@@ -91,15 +94,18 @@ class Twin:
 
     def cut(self, profile: Profile) -> dict[str, Samples]:
         """Cut the tiles of a random split, without the labels of the held-out windows."""
-        labels = self.labels("train")
+        labels = self.labels("train").copy(deep=True)
         for name in ("u", "v"):
             labels[name].values[:, self.held_out] = np.nan
         steps = profile.chain.model_copy(update={"split": "random"})
         profile = profile.model_copy(update={"chain": steps})
         return chain.cut_tiles(self.images, labels, self.ice, profile)
 
-    def test(self, name: str) -> Test:
-        """Cut the tiles of one of the `TESTS`; those of seen ice are the same in both years."""
+    def test(self, name: str, side: int) -> Test:
+        """Cut the tiles of one of the `TESTS`, with a margin up to the `side` of the training.
+
+        The scored pixels are the same for every side, and those of seen ice in both years.
+        """
         pairs, is_held_out = TESTS[name]
         labels = self.labels(pairs)
         chosen = np.linspace(0, labels.sizes["pair"] - 1, TEST_PAIRS).astype(int)
@@ -114,7 +120,7 @@ class Twin:
         drawn = np.random.default_rng(0).choice(windows, (TEST_PAIRS, TEST_TILES)).tolist()
         tiles = [Tile(pair, *at, 0, "test") for pair, own in enumerate(drawn) for at in own]
         arrays = chain.training_arrays(self.images, labels, where, reliable_only=False)
-        labelled = Samples(*arrays, tiles, SCORED, margin=chain.MARGIN)
+        labelled = Samples(*arrays, tiles, SCORED, margin=(side - SCORED) // 2)
         truth = read_truth(self.study.companions, self.images)
         exact = chain.true_tiles(labelled, with_true_motion(truth, labels))
         assert exact is not None, "a twin has a truth"

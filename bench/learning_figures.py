@@ -1,0 +1,61 @@
+"""The figures of `learning.py`: the paper's Figures 2 and 3, and the bias against the steps."""
+
+import json
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+from learning_tiles import SCORED, Test, Twin
+from matplotlib.figure import Figure
+
+from gdiv import figures
+from gdiv.flow.raft.network import Raft
+from gdiv.flow.training.scores import predict_samples
+from gdiv.velocity import chain
+
+__all__ = ["draw_bias", "draw_map", "draw_tiles"]
+
+#: Clearest pairs of the other year that are mapped; each takes the full size ten seconds.
+MAPPED_PAIRS = 6
+
+
+def draw_tiles(twin: Twin, network: Raft, test: Test, path: Path) -> None:
+    """Draw three tiles with their labels and the network's flow (Figure 2)."""
+    samples = test.labelled[:: len(test.labelled) // 3][:3]
+    margin = (samples[0][1].shape[-1] - SCORED) // 2
+    inner = ..., slice(margin, -margin), slice(margin, -margin)
+    flows = [flow[inner] for flow in predict_samples(network, samples)]
+    cropped = [(pair[inner], label[inner]) for pair, label in samples]
+    spacing = twin.images.attrs["spacing"]  # the pairs span about a year
+    figures.plot_tiles(cropped, flows, spacing, twin.study.speed_limit()).savefig(path)
+
+
+def draw_map(twin: Twin, network: Raft, tile: int, path: Path) -> None:
+    """Draw the year that the network did not learn from, beside its labels (Figure 3)."""
+    study, steps = twin.study, twin.study.profile.chain
+    pairs = study.open("pairs").query("set == 'validation'").nlargest(MAPPED_PAIRS, "clear")
+    given = twin.images, pairs.reset_index(drop=True), twin.masks.stable.values, steps
+    matches = {
+        "horn-schunck": chain.label_pairs(*given),
+        "raft-alone": chain.predict_pairs(*given, network, tile),
+    }
+    maps = {name: chain.average_pairs(each, steps).compute() for name, each in matches.items()}
+    speeds = {name: np.hypot(each.vx, each.vy).where(twin.ice) for name, each in maps.items()}
+    scene = study.stakes(), study.outline(), study.background(), study.speed_limit()
+    figures.plot_mosaics(speeds, *scene).savefig(path)
+
+
+def draw_bias(scores: Sequence[Path], path: Path) -> None:
+    """Draw how much too slow each run reads as it learns, beside the bias of its labels."""
+    figure = Figure((6, 3.5), layout="constrained")
+    axis = figure.subplots()
+    for file in scores:
+        curve = pd.DataFrame(json.loads(file.read_text(encoding="utf-8"))["curve"]).T
+        bias = 100 * (curve[["of truth", "labels of truth"]] - 1)
+        axis.plot(curve.index.astype(int), bias["of truth"], marker=".", label=file.parent.name)
+    if scores:  # all runs are scored on the same labels
+        axis.axhline(bias["labels of truth"].iloc[-1], color="k", ls="--", label="labels")
+        axis.legend()
+    axis.set(xlabel="steps of training", ylabel="bias (%)", title="Synthetic twin", xlim=0)
+    figure.savefig(path)
