@@ -48,6 +48,9 @@ RARE_SHIFT = 1.5
 #: Side of the window of a quick match, pixels, and the local correlation from which it counts.
 QUICK_SIDE = 1536
 MATCHED = 0.6
+#: Fraction of the ground that the groups of a quick match must hold. Its cells scatter, and up to a
+#: sixth form a group by chance. Ground without any common shift is refused for its spread.
+MIN_GROUPED = 1 / 3
 
 
 class Registration(NamedTuple):
@@ -121,9 +124,13 @@ def register_quickly(reference: Image, secondary: Image, stable: Mask, ice: Mask
     images, masks = (reference[window], secondary[window]), (stable[window], ice[window])
     is_whole = masks[0].shape == stable.shape
     if stable[window].any() and min(masks[0].shape) >= CELL:
-        found = register_on_agreeing_ground(*images, _quick_flow(*images), *masks)
-        if is_whole or found.moving:
-            return found
+        flow = _quick_flow(*images)
+        cells = _pool(flow, masks[0])
+        groups = find_groups(cells[np.isfinite(cells[..., 0])])
+        if sum(group.fraction for group in groups) >= MIN_GROUPED:
+            found = register_on_agreeing_ground(*images, flow, *masks)
+            if is_whole or found.moving:
+                return found
     return Registration(measure_shift(reference, secondary, stable), stable)
 
 
