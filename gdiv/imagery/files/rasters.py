@@ -90,13 +90,13 @@ class GridError(PairError):
 
 @contextmanager
 def open_raster(
-    path: str | Path, any_format: bool = False, overview: bool = False
+    path: str | Path, any_format: bool = False, overview: bool = False, pixels: bool = False
 ) -> Iterator[DatasetReader]:
     """Open a GeoTIFF or JPEG 2000, or a local file with an ending of `OTHER_DRIVERS`.
 
     `path` may be a URL, a member of an archive (``a.zip/b.tif``) or a variable (``a.nc/B08``).
     `any_format` is for files that the user has named, and allows all formats of GDAL. `overview`
-    opens the finest overview, if the file has one.
+    opens the finest overview, if the file has one. `pixels` announces reads at one resolution.
     """
     text = str(path)
     remote = text.startswith(("https://", "http://", "/vsicurl", "s3://"))
@@ -122,8 +122,13 @@ def open_raster(
         rasterio.Env(**({} if remote and any_format else options)) as gdal,
     ):
         _require_drivers(endings, gdal)
+        # With a level, GDAL lists the masks while it opens the file. At the first read, that
+        # request would stop all threads of Python.
+        level = {"overview_level": "NONE"} if remote and pixels else {}
         with nullcontext() if remote else _without_position_warning():
-            file = rasterio.open(text) if any_format else DatasetReader(text, drivers, False)
+            file = (
+                rasterio.open(text) if any_format else DatasetReader(text, drivers, False, **level)
+            )
         if overview:
             with suppress(OSError):  # it has none
                 whole, file = file, DatasetReader(text, drivers, False, overview_level=0)

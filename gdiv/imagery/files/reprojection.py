@@ -346,7 +346,7 @@ def read_aligned(
     with (
         rasterio.Env(**settings or {}),
         forgetting_damage(file),
-        open_raster(file, overview=overview) as opened,
+        open_raster(file, overview=overview, pixels=True) as opened,
     ):
         # Files do not always state the value of pixels without data; in masks, zero may be a class.
         voids = (0, fill, np.inf, -np.inf, *FILL_VALUES) if np.isnan(nodata) else (nodata,)
