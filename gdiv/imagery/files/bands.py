@@ -286,6 +286,15 @@ def band_times(file: DatasetReader) -> list[datetime | None]:
     return [None] * file.count
 
 
+def band_orbits(file: DatasetReader) -> list[int]:
+    """Read the coordinate ``orbit`` of each band of a netCDF file; zero where it is unknown."""
+    if file.driver == "netCDF":
+        with suppress(RasterioIOError), open_raster(f"{file.files[0]}/orbit") as variable:
+            if variable.shape == (1, file.count):
+                return [int(each) for each in np.nan_to_num(variable.read(1)[0])]
+    return [0] * file.count
+
+
 def axis_kinds(name: str, attributes: Mapping[Any, Any]) -> set[str]:
     """Find the axes that the name and the attributes of a coordinate stand for."""
     words = {str(word).lower() for word in (name, *map(attributes.get, CF_KEYS))}

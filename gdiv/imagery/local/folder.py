@@ -12,7 +12,14 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import FixableError, check_limit, counted
 from gdiv.base.formats import FORMAT_KEY
-from gdiv.imagery.files.bands import DamageError, FileBand, find_band, landsat_scaling, open_band
+from gdiv.imagery.files.bands import (
+    DamageError,
+    FileBand,
+    band_orbits,
+    find_band,
+    landsat_scaling,
+    open_band,
+)
 from gdiv.imagery.files.dates import date_in_name, date_of_folder, describe_undated
 from gdiv.imagery.files.parts import are_tiles
 from gdiv.imagery.files.rasters import GridError, is_metric, metric_grid, open_raster
@@ -204,6 +211,7 @@ def _describe(
         if has_geotiffs and chosen.file.driver == "netCDF" and not is_band:  # such as weather
             raise FolderError(f"its variable {chosen.description} is not named like the band")
         check_limit("scenes", len(chosen.numbers), name)
+        orbits = band_orbits(chosen.file)
         for time, number in chosen.numbers.items():
             moment = time if len(chosen.numbers) > 1 else listed.date or time or read_date(path)
             moment = moment or date_of_folder(Path(name))
@@ -214,7 +222,7 @@ def _describe(
                     f"if it is not a scene, move it away"
                 )
             tags = chosen.file.tags(number) | chosen.file.tags()
-            found = orbit_in_tags(tags) or read_track(path.name, moment)
+            found = orbits[number - 1] or orbit_in_tags(tags) or read_track(path.name, moment)
             scenes.append(_read_metadata(chosen, number, name, moment, orbit or found))
     return scenes
 
