@@ -15,6 +15,7 @@ from gdiv.figures.along_flow import plot_course, plot_profile_in_time, plot_spee
 from gdiv.figures.change import has_trend, plot_speed_in_time, plot_trend
 from gdiv.figures.panels import styled
 from gdiv.figures.report.context import Context
+from gdiv.imagery.stac.items import NOTICE
 from gdiv.images.arrays import Image
 from gdiv.velocity.derived.along_line import sample_profile
 from gdiv.velocity.derived.field import Field, ProductError
@@ -44,7 +45,8 @@ class Contents:
         except ProductError as error:
             self.no_line = str(error)
         #: Contents of PNG files by name.
-        self.pictures = {name: as_png(plot()) for name, plot in self._choose_plots().items()}
+        plots = self._choose_plots().items()
+        self.pictures = {name: as_png(plot(), self.velocity) for name, plot in plots}
 
     def _choose_plots(self) -> dict[str, Callable[[], Figure]]:
         every = slice(None, None, -(-max(self.field.ice.shape) // MAX_SIDE))
@@ -81,9 +83,10 @@ def _upright_image(image: Image | None, velocity: xr.Dataset) -> Image | None:
 
 
 @styled()
-def as_png(figure: Figure, dpi: int = DPI) -> bytes:
-    """Draw and close a figure, and return the content of its PNG file."""
+def as_png(figure: Figure, velocity: xr.Dataset, dpi: int = DPI) -> bytes:
+    """Draw and close a figure of a velocity, and return the content of its PNG file."""
     plt.close(figure)
     content = BytesIO()
-    figure.savefig(content, format="png", dpi=dpi)
+    marks = {"Description": NOTICE} if velocity.attrs.get("synthetic") == "true" else {}
+    figure.savefig(content, format="png", dpi=dpi, metadata=marks)
     return content.getvalue()

@@ -75,10 +75,10 @@ def save_velocity(
     from gdiv.figures.report.contents import as_png  # loads Matplotlib
 
     def drawing(plot: Callable[..., Any]) -> Writer:
-        return lambda path: path.write_bytes(as_png(plot(image=context.image), DPI))
+        return lambda path: path.write_bytes(as_png(plot(image=context.image), velocity, DPI))
 
-    summary = summary | {FORMAT_KEY: str(format_of(velocity.attrs))}
-    marks = {MARK: velocity.attrs[MARK]} if MARK in velocity.attrs else {}
+    marks = _marks(velocity)
+    summary = summary | marks | {FORMAT_KEY: str(format_of(velocity.attrs))}
     writers: dict[str, Writer] = {"summary.json": partial(write_json, content=summary)}
     content: list[object] = [summary]
     for name, each in (further or {}).items():
@@ -91,6 +91,10 @@ def save_velocity(
         dates = (velocity.attrs[name][:10] for name in ("date_start", "date_end"))
         identifier = escape_file_name(" ".join([velocity.attrs["matcher"], *dates]))
     return save_product(velocity, identifier, replaced, writers, content, context, stored)
+
+
+def _marks(velocity: xr.Dataset) -> dict[str, Any]:
+    return {MARK: velocity.attrs[MARK]} if MARK in velocity.attrs else {}
 
 
 def list_written(folder: Path, names: Sequence[str]) -> str:
@@ -123,7 +127,9 @@ def save_product(
 
         token = tokenize(token, measure_size(stored.path))
     of_stack = [YEARS, *COMPANIONS] if is_stack(velocity) else []
-    with recording_outputs(replaced, [*PRODUCT_FILES, *further, *of_stack], token):
+    with recording_outputs(
+        replaced, [*PRODUCT_FILES, *further, *of_stack], token, **_marks(velocity)
+    ):
         if stored:
             paths = files.write_stored_product(stored, folder, identifier)
         else:
@@ -143,7 +149,9 @@ def save_product(
 
 
 @contextmanager
-def recording_outputs(replaced: Replaced, names: Sequence[str], content: str) -> Iterator[None]:
+def recording_outputs(
+    replaced: Replaced, names: Sequence[str], content: str, **marks: str
+) -> Iterator[None]:
     """Set aside the files `names` that a block may replace, and record the new ones.
 
     `content` is a hash of what they show. Undamaged files with the same content are not kept.
@@ -167,7 +175,7 @@ def recording_outputs(replaced: Replaced, names: Sequence[str], content: str) ->
         write_sealed(folder / CHECKSUMS, {"content": content, "measures": intact, UNFINISHED: True})
         yield
         measures = {name: measure_size(folder / name) for name in _present(folder, names)}
-        write_sealed(folder / CHECKSUMS, {"content": content, "measures": measures})
+        write_sealed(folder / CHECKSUMS, {"content": content, "measures": measures, **marks})
         if is_kept and is_repeated:
             _remove_copies(replaced.place, measures)
     except OSError as error:
