@@ -35,6 +35,7 @@ from gdiv.figures.panels import (
     styled,
     white_text,
 )
+from gdiv.figures.velocity import draw_flags
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.derived.field import find_ice
 from gdiv.velocity.export import north_up
@@ -57,6 +58,7 @@ def plot_course(velocity: xr.Dataset, profile: xr.Dataset | None, image: Image |
     norm = speed_norm([speed], largest_value(speed))
     picture = draw_image(axis, speed, velocity, "", SPEED, norm, image)
     draw_colour_bar(figure, picture, axis, "speed (m/yr)", "max")
+    draw_flags(figure, axis, velocity)
     draw_title(axis, "Mean speed", velocity)
     draw_scale_beside(axis, np.isfinite(speed))
     if profile is not None:

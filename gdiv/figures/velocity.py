@@ -113,7 +113,7 @@ def plot_velocity(
         quality, title = velocity.quality.values, "quality (0 to 1)"
         picture = draw_image(axes[2], quality, velocity, title, QUANTITY, (0, 1), image)
         draw_colour_bar(figure, picture, axes[2])
-    _draw_flags(figure, axes[0], velocity)
+    draw_flags(figure, axes[0], velocity)
     draw_scale_bar(axes[0])
     return figure
 
@@ -152,7 +152,7 @@ def plot_speed_map(
     picture = draw_image(axis, speed, shown, "", SPEED, speed_norm([speed], max_speed), image)
     draw_colour_bar(figure, picture, axis, "speed (m/yr)", "max", shrink=0.6)
     _draw_arrows(axis, shown, 0, 2 * ARROWS_PER_ROW)
-    _draw_flags(figure, axis, velocity)
+    draw_flags(figure, axis, velocity)
     for ticks in (axis.xaxis, axis.yaxis):
         ticks.set_major_locator(AutoLocator())
     axis.ticklabel_format(useOffset=False)
@@ -162,7 +162,8 @@ def plot_speed_map(
     return figure
 
 
-def _draw_flags(figure: Figure, axis: Axes, velocity: xr.Dataset) -> None:
+def draw_flags(figure: Figure, axis: Axes, velocity: xr.Dataset) -> None:
+    """Draw the outline, and hatch the vectors in doubt."""
     if "flags" not in velocity:
         return
     flags = xr.DataArray(thin_image(velocity["flags"].transpose("y", "x").values))

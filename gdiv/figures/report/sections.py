@@ -28,6 +28,10 @@ STEADY = (
     "this stack was solved as a steady flow, so its years show only a part of any change; solve it "
     "again to measure a trend"
 )
+EVIDENCE = (
+    "GPS has confirmed the speeds of this method on one glacier. No field survey has confirmed its "
+    "trends, seasons, surges or errors of change; they are tested on synthetic ice only."
+)
 PAIRS = (
     "this map is from pairs of images, which read too slow where shading or crevasse fields stay "
     "in place"
@@ -65,7 +69,7 @@ def _state_result(contents: Contents) -> Html:
         if headline.share < HALF:
             lead.append(tag("b", " Most of the ice is in doubt, and may be faster or slower."))
         if change := velocity.attrs.get("change") if is_stack(velocity) else None:
-            lead += [" Over time: ", tag("b", change.rstrip(".")), "."]
+            lead.append(f" Over time: {change.rstrip('.')}.")
         facts.append(as_sentence(headline.state_errors()))
     if months := velocity.attrs.get("months"):
         facts.insert(0, f"By month: {months}.")
@@ -80,7 +84,8 @@ def _state_result(contents: Contents) -> Html:
     if is_stack(velocity):
         facts.append("A year is named after the summer in which it ends.")
     facts.append("Every ± is one standard error.")
-    return join(tag("p", *lead, class_="lead"), tag("p", " ".join(facts)))
+    evidence = tag("p", EVIDENCE) if is_stack(velocity) else ""
+    return join(tag("p", *lead, class_="lead"), tag("p", " ".join(facts)), evidence)
 
 
 def show_profile(contents: Contents) -> Html:

@@ -24,6 +24,7 @@ def folder(tmp_path_factory):
     folder = tmp_path_factory.mktemp("report")
     stack = with_years(make_flow(lambda x, y: (40 + 10 * np.sign(x) + 5 * np.sign(y), 0 * y)))
     stack.annual_flags[2, :50, 100:] |= 1024
+    stack["flags"][:, 80:120] |= 1024  # the middle of the centreline
     row = {"name": TEXT, "year": 2021, "measured": 50.0, "estimated": 53.0, "difference": 3.0}
     image = np.random.default_rng(0).random(stack.v.shape)
     context = Context(TEXT, image, TEXT, pd.DataFrame([row]), [(TEXT, "cloud")], [TEXT], [TEXT])
@@ -53,6 +54,8 @@ def test_the_map_answers_clicks_without_a_network(folder, browser, width):
     page, requests, errors = watch_page(browser, width=width, height=900)
     page.goto((folder / "report.html").as_uri())
     assert page.evaluate("document.documentElement.scrollWidth") <= width
+    opening = page.inner_text("#point")
+    assert "±" in opening and "filled" not in opening
     values = click(page, 505, 155)
     for text in ("55.0 ± 2.0", "66.0 ± 2.0", "-11.0 ± 0.5", "filled by the prior"):
         assert text in values

@@ -78,6 +78,17 @@ function listenToMap() {
   };
 }
 
+// The middle of the trusted cells of the centreline, or else of the trusted ice.
+function firstCell() {
+  const isTrusted = (cell) => valueAt("v", cell) >= 0 && !doubtsAt(cell).length;
+  const middle = (cells) => cells[cells.length >> 1];
+  return (
+    middle(data.line.map(cellAt).filter(isTrusted)) ??
+    middle([...numbers.keys()].filter(isTrusted)) ??
+    cellAt(middle(data.line) ?? state.centre)
+  );
+}
+
 function start() {
   byId("explorer").hidden = false;
   for (const view of data.views) {
@@ -96,7 +107,7 @@ function start() {
   listenToMap();
   moveTo(1);
   chooseLayer(state.view, MEAN);
-  choosePoint(cellAt(data.line[data.line.length >> 1] ?? state.centre));
+  choosePoint(firstCell());
   listenToTable();
 }
 
