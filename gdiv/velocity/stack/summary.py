@@ -12,6 +12,7 @@ from gdiv.velocity.derived.headline import Headline, format_value
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
 from gdiv.velocity.pair import UNITS, format_speed, summarise_speeds
 from gdiv.velocity.periods import as_selected, complete_years
+from gdiv.velocity.stack.solver.cross_validation import FOLDS
 
 #: Attributes that a summary repeats, unless they are missing or empty.
 SCENES = ("date_start", "date_end", "matcher", "bands", "pairs")
@@ -69,9 +70,8 @@ def format_stack(summary: dict[str, Any]) -> str:
         f"in {counted(summary['pairs'], 'pair')}, orbits {', '.join(summary['relative_orbits'])}",
         f"bands and their weights: {summary['bands']}",
         f"intervals and their weights: {summary.get('intervals', 'none')}",
-        f"searched up to {summary['max_speed']:g} m/yr in the shortest pairs, "
-        f"on pixels of {summary['solved_pixel']:.3g} m",
-        f"check with held-out scenes: {summary['held_out_score']:.1f} sigma for the motion",
+        f"solved on pixels of {summary['solved_pixel']:.3g} m",
+        *_state_check(summary["held_out_score"]),
         f"ice with a velocity: {100 * summary['with_velocity']:.0f} %",
         *_state_speeds(summary),
         f"resolution: median {summary['resolution']:.0f} m (wavelength of half amplitude)",
@@ -79,6 +79,14 @@ def format_stack(summary: dict[str, Any]) -> str:
         f"vectors in doubt: {', '.join(describe_doubts(summary['flagged']).values()) or 'none'}",
     ]
     return "\n".join(lines)
+
+
+def _state_check(score: float | None) -> list[str]:
+    """State the outcome of the cross-validation; an early stack has no such score."""
+    if score is None:
+        return []
+    outcome = "confirm a motion" if score >= FOLDS.passed else "confirm no motion"
+    return [f"scenes that were held out of the fit {outcome}"]
 
 
 def _state_speeds(summary: dict[str, Any]) -> list[str]:
