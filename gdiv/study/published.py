@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pandas as pd
 import xarray as xr
 
@@ -107,7 +108,10 @@ def list_findings() -> list[str]:
     gps = rows.groupby(["name", "map"]).gps.mean()
     scores = {key: row["rhone"] for key, row in read_comparison().items()}
     error, low, high = scores["stack"]["error"]
-    trusted = {key: row["trusted"][0] for key, row in scores.items()}
+    peers = (row for key, row in scores.items() if key.startswith("composites-autorift"))
+    peer = min(peers, key=lambda row: row["error"][0])
+    worst = np.argmax(peer["sites"]["error"])
+    ours, theirs = (np.delete(row["sites"]["error"], worst) for row in (scores["stack"], peer))
     return [
         "1. **The paper's method misses much of the motion.** A narrow RAFT, trained on "
         f"Horn-Schunck optical flow, errs by {gps['clear pairs', 'network']:.0f} m/yr at the GPS "
@@ -117,11 +121,11 @@ def list_findings() -> list[str]:
         "3. **One mean image per summer shows the ice.** On these composites, the learned solver "
         f"errs by {scores['composites']['error'][0]:.1f} m/yr, a pretrained RAFT by "
         f"{scores['composites-raft']['error'][0]:.1f} and autoRIFT by "
-        f"{_best(scores, 'composites-autorift'):.1f}.",
+        f"{peer['error'][0]:.1f}.",
         f"4. **The stack of all scenes errs by {error:.1f} m/yr** (95 % interval {low:.1f} to "
-        f"{high:.1f}). These figures count every vector. If gaps and flagged vectors count as zero "
-        f"motion, it errs by {trusted.pop('stack'):.1f} m/yr, and the best other method by "
-        f"{min(trusted.values()):.1f}.",
+        f"{high:.1f}). All these figures count every vector, flagged or not. The lead over "
+        f"autoRIFT on composites rests on one site: at the others, the stack errs by "
+        f"{ours.mean():.1f} m/yr and autoRIFT by {theirs.mean():.1f}.",
     ]
 
 
