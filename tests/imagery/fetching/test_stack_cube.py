@@ -28,12 +28,12 @@ def test_scenes_that_pairs_drop_are_kept_and_unreadable_ones_are_not(twin, load)
     assert is_in.equals(kept) and (table.verdict[is_in] == "drop").sum() >= 3
 
 
-def test_clouds_stay_and_other_pixels_are_those_of_the_pairs(twin, twin_cube, load):
+def test_a_stack_has_the_pixels_and_the_clouds_of_the_pairs(twin, twin_cube, load):
     twin_cube = twin_cube.drop_sel(scene="synthetic-20200803-again")  # the stack has the newer one
     image = load().reflectance.sel(band="nir", scene=twin_cube.scene).values
     screened = twin_cube.reflectance.values
     clear = np.isfinite(screened)
-    assert np.array_equal(image[clear], screened[clear]) and np.isfinite(image[~clear]).any()
+    assert np.array_equal(image[clear], screened[clear]) and np.isnan(image[~clear]).all()
 
 
 @pytest.mark.parametrize("fault", ["absent", "coarse", "gone"])

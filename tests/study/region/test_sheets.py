@@ -29,7 +29,8 @@ def test_each_grid_has_a_sheet_and_an_obsolete_one_is_set_aside(tmp_path):
         (products / "checksums.json").touch()
     keys = ["shifted", "west", "east"]
     table = pd.DataFrame({"glacier": keys, "name": keys, "status": "done", "flagged": 0.7})
-    table = table.assign(area=1, speed=40, error=1, scenes=9, verdict="", notes="", change="")
+    table = table.assign(area=1, mean_speed=40, mean_error=1, scenes=9)
+    table = table.assign(verdict="", notes="", change="")
     write_atlas(table, Replaced(tmp_path))
     both, single = (xr.open_zarr(sheet / "velocity.zarr").v for sheet in list_sheets(tmp_path))
     assert int(both.count()) == 2 * int(single.count()) > 0

@@ -171,7 +171,8 @@ def test_figures_are_shown_in_the_notebook_that_saves_them(smoke):
         ]
         shown = sum("image/png" in output.get("data", {}) for output in outputs)
         record = state[path.name[:2]]
-        figures = [n for n in (*record["outputs"], *record["reads"]) if n.endswith(".png")]
+        files = [n for n in (*record["outputs"], *record["reads"]) if n.endswith(".png")]
+        figures = [n for n in files if not n.startswith("products/")]  # those of a report
         assert shown == len(figures), f"{path.name} shows {shown} of {len(figures)} figures"
 
 
