@@ -30,7 +30,7 @@ SIGNIFICANT = 2.0
 CROSSING = 6.0
 #: Weight of flagged vectors on the way down.
 IN_DOUBT = 0.3
-#: Progress per straight distance from the anchor, and the weight of moves against the flow.
+#: Progress per straight distance from the moving ice, and the weight of moves against the flow.
 DEAD_PROGRESS = 0.2
 BACKWARD_LOSS = 2.0
 #: Part of its cost by which a move must lead away from the terminus, to stay in one branch.
@@ -154,7 +154,9 @@ class _Cells:
         sideways = self.speed * np.sqrt(1 - cosine**2)
         progress = _sum_routes(length * self._weigh(sign) * (forward - sideways), previous)
         # A dead tongue leads on, but a tributary of unknown flow leads back beside the trunk.
-        progress += DEAD_PROGRESS * np.hypot(*(self.points - self.points[start]).T)
+        middle = np.average(self.points, 0, self.trust * self.speed)
+        distance = np.hypot(*(self.points - middle).T)
+        progress += DEAD_PROGRESS * (distance - distance[start])
         progress[previous == np.arange(previous.size)] = 0  # no route leads there
         route = [int(progress.argmax()) if progress.max() > 0 else start]
         while route[-1] != start:
