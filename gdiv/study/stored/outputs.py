@@ -43,6 +43,8 @@ OPTION = "-o"
 #: Figure that a user opens first, and the resolution of figures, dots per inch.
 MAP = "map.png"
 DPI = 150
+#: The year in the default name of an export.
+DATED = re.compile(r"-\d{4}")
 #: Store with the years of a stack in the form that TICOI loads.
 YEARS = "years.zarr"
 #: Bytes of a netCDF file within which its attributes stand.
@@ -186,20 +188,24 @@ def recording_outputs(
 
 
 def _retire_exports(replaced: Replaced) -> None:
-    """Move the exports of the earlier result along with it; they are never deleted."""
+    """Name the exports of the earlier result, and move those with a default name along with it.
+
+    A file of another name may be the user's own, which has inherited gdiv's mark.
+    """
     names = [path.name for path in sorted(replaced.folder.iterdir()) if _is_export(path)]
-    if names and not replaced.overwrite:
-        replaced.set_aside(names)
+    own = [name for name in names if DATED.sub("", name) in TARGETS.values()]
+    if own and not replaced.overwrite:
+        replaced.set_aside(own)
     if names:
         print(f"exports of the earlier result: {listed(names)}; renew them with gdiv export")
 
 
 def _is_export(path: Path) -> bool:
-    """Recognise an export by its default name and gdiv's mark; a user's copy may have the mark."""
-    if re.sub(r"-\d{4}", "", path.name) not in TARGETS.values():
-        return False
+    """Recognise a folder for QGIS, or gdiv's mark in the head of a netCDF file."""
     if path.is_dir():
         return (path / "v.qml").exists()
+    if path.suffix != ".nc" or not path.is_file():
+        return False
     with path.open("rb") as file:
         return b"gdiv " in file.read(HEAD)
 

@@ -119,16 +119,18 @@ def test_every_feature_has_one_row_with_its_own_columns():
         assert list(table.reason == "") == [False, True, False]
 
 
-def test_an_export_leaves_with_its_result(tmp_path):
+def test_an_export_leaves_with_its_result_and_a_users_copy_is_named(tmp_path, capsys):
     def write(content):
         with recording_outputs(Replaced(tmp_path), ["v.tif"], content):
             (tmp_path / "v.tif").write_text(content)
 
     write("first")
-    make_channel().assign_attrs(source="gdiv 1").gdiv.export("oggm", tmp_path / "model.nc")
+    make_channel().assign_attrs(source="gdiv 1").gdiv.export("oggm", tmp_path / "oggm.nc")
+    (tmp_path / "model.nc").write_bytes((tmp_path / "oggm.nc").read_bytes())
     (tmp_path / "own.nc").write_text("not an export")
     write("first")
-    assert (tmp_path / "model.nc").exists()
+    assert (tmp_path / "oggm.nc").exists()
     write("second")
-    assert [path.name for path in tmp_path.glob("*.nc")] == ["own.nc"]
-    assert list(tmp_path.glob("replaced/*/model.nc"))
+    assert {path.name for path in tmp_path.glob("*.nc")} == {"model.nc", "own.nc"}
+    assert list(tmp_path.glob("replaced/*/oggm.nc"))
+    assert "model.nc" in capsys.readouterr().out
