@@ -51,4 +51,4 @@ def test_the_report_of_a_glacier_has_the_mosaic_of_its_region(small_world, use_c
     options = ["--years", "2020", "2022", "--season", "07-01", "09-30", "-o", str(tmp_path / "out")]
     assert main(["glacier", "RGI2000-v7.0-G-15-00001", *options]) == 0
     page = (tmp_path / "out" / "report.html").read_text("utf-8")
-    assert re.search(r"1\d\.\d m/yr faster on average than ITS_LIVE \(2014 to 2022\)", page)
+    assert re.search(r"1\d\.\d m/yr faster on average than ITS_LIVE, .* \(2014 to 2022\)", page)

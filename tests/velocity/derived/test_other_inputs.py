@@ -37,6 +37,7 @@ def test_an_error_map_that_ends_within_the_gate_is_named():
     assert row.error_from_thickness.item() == pytest.approx(FLUX / 5, rel=0.01)
 
 
+@pytest.mark.filterwarnings("ignore:invalid value encountered in cast")  # rioxarray, on flags
 @pytest.mark.parametrize("drop", [True, False])
 def test_clipping_leaves_the_ice_within_the_clip(drop):
     stack = with_years(make_channel())
