@@ -64,7 +64,7 @@ def test_a_new_terrain_model_is_no_motion_and_its_year_is_flagged():
         cube.reflectance[scene] = ndimage.map_coordinates(
             cube.reflectance[scene], displaced, mode="nearest"
         )
-    cube.coords["s2:processing_baseline"] = "scene", np.where(is_new, "05.11", "05.09")
+    cube.coords["s2:processing_baseline"] = "scene", np.where(is_new, "03.01", "02.14")
     with pytest.warns(UserWarning, match="changes in 2019.*one processing baseline"):
         after = gdiv.velocity_from_stack(cube)
     assert abs(np.nanmean((after.vx - before.vx).values[ice])) < 1  # the change imitates 2.7
