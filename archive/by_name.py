@@ -2,8 +2,10 @@
 
 import os
 import re
+import shutil
 import subprocess
 import sys
+import tempfile
 from datetime import datetime, timedelta
 from pathlib import Path
 
@@ -81,8 +83,13 @@ def check_by_name(
 
 
 def solve_folder(scenes: Path, workspace: Path) -> None:
-    """Run `gdiv stack` on one core; it needs no server, so it can run beside the study."""
-    _run(["stack", str(scenes.resolve())], workspace / LOCAL, **dict.fromkeys(VARIABLES, "1"))
+    """Run `gdiv stack` on one core, with the classes of the archive; it needs no server."""
+    with tempfile.TemporaryDirectory() as temporary:
+        copy = shutil.copytree(scenes, Path(temporary, "scenes"), copy_function=shutil.copyfile)
+        copy.chmod(0o700)
+        for path in sorted(scenes.glob("*.tif")):
+            _write_classes(path, copy / f"{path.stem}_SCL.tif", MISTAKEN)
+        _run(["stack", str(copy)], workspace / LOCAL, **dict.fromkeys(VARIABLES, "1"))
 
 
 def compare_at_stakes(workspace: Path) -> dict[str, bool]:
@@ -127,18 +134,21 @@ def _repeat_later(item: Item) -> Item:
 
 
 def _classify(item: Item, archive: Archive, cloudy: float) -> Item:
-    """Add a synthetic classification of 20 m in which the brightest part of the ice is cloud."""
-    link = item["assets"]["blue"]["href"]
-    with rasterio.open(archive.www / link.removeprefix(f"{archive.files_url}/")) as file:
-        blue = file.read(1)[::2, ::2]
+    """Add a classification to a served item."""
+    blue = item["assets"]["blue"]["href"].removeprefix(f"{archive.files_url}/")
+    name = f"{item['id']}_SCL.tif"
+    _write_classes(archive.www / blue, archive.www / name, cloudy)
+    return item | {"assets": item["assets"] | {"scl": {"href": f"{archive.files_url}/{name}"}}}
+
+
+def _write_classes(scene: Path, target: Path, cloudy: float) -> None:
+    """Write a synthetic classification of 20 m in which the brightest part of the ice is cloud."""
+    with rasterio.open(scene) as file:
+        blue = file.read(file.descriptions.index("B02") + 1 if file.count > 1 else 1)[::2, ::2]
         position = {"crs": file.crs, "transform": file.transform @ rasterio.Affine.scale(2)}
     is_cloud = blue >= np.quantile(blue[blue > 0], 1 - cloudy)
     classes = np.select([is_cloud, blue > 0], [CLOUD, SCL_SNOW]).astype(np.uint8)
-    name = f"{item['id']}_SCL.tif"
     height, width = classes.shape
     options = {"count": 1, "dtype": "uint8", "nodata": 0, "compress": "deflate"}
-    with rasterio.open(
-        archive.www / name, "w", "COG", width, height, **position, **options
-    ) as file:
+    with rasterio.open(target, "w", "COG", width, height, **position, **options) as file:
         file.write(classes, 1)
-    return item | {"assets": item["assets"] | {"scl": {"href": f"{archive.files_url}/{name}"}}}
