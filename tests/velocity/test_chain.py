@@ -46,7 +46,7 @@ def cut(labelled, **steps):
 
 def test_the_profile_paper_has_the_default_steps_and_the_demo_those_of_a_short_training():
     profiles = load_catalog().profiles
-    assert profiles["paper"].chain == Chain(network="paper")
+    assert profiles["paper"].chain == Chain(network="paper", refinements=4)
     assert profiles["demo"].chain == Chain(network="narrow", shifts=3, split="space")
     assert profiles["smoke"].chain == Chain(split="space")
 

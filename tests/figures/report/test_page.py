@@ -54,7 +54,7 @@ def test_the_map_answers_clicks_without_a_network(folder, browser, width):
     page, requests, errors = watch_page(browser, width=width, height=900)
     page.goto((folder / "report.html").as_uri())
     assert page.evaluate("document.documentElement.scrollWidth") <= width
-    opening = page.inner_text("#point")
+    opening = page.inner_text("#point").partition("2021\t")[0]  # the mean of all years
     assert "±" in opening and "filled" not in opening
     values = click(page, 505, 155)
     for text in ("55.0 ± 2.0", "66.0 ± 2.0", "-11.0 ± 0.5", "filled by the prior"):
