@@ -22,7 +22,7 @@ from gdiv.imagery.shifts import measure_shift
 #: Spread of the blocks of ground within which two scenes have one geometry, pixels. Noise alone
 #: gives clear scenes about half of it.
 SAME_GEOMETRY = 0.15
-#: Side of the window of ground, pixels, and the pairs that are tried; cloud spoils some.
+#: Side of the window of ground, pixels, and the pairs that are tried; some have cloud.
 SIDE = 256
 TRIALS = 12
 
