@@ -30,7 +30,7 @@ STEADY = (
 )
 EVIDENCE = (
     "GPS has confirmed the speeds of this method on one glacier. No field survey has confirmed its "
-    "trends, seasons, surges or errors of change; they are tested on synthetic ice only."
+    "trends, seasons, surges or errors of change."
 )
 PAIRS = (
     "this map is from pairs of images, which read too slow where shading or crevasse fields stay "
