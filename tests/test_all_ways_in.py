@@ -169,9 +169,14 @@ def framed(scenes):
     return velocity, {"speed": float(velocity.v.where(velocity["flags"] == 0).mean())}
 
 
-@pytest.mark.xfail(reason="an outline that ends where the data end is taken for a wall")
-def test_a_frame_without_data_changes_nothing(expected, framed):
-    check(framed, expected)
+def test_a_frame_without_data_is_no_wall(expected, framed):
+    """The filters treat the border differently, so the vectors agree only within their errors."""
+    wanted = expected[0]
+    found = framed[0].sel(x=wanted.x, y=wanted.y)
+    distance = np.hypot(found.vx - wanted.vx, found.vy - wanted.vy).where(wanted["flags"] == 0)
+    assert (distance / np.hypot(found.v_error, wanted.v_error)).max() < 2
+    assert distance.mean() < 0.5
+    assert framed[1]["speed"] == pytest.approx(expected[1]["speed"], rel=0.01)
 
 
 def test_a_region_and_a_study_agree_with_a_folder(scenes, framed, monkeypatch):

@@ -4,10 +4,11 @@ from typing import NamedTuple
 
 import cv2
 import numpy as np
+from scipy import ndimage
 
-from gdiv.images.arrays import Image
+from gdiv.images.arrays import Image, Mask
 from gdiv.images.contrast import gaussian_blur
-from gdiv.velocity.stack.inputs.cells import CELL, ICE, Cells, coarsen, distance_from
+from gdiv.velocity.stack.inputs.cells import CELL, ICE, Cells, Zones, coarsen, distance_from
 
 #: Half-width beyond which the bed holds the ice rather than the walls, m; a few ice thicknesses.
 WIDEST = 500.0
@@ -42,9 +43,10 @@ class Valley(NamedTuple):
 def find_valley(cells: Cells, spacing: float) -> Valley:
     """Describe the ice with a sheared margin on all sides; the frame is no margin."""
     ice = cells.pixels == ICE
-    depth = np.minimum(distance_from(~ice), 1e3)
+    continued = _continue_into_frame(cells.pixels)
+    depth = np.minimum(distance_from(~continued), 1e3)
     down, right = np.gradient(
-        gaussian_blur(coarsen(depth - distance_from(ice), CELL), OUTLINE_WINDOW / CELL)
+        gaussian_blur(coarsen(depth - distance_from(continued), CELL), OUTLINE_WINDOW / CELL)
     )
     normal = -cells.pick(np.stack([right, down], -1))
     normal /= np.maximum(np.hypot(*normal.T), 1e-9)[:, None]
@@ -59,6 +61,21 @@ def find_valley(cells: Cells, spacing: float) -> Valley:
     return Valley(
         half_width, cells.average(profile), normal, profile, rim, across, np.ones_like(rim)
     )
+
+
+def _continue_into_frame(zones: Zones) -> Mask:
+    """Extend the ice through the outer rows and columns that have no data.
+
+    An outline that ends with the data is cut. Scenes that are masked to the ice end at its walls
+    instead; they show no ground along most of the outline.
+    """
+    ice = zones == ICE
+    (box,) = ndimage.find_objects((zones > 0).astype(np.uint8))
+    beside = zones[box][ndimage.binary_dilation(ice[box]) & ~ice[box]]
+    if 2 * np.count_nonzero(beside) <= beside.size:
+        return ice
+    frame = [(part.start, side - part.stop) for part, side in zip(box, ice.shape, strict=True)]
+    return np.pad(ice[box], frame, "edge")
 
 
 def profile_at(
