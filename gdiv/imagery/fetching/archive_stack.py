@@ -219,7 +219,7 @@ class ArchiveStack:
         on_ice = (image.read(each)[self.ice[lattice.window(each)]] for each in lattice.squares)
         if not any(np.isfinite(values).any() for values in on_ice):
             return False
-        image.read_dark()
+        image.find_offset()
         for role in self.bands:
             self._asset(name, role).fetch()
         return True

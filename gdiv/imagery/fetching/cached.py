@@ -57,7 +57,7 @@ class CachedAsset:
             :32
         ]
         self._old_name = first_cache.name_file(files, meaning, self._old_lattice)
-        self._dark: float | None = None
+        self._offset: tuple[float, str] | None = None
 
     def path(self, square: Square) -> Path:
         """Name the file in the cache of this machine, which may be a worker of a cluster."""
@@ -82,18 +82,18 @@ class CachedAsset:
             numbers = self._fetch(square) if stored is None else stored
         return numbers[self.lattice.inside(square)]
 
-    def read_dark(self) -> float:
+    def _read_dark(self) -> float:
         """Find the number of the darkest ground, which reveals an offset; NaN without data."""
-        if self._dark is None:
-            parts, step = map(self.read, self.lattice.squares), len(self.lattice.squares)
-            valid = np.concatenate([part[np.isfinite(part)][::step].copy() for part in parts])
-            self._dark = float(np.percentile(valid, DARK_PERCENTILE)) if valid.size else np.nan
-        return self._dark
+        parts, step = map(self.read, self.lattice.squares), len(self.lattice.squares)
+        valid = np.concatenate([part[np.isfinite(part)][::step].copy() for part in parts])
+        return float(np.percentile(valid, DARK_PERCENTILE)) if valid.size else np.nan
 
     def find_offset(self) -> tuple[float, str]:
         """Choose the offset of an image's reflectance, with the reason."""
-        stated = parse_item(self.item, self.source.image).offset
-        return choose_offset(stated, self.source.offset, self.read_dark())
+        if self._offset is None:
+            stated = parse_item(self.item, self.source.image).offset
+            self._offset = choose_offset(stated, self.source.offset, self._read_dark())
+        return self._offset
 
     def fetch(self) -> None:
         """Bring all squares into the cache."""
@@ -110,9 +110,8 @@ class CachedAsset:
             if 0 <= y - top < BATCH and 0 <= x - left < BATCH
         ]
         squares = [each for each in near if each == square or not self.path(each).exists()]
-        grids = [self.lattice.grid_of(each) for each in squares]
         try:
-            parts = retry(partial(read_asset, self.item, self.source, self.role, grids))
+            parts = retry(partial(self._download, squares))
         except MemoryError:
             raise
         except Exception as error:  # any reader may fail
@@ -122,10 +121,20 @@ class CachedAsset:
             write_arrays(self.path(each), self._pack(numbers), compress=False)
         return parts[squares.index(square)]
 
+    def _download(self, squares: list[Square]) -> list[Image]:
+        """Read squares. Classes take few bytes, so one window around them saves requests."""
+        read = partial(read_asset, self.item, self.source, self.role)
+        if self.role != "mask":
+            return read([self.lattice.grid_of(each) for each in squares])
+        first = np.min(squares, 0)
+        places = squares - first
+        (whole,) = read([self.lattice.grid_of(tuple(first), tuple(places.max(0) + 1))])
+        return [whole[y : y + CHUNK, x : x + CHUNK].copy() for y, x in CHUNK * places]
+
     def _pack(self, numbers: Image) -> dict[str, Any]:
         """Compress a square; whole numbers take two bytes, with zero for NaN."""
         with np.errstate(invalid="ignore"):
-            whole = np.nan_to_num(numbers).astype(np.uint16)
+            whole = np.fmax(numbers, 0).astype(np.uint16)
         is_whole = (
             self.role == "mask" or ((whole == numbers) & (whole > 0) | np.isnan(numbers)).all()
         )

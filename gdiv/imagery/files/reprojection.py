@@ -17,7 +17,7 @@ import xarray as xr
 from affine import Affine
 from odc.geo.crs import CRS
 from odc.geo.geobox import GeoBox
-from rasterio.enums import Resampling
+from rasterio.enums import MaskFlags, Resampling
 from rasterio.io import DatasetReader, MemoryFile
 from rasterio.vrt import WarpedVRT
 
@@ -56,6 +56,8 @@ EDGE_POINTS = 33
 PIXEL_POSITIONS = 0.51
 #: Part of a pixel by which a centre on an edge counts as beyond it, as in GDAL.
 TIE = 1e-10
+#: Types whose numbers, and values for no data, stay the same as float32.
+EXACT = ("uint8", "int8", "uint16", "int16")
 #: Side of a chunk, pixels.
 CHUNK = 512
 #: Minimum pixel size relative to the grid; cubic resampling would alias finer pixels.
@@ -188,6 +190,10 @@ def file_layer(
 
     `voids` are values for no data; `masked` also applies the mask and the value of the file.
     """
+    # GDAL would read the band again to compare it with its value for no data.
+    is_whole = file.dtypes[band - 1] in EXACT
+    if masked and is_whole and file.mask_flag_enums[band - 1] == [MaskFlags.nodata]:
+        voids, masked = [*voids, file.nodatavals[band - 1]], False
 
     def read(window: Window) -> npt.NDArray[np.float32]:
         stored = file.read(band, window=window, masked=masked)
