@@ -3,6 +3,7 @@
 Every kind of classification is first reduced to a *view*, with one of four codes for each pixel.
 """
 
+from functools import cache
 from typing import Any
 
 import numpy as np
@@ -25,6 +26,17 @@ View = npt.NDArray[np.uint8]
 
 def to_view(classes: npt.NDArray[Any], kind: str) -> View:
     """Reduce a classification of a kind in `MASK_VOID` to a view."""
+    if classes.dtype == np.uint16:  # a table takes a tenth of the time
+        return _view_table(kind).take(classes)
+    return _reduce(classes, kind)
+
+
+@cache
+def _view_table(kind: str) -> View:
+    return _reduce(np.arange(2**16, dtype=np.uint16), kind)
+
+
+def _reduce(classes: npt.NDArray[Any], kind: str) -> View:
     clear, _, water = classify(classes, kind)
     view = np.where(clear, np.where(water, WATER, CLEAR), HIDDEN)
     # Planet's masks have one number for cloud and for no data.

@@ -78,9 +78,9 @@ class CachedAsset:
             if values is not None:
                 return values
         with _LOCKS[self.key]:
-            stored = self._unpack(self.path(square))
-            numbers = self._fetch(square) if stored is None else stored
-        return numbers[self.lattice.inside(square)]
+            inside = self.lattice.inside(square)
+            stored = self._unpack(self.path(square), inside)
+            return self._fetch(square)[inside] if stored is None else stored
 
     def _read_dark(self) -> float:
         """Find the number of the darkest ground, which reveals an offset; NaN without data."""
@@ -140,8 +140,8 @@ class CachedAsset:
         )
         return {"blosc": np.frombuffer(CODEC.encode(whole if is_whole else numbers), np.uint8)}
 
-    def _unpack(self, path: Path) -> Image | None:
-        """Read a square; None if its file is missing or damaged."""
+    def _unpack(self, path: Path, window: Window) -> Image | None:
+        """Read a part of a square; None if its file is missing or damaged."""
         if (packed := read_array(path, "blosc")) is not None:
             content = CODEC.decode(packed)
             stored = np.frombuffer(content, "u2" if len(content) == 2 * CHUNK**2 else "f4")
@@ -149,7 +149,7 @@ class CachedAsset:
             return None
         elif stored.ndim == 3:
             stored = stored[0].astype(np.uint16) << 8 | stored[1]
-        stored = stored.reshape(CHUNK, CHUNK)
+        stored = stored.reshape(CHUNK, CHUNK)[window]
         if self.role == "mask" or stored.dtype != np.uint16:
             return stored
         return np.where(stored, stored, self.void)

@@ -366,7 +366,10 @@ def read_aligned(
                 return warp_band(opened, band, layer.grid, grid, resampling=resampling)
             return layer.on_grid(grid, resampling)
 
-        return [np.where(np.isnan(each), np.float32(nodata), each) for each in map(read, grids)]
+        parts = list(map(read, grids))
+    if np.isnan(nodata):
+        return parts
+    return [np.where(np.isnan(each), np.float32(nodata), each) for each in parts]
 
 
 def locate_pixels(item: dict[str, Any], asset: str) -> tuple[CRS | None, Affine | None]:
