@@ -8,9 +8,9 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 
 from gdiv.catalog import Source
-from gdiv.imagery.grid import MAP_SCALE, lazy_if_large, map_scale
-from gdiv.imagery.stac.assets import classify, load_asset
-from gdiv.imagery.stac.items import PARTS, RESAMPLED, is_synthetic, read_id
+from gdiv.imagery.grid import GRID_TOLERANCE, MAP_SCALE, lazy_if_large, map_scale, pixel_centres
+from gdiv.imagery.stac.assets import classify, describe_stack, load_asset
+from gdiv.imagery.stac.items import PARTS, RESAMPLED, is_synthetic, parts_of, read_id
 
 #: Separator of the identifiers of the tiles of a scene in a table.
 SEPARATOR = "|"
@@ -48,8 +48,33 @@ def load_picture(item: dict[str, Any], source: Source, grid: GeoBox) -> xr.DataA
     return picture.compute() * np.float32(source.scale)
 
 
-def load_cube(
+def prepare_stackstac(
     items: list[dict[str, Any]], scenes: pd.DataFrame, source: Source, grid: GeoBox
+) -> tuple[list[dict[str, Any]], dict[str, Any]]:
+    """Prepare your own call of ``stackstac.stack``, whose result `load_cube` can take.
+
+    Parameters
+    ----------
+    items, scenes, source, grid : list of dict, pandas.DataFrame, Source, GeoBox
+        As in `load_cube`.
+
+    Returns
+    -------
+    items : list of dict
+        Those of the usable scenes, and of their further tiles.
+    options : dict
+        Arguments that keep the stored numbers and their grid, sign links, and repeat failed reads.
+    """
+    tiles = [tile for item in scene_items(items, scenes).values() for tile in parts_of(item)]
+    return describe_stack(tiles, source, "image", grid)
+
+
+def load_cube(
+    items: list[dict[str, Any]],
+    scenes: pd.DataFrame,
+    source: Source,
+    grid: GeoBox,
+    stack: xr.DataArray | None = None,
 ) -> xr.Dataset:
     """Load the usable scenes as a lazy cube; no pixel is read until it is computed or saved.
 
@@ -63,6 +88,9 @@ def load_cube(
         Archive of the scenes.
     grid : odc.geo.geobox.GeoBox
         Grid of the study.
+    stack : xarray.DataArray, optional
+        One band on that grid, from stackstac with the items and options of `prepare_stackstac`.
+        Scenes that it cannot read, or that need other options than the first, are loaded anew.
 
     Returns
     -------
@@ -77,12 +105,24 @@ def load_cube(
     used = scenes[scenes.verdict == "use"]
     by_id = scene_items(items, scenes)
     chosen = [by_id[name] for name in used.id]
-    numbers = load_asset(chosen, source, "image", grid)
+    shape = (sum(len(parts_of(item)) for item in chosen), 1, *grid.shape.yx)
+    if stack is not None and (stack.shape != shape or not _lies_on(stack, grid)):
+        raise ValueError(
+            f"the stack must have the shape {shape} and the pixels of the grid; give stackstac "
+            f"the items of prepare_stackstac, one asset, and the grid's bounds and resolution"
+        )
+    numbers = load_asset(chosen, source, "image", grid, stack)
     offset = xr.DataArray(used.offset.to_numpy(np.float32), dims="time")
     reflectance = numbers * np.float32(source.scale) + offset
     has_mask = source.mask and all(source.mask in item["assets"] for item in chosen)
     mask = load_asset(chosen, source, "mask", grid) if has_mask else None
     return label_scenes(apply_mask(reflectance, mask, source), used, chosen, source, grid)
+
+
+def _lies_on(stack: xr.DataArray, grid: GeoBox) -> bool:
+    tolerance = GRID_TOLERANCE * abs(grid.resolution.x)
+    centres = xr.Dataset(coords=pixel_centres(grid))
+    return all(np.allclose(stack[axis], centres[axis], 0, tolerance) for axis in "yx")
 
 
 def apply_mask(reflectance: xr.DataArray, mask: xr.DataArray | None, source: Source) -> xr.Dataset:

@@ -4,6 +4,8 @@ import json
 
 import numpy as np
 import pytest
+import stackstac
+import xarray as xr
 from local_archive import judge_from
 from planetary_computer.settings import Settings
 from stac_server import StacServer
@@ -33,6 +35,29 @@ def test_a_picture_has_red_green_and_blue(twin):
     for number, colour in enumerate(("red", "green", "blue")):
         band = load_asset([item], twin["source"], colour, twin["grid"])[0]
         assert np.allclose(picture[..., number], 1e-4 * band), colour
+
+
+def own_stack(twin, **changes):
+    grid = twin["grid"]
+    usable, options = cube.prepare_stackstac(twin["items"], twin["table"], twin["source"], grid)
+    where = {"epsg": grid.crs.epsg, "bounds": tuple(grid.boundingbox), "resolution": 10}
+    return stackstac.stack(usable, ["nir"], chunksize=128, **where | options | changes)
+
+
+def test_a_readers_own_stack_becomes_the_cube(twin, twin_cube):
+    arguments = twin["items"], twin["table"], twin["source"], twin["grid"]
+    stack = own_stack(twin)
+    xr.testing.assert_identical(cube.load_cube(*arguments, stack).load(), twin_cube)
+    brighter = cube.load_cube(*arguments, stack + 1000).reflectance - twin_cube.reflectance
+    assert float(brighter.median()) == pytest.approx(0.1, abs=1e-4)
+
+
+def test_a_stack_on_other_pixels_is_refused(twin):
+    arguments = twin["items"], twin["table"], twin["source"], twin["grid"]
+    moved = tuple(np.add(tuple(twin["grid"].boundingbox), 10))
+    for change in ({"resolution": 20}, {"bounds": moved}):
+        with pytest.raises(ValueError, match="bounds and resolution"):
+            cube.load_cube(*arguments, own_stack(twin, **change))
 
 
 def test_cloud_is_no_data_and_loading_is_lazy(twin):

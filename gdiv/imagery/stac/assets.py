@@ -64,18 +64,25 @@ MASK_BYTES = 0.05
 SAMPLED = 5
 #: Bytes that GDAL reads to open a file.
 HEADER = 2**14
+#: Stands for a projection without an EPSG code, in which stackstac can list but not read scenes.
+NO_CODE = 4326
 
 
 def load_asset(
-    items: list[dict[str, Any]], source: Source, role: str, grid: GeoBox
+    items: list[dict[str, Any]],
+    source: Source,
+    role: str,
+    grid: GeoBox,
+    stack: xr.DataArray | None = None,
 ) -> xr.DataArray:
     """Load the digital numbers ``(time, y, x)`` of "image", "mask" or a colour, lazily.
 
     A mask is uint16, others are float32 with NaN for no data. Where tiles overlap, the first with
     data is used. Items that `scene_items` has not marked as resampled take the nearest neighbour.
+    A `stack` of all tiles, made with `describe_stack`, supplies those that it reads correctly.
     """
     tiles = [tile for item in items for tile in parts_of(item)]
-    layers = _load_tiles(tiles, source, role, grid)
+    layers = _load_tiles(tiles, source, role, grid, stack)
     if len(tiles) == len(items):
         return layers
     import stackstac  # slow to import, as in `_load_alike`
@@ -110,11 +117,15 @@ def _read_tile(
     link = sign_link(link) if source.signing == "planetary-computer" else link
     if role == "mask":
         return read_classes(link, source.mask_kind, band, grids, options)
-    how = Resampling.cubic if tile.get(RESAMPLED) else Resampling.nearest
+    how = _choose_resampling(tile, role)
     fill = float(asset.get("gdiv:nodata", 0))
     parts = read_aligned(link, band, grids, np.nan, how, options, fill, OVERVIEW in tile)
-    gain, shift = _own_scale(asset, source) if asset.get(OWN_SCALE) else (1.0, 0.0)
-    return [np.where(part == source.nodata, np.nan, part * gain + shift) for part in parts]
+    if source.nodata:  # zero is no data already
+        parts = [np.where(part == source.nodata, np.nan, part) for part in parts]
+    if asset.get(OWN_SCALE):
+        gain, shift = _own_scale(asset, source)
+        parts = [part * gain + shift for part in parts]
+    return parts
 
 
 def read_classes(
@@ -138,7 +149,7 @@ def _access_options(link: str) -> dict[str, str]:
 
 
 def _load_tiles(
-    tiles: list[dict[str, Any]], source: Source, role: str, grid: GeoBox
+    tiles: list[dict[str, Any]], source: Source, role: str, grid: GeoBox, stack: xr.DataArray | None
 ) -> xr.DataArray:
     loaded = []
     order: list[int] = []
@@ -148,7 +159,9 @@ def _load_tiles(
         options = bucket_options(tile["assets"][asset]["href"])
         groups[bool(tile.get(RESAMPLED)), *options.items()].append(index)
     for group in groups.values():
-        alike = _load_alike([tiles[index] for index in group], source, role, asset, grid)
+        # The stack has the resampling and the access of the first tile.
+        given = stack[group] if stack is not None and 0 in group else None
+        alike = _load_alike([tiles[index] for index in group], source, role, grid, given)
         if role != "mask":
             alike = _without_nodata(alike, source.nodata)
             alike = _on_scale(alike, [tiles[index]["assets"][asset] for index in group], source)
@@ -161,46 +174,73 @@ def _load_tiles(
 
 
 def _load_alike(
-    tiles: list[dict[str, Any]], source: Source, role: str, asset: str, grid: GeoBox
+    tiles: list[dict[str, Any]], source: Source, role: str, grid: GeoBox, stack: xr.DataArray | None
 ) -> xr.DataArray:
+    asset = _name_of_role(source, role)
     epsg = grid_crs(grid).epsg
-    resampled = tiles[0].get(RESAMPLED)
-    options = _access_options(tiles[0]["assets"][asset]["href"])
-    dtype: np.dtype = np.dtype(np.uint16 if role == "mask" else np.float32)
-    role_nodata = _nodata_of_role(source, role)
-    # Classes cannot be interpolated.
-    resampling = Resampling.cubic if resampled and role != "mask" else Resampling.nearest
     is_udm2 = role == "mask" and source.mask_kind == "udm2"
     if epsg is None or is_udm2 or any(_is_unusual(tile, asset, source) for tile in tiles):
-        files = [tile["assets"][asset]["href"] for tile in tiles]
-        if source.signing == "planetary-computer":  # by GDAL, whenever it opens a file
-            files = [f"/vsicurl?pc_url_signing=yes&url={quote(file, safe='')}" for file in files]
-        bands = [int(tile["assets"][asset].get("gdiv:band", 1)) for tile in tiles]
-        fills = [float(tile["assets"][asset].get("gdiv:nodata", 0)) for tile in tiles]
-        settings = (grid, dtype, role_nodata, resampling, options, fills, OVERVIEW in tiles[0])
-        return load_udm2(files, *settings) if is_udm2 else load_aligned(files, bands, *settings)
-    import stackstac  # it imports a web server, and commands on local scenes need neither
+        return _load_without_stackstac(tiles, source, role, grid)
+    if stack is None:
+        import stackstac  # it imports a web server, and commands on local scenes need neither
 
+        placed, options = describe_stack(tiles, source, role, grid)
+        where = {
+            "epsg": epsg,
+            "resolution": abs(grid.resolution.x),
+            "bounds": grid.boundingbox.bbox,
+        }
+        stack = stackstac.stack(placed, [asset], chunksize=CHUNK, **where, **options)
+    return stack[:, 0].reset_coords(drop=True).drop_attrs()
+
+
+def describe_stack(
+    tiles: list[dict[str, Any]], source: Source, role: str, grid: GeoBox
+) -> tuple[list[dict[str, Any]], dict[str, Any]]:
+    """Make the items and the options with which stackstac reads tiles like the first one."""
     from gdiv.imagery.stac.readers import GDAL_ENVIRONMENT, GuardedReader, SigningReader
 
-    stack = stackstac.stack(
-        [_with_grid(tile, asset, grid, epsg) for tile in tiles],
-        assets=[asset],
-        epsg=epsg,
-        resolution=abs(grid.resolution.x),
-        bounds=grid.boundingbox.bbox,
-        snap_bounds=False,  # the grid is pinned already; snapping assumes an origin of zero
-        dtype=dtype,
-        fill_value=dtype.type(role_nodata),
-        rescale=False,
-        resampling=resampling,
-        xy_coords="center",
-        chunksize=CHUNK,
-        sortby_date=False,
-        gdal_env=GDAL_ENVIRONMENT.updated(always=options),
-        reader=SigningReader if source.signing == "planetary-computer" else GuardedReader,
-    )
-    return stack[:, 0].reset_coords(drop=True).drop_attrs()
+    asset = _name_of_role(source, role)
+    dtype = _type_of_role(role)
+    access = _access_options(tiles[0]["assets"][asset]["href"])
+    epsg = grid_crs(grid).epsg or NO_CODE
+    return [_with_grid(tile, asset, grid, epsg) for tile in tiles], {
+        "snap_bounds": False,  # the grid is pinned already; snapping assumes an origin of zero
+        "dtype": dtype,
+        "fill_value": dtype.type(_nodata_of_role(source, role)),
+        "rescale": False,
+        "resampling": _choose_resampling(tiles[0], role),
+        "xy_coords": "center",
+        "sortby_date": False,
+        "gdal_env": GDAL_ENVIRONMENT.updated(always=access),
+        "reader": SigningReader if source.signing == "planetary-computer" else GuardedReader,
+    }
+
+
+def _load_without_stackstac(
+    tiles: list[dict[str, Any]], source: Source, role: str, grid: GeoBox
+) -> xr.DataArray:
+    assets = [tile["assets"][_name_of_role(source, role)] for tile in tiles]
+    files = [asset["href"] for asset in assets]
+    options = _access_options(files[0])
+    if source.signing == "planetary-computer":  # by GDAL, whenever it opens a file
+        files = [f"/vsicurl?pc_url_signing=yes&url={quote(file, safe='')}" for file in files]
+    fills = [float(asset.get("gdiv:nodata", 0)) for asset in assets]
+    values = _type_of_role(role), _nodata_of_role(source, role)
+    resampling = _choose_resampling(tiles[0], role)
+    settings = (grid, *values, resampling, options, fills, OVERVIEW in tiles[0])
+    if role == "mask" and source.mask_kind == "udm2":
+        return load_udm2(files, *settings)
+    return load_aligned(files, [int(asset.get("gdiv:band", 1)) for asset in assets], *settings)
+
+
+def _type_of_role(role: str) -> np.dtype:
+    return np.dtype(np.uint16 if role == "mask" else np.float32)
+
+
+def _choose_resampling(tile: dict[str, Any], role: str) -> Resampling:
+    """Classes cannot be interpolated."""
+    return Resampling.cubic if tile.get(RESAMPLED) and role != "mask" else Resampling.nearest
 
 
 def load_udm2(files: list[str], *settings: Any) -> xr.DataArray:

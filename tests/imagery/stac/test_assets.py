@@ -105,7 +105,7 @@ def test_links_of_planetary_computer_are_signed_on_a_grid_without_epsg_code(twin
     item = next(i for i in twin["items"] if "nir" in i["assets"])
     item = item | {"assets": {"nir": item["assets"]["nir"] | {"href": "https://a.example/b.tif"}}}
     source = twin["source"].model_copy(update={"signing": "planetary-computer"})
-    assets._load_alike([item], source, "image", "nir", custom)
+    assets._load_alike([item], source, "image", custom, None)
     assert opened == ["/vsicurl?pc_url_signing=yes&url=https%3A%2F%2Fa.example%2Fb.tif"]
 
 
