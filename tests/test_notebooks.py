@@ -158,6 +158,12 @@ def test_a_run_shows_its_search_its_chunks_and_words_instead_of_keys(smoke):
     assert not any(re.search(keys, printed(folder, path.name[:2])) for path in NOTEBOOKS)
 
 
+def test_no_notebook_shows_an_empty_cube_or_table(smoke, notebook):
+    shown = printed(smoke / "notebooks", notebook.name[:2])
+    assert not re.search(r"Size: 0B|\b(time|band|scene|pair|x|y): 0[,)]|Empty DataFrame", shown)
+    assert not re.search(r"<tbody>\s*</tbody>", shown)
+
+
 def test_real_scenes_are_matched_where_they_are_present(smoke, swiss):
     assert (smoke / "figures" / "real-pair.png").exists()
     assert "Copernicus" in (smoke / "figures" / "real-pair.svg").read_text("utf-8")

@@ -329,7 +329,7 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="NAME=VALUE",
-        help="set a notebook parameter",
+        help="set a notebook parameter, such as filter=none",
     )
 
 

@@ -42,6 +42,10 @@ training.*.truth_low: ["px", "{row}: lowest mean error of a test tile"]
 training.*.truth_high: ["px", "{row}: highest mean error of a test tile"]
 training.validation: ["px", "final distance to the labels, on validation tiles"]
 training.figure_2: ["m/yr", "RMS difference of network and label, three tiles (paper: 2.45)"]
+controls.share: ["1", "share of the labels' motion that the network finds, on test tiles"]
+controls.identical: ["1", "the same in two identical images"]
+controls.reversed: ["1", "the same with the images exchanged"]
+controls.shifted: ["1", "share of a further shift that the network finds"]
 
 # 05, velocity from every matcher
 pairs.*.error: ["px", "{row}: mean error of a single pair against the truth, on ice"]
@@ -114,6 +118,10 @@ product.gcos_goal: ["1", "fraction of vectors on ice with two sigma of at most 1
 product.gcos_threshold: ["1", "fraction of vectors on ice with two sigma of at most 100 m/yr"]
 
 # 08, effect of the choices
+steps.*.change: ["m/yr", "the paper's Horn-Schunck, {row}: change of the RMSE on all ice"]
+steps.*.change_low: ["m/yr", "{row}: lower end of its 95 % interval"]
+steps.*.change_high: ["m/yr", "{row}: upper end of its 95 % interval"]
+steps.*.misfit: ["m/yr", "the paper's Horn-Schunck, {row}: mean absolute difference from the stakes"]
 choices.one_pair: ["m/yr", "RAFT hybrid, a single pair: RMS difference from {against}"]
 choices.all_pairs: ["m/yr", "RAFT hybrid, all pairs ({count}): RMS difference from {against}"]
 choices.default: ["m/yr", "RAFT hybrid mosaic, default: RMS difference from {against}"]

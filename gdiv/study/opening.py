@@ -8,21 +8,17 @@ from gdiv.catalog import (
     REQUIRED_MATCHERS,
     CatalogError,
     Glacier,
-    Pairing,
     Profile,
     Source,
     load_catalog,
 )
 from gdiv.flow.registry import UnknownMatcherError, list_matchers
 from gdiv.imagery.stac.collections import adapt_to_items
+from gdiv.study.settings import with_pairing
 from gdiv.study.stored.cluster import connect
 from gdiv.study.stored.run_record import with_stored_crs
 from gdiv.study.stored.workspace import default_workspace, prepare, split_source
 from gdiv.study.study import Study
-
-
-class PairingError(CatalogError):
-    """Raised if a profile pairs two seasons, but the glacier is matched within one."""
 
 
 def open_study(
@@ -107,13 +103,7 @@ def resolve_study(
     entry = load_catalog().pick("glaciers", glacier)
     chosen = load_catalog().pick("profiles", profile)
     compared = resolve_matchers(matchers or chosen.matchers)
-    if chosen.pairing == "paper":
-        if entry.pairing.rule == "interval":
-            raise PairingError(
-                f"profile {profile} pairs two seasons like the paper, but {glacier} is matched "
-                f"over days within one season; use another profile"
-            )
-        entry = entry.model_copy(update={"pairing": Pairing(rule="paper")})
+    entry = with_pairing(entry, glacier, chosen)
     source = source or entry.source or ""
     resolved = resolve_source(source, chosen)
     if not source and chosen.early_source and entry.years.seasons[0] < (resolved.first_year or 0):

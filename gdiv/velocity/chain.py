@@ -18,7 +18,7 @@ from gdiv.catalog import Chain, Profile
 from gdiv.flow.horn_schunck.settings import DEFAULT, QUADRATIC
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.contrast import sobel_gradient
-from gdiv.velocity.displacement import match_pairs
+from gdiv.velocity.displacement import STATED_CHAIN, match_pairs
 from gdiv.velocity.filters import is_reliable
 from gdiv.velocity.mosaic import combine_displacements
 from gdiv.velocity.stack.composites.as_scenes import composite_cube, composite_pairs
@@ -162,7 +162,8 @@ def _match(
         pairs = composite_pairs(images, pairs)
     elif not chain.registration:
         pairs = pairs.assign(shift_x=0.0, shift_y=0.0, registered_on="nothing")
-    return match_pairs(images, pairs, stable, name, **options)
+    matched = match_pairs(images, pairs, stable, name, **options)
+    return matched.assign_attrs({STATED_CHAIN: chain.model_dump_json()})
 
 
 def average_pairs(displacement: xr.Dataset, chain: Chain) -> xr.Dataset:

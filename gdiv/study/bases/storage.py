@@ -4,15 +4,15 @@ import os
 import shlex
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import Location, file_sizes
+from gdiv.base.files import Location, file_sizes, read_record, write_json
 from gdiv.base.installation import __version__, code_hash, versions
 from gdiv.catalog import (
     Glacier,
@@ -28,6 +28,7 @@ from gdiv.imagery.files.rasters import crs_name
 from gdiv.imagery.grid import grid_of_items
 from gdiv.imagery.stac.collections import make_links_absolute
 from gdiv.imagery.stac.items import MARKS, is_synthetic
+from gdiv.study import settings
 from gdiv.study.stored.results import (
     BRIEF,
     KINDS,
@@ -63,6 +64,7 @@ class StoredStudy:
     glacier: Glacier
     profile: Profile
     source: Source
+    _is_varied: bool = field(default=False, kw_only=True, compare=False)
 
     def __repr__(self) -> str:
         parts = [self.subject, f"profile {self.profile_key}", f"source {self.source.label}"]
@@ -137,6 +139,54 @@ class StoredStudy:
             "versions": versions(),
         }
 
+    def with_settings(self, after: str = "", **changes: Any) -> Self:
+        """Change settings of the paper's method; the results that depend on them record them.
+
+        Parameters
+        ----------
+        after : str, optional
+            Result whose recorded settings are kept: ``"scenes"``, ``"pairs"``, ``"paper-labels"``,
+            ``"weights"`` or ``"displacement-paper-raft"``.
+        **changes : Any
+            Settings such as ``filter="none"`` or ``steps=200``; ``""`` keeps the profile's value.
+
+        Returns
+        -------
+        Study
+            The same run, with these settings in its ``profile``.
+
+        Raises
+        ------
+        StudyError
+            If a setting is invalid, or if an earlier result has been made again with other
+            settings. The message names the notebook to repeat.
+        """
+        stages = settings.stages_until(after) if after else []
+        records = {name: self._recorded(name) for name in stages if self.path(name).exists()}
+        settings.require_agreement(records)
+        given = {name: value for name, value in changes.items() if value != ""}
+        profile = settings.change_settings(self.profile, records.get(after, {}) | given)
+        glacier = self.glacier
+        if profile.pairing != self.profile.pairing:
+            glacier = settings.with_pairing(glacier, self.key, profile)
+        return replace(self, glacier=glacier, profile=profile, _is_varied=True)
+
+    def _recorded(self, result: str) -> settings.Settings:
+        """Read the settings of a result; one without a record followed the profile."""
+        name = settings.record_name(result)
+        log_access("read", name)
+        record = read_record(self.folder / name)
+        if not record and (self.folder / name).exists():
+            raise StudyError(f"{name} is damaged; {self._how_to_repair(result)}")
+        return settings.read_settings(self.profile, result) | record
+
+    def _record_settings(self, result: str, value: Any) -> None:
+        name = settings.record_name(result)
+        if result in settings.STAGES and (self._is_varied or (self.folder / name).exists()):
+            profile = settings.profile_of(value, self.profile)
+            write_json(self.folder / name, settings.read_settings(profile, result))
+            self._note_written(name)
+
     def path(self, name: str) -> Location:
         """Return the file or store of a result, which need not exist yet."""
         await_result(name)
@@ -200,6 +250,7 @@ class StoredStudy:
         kind = kind_of(name, migrate(name, value))
         path = result_path(self.folder, name, kind)
         if f"data/{path.name}" in os.environ.get(INTACT, "").split("\n"):
+            self._record_settings(name, value)
             log_access("wrote", f"data/{path.name}")
             print(f"kept data/{path.name}, which is undamaged")
             return
@@ -209,6 +260,7 @@ class StoredStudy:
         content = move_links(value, data) if kind == "items" else value
         journal = data / f"{name}.journal.json"
         write_result(content, path, kind, self.glacier.crs, self.provenance(), journal)
+        self._record_settings(name, value)  # before other notebooks learn of the result
         self._note_written(f"data/{path.name}")
         seconds = time.perf_counter() - start
         size = sum(file_sizes(path)) / 1e6

@@ -23,11 +23,12 @@ from gdiv.imagery.masks import SURROUNDINGS
 from gdiv.imagery.outlines import RGI_COLUMNS, VectorError, middle_of_years, read_inventory
 from gdiv.imagery.stac.archive import SceneError, UnreachableError
 from gdiv.imagery.stac.assets import typical_bytes
-from gdiv.study.opening import PairingError, resolve_source, resolve_study
+from gdiv.study.opening import resolve_source, resolve_study
 from gdiv.study.own_glacier import key_of
 from gdiv.study.region.costs import Cost, estimate_member, estimate_stored
 from gdiv.study.region.groups import Group, group_glaciers
 from gdiv.study.runner.plan import DIS_SECONDS, SCENE_BYTES, Plan, plan_run
+from gdiv.study.settings import PairingError
 from gdiv.study.stack_cost import estimate_seconds
 from gdiv.study.stored.outputs import CHECKSUMS
 from gdiv.study.study import Study

@@ -13,7 +13,7 @@ from gdiv.base.errors import StudyError, require_installed
 from gdiv.base.files import locked
 from gdiv.base.installation import shipped_path
 from gdiv.base.parallel import count_cores
-from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
+from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
 from gdiv.flow.plugins import source_hash
 from gdiv.flow.registry import get_matcher, is_installed
 from gdiv.study.opening import open_study, resolve_matchers, resolve_study
@@ -27,6 +27,7 @@ from gdiv.study.runner.plan import (
     training_device,
 )
 from gdiv.study.runner.side_by_side import AT_ONCE, has_room, running_ahead
+from gdiv.study.settings import NAMES
 from gdiv.study.stored.cluster import environment, use_cluster
 from gdiv.study.stored.replaced import Replaced, repair_record
 from gdiv.study.stored.run_record import choose_storage, dataset_folder, read_run
@@ -78,7 +79,7 @@ def run_study(
     only : str, optional
         Numbers of notebooks to run, separated by commas, even if their inputs have not changed.
     parameters : dict, optional
-        Parameters of single notebooks, such as ``{"packed": True}``.
+        Parameters of single notebooks, such as ``{"filter": "none"}``.
     matchers : str or sequence of str, optional
         Names of matchers, or one comma-separated string; those of the profile if empty.
     cluster : str, optional
@@ -137,6 +138,7 @@ def run_study(
             raise StudyError(
                 f"parameter matcher={checked['matcher']}: this study compares {', '.join(compared)}"
             )
+        varied = study.with_settings(**{name: checked[name] for name in NAMES if name in checked})
         if compared != study.profile.matchers:
             checked[MATCHERS] = ",".join(compared)
         if notebooks(JUDGING)[0] in chosen:
@@ -167,7 +169,7 @@ def run_study(
             repair_record(replaced)
             choose_storage(folder, store)
             if notebooks(TRAINING)[0] in chosen:
-                _plan_training(prepared(notebooks(TRAINING)[0]), forced=bool(only))
+                _plan_training(prepared(notebooks(TRAINING)[0]), varied.profile, bool(only))
             if only:
                 skipped = [path for path in notebooks() if path < chosen[-1] and path not in chosen]
                 _warn_of_stale(map(prepared, skipped))
@@ -199,9 +201,8 @@ def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, seri
                 print(_describe_space(study, matchers))
 
 
-def _plan_training(notebook: Notebook, forced: bool) -> None:
+def _plan_training(notebook: Notebook, profile: Profile, forced: bool) -> None:
     """Announce a long training that has yet to run, or refuse it before any other work."""
-    profile = notebook.study.profile
     seconds = estimate_training(profile)
     if seconds <= MAX_CPU_SECONDS:
         return

@@ -107,6 +107,7 @@ RESULTS = (
     Result("reliability", "table", "06", ("matcher", "speed", "stated", "found")),
     Result("blocks", "table", "06", ("side", "blocks", "ratio")),
     Result("series-*", "dataset", "06", ("vx", "vy", "error", "closure")),
+    Result("steps", "table", "08", ("variant",)),
     Result("fewer-pairs", "table", "08", ("pairs", "mosaic", "rmse")),
     Result("choices", "table", "08", ("variant", *_CHECKS)),
     Result("stack", "dataset", "11", (*_MOSAIC, "flags", "annual_vx", "annual_vy")),

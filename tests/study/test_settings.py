@@ -1,0 +1,104 @@
+"""Results record the settings of the paper's method, and later steps follow them."""
+
+import json
+
+import numpy as np
+import pandas as pd
+import pytest
+import xarray as xr
+
+from gdiv import open_study
+from gdiv.base.errors import StudyError
+from gdiv.command import main
+from gdiv.flow.training.recipe import new_network
+from gdiv.study.settings import PairingError
+from gdiv.study.stored.results import find_result
+from gdiv.velocity.displacement import STATED_CHAIN
+
+
+@pytest.fixture
+def study(tmp_path):
+    return open_study("mer-de-glace", "demo", workspace=tmp_path)
+
+
+def table(name):
+    return pd.DataFrame({column: [0] for column in find_result(name).content})
+
+
+def labels():
+    names = find_result("paper-labels").content
+    images = {name: (("y", "x"), np.zeros((2, 2))) for name in names}
+    return xr.Dataset(images, {"y": [15.0, 5.0], "x": [5.0, 15.0]})
+
+
+def test_text_is_converted_and_empty_text_keeps_the_profile(study):
+    varied = study.with_settings(registration="true", steps="20", filter="", labels="robust")
+    chain = varied.profile.chain
+    assert (chain.registration, chain.filter, chain.labels) == (True, "sobel", "robust")
+    assert varied.profile.train_steps == 20 and chain.network == "narrow"
+    assert study.profile.chain.labels == "paper"
+
+
+@pytest.mark.parametrize(
+    ("change", "cure"),
+    [({"filter": "canny"}, "'none'"), ({"steps": "-1"}, "greater"), ({"colour": "red"}, "mask")],
+)
+def test_a_wrong_setting_names_the_right_ones(study, change, cure):
+    with pytest.raises(StudyError, match=cure):
+        study.with_settings(**change)
+
+
+def test_the_pairing_reaches_the_glacier(study, tmp_path):
+    study.with_settings(pairing="paper").save("scenes", table("scenes"))
+    assert study.with_settings("scenes").glacier.pairing.rule == "paper"
+    paper = open_study("mer-de-glace", "paper", "twin", tmp_path / "paper")
+    assert paper.with_settings(pairing="glacier").glacier.pairing == study.glacier.pairing
+    with pytest.raises(PairingError):
+        open_study("perito-moreno", "full", workspace=tmp_path).with_settings(pairing="paper")
+
+
+def test_a_later_step_follows_the_labels(study):
+    study.with_settings(registration=True).save("pairs", table("pairs"))
+    study.with_settings("pairs", filter="none").save("paper-labels", labels())
+    chain = study.with_settings("paper-labels", split="date").profile.chain
+    assert (chain.registration, chain.filter, chain.split) == (True, "none", "date")
+
+
+def test_labels_of_a_copied_chain_record_that_chain(study):
+    own = study.profile.chain.model_copy(update={"filter": "none"})
+    stated = labels().assign_attrs({STATED_CHAIN: own.model_dump_json()})
+    study.with_settings().save("paper-labels", stated)
+    assert study.with_settings("paper-labels").profile.chain.filter == "none"
+
+
+def test_new_labels_under_old_weights_name_the_notebook_to_repeat(study):
+    study.save("paper-labels", labels())
+    study.save("weights", new_network("narrow", 0))
+    assert study.with_settings("weights").profile == study.profile  # as earlier releases stored it
+    study.with_settings(filter="none").save("paper-labels", labels())
+    with pytest.raises(StudyError, match=r"filter=none.*notebook 04"):
+        study.with_settings("weights")
+    study.save("paper-labels", labels())  # by a program that knows no settings
+    assert study.with_settings("weights").profile.chain.filter == "sobel"
+
+
+def test_a_damaged_record_is_not_taken_for_the_profile(study):
+    study.with_settings(filter="none").save("paper-labels", labels())
+    (study.folder / "data" / "paper-labels-settings.json").write_text("{")
+    with pytest.raises(StudyError, match="--only 03"):
+        study.with_settings("paper-labels")
+
+
+@pytest.mark.parametrize(("given", "cure"), [("labels=lk", "robust"), ("steps=999999", "-on-cpu")])
+def test_the_command_checks_settings_before_any_work(tmp_path, capsys, monkeypatch, given, cure):
+    monkeypatch.setenv("GDIV_DEVICE", "cpu")
+    assert main(["run", "mer-de-glace", "--workspace", str(tmp_path), "-p", given]) != 0
+    assert cure in capsys.readouterr().err
+    assert not list(tmp_path.glob("notebooks/*.ipynb"))
+
+
+def test_a_run_records_the_settings_of_each_stage(smoke):
+    recorded = json.loads((smoke / "data" / "displacement-paper-raft-settings.json").read_text())
+    assert recorded.items() >= {"pairing": "glacier", "filter": "sobel", "steps": 8}.items()
+    stored = open_study("mer-de-glace", "smoke", workspace=smoke).open("paper-labels")
+    assert json.loads(stored.attrs[STATED_CHAIN])["labels"] == "paper"
