@@ -1,7 +1,8 @@
-"""Measure the true size of pixels that were repeated to fit a finer grid.
+"""Measure the true size of pixels that were repeated or interpolated to fit a finer grid.
 
 Earth Engine and GDAL resample by the nearest neighbour by default. The edges of the large pixels
-then lie at the same places in every scene, so they match best at zero motion.
+then lie at the same places in every scene, so they match best at zero motion. So do the kinks of a
+linear interpolation. Cubic interpolation leaves little of either, and is not measured.
 """
 
 import numpy as np
@@ -16,6 +17,11 @@ LARGEST = 6
 #: Side of the window that is measured, pixels, and the least number of edges in it.
 SIDE = 128
 MIN_EDGES = 200
+#: Rows in which kinks are added; a grid that is turned by a few degrees moves them by a pixel.
+STRIP = 16
+#: Part of the curvature that must recur with one period. Linear interpolation by three or more has
+#: over 0.6; regular crevasses have at most a third, and only across themselves.
+PERIODIC = 0.5
 
 
 def measure_enlargement(image: Image) -> float:
@@ -26,7 +32,9 @@ def measure_enlargement(image: Image) -> float:
     """
     window = _with_most_data(image)
     factor = min(_along_rows(window), _along_rows(window.T))
-    return factor if factor >= ENLARGED else 1.0
+    if factor >= ENLARGED:
+        return factor
+    return min(_period_of_kinks(window), _period_of_kinks(window.T))
 
 
 def _with_most_data(image: Image) -> Image:
@@ -47,6 +55,26 @@ def _along_rows(image: Image) -> float:
         return 1.0
     beside = ndimage.uniform_filter1d(below, 2 * LARGEST)
     return float(below[above].sum() / beside[above].sum())
+
+
+def _period_of_kinks(image: Image) -> float:
+    """Distance at which the curvature along the rows recurs; 1 if it does not."""
+    with np.errstate(invalid="ignore"):
+        curvature = np.nan_to_num(np.abs(np.diff(image.astype(np.float32), 2)), posinf=0)
+    curvature = curvature[: len(curvature) // STRIP * STRIP]
+    if np.count_nonzero(curvature) < MIN_EDGES or curvature.any(0).sum() < STRIP:
+        return 1.0
+    # A single strong edge would have every period.
+    curvature = np.minimum(curvature, np.quantile(curvature[curvature > 0], 0.75))
+    strips = curvature.reshape(-1, STRIP, curvature.shape[1]).sum(1)
+    amplitudes = np.abs(np.fft.rfft(strips, 8 * SIDE)).sum(0)
+    frequencies = np.fft.rfftfreq(8 * SIDE)
+    shares = amplitudes / amplitudes[0] * (frequencies > 1 / (LARGEST + 0.5))
+    if shares.max() < PERIODIC:
+        return 1.0
+    is_peak = shares == ndimage.maximum_filter1d(shares, 9)
+    first = np.argmax(is_peak & (shares >= 0.8 * shares.max()))  # the others are overtones
+    return round(1 / float(frequencies[first]), 1)
 
 
 def whole_factor(enlargement: float) -> int:
