@@ -110,8 +110,9 @@ class CachedAsset:
             if 0 <= y - top < BATCH and 0 <= x - left < BATCH
         ]
         squares = [each for each in near if each == square or not self.path(each).exists()]
+        grids = [self.lattice.grid_of(each) for each in squares]
         try:
-            parts = retry(partial(self._download, squares))
+            parts = retry(partial(read_asset, self.item, self.source, self.role, grids))
         except MemoryError:
             raise
         except Exception as error:  # any reader may fail
@@ -120,16 +121,6 @@ class CachedAsset:
         for each, numbers in zip(squares, parts, strict=True):
             write_arrays(self.path(each), self._pack(numbers), compress=False)
         return parts[squares.index(square)]
-
-    def _download(self, squares: list[Square]) -> list[Image]:
-        """Read squares. Classes take few bytes, so one window around them saves requests."""
-        read = partial(read_asset, self.item, self.source, self.role)
-        if self.role != "mask":
-            return read([self.lattice.grid_of(each) for each in squares])
-        first = np.min(squares, 0)
-        places = squares - first
-        (whole,) = read([self.lattice.grid_of(tuple(first), tuple(places.max(0) + 1))])
-        return [whole[y : y + CHUNK, x : x + CHUNK].copy() for y, x in CHUNK * places]
 
     def _pack(self, numbers: Image) -> dict[str, Any]:
         """Compress a square; whole numbers take two bytes, with zero for NaN."""

@@ -62,8 +62,7 @@ class Lattice:
         )
         return rows, columns
 
-    def grid_of(self, square: Square, count: tuple[int, int] = (1, 1)) -> GeoBox:
-        """Make the grid of whole squares, from one down and to the right."""
+    def grid_of(self, square: Square) -> GeoBox:
+        """Make the grid of a whole square."""
         top, left = np.multiply(square, CHUNK) - self.lead
-        shape = count[0] * CHUNK, count[1] * CHUNK
-        return GeoBox(shape, self.grid.translate_pix(left, top).affine, self.grid.crs)
+        return GeoBox((CHUNK, CHUNK), self.grid.translate_pix(left, top).affine, self.grid.crs)

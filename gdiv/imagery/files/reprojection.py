@@ -357,6 +357,9 @@ def read_aligned(
         # Files do not always state the value of pixels without data; in masks, zero may be a class.
         voids = (0, fill, np.inf, -np.inf, *FILL_VALUES) if np.isnan(nodata) else (nodata,)
         layer = file_layer(opened, band, file, voids)
+        if len(grids) > 1 and not np.isnan(nodata):
+            # Classes take few bytes. In one read, GDAL requests a row of their blocks at once.
+            _cache_blocks(opened, band, [cover(layer.grid, grid) for grid in grids])
         is_plain = opened.driver != "netCDF" and fill in (0, opened.nodata)
 
         def read(grid: GeoBox) -> npt.NDArray[np.float32]:
@@ -370,6 +373,13 @@ def read_aligned(
     if np.isnan(nodata):
         return parts
     return [np.where(np.isnan(each), np.float32(nodata), each) for each in parts]
+
+
+def _cache_blocks(file: DatasetReader, band: int, windows: list[Window]) -> None:
+    ends = np.array([[(part.start, part.stop) for part in window] for window in windows])
+    first, last = ends[..., 0].min(0), ends[..., 1].max(0)
+    if 0 < np.prod(last - first) <= MAX_WINDOW:
+        file.read(band, window=tuple(zip(first.tolist(), last.tolist(), strict=True)))
 
 
 def locate_pixels(item: dict[str, Any], asset: str) -> tuple[CRS | None, Affine | None]:
