@@ -88,6 +88,12 @@ class Scenes:
     def _total(self) -> Image:
         return np.sum(list(self._sums.values()), 0)
 
+    def give_up(self) -> Image:
+        """Hand over the memory of the images. Any later use of these scenes is an error."""
+        images = self.images
+        vars(self).clear()
+        return images
+
     def averaging(self, kept: Mask) -> "Scenes":
         """Leave all other scenes out of the means, without a copy of any image."""
         scenes = replace(self)

@@ -278,7 +278,8 @@ def take_step(
 ) -> tuple[Solution, float]:
     """Take one Gauss-Newton step of the velocity, and perhaps of registration and speed factor.
 
-    Also return the mean length of the step on the ice, pixels.
+    Also return the mean length of the step on the ice, pixels. A step that `registers` uses up the
+    registered scenes of the given state.
     """
     evidence = _gather(state, pairs, registers, varies)
     has_ground = bool(state.still_ground.any())
@@ -307,7 +308,9 @@ def _improve_registration(state: Solution, evidence: Evidence, system: System) -
     if not state.stack.settings.view_maps:
         maps[:] = np.median(maps, (1, 2), keepdims=True)
     state = _remove_drift(replace(state, registration=Registration(shifts, maps)), evidence, system)
-    return replace(state, registered=state.registration.apply(state.stack.scenes))
+    # The callers of the solver would otherwise keep two earlier copies of all scenes alive.
+    memory = state.registered.give_up()
+    return replace(state, registered=state.registration.apply(state.stack.scenes, memory))
 
 
 def _improve_velocity(state: Solution, system: System) -> Solution:

@@ -66,12 +66,12 @@ class Registration:
     shifts: Series  # (scenes, 2)
     maps: Image  # (orbits, rows, columns, 2) of patches; that of the first orbit is zero
 
-    def apply(self, scenes: Scenes) -> Scenes:
+    def apply(self, scenes: Scenes, out: Image | None = None) -> Scenes:
         """Resample the scenes, so that a point that stays has one position in all."""
         everywhere = np.ones(self.maps.shape[1:3], bool)
         grid = tuple(-(-side // CELL) for side in scenes.ice.shape)
         fields = [spread(each, everywhere, PATCH // CELL, grid) for each in self.maps]
-        images = np.empty_like(scenes.images)
+        images = np.empty_like(scenes.images) if out is None else out
 
         def resample(scene: int) -> None:
             field, shift = fields[scenes.orbits[scene]], self.shifts[scene].astype(np.float32)
