@@ -6,6 +6,7 @@ import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from threading import Lock
 from typing import Any
 
 import numpy as np
@@ -17,6 +18,8 @@ from gdiv.imagery.files.locations import cache_folder
 #: Errors of a file that is missing or damaged; each of its members has a checksum.
 DAMAGE = (OSError, EOFError, ValueError, KeyError, zipfile.BadZipFile, zlib.error)
 ADVICE = "free some space, or set XDG_CACHE_HOME to a folder on another disk; the command resumes"
+#: NumPy parses the header of an array as Python, which version 3.11 cannot do in two threads.
+_PARSING = Lock()
 
 
 class CacheError(FixableError):
@@ -48,7 +51,7 @@ def require_room(size: float) -> None:
 def read_array(path: Path, name: str) -> Any:
     """Read one array of `write_arrays`; None if the file is missing or damaged."""
     try:
-        with path.open("rb") as file, np.load(file) as members:
+        with path.open("rb") as file, np.load(file) as members, _PARSING:
             return members[name]
     except DAMAGE:
         return None
