@@ -8,9 +8,10 @@ import xarray as xr
 from gdiv.command import main
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.study.opening import open_study
-from gdiv.study.region import from_pairs, glacier
+from gdiv.study.region import from_pairs, glacier, together
 from gdiv.study.region.glacier import compute_glacier
 from gdiv.study.region.ledger import Ledger
+from gdiv.velocity.stack import blocks
 
 pytestmark = pytest.mark.run
 
@@ -37,8 +38,16 @@ def test_a_glacier_gets_products_and_a_summary(finished, twin):
     assert {"vx", "vy", "v_error", "flags"} <= set(product.data_vars)
 
 
-def test_a_glacier_can_be_solved_as_a_stack(finished, tmp_path):
+def test_a_glacier_is_solved_as_a_stack_only_once(finished, tmp_path, monkeypatch):
     folder, source, pairs = finished
+
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr(together, "with_background", interrupt)  # before any result is saved
+        compute_glacier("mer-de-glace", "smoke", source, "stack", tmp_path)
+    monkeypatch.setattr(blocks, "solve_block", lambda *_: pytest.fail("solved twice"))
     summary = compute_glacier("mer-de-glace", "smoke", source, "stack", tmp_path)
     assert summary["scenes"] > pairs["scenes"] and summary["covered"] >= pairs["covered"]
     assert summary["speed"] == pytest.approx(pairs["speed"], rel=0.2)
