@@ -49,7 +49,7 @@ def test_a_readers_own_stack_becomes_the_cube(twin, twin_cube):
     stack = own_stack(twin)
     xr.testing.assert_identical(cube.load_cube(*arguments, stack).load(), twin_cube)
     brighter = cube.load_cube(*arguments, stack + 1000).reflectance - twin_cube.reflectance
-    assert float(brighter.median()) == pytest.approx(0.1, abs=1e-4)
+    assert np.nanmedian(brighter.values) == pytest.approx(0.1, abs=1e-4)
 
 
 def test_a_stack_on_other_pixels_is_refused(twin):

@@ -178,13 +178,14 @@ class StoredStudy:
         record = read_record(self.folder / name)
         if not record and (self.folder / name).exists():
             raise StudyError(f"{name} is damaged; {self._how_to_repair(result)}")
-        return settings.read_settings(self.profile, result) | record
+        usual = settings.read_settings(self.profile, result)
+        return {key: record.get(key, value) for key, value in usual.items()}
 
     def _record_settings(self, result: str, value: Any) -> None:
         name = settings.record_name(result)
         if result in settings.STAGES and (self._is_varied or (self.folder / name).exists()):
             profile = settings.profile_of(value, self.profile)
-            write_json(self.folder / name, settings.read_settings(profile, result))
+            write_json(self.folder / name, settings.read_settings(profile, result) | self.marks)
             self._note_written(name)
 
     def path(self, name: str) -> Location:
