@@ -16,6 +16,8 @@ from gdiv.base.errors import FixableError
 FORMAT = 3
 #: Name of the attribute, tag or key that records the format.
 FORMAT_KEY = "gdiv_format"
+#: Attribute with the settings of the paper's method that made a displacement, as JSON.
+STATED_CHAIN = "chain"
 
 
 class FormatError(FixableError, ValueError):

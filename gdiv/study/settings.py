@@ -11,9 +11,9 @@ from typing import Any, TypeAlias
 from pydantic import ValidationError
 
 from gdiv.base.errors import StudyError
+from gdiv.base.formats import STATED_CHAIN
 from gdiv.catalog import CatalogError, Chain, Glacier, Pairing, Profile, load_catalog
 from gdiv.study.stored.results import find_result
-from gdiv.velocity.displacement import STATED_CHAIN
 
 Settings: TypeAlias = dict[str, Any]
 #: The results that record their settings, in order, and the settings that each adds.

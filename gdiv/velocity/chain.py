@@ -13,12 +13,12 @@ import numpy.typing as npt
 import pandas as pd
 import xarray as xr
 
-from gdiv.base.formats import with_scene_ids
+from gdiv.base.formats import STATED_CHAIN, with_scene_ids
 from gdiv.catalog import Chain, Profile
 from gdiv.flow.horn_schunck.settings import DEFAULT, QUADRATIC
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.images.contrast import sobel_gradient
-from gdiv.velocity.displacement import STATED_CHAIN, match_pairs
+from gdiv.velocity.displacement import match_pairs
 from gdiv.velocity.filters import is_reliable
 from gdiv.velocity.mosaic import combine_displacements
 from gdiv.velocity.stack.composites.as_scenes import composite_cube, composite_pairs

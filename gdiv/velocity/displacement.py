@@ -35,8 +35,6 @@ from gdiv.velocity.filters import (
 )
 
 _AnyMatch = TypeVar("_AnyMatch", Match, RatedMatch)
-#: Attribute with the settings of the paper's method that made a displacement, as JSON.
-STATED_CHAIN = "chain"
 #: Units and names of the variables.
 ATTRIBUTES = {
     "u": {"units": "pixel", "long_name": "displacement along columns"},

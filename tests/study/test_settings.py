@@ -9,11 +9,11 @@ import xarray as xr
 
 from gdiv import open_study
 from gdiv.base.errors import StudyError
+from gdiv.base.formats import STATED_CHAIN
 from gdiv.command import main
 from gdiv.flow.training.recipe import new_network
 from gdiv.study.settings import PairingError
 from gdiv.study.stored.results import find_result
-from gdiv.velocity.displacement import STATED_CHAIN
 
 
 @pytest.fixture

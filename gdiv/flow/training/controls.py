@@ -25,8 +25,18 @@ def share_of_motion(flows: Sequence[Flow], samples: Sequence[Sample]) -> float:
 def run_controls(network: Network, samples: Sequence[Sample]) -> dict[str, float]:
     """Find the share of the motion in the samples as they are, and in changed ones.
 
-    A network that measures has 0 for ``identical``, minus its ``share`` for ``reversed``, and 1 for
-    ``shifted``, the part of a further shift that it finds.
+    Parameters
+    ----------
+    network : Raft
+        The trained network, on the CPU.
+    samples : sequence of tuple
+        Tiles of one size: two images ``(2, H, W)`` and their label ``(2, H, W)``.
+
+    Returns
+    -------
+    dict
+        A network that measures has 0 for ``identical``, minus its ``share`` for ``reversed``, and 1
+        for ``shifted``, the part of a further shift that it finds.
     """
     first, second = np.split(np.array([pair for pair, _ in samples]), 2, axis=1)
     labels = [label for _, label in samples]
