@@ -272,6 +272,7 @@ MODULES = {
 
 #: Old names by the module or class that had them. A string is the same thing under another name.
 NAMES: dict[str, dict[str, str | Adapted]] = {
+    "gdiv.study.opening": {"PairingError": "gdiv.study.settings.PairingError"},
     "gdiv": {
         "code_hash": "gdiv.base.installation.code_hash",
         "interactive_map": "gdiv.figures.interactive.interactive_map",
