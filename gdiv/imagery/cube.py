@@ -90,7 +90,7 @@ def load_cube(
         Grid of the study.
     stack : xarray.DataArray, optional
         One band on that grid, from stackstac with the items and options of `prepare_stackstac`.
-        Scenes that it cannot read, or that need other options than the first, are loaded anew.
+        Scenes that it cannot read, or that need other options than the first, are loaded again.
 
     Returns
     -------

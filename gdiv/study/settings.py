@@ -74,8 +74,8 @@ def change_settings(profile: Profile, changes: Mapping[str, Any]) -> Profile:
         try:
             profile = Profile.model_validate(entry)
         except ValidationError as error:
-            cure = error.errors()[0]["msg"].removeprefix("Input ").removeprefix("Value error, ")
-            raise StudyError(f"parameter {name}={value}: {cure}") from None
+            remedy = error.errors()[0]["msg"].removeprefix("Input ").removeprefix("Value error, ")
+            raise StudyError(f"parameter {name}={value}: {remedy}") from None
     return profile
 
 

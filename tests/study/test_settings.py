@@ -40,11 +40,11 @@ def test_text_is_converted_and_empty_text_keeps_the_profile(study):
 
 
 @pytest.mark.parametrize(
-    ("change", "cure"),
+    ("change", "remedy"),
     [({"filter": "canny"}, "'none'"), ({"steps": "-1"}, "greater"), ({"colour": "red"}, "mask")],
 )
-def test_a_wrong_setting_names_the_right_ones(study, change, cure):
-    with pytest.raises(StudyError, match=cure):
+def test_a_wrong_setting_names_the_right_ones(study, change, remedy):
+    with pytest.raises(StudyError, match=remedy):
         study.with_settings(**change)
 
 
@@ -89,11 +89,13 @@ def test_a_damaged_record_is_not_taken_for_the_profile(study):
         study.with_settings("paper-labels")
 
 
-@pytest.mark.parametrize(("given", "cure"), [("labels=lk", "robust"), ("steps=999999", "-on-cpu")])
-def test_the_command_checks_settings_before_any_work(tmp_path, capsys, monkeypatch, given, cure):
+@pytest.mark.parametrize(
+    ("given", "remedy"), [("labels=lk", "robust"), ("steps=999999", "-on-cpu")]
+)
+def test_the_command_checks_settings_before_any_work(tmp_path, capsys, monkeypatch, given, remedy):
     monkeypatch.setenv("GDIV_DEVICE", "cpu")
     assert main(["run", "mer-de-glace", "--workspace", str(tmp_path), "-p", given]) != 0
-    assert cure in capsys.readouterr().err
+    assert remedy in capsys.readouterr().err
     assert not list(tmp_path.glob("notebooks/*.ipynb"))
 
 
