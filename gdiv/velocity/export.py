@@ -2,6 +2,7 @@
 
 import errno
 import io
+import shutil
 import warnings
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
@@ -14,6 +15,8 @@ import numpy as np
 import pandas as pd
 import pyproj
 import pystac
+import rasterio
+import rasterio.shutil
 import rioxarray  # noqa: F401  (registers .rio)
 import shapely.geometry
 import xarray as xr
@@ -52,8 +55,13 @@ ITEM = "item.json"
 PRODUCT_FILES = (*(f"{layer}.tif" for layer in DEFAULT_LAYERS), STORE, ITEM)
 #: Files of which every Zarr store has one.
 STORE_FILES = (".zgroup", ZARR_ROOT)
-#: Side of a chunk of netCDF, pixels, and its compression; higher levels gain little.
+#: Side of a tile of a GeoTIFF and of a chunk of netCDF, pixels.
 TILE = 512
+#: Cache of GDAL, bytes; by default it takes a twentieth of the machine's memory.
+GDAL_CACHE = 64 * 2**20
+#: Empty tiles of a GeoTIFF are left out, and the file may exceed 4 GB.
+SPARSE = {"sparse_ok": True, "bigtiff": "if_safer"}
+#: Compression of netCDF; higher levels gain little.
 COMPRESSION = {"zlib": True, "complevel": 1, "shuffle": True, "contiguous": False}
 #: Maximum packed value.
 MAX_PACKED = 32000
@@ -66,13 +74,24 @@ SHA256_PREFIX = "1220"
 
 
 def write_product(
-    product: xr.Dataset, folder: Path, identifier: str, packed: bool = False
+    product: xr.Dataset,
+    folder: Path,
+    identifier: str,
+    packed: bool = False,
+    stored: Path | None = None,
 ) -> list[Path]:
-    """Write a product as GeoTIFFs, a Zarr store and a STAC item, and return their paths."""
+    """Write a product as GeoTIFFs, a Zarr store and a STAC item, and return their paths.
+
+    If the product is already `stored` as Zarr, that store is copied.
+    """
     upright = north_up(product)
     layers = write_geotiffs(upright, folder)
-    store = write_zarr(product, folder / STORE, packed)
-    return [store, *layers, write_stac_item(upright, layers, identifier, folder)]
+    if stored:
+        with replacing(folder / STORE) as partial:
+            shutil.copytree(stored, partial)
+    else:
+        write_zarr(product, folder / STORE, packed)
+    return [folder / STORE, *layers, write_stac_item(upright, layers, identifier, folder)]
 
 
 def north_up(product: xr.Dataset) -> xr.Dataset:
@@ -96,7 +115,7 @@ def write_geotiffs(
         raise ValueError(f"each variable becomes a file; pass a folder, not {folder.name}")
     folder.mkdir(parents=True, exist_ok=True)
     product = with_own_period(require_crs(product))
-    tags = tiff_tags(product)
+    tags = _tiff_tags(product)
     paths = []
     if names is None:
         is_year = "year" in product.coords and own_periods(product) is not None
@@ -109,21 +128,35 @@ def write_geotiffs(
             layer.encoding.pop(key, None)  # encoding of the store from which it was read
         if np.issubdtype(layer.dtype, np.floating):
             layer = layer.rio.write_nodata(np.nan)
-        # GDAL reports no error if a file cannot be written to its end, as on a full disk.
-        with MemoryFile(ext=".tif") as memory, replacing(path) as partial:
-            layer.rio.to_raster(
-                memory.name,
-                driver="COG",
-                tags=tags,
-                compress="deflate",
-                overview_resampling="nearest",
-            )
-            partial.write_bytes(memory.getbuffer())
+        _write_geotiff(layer, tags, path)
         paths.append(path)
     return paths
 
 
-def tiff_tags(product: xr.Dataset) -> dict[str, Any]:
+def _write_geotiff(layer: xr.DataArray, tags: dict[str, Any], path: Path) -> None:
+    """Write tile by tile, so that a large map on disk takes only the memory of its ice.
+
+    GDAL makes a cloud-optimised file only as a copy of another. Both are made in memory, because
+    GDAL reports no error if a file cannot be written to its end, as on a full disk.
+    """
+    tiles = {"tiled": True, "blockxsize": TILE, "blockysize": TILE, "interleave": "band"}
+    with rasterio.Env(GDAL_CACHEMAX=GDAL_CACHE), MemoryFile() as plain, MemoryFile() as final:
+        layer.rio.to_raster(
+            plain.name,
+            driver="GTiff",
+            tags=tags,
+            windowed=layer.chunks is None,  # each window would compute its chunks again
+            compress="none" if layer.dtype.kind == "f" else "zstd",  # flags have no empty tiles
+            **tiles,
+            **SPARSE,
+        )
+        options = {"compress": "deflate", "overview_resampling": "nearest", **SPARSE}
+        rasterio.shutil.copy(plain.name, final.name, driver="COG", **options)
+        with replacing(path) as partial:
+            partial.write_bytes(final.getbuffer())
+
+
+def _tiff_tags(product: xr.Dataset) -> dict[str, Any]:
     """Make the tags that all GeoTIFFs of a product have."""
     return {
         TIFF_TAGS.get(key, key.upper()): product.attrs[key]

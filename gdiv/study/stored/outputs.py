@@ -125,17 +125,13 @@ def save_product(
     folder.mkdir(exist_ok=True)
     token = tokenize(velocity, json.dumps(content, sort_keys=True))
     if stored:
-        from gdiv.velocity.stack.large import files  # loads Numba
-
         token = tokenize(token, measure_size(stored.path))
     of_stack = [YEARS, *COMPANIONS] if is_stack(velocity) else []
     with recording_outputs(
         replaced, [*PRODUCT_FILES, *further, *of_stack], token, **_marks(velocity)
     ):
-        if stored:
-            paths = files.write_stored_product(stored, folder, identifier)
-        else:
-            paths = write_product(velocity, folder, identifier)
+        whole, store = (stored.dataset, stored.path) if stored else (velocity, None)
+        paths = write_product(whole, folder, identifier, stored=store)
         for name, write in further.items():
             with replacing(folder / name) as unfinished:
                 write(unfinished)
@@ -143,7 +139,7 @@ def save_product(
             from gdiv.figures.report.companions import write_companions  # loads Matplotlib
 
             if stored:
-                files.write_stored_years(stored, folder / YEARS)
+                stored.write_changed(years_as_cube, folder / YEARS)
             else:
                 write_zarr(years_as_cube(velocity), folder / YEARS)
             write_companions(velocity, context or Context(), folder)

@@ -15,6 +15,7 @@ import numpy as np
 import xarray as xr
 import zarr
 
+from gdiv.base.files import replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.images.arrays import Mask, Series
 from gdiv.velocity.flags import FLAGS
@@ -132,6 +133,12 @@ class StoredMap:
             changed = change(tile.compute())
             for name in list_maps(changed):
                 group[name][..., *window] = changed[name].values
+
+    def write_changed(self, change: Callable[[xr.Dataset], xr.Dataset], path: Path) -> None:
+        """Write a function of each occupied tile as a new store, completely or not at all."""
+        tiles = ((window, change(tile)) for window, tile in self.tiles())
+        with replacing(path) as partial:
+            write_tiles(tiles, self.dataset.y.values, self.dataset.x.values, partial)
 
     def update(self, described: xr.Dataset) -> None:
         """Store the attributes of a dataset, and its variables without pixels."""
