@@ -7,13 +7,15 @@ distance, so a deeper halo brings the result closer to that of the whole image. 
 time.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import product
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from gdiv.images.arrays import Image, Layers
+
+Mapper = Callable[[Callable[[Any], Any], Sequence[Any]], Iterable[Any]]
 
 
 class BlockWindow(NamedTuple):
@@ -51,6 +53,29 @@ def block_spans(side: int, block: int) -> list[tuple[int, int]]:
     return list(zip(starts, stops, strict=True))
 
 
+def join_blocks(
+    solve: Callable[[tuple[slice, ...]], Sequence[Image] | Layers],
+    shape: tuple[int, ...],
+    block: int | tuple[int, int],
+    halo: int,
+    apply: Mapper = map,
+) -> Layers:
+    """Solve each block with its halo, and join the layers without it as float32 ``(C, H, W)``.
+
+    `solve` takes the rows and columns. `apply` may be a `map` that uses threads or shows progress.
+    """
+    windows = list(block_windows(shape, block, halo))
+    whole: Layers | None = None
+    solved = apply(solve, [window.outer for window in windows])
+    for window, layers in zip(windows, solved, strict=True):
+        if whole is None:
+            whole = np.empty((len(layers), *shape), np.float32)
+        for joined, layer in zip(whole, layers, strict=True):
+            joined[window.inner] = layer[window.kept]
+    assert whole is not None, "an image has at least one block"
+    return whole
+
+
 def predict_in_blocks(
     predict: Callable[[Image, Image], Layers],
     reference: Image,
@@ -64,13 +89,8 @@ def predict_in_blocks(
     RAFT takes the floor of the local contrast and the mean of the features from each block, which
     changes the flow of the ``gdiv`` preset by hundredths of a pixel.
     """
-    shape = reference.shape[-2:]
-    whole: Layers | None = None
-    for inner, outer, kept in block_windows(shape, block, halo):
-        rows, columns = outer
-        prediction = predict(reference[..., rows, columns], secondary[..., rows, columns])
-        if whole is None:
-            whole = np.empty((len(prediction), *shape), np.float32)
-        whole[:, *inner] = prediction[:, *kept]
-    assert whole is not None, "an image has at least one block"
-    return whole
+
+    def solve(window: tuple[slice, ...]) -> Layers:
+        return predict(reference[..., *window], secondary[..., *window])
+
+    return join_blocks(solve, reference.shape[-2:], block, halo)

@@ -8,6 +8,7 @@ and spread of stable ground are estimated first, in windows distributed over it.
 import json
 import zlib
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -18,10 +19,11 @@ import pandas as pd
 import xarray as xr
 from dask.delayed import delayed
 from tqdm import tqdm
+from tqdm.contrib import tmap
 
 from gdiv.base.formats import with_scene_ids
 from gdiv.base.parallel import load_in_task
-from gdiv.flow.blocks import BlockWindow, block_windows
+from gdiv.flow.blocks import BlockWindow, block_windows, join_blocks
 from gdiv.flow.matching import Match, RatedMatch, check_options, rate_match
 from gdiv.flow.plugins import source_hash
 from gdiv.flow.registry import get_matcher
@@ -343,14 +345,16 @@ def match_in_blocks(
     match: Callable[..., _AnyMatch], reference: Image, secondary: Image
 ) -> _AnyMatch:
     """Match two large images that are in memory; `match` is as for `match_large_pair`."""
-    fields = np.empty((len(RatedMatch._fields), *reference.shape), np.float32)
-    windows = list(block_windows(reference.shape, BLOCK, HALO))
-    window: BlockWindow
-    for window in tqdm(windows, "matching", unit="block"):
-        found = match(reference[window.outer], secondary[window.outer], window.outer)
-        for field, part in zip(fields, found, strict=False):
-            field[window.inner] = part[window.kept]
-    return type(found)(*fields[: len(found)])
+    kinds: set[type[_AnyMatch]] = set()
+
+    def solve(window: tuple[slice, ...]) -> _AnyMatch:
+        found = match(reference[window], secondary[window], window)
+        kinds.add(type(found))
+        return found
+
+    with_progress = partial(tmap, desc="matching", unit="block", tqdm_class=tqdm)
+    fields = join_blocks(solve, reference.shape, BLOCK, HALO, with_progress)
+    return kinds.pop()(*fields)
 
 
 def match_large_pair(

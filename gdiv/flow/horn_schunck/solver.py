@@ -70,7 +70,7 @@ import numpy as np
 from numpy.ma import MaskedArray
 
 from gdiv.base.conventions import MAX_BRIGHTNESS
-from gdiv.flow.blocks import BlockWindow, block_spans, block_windows
+from gdiv.flow.blocks import block_spans, join_blocks
 from gdiv.flow.horn_schunck.pyramid import Level, compare_level, double, prepare_levels
 from gdiv.flow.horn_schunck.quadratic import Workspace
 from gdiv.flow.horn_schunck.robust import RobustWorkspace
@@ -222,22 +222,13 @@ def solve_in_blocks(
     settings = _settings_for_blocks(settings, shape, block, halo)
     row_spans = block_spans(shape[0], block)
     grain = [_measure_grain(image, row_spans) for image in (reference, secondary)]
-    u = np.empty(shape, np.float32)
-    v = np.empty(shape, np.float32)
 
-    def solve_block(window: BlockWindow) -> None:
-        block_u, block_v = solve_horn_schunck(
-            reference[window.outer],
-            secondary[window.outer],
-            settings,
-            None if mask is None else mask[window.outer],
-            grain,
-        )
-        u[window.inner] = block_u[window.kept]
-        v[window.inner] = block_v[window.kept]
+    def solve(window: tuple[slice, ...]) -> tuple[Component, Component]:
+        own = None if mask is None else mask[window]
+        return solve_horn_schunck(reference[window], secondary[window], settings, own, grain)
 
     with ThreadPoolExecutor(workers) as pool:
-        list(pool.map(solve_block, block_windows(shape, block, halo)))
+        u, v = join_blocks(solve, shape, block, halo, pool.map)
     return u, v
 
 

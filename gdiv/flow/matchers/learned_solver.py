@@ -1,13 +1,12 @@
 """A search, and least squares whose weights small networks predict (`gdiv.flow.learned.solver`)."""
 
+from functools import partial
 from pathlib import Path
 
-import numpy as np
-
-from gdiv.base.parallel import map_on_idle_cores
-from gdiv.flow.blocks import BlockWindow, block_windows
+from gdiv.base.parallel import MAX_THREADS, in_parallel
+from gdiv.flow.blocks import join_blocks
 from gdiv.flow.learned.solver import SHIPPED, open_networks, predict
-from gdiv.images.arrays import Component, Image
+from gdiv.images.arrays import Component, Image, Layers
 
 #: Rows and columns of a block, and its halo, which covers the reach; pixels.
 BLOCK = (512, 1024)
@@ -33,15 +32,12 @@ class LearnedSolverMatcher:
         `weights` is a folder that ``python -m training.solver`` has written.
         """
         steps = open_networks(Path(weights))
-        found = np.empty((4, *reference.shape), np.float32)
 
-        def match_block(window: BlockWindow) -> None:
-            layers = predict(steps, reference[window.outer], secondary[window.outer])
-            for whole, layer in zip(found, layers, strict=True):
-                whole[window.inner] = layer[window.kept]
+        def solve(window: tuple[slice, ...]) -> Layers:
+            return predict(steps, reference[window], secondary[window])
 
-        map_on_idle_cores(match_block, list(block_windows(reference.shape, BLOCK, HALO)))
-        u, v, sigma_u, sigma_v = found
+        in_threads = partial(in_parallel, max_threads=MAX_THREADS)
+        u, v, sigma_u, sigma_v = join_blocks(solve, reference.shape, BLOCK, HALO, in_threads)
         return u, v, sigma_u, sigma_v
 
 
