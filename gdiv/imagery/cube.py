@@ -89,7 +89,7 @@ def load_cube(
     grid : odc.geo.geobox.GeoBox
         Grid of the study.
     stack : xarray.DataArray, optional
-        One band on that grid, from stackstac with the items and options of `prepare_stackstac`.
+        The source's band on that grid, from stackstac with the results of `prepare_stackstac`.
         Scenes that it cannot read, or that need other options than the first, are loaded again.
 
     Returns
@@ -105,12 +105,8 @@ def load_cube(
     used = scenes[scenes.verdict == "use"]
     by_id = scene_items(items, scenes)
     chosen = [by_id[name] for name in used.id]
-    shape = (sum(len(parts_of(item)) for item in chosen), 1, *grid.shape.yx)
-    if stack is not None and (stack.shape != shape or not _lies_on(stack, grid)):
-        raise ValueError(
-            f"the stack must have the shape {shape} and the pixels of the grid; give stackstac "
-            f"the items of prepare_stackstac, one asset, and the grid's bounds and resolution"
-        )
+    if stack is not None:
+        _check_stack(stack, sum(len(parts_of(item)) for item in chosen), source, grid)
     numbers = load_asset(chosen, source, "image", grid, stack)
     offset = xr.DataArray(used.offset.to_numpy(np.float32), dims="time")
     reflectance = numbers * np.float32(source.scale) + offset
@@ -119,10 +115,22 @@ def load_cube(
     return label_scenes(apply_mask(reflectance, mask, source), used, chosen, source, grid)
 
 
-def _lies_on(stack: xr.DataArray, grid: GeoBox) -> bool:
+def _check_stack(stack: xr.DataArray, tiles: int, source: Source, grid: GeoBox) -> None:
+    shape = (tiles, 1, *grid.shape.yx)
     tolerance = GRID_TOLERANCE * abs(grid.resolution.x)
     centres = xr.Dataset(coords=pixel_centres(grid))
-    return all(np.allclose(stack[axis], centres[axis], 0, tolerance) for axis in "yx")
+    is_on_grid = (np.allclose(stack[axis], centres[axis], 0, tolerance) for axis in "yx")
+    if stack.shape != shape or not all(is_on_grid):
+        raise ValueError(
+            f"the stack must have the shape {shape} and the pixels of the grid; give stackstac "
+            f"the items of prepare_stackstac, one asset, and the grid's bounds and resolution"
+        )
+    # Scale, offset and the scenes that are read again are those of the source's band.
+    if "band" in stack.coords and stack.band.item() != source.image:
+        raise ValueError(
+            f"the stack has the band {stack.band.item()}, but the source matches {source.image}; "
+            f"to match another band, change `image` of the source in the catalog"
+        )
 
 
 def apply_mask(reflectance: xr.DataArray, mask: xr.DataArray | None, source: Source) -> xr.Dataset:

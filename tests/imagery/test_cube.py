@@ -60,6 +60,12 @@ def test_a_stack_on_other_pixels_is_refused(twin):
             cube.load_cube(*arguments, own_stack(twin, **change))
 
 
+def test_a_stack_of_another_band_is_refused(twin):
+    arguments = twin["items"], twin["table"], twin["source"], twin["grid"]
+    with pytest.raises(ValueError, match="`image` of the source"):
+        cube.load_cube(*arguments, own_stack(twin).assign_coords(band=["red"]))
+
+
 def test_cloud_is_no_data_and_loading_is_lazy(twin):
     lazy = cube.load_cube(twin["items"], twin["table"], twin["source"], twin["grid"])
     assert lazy.reflectance.chunks is not None
