@@ -34,7 +34,8 @@ def measure_enlargement(image: Image) -> float:
     factor = min(_along_rows(window), _along_rows(window.T))
     if factor >= ENLARGED:
         return factor
-    return min(_period_of_kinks(window), _period_of_kinks(window.T))
+    period = _period_of_kinks(window)
+    return period if period == 1 else min(period, _period_of_kinks(window.T))
 
 
 def _with_most_data(image: Image) -> Image:
