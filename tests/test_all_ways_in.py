@@ -18,6 +18,7 @@ import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
 from gdiv.study.annual import solve_stack, stack_product
+from gdiv.study.glacier_plan import plan_glacier
 from gdiv.study.region import from_pairs, running
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
@@ -195,6 +196,17 @@ def test_a_region_and_a_study_agree_with_a_folder(scenes, framed, monkeypatch):
     study.save("stack", solve_stack(study))
     study.publish_stack(stack_product(study))
     check(read("study/products/stack"), expected)
+
+
+def test_a_glacier_and_a_region_plan_the_same_work(scenes, monkeypatch):
+    source = f"earth-search@{scenes.url}"
+    alone = plan_glacier("ice.gpkg", (2020, 2022), source=source).estimate()
+    monkeypatch.delenv(OWN_CATALOG)
+    options = ["--min-area", "0.1", "--source", source, "--matcher", "stack", "-o", "planned"]
+    assert main(["region", "ice.gpkg", *YEARS, *options]) == 0
+    (row,) = pd.read_csv("planned/plan.csv").itertuples()
+    assert row.scenes == alone.scenes == len(scenes.items)
+    assert 3600 * row.core_hours == pytest.approx(alone.seconds, abs=0.5)
 
 
 def test_cloud_and_water_are_masked(scenes):

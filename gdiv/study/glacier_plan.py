@@ -35,7 +35,7 @@ from gdiv.imagery.local.polygons import draw_masks
 from gdiv.imagery.outlines import middle_of_years
 from gdiv.imagery.stac.archive import SceneError, find_items
 from gdiv.imagery.stac.items import is_synthetic
-from gdiv.study import stack_cost
+from gdiv.study import costs
 from gdiv.study.opening import resolve_source
 
 #: Ground around the ice that the tiles of a scene should cover, m: the 40 pixels that a stack uses.
@@ -59,15 +59,15 @@ class GlacierPlan:
         """Estimate the bytes to download if no scene is overcast."""
         return self.scenes.estimate_bytes(self.max_scenes)[0]
 
-    def estimate_results(self) -> float:
-        """Estimate the bytes of the output folder."""
-        return stack_cost.estimate_results(
-            int(self.scenes.ice.sum()), self.scenes.used.season_year.nunique()
-        )
+    def estimate(self) -> costs.Cost:
+        """Estimate the work, the download and the output folder."""
+        ice, seasons = int(self.scenes.ice.sum()), self.scenes.used.season_year.nunique()
+        cost = costs.estimate_stack(ice, self.scenes.count_scenes(self.max_scenes), seasons)
+        return cost._replace(read=self.estimate_bytes())
 
     def require_disk(self, folder: Path) -> None:
         """Raise an error unless the cache and an existing output folder have room."""
-        results, free = self.estimate_results(), shutil.disk_usage(folder).free
+        results, free = self.estimate().stored, shutil.disk_usage(folder).free
         if results > free:
             raise StudyError(
                 f"the results need {_format_size(results)}, but {folder} has {_format_size(free)}; "
@@ -199,22 +199,21 @@ def _format_costs(plan: GlacierPlan) -> str:
     counts = scenes.used.season_year.value_counts()
     by_year = ", ".join(f"{year}: {counts.get(year, 0)}" for year in plan.entry.years.spanned)
     kind = " synthetic, not satellite data," if is_synthetic(list(scenes.items.values())) else ""
-    count = scenes.count_scenes(plan.max_scenes)
-    solving = stack_cost.on_this_machine(stack_cost.estimate_seconds(int(scenes.ice.sum()), count))
-    size, cached = scenes.estimate_bytes(plan.max_scenes)
-    reading = size / stack_cost.DOWNLOAD_RATE
-    memory = stack_cost.estimate_memory(scenes.ice, count, len(scenes.bands))
+    cost = plan.estimate()
+    _, cached = scenes.estimate_bytes(plan.max_scenes)
+    reading, solving = cost.read / costs.DOWNLOAD_RATE, costs.on_this_machine(cost.seconds)
+    memory = costs.estimate_memory(scenes.ice, cost.scenes, len(scenes.bands))
     is_long = reading + solving > LONG and not scenes.preview
     advice = "\nfor a preview in about a tenth of that time, add --quick" if is_long else ""
     return (
         f"scenes:  {len(scenes.used)}{kind} in {', '.join(scenes.bands.values())} ({by_year})\n"
         f"grid:    {grid.width} x {grid.height} pixels of {grid.affine.a:g} m in {grid.crs}\n"
-        f"to read: about {size / 1e6:.1f} MB, less under cloud; cache in {cache_folder(FOLDER)}\n"
+        f"to read: about {cost.read / 1e6:.1f} MB, less under cloud; "
+        f"cache in {cache_folder(FOLDER)}\n"
         f"disk:    about {_format_size(cached)} in the cache, "
-        f"and {_format_size(plan.estimate_results())} of results\n"
+        f"and {_format_size(cost.stored)} of results\n"
         f"memory:  about {_format_size(memory)}\n"
-        f"time:    about {_format_time(reading)} to read at {stack_cost.DOWNLOAD_RATE / 1e6:g} "
-        f"MB/s, "
+        f"time:    about {_format_time(reading)} to read at {costs.DOWNLOAD_RATE / 1e6:g} MB/s, "
         f"and {_format_time(solving)} to solve on idle cores; fast ice takes longer{advice}"
     )
 

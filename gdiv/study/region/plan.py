@@ -1,37 +1,27 @@
 """Plan a region: a catalog entry for each glacier of an inventory, and the cost of running it."""
 
-import math
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import geopandas as gpd
 import pandas as pd
 import pyproj
 import shapely
-from odc.geo.geobox import GeoBox
 from pydantic import ValidationError
 
-from gdiv.base.errors import FixableError, StudyError, counted, listed
+from gdiv.base.errors import StudyError, counted, listed
 from gdiv.base.files import remove_parts
 from gdiv.catalog import Glacier, Profile, load_catalog
-from gdiv.flow.registry import get_matcher
 from gdiv.imagery.fetching.by_place import choose_projection, find_climate
 from gdiv.imagery.grid import box_polygon, study_grid
 from gdiv.imagery.inventory.spelling import match_names, suggest_names
 from gdiv.imagery.masks import SURROUNDINGS
 from gdiv.imagery.outlines import RGI_COLUMNS, VectorError, middle_of_years, read_inventory
-from gdiv.imagery.stac.archive import SceneError, UnreachableError
-from gdiv.imagery.stac.assets import typical_bytes
-from gdiv.study.opening import resolve_source, resolve_study
+from gdiv.study.opening import resolve_source
 from gdiv.study.own_glacier import key_of
-from gdiv.study.region.costs import Cost, estimate_member, estimate_stored
-from gdiv.study.region.groups import Group, group_glaciers
-from gdiv.study.runner.plan import DIS_SECONDS, SCENE_BYTES, Plan, plan_run
-from gdiv.study.settings import PairingError
-from gdiv.study.stack_cost import estimate_seconds
+from gdiv.study.region.costs import Estimate, estimate_mosaics, estimate_rendered, estimate_stacks
 from gdiv.study.stored.outputs import CHECKSUMS
-from gdiv.study.study import Study
 from gdiv.velocity.export import write_shapes
 from gdiv.velocity.stack import STACK
 
@@ -45,25 +35,11 @@ OUTLINE = "outline.geojson"
 #: Folder of the atlas, and its page. Further grids have the folders ``atlas.2`` and so on.
 ATLAS = "atlas"
 PAGE = "index.html"
-#: Reasons why a glacier cannot run with rendered scenes.
-NO_TWIN = "it has no twin description; for real scenes, use --profile full, or name a --source"
-LACKING_YEARS = "its twin does not render all season years that it compares"
 #: Default prices in US dollars: one core-hour, and storage of one gigabyte for a month. Order of
 #: magnitude of large cloud providers in 2026.
 CORE_HOUR = 0.05
 GIGABYTE_MONTH = 0.023
-#: CPU time in seconds: fixed cost per glacier, and cost per megapixel of each scene that is judged,
-#: loaded and registered. Orders of magnitude, measured on 20 synthetic glaciers.
-GLACIER_SECONDS = 15.0
-SCENE_SECONDS = 3.0
-#: Stored bytes per pixel of a pair, and of the mosaic and the products, compressed.
-PAIR_BYTES = 17.0
-PRODUCT_BYTES = 70.0
-#: Each scene is read to judge it, and again to store it.
-PASSES = 2
 MEGA, GIGA = 1e6, 1e9
-#: Part of its box that the ice of a twin is assumed to cover; its outline is not yet rendered.
-TWIN_ICE = 0.3
 #: Default minimum area of a glacier, km².
 MIN_AREA = 1.0
 #: Columns with the name of a glacier, in lower case.
@@ -205,114 +181,29 @@ def plan_region(
     is_rendered = resolve_source(source, chosen).kind == "twin"
     if matcher == STACK and ATLAS in glaciers:
         raise StudyError(f"the key {ATLAS} is the folder of the mosaic; rename it in the catalog")
-    is_grouped = matcher == STACK and not is_rendered
-    stacks = _count_stacks(glaciers, profile, source, folder) if is_grouped else {}
-    rows = []
-    unreachable = ""  # ask a service that does not respond only once
-    for key in glaciers:
-        entry = load_catalog().pick("glaciers", key)
-        grid = study_grid(entry.bbox, entry.crs)
-        counts = _Counts(grid.width * grid.height, reason=unreachable)
-        try:
-            if is_rendered:
-                counts = _count_rendered(entry, chosen, counts.pixels)
-            elif is_grouped:
-                counts = stacks[key]
-            elif not unreachable:
-                counts = _count_found(entry, plan_run(key, profile, source, matcher, measure=False))
-        except (PairingError, SceneError) as error:
-            counts = counts._replace(reason=str(error))
-            if isinstance(error, UnreachableError):
-                unreachable = str(error)
-        rows.append({"glacier": key, "label": entry.label} | _estimate(counts, grid, matcher))
-    return pd.DataFrame(rows)
+    if is_rendered:
+        costs = {key: estimate_rendered(key, chosen, matcher) for key in glaciers}
+    elif matcher == STACK:
+        costs = estimate_stacks(glaciers, profile, source, folder)
+    else:
+        costs = estimate_mosaics(glaciers, profile, source, matcher)
+    return pd.DataFrame([_as_row(key, costs[key]) for key in glaciers])
 
 
-class _Counts(NamedTuple):
-    """Pixels of a scene, scenes and pairs of one glacier, and the reason if it cannot run."""
-
-    pixels: int
-    scenes: int = 0
-    pairs: int = 0
-    reason: str = ""
-    cost: Cost | None = None  # of a stack from an archive
-
-
-def _count_rendered(entry: Glacier, profile: Profile, pixels: int) -> _Counts:
-    if entry.twin is None:
-        return _Counts(pixels, reason=NO_TWIN)
-    rendered = entry.twin.years
-    if not set(entry.years.seasons) <= set(rendered):
-        return _Counts(pixels, reason=LACKING_YEARS)
-    usable = profile.usable_scenes
-    counts = [usable[min(rendered.index(y), len(usable) - 1)] for y in entry.years.validation]
-    possible = math.comb(counts[0], 2) if len(counts) == 1 else math.prod(counts)
-    return _Counts(pixels, sum(counts), min(profile.max_pairs or possible, possible))
-
-
-def _count_found(entry: Glacier, plan: Plan) -> _Counts:
-    compared = plan.scenes.season_year.isin(entry.years.validation)
-    scenes = int((compared & (plan.scenes.verdict == "use")).sum())
-    pairs = plan.pairs["validation"]
-    if isinstance(pairs, str):
-        return _Counts(plan.pixels, scenes, reason=pairs)
-    return _Counts(plan.pixels, scenes, len(pairs))
-
-
-def _count_stacks(
-    glaciers: Sequence[str], profile: str, source: str, folder: Path
-) -> dict[str, _Counts]:
-    """Counts by key, from one search per group."""
-    counts: dict[str, _Counts] = {}
-    unreachable = ""
-    for keys in group_glaciers(glaciers, profile, source):
-        try:
-            if unreachable:
-                raise UnreachableError(unreachable)
-            resolved = {key: resolve_study(key, profile, source, "") for key in keys}
-            group = Group([Study(k, profile, source, folder / k, *resolved[k]) for k in keys])
-            counts |= _count_members(group)
-        except FixableError as error:
-            counts |= dict.fromkeys(keys, _Counts(0, reason=str(error)))
-            if isinstance(error, UnreachableError):
-                unreachable = str(error)
-    return counts
-
-
-def _count_members(group: Group) -> dict[str, _Counts]:
-    pixels = {key: math.prod(group.grid([key]).shape) for key in group.studies}
-    counts = {}
-    for key, size in pixels.items():
-        try:
-            cost = estimate_member(group, key)
-            counts[key] = _Counts(size, cost.scenes, cost.pairs, cost=cost)
-        except FixableError as error:
-            counts[key] = _Counts(size, reason=str(error))
-    return counts
-
-
-def _estimate(counts: _Counts, grid: GeoBox, matcher: str) -> dict[str, object]:
-    pixels, scenes, pairs, reason, cost = counts
-    read = scenes * PASSES * typical_bytes(grid)
-    seconds = 0.0
-    stored = 0.0
-    if cost:
-        _, _, seconds, read, stored = cost
-    elif pairs and matcher == STACK:
-        seconds = estimate_seconds(TWIN_ICE * pixels, scenes)
-        stored = estimate_stored(TWIN_ICE * pixels, seasons=2, cube=pixels * scenes)
-    elif pairs:
-        matching = DIS_SECONDS * pairs * get_matcher(matcher).cost
-        seconds = GLACIER_SECONDS + pixels / MEGA * (scenes * SCENE_SECONDS + matching)
-        stored = pixels * (scenes * SCENE_BYTES + pairs * PAIR_BYTES + PRODUCT_BYTES)
+def _as_row(key: str, estimate: Estimate) -> dict[str, object]:
+    entry = load_catalog().pick("glaciers", key)
+    grid = study_grid(entry.bbox, entry.crs)
+    pixels, cost, reason = estimate
     return {
+        "glacier": key,
+        "label": entry.label,
         "box": round(grid.width * grid.height * abs(grid.resolution.x) ** 2 / MEGA, 2),
         "megapixels": round(pixels / MEGA, 3),
-        "scenes": scenes,
-        "pairs": pairs,
-        "gigabytes_read": round(read / GIGA, 4),
-        "core_hours": round(seconds / 3600, 4),
-        "gigabytes_stored": round(stored / GIGA, 3),
+        "scenes": cost.scenes,
+        "pairs": cost.pairs,
+        "gigabytes_read": round(cost.read / GIGA, 4),
+        "core_hours": round(cost.seconds / 3600, 4),
+        "gigabytes_stored": round(cost.stored / GIGA, 3),
         "reason": reason,
     }
 

@@ -12,7 +12,6 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import StudyError, counted, requires
 from gdiv.base.parallel import count_cores
 from gdiv.catalog import CatalogError, Glacier, Profile, Source
-from gdiv.flow.registry import get_matcher
 from gdiv.imagery.cube import COLOURS, SEPARATOR
 from gdiv.imagery.fetching.stack_cube import further_assets
 from gdiv.imagery.files.locations import access_note
@@ -21,13 +20,10 @@ from gdiv.imagery.judging.verdicts import screen_scenes
 from gdiv.imagery.pairs import choose_pairs, terrain_note
 from gdiv.imagery.stac.archive import SceneError, find_items, suggest_sources
 from gdiv.imagery.stac.assets import asset_bytes
+from gdiv.study.costs import SCENE_BYTES, estimate_matching
 from gdiv.study.opening import resolve_study
 from gdiv.study.stored.workspace import estimate_size
 
-#: Bytes per pixel of a stored scene, measured on the demo.
-SCENE_BYTES = 3.0
-#: Seconds per megapixel for DIS on one core; the cost of a matcher is a multiple of it.
-DIS_SECONDS = 0.7
 #: Fraction of the cloud-free scenes that pass the inspection of their pixels. If between 40 % and
 #: all of them pass, the bytes read differ from the estimate by at most about 20 %.
 PASSING = 0.7
@@ -111,8 +107,7 @@ def plan_run(
     found = {name: each for name, each in pairs.items() if not isinstance(each, str)}
     used = int((table.verdict == "use").sum())
     matched = sum(len(each) for each in found.values())
-    cost = sum(get_matcher(name).cost for name in chosen.matchers)
-    seconds = matched * pixels / 1e6 * DIS_SECONDS * cost
+    seconds = estimate_matching(pixels, matched, chosen.matchers)
     notes = _notes(items, archive)
     if absent := [year for year in entry.years.seasons if not (table.season_year == year).any()]:
         notes.append(f"no scene of {absent}; {suggest_sources(entry.years.seasons, archive)}")

@@ -4,7 +4,7 @@ import yaml
 
 from gdiv.catalog import CATALOG_FILE, load_catalog
 from gdiv.imagery.stac.archive import UnreachableError
-from gdiv.study.region import plan
+from gdiv.study.region import costs
 from gdiv.study.region.plan import plan_region, summarise_plan
 
 
@@ -61,7 +61,7 @@ def test_an_unreachable_archive_is_queried_once(monkeypatch):
         asked.append(key)
         raise UnreachableError("the archive cannot be reached")
 
-    monkeypatch.setattr(plan, "plan_run", search)
+    monkeypatch.setattr(costs, "plan_run", search)
     planned = plan_region(["mer-de-glace", "aletsch", "tasman"], "full", "earth-search", "dis")
     assert asked == ["mer-de-glace"]
     assert (planned.reason == "the archive cannot be reached").all()
