@@ -23,6 +23,7 @@ from sphinx.domains.python import PyObject
 import gdiv
 
 sys.path.insert(0, str(Path(__file__).parent))
+from old_names import render_tables
 from public import public_names
 
 #: Lines in which a running notebook reports its progress.
@@ -88,6 +89,7 @@ def setup(app):
     app.connect("config-inited", copy_study)
     app.connect("config-inited", write_module_pages)
     app.connect("source-read", link_notebooks)
+    app.connect("source-read", list_old_names)
     app.connect("autodoc-process-signature", drop_empty_signature)
     app.connect("autodoc-skip-member", skip_members)
     app.connect("doctree-read", resolve_types)
@@ -182,6 +184,12 @@ def link_notebooks(app, name, source):
     if "/" not in name:
         source[0] = source[0].replace("](../notebooks/", "](notebooks/")
     source[0] = source[0].replace("](../../results/published/notebooks/", "](../notebooks/")
+
+
+def list_old_names(app, name, source):
+    """Add the tables of old names to their page."""
+    if name == "old_names":
+        source[0] += render_tables()
 
 
 def drop_empty_signature(app, what, name, value, options, signature, returns):

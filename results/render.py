@@ -47,9 +47,6 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
         },
         RESULTS_FOLDER / "comparison.md": comparison_blocks(read_comparison()),
         DOCS / "index.md": {"findings": format_findings("")},
-        DOCS / "rerun.md": {
-            "costs": demo_cost(load_published("costs")),
-        },
         DOCS / "results.md": {"results": demo_table(claims)},
     }
 

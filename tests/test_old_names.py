@@ -181,7 +181,6 @@ def test_adapters_are_loaded_only_when_used():
     }
 
 
-def test_the_page_of_old_names_is_current():
-    script = runpy.run_path(str(ROOT / "docs" / "old_names.py"))
-    page = script["PAGE"].read_text(encoding="utf-8")
-    assert page == script["render_page"](), "run python docs/old_names.py"
+def test_the_site_lists_every_old_name():
+    tables = runpy.run_path(str(ROOT / "docs" / "old_names.py"))["render_tables"]()
+    assert all(f"| `{old}` |" in tables for old in (*table.MODULES, *hook.ROWS))
