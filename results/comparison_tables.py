@@ -49,24 +49,21 @@ def _gps(rows: Published) -> list[str]:
         "its range over crops",
         "trusted alone",
         "sites withheld",
-        "at the other sites",
-        "Silvretta: every vector",
-        "trusted alone",
+        "Silvretta, every vector",
     )
-    return format_table(heads, ((row["label"], *_at_sites(row)) for row in rows.values()))
+    return format_table(heads, ((row["label"], *_at_sites(key, row)) for key, row in rows.items()))
 
 
-def _at_sites(row: Published) -> list[str]:
-    rhone, slow = row["rhone"], row["silvretta"]
+def _at_sites(key: str, row: Published) -> list[str]:
+    rhone = row["rhone"]
+    trusted = [format_interval(rhone["trusted"], ".1f"), f"{rhone['withheld']:.1f}"]
+    has_foreign_flags = key.startswith("composites-autorift")  # they are gdiv's, not its own
     return [
         f"{rhone['seconds']:.0f}",
         format_interval(rhone["error"], ".1f"),
         f"{min(rhone['crops']):.1f} to {max(rhone['crops']):.1f}",
-        format_interval(rhone["trusted"], ".1f"),
-        f"{rhone['withheld']:.1f}",
-        "none" if rhone["kept"] is None else f"{rhone['kept']:.1f}",
-        f"{slow['error'][0]:.1f}",
-        f"{slow['trusted'][0]:.1f}",
+        *(["", ""] if has_foreign_flags else trusted),
+        f"{row['silvretta']['error'][0]:.1f}",
     ]
 
 

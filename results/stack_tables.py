@@ -6,8 +6,6 @@ from typing import Any
 import numpy as np
 from published_values import format_interval, format_table
 
-from gdiv.study.published import stack_finding
-
 __all__ = ["GLACIERS", "rules_table", "stack_blocks"]
 
 Published = Mapping[str, Any]
@@ -25,27 +23,17 @@ def stack_blocks(stack: Published) -> dict[str, str]:
     return {name: "\n".join(part(stack)) for name, part in parts.items()}
 
 
-def _interval(scores: Published, name: str, form: str) -> str:
-    return format_interval([scores[name + end] for end in ("", "_low", "_high")], form)
-
-
 def _percent(fraction: float) -> str:
     return f"{100 * fraction:+z.0f}"
 
 
 def _gps(stack: Published) -> list[str]:
     gps = stack["gps"]["the stack"]
-    heads = ("site", "GPS, m/yr", "stack, m/yr", "stated error, m/yr", "vector error, m/yr")
-    keys = ("measured", "estimated", "error", "vector_difference")
-    rows = [(site, *(f"{row[key]:.1f}" for key in keys)) for site, row in gps["by_site"].items()]
-    text = (
-        f"{stack_finding()} The speeds alone differ by {_interval(gps, 'misfit', '.1f')} m/yr; the "
-        f"paper has 1.7 m/yr at three stakes of another glacier. On the tongue, the vectors differ "
-        f"by {gps['tongue']:.1f} m/yr. Of all components, {gps['one_sigma']:.2f} lie within one "
-        f"stated sigma and {gps['two_sigma']:.2f} within two; the median sigma is "
-        f"{gps['sigma']:.1f} m/yr."
-    )
-    return [text, "", *format_table(heads, rows)]
+    return [
+        f"Of the components of {gps['compared']:.0f} annual surveys, {gps['one_sigma']:.2f} lie "
+        f"within one stated sigma of their year, and {gps['two_sigma']:.2f} within two. The median "
+        f"sigma is {gps['sigma']:.1f} m/yr."
+    ]
 
 
 def _years(stack: Published) -> list[str]:
@@ -59,12 +47,6 @@ def _years(stack: Published) -> list[str]:
 
 
 def _other(stack: Published) -> list[str]:
-    slow = stack["other"]["silvretta"]
-    text = (
-        f"At {slow['sites']} GPS sites on the Silvretta Glacier, the ice moves by "
-        f"{slow['speed']:.1f} m/yr on average, and one of seven scenes shows it bare. The stack "
-        f"errs by {slow['error']:.1f} m/yr, and flags {100 * slow['flagged']:.0f} % of the sites."
-    )
     heads = (
         "glacier",
         "fast cells",
@@ -82,7 +64,7 @@ def _other(stack: Published) -> list[str]:
         )
         for name, row in stack["other"]["millan"].items()
     ]
-    return [*format_table(heads, rows), "", text]
+    return format_table(heads, rows)
 
 
 def _tongues(stack: Published) -> list[str]:
@@ -109,15 +91,12 @@ def _range(values: list[float], form: str) -> str:
 
 
 def _ablation(stack: Published) -> list[str]:
-    heads = ("variant", "vector error at GPS, m/yr", "bias at GPS, %")
-    rows = [
-        (
-            name,
-            _interval(gps, "vector_misfit", ".1f"),
-            _percent(gps["speed_bias"]),
-        )
-        for name, gps in stack["gps"].items()
-    ]
+    heads = ("variant", "error at GPS, relative to the stack", "bias at GPS, %")
+    whole = stack["gps"]["the stack"]["vector_misfit"]
+    rows = []
+    for name, gps in stack["gps"].items():
+        ratios = [gps[f"vector_misfit{end}"] / whole for end in ("", "_low", "_high")]
+        rows.append((name, format_interval(ratios, ".1f"), _percent(gps["speed_bias"])))
     return format_table(heads, rows)
 
 
