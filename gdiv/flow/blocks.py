@@ -91,6 +91,7 @@ def predict_in_blocks(
     """
 
     def solve(window: tuple[slice, ...]) -> Layers:
-        return predict(reference[..., *window], secondary[..., *window])
+        rows, columns = window
+        return predict(reference[..., rows, columns], secondary[..., rows, columns])
 
     return join_blocks(solve, reference.shape[-2:], block, halo)

@@ -6,7 +6,7 @@ from pathlib import Path
 from gdiv.base.parallel import MAX_THREADS, in_parallel
 from gdiv.flow.blocks import join_blocks
 from gdiv.flow.learned.solver import SHIPPED, open_networks, predict
-from gdiv.images.arrays import Component, Image, Layers
+from gdiv.images.arrays import Component, Image
 
 #: Rows and columns of a block, and its halo, which covers the reach; pixels.
 BLOCK = (512, 1024)
@@ -33,7 +33,7 @@ class LearnedSolverMatcher:
         """
         steps = open_networks(Path(weights))
 
-        def solve(window: tuple[slice, ...]) -> Layers:
+        def solve(window: tuple[slice, ...]) -> list[Image]:
             return predict(steps, reference[window], secondary[window])
 
         in_threads = partial(in_parallel, max_threads=MAX_THREADS)

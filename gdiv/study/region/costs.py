@@ -104,7 +104,7 @@ def estimate_stacks(
     glaciers: Sequence[str], profile: str, source: str, folder: Path
 ) -> dict[str, Estimate]:
     """Estimate stacks by key, from one search per group; `folder` is that of the region."""
-    estimates = {}
+    estimates: dict[str, Estimate] = {}
     unreachable = ""
     for keys in group_glaciers(glaciers, profile, source):
         try:
