@@ -22,13 +22,15 @@ MAPPED_PAIRS = 6
 
 def draw_tiles(twin: Twin, network: Raft, test: Test, path: Path) -> None:
     """Draw three tiles with their labels and the network's flow (Figure 2)."""
-    samples = test.labelled[:: len(test.labelled) // 3][:3]
+    labelled = np.array([np.isfinite(label).sum() for _, label in test.labelled])
+    thirds = np.array_split(np.arange(labelled.size), 3)
+    samples = [test.labelled[third[labelled[third].argmax()]] for third in thirds]  # no clouds
     margin = (samples[0][1].shape[-1] - SCORED) // 2
     inner = ..., slice(margin, -margin), slice(margin, -margin)
     flows = [flow[inner] for flow in predict_samples(network, samples)]
     cropped = [(pair[inner], label[inner]) for pair, label in samples]
     spacing = twin.images.attrs["spacing"]  # the pairs span about a year
-    figures.plot_tiles(cropped, flows, spacing, twin.study.speed_limit()).savefig(path)
+    _save(figures.plot_tiles(cropped, flows, spacing, twin.study.glacier.speed[1]), path)
 
 
 def draw_map(twin: Twin, network: Raft, tile: int, path: Path) -> None:
@@ -42,8 +44,13 @@ def draw_map(twin: Twin, network: Raft, tile: int, path: Path) -> None:
     }
     maps = {name: chain.average_pairs(each, steps).compute() for name, each in matches.items()}
     speeds = {name: np.hypot(each.vx, each.vy).where(twin.ice) for name, each in maps.items()}
-    scene = study.stakes(), study.outline(), study.background(), study.speed_limit()
-    figures.plot_mosaics(speeds, *scene).savefig(path)
+    scene = study.stakes(), study.outline(), study.background(), study.glacier.speed[1]
+    _save(figures.plot_mosaics(speeds, *scene), path)
+
+
+def _save(figure: Figure, path: Path) -> None:
+    figure.suptitle(f"Synthetic twin, network of the run {path.parent.name}")
+    figure.savefig(path, bbox_inches="tight")
 
 
 def draw_bias(scores: Sequence[Path], path: Path) -> None:
