@@ -112,7 +112,7 @@ def test_a_zip_with_folders_self_crossings_and_empty_shapes_are_read(
 
 def test_a_broken_geojson_is_named(twin, glacier, tmp_path):
     (tmp_path / "a.geojson").write_text('{"type": "FeatureCollection", "fea')
-    with pytest.raises(outlines.VectorError, match="a.geojson .*valid GeoJSON") as error:
+    with pytest.raises(outlines.VectorError, match=r"a.geojson is not a valid GeoJSON") as error:
         outlines.read_outline(tmp_path / "a.geojson", glacier, twin["grid"])
     assert "vsimem" not in str(error.value)
 
@@ -125,7 +125,7 @@ def test_layers_of_other_content_are_left_out(twin, twin_folder, tmp_path):
     ice.to_file(path, layer="glacier")
     assert outlines.read_polygons(path, "outline", twin["grid"]).area.sum() > 0
     ice.to_file(path, layer="moraine")
-    with pytest.warns(UserWarning, match="outline: glacier; left out.*moraine"):
+    with pytest.warns(UserWarning, match="as outline: glacier; left out by their names: moraine"):
         assert set(outlines.read_polygons(path, "outline", twin["grid"]).gdiv_layer) == {"glacier"}
 
 
@@ -141,7 +141,7 @@ def test_rock_within_the_ice_of_a_glims_download_is_not_ice(twin, glacier, tmp_p
         {"line_type": ["glac_bound", "intrnl_rock"]}, geometry=[ice, rock], crs=4326
     ).to_file(folder / "glims_polygons.shp")
     archive = shutil.make_archive(str(tmp_path / "glims"), "zip", tmp_path / "files")
-    with pytest.warns(UserWarning, match="rock is subtracted"):
+    with pytest.warns(UserWarning, match="rock is subtracted from the ice"):
         outline = outlines.read_outline(archive, glacier, twin["grid"])
     mask = make_masks(outline, twin["grid"]).glacier
     height, width = mask.shape
@@ -162,7 +162,7 @@ def test_a_traced_outline_is_simplified_and_too_many_vertices_are_rejected(twin,
     assert ice.count_coordinates().sum() < 5000
     assert ice.area.sum() == pytest.approx(traced.area.sum(), rel=1e-3)
     monkeypatch.setitem(outlines.LIMITS, "vertices", (1000, "simplify"))
-    with pytest.raises(outlines.VectorError, match="100,001 vertices.* 1,000"):
+    with pytest.raises(outlines.VectorError, match="100,001 vertices, above the limit of 1,000"):
         outlines.read_area(traced, "outline", grid)
     with_distant_ice = pd.concat([circle(100, grid), traced.translate(50_000)])
     assert len(outlines.read_area(with_distant_ice, "outline", grid)) == 1

@@ -48,7 +48,7 @@ OLD, NEW, ROCK = square(0, 1200), square(100, 600), square(200, 100)
     ids=lambda columns: list(columns)[-1],
 )
 def test_the_survey_nearest_to_the_scenes_is_used(columns):
-    with pytest.warns(UserWarning, match="used: 2015.*left out: 1850"):
+    with pytest.warns(UserWarning, match="several dates; used: 2015.*; left out: 1850"):
         assert area(shapes(OLD, NEW, **columns)) == NEW.area
     with pytest.warns(UserWarning, match="used: 1850"):
         assert area(shapes(OLD, NEW, **columns), datetime(1900, 1, 1)) == OLD.area

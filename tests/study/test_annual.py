@@ -98,13 +98,13 @@ def test_each_year_has_its_own_velocity_and_product(study):
         np.testing.assert_array_equal(file.read(1), annual.vx.sel(year=2020))
     assert study.product("dis", 2020).attrs["scenes"] == "scene_20190801 scene_20200801"
     assert study.all_pairs("dis").sizes["pair"] == 3
-    with pytest.raises(StudyError, match="no velocity.* 2017"):
+    with pytest.raises(StudyError, match="no velocity that ends in 2017"):
         study.product("dis", 2017)
 
 
 @pytest.mark.slow
 def test_every_survey_counts_for_every_matcher(study):
-    with pytest.warns(UserWarning, match="outside .* box .* beside"):
+    with pytest.warns(UserWarning, match="outside the study's box .* beside it"):
         scores = score_matchers(compare_years_with_stakes(study))
     assert (scores.surveys == 6).all() and (scores.compared == 3).all()
     assert scores.vector_misfit["zero, unfiltered"] == pytest.approx(20, abs=0.5)
@@ -133,5 +133,5 @@ def test_a_study_without_its_scenes_solves_its_stored_cube_and_warns(study, tmp_
     study = copy_study(study, tmp_path)
     for file in (tmp_path / "copy").glob("*.tif"):
         file.unlink()
-    with pytest.warns(UserWarning, match="scenes are gone"):
+    with pytest.warns(UserWarning, match="files of the scenes are gone"):
         assert len(solve_stack(study).attrs["scenes"].split()) == 4

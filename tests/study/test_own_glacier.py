@@ -90,7 +90,7 @@ def test_the_entry_is_valid_and_can_be_written(outline, tmp_path, monkeypatch):
     assert glacier.outline == str(outline)
     assert glacier.years.validation == [2019, 2020]
     path.write_text(path.read_text().replace("[0, 60]", "[0, 90]") + "# mine\n")
-    with pytest.raises(StudyError, match="overwritten.*gdiv run mine --catalog"):
+    with pytest.raises(StudyError, match=r"would be overwritten.*gdiv run mine --catalog"):
         write_catalog(tmp_path, "mine", entry)
 
 

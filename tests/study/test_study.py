@@ -28,9 +28,9 @@ def test_a_missing_result_raises_an_error_that_names_the_command(tmp_path):
 def test_a_missing_result_of_another_matcher_names_the_command_that_adds_it(tmp_path):
     study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path), matchers="dis")
     (tmp_path / "run.json").write_text('{"01": {}, "02": {}, "03": {}, "04": {}, "05": {}}')
-    with pytest.raises(StudyError, match="add ilk .* horn-schunck,raft,dis,ilk$"):
+    with pytest.raises(StudyError, match="add ilk to the study: .* horn-schunck,raft,dis,ilk$"):
         study.open("mosaic-ilk")
-    with pytest.raises(StudyError, match="notebook 06.* --only 06$"):
+    with pytest.raises(StudyError, match="run notebook 06 first: .* --only 06$"):
         study.open("mosaic-dis")
 
 
@@ -55,7 +55,7 @@ def test_saved_results_open_unchanged(tmp_path):
 
 def test_undeclared_results_and_claims_raise_an_error(tmp_path):
     study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
-    with pytest.raises(StudyError, match="'tiles' lacks pair.* set"):
+    with pytest.raises(StudyError, match="the result 'tiles' lacks pair, row, column, turns, set"):
         study.save("tiles", pd.DataFrame({"x": [1]}))
     with pytest.raises(StudyError, match=r"no claim 'speed.of.light' is declared"):
         study.record("speed.of.light", 3e8)

@@ -54,7 +54,7 @@ def test_default_years_have_ended():
 
 def test_scenes_are_read_when_needed_and_only_once(small_world, tmp_path):
     small_world.items += write_scenes(small_world.folder, ZONGO, DRY, mistaken=False)
-    with pytest.warns(UserWarning, match="0 scenes .* next source"):
+    with pytest.warns(UserWarning, match="0 scenes .* trying the next source"):
         cube = open_glacier("Zongo", (2021, 2021))
     assert len(list(tmp_path.glob("cache/gdiv/scenes/*"))) == 2, "only the classifications"
     first = cube.reflectance.values
@@ -75,7 +75,7 @@ def test_scenes_are_read_when_needed_and_only_once(small_world, tmp_path):
 def test_a_lost_network_stops_the_download_and_one_lost_file_does_not(small_world):
     small_world.items += write_scenes(small_world.folder, ZONGO, DRY)
     small_world.broken = {"0801-nir": 403}
-    with pytest.raises(SceneError, match="not be read .* resumes"):
+    with pytest.raises(SceneError, match="could not be read .* then resumes"):
         open_glacier("Zongo", (2020, 2021), fetch=True)
     small_world.broken = {"20210801-nir": 404}
     with pytest.warns(UserWarning, match="unreadable: synthetic-16-00001-20210801"):
@@ -163,7 +163,9 @@ def test_a_cut_response_is_requested_again(wide, small_world):
 
 def test_limits_and_disk_are_checked_before_any_download(wide, tmp_path, monkeypatch):
     plan, usage = wide(6000), shutil.disk_usage(tmp_path)
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=plan.estimate().stored))
+    monkeypatch.setattr(
+        shutil, "disk_usage", lambda _: usage._replace(free=plan.estimate().stored)
+    )
     with pytest.raises(CacheError, match="XDG_CACHE_HOME"):
         plan.require_disk(tmp_path)
     monkeypatch.setitem(LIMITS, "pixels times scenes", (1000, "fewer scenes"))

@@ -65,7 +65,7 @@ def test_too_few_scenes_raise_an_error_with_the_requirement(twin, glacier):
     table.loc[chosen, ["verdict", "reason"]] = ["drop", "snow on everything"]
     with pytest.raises(
         archive.SceneError,
-        match=r"two seasons(.|\n)*2021: 0 usable.*snow",
+        match=r"one scene in each of two seasons(.|\n)*2021: 0 usable; .*snow on everything",
     ):
         verdicts.require_enough(table, glacier, [2020, 2021])
     verdicts.require_enough(twin["table"], glacier, [2020, 2021])

@@ -199,7 +199,7 @@ def test_all_faults_are_listed_at_once(tmp_path):
     write(tmp_path / "b_20200731.tif", count=3)
     (tmp_path / "c_20200801.tif").write_bytes(b"II*\0broken")
     write(tmp_path / "d_20200802.tif", ("red", "nir"), count=2)
-    with pytest.raises(folder.FolderError, match="3 problems.* 4 files") as error:
+    with pytest.raises(folder.FolderError, match="3 problems with the 4 files") as error:
         folder_items.write_items(tmp_path)
     for name in (
         "a.tif has no date",
@@ -217,7 +217,9 @@ def test_a_missing_folder_raises_an_error(tmp_path):
 def test_scenes_with_equal_time_and_position_are_rejected_but_tiles_are_not(tmp_path):
     for band in ("B03", "B04"):
         write(tmp_path / f"S2_20200731_{band}.tif")
-    with pytest.raises(folder.FolderError, match="B03.tif, .*B04.tif.*--band"):
+    with pytest.raises(
+        folder.FolderError, match=r"B03.tif, .*B04.tif have the same time and position; .*--band"
+    ):
         folder_items.write_items(tmp_path)
     write(tmp_path / "S2_20200731_B08.tif")
     assert describe(tmp_path).name == "S2_20200731_B08.tif", "near infrared is the default"
@@ -321,7 +323,7 @@ def test_the_band_is_chosen_by_number_or_name(tmp_path):
     assert describe(tmp_path, "red").band == 3
     with pytest.raises(folder.FolderError, match="no band 5 among"):
         describe(tmp_path, "5")
-    with pytest.raises(folder.FolderError, match="swir.*1 Blue, 2 Green"):
+    with pytest.raises(folder.FolderError, match=r"no band swir among 1 Blue, 2 Green"):
         describe(tmp_path, "swir")
 
 
@@ -346,7 +348,7 @@ def test_a_table_beside_the_scenes_gives_dates_and_orbits(tmp_path):
     item = json.loads(folder_items.write_items(tmp_path).read_text())["features"][0]
     assert item["properties"]["sat:relative_orbit"] == 108
     (tmp_path / "scenes.csv").write_text("sensor,date\nfirst.tif,2020-07-31\n")
-    with pytest.raises(folder.FolderError, match="column file.*sensor, date"):
+    with pytest.raises(folder.FolderError, match="has no column file; it has sensor, date"):
         describe(tmp_path)
 
 

@@ -112,7 +112,7 @@ def test_a_task_that_kills_its_workers_is_explained(workers):
 @pytest.mark.slow
 def test_workers_with_another_gdiv_are_refused(workers, monkeypatch):
     monkeypatch.setattr(installation, "code_hash", lambda: "edited")
-    with pytest.raises(StudyError, match=r"same versions.*gdiv \w{16}.*gdiv edited"):
+    with pytest.raises(StudyError, match=r"same versions .* has gdiv \w{16}; here: gdiv edited"):
         connect()
 
 

@@ -31,7 +31,7 @@ def test_cases_without_their_scene_are_rejected_by_name(tmp_path):
     case = next(case for case in gdiv.list_cases("test", ["moved"]))
     with pytest.raises(MissingSceneError, match=case.texture.folder):
         gdiv.load_case(case, tmp_path)
-    with pytest.raises(MissingSceneError, match="Python: scenes.*drawn and twin"):
+    with pytest.raises(MissingSceneError, match="in Python: scenes.*smooth, drawn and twin"):
         gdiv.load_case(case)
     with pytest.raises(MissingSceneError, match="narrow-warped"):
         gdiv.load_case("test-published-rhone-mdg-8px", tmp_path)
@@ -77,7 +77,7 @@ def test_without_a_home_the_cache_requires_a_folder(monkeypatch):
 
     monkeypatch.delenv("XDG_CACHE_HOME", raising=False)
     monkeypatch.setattr(Path, "home", no_home)
-    with pytest.raises(OSError, match="XDG_CACHE_HOME"):
+    with pytest.raises(OSError, match="name a folder, or set XDG_CACHE_HOME"):
         cache_folder()
     monkeypatch.setenv("XDG_CACHE_HOME", "/caches")
     assert cache_folder() == Path("/caches/gdiv/benchmark")
