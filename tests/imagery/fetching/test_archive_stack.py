@@ -163,9 +163,7 @@ def test_a_cut_response_is_requested_again(wide, small_world):
 
 def test_limits_and_disk_are_checked_before_any_download(wide, tmp_path, monkeypatch):
     plan, usage = wide(6000), shutil.disk_usage(tmp_path)
-    monkeypatch.setattr(
-        shutil, "disk_usage", lambda _: usage._replace(free=plan.estimate().stored)
-    )
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=plan.estimate().stored))
     with pytest.raises(CacheError, match="XDG_CACHE_HOME"):
         plan.require_disk(tmp_path)
     monkeypatch.setitem(LIMITS, "pixels times scenes", (1000, "fewer scenes"))
