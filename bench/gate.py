@@ -12,10 +12,12 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import cv2
 import numpy as np
+import pyoptflow
 import torch
 from large.kernels import SHIFT, SIZE, list_kernels
 from large.revisions import ROOT, extracted
@@ -30,6 +32,7 @@ from gdiv.flow.inverse_search import to_bytes
 from gdiv.images.contrast import local_contrast
 from gdiv.images.median import median_filter
 from gdiv.images.textures import fractal_texture
+from gdiv.velocity.chain import SOLVERS
 
 __all__ = ["find_slower", "main", "measure_ratios"]
 
@@ -42,6 +45,8 @@ ROUNDS = 9
 #: Channels and repetitions of the convolution that RAFT is compared with.
 CHANNELS = 32
 CONVOLUTIONS = 40
+#: Steps of pyoptflow, as on the leaderboard. It has neither a pyramid nor a median filter.
+PEER_STEPS = 100
 
 Call = Callable[[], object]
 
@@ -69,6 +74,7 @@ def _calls() -> dict[str, tuple[Call, Call]]:
     network, _ = gdiv.load_weights()
     convolution = torch.nn.Conv2d(CHANNELS, CHANNELS, 3, padding=1)
     features = torch.rand(1, CHANNELS, SIZE, SIZE)
+    paper = partial(solve_horn_schunck, reference, secondary, SOLVERS["paper"])
     return {
         "median of 9 x 9 / scipy": (
             lambda: median_filter(reference, 9),
@@ -77,6 +83,11 @@ def _calls() -> dict[str, tuple[Call, Call]]:
         "quadratic Horn-Schunck / DIS of OpenCV": (
             lambda: solve_horn_schunck(reference, secondary, QUADRATIC),
             lambda: dis.calc(*grey, None),
+        ),
+        "the paper's Horn-Schunck / DIS of OpenCV": (paper, lambda: dis.calc(*grey, None)),
+        "the paper's Horn-Schunck / that of pyoptflow": (
+            paper,
+            lambda: pyoptflow.HornSchunck(reference, secondary, Niter=PEER_STEPS),
         ),
         "robust Horn-Schunck / TV-L1 of scikit-image": (
             lambda: solve_horn_schunck(reference, secondary),
