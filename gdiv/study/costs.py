@@ -27,10 +27,12 @@ PARALLEL = 0.5
 #: Stored bytes: per glacier for its report and pictures, and per pixel of ice in each season.
 GLACIER_BYTES = 3e6
 PIXEL_BYTES = 55.0
-#: Stored bytes per pixel, compressed: of a scene, of a pair, and of a mosaic with its products.
+#: Stored bytes per pixel, compressed: of a scene, of a pair, of a mosaic with its products, and
+#: of the mosaic and the time series of each matcher of a study. Measured on twins.
 SCENE_BYTES = 3.0
-PAIR_BYTES = 17.0
+PAIR_BYTES = 20.0
 MOSAIC_BYTES = 70.0
+MATCHER_BYTES = 55.0
 #: Memory of the libraries, and per pixel of the grid for its masks; bytes.
 LIBRARY_BYTES = 0.55e9
 MASK_BYTES = 6
@@ -60,6 +62,17 @@ def estimate_pairs(pixels: int, scenes: int, pairs: int, matcher: str) -> Cost:
     seconds = preparing + estimate_matching(pixels, pairs, [matcher])
     stored = pixels * (scenes * SCENE_BYTES + pairs * PAIR_BYTES + MOSAIC_BYTES)
     return Cost(scenes, pairs, seconds, stored=stored)
+
+
+def estimate_size(pixels: int, pairs: int, matchers: int) -> float:
+    """Estimate the bytes of all displacements, mosaics and time series of a study.
+
+    `pixels` are those of one scene, and `pairs` those of training and validation together.
+    """
+    # Half of the pairs, those of training, are matched twice: for the labels and by DIS. Those of
+    # validation are matched by zero motion and every matcher.
+    matches = pairs / 2 * (2 + 1 + matchers)
+    return pixels * (matches * PAIR_BYTES + matchers * MATCHER_BYTES)
 
 
 def estimate_matching(pixels: int, pairs: int, matchers: Iterable[str]) -> float:

@@ -20,9 +20,8 @@ from gdiv.imagery.judging.verdicts import screen_scenes
 from gdiv.imagery.pairs import choose_pairs, terrain_note
 from gdiv.imagery.stac.archive import SceneError, find_items, suggest_sources
 from gdiv.imagery.stac.assets import asset_bytes
-from gdiv.study.costs import SCENE_BYTES, estimate_matching
+from gdiv.study.costs import SCENE_BYTES, estimate_matching, estimate_size
 from gdiv.study.opening import resolve_study
-from gdiv.study.stored.workspace import estimate_size
 
 #: Fraction of the cloud-free scenes that pass the inspection of their pixels. If between 40 % and
 #: all of them pass, the bytes read differ from the estimate by at most about 20 %.

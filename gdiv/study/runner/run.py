@@ -16,6 +16,7 @@ from gdiv.base.parallel import count_cores
 from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
 from gdiv.flow.plugins import source_hash
 from gdiv.flow.registry import get_matcher, is_installed
+from gdiv.study.costs import estimate_size
 from gdiv.study.opening import open_study, resolve_matchers, resolve_study
 from gdiv.study.runner.execution import RunError, compiling_ahead, usable_home
 from gdiv.study.runner.notebook import Notebook
@@ -34,7 +35,6 @@ from gdiv.study.stored.run_record import choose_storage, dataset_folder, read_ru
 from gdiv.study.stored.workspace import (
     SHARED_JOURNAL,
     describe_space,
-    estimate_size,
     relative,
     split_source,
 )

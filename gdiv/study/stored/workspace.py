@@ -33,10 +33,6 @@ MIN_FREE_SPACE = 2**20
 #: Smallest size of a compressed store relative to its size in memory: in the demo, 0.3 for zero
 #: motion, 0.45 for the cube, and 0.7 to 0.9 for displacements and series.
 COMPRESSED = 0.3
-#: Bytes per pixel of a stored pair of one matcher, and of the mosaic and the time series of a
-#: matcher, measured on the demo.
-PAIR_BYTES = 20.0
-MATCHER_BYTES = 55.0
 #: Key in the metadata of an output that holds a published page. Replacing text that resembles a
 #: path or a URL would damage its scripts and encoded data.
 EMBEDDED_PAGE = "gdiv_embedded_page"
@@ -122,17 +118,6 @@ def wait_for_earlier(maker: str = "", result: str = "") -> None:
         with suppress(FileNotFoundError):
             while other.name < own.name and result not in read_journal(other, "wrote"):
                 time.sleep(POLL)
-
-
-def estimate_size(pixels: int, pairs: int, matchers: int) -> float:
-    """Estimate the bytes of all displacements, mosaics and time series of a run.
-
-    `pixels` are those of one scene, and `pairs` those of training and validation together.
-    """
-    # Half of the pairs, those of training, are matched twice: for the labels and by DIS. Those of
-    # validation are matched by zero motion and every matcher.
-    matches = pairs / 2 * (2 + 1 + matchers)
-    return pixels * (matches * PAIR_BYTES + matchers * MATCHER_BYTES)
 
 
 def describe_space(needed: float, path: Location) -> str:
