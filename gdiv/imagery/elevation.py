@@ -70,7 +70,10 @@ def _read_collection(location: str, glacier: Glacier, grid: GeoBox) -> Image:
     )
     tiles = list(search.items_as_dicts())
     if not tiles:
-        raise ElevationError(f"{redacted(location)} has no elevation model over {glacier.label}")
+        raise ElevationError(
+            f"{redacted(location)} has no elevation model over {glacier.label}; use a GeoTIFF of "
+            "the whole area"
+        )
     if len(tiles) > MAX_TILES:
         raise ElevationError(
             f"{redacted(location)} has more than {MAX_TILES} tiles over {glacier.label}; use a "

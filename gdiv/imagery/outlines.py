@@ -249,7 +249,9 @@ def read_shapes(
     except Exception as error:  # each driver raises its own errors
         if re.search("Must pass either crs|naive geometries", str(error)):
             raise without_crs from None
-        raise VectorError(f"{name} could not be read: {redacted(str(error))}") from None
+        raise VectorError(
+            f"{name} could not be read: {redacted(str(error))}; check its path and its format"
+        ) from None
     if shapes.crs is None:
         raise without_crs
     found = set(shapes.geom_type[~shapes.is_empty].dropna())
@@ -278,7 +280,9 @@ def read_vector(
         try:
             return gpd.read_file(io.BytesIO(text.encode("utf-8")), **options)
         except Exception:  # its message names a file in memory, and no line
-            raise VectorError(f"{path} is not a valid GeoJSON ({_fault_in_json(text)})") from None
+            raise VectorError(
+                f"{path} is not a valid GeoJSON ({_fault_in_json(text)}); export it again"
+            ) from None
     is_zip = file.suffix.lower() == ".zip" and file.is_file()
     layers = [
         (name, gpd.read_file(location, layer=name, **options))

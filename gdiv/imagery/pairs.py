@@ -102,7 +102,8 @@ def choose_pairs(
         counts = {int(year): int(count) for year, count in sizes.items()}
         raise ValueError(
             f"no pair for season years {list(years)} under the {glacier.pairing.rule} rule of "
-            f"{glacier.label}; usable scenes by season year: {counts}"
+            f"{glacier.label}; usable scenes by season year: {counts}; choose other years, or "
+            "widen the season"
         )
     table = pd.DataFrame(rows)
     if glacier.pairing.rule == "interval":

@@ -99,7 +99,10 @@ def register_pairs(
         if not (part.verdict == "use").any() and not FURTHER_SET.fullmatch(str(name)):
             reasons = "; ".join(dict.fromkeys(part.reason))
             kind = f"{name} pairs" if name else "pairs"
-            raise ValueError(f"none of {len(part)} {kind} can be used: {reasons}")
+            raise ValueError(
+                f"none of {len(part)} {kind} can be used: {reasons}; check the outline, or widen "
+                "the season for more scenes"
+            )
     return table
 
 

@@ -88,7 +88,8 @@ def _check_twin(glacier: str, entry: Glacier) -> None:
     if lacking:
         raise CatalogError(
             f"{glacier} compares the season years {', '.join(map(str, lacking))}, which its twin "
-            f"does not render; it renders {', '.join(map(str, rendered))}"
+            f"does not render; it renders {', '.join(map(str, rendered))}; choose among these, or "
+            "name a --source"
         )
 
 

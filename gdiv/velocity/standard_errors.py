@@ -178,6 +178,7 @@ def _check_grids(mosaic: xr.Dataset, ice: Mask, stable: Mask, repeat: xr.Dataset
         if shape != mosaic.vx.shape:
             raise ValueError(
                 f"{name} is on a grid of {shape}, but the mosaic is on a grid of {mosaic.vx.shape}"
+                "; select the same pixels of both"
             )
 
 

@@ -73,6 +73,7 @@ class PairRenderer:
         if SCALES[1] * size * 2**0.5 > textures.shape[-1]:
             raise ValueError(
                 f"textures of {textures.shape[-1]} pixels are too small for rotated pairs of {size}"
+                "; draw smaller pairs"
             )
         self.textures = torch.from_numpy(textures).to(device)[:, None]
         self.size = size

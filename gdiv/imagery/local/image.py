@@ -114,7 +114,10 @@ def _find_tiles(product: Path, band: str) -> list[Path]:
     found = find_images(product, band)
     found = [path for path in found if rank(path) == min(map(rank, found))]
     if not found:
-        raise PairError(f"{product} contains no GeoTIFF or JPEG 2000 ({', '.join(SUFFIXES)})")
+        raise PairError(
+            f"{product} contains no GeoTIFF or JPEG 2000 ({', '.join(SUFFIXES)}); pass the file "
+            "of the image"
+        )
     days = {date and date.date() for date in map(read_date, found)}
     if len(found) > 1 and (len(days) > 1 or not are_tiles(found)):
         raise PairError(

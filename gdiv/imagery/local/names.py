@@ -220,7 +220,9 @@ def read_scene_list(folder: Path) -> dict[str, Listed]:
     table = open_table(path, COLUMNS)
     headings = ", ".join(table.headings.values())
     if "file" not in table.cells:
-        raise TableError(f"{path.name} has no column file; it has {headings}")
+        raise TableError(
+            f"{path.name} has no column file; it has {headings}; add one with the scenes' files"
+        )
     if not {"date", "orbit"} & set(table.cells):
         warnings.warn(f"{path.name} has no column date or orbit; it has {headings}", stacklevel=2)
     table.subject = lambda row: str(table.cells.file[row]) or "the row"

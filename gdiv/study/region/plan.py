@@ -86,7 +86,9 @@ def describe_glaciers(
     is_chosen = select_glaciers(only, ice[["label", "identifier"]]) if only else ice.km2 >= min_area
     chosen = ice[is_chosen].sort_values("km2", ascending=False)
     if chosen.empty:
-        raise StudyError(f"{outlines} has no glacier of at least {min_area:g} km²")
+        raise StudyError(
+            f"{outlines} has no glacier of at least {min_area:g} km²; lower --min-area"
+        )
     rule = f"named {only}" if only else f"of at least {min_area:g} km²"
     print(f"glaciers {rule}: {len(chosen)} of {len(ice)}")
     folder.mkdir(parents=True, exist_ok=True)
