@@ -184,7 +184,7 @@ def test_executed_notebooks_are_published_small_and_without_scripts(smoke, tmp_p
         assert not re.search("<script|<iframe|%\\|", text)
         assert str(smoke) not in text and str(ROOT) not in text
     assert "image/jpeg" in (target / NOTEBOOKS[7].name).read_text(encoding="utf-8")
-    with pytest.raises(SystemExit, match="has not run to its end"):
+    with pytest.raises(SystemExit, match=r"not run .*make results"):
         copy_notebook(NOTEBOOKS[0], NOTEBOOKS[0])  # the stored notebooks have no outputs
     assert len(list(target.iterdir())) == len(NOTEBOOKS)
 

@@ -92,7 +92,7 @@ def test_items_are_counted_before_they_are_parsed(encoding, tmp_path, monkeypatc
     monkeypatch.setattr(collections, "PIECE", 1001)
     text = json.dumps({"type": "FeatureCollection", "features": [{"type": "Feature"}] * 50_001})
     (tmp_path / "items.json").write_text(text[:-1], encoding=encoding)  # it cannot be parsed
-    with pytest.raises(LimitError, match="has 50,001 items, above the limit of 50,000; keep"):
+    with pytest.raises(LimitError, match=r"50,001 items.*50,000; keep only"):
         collections.read_collection(tmp_path / "items.json")
 
 
@@ -103,7 +103,7 @@ def test_scenes_are_counted_before_they_are_opened(twin, glacier, tmp_path, monk
         (tmp_path / f"2020080{day}.tif").touch()
     with pytest.raises(LimitError, match="has 3 scenes"):
         folder.describe_files(tmp_path)
-    with pytest.raises(LimitError, match="scenes, above the limit of 2"):
+    with pytest.raises(LimitError, match=r"scenes.*limit of 2; use fewer years"):
         archive.find_items(twin["source"], glacier, [2020, 2021])
 
 
@@ -111,7 +111,7 @@ def test_the_grid_of_a_study_is_limited(tmp_path, monkeypatch):
     monkeypatch.setitem(LIMITS, "pixels", (1000, "use fewer"))
     for year in (2020, 2021):
         write(tmp_path / f"{year}0801.tif")
-    with pytest.raises(LimitError, match="the box of test has .* pixels"):
+    with pytest.raises(LimitError, match=r"test has .* pixels.*; use fewer"):
         study_images(tmp_path)
 
 

@@ -43,7 +43,7 @@ def test_an_invalid_box_is_rejected(box, message):
 
 def test_a_box_outside_the_area_of_a_projection_without_code_is_rejected():
     wkt = pyproj.CRS(32632).to_wkt()
-    with pytest.raises(ValidationError, match="but wkt is used from 0 to 84 N"):
+    with pytest.raises(ValidationError, match=r"wkt .* 0 to 84 N.*\[west, south, east, north\]"):
         moved(bbox=(179.8, 66.0, -179.6, 66.2), epsg=None, wkt=wkt)
 
 

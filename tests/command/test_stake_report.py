@@ -74,5 +74,7 @@ def test_faulty_stakes_end_the_command_early_only_if_they_are_named(scenes, tmp_
         options = ["--stakes", str(scenes / name), "-o", str(tmp_path / "out")]
         assert main(["stack", str(scenes), *options]) == 1 and message in capsys.readouterr().err
     assert not (tmp_path / "out").exists()
-    with pytest.warns(UserWarning, match="stakes are not compared: stakes.csv lacks"):
+    with pytest.warns(
+        UserWarning, match=r"not compared: stakes.csv lacks .*needs name, year, speed"
+    ):
         assert stake_report.find_stakes("", scenes, gdiv.open_stack(scenes)) is None

@@ -103,7 +103,9 @@ def test_impossible_errors_are_rejected(error):
             return zero, zero, zero + error, zero + error
 
     texture = fractal_texture(64, 1.3, seed=0)
-    with pytest.raises(ValueError, match="'stating' returned negative or missing errors"):
+    with pytest.raises(
+        ValueError, match=r"'stating' .*negative or missing.*; return standard errors"
+    ):
         match_images(texture, texture, Wrong())
 
 

@@ -18,7 +18,7 @@ def test_the_matcher_may_come_first_as_in_version_0_2():
 
 
 def test_images_in_place_of_the_matcher_are_named():
-    with pytest.raises(TypeError, match="expected a matcher, .* got ndarray"):
+    with pytest.raises(TypeError, match=r"a matcher, .*or a function.* ndarray"):
         gdiv.match_images(*shift_texture(1, 1), np.zeros((8, 8)))
 
 

@@ -89,14 +89,12 @@ def test_a_name_can_be_registered_once(shifted):
 
 
 def test_an_incomplete_matcher_raises_an_error_with_the_missing_attributes():
-    with pytest.raises(TypeError, match="needs the attributes colour, cost, needs, match"):
+    with pytest.raises(TypeError, match=r"colour, cost, needs, match; .*gdiv.Matcher"):
         gdiv.register_matcher(type("Half", (), {"name": "half", "label": "half"})())
 
 
 def test_an_unknown_name_raises_an_error_that_lists_all():
-    with pytest.raises(
-        UnknownMatcherError, match=r"no matcher 'rafts'; choose from: .*raft.*mean 'raft'"
-    ):
+    with pytest.raises(UnknownMatcherError, match=r"'rafts'; choose from: .*raft.*mean 'raft'"):
         get_matcher("rafts")
     with pytest.raises(UnknownMatcherError, match="Did you mean 'raft'"):
         get_matcher("RAFT")
@@ -115,7 +113,7 @@ def test_a_missing_package_raises_an_error_that_names_it(shifted):
 
 def test_an_unsupported_option_raises_an_error():
     image = np.zeros((64, 64), np.float32)
-    with pytest.raises(ValueError, match="dis takes no option 'network'; only raft, raft-alone do"):
+    with pytest.raises(ValueError, match=r"dis .*'network'; only raft, raft-alone"):
         gdiv.match_images(image, image, "dis", network=None)
 
 
@@ -123,7 +121,7 @@ def test_a_wrong_shape_raises_an_error_that_names_the_matcher(shifted):
     kept = Shifted.match
     Shifted.match = lambda self, a, b: (a[:2], b[:2])
     try:
-        with pytest.raises(ValueError, match="matcher 'shifted' returned values of shape"):
+        with pytest.raises(ValueError, match=r"'shifted' .*shape .*; return u and v"):
             gdiv.match_images(*np.zeros((2, 64, 64), np.float32), "shifted")
     finally:
         Shifted.match = kept
@@ -133,12 +131,12 @@ def test_a_wrong_shape_raises_an_error_that_names_the_matcher(shifted):
 def test_names_unsuitable_for_files_or_claims_are_rejected(name):
     matcher = Shifted()
     matcher.name = name
-    with pytest.raises(ValueError, match="cannot be the name of a matcher"):
+    with pytest.raises(ValueError, match="name of a matcher; use lower"):
         gdiv.register_matcher(matcher)
 
 
 def test_a_class_and_needs_as_text_are_rejected():
-    with pytest.raises(TypeError, match=r"Shifted is a class; register an object: Shifted\(\)"):
+    with pytest.raises(TypeError, match=r"class; .*Shifted\(\)"):
         gdiv.register_matcher(Shifted)
     matcher = Shifted()
     matcher.needs = "torch"

@@ -54,10 +54,10 @@ def test_the_tiles_of_a_collection_are_joined(glacier, tmp_path, monkeypatch):
     grid = study_grid(glacier.bbox, glacier.epsg)
     with StacServer(tmp_path) as server:
         elevation = read_elevation(f"{server.url}/collections/cop-dem-glo-30", glacier, grid)
-        with pytest.raises(ElevationError, match="no elevation model over Mer de Glace"):
+        with pytest.raises(ElevationError, match=r"no elevation .*Mer de Glace; .*GeoTIFF"):
             read_elevation(f"{server.url}/collections/none", glacier, grid)
         monkeypatch.setattr(terrain, "MAX_TILES", 1)
-        with pytest.raises(ElevationError, match="more than 1 tiles over Mer de Glace"):
+        with pytest.raises(ElevationError, match=r"1 tiles .*Mer de Glace; .*GeoTIFF"):
             read_elevation(f"{server.url}/collections/cop-dem-glo-30", glacier, grid)
     assert np.isfinite(elevation[20:-20, 20:-20]).all()
     assert elevation[100, 150] > elevation[100, 50]

@@ -112,7 +112,9 @@ def test_a_zip_with_folders_self_crossings_and_empty_shapes_are_read(
 
 def test_a_broken_geojson_is_named(twin, glacier, tmp_path):
     (tmp_path / "a.geojson").write_text('{"type": "FeatureCollection", "fea')
-    with pytest.raises(outlines.VectorError, match=r"a.geojson is not a valid GeoJSON") as error:
+    with pytest.raises(
+        outlines.VectorError, match=r"a.geojson .*valid GeoJSON.*export it again"
+    ) as error:
         outlines.read_outline(tmp_path / "a.geojson", glacier, twin["grid"])
     assert "vsimem" not in str(error.value)
 
@@ -162,7 +164,7 @@ def test_a_traced_outline_is_simplified_and_too_many_vertices_are_rejected(twin,
     assert ice.count_coordinates().sum() < 5000
     assert ice.area.sum() == pytest.approx(traced.area.sum(), rel=1e-3)
     monkeypatch.setitem(outlines.LIMITS, "vertices", (1000, "simplify"))
-    with pytest.raises(outlines.VectorError, match="100,001 vertices, above the limit of 1,000"):
+    with pytest.raises(outlines.VectorError, match=r"100,001 vertices.*1,000; simplify"):
         outlines.read_area(traced, "outline", grid)
     with_distant_ice = pd.concat([circle(100, grid), traced.translate(50_000)])
     assert len(outlines.read_area(with_distant_ice, "outline", grid)) == 1

@@ -64,7 +64,7 @@ def test_interval_pairs_are_within_the_allowed_days():
 
 
 def test_choosing_no_pair_raises_an_error_with_counts(twin, glacier):
-    with pytest.raises(ValueError, match=r"no pair for season years \[2018, 2019\].*2020: 3"):
+    with pytest.raises(ValueError, match=r"\[2018, 2019\].*2020: 3.*choose other years"):
         pairs.choose_pairs(twin["table"], glacier, [2018, 2019])
 
 

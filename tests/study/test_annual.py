@@ -98,7 +98,7 @@ def test_each_year_has_its_own_velocity_and_product(study):
         np.testing.assert_array_equal(file.read(1), annual.vx.sel(year=2020))
     assert study.product("dis", 2020).attrs["scenes"] == "scene_20190801 scene_20200801"
     assert study.all_pairs("dis").sizes["pair"] == 3
-    with pytest.raises(StudyError, match="no velocity that ends in 2017"):
+    with pytest.raises(StudyError, match=r"no velocity .*2017; .*years.annual"):
         study.product("dis", 2017)
 
 
@@ -133,5 +133,5 @@ def test_a_study_without_its_scenes_solves_its_stored_cube_and_warns(study, tmp_
     study = copy_study(study, tmp_path)
     for file in (tmp_path / "copy").glob("*.tif"):
         file.unlink()
-    with pytest.warns(UserWarning, match="files of the scenes are gone"):
+    with pytest.warns(UserWarning, match=r"scenes are gone.*restore them"):
         assert len(solve_stack(study).attrs["scenes"].split()) == 4

@@ -69,7 +69,7 @@ def test_years_that_the_twin_does_not_render_are_rejected(tmp_path, monkeypatch)
     entry["years"] = {"train": [2017, 2018], "validation": [2020, 2021]}
     own.write_text(yaml.safe_dump({"glaciers": {"mine": entry}}), encoding="utf-8")
     monkeypatch.setenv("GDIV_CATALOG", str(own))
-    with pytest.raises(CatalogError, match=r"2017, 2018, which its twin does not render"):
+    with pytest.raises(CatalogError, match=r"2017, 2018, .*not render.*--source"):
         open_study("mine", "smoke", workspace=str(tmp_path / "run"))
 
 

@@ -72,7 +72,7 @@ def test_outline_and_stakes_of_the_source_have_priority(twin_folder, service_stu
 def test_a_glacier_without_outline_raises_an_error_with_the_remedy(service_study, glacier):
     entry = service_study.glacier.model_copy(update={"outline": None})
     study = replace(service_study, glacier=entry)
-    with pytest.raises(StudyError, match=r"put an outline.geojson beside the scenes' items.json"):
+    with pytest.raises(StudyError, match=r"no outline .*put an outline.geojson"):
         study.outline(study_grid(glacier.bbox, glacier.epsg))
 
 

@@ -36,7 +36,7 @@ def test_mosaics_are_interpolated_at_stakes_inside_the_map():
     assert everything.name.tolist() == ["in", "other year"]
     with pytest.raises(ValueError, match="no column speed"):
         stakes.compare_with_stakes(data, surveyed.rename(columns={"speed": "V"}), crs=epsg)
-    with pytest.raises(ValueError, match="no CRS; pass points with one"):
+    with pytest.raises(ValueError, match=r"no CRS; .*GeoDataFrame"):
         stakes.compare_with_stakes(data, pd.DataFrame(surveyed.drop(columns="geometry")), crs=epsg)
 
 

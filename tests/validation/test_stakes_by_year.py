@@ -48,7 +48,7 @@ def test_a_mean_meets_the_surveys_of_its_years():
     two = make_years().sel(year=[2021, 2022])
     table = compare_with_stakes(two.gdiv.mean_over_time(), surveys())
     assert table.status.tolist() == ["compared", "compared", "other period"]
-    with pytest.warns(UserWarning, match="lost the dates of its years"):
+    with pytest.warns(UserWarning, match=r"lost the dates .*mean_over_time"):
         compare_with_stakes(without_period(two).mean("year", keep_attrs=True), surveys())
 
 
@@ -63,7 +63,7 @@ def test_a_survey_takes_the_interval_that_contains_it():
     series = series.assign_coords(start=("interval", dates[:-1]), end=("interval", dates[1:]))
     stakes = make_stakes(start="2022-05-01", end="2022-08-01", vx=30.0, vy=0.0)
     assert compare_with_stakes(series, stakes).estimated.tolist() == [30]
-    with pytest.raises(StakeError, match=r"choose one map, such as isel\(interval=0\)"):
+    with pytest.raises(StakeError, match=r"several maps.*isel\(interval=0\)"):
         compare_with_stakes(series, speeds())
 
 

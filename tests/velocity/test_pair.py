@@ -166,29 +166,29 @@ def test_the_mean_speed_of_an_area_has_an_error(velocity):
     mean, error = middle.gdiv.mean_speed(length=50)
     assert mean == pytest.approx(np.hypot(30, 10), abs=0.5)
     assert 0 < error < float(middle.v_error.mean())
-    with pytest.raises(ValueError, match="correlation length of the errors is unknown"):
+    with pytest.raises(ValueError, match=r"correlation length .*length="):
         middle.gdiv.mean_speed()
 
 
 def test_unusable_arguments_raise_an_error_that_names_the_remedy(pair):
     with pytest.raises(TypeError, match=r"needs a pair from gdiv\.open_pair"):
         gdiv.velocity_from_pair("a.tif")
-    with pytest.raises(ValueError, match="between 0 and 1, got 2"):
+    with pytest.raises(ValueError, match=r"min_quality .*0 and 1.* 2"):
         gdiv.velocity_from_pair(pair, min_quality=2)
-    with pytest.raises(ValueError, match="has no v_error, which this method needs"):
+    with pytest.raises(ValueError, match=r"no v_error.*gdiv.add_errors"):
         pair.assign(vx=pair.reference, vy=pair.reference).gdiv.plot()
 
 
 def test_a_constant_image_is_rejected_before_it_is_matched(pair):
     blank = pair.assign(secondary=xr.ones_like(pair.secondary))
-    with pytest.raises(ValueError, match="the secondary has the same value in all pixels"):
+    with pytest.raises(ValueError, match=r"secondary .*same value.*check its file"):
         gdiv.velocity_from_pair(blank)
 
 
 def test_a_shift_that_cannot_be_registered_is_part_of_the_errors(pair):
     """The scenes differ by six pixels, but block shifts are limited to four."""
     moved = pair.assign(secondary=pair.secondary.roll(x=6))
-    with pytest.warns(UserWarning, match="could not be registered: .* To register"):
+    with pytest.warns(UserWarning, match=r"not be registered: .*smaller margin"):
         velocity = gdiv.velocity_from_pair(moved, matcher="dis")
     corner = velocity.isel(x=slice(16, 40), y=slice(16, 40))
     assert abs(float(corner.vx.median())) > 40
@@ -209,7 +209,7 @@ def test_a_reopened_store_can_be_exported(velocity, tmp_path, packed):
 
 def test_a_store_replaces_nothing_else(velocity, tmp_path):
     velocity.gdiv.to_geotiff(tmp_path)
-    with pytest.raises(FileExistsError, match="is not a Zarr store; choose another name"):
+    with pytest.raises(FileExistsError, match=r"not a Zarr store; .*another name"):
         velocity.gdiv.to_zarr(tmp_path)
     assert (tmp_path / "v.tif").exists()
     for _ in range(2):

@@ -89,5 +89,5 @@ def test_a_velocity_without_projected_grid_is_rejected():
 @pytest.mark.parametrize("resolution", [0, -10, 1e6])
 def test_pixels_without_size_or_larger_than_the_map_are_rejected(resolution):
     velocity = uniform_velocity("EPSG:32632", 340000.0, 5090000.0, 30.0, 40.0)
-    with pytest.raises(ValueError, match="resolution must be between 0 and"):
+    with pytest.raises(ValueError, match=r"resolution .*between 0 and 200 m"):
         reproject_velocity(velocity, 3413, resolution)

@@ -106,9 +106,9 @@ def test_different_grids_raise_an_error():
     with pytest.raises(ValueError, match="repeat has no errors"):
         standard_errors.add_errors(first, ice, ~ice, second)
     second = standard_errors.add_errors(second, ice, ~ice)
-    with pytest.raises(ValueError, match=r"repeat is on a grid of \(119, 120\)"):
+    with pytest.raises(ValueError, match=r"repeat .*\(119, 120\).*same pixels"):
         standard_errors.add_errors(first, ice, ~ice, second.isel(y=slice(1, None)))
-    with pytest.raises(ValueError, match=r"stable is on a grid of \(60, 120\)"):
+    with pytest.raises(ValueError, match=r"stable .*\(60, 120\).*same pixels"):
         standard_errors.add_errors(first, ice, ~ice[:60])
     here, shifted = (
         data.assign_coords(y=start + np.arange(120))

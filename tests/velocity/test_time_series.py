@@ -203,7 +203,7 @@ def test_time_that_no_pair_measures_is_named_and_has_no_mean(is_empty):
     whole = time_series.invert_network(pairs, smooth=1e-3).gdiv.mean_over_time()
     assert whole.v.values == pytest.approx(np.average(truth[:, 0], weights=days), abs=0.1)
     pairs.vx[1] = np.nan
-    with pytest.warns(UserWarning, match="no pair measures 2020-08-30 to 2021-06-26, so"):
+    with pytest.warns(UserWarning, match=r"2020-08-30 to 2021-06-26.*add pairs"):
         series = time_series.invert_network(pairs if is_empty else pairs.isel(pair=[0, 2]), 0.1)
     assert series.gaps == "2020-08-30 to 2021-06-26" and series.v[1].isnull().all()
     assert series.gdiv.mean_over_time().v.isnull().all()

@@ -142,7 +142,7 @@ def test_arrays_of_any_type_and_layout_are_accepted(clean_pairs):
 
 def test_invalid_input_raises_an_error_that_names_it():
     image = np.zeros((32, 32), np.float32)
-    with pytest.raises(ValueError, match=r"the same .H, W. shape, got .32, 32. and .32, 31."):
+    with pytest.raises(ValueError, match=r"same .H, W. shape.*32, 32.*32, 31"):
         solve_horn_schunck(image, image[:, :-1])
     with pytest.raises(ValueError, match="the same .H, W. shape"):
         solve_horn_schunck(image[None], image[None])
@@ -307,11 +307,11 @@ def test_invalid_blocks_raise_an_error_that_names_them():
     image = np.zeros((600, 600), np.float32)
     with pytest.raises(ValueError, match="multiples of 16"):
         solve_in_blocks(image, image, block=200)
-    with pytest.raises(ValueError, match="must have 256 pixels, got 128"):
+    with pytest.raises(ValueError, match=r"halo must have 256 .* 128"):
         solve_in_blocks(image, image, block=128, halo=64)
-    with pytest.raises(ValueError, match="both images must have the same shape"):
+    with pytest.raises(ValueError, match=r"same shape.*600, 600.*700, 700"):
         solve_in_blocks(image, np.zeros((700, 700), np.float32))
     with pytest.raises(ValueError, match="mask's shape"):
         solve_in_blocks(image, image, mask=np.ones((700, 700), bool))
-    with pytest.raises(ValueError, match="sobel is scaled by the whole image"):
+    with pytest.raises(ValueError, match="need feature 'contrast'; sobel"):
         solve_in_blocks(image, image, CUSTOMARY)

@@ -45,5 +45,5 @@ def test_the_stated_error_is_large_where_the_surface_has_changed():
 
 
 def test_a_folder_without_networks_is_refused(tmp_path):
-    with pytest.raises(ValueError, match="no networks of the learned solver.*training.solver"):
+    with pytest.raises(ValueError, match=r"no networks .*; name .*training.solver"):
         gdiv.match_images(*np.ones((2, 16, 16)), weights=tmp_path)

@@ -62,7 +62,7 @@ def test_images_with_several_bands_are_learned_and_predicted():
 @pytest.mark.parametrize("shape", [(3, 64, 64), (64, 64, 3), (2, 1, 64, 64)])
 def test_images_with_other_bands_raise_an_error(shape):
     image = np.zeros(shape, np.float32)
-    with pytest.raises(ValueError, match=r"takes images \(1, H, W\), got shape"):
+    with pytest.raises(ValueError, match=r"\(1, H, W\).*; select its bands"):
         predict_flow(make_network(), image, image)
 
 

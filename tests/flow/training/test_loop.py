@@ -181,7 +181,7 @@ def test_an_indivisible_batch_raises_an_error(monkeypatch, tmp_path):
     monkeypatch.setattr(train.dist, "is_initialized", lambda: True)
     monkeypatch.setattr(train.dist, "get_rank", lambda: 0)
     monkeypatch.setattr(train.dist, "get_world_size", lambda: 3)
-    with pytest.raises(ValueError, match="batch of 4 cannot be split among 3"):
+    with pytest.raises(ValueError, match=r"batch of 4 .* 3 .*a multiple"):
         train.train_network(
             make_network(), make_renderer().draw, [], train.TrainConfig(batch=4), tmp_path / "s"
         )
@@ -216,7 +216,7 @@ def test_validation_samples_are_checked_before_training(tmp_path):
     config = train.TrainConfig(steps=1, batch=2)
     ((pair, flow),) = pairs.samples(1)
     arguments = make_network(), pairs.draw
-    with pytest.raises(ValueError, match=r"validation must have .* got \(2, 64, 64\) and \(64, 64"):
+    with pytest.raises(ValueError, match=r"validation .*\(2, H, W\).*\(2, 64, 64\).*\(64, 64"):
         train.train_network(*arguments, [(pair, flow[0])], config, tmp_path / "state")
     tensors = [(torch.from_numpy(pair).double(), torch.from_numpy(flow))]
     device = torch.device("cpu")

@@ -67,7 +67,7 @@ def test_tiles_that_do_not_fit_raise_an_error():
     with pytest.raises(ValueError, match="use a smaller tile"):
         tiles.list_tiles(list_scene_pairs(1), np.ones((100, 100), bool), 128, "random")
     with pytest.raises(
-        ValueError, match="no tile of 96 pixels is left for train, validation, test under the space"
+        ValueError, match=r"96 pixels .*train, validation, test .*space.*smaller tile"
     ):
         tiles.list_tiles(list_scene_pairs(1), np.ones((100, 150), bool), 96, "space")
     with pytest.raises(ValueError, match="date split; use more scenes"):

@@ -54,7 +54,7 @@ def test_default_years_have_ended():
 
 def test_scenes_are_read_when_needed_and_only_once(small_world, tmp_path):
     small_world.items += write_scenes(small_world.folder, ZONGO, DRY, mistaken=False)
-    with pytest.warns(UserWarning, match="0 scenes .* trying the next source"):
+    with pytest.warns(UserWarning, match=r"0 scenes .*next source"):
         cube = open_glacier("Zongo", (2021, 2021))
     assert len(list(tmp_path.glob("cache/gdiv/scenes/*"))) == 2, "only the classifications"
     first = cube.reflectance.values
@@ -75,7 +75,7 @@ def test_scenes_are_read_when_needed_and_only_once(small_world, tmp_path):
 def test_a_lost_network_stops_the_download_and_one_lost_file_does_not(small_world):
     small_world.items += write_scenes(small_world.folder, ZONGO, DRY)
     small_world.broken = {"0801-nir": 403}
-    with pytest.raises(SceneError, match="could not be read .* then resumes"):
+    with pytest.raises(SceneError, match=r"not be read .*repeat .*resumes"):
         open_glacier("Zongo", (2020, 2021), fetch=True)
     small_world.broken = {"20210801-nir": 404}
     with pytest.warns(UserWarning, match="unreadable: synthetic-16-00001-20210801"):

@@ -53,7 +53,7 @@ def test_one_netcdf_file_may_hold_all_times_bands_and_masks(tmp_path):
     red = gdiv.open_pair(file, file, dates=DATES, band="red")
     assert np.array_equal(red.reference, render() // 2)
     for dates in (None, (DATES[0], "2021-08-04")):
-        with pytest.raises(PairError, match=r"2 times \(2020-08-03, 2021-08-03\); choose two"):
+        with pytest.raises(PairError, match=r"2020-08-03, 2021-08-03.*--dates"):
             gdiv.open_pair(file, file, dates=dates)
     items, _, read = study_images(tmp_path, grid=GRID)
     assert np.array_equal(read, images) and len({item["id"] for item in items}) == 2
@@ -63,11 +63,11 @@ def test_one_netcdf_file_may_hold_all_times_bands_and_masks(tmp_path):
 def test_axes_that_cannot_be_identified_are_refused(tmp_path):
     contradictory = with_axes(cube("a", "b")).rename(a="x", b="y")
     for images in (cube("a", "b"), contradictory):
-        with pytest.raises(PairError, match="dimensions .* do not show which is x .*; rename"):
+        with pytest.raises(PairError, match=r"dimensions .*which is x .*image.rename"):
             gdiv.open_pair(images[0], images[1])
     for images in (cube().transpose("y", "x", "time"), cube("a", "b").transpose("time", "b", "a")):
         images.to_dataset(name="B08").to_netcdf(tmp_path / "a.nc")
-        with pytest.raises(PairError, match="the last two dimensions of a.nc are not .*y and x"):
+        with pytest.raises(PairError, match=r"dimensions of a.nc .*y and x; rename"):
             gdiv.open_pair(tmp_path / "a.nc", tmp_path / "a.nc", dates=DATES)
 
 

@@ -48,7 +48,7 @@ def test_marks_in_numbers_are_read_as_the_other_numbers_use_them(cells, numbers,
 @pytest.mark.parametrize("text", ["x;y\n1.234;2,5", "x\ty\n1,234\t2.5", 'x,y\n"1,234",2'])
 def test_a_mark_that_may_separate_thousands_is_not_guessed(text, tmp_path):
     (tmp_path / "table.csv").write_text(text)
-    with pytest.raises(TableError, match="cell A2: .* may be 1234 or 1.234"):
+    with pytest.raises(TableError, match=r"cell A2: .*1234 or 1.234; write it"):
         open_table(tmp_path / "table.csv", {"x": "", "y": ""}).numbers("x")
 
 
@@ -58,5 +58,5 @@ def test_the_sheet_with_the_columns_is_read_and_similar_ones_are_named(tmp_path)
         pd.DataFrame({"About": ["a survey"]}).to_excel(book, sheet_name="notes")
         for year in (2020, 2021):
             pd.DataFrame({"x": [year]}).to_excel(book, sheet_name=str(year), startrow=2)
-    with pytest.warns(UserWarning, match="the sheet 2020 is read, but not 2021"):
+    with pytest.warns(UserWarning, match=r"2020 .*not 2021; .*one sheet"):
         assert open_table(path, {"x": ""}).numbers("x").to_dict() == {4: 2020}

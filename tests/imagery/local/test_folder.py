@@ -217,9 +217,7 @@ def test_a_missing_folder_raises_an_error(tmp_path):
 def test_scenes_with_equal_time_and_position_are_rejected_but_tiles_are_not(tmp_path):
     for band in ("B03", "B04"):
         write(tmp_path / f"S2_20200731_{band}.tif")
-    with pytest.raises(
-        folder.FolderError, match=r"B03.tif, .*B04.tif have the same time and position; .*--band"
-    ):
+    with pytest.raises(folder.FolderError, match=r"B03.tif, .*B04.tif .*same time.*--bands"):
         folder_items.write_items(tmp_path)
     write(tmp_path / "S2_20200731_B08.tif")
     assert describe(tmp_path).name == "S2_20200731_B08.tif", "near infrared is the default"
@@ -323,7 +321,7 @@ def test_the_band_is_chosen_by_number_or_name(tmp_path):
     assert describe(tmp_path, "red").band == 3
     with pytest.raises(folder.FolderError, match="no band 5 among"):
         describe(tmp_path, "5")
-    with pytest.raises(folder.FolderError, match=r"no band swir among 1 Blue, 2 Green"):
+    with pytest.raises(folder.FolderError, match=r"swir .*1 Blue, 2 Green.*--bands"):
         describe(tmp_path, "swir")
 
 
@@ -348,7 +346,7 @@ def test_a_table_beside_the_scenes_gives_dates_and_orbits(tmp_path):
     item = json.loads(folder_items.write_items(tmp_path).read_text())["features"][0]
     assert item["properties"]["sat:relative_orbit"] == 108
     (tmp_path / "scenes.csv").write_text("sensor,date\nfirst.tif,2020-07-31\n")
-    with pytest.raises(folder.FolderError, match="has no column file; it has sensor, date"):
+    with pytest.raises(folder.FolderError, match=r"column file; .*sensor, date; add one"):
         describe(tmp_path)
 
 

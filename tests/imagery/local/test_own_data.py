@@ -128,7 +128,7 @@ OTHER_GRIDS = {
 @pytest.mark.filterwarnings("ignore:the images are not registered")
 @pytest.mark.parametrize("name", OTHER_GRIDS)
 def test_other_grids_give_the_velocity_on_the_ground(name):
-    with pytest.warns(UserWarning, match="resampled the cube .* once to pixels of .*EPSG:32632"):
+    with pytest.warns(UserWarning, match=r"resampled the cube .* once .*EPSG:32632"):
         velocity = gdiv.velocity_from_pair(on_grid(OTHER_GRIDS[name]), "dis")
     assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.3)
     assert velocity.rio.crs == 32632 and "cubic" in velocity.attrs["resampled"]
@@ -355,7 +355,7 @@ def test_a_cube_of_stackstac_goes_in_as_it_is(items, coordinates):
         assert cube.reflectance.chunks and cube.orbit.values.tolist() == [108, 65]
         assert_is_standard(cube, SEEN)
     assert standardise_cube(stack[..., 7:, 9:], OUTLINE).x[0] == AXES["x"][9]
-    with pytest.warns(UserWarning, match="from the orbits 65 and 108"):
+    with pytest.warns(UserWarning, match=r"orbits 65 and 108.*one orbit"):
         assert gdiv.open_pair(*stack.sel(band="nir")).odc.geobox == GRID
 
 
@@ -383,14 +383,14 @@ def test_a_pair_of_your_own_keeps_its_order_and_takes_masks():
         gdiv.velocity_from_pair(pair)
     pair.attrs = {"reference_date": TIMES[0].tz_localize("UTC"), "secondary_date": DATES[1]}
     masks = {"glacier": mask(), "stable": xr.zeros_like(mask())}  # the whole texture moves
-    with pytest.warns(UserWarning, match="not registered.*flags == 0 selects none"):
+    with pytest.warns(UserWarning, match=r"not registered.*--outline.*flags == 0"):
         velocity = gdiv.velocity_from_pair(pair, "dis", masks=masks)
     assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.3)
     np.testing.assert_allclose(velocity.y, AXES["y"][::-1], rtol=0, atol=1e-6)
     assert np.array_equal(velocity["flags"] & 16 == 0, MASK[::-1])
-    with pytest.raises(PairError, match="outline is a DataArray; .* goes into masks="):
+    with pytest.raises(PairError, match=r"DataArray; .*masks="):
         gdiv.open_pair(*images(), outline=mask())
-    with pytest.raises(PairError, match="a pair has two scenes, but the cube has 3"):
+    with pytest.raises(PairError, match=r"two scenes.* 3; .*cube.isel"):
         gdiv.velocity_from_pair(
             images()[[0, 1, 1]].assign_coords(time=pd.date_range("2020", periods=3))
         )

@@ -188,7 +188,7 @@ def test_the_silvretta_glacier_has_no_result_and_errors_that_cover_gps(swiss):
     if not (folder := swiss.parent / "more-ice" / "silvretta").is_dir():
         pytest.skip("no stack of Silvretta beside this checkout (../shared/more-ice)")
     cube = gdiv.open_stack(folder)
-    with pytest.warns(UserWarning, match="no motion that a check confirms"):
+    with pytest.warns(UserWarning, match=r"no motion .*add clear scenes"):
         velocity = gdiv.velocity_from_stack(cube)
     assert velocity["flags"].values[cube.glacier].all()
     with pytest.warns(UserWarning, match="listed twice"):

@@ -134,9 +134,7 @@ def test_a_last_page_of_repeated_scenes_is_accepted(glacier, monkeypatch):
 
 def test_an_unreachable_service_raises_an_error(glacier):
     source = load_catalog().sources["earth-search"].model_copy(update={"url": "http://127.0.0.1:9"})
-    with pytest.raises(
-        archive.UnreachableError, match=r"9 cannot be reached \(ConnectionError\); check"
-    ):
+    with pytest.raises(archive.UnreachableError, match=r"9 .*ConnectionError.*check the network"):
         archive.find_items(source, glacier, [2021])
 
 
@@ -183,7 +181,7 @@ def test_relative_links_of_a_static_catalog_are_resolved(glacier, twin, tmp_path
     catalog.make_all_asset_hrefs_relative()
     catalog.save(pystac.CatalogType.SELF_CONTAINED)
     saved = pystac.Catalog.from_file(str(tmp_path / "catalog" / "catalog.json"))
-    with pytest.raises(archive.SceneError, match="not an ItemCollection; save the items"):
+    with pytest.raises(archive.SceneError, match=r"not an ItemCollection; .*save_object"):
         archive.find_items(file_source(tmp_path / "catalog" / "catalog.json"), glacier, [2020])
     path = tmp_path / "items.json"
     pystac.ItemCollection(saved.get_items(recursive=True)).save_object(str(path))

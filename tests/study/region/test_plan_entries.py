@@ -84,7 +84,7 @@ def test_a_glacier_across_180_degrees_has_a_small_box(tmp_path):
 
 
 def test_glaciers_that_are_too_small_are_counted(outlines, tmp_path):
-    with pytest.raises(StudyError, match="has no glacier of at least 1000 km"):
+    with pytest.raises(StudyError, match=r"no glacier .*1000 km.*--min-area"):
         describe_glaciers(outlines, [2020, 2021], tmp_path / "outlines", 1000)
 
 

@@ -134,7 +134,7 @@ def test_a_kernel_beside_others_is_a_usual_one_and_its_death_is_reported(make_no
 assert 'inline' in plt.get_backend() and pandas.get_option('display.max_columns') == 20
 assert subprocess.run(['false']).returncode == 1 and pathlib.Path.cwd().name == 'notebooks'"""
     notebooks = make_notebooks({"06": like_new, "07": "os.kill(os.getpid(), 9)"})
-    with pytest.raises(RunError, match=r"07_test\.ipynb: its kernel was killed in cell 1"):
+    with pytest.raises(RunError, match=r"07_test\.ipynb: .*killed in cell 1.*free memory"):
         run(notebooks)
     assert "06" in read_run(notebooks[0].folder)
 

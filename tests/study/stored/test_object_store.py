@@ -166,7 +166,7 @@ def test_a_folder_of_a_shared_file_system_is_a_store(tmp_path):
 def test_unusable_stores_are_rejected_with_a_remedy(bucket, tmp_path):
     with pytest.raises(StudyError, match="a password or a query"):
         choose_storage(tmp_path, "s3://me:secret@bucket/run")
-    with pytest.raises(StudyError, match="the store s3://no-such-bucket/run cannot be used"):
+    with pytest.raises(StudyError, match=r"s3://no-such-bucket/run .*check its name"):
         choose_storage(tmp_path, "s3://no-such-bucket/run")
     with pytest.raises(StudyError, match="is not an fsspec URL"):
         choose_storage(tmp_path, "magic://bucket/run")
@@ -175,7 +175,7 @@ def test_unusable_stores_are_rejected_with_a_remedy(bucket, tmp_path):
     choose_storage(tmp_path, f"{bucket}/one")
     with pytest.raises(StudyError, match=r"are in .*/one; omit --store"):
         choose_storage(tmp_path, f"{bucket}/two")
-    with pytest.raises(StudyError, match="has the datasets of another run"):
+    with pytest.raises(StudyError, match=r"another run; .*empty location"):
         choose_storage(tmp_path / "other", f"{bucket}/one")
 
 
@@ -183,7 +183,7 @@ def test_a_folder_with_other_files_is_not_used(tmp_path):
     """`gdiv clean` removes the store of a run, which therefore holds nothing else."""
     other = tmp_path / "shared" / "mine.zarr"
     other.mkdir(parents=True)
-    with pytest.raises(StudyError, match="is not empty; use a separate, empty location"):
+    with pytest.raises(StudyError, match=r"not empty; .*empty location"):
         choose_storage(tmp_path / "run", str(tmp_path / "shared"))
     assert other.exists() and not (tmp_path / "run").exists()
 

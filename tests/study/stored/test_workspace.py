@@ -76,9 +76,7 @@ def test_a_lock_can_be_awaited(holding_process, tmp_path):
 def test_a_file_instead_of_a_folder_raises_a_one_sentence_error(tmp_path):
     (tmp_path / "taken").write_text("a file")
     for path in (tmp_path / "taken", tmp_path / "taken" / "below"):
-        with pytest.raises(
-            StudyError, match=r"is a file, or is inside one; name a folder: --workspace"
-        ):
+        with pytest.raises(StudyError, match=r"is a file.*--workspace"):
             prepare(path)
 
 
@@ -173,7 +171,7 @@ def make_dataset(values):
 def test_a_store_that_does_not_fit_is_refused_before_it_is_computed(tmp_path, little_room):
     path = tmp_path / "displacement-dis.zarr"
     check_space(make_dataset(800_000), path)
-    with pytest.raises(OSError, match=r"displacement-dis needs at least .* free some") as error:
+    with pytest.raises(OSError, match=r"displacement-dis needs .*free some space") as error:
         check_space(make_dataset(900_000), path)
     assert error.value.errno == errno.ENOSPC
 

@@ -32,7 +32,7 @@ def test_a_user_function_is_scored_alongside_dis(tmp_path, monkeypatch):
 
 def test_an_unwritable_store_raises_an_error_at_once(tmp_path):
     (tmp_path / "file").write_text("")
-    with pytest.raises(BenchmarkError, match=r"scores cannot be stored: .*file.*pass a folder"):
+    with pytest.raises(BenchmarkError, match=r"cannot be stored: .*file.*pass a folder"):
         gdiv.run_benchmark(["zero"], "dev", CASES, store=tmp_path / "file" / "store")
 
 
@@ -87,7 +87,7 @@ def test_an_edit_of_a_module_that_the_matcher_imports_is_noticed(tmp_path, monke
 
 @pytest.mark.slow
 def test_a_reversed_sign_gives_a_warning():
-    with pytest.warns(UserWarning, match=r"\(-2, -1\) for a displacement of \(2, 1\)"):
+    with pytest.warns(UserWarning, match=r"\(-2, -1\) .*\(2, 1\); check the sign"):
         running.contestant(lambda a, b: gdiv.match_images(b, a, "dis"))
 
 

@@ -41,7 +41,7 @@ def test_each_path_states_why_it_ends():
     assert list(paths.ends) == ["edge of the map", "no vector", "stalls", "margin", "no vector"]
     np.testing.assert_allclose(paths["length"], [400, 200, 200, 200, 0], atol=1)
     np.testing.assert_allclose(paths.doubted, [0.5, 0, 0, 0, 0], atol=0.01)
-    with pytest.raises(ProductError, match="start 1 is not on ice"):
+    with pytest.raises(ProductError, match=r"start 1 .*not on ice; .*CRS"):
         velocity.gdiv.paths(point(0, 400))
     with pytest.raises(ProductError, match="upstream=True"):
         velocity.gdiv.paths(point(0, 0), years=-5)

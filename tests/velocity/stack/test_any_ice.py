@@ -55,7 +55,7 @@ def test_two_scenes_are_enough_for_clear_ice():
 def test_a_stack_of_noise_says_first_that_it_has_no_result():
     cube = make_cube(speed=0, masked=True)
     noise = np.random.default_rng(0).normal(size=cube.reflectance.shape)
-    with pytest.warns(UserWarning, match="no motion that a check confirms"):
+    with pytest.warns(UserWarning, match=r"no motion .*add clear scenes"):
         velocity = gdiv.velocity_from_stack(cube.assign(reflectance=cube.reflectance * 1.3**noise))
     assert (velocity["flags"].values[cube.glacier] != 0).mean() > 0.95
     assert (velocity.v < 2 * velocity.v_error).values[cube.glacier].all()
@@ -65,7 +65,7 @@ def test_a_stack_of_noise_says_first_that_it_has_no_result():
 
 def test_slow_ice_in_few_summers_gives_a_note():
     cube = Tongue(speed=0.5, snow=0, standing=0.4, summers=3).render()
-    with pytest.warns(UserWarning, match="less than 2.5 pixels .* add scenes of more years"):
+    with pytest.warns(UserWarning, match=r"2.5 pixels .*more years"):
         gdiv.velocity_from_stack(cube)
 
 
@@ -83,7 +83,7 @@ def test_a_year_that_the_mean_does_not_fit_is_measured_or_flagged_and_named():
     dates = DATES.append(DATES[6:] + pd.DateOffset(years=1))
     cube, surge = (make_cube(dates=dates, masked=False, later=later) for later in (1, 4))
     cube["reflectance"][9:] = surge.reflectance[9:]
-    with pytest.warns(UserWarning, match="not steady in 2023, as in a surge"):
+    with pytest.warns(UserWarning, match=r"not steady in 2023.*surge.*use the years"):
         years = gdiv.annual_velocity(gdiv.velocity_from_stack(cube)).isel(MIDDLE)
     flagged = (years["flags"] != 0).mean(("y", "x"))
     last = years.sel(year=2023)
@@ -104,7 +104,7 @@ def test_a_neighbouring_glacier_is_not_used_as_stable_ground():
     cube = make_cube(standing=0.5, masked=False)
     rows = cube.glacier.copy(data=np.indices(cube.glacier.shape)[0])
     cube = cube.assign(glacier=cube.glacier & (rows < 52), stable=cube.stable | (rows > 54))
-    with pytest.warns(UserWarning, match="mark it in a file named unstable"):
+    with pytest.warns(UserWarning, match=r"stable ground .*file named unstable"):
         velocity = gdiv.velocity_from_stack(cube)
     assert float(velocity.vx[32:44, 30:-30].mean()) == pytest.approx(40, abs=3)
 

@@ -36,7 +36,7 @@ def velocity(cube):
 @pytest.mark.slow
 def test_motion_is_found_under_a_stronger_stationary_pattern(cube, velocity):
     assert middle_error(velocity) < 2
-    with pytest.warns(UserWarning, match="no motion that a check confirms"):
+    with pytest.warns(UserWarning, match=r"no motion .*--max-speed"):
         assert middle_error(solve(cube, stationary=False)) > 30
     assert velocity.vx.notnull().equals(cube.glacier.assign_coords(velocity.vx.coords))
     assert not velocity["flags"].isel(MIDDLE).any()
@@ -69,7 +69,7 @@ def test_a_pair_reads_the_same_ice_as_still_and_says_so(cube):
 @pytest.mark.slow
 def test_still_ice_and_rock_get_no_motion_but_the_ice_gets_a_flag():
     cube = make_cube(speed=0, masked=False)
-    with pytest.warns(UserWarning, match="no motion that a check confirms"):
+    with pytest.warns(UserWarning, match=r"no motion .*--max-speed"):
         velocity = solve(cube)
     assert float(velocity.v.where(cube.glacier).mean()) < 1
     assert float(velocity.v.where(cube.stable & (velocity["count"] > 20)).mean()) < 1.3
