@@ -345,7 +345,7 @@ def match_in_blocks(
     match: Callable[..., _AnyMatch], reference: Image, secondary: Image
 ) -> _AnyMatch:
     """Match two large images that are in memory; `match` is as for `match_large_pair`."""
-    kinds: set[type[_AnyMatch]] = set()
+    kinds: set[type[_AnyMatch]] = set()  # released callers may return either
 
     def solve(window: tuple[slice, ...]) -> _AnyMatch:
         found = match(reference[window], secondary[window], window)
