@@ -38,11 +38,9 @@ NO_GROUND = re.compile(r"^.*RuntimeWarning: Mean of empty slice\n.*\n?", re.MULT
 #: The interactive maps, of which GitHub can show only a picture, and its size.
 MAPS = {"07": "products/map.html", "11": "products/stack/map.html"}
 MAP_SIZE = (900, 900)
-#: Notebooks that are shown on the tongue of Zmutt; the others have the Rhone Glacier.
-ON_TONGUE = ("01", "02", "03", "04", "05", "07", "08")
 CREDIT = (
-    "This copy was run on real Sentinel-2 scenes of {}. They are masked to the ice, so there is no "
-    "stable ground. Contains modified Copernicus Sentinel data 2015 to 2018."
+    "This copy was run on real Sentinel-2 scenes of the Rhone Glacier. They are masked to the ice, "
+    "so there is no stable ground. Contains modified Copernicus Sentinel data 2015 to 2018."
 )
 GPS = " GPS: GLAMOS (2025), doi:10.18750/flowvelocity.2025.r2025."
 
@@ -130,20 +128,13 @@ def _shrink(png: bytes, width: int | None) -> tuple[str, bytes]:
 
 def main() -> None:
     """Run the command line."""
-    tongue = WORK / "zmutt", CREDIT.format("the tongue of the Zmutt Glacier")
-    rhone = ROOT / "runs" / "archive", CREDIT.format("the Rhone Glacier") + GPS
-    if "scenes.synthetic" in read_claims(rhone[0]):
-        raise SystemExit(f"{rhone[0]} has synthetic scenes; see docs/real_ice.md")
-    texts = {
-        TUTORIAL: copy_notebook(
-            ROOT / "notebooks/tutorials" / TUTORIAL,
-            WORK / TUTORIAL,
-            CREDIT.format("the Rhone Glacier"),
-        )
-    }
+    run = ROOT / "runs" / "archive"
+    if "scenes.synthetic" in read_claims(run):
+        raise SystemExit(f"{run} has synthetic scenes; see docs/real_ice.md")
+    tutorial = ROOT / "notebooks" / "tutorials" / TUTORIAL
+    texts = {TUTORIAL: copy_notebook(tutorial, WORK / TUTORIAL, CREDIT)}
     for stored in (ROOT / "notebooks").glob("*.ipynb"):
-        run, credit = tongue if stored.name.startswith(ON_TONGUE) else rhone
-        texts[stored.name] = copy_notebook(stored, run / "notebooks" / stored.name, credit)
+        texts[stored.name] = copy_notebook(stored, run / "notebooks" / stored.name, CREDIT + GPS)
     if (size := sum(map(len, texts.values()))) > MAX_BYTES:
         raise SystemExit(f"the notebooks take {size / 1e6:.1f} MB; lower PIXEL_RATIO in {__file__}")
     for name, text in texts.items():
