@@ -22,8 +22,8 @@ STYLES = {
     "learned-solver": (matcher_colour("learned-solver"), "^"),
     "composites-raft": (matcher_colour("raft"), "<"),
 }
-#: The stack, a network on composites, and the usual method.
-AT_SITES = ("stack", "composites-raft", "autorift-16")
+#: The stack, a network and the usual method, all with every scene as their input.
+AT_SITES = ("stack", "composites-raft", "composites-autorift-16")
 
 
 def _label(row: dict[str, Any]) -> str:
