@@ -55,10 +55,7 @@ PAIRS = DEMO.chain.model_copy(update={"split": "random"})
 COMPOSITES = PAIRS.model_copy(update={"composites": True, "filter": "none", "labels": "robust"})
 ROWS = {"clear pairs": PAIRS, "composites": COMPOSITES}
 #: Variants of which only the labels are scored.
-LABELS = {
-    "all pairs": Chain(min_texture=0),
-    "composites, the paper's solver": COMPOSITES.model_copy(update={"labels": "paper"}),
-}
+LABELS = {"all pairs": Chain(min_texture=0)}
 #: Maps of each network; the last is of pairs within one summer, each taken for a year.
 MAPS = ("untrained", "network", "one summer")
 Inputs = tuple[xr.Dataset, pd.DataFrame, Mask, Chain]
