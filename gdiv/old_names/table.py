@@ -505,6 +505,7 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
     "gdiv.study.publishing": {"Publishing": "gdiv.study.study.Study"},
     "gdiv.study.saved_results": {"SavedResults": "gdiv.study.study.Study"},
     "gdiv.study.scrubbing": {"EMBEDDED_PAGE": "gdiv.study.stored.workspace.EMBEDDED_PAGE"},
+    "gdiv.study.stored.workspace": {"estimate_size": "gdiv.study.costs.estimate_size"},
     "gdiv.study.study.Study": {
         "claims_frame": Adapted("gdiv.study.study.Study.tabulate_claims", "study.claims_frame"),
         "read_published": Adapted("xarray.open_zarr", "study.read_published"),
