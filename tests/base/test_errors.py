@@ -103,7 +103,7 @@ def test_scenes_are_counted_before_they_are_opened(twin, glacier, tmp_path, monk
         (tmp_path / f"2020080{day}.tif").touch()
     with pytest.raises(LimitError, match="has 3 scenes"):
         folder.describe_files(tmp_path)
-    with pytest.raises(LimitError, match=r"scenes.*limit of 2; use fewer years"):
+    with pytest.raises(LimitError, match=r"scenes.*limit of 2; use fewer"):
         archive.find_items(twin["source"], glacier, [2020, 2021])
 
 
