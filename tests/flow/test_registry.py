@@ -94,7 +94,9 @@ def test_an_incomplete_matcher_raises_an_error_with_the_missing_attributes():
 
 
 def test_an_unknown_name_raises_an_error_that_lists_all():
-    with pytest.raises(UnknownMatcherError, match=r"'rafts'; choose from: .*raft.*mean 'raft'"):
+    with pytest.raises(
+        UnknownMatcherError, match=r"no matcher 'rafts'; choose from: .*raft.*mean 'raft'"
+    ):
         get_matcher("rafts")
     with pytest.raises(UnknownMatcherError, match="Did you mean 'raft'"):
         get_matcher("RAFT")
@@ -113,7 +115,7 @@ def test_a_missing_package_raises_an_error_that_names_it(shifted):
 
 def test_an_unsupported_option_raises_an_error():
     image = np.zeros((64, 64), np.float32)
-    with pytest.raises(ValueError, match=r"dis .*'network'; only raft, raft-alone"):
+    with pytest.raises(ValueError, match="dis takes no option 'network'; only raft, raft-alone do"):
         gdiv.match_images(image, image, "dis", network=None)
 
 
@@ -136,7 +138,7 @@ def test_names_unsuitable_for_files_or_claims_are_rejected(name):
 
 
 def test_a_class_and_needs_as_text_are_rejected():
-    with pytest.raises(TypeError, match=r"class; .*Shifted\(\)"):
+    with pytest.raises(TypeError, match=r"Shifted is a class; register an object: Shifted\(\)"):
         gdiv.register_matcher(Shifted)
     matcher = Shifted()
     matcher.needs = "torch"

@@ -40,7 +40,7 @@ def test_a_missing_transform_raises_an_error(glacier):
 
 def test_an_asset_that_no_scene_has_is_named_with_those_that_exist(glacier):
     item = {"id": "a", "properties": {}, "assets": {"analytic": {"href": "a.tif"}}}
-    with pytest.raises(ValueError, match="'nir', only analytic; rename"):
+    with pytest.raises(ValueError, match=r"no scene has an asset 'nir', only analytic; rename"):
         grid_of_items([item], "nir", glacier)
 
 

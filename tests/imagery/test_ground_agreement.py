@@ -84,7 +84,7 @@ def test_the_velocity_of_a_pair_is_right_beside_a_larger_glacier():
     images = TEXTURE, make_scene(0.3, 2, 128)[1]
     pair = gdiv.open_pair(*images, geobox=grid, dates=("2020-08-01", "2021-08-01"))
     masks = xr.Dataset({"glacier": (("y", "x"), ICE), "stable": (("y", "x"), STABLE)})
-    with pytest.warns(UserWarning, match=r"6\d % .*ground moves.* unstable="):
+    with pytest.warns(UserWarning, match=r"6\d % of the stable ground moves.* unstable="):
         velocity = gdiv.velocity_from_pair(pair, "dis", masks=masks)
     reliable = velocity.where(velocity["flags"] == 0)
     assert float(reliable.vx.median()) == pytest.approx(30, abs=0.5)

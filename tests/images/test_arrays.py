@@ -55,5 +55,5 @@ def test_masks_are_no_data_for_a_matcher():
 
 
 def test_images_that_are_too_small_are_rejected():
-    with pytest.raises(ValueError, match="at least 12 pixels"):
+    with pytest.raises(ValueError, match="at least 12 pixels per side"):
         match_images(np.ones((8, 8)), np.ones((8, 8)), "dis")

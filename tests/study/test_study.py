@@ -55,7 +55,7 @@ def test_saved_results_open_unchanged(tmp_path):
 
 def test_undeclared_results_and_claims_raise_an_error(tmp_path):
     study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
-    with pytest.raises(StudyError, match="'tiles' lacks pair, row, column, turns, set"):
+    with pytest.raises(StudyError, match="the result 'tiles' lacks pair, row, column, turns, set"):
         study.save("tiles", pd.DataFrame({"x": [1]}))
     with pytest.raises(StudyError, match=r"no claim 'speed.of.light' is declared"):
         study.record("speed.of.light", 3e8)

@@ -133,13 +133,13 @@ def test_a_displacement_with_the_limit_folded_into_its_quality_is_still_filtered
     assert gdiv.to_velocity(stored).vx.equals(gdiv.to_velocity(matched).vx)
     assert (is_reliable(stored) == is_reliable(matched)).all()
     assert gdiv.to_velocity(stored, 0, None).vx.notnull().all()
-    with pytest.warns(UserWarning, match=r"max_error has no effect.*Match .*again"):
+    with pytest.warns(UserWarning, match="max_error has no effect.*Match the pairs again"):
         gdiv.to_velocity(stored, max_error=None)
 
 
 @pytest.mark.parametrize("limit", [0, -1, np.nan, "off"])
 def test_a_limit_that_is_not_positive_is_refused(matched, limit):
-    with pytest.raises(ValueError, match=r"positive number .*or inf"):
+    with pytest.raises(ValueError, match="positive number of pixels, or inf"):
         gdiv.to_velocity(matched, max_error=limit)
 
 

@@ -166,7 +166,7 @@ def test_the_mean_speed_of_an_area_has_an_error(velocity):
     mean, error = middle.gdiv.mean_speed(length=50)
     assert mean == pytest.approx(np.hypot(30, 10), abs=0.5)
     assert 0 < error < float(middle.v_error.mean())
-    with pytest.raises(ValueError, match=r"correlation length .*length="):
+    with pytest.raises(ValueError, match="correlation length of the errors is unknown"):
         middle.gdiv.mean_speed()
 
 
@@ -209,7 +209,7 @@ def test_a_reopened_store_can_be_exported(velocity, tmp_path, packed):
 
 def test_a_store_replaces_nothing_else(velocity, tmp_path):
     velocity.gdiv.to_geotiff(tmp_path)
-    with pytest.raises(FileExistsError, match=r"not a Zarr store; .*another name"):
+    with pytest.raises(FileExistsError, match="is not a Zarr store; choose another name"):
         velocity.gdiv.to_zarr(tmp_path)
     assert (tmp_path / "v.tif").exists()
     for _ in range(2):

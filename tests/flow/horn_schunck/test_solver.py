@@ -142,7 +142,7 @@ def test_arrays_of_any_type_and_layout_are_accepted(clean_pairs):
 
 def test_invalid_input_raises_an_error_that_names_it():
     image = np.zeros((32, 32), np.float32)
-    with pytest.raises(ValueError, match=r"same .H, W. shape.*32, 32.*32, 31"):
+    with pytest.raises(ValueError, match=r"the same .H, W. shape, got .32, 32. and .32, 31."):
         solve_horn_schunck(image, image[:, :-1])
     with pytest.raises(ValueError, match="the same .H, W. shape"):
         solve_horn_schunck(image[None], image[None])

@@ -216,7 +216,7 @@ def test_validation_samples_are_checked_before_training(tmp_path):
     config = train.TrainConfig(steps=1, batch=2)
     ((pair, flow),) = pairs.samples(1)
     arguments = make_network(), pairs.draw
-    with pytest.raises(ValueError, match=r"validation .*\(2, H, W\).*\(2, 64, 64\).*\(64, 64"):
+    with pytest.raises(ValueError, match=r"validation must have .* got \(2, 64, 64\) and \(64, 64"):
         train.train_network(*arguments, [(pair, flow[0])], config, tmp_path / "state")
     tensors = [(torch.from_numpy(pair).double(), torch.from_numpy(flow))]
     device = torch.device("cpu")

@@ -54,7 +54,7 @@ def test_default_years_have_ended():
 
 def test_scenes_are_read_when_needed_and_only_once(small_world, tmp_path):
     small_world.items += write_scenes(small_world.folder, ZONGO, DRY, mistaken=False)
-    with pytest.warns(UserWarning, match=r"0 scenes .*next source"):
+    with pytest.warns(UserWarning, match="0 scenes .* trying the next source"):
         cube = open_glacier("Zongo", (2021, 2021))
     assert len(list(tmp_path.glob("cache/gdiv/scenes/*"))) == 2, "only the classifications"
     first = cube.reflectance.values

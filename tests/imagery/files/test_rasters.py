@@ -66,7 +66,7 @@ def test_degrees_become_pixels_of_their_north_south_size(longitude, latitude, ep
 def test_a_projection_without_a_position_is_rejected():
     """Drone mosaics are sometimes delivered like this."""
     local = 'LOCAL_CS["site",UNIT["metre",1],AXIS["X",EAST],AXIS["Y",NORTH]]'
-    with pytest.raises(GridError, match=r"no position .*; georeference"):
+    with pytest.raises(GridError, match="no position on the Earth; georeference it"):
         check_pixels(grid(local, (1, 0, 0, 0, -1, 0)), "a.tif")
 
 

@@ -79,7 +79,7 @@ def motion_error(first, second, spacing):
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_known_motion_is_found_within_a_twentieth_of_a_pixel(kind, tmp_path):
     """Without registration, which would hide a shift that resampling has added."""
-    with pytest.warns(UserWarning, match=r"resampled .* once .* m in EPSG:32632"):
+    with pytest.warns(UserWarning, match="resampled the .* once to pixels of .* m in EPSG:32632"):
         pair = gdiv.open_pair(*write_pair(tmp_path, KINDS[kind]))
     assert pair.attrs["spacing"] == pytest.approx(10, rel=0.03)
     assert motion_error(pair.reference, pair.secondary, pair.attrs["spacing"]) < 0.05
@@ -157,7 +157,9 @@ def test_only_the_surroundings_of_the_outline_are_read(grid, tmp_path):
     tracemalloc.stop()
     assert peak < 1e8 and pair.reference.shape == (430, 430)
     assert np.nanmedian(abs(pair.reference - render(pair.odc.geobox))) < 12
-    with pytest.raises(LimitError, match=r"pixels.*1,000,000,000; use an outline"):
+    with pytest.raises(
+        LimitError, match="pixels, above the limit of 1,000,000,000; use an outline"
+    ):
         gdiv.open_pair(file, file, dates=DATES)
 
 

@@ -84,7 +84,7 @@ def test_the_regions_of_rgi_6_replace_a_lost_mirror(small_world):
     write_regions(small_world.folder)
     small_world.broken = {".parquet": 404}
     for text in ("Mont Mine", "RGI60-11.00907", f"{RGI7}11-00907", "7.555,46.016"):
-        with pytest.warns(UserWarning, match=r"HTTP 404.*RGI 6"):
+        with pytest.warns(UserWarning, match="HTTP 404.*trying the regions of RGI 6"):
             glacier = find_glacier(text)
         assert glacier.label.lower() == "glacier du mont miné (rgi60-11.00907)"
         assert len(glacier.neighbours) == 1 and "mapped in 2003" in glacier.credit
@@ -94,7 +94,7 @@ def test_the_regions_of_rgi_6_replace_a_lost_mirror(small_world):
 def test_only_an_outline_works_without_any_inventory(small_world):
     outline = make_ice()[-1:].to_crs(32718)
     small_world.broken = {"": 503}
-    with pytest.raises(InventoryError, match=r"cannot be read.*give a file"):
+    with pytest.raises(InventoryError, match="cannot be read.*give a file with the outline"):
         find_glacier("Zongo")
     with pytest.warns(UserWarning, match="neighbouring ice counts as stable"):
         assert find_glacier(outline).neighbours.empty

@@ -63,7 +63,7 @@ def test_a_fault_names_its_cell(rows, message, images, tmp_path):
 
 def test_a_pair_asks_for_the_date_of_a_span_or_a_year(tmp_path):
     images = tmp_path / "a_20200803.tif", tmp_path / "b_20210508_20210808.tif"
-    with pytest.raises(PairError, match=r"2021-05-08, 2021-08-08 .*between.*--dates"):
+    with pytest.raises(PairError, match="may be 2021-05-08, 2021-08-08 or a day between.*--dates"):
         find_dates(images, None)
     with pytest.raises(PairError, match="'2020' is not a date"):
         find_dates(images, ("2020", "2021"))

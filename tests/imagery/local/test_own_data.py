@@ -128,7 +128,7 @@ OTHER_GRIDS = {
 @pytest.mark.filterwarnings("ignore:the images are not registered")
 @pytest.mark.parametrize("name", OTHER_GRIDS)
 def test_other_grids_give_the_velocity_on_the_ground(name):
-    with pytest.warns(UserWarning, match=r"resampled the cube .* once .*EPSG:32632"):
+    with pytest.warns(UserWarning, match="resampled the cube .* once to pixels of .*EPSG:32632"):
         velocity = gdiv.velocity_from_pair(on_grid(OTHER_GRIDS[name]), "dis")
     assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.3)
     assert velocity.rio.crs == 32632 and "cubic" in velocity.attrs["resampled"]
@@ -388,7 +388,7 @@ def test_a_pair_of_your_own_keeps_its_order_and_takes_masks():
     assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.3)
     np.testing.assert_allclose(velocity.y, AXES["y"][::-1], rtol=0, atol=1e-6)
     assert np.array_equal(velocity["flags"] & 16 == 0, MASK[::-1])
-    with pytest.raises(PairError, match=r"DataArray; .*masks="):
+    with pytest.raises(PairError, match="outline is a DataArray; .* goes into masks="):
         gdiv.open_pair(*images(), outline=mask())
     with pytest.raises(PairError, match=r"two scenes.* 3; .*cube.isel"):
         gdiv.velocity_from_pair(

@@ -146,9 +146,9 @@ def test_dask_arrays_and_series_of_shapes_are_accepted():
     ice = gpd.GeoSeries([shapely.box(340300, 5089400, 340600, 5089700)], crs=32632)
     pair = gdiv.open_pair(*images, geobox=GRID, dates=DATES, outline=ice)
     assert pair.glacier.sum() == 900
-    with pytest.raises(PairError, match=r"without a CRS; .*GeoDataFrame"):
+    with pytest.raises(PairError, match="a shape without a CRS; pass a GeoDataFrame"):
         gdiv.open_pair(*images, geobox=GRID, dates=DATES, outline=ice.iloc[0])
-    with pytest.raises(PairError, match="several variables; choose one"):
+    with pytest.raises(PairError, match="a Dataset has several variables; choose one"):
         gdiv.open_pair(pair, pair)
 
 
@@ -219,11 +219,11 @@ def test_the_band_is_near_infrared_unless_named(tmp_path):
 
 def test_missing_dates_files_bands_and_grids_raise_an_error_that_names_them(files, tmp_path):
     undated = write_image(tmp_path / "scene.tif", VALUES)
-    with pytest.raises(PairError, match=r"scene.tif .*no date.*; give dates="):
+    with pytest.raises(PairError, match=r"scene.tif has no date in its name; give dates="):
         gdiv.open_pair(files[0], undated)
     with pytest.raises(PairError, match="must be earlier"):
         gdiv.open_pair(*files[::-1])
-    with pytest.raises(PairError, match=r"both .*2020-08-01; give dates="):
+    with pytest.raises(PairError, match="both images are dated 2020-08-01; give dates="):
         gdiv.open_pair(files[0], files[0])
     with pytest.raises(PairError, match=r"nothing.tif cannot be read"):
         gdiv.open_pair(tmp_path / "nothing.tif", files[1])
@@ -343,7 +343,7 @@ def test_files_in_an_archive_are_read_by_the_name_that_gdal_gives_them(files, tm
             packed.write(file, file.name)
     pair = gdiv.open_pair(*(f"/vsizip/{archive}/{file.name}" for file in files))
     xr.testing.assert_equal(pair, gdiv.open_pair(*files))
-    with pytest.raises(PairError, match=r"scenes.zip .*2 images .*; pass one"):
+    with pytest.raises(PairError, match="scenes.zip contains 2 images .*; pass one of them"):
         gdiv.open_pair(archive, files[1])
 
 
@@ -370,7 +370,7 @@ def test_images_are_comparable_if_one_crs_lacks_its_datum():
     "dates", [(20200801, 20210801), np.array([2020, 2021]), (None, "2021-08-01"), ("x", "y")]
 )
 def test_invalid_dates_are_rejected(dates):
-    with pytest.raises(PairError, match="not a date; give dates="):
+    with pytest.raises(PairError, match="is not a date; give dates="):
         gdiv.open_pair(VALUES, VALUES, geobox=GRID, dates=dates)
     for single in (("2020-08-01",), "2020-08-01"):
         with pytest.raises(PairError, match=r"two dates .* 1; give dates="):
@@ -392,7 +392,7 @@ def test_an_outline_without_a_polygon_within_the_images_is_rejected(files, geome
 
 
 def test_a_negative_margin_is_rejected(files):
-    with pytest.raises(PairError, match=r"at least 0 m.* -50"):
+    with pytest.raises(PairError, match="at least 0 m, got -50"):
         gdiv.open_pair(*files, margin=-50)
 
 

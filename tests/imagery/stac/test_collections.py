@@ -87,7 +87,7 @@ def test_links_of_planetary_computer_are_signed_again(glacier, tmp_path, monkeyp
     assert source.signing == "planetary-computer"
     monkeypatch.setattr(Settings.get(), "sas_url", "http://127.0.0.1:9")
     monkeypatch.setattr("gdiv.imagery.files.signing.RETRIES", 1)
-    with pytest.raises(UnreachableError, match=r"not sign .*check the network"):
+    with pytest.raises(UnreachableError, match="did not sign the links of .*check the network"):
         find_items(source, glacier, [2020])
     token = SASToken(token="sig=new", expiry="2030-01-01T00:00:00Z")
     monkeypatch.setattr("planetary_computer.sas.get_token", lambda *container, **options: token)

@@ -181,7 +181,7 @@ def test_real_items_of_the_archives_are_parsed(stac_items):
 def test_a_composite_is_not_dated_by_its_first_day():
     interval = {"datetime": None, "start_datetime": "2020-08-03T00:00:00Z"}
     assert items.read_moment(make_item(**interval, end_datetime="2020-08-03T23:59:59Z")).day == 3
-    with pytest.raises(ValueError, match=r"2020-08-03 to 2020-09-30; .*one datetime"):
+    with pytest.raises(ValueError, match="spans 2020-08-03 to 2020-09-30; give it one datetime"):
         items.read_moment(make_item(**interval, end_datetime="2020-09-30T00:00:00Z"))
 
 

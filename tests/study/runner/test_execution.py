@@ -63,7 +63,7 @@ def test_a_kernel_that_cannot_start_raises_a_one_sentence_error(tmp_path, monkey
     environment_path = [install_broken_kernel(tmp_path / "jupyter")]
     monkeypatch.setattr("jupyter_core.paths.ENV_JUPYTER_PATH", environment_path)
     path, run = write_notebook(tmp_path, "1 + 1")
-    with pytest.raises(RunError, match=r"python3 cannot start .*kernelspec list"):
+    with pytest.raises(RunError, match=r"kernel python3 cannot start .*jupyter kernelspec list"):
         run_notebook(path, run, {})
 
 
@@ -211,7 +211,7 @@ def test_a_half_written_notebook_does_not_hide_the_error(tmp_path, monkeypatch):
 def test_a_full_disk_is_reported_whatever_a_library_raises(tmp_path, monkeypatch):
     path, run = write_notebook(tmp_path, "raise ValueError('seek error')")
     monkeypatch.setattr(shutil, "disk_usage", lambda folder: SimpleNamespace(free=0))
-    with pytest.raises(RunError, match=r"disk .* full; free .*repeat"):
+    with pytest.raises(RunError, match="the disk of .* is full; free some space and repeat"):
         run_notebook(path, run, {})
 
 

@@ -39,7 +39,7 @@ def test_estimate_does_not_import_torch():
 
 def test_only_a_long_training_on_the_cpu_needs_consent(monkeypatch):
     monkeypatch.setenv("GDIV_DEVICE", "cpu")
-    with pytest.raises(StudyError, match=r"20,000 steps.* \d+ h .*CPU .*--train-on-cpu"):
+    with pytest.raises(StudyError, match=r"20,000 steps, about \d+ h on the CPU .*--train-on-cpu"):
         training_device(FULL)
     assert training_device(FULL, train_on_cpu=True) == "cpu"
     assert training_device(FULL.model_copy(update={"train_steps": 20})) == "cpu"

@@ -257,6 +257,6 @@ def test_several_notebooks_are_chosen_in_their_order():
 
 def test_a_glacier_without_an_outline_fails_before_its_scenes_are_searched(tmp_path):
     with StacServer(tmp_path, items=[]) as server:
-        with pytest.raises(StudyError, match=r"no outline .*save it as .*geojson"):
+        with pytest.raises(StudyError, match=r"no outline in the catalog.* save it as .*geojson"):
             gdiv.run_study("jakobshavn", "smoke", server.url, tmp_path / "run")
         assert not server.searches and not list(tmp_path.rglob("*.ipynb"))

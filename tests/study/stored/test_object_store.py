@@ -183,7 +183,7 @@ def test_a_folder_with_other_files_is_not_used(tmp_path):
     """`gdiv clean` removes the store of a run, which therefore holds nothing else."""
     other = tmp_path / "shared" / "mine.zarr"
     other.mkdir(parents=True)
-    with pytest.raises(StudyError, match=r"not empty; .*empty location"):
+    with pytest.raises(StudyError, match="is not empty; use a separate, empty location"):
         choose_storage(tmp_path / "run", str(tmp_path / "shared"))
     assert other.exists() and not (tmp_path / "run").exists()
 

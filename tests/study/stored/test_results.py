@@ -23,9 +23,9 @@ def test_results_per_matcher_share_a_declaration():
 
 
 def test_an_unknown_result_raises_an_error_with_the_closest_or_all_names():
-    with pytest.raises(StudyError, match="'scene'; did you mean 'scenes'"):
+    with pytest.raises(StudyError, match="no result 'scene'; did you mean 'scenes'"):
         find_result("scene")
-    with pytest.raises(StudyError, match="'xyz'; choose from: items, scenes, cube"):
+    with pytest.raises(StudyError, match="no result 'xyz'; choose from: items, scenes, cube"):
         find_result("xyz")
 
 
@@ -49,5 +49,5 @@ def test_content_must_be_of_the_declared_kind_and_complete():
     check_content("items", [])
     with pytest.raises(StudyError, match="the result 'masks' lacks stable"):
         check_content("masks", masks.drop_vars("stable"))
-    with pytest.raises(StudyError, match=r"'items' must be a list.*DataFrame"):
+    with pytest.raises(StudyError, match="the result 'items' must be a list, not a DataFrame"):
         check_content("items", pd.DataFrame())

@@ -88,7 +88,7 @@ def test_a_damaged_result_is_named_with_the_notebook_that_makes_it(tmp_path):
     assert f"data/{path.name}" in recorded_sizes(tmp_path)
     assert len(study.open("blocks")) == 1
     path.write_text(path.read_text()[:10])
-    with pytest.raises(StudyError, match=r"'blocks' is damaged.* 10 bytes .*--only 06"):
+    with pytest.raises(StudyError, match=r"'blocks' is damaged: it has 10 bytes .* --only 06"):
         study.open("blocks")
     study.save("blocks", pd.concat([table, table]))
     assert len(study.open("blocks")) == 2, "a result saved by hand is not damaged"
@@ -96,7 +96,7 @@ def test_a_damaged_result_is_named_with_the_notebook_that_makes_it(tmp_path):
 
 def test_damaged_claims_are_named_with_a_remedy(tmp_path):
     (tmp_path / "claims.json").write_text('{"mosaic.rmse": {"val')
-    with pytest.raises(StudyError, match=r"claims.json is damaged .*remove .*run.json"):
+    with pytest.raises(StudyError, match=r"claims.json is damaged .*remove it and run.json"):
         claims.read_claims(tmp_path)
 
 
@@ -123,7 +123,7 @@ def test_changed_metadata_is_found_when_a_dataset_is_opened(tmp_path):
     (root.parent / "u" / "pam.aux.xml").write_text("GDAL leaves this when it reads the store")
     assert study.open("mine").spacing == 10
     root.write_text(root.read_text().replace('"spacing": 10', '"spacing": 30'))
-    with pytest.raises(StudyError, match=r"'mine' is damaged.*changed; save it"):
+    with pytest.raises(StudyError, match="'mine' is damaged: its content has changed; save it"):
         study.open("mine")
     assert "no notebook made it" in check_run(tmp_path)["data/mine.zarr"]
     shutil.rmtree(root.parent)

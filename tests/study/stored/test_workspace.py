@@ -76,7 +76,9 @@ def test_a_lock_can_be_awaited(holding_process, tmp_path):
 def test_a_file_instead_of_a_folder_raises_a_one_sentence_error(tmp_path):
     (tmp_path / "taken").write_text("a file")
     for path in (tmp_path / "taken", tmp_path / "taken" / "below"):
-        with pytest.raises(StudyError, match=r"is a file.*--workspace"):
+        with pytest.raises(
+            StudyError, match=r"is a file, or is inside one; name a folder: --workspace"
+        ):
             prepare(path)
 
 

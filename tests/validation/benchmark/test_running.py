@@ -32,7 +32,7 @@ def test_a_user_function_is_scored_alongside_dis(tmp_path, monkeypatch):
 
 def test_an_unwritable_store_raises_an_error_at_once(tmp_path):
     (tmp_path / "file").write_text("")
-    with pytest.raises(BenchmarkError, match=r"cannot be stored: .*file.*pass a folder"):
+    with pytest.raises(BenchmarkError, match=r"scores cannot be stored: .*file.*pass a folder"):
         gdiv.run_benchmark(["zero"], "dev", CASES, store=tmp_path / "file" / "store")
 
 

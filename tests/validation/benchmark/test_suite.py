@@ -77,7 +77,7 @@ def test_without_a_home_the_cache_requires_a_folder(monkeypatch):
 
     monkeypatch.delenv("XDG_CACHE_HOME", raising=False)
     monkeypatch.setattr(Path, "home", no_home)
-    with pytest.raises(OSError, match=r"name a folder.*XDG_CACHE_HOME"):
+    with pytest.raises(OSError, match="name a folder, or set XDG_CACHE_HOME"):
         cache_folder()
     monkeypatch.setenv("XDG_CACHE_HOME", "/caches")
     assert cache_folder() == Path("/caches/gdiv/benchmark")

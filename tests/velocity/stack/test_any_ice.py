@@ -65,7 +65,7 @@ def test_a_stack_of_noise_says_first_that_it_has_no_result():
 
 def test_slow_ice_in_few_summers_gives_a_note():
     cube = Tongue(speed=0.5, snow=0, standing=0.4, summers=3).render()
-    with pytest.warns(UserWarning, match=r"2.5 pixels .*more years"):
+    with pytest.warns(UserWarning, match="less than 2.5 pixels .* add scenes of more years"):
         gdiv.velocity_from_stack(cube)
 
 
