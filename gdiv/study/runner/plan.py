@@ -12,6 +12,7 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import StudyError, counted, requires
 from gdiv.base.parallel import count_cores
 from gdiv.catalog import CatalogError, Glacier, Profile, Source
+from gdiv.flow.raft.config import PRESETS
 from gdiv.imagery.cube import COLOURS, SEPARATOR
 from gdiv.imagery.fetching.stack_cube import further_assets
 from gdiv.imagery.files.locations import access_note
@@ -28,6 +29,8 @@ from gdiv.study.opening import resolve_study
 PASSING = 0.7
 #: Seconds of one core per pixel of a sample, by preset; for tiles of 64 px on an AMD EPYC.
 SECONDS_PER_PIXEL = {"narrow": 9e-6, "small": 8e-6, "pixels": 8e-6, "gdiv": 11e-6, "paper": 160e-6}
+#: The encoders take as long as this many refinements, in the preset ``paper``.
+ENCODING = 3
 #: Speed grows with this power of the number of cores: two are 1.6 times as fast as one
 #: (timed on x86-64). More cores were not measured, and are counted up to `MAX_CORES`.
 CORE_EXPONENT = 0.7
@@ -200,7 +203,10 @@ def estimate_training(profile: Profile, cores: int | None = None) -> float:
     """
     pixels = profile.train_steps * profile.batch * profile.tile**2
     speed: float = min(cores or count_cores(), MAX_CORES) ** CORE_EXPONENT
-    return pixels * SECONDS_PER_PIXEL[profile.chain.network] / speed
+    preset = profile.chain.network
+    usual = PRESETS[preset].iterations
+    depth = (ENCODING + (profile.chain.refinements or usual)) / (ENCODING + usual)
+    return pixels * SECONDS_PER_PIXEL[preset] * depth / speed
 
 
 def describe_training(profile: Profile) -> str:

@@ -25,6 +25,13 @@ def test_estimate_follows_steps_batch_tile_and_cores():
     assert one_core / 2 < estimate_training(FULL, 2) < one_core
 
 
+def test_fewer_refinements_save_time_but_not_that_of_the_encoders():
+    paper = load_catalog().profiles["paper"]
+    chains = (paper.chain.model_copy(update={"refinements": n}) for n in (4, 16, None))
+    few, many, usual = (estimate_training(paper.model_copy(update={"chain": c})) for c in chains)
+    assert many / 4 < few < many / 2 and many == usual
+
+
 def test_description_states_hours_or_minutes(monkeypatch):
     monkeypatch.setattr(plan, "count_cores", lambda: 2)
     assert describe_training(FULL) == "20,000 steps, about 16 h on the CPU (2 cores)"
