@@ -556,8 +556,8 @@ profiles:
     pairing: paper
     usable_scenes: [7, 10, 17]
     tile: 256
-    train_steps: 20000
-    batch: 8
+    train_steps: 7600 # as in bench/learning.py; one pass over the paper's 14,871 tiles
+    batch: 2
     matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
     chain: # the band is the `image` of the source, near infrared
       min_texture: 0.8
