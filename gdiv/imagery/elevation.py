@@ -69,15 +69,11 @@ def _read_collection(location: str, glacier: Glacier, grid: GeoBox) -> Image:
         collections=[collection.strip("/")], bbox=glacier.bbox, max_items=MAX_TILES + 1
     )
     tiles = list(search.items_as_dicts())
-    if not tiles:
+    if not 0 < len(tiles) <= MAX_TILES:
+        found = f"more than {MAX_TILES} tiles" if tiles else "no elevation model"
         raise ElevationError(
-            f"{redacted(location)} has no elevation model over {glacier.label}; use a GeoTIFF of "
-            "the whole area"
-        )
-    if len(tiles) > MAX_TILES:
-        raise ElevationError(
-            f"{redacted(location)} has more than {MAX_TILES} tiles over {glacier.label}; use a "
-            f"GeoTIFF of the whole area"
+            f"{redacted(location)} has {found} over {glacier.label}; use a GeoTIFF of the "
+            "whole area"
         )
     assets = tiles[0]["assets"]
     source = Source(
