@@ -28,7 +28,7 @@ from gdiv.images.contrast import local_contrast
 from gdiv.validation.benchmark.tongues import Tongue
 from gdiv.velocity.stack.inputs.pairs import SEASON
 
-__all__ = ["METHODS", "main", "score_cells", "score_sites"]
+__all__ = ["METHODS", "main", "read_sites", "score_cells", "score_sites"]
 
 TARGET = ROOT / "results" / "published" / "bench-comparison.json"
 FOLDER = WORK / "comparison"
@@ -202,7 +202,7 @@ def score_cells(velocity: xr.Dataset, cells: pd.DataFrame) -> dict[str, float]:
     }
 
 
-def _read_sites(path: Path, crs: str) -> pd.DataFrame:
+def read_sites(path: Path, crs: str) -> pd.DataFrame:
     """Average the surveys of each site."""
     sites = pd.read_csv(path).groupby("name").mean(numeric_only=True)
     x, y = pyproj.Transformer.from_crs(4326, crs, always_xy=True).transform(sites.lon, sites.lat)
@@ -222,7 +222,7 @@ def score_glacier(key: str, glacier: str) -> dict[str, Any]:
     velocity = maps[0]
     row = {"scenes": cube.sizes["scene"], "pairs": len(pairs), "seconds": velocity.seconds}
     if glacier in WITH_GPS:
-        return row | score_sites(maps, _read_sites(folder / f"{glacier}-gps.csv", cube.crs))
+        return row | score_sites(maps, read_sites(folder / f"{glacier}-gps.csv", cube.crs))
     return row | score_cells(velocity, pd.read_csv(more / "millan" / f"{glacier}.csv"))
 
 
