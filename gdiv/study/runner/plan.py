@@ -29,8 +29,9 @@ from gdiv.study.opening import resolve_study
 PASSING = 0.7
 #: Seconds of one core per pixel of a sample, by preset; for tiles of 64 px on an AMD EPYC.
 SECONDS_PER_PIXEL = {"narrow": 9e-6, "small": 8e-6, "pixels": 8e-6, "gdiv": 11e-6, "paper": 160e-6}
-#: The encoders take as long as this many refinements, in the preset ``paper``.
-ENCODING = 3
+#: Time of the encoders and the optimiser, in refinements. In the preset ``paper``, it is eight
+#: for tiles of 128 px, and five for 256 px.
+ENCODING = 6
 #: Speed grows with this power of the number of cores: two are 1.6 times as fast as one
 #: (timed on x86-64). More cores were not measured, and are counted up to `MAX_CORES`.
 CORE_EXPONENT = 0.7
