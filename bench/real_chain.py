@@ -18,7 +18,7 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 from matplotlib.figure import Figure
-from method_rows import ROOT, SWISS, WORK
+from method_rows import ROOT, SWISS, WORK, moving_ice
 from rasterio.warp import transform
 from threads import set_threads
 
@@ -46,8 +46,6 @@ SEEDS = (0, 1)
 TRAINED, MAPPED = 2018, 2017
 #: Pixels of each glacier; of Zmutt, the tongue.
 WINDOWS = {"zmutt": {"y": slice(330, 506), "x": slice(280, 488)}, "rhone": {}}
-#: Speed of the stack from which ice is scored, m/yr: one pixel.
-MOVING = 10.0
 #: End of the colour scales, m/yr.
 MAX_SPEED = 60.0
 #: The glaciers are too small to hold out ice; the test is another year.
@@ -161,7 +159,7 @@ class RealSite:
 
     def score(self, velocity: xr.Dataset) -> dict[str, float]:
         """Compare a map with the stack's moving ice, and with GPS; a gap counts as zero motion."""
-        scored = ((self.stack["flags"] == 0) & (self.stack.v > MOVING)).values
+        scored = moving_ice(self.stack).values
         found, true = (
             np.nan_to_num([each.vx, each.vy])[:, scored] for each in (velocity, self.stack)
         )
@@ -235,7 +233,7 @@ class RealSite:
         """Correlate the clear pairs of one orbit on the moving ice, in place and along the flow."""
         _, pairs, *_ = self.inputs(Chain(), MAPPED)
         flow = np.nan_to_num([self.stack.vx, -self.stack.vy]) / self.cube.attrs["spacing"]
-        moving = ((self.stack["flags"] == 0) & (self.stack.v > MOVING)).values
+        moving = moving_ice(self.stack).values
         rows = []
         for pair in pairs.itertuples():
             both = self.cube.sel(scene=[pair.reference, pair.secondary])

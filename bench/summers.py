@@ -14,7 +14,7 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 from comparison import CROPS, read_sites, score_sites
-from method_rows import ROOT, SWISS, stored
+from method_rows import ROOT, SWISS, moving_ice, stored
 from threads import set_threads
 
 import gdiv
@@ -30,8 +30,6 @@ FOLDER = ROOT / "runs" / "summers" / "held-out"
 MORE = SWISS.parent / "more-ice"
 #: Scenes of each glacier. Rhone has guided the method, and so does not decide between weights.
 GLACIERS = (SWISS / "zmutt", MORE / "ischmeer", MORE / "silvretta", SWISS / "rhone")
-#: Speed of the stack from which ice is scored, m/yr: one pixel.
-MOVING = 10.0
 
 Score = Callable[[xr.Dataset], float]
 
@@ -55,8 +53,7 @@ class Candidate:
 def _from_stack(stack: xr.Dataset, found: xr.Dataset) -> float:
     """Mean distance on the stack's trusted, moving ice; a gap counts as zero motion."""
     error = found[["vx", "vy"]].reindex_like(stack).fillna(0) - stack[["vx", "vy"]]
-    scored = (stack["flags"] == 0) & (stack.v > MOVING)
-    return float(np.hypot(error.vx, error.vy).where(scored).mean())
+    return float(np.hypot(error.vx, error.vy).where(moving_ice(stack)).mean())
 
 
 def _from_gps(sites: pd.DataFrame, found: xr.Dataset) -> float:
