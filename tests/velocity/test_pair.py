@@ -166,7 +166,7 @@ def test_the_mean_speed_of_an_area_has_an_error(velocity):
     mean, error = middle.gdiv.mean_speed(length=50)
     assert mean == pytest.approx(np.hypot(30, 10), abs=0.5)
     assert 0 < error < float(middle.v_error.mean())
-    with pytest.raises(ValueError, match="correlation length of the errors is unknown"):
+    with pytest.raises(ValueError, match=r"correlation length of the errors is unknown.*length="):
         middle.gdiv.mean_speed()
 
 
