@@ -6,7 +6,6 @@ half an hour of one core, and resumes.
 """
 
 import pickle
-import sys
 import warnings
 from collections.abc import Callable
 from functools import cached_property
@@ -18,7 +17,8 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 from matplotlib.figure import Figure
-from method_rows import ROOT, SWISS, WORK, moving_ice
+from method_rows import SWISS, WORK, moving_ice
+from published_pictures import PUBLISHED, save_picture
 from rasterio.warp import transform
 from threads import set_threads
 
@@ -38,7 +38,7 @@ from gdiv.images.contrast import local_contrast, sobel_gradient
 from gdiv.images.warping import remove_motion
 from gdiv.velocity import chain
 
-TARGET = ROOT / "results" / "published" / "bench-real-chain.json"
+TARGET = PUBLISHED / "bench-real-chain.json"
 FOLDER = WORK / "paper"
 DEMO = load_catalog().profiles["demo"]
 SEEDS = (0, 1)
@@ -246,9 +246,6 @@ class RealSite:
 
 def draw_figures(sites: list[RealSite]) -> None:
     """Publish the paper's Figures 2 and 3 and the learning curves, for the first seed."""
-    sys.path.insert(0, str(ROOT / "results"))
-    from pictures import PUBLISHED, save_picture
-
     run = sites[0].run("clear pairs", 0)
     inner = ..., slice(chain.MARGIN, -chain.MARGIN), slice(chain.MARGIN, -chain.MARGIN)
     tiles = [(pair[inner], label[inner]) for pair, label in run["tiles"]]

@@ -1,0 +1,11 @@
+"""Let a bench save its figures as the scripts of `results` do."""
+
+import sys
+
+from method_rows import ROOT
+
+sys.path.append(str(ROOT / "results"))
+
+from pictures import PUBLISHED, save_picture
+
+__all__ = ["PUBLISHED", "save_picture"]
