@@ -556,7 +556,7 @@ profiles:
     pairing: paper
     usable_scenes: [7, 10, 17]
     tile: 256
-    train_steps: 7600 # as in bench/learning.py; one pass over the paper's 14,871 tiles
+    train_steps: 6000 # as in bench/learning.py, where they take four core-hours
     batch: 2
     matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
     chain: # the band is the `image` of the source, near infrared

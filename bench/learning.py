@@ -43,7 +43,7 @@ class Run(NamedTuple):
 
 
 RUNS = {
-    "paper": Run("paper", steps=7600, batch=2, tile=128, shifts=0, refinements=4),
+    "paper": Run("paper", steps=6000, batch=2, tile=128, shifts=0, refinements=4),
     "narrow": Run(),
     "narrow-seed-1": Run(seed=1),
     "narrow-no-shifts": Run(shifts=0),
