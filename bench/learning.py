@@ -1,25 +1,30 @@
 """Train RAFT in both sizes on the paper's 170 pairs of the twin, and ask what it has learned.
 
-`python bench/learning.py NAME...` trains these runs on one core, resumably, and prints their
-learning curves and controls. The run `paper` takes over three hours, and the others three minutes
-each. `--score` only scores the steps that are done. Scores and figures go to `runs/learning`.
+`python bench/learning.py` trains all runs on one core, resumably, and publishes their learning
+curves and controls. The run `paper` takes over four hours, and the others three minutes each.
+With `--only` for some runs, or with `--score` for the steps that are done, scores and figures only
+go to `runs/learning`.
 """
 
 import argparse
+import json
 import math
+import shutil
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import pandas as pd
 import torch
-from learning_figures import draw_bias, draw_map, draw_tiles
+from learning_figures import draw_curves, draw_map, draw_tiles
 from learning_tiles import FOLDER, TESTS, Test, Twin
+from published_pictures import PUBLISHED
 from threads import set_threads
 
 import gdiv
 from gdiv.base.files import write_json
 from gdiv.catalog import load_catalog
+from gdiv.flow.raft.checkpoints import read_progress
 from gdiv.flow.raft.network import Raft
 from gdiv.flow.training import recipe
 from gdiv.flow.training.controls import run_controls, share_of_motion
@@ -53,7 +58,7 @@ RUNS = {
 EVERY = 200
 #: Most points of a curve that are scored; each takes the full size half a minute.
 POINTS = 10
-SCORES = "scores.json"
+SCORES, CHECKPOINT = "scores.json", "checkpoint.safetensors"
 
 
 def train(twin: Twin, run: Run, folder: Path) -> None:
@@ -69,7 +74,7 @@ def train(twin: Twin, run: Run, folder: Path) -> None:
 
     sets["validation"].margin = 0  # a margin would be padded to the next multiple of 64 pixels
     samples = sets["train"].draw, sets["validation"].spread(12)
-    settings = replace(config, validate_every=EVERY), folder / "checkpoint.safetensors"
+    settings = replace(config, validate_every=EVERY), folder / CHECKPOINT
     gdiv.train_network(network, *samples, *settings, report=keep, title=folder.name)
 
 
@@ -100,26 +105,43 @@ def assess(twin: Twin, run: Run, folder: Path) -> None:
     controls = {k: score(network, t) | run_controls(network, t.labelled) for k, t in tests.items()}
     for table in (curve, controls):
         print(folder.name, pd.DataFrame(table).T.round(2).to_string(), sep="\n")
-    write_json(folder / SCORES, {"run": run._asdict(), "curve": curve, "controls": controls})
-    draw_tiles(twin, network, tests["seen ice"], folder / "figure-2.png")
-    draw_map(twin, network, run.tile, folder / "figure-3.png")
+    settings = run._asdict() | {"seconds": read_progress(folder / CHECKPOINT)[1]}
+    write_json(folder / SCORES, {"run": settings, "curve": curve, "controls": controls})
+    draw_tiles(twin, network, tests["seen ice"], folder / "tiles.png")
+    draw_map(twin, network, run.tile, folder / "map.png")
+
+
+def read_scores() -> dict[str, Any]:
+    """Read the scores of each run that has some."""
+    paths = {name: FOLDER / name / SCORES for name in RUNS}
+    return {name: json.loads(path.read_bytes()) for name, path in paths.items() if path.exists()}
+
+
+def publish() -> None:
+    """Publish the scores and curves of all runs, and the figures of the full size."""
+    write_json(PUBLISHED / "bench-learning.json", read_scores())
+    shutil.copyfile(FOLDER / "curves.png", PUBLISHED / "learning-curves.png")
+    for name in ("tiles.png", "map.png"):
+        shutil.copyfile(FOLDER / "paper" / name, PUBLISHED / f"learning-{name}")
 
 
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("names", nargs="+", choices=list(RUNS), metavar="NAME")
+    parser.add_argument("--only", nargs="+", choices=list(RUNS), help="runs; by default all")
     parser.add_argument("--score", action="store_true", help="do not train")
     arguments = parser.parse_args()
     set_threads(1)
     torch.set_flush_denormal(True)  # tiny gradients slow a CPU
     twin = Twin()
-    if not arguments.score:
-        for name in arguments.names:
+    for name in arguments.only or RUNS:
+        if not arguments.score:
             train(twin, RUNS[name], FOLDER / name)
-    for name in arguments.names:
         assess(twin, RUNS[name], FOLDER / name)
-    draw_bias(sorted(FOLDER.glob(f"*/{SCORES}")), FOLDER / "bias.png")
+    if scores := read_scores():
+        draw_curves(scores, FOLDER / "curves.png")
+    if not arguments.only and not arguments.score:
+        publish()
 
 
 if __name__ == "__main__":

@@ -1,20 +1,21 @@
-"""The figures of `learning.py`: the paper's Figures 2 and 3, and the bias against the steps."""
+"""The figures of `learning.py`: the paper's Figures 2 and 3, and the learning curves."""
 
-import json
-from collections.abc import Sequence
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pandas as pd
 from learning_tiles import SCORED, Test, Twin
 from matplotlib.figure import Figure
+from published_pictures import save_picture
 
 from gdiv import figures
 from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.scores import predict_samples
 from gdiv.velocity import chain
 
-__all__ = ["draw_bias", "draw_map", "draw_tiles"]
+__all__ = ["draw_curves", "draw_map", "draw_tiles"]
 
 #: Clearest pairs of the other year that are mapped; each takes the full size ten seconds.
 MAPPED_PAIRS = 6
@@ -50,19 +51,24 @@ def draw_map(twin: Twin, network: Raft, tile: int, path: Path) -> None:
 
 def _save(figure: Figure, path: Path) -> None:
     figure.suptitle(f"Synthetic twin, network of the run {path.parent.name}")
-    figure.savefig(path, bbox_inches="tight")
+    save_picture(figure, path)
 
 
-def draw_bias(scores: Sequence[Path], path: Path) -> None:
-    """Draw how much too slow each run reads as it learns, beside the bias of its labels."""
-    figure = Figure((6, 3.5), layout="constrained")
-    axis = figure.subplots()
-    for file in scores:
-        curve = pd.DataFrame(json.loads(file.read_text(encoding="utf-8"))["curve"]).T
-        bias = 100 * (curve[["of truth", "labels of truth"]] - 1)
-        axis.plot(curve.index.astype(int), bias["of truth"], marker=".", label=file.parent.name)
-    if scores:  # all runs are scored on the same labels
-        axis.axhline(bias["labels of truth"].iloc[-1], color="k", ls="--", label="labels")
-        axis.legend()
-    axis.set(xlabel="steps of training", ylabel="bias (%)", title="Synthetic twin", xlim=0)
-    figure.savefig(path)
+def draw_curves(scores: Mapping[str, Any], path: Path) -> None:
+    """Draw the distance of each run from its labels as it learns, and how much too slow it is."""
+    figure = Figure((10, 3.4), layout="constrained")
+    distance, bias = figure.subplots(1, 2)
+    for name, run in scores.items():
+        curve = pd.DataFrame(run["curve"]).T.rename(index=int)
+        distance.plot(curve["from labels"], marker=".", label=name)
+        bias.plot(100 * (curve["of truth"] - 1), marker=".")
+    last = curve.iloc[-1]  # all runs are scored on the same labels
+    distance.axhline(last["zero motion"], color="k", ls=":", label="zero motion")
+    bias.axhline(100 * (last["labels of truth"] - 1), color="k", ls="--", label="labels")
+    distance.set(ylabel="distance from the labels (px)", ylim=0)
+    bias.set(ylabel="bias against the true motion (%)")
+    for panel in (distance, bias):
+        panel.set(xlabel="steps of training", xlim=0)
+        panel.legend()
+    figure.suptitle("Synthetic twin, ice that the networks have seen")
+    save_picture(figure, path)

@@ -55,6 +55,13 @@ RECIPES = {
         f"bench/real_chain.py",
         "swiss",
     ),
+    # The networks in runs/learning are kept, since they take hours; delete them to train again.
+    "learning": Recipe(
+        ["python bench/learning.py"],
+        "bench-learning.json learning-*.png",
+        """gdiv/images gdiv/flow/horn_schunck gdiv/flow/raft/*.py gdiv/flow/training gdiv/twin
+        gdiv/velocity/chain.py bench/learning*.py""",
+    ),
     "comparison": Recipe(
         ["make .venv/autorift", "python bench/comparison.py"],
         "bench-comparison.json",
