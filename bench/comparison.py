@@ -202,9 +202,12 @@ def score_cells(velocity: xr.Dataset, cells: pd.DataFrame) -> dict[str, float]:
     }
 
 
-def read_sites(path: Path, crs: str) -> pd.DataFrame:
-    """Average the surveys of each site."""
-    sites = pd.read_csv(path).groupby("name").mean(numeric_only=True)
+def read_sites(path: Path, crs: str, year: int | None = None) -> pd.DataFrame:
+    """Average the surveys of each site, or only those that end in a year."""
+    surveys = pd.read_csv(path)
+    if year:
+        surveys = surveys[pd.to_datetime(surveys.end).dt.year == year]
+    sites = surveys.groupby("name").mean(numeric_only=True)
     x, y = pyproj.Transformer.from_crs(4326, crs, always_xy=True).transform(sites.lon, sites.lat)
     return sites.assign(x=x, y=y)
 

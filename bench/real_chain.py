@@ -16,10 +16,10 @@ from typing import Any
 import numpy as np
 import pandas as pd
 import xarray as xr
+from comparison import read_sites, score_sites
 from matplotlib.figure import Figure
 from method_rows import SWISS, WORK, moving_ice
 from published_pictures import PUBLISHED, save_picture
-from rasterio.warp import transform
 from threads import set_threads
 
 import gdiv
@@ -65,21 +65,6 @@ def stored(path: Path, compute: Callable[[], Any]) -> Any:
         with replacing(path) as partial:
             partial.write_bytes(pickle.dumps(compute()))
     return pickle.loads(path.read_bytes())
-
-
-def locate_sites(survey: pd.DataFrame) -> pd.DataFrame:
-    """Average the intervals of each site, and add its position on the grid of the Swiss scenes."""
-    sites = survey.groupby("name")[["lon", "lat", "vx", "vy"]].mean()
-    x, y = transform("EPSG:4326", "EPSG:32632", sites.lon.tolist(), sites.lat.tolist())
-    return sites.assign(x=x, y=y)
-
-
-def error_at_sites(velocity: xr.Dataset, sites: pd.DataFrame) -> float:
-    """Mean length of the error at the sites of a survey, m/yr; a gap counts as zero motion."""
-    sites = locate_sites(sites)
-    x, y = xr.DataArray(sites.x.values), xr.DataArray(sites.y.values)
-    found = velocity[["vx", "vy"]].sel(x=x, y=y, method="nearest").fillna(0)
-    return float(np.hypot(found.vx.values - sites.vx, found.vy.values - sites.vy).mean())
 
 
 class RealSite:
@@ -158,7 +143,7 @@ class RealSite:
         return self.images(single), pairs, ~self.ice, single
 
     def score(self, velocity: xr.Dataset) -> dict[str, float]:
-        """Compare a map with the stack's moving ice, and with GPS; a gap counts as zero motion."""
+        """Compare a map with the stack's moving ice, where a gap is zero motion, and with GPS."""
         scored = moving_ice(self.stack).values
         found, true = (
             np.nan_to_num([each.vx, each.vy])[:, scored] for each in (velocity, self.stack)
@@ -170,13 +155,12 @@ class RealSite:
             "distance": float(np.hypot(*(found - true)).mean()),
         }
         if self.survey.exists():
-            scores["gps"] = error_at_sites(velocity, self.surveyed())
+            scores["gps"] = score_sites([velocity], self.surveyed())["error"][0]
         return scores
 
     def surveyed(self) -> pd.DataFrame:
-        """The GPS intervals of the mapped year."""
-        sites = pd.read_csv(self.survey, parse_dates=["end"])
-        return sites[sites.end.dt.year == MAPPED]
+        """The GPS sites, with their velocity in the mapped year."""
+        return read_sites(self.survey, self.cube.crs, MAPPED)
 
     def labels(self, steps: Chain, year: int) -> xr.Dataset:
         """Labels of the pairs that end in a year."""
@@ -269,7 +253,7 @@ def _plot_maps(sites: list[RealSite]) -> Figure:
             colours = {"vmin": 0, "vmax": MAX_SPEED}
             shown = panel.pcolormesh(each.x, each.y, np.hypot(each.vx, each.vy), **colours)
             if site.survey.exists():
-                gps = locate_sites(site.surveyed())
+                gps = site.surveyed()
                 panel.scatter(gps.x, gps.y, c=np.hypot(gps.vx, gps.vy), edgecolors="w", **colours)
             panel.set(aspect=1, xticks=[], yticks=[], title=title if site is sites[0] else "")
         axes[0].set_ylabel(f"{site.name.title()}, {np.ptp(site.cube.y.values) / 1000:.1f} km")

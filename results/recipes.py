@@ -52,7 +52,7 @@ RECIPES = {
         ["python bench/real_chain.py"],
         "bench-real-chain.json real-*.png",
         f"{MAPPING} gdiv/velocity/chain.py gdiv/imagery/judging data_catalog.yaml "
-        f"bench/real_chain.py",
+        f"bench/real_chain.py bench/comparison.py",
         "swiss",
     ),
     # The networks in runs/learning are kept, since they take hours; delete them to train again.
