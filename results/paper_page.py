@@ -105,8 +105,8 @@ show the same ice.*
 
 ## Method
 
-`gdiv run mer-de-glace --profile paper` runs its method at its size, and needs a GPU. This profile
-has run only at a reduced size, on the twin, from a STAC server to the products
+`gdiv run mer-de-glace --profile paper` runs its method at its size, and needs a GPU. Its network
+has [learned on smaller tiles](networks.md); the whole profile has run only at a reduced size
 (`make archive PROFILE=paper REDUCED=1 SWISS=none`). The demo runs the same steps
 at the size of a CPU.
 

@@ -6,6 +6,7 @@ status indicates whether all files are current. With `--links`, the badges of th
 for this fork.
 """
 
+import json
 import re
 import sys
 from collections.abc import Mapping
@@ -16,6 +17,7 @@ from change_table import change_blocks
 from comparison_tables import comparison_blocks
 from findings import format_findings
 from launch_links import format_launch_links, read_origin
+from learning_table import learning_table
 from paper_page import paper_page
 from stack_tables import rules_table, stack_blocks
 from tables import demo_cost, demo_table
@@ -34,6 +36,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
     """Generated blocks by file and by the name in their markers."""
     claims = load_published("claims")
     stack = load_published("bench-stack")
+    learning = json.loads((RESULTS_FOLDER / "published" / "bench-learning.json").read_bytes())
     return {
         README: {"findings": format_findings("docs/"), "costs": demo_cost(load_published("costs"))},
         DOCS / "stack.md": stack_blocks(stack)
@@ -46,6 +49,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
             "calibration": calibration_table(load_published("bench-errors"))
         },
         RESULTS_FOLDER / "comparison.md": comparison_blocks(read_comparison()),
+        RESULTS_FOLDER / "networks.md": {"controls": learning_table(learning)},
         DOCS / "index.md": {"findings": format_findings("")},
         DOCS / "results.md": {"results": demo_table(claims)},
     }
