@@ -6,7 +6,6 @@ status indicates whether all files are current. With `--links`, the badges of th
 for this fork.
 """
 
-import json
 import re
 import sys
 from collections.abc import Mapping
@@ -36,7 +35,6 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
     """Generated blocks by file and by the name in their markers."""
     claims = load_published("claims")
     stack = load_published("bench-stack")
-    learning = json.loads((RESULTS_FOLDER / "published" / "bench-learning.json").read_bytes())
     return {
         README: {"findings": format_findings("docs/"), "costs": demo_cost(load_published("costs"))},
         DOCS / "stack.md": stack_blocks(stack)
@@ -49,7 +47,9 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
             "calibration": calibration_table(load_published("bench-errors"))
         },
         RESULTS_FOLDER / "comparison.md": comparison_blocks(read_comparison()),
-        RESULTS_FOLDER / "networks.md": {"controls": learning_table(learning)},
+        RESULTS_FOLDER / "networks.md": {
+            "controls": learning_table(load_published("bench-learning"))
+        },
         DOCS / "index.md": {"findings": format_findings("")},
         DOCS / "results.md": {"results": demo_table(claims)},
     }
