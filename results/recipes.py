@@ -16,7 +16,10 @@ class Recipe(NamedTuple):
     reads: str = ""  # results whose folders in runs/results it reads
 
 
-MATCHING = "gdiv/images gdiv/flow gdiv/base/conventions.py"
+#: Kept apart, since most results do not use these weights.
+COMPOSITES = "gdiv/flow/raft/weights/composites.safetensors"
+MATCHING = """gdiv/images gdiv/flow/*.py gdiv/flow/[!r_]*/ gdiv/flow/raft/*.py
+    gdiv/flow/raft/weights/[!c]*.safetensors gdiv/base/conventions.py"""
 PEERS = "bench/peers.py bench/chips.py bench/autorift*"
 CASES = "gdiv/validation/benchmark gdiv/twin"
 #: From files to a velocity, by pairs, composites or the stack.
@@ -28,7 +31,7 @@ MAPPING = f"""{MATCHING} bench/method_rows.py gdiv/imagery/local gdiv/imagery/*.
 TONGUES = "gdiv/validation/benchmark/tongues.py"
 STUDY = f"""{MAPPING} gdiv/catalog gdiv/imagery gdiv/twin gdiv/validation gdiv/velocity
     gdiv/figures gdiv/study/bases gdiv/study/annual.py gdiv/study/job.py
-    data_catalog.yaml"""
+    data_catalog.yaml {COMPOSITES}"""
 PUBLISHED = "results/published"
 
 RECIPES = {
@@ -52,7 +55,7 @@ RECIPES = {
         ["python bench/real_chain.py"],
         "bench-real-chain.json real-*.png",
         f"{MAPPING} gdiv/velocity/chain.py gdiv/imagery/judging data_catalog.yaml "
-        f"bench/real_chain.py bench/comparison.py",
+        f"{COMPOSITES} bench/real_chain.py bench/comparison.py",
         "swiss",
     ),
     # The networks in runs/learning are kept, since they take hours; delete them to train again.
@@ -65,7 +68,7 @@ RECIPES = {
     "comparison": Recipe(
         ["make .venv/autorift", "python bench/comparison.py"],
         "bench-comparison.json",
-        f"{MAPPING} {PEERS} bench/comparison.py",
+        f"{MAPPING} {COMPOSITES} {PEERS} bench/comparison.py",
         "swiss more-ice",
     ),
     "stack": Recipe(
