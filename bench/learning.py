@@ -1,9 +1,9 @@
 """Train RAFT in both sizes on the paper's 170 pairs of the twin, and ask what it has learned.
 
 `python bench/learning.py` trains all runs on one core, resumably, and publishes their learning
-curves and controls. The run `paper` takes over four hours, and the others three minutes each.
-With `--only` for some runs, or with `--score` for the steps that are done, scores and figures only
-go to `runs/learning`.
+curves and controls. The full size takes five hours, and the others three minutes each. With
+`--only` for some runs, or with `--score` for the steps that are done, scores and figures only go to
+`runs/learning`.
 """
 
 import argparse
@@ -45,10 +45,12 @@ class Run(NamedTuple):
     shifts: int = DEMO.chain.shifts
     seed: int = 0
     refinements: int | None = None  # None: those of the preset
+    after: str | None = None  # the run whose last weights it begins with; None: random weights
 
 
 RUNS = {
     "paper": Run("paper", steps=6000, batch=2, tile=128, shifts=0, refinements=4),
+    "paper-then-shifts": Run("paper", steps=800, batch=2, tile=128, after="paper"),
     "narrow": Run(),
     "narrow-seed-1": Run(seed=1),
     "narrow-no-shifts": Run(shifts=0),
@@ -66,7 +68,11 @@ def train(twin: Twin, run: Run, folder: Path) -> None:
     profile = twin.study.profile
     steps = profile.chain.model_copy(update={"shifts": run.shifts})
     sets = twin.cut(profile.model_copy(update={"tile": run.tile, "seed": run.seed, "chain": steps}))
-    network = recipe.new_network(run.preset, run.seed, run.refinements)
+    if run.after:
+        last = FOLDER / run.after / f"{RUNS[run.after].steps}.safetensors"
+        network = gdiv.load_weights(last)[0]
+    else:
+        network = recipe.new_network(run.preset, run.seed, run.refinements)
     config = recipe.training_config(run.steps, run.batch, run.seed, run.preset)
 
     def keep(row: dict[str, float]) -> None:

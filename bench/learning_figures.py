@@ -60,6 +60,8 @@ def draw_curves(scores: Mapping[str, Any], path: Path) -> None:
     distance, bias = figure.subplots(1, 2)
     for name, run in scores.items():
         curve = pd.DataFrame(run["curve"]).T.rename(index=int)
+        if (earlier := run["run"].get("after")) in scores:
+            curve.index += scores[earlier]["run"]["steps"]
         distance.plot(curve["from labels"], marker=".", label=name)
         bias.plot(100 * (curve["of truth"] - 1), marker=".")
     last = curve.iloc[-1]  # all runs are scored on the same labels
@@ -69,6 +71,6 @@ def draw_curves(scores: Mapping[str, Any], path: Path) -> None:
     bias.set(ylabel="bias against the true motion (%)")
     for panel in (distance, bias):
         panel.set(xlabel="steps of training", xlim=0)
-        panel.legend()
+        panel.legend(loc="lower right", ncols=3, fontsize="small")
     figure.suptitle("Synthetic twin, ice that the networks have seen")
     save_picture(figure, path)
