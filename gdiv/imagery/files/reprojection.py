@@ -357,9 +357,11 @@ def read_aligned(
         # Files do not always state the value of pixels without data; in masks, zero may be a class.
         voids = (0, fill, np.inf, -np.inf, *FILL_VALUES) if np.isnan(nodata) else (nodata,)
         layer = file_layer(opened, band, file, voids)
-        if len(grids) > 1 and not np.isnan(nodata):
-            # Classes take few bytes. In one read, GDAL requests a row of their blocks at once.
-            _cache_blocks(opened, band, [cover(layer.grid, grid) for grid in grids])
+        # In one read, GDAL requests a row of blocks at once. Block by block, it would read ahead
+        # and download up to twice as much. Classes take so few bytes that gaps do not matter.
+        for group in _side_by_side(grids) if np.isnan(nodata) else [grids]:
+            if len(group) > 1:
+                _cache_blocks(opened, band, [cover(layer.grid, grid) for grid in group])
         is_plain = opened.driver != "netCDF" and fill in (0, opened.nodata)
 
         def read(grid: GeoBox) -> npt.NDArray[np.float32]:
@@ -373,6 +375,17 @@ def read_aligned(
     if np.isnan(nodata):
         return parts
     return [np.where(np.isnan(each), np.float32(nodata), each) for each in parts]
+
+
+def _side_by_side(grids: Sequence[GeoBox]) -> list[list[GeoBox]]:
+    """Group the grids that follow each other in a row without a gap."""
+    groups: list[list[GeoBox]] = []
+    for grid in grids:
+        if groups and groups[-1][-1].right == grid:
+            groups[-1].append(grid)
+        else:
+            groups.append([grid])
+    return groups
 
 
 def _cache_blocks(file: DatasetReader, band: int, windows: list[Window]) -> None:

@@ -11,7 +11,7 @@ from rasters import write_geotiff
 from stac_server import StacServer
 
 from gdiv.imagery.files.rasters import REMOTE_OPTIONS
-from gdiv.imagery.files.reprojection import load_aligned
+from gdiv.imagery.files.reprojection import load_aligned, read_aligned
 
 #: A transverse Mercator projection without an EPSG code.
 CRS = pyproj.CRS.from_proj4("+proj=tmerc +lon_0=7.646 +k=0.9996 +datum=WGS84 +units=m").to_wkt()
@@ -81,3 +81,16 @@ def test_resampled_pixels_keep_the_mask_and_the_nodata_value_of_their_band(nodat
     assert np.isnan(read[0, 20:]).all()
     assert np.allclose(read[0, 11:19], 100)
     assert not (read[0] < 100).any(), "zeros that the mask keeps are no data, and are not mixed in"
+
+
+def test_a_row_of_blocks_downloads_neither_its_gaps_nor_the_next_blocks(tmp_path):
+    numbers = np.random.default_rng(0).integers(1, 2**16, (1024, 2560), np.uint16)
+    blocks = {"tiled": True, "blockxsize": 512, "blockysize": 512, "compress": "deflate"}
+    write_geotiff(tmp_path / "scene.tif", numbers, CRS, TRANSFORM, **blocks)
+    columns = (0, 1, 4)
+    squares = [grid(500 + 5120 * column, 5000, 512, 512) for column in columns]
+    with StacServer(tmp_path, items=[]) as server:
+        parts = read_aligned(f"{server.url}/files/scene.tif", 1, squares)
+    for column, part in zip(columns, parts, strict=True):
+        assert np.array_equal(part, numbers[:512, 512 * column :][:, :512])
+    assert server.bytes < 1.1 * 3 * numbers[:512, :512].nbytes
