@@ -7,8 +7,7 @@ and spread of stable ground are estimated first, in windows distributed over it.
 
 import json
 import zlib
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -19,7 +18,6 @@ import pandas as pd
 import xarray as xr
 from dask.delayed import delayed
 from tqdm import tqdm
-from tqdm.contrib import tmap
 
 from gdiv.base.formats import with_scene_ids
 from gdiv.base.parallel import load_in_task
@@ -352,7 +350,10 @@ def match_in_blocks(
         kinds.add(type(found))
         return found
 
-    with_progress = partial(tmap, desc="matching", unit="block", tqdm_class=tqdm)
+    def with_progress(function: Callable[..., Any], windows: Sequence[Any]) -> Iterator[Any]:
+        # Not tqdm.contrib.tmap, whose import warns in every notebook that lacks ipywidgets.
+        return map(function, tqdm(windows, "matching", unit="block"))
+
     fields = join_blocks(solve, reference.shape, BLOCK, HALO, with_progress)
     return kinds.pop()(*fields)
 
