@@ -37,7 +37,7 @@ HEAD = """
 #: Height of a frame until its page is drawn, in screen pixels.
 FRAME_HEIGHT = 700
 #: Text that JupyterLab shows instead of a frame, which it removes from an untrusted notebook.
-UNTRUSTED = "To see the map, run this cell or trust the notebook, or open products/map.html."
+UNTRUSTED = "To see the map, run this cell or trust the notebook, or open the map.html named above."
 WHEN_READY = Path(__file__).with_name("when_ready.js").read_text("utf-8")
 
 
