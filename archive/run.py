@@ -8,6 +8,7 @@ keeps it instead, and only runs the notebooks that are out of date, without the 
 
 import argparse
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -43,6 +44,8 @@ TWIN = ("mer-de-glace", "earth-search")
 ESTIMATE_TOLERANCE = 0.3
 #: Largest misfit of RAFT hybrid at the stakes of the twin, m/yr; that of the demo is about 2.
 TWIN_MISFIT = 6
+#: In the file of an executed notebook: a table without rows, or a warning that is not gdiv's.
+BLEMISH = re.compile(r'<tbody>[\\n",\s]*</tbody>|RuntimeWarning|TqdmWarning')
 #: Settings that a reduced run takes from the profile `smoke`. Its method and tiles are unchanged.
 SIZES = ("usable_scenes", "max_pairs", "matchers")
 #: Training of a reduced run. A step of the full RAFT and its validation take a CPU half a minute.
@@ -104,6 +107,10 @@ def check_result(
     read = traffic["images"].bytes
     checks = {
         f"all {len(notebooks)} notebooks have run": set(notebooks) <= set(record),
+        "none shows an empty table or the warning of a library": not any(
+            BLEMISH.search(path.read_text("utf-8"))
+            for path in (study.folder / "notebooks").glob("*.ipynb")
+        ),
         f"all {served} scenes were found, and some are dropped": (
             claims["scenes.used"] < claims["scenes.found"] == served
         ),

@@ -33,8 +33,6 @@ MAX_GRAPH_BYTES = 50_000
 PROGRESS = re.compile(r"^(saved |published |.*\d%\|).*\n?", re.MULTILINE)
 #: Temporary file of a cell, which begins a warning.
 CELL_FILE = re.compile(r"^\S*ipykernel_\d+\S*: ", re.MULTILINE)
-#: Warning of NumPy about the statistics of stable ground, which scenes masked to the ice lack.
-NO_GROUND = re.compile(r"^.*RuntimeWarning: Mean of empty slice\n.*\n?", re.MULTILINE)
 #: The interactive maps, of which GitHub can show only a picture, and its size.
 MAPS = {"07": "products/map.html", "11": "products/stack/map.html"}
 MAP_SIZE = (900, 900)
@@ -95,7 +93,7 @@ def _tidy_output(output: dict[str, Any], page: Path) -> dict[str, Any]:
     """Remove progress from text, replace the interactive map, and shrink a picture."""
     if output["output_type"] == "stream":
         text = CELL_FILE.sub("", PROGRESS.sub("", "".join(output["text"])))
-        return output | {"text": NO_GROUND.sub("", text).strip()}
+        return output | {"text": text.strip()}
     if EMBEDDED_PAGE in output["metadata"]:
         file = io.BytesIO()
         screenshot(page, *MAP_SIZE).save(file, "PNG")

@@ -56,6 +56,7 @@ pairs.*.bias: ["px", "{row}: bias on stable ground (median), single pairs"]
 pairs.*.stable_ground: ["px", "{row}: spread on stable ground, single pairs"]
 pairs.*.closure: ["px", "{row}: closure of triplets of scenes"]
 motion.px_per_day: ["px/day", "median speed of the ice, Horn-Schunck"]
+motion.speed: ["m/yr", "median speed of reliable matches, Horn-Schunck"]
 
 # 06, a year of motion
 mosaic.*.stakes: ["m/yr", "{row}: mean absolute difference from the stakes"]
