@@ -76,21 +76,21 @@ assuming no motion. On one composite of each summer, the labels do better, but n
 ## On real ice
 
 `python bench/real_chain.py` trains [the narrow RAFT](networks.md) on the Horn-Schunck labels of
-2017 to 2018. The network then maps the year before alone. Zmutt is the tongue of the Zmutt Glacier;
-Rhone is the whole Rhone Glacier.
+2017 to 2018. The network then maps the year before alone. Of the Zmutt Glacier, only the tongue
+is used.
 
-![Speed of Zmutt's tongue and of the Rhone Glacier by five methods](published/real-maps.png)
+![Speed of both glaciers by five methods](published/real-maps.png)
 
-*The paper's Figure 3 on real ice, 2016 to 2017. Dots are GPS speeds (GLAMOS 2025). The squares
-are the tiles of the network, which disagree where the texture is weak. Contains
-modified Copernicus Sentinel data.*
+*The paper's Figure 3 on real ice, 2016 to 2017. Dots are GPS speeds (GLAMOS 2025).
+Contains modified Copernicus Sentinel data.*
 
 {table}
 
 Cells are mean distances in m/yr, from six GPS sites or from the stack's trusted ice above 10 m/yr.
-Gaps count as zero motion, and brackets span two seeds. The scenes have no ground, so pairs share
-an orbit instead of being registered; Zmutt has one such clear pair. *One summer* is a control:
-scenes that are weeks apart are taken for a year, and should score nearly as zero motion does.
+A gap takes the nearest vector at a GPS site, and counts as zero motion against the stack. Brackets
+span two seeds. The scenes have no ground, so pairs share an orbit instead of being registered;
+Zmutt has one such clear pair. *One summer* is a control: scenes that are weeks apart are taken for
+a year, and should score nearly as zero motion does.
 
 - **The solver is not the limit.** From real scenes that are warped by known motion, it recovers
   {recovered[zmutt]:.2f} on Zmutt and {recovered[rhone]:.2f} on Rhone.
@@ -107,19 +107,18 @@ show the same ice.*
 
 `gdiv run mer-de-glace --profile paper` runs its method at its size, and needs a GPU. Its network
 has [learned on smaller tiles](networks.md); the whole profile has run only at a reduced size
-(`make archive PROFILE=paper REDUCED=1 SWISS=none`). The demo runs the same steps
-at the size of a CPU.
+(`make archive PROFILE=paper REDUCED=1 SWISS=none`).
 
 Both match the near infrared of Sentinel-2 (band 8), from summer scenes with few clouds. The paper
 takes its scenes from Google Earth Engine. gdiv takes them from a STAC archive, and
-[screens each](../notebooks/01_which_scenes_can_we_use.ipynb) for cloud and snow, so the list of
-scenes may differ. Each further step is a setting of the profile in `data_catalog.yaml`.
+[screens each](../notebooks/01_which_scenes_can_we_use.ipynb) for cloud and snow, so they may
+differ. Each further step is a setting of the profile in `data_catalog.yaml`.
 """
 RESULTS = """\
 ## On the twin
 
-The numbers of the demo are of its synthetic twin, not of satellite data, so the two columns are not
-directly comparable. They are of version 0.4.0, whose network started from a match.
+The demo runs on a synthetic twin, so the two columns are not directly comparable.
+Its numbers are of version 0.4.0, whose network started from a match.
 """
 FIGURE = """\
 ![The synthetic Mer de Glace, and its speed by the paper's method](published/figure-3.png)
