@@ -118,7 +118,6 @@ RESULTS = """\
 ## On the twin
 
 The demo runs on a synthetic twin, so the two columns are not directly comparable.
-Its numbers are of version 0.4.0, whose network started from a match.
 """
 FIGURE = """\
 ![The synthetic Mer de Glace, and its speed by the paper's method](published/figure-3.png)
