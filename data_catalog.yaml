@@ -530,7 +530,7 @@ profiles:
     matchers: [horn-schunck, raft, correlation, dis]
     chain: {split: space} # its numbers stay those of earlier releases
   demo:
-    label: the twin with all matchers of the study; takes about 5 minutes on two idle cores; the default
+    label: the twin with all matchers of the study; takes minutes on a CPU; the default
     source: twin
     usable_scenes: [4, 6, 8]
     max_pairs: 12
@@ -574,7 +574,7 @@ profiles:
       refinements: 4 # as in bench/learning.py; the preset has 16
       mosaic: mean # or median, robust
   composites:
-    label: the demo with the paper's method on one image of each summer, which works on real ice
+    label: the demo with the paper's method on one image of each summer
     source: twin
     usable_scenes: [4, 6, 8]
     max_pairs: 12
