@@ -111,21 +111,27 @@ def list_findings() -> list[str]:
     peers = (row for key, row in scores.items() if key.startswith("composites-autorift"))
     peer = min(peers, key=lambda row: row["error"][0])
     worst = np.argmax(peer["sites"]["error"])
-    ours, theirs = (np.delete(row["sites"]["error"], worst) for row in (scores["stack"], peer))
+    solver, network, autorift, stack = (
+        np.delete(row["sites"]["error"], worst).mean()
+        for row in (scores["composites"], scores["composites-raft"], peer, scores["stack"])
+    )
     return [
-        "1. **The paper's method misses much of the motion.** A narrow RAFT, trained on "
-        f"Horn-Schunck optical flow, errs by {gps['clear pairs', 'network']:.0f} m/yr at the GPS "
-        f"sites of the Rhone Glacier. Its labels err by {gps['clear pairs', 'labels']:.0f} m/yr, "
-        f"and zero motion by {gps['any', 'zero']:.0f}.",
-        f"2. **Single pairs lock onto patterns that stay in place.** {real_ice_finding()}",
-        "3. **One mean image per summer shows the ice.** On these composites, the learned solver "
-        f"errs by {scores['composites']['error'][0]:.1f} m/yr, a pretrained RAFT by "
-        f"{scores['composites-raft']['error'][0]:.1f} and autoRIFT by "
-        f"{peer['error'][0]:.1f}.",
-        f"4. **The stack of all scenes errs by {error:.1f} m/yr** (95 % interval {low:.1f} to "
-        f"{high:.1f}). All these figures count every vector, flagged or not. The lead over "
-        f"autoRIFT on composites rests on one site: at the others, the stack errs by "
-        f"{ours.mean():.1f} m/yr and autoRIFT by {theirs.mean():.1f}.",
+        "1. **The paper's neural network misses much of the motion.** At "
+        f"{len(peer['sites']['error'])} GPS sites of the Rhone Glacier, a small version of it errs "
+        f"by {gps['clear pairs', 'network']:.0f} m/yr, and the maps that it learns from by "
+        f"{gps['clear pairs', 'labels']:.0f}. The ice moves by {gps['any', 'zero']:.0f} m/yr.",
+        "2. **Two images alone lock onto patterns that stay in place,** such as shading. From such "
+        f"pairs, gdiv errs by {scores['learned-solver']['error'][0]:.0f} m/yr, and NASA's program "
+        f"autoRIFT by {_best(scores, 'autorift'):.0f}.",
+        "3. **One mean image per summer shows the ice.** On these *composites*, gdiv errs by "
+        f"{scores['composites']['error'][0]:.1f} m/yr, a network that has learned on other "
+        f"glaciers by {scores['composites-raft']['error'][0]:.1f}, and autoRIFT by "
+        f"{peer['error'][0]:.1f}. The lead over autoRIFT rests on one site: at the others, the "
+        f"three err by {solver:.1f}, {network:.1f} and {autorift:.1f}.",
+        f"4. **One model of all images, *the stack*, errs by {error:.1f} m/yr** (95 % interval "
+        f"{low:.1f} to {high:.1f}), and by {stack:.1f} without that site. All these figures "
+        "include the values that a method flags as doubtful; the stack flags "
+        f"{scores['stack']['flagged']:.0f} of the sites.",
     ]
 
 
