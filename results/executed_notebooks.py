@@ -37,8 +37,9 @@ CELL_FILE = re.compile(r"^\S*ipykernel_\d+\S*: ", re.MULTILINE)
 MAPS = {"07": "products/map.html", "11": "products/stack/map.html"}
 MAP_SIZE = (900, 900)
 CREDIT = (
-    "This copy was run on real Sentinel-2 scenes of the Rhone Glacier. They are masked to the ice, "
-    "so there is no stable ground. Contains modified Copernicus Sentinel data 2015 to 2018."
+    "This copy was run on real Sentinel-2 scenes of the Rhone Glacier, from a local STAC server. "
+    "They are masked to the ice, so there is no stable ground. "
+    "Contains modified Copernicus Sentinel data 2015 to 2018."
 )
 GPS = " GPS: GLAMOS (2025), doi:10.18750/flowvelocity.2025.r2025."
 
