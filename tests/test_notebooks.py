@@ -159,9 +159,10 @@ def test_a_run_shows_its_search_its_chunks_and_words_instead_of_keys(smoke):
 
 
 def test_no_notebook_shows_an_empty_cube_or_table(smoke, notebook):
-    shown = printed(smoke / "notebooks", notebook.name[:2])
-    assert not re.search(r"Size: 0B|\b(time|band|scene|pair|x|y): 0[,)]|Empty DataFrame", shown)
-    assert not re.search(r"<tbody>\s*</tbody>", shown)
+    for run in (smoke, ROOT / "results" / "published"):
+        shown = printed(run / "notebooks", notebook.name[:2])
+        assert not re.search(r"Size: 0B|\b(time|band|scene|pair|x|y): 0[,)]", shown), run
+        assert not re.search(r"Empty DataFrame|<tbody>\s*</tbody>", shown), run
 
 
 def test_real_scenes_are_matched_where_they_are_present(smoke, swiss):
