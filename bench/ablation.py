@@ -1,7 +1,7 @@
 """Switch each rule of the stack off in turn, beside the scatter that seeds and crops cause.
 
 `python bench/ablation.py` needs the real scenes and the synthetic sets in `--data`. It takes about
-15 minutes on two cores, and resumes as long as the code is unchanged. Only a run of all rules on
+half an hour on two cores, and resumes as long as the code is unchanged. Only a run of all rules on
 their own cases is published.
 """
 
