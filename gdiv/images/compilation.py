@@ -1,11 +1,17 @@
 """Numba's compiler with the options that all kernels share."""
 
+import inspect
 from collections.abc import Callable
+from functools import cache
+from pathlib import Path
 from typing import Any, TypeAlias, TypeVar
 
 import numpy as np
 import numpy.typing as npt
 from numba import njit
+
+from gdiv.base.files import hash_parts
+from gdiv.base.imported_files import follow_imports
 
 Kernel = TypeVar("Kernel", bound=Callable[..., Any])
 #: float32 array that a kernel reads or writes.
@@ -46,9 +52,27 @@ def exact_kernel(function: Kernel) -> Kernel:
 
 def _cached(function: Kernel, options: dict[str, Any]) -> Kernel:
     try:
-        return njit(cache=True, **options)(function)
+        kernel = njit(cache=True, **options)(function)
     except RuntimeError:
         return njit(**options)(function)
+    if kernel is not function:  # as it is under NUMBA_DISABLE_JIT
+        # Numba checks only the kernel's own file, although it compiles imported code into it.
+        index = kernel._cache._cache_file
+        index._source_stamp = hash_sources(function) or index._source_stamp
+    return kernel
+
+
+def hash_sources(function: Callable[..., Any]) -> str:
+    """Hash the file of a function with all that it imports from its package; empty without one."""
+    return _hash_module(Path(inspect.getfile(function)).absolute(), function.__module__)
+
+
+@cache
+def _hash_module(file: Path, name: str) -> str:
+    if not file.is_file():
+        return ""
+    files = follow_imports(file, file.parents[name.count(".")])
+    return hash_parts(*(each.read_bytes() for each in files))
 
 
 def inline_kernel(function: Kernel) -> Kernel:

@@ -11,12 +11,10 @@ result.
 - Indices are not checked, and a negative one does not count from the end.
 """
 
-import inspect
 import zlib
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from contextvars import ContextVar
-from pathlib import Path
 from typing import Any, Self, TypeAlias
 
 from numba import types
@@ -24,7 +22,7 @@ from numba.core import cgutils
 from numba.core.cgutils import ir as ir  # type: ignore[attr-defined]
 from numba.extending import intrinsic
 
-from gdiv.images.compilation import exact_kernel
+from gdiv.images.compilation import exact_kernel, hash_sources
 
 INTEGER, SINGLE = ir.IntType(64), ir.FloatType()
 #: Types of numbers; the result of an operation has the later type of its operands.
@@ -255,14 +253,10 @@ _trace: Callable[..., None] = intrinsic(prefer_literal=True)(_type_trace)
 def traced_kernel(function: Callable[..., None]) -> Callable[..., None]:
     """Make a kernel that takes arrays and numbers by position, and writes into some of the arrays.
 
-    It is compiled again if its file changes, or that of a function that this file imports.
+    It is compiled again if its file changes, or any that this file imports.
     """
-    functions: list[Any] = [function, *filter(inspect.isfunction, function.__globals__.values())]
     name = f"{function.__module__}.{function.__name__}"
-    checksum = zlib.crc32(name.encode())
-    for file in sorted({Path(inspect.getfile(each)) for each in functions}):
-        if file.is_file():
-            checksum = zlib.crc32(file.read_bytes(), checksum)
+    checksum = zlib.crc32(f"{name} {hash_sources(function)}".encode())
     _FUNCTIONS[checksum] = function
 
     def kernel(*arguments: Any) -> None:
