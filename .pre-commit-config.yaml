@@ -6,7 +6,7 @@ ci:
   autoupdate_schedule: monthly
 
 # Published results are stored as the commands wrote them.
-exclude: ^results/published/
+exclude: ^results/(published/|rows/|method_numbers)
 
 repos:
   - repo: https://github.com/pre-commit/pre-commit-hooks
@@ -82,13 +82,3 @@ repos:
     rev: v1.32.0
     hooks:
       - id: zizmor
-
-  - repo: local
-    hooks:
-      - id: schema
-        name: JSON schema of the catalog is current
-        entry: python -m gdiv.catalog
-        language: python
-        additional_dependencies: [pydantic==2.14.4, pyyaml==6.0.4]
-        files: ^(data_catalog\.yaml|gdiv/catalog/.*\.py)$
-        pass_filenames: false

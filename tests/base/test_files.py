@@ -112,6 +112,7 @@ def test_secrets_are_removed_from_links(text, expected):
     assert files.redacted(text) == expected
 
 
+@pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="Windows has no such pipes")
 def test_a_pipe_is_not_a_file(tmp_path):
     """Reading it would block forever."""
     os.mkfifo(tmp_path / "items.json")

@@ -263,11 +263,11 @@ def _describe_last_cell(output: Path) -> str:
 
 def _describe_memory() -> str:
     """Size of the machine's memory; empty where it is unavailable, as on Windows."""
-    try:
-        size = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    except (AttributeError, ValueError, OSError):
-        return ""
-    return f" (this machine has {size / 1e9:.0f} GB)"
+    if sys.platform != "win32":
+        with suppress(ValueError, OSError):
+            size = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+            return f" (this machine has {size / 1e9:.0f} GB)"
+    return ""
 
 
 def read_notebook(path: Path) -> dict[str, Any]:

@@ -7,6 +7,7 @@ the run is the same as if they had run one after the other.
 
 import os
 import signal
+import sys
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
@@ -121,6 +122,6 @@ class _Kernel:
             file.unlink(missing_ok=True)
 
     def _kill(self) -> None:
-        if self._process and self._process.poll() is None:
+        if sys.platform != "win32" and self._process and self._process.poll() is None:
             with suppress(ProcessLookupError):
                 os.killpg(self._process.pid, signal.SIGKILL)

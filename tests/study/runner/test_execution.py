@@ -36,8 +36,9 @@ def write_notebook(folder, *cells):
 
 @pytest.mark.slow
 def test_a_killed_kernel_raises_an_error_with_cell_and_likely_cause(tmp_path):
+    kill = getattr(signal, "SIGKILL", signal.SIGTERM)  # Windows has only the second
     path, run = write_notebook(
-        tmp_path, "1 + 1", f"import os, signal\nos.kill(os.getpid(), {signal.SIGKILL:d})", "2 + 2"
+        tmp_path, "1 + 1", f"import os, signal\nos.kill(os.getpid(), {kill:d})", "2 + 2"
     )
     with pytest.raises(RunError) as error:
         run_notebook(path, run, {})
