@@ -32,6 +32,7 @@ dependencies:
   - pandas>=2.2.3,<3
   - papermill>=2.6
   - planetary-computer>=1
+  - pooch>=1.8.2
   - pyarrow>=21
   - pydantic>=2.11
   - pyproj>=3.7

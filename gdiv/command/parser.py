@@ -87,9 +87,15 @@ def make_parser() -> argparse.ArgumentParser:
         commands.add_parser("export", help="write a velocity for netCDF, IGM, OGGM or QGIS")
     )
     sample = commands.add_parser(
-        "sample", help="write synthetic images and an outline, to try gdiv pair or gdiv stack"
+        "sample", help="write synthetic or real scenes, to try gdiv pair or gdiv stack"
     )
-    sample.add_argument(
+    kind = sample.add_mutually_exclusive_group()
+    kind.add_argument(
+        "--real",
+        metavar="GLACIER",
+        help="download Sentinel-2 scenes of a Swiss glacier into GLACIER/, such as rhone (36 MB)",
+    )
+    kind.add_argument(
         "--stack", action="store_true", help="also write my-scenes/, of three summers"
     )
     sample.add_argument(

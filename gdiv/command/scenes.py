@@ -26,7 +26,10 @@ def describe_folder(arguments: argparse.Namespace) -> None:
 
 
 def render_sample(arguments: argparse.Namespace) -> None:
-    """Write synthetic images, and print the command that computes their velocity."""
+    """Write sample images, and print the command that computes their velocity."""
+    if getattr(arguments, "real", None) is not None:
+        _download_sample(arguments.real, Path(arguments.folder))
+        return
     from gdiv.twin.sample_pair import write_sample, write_stack_sample  # they load Numba
 
     print("rendering the synthetic Mer de Glace (not satellite data)", flush=True)
@@ -40,6 +43,17 @@ def render_sample(arguments: argparse.Namespace) -> None:
     reference, secondary, outline, _ = files
     print(f"wrote {', '.join(files)}")
     print(f"next: gdiv pair {reference} {secondary} --outline {outline} -o velocity")
+
+
+def _download_sample(glacier: str, parent: Path) -> None:
+    from gdiv.validation.real_data.real_sample import NOTE, STAKES, write_real_sample
+
+    folder = write_real_sample(glacier.lower(), parent)
+    scenes = len(list(folder.glob("*.tif")))
+    surveys = " and GPS surveys" if (folder / STAKES).exists() else ""
+    name = shlex.quote(folder.as_posix())
+    print(f"{name} has {scenes} real scenes with an outline{surveys}; credit and terms: {NOTE}")
+    print(f"next: gdiv stack {name} -o velocity")
 
 
 def compute_pair(arguments: argparse.Namespace) -> None:

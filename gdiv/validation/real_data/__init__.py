@@ -1,0 +1,1 @@
+"""Real scenes and surveys, which are downloaded from their public originals."""
