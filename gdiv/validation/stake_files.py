@@ -28,6 +28,7 @@ from gdiv.imagery.files.tables import Table, TableError, open_table, table_of_fr
 from gdiv.imagery.grid import Box, box_polygon
 from gdiv.imagery.outlines import VectorError, read_shapes
 from gdiv.images.arrays import Series
+from gdiv.validation.glamos import open_glamos
 
 #: Pairs of columns that may give the motion, in order of preference: velocity towards true east and
 #: north (m/yr); end position in degrees, or in the CRS; velocity (m/yr) or displacement (m) along
@@ -111,7 +112,7 @@ def read_stake_file(path: Path, box: Box, map_crs: Any) -> gpd.GeoDataFrame:
     `box` is the map in degrees; at least one stake must lie in it.
     """
     try:
-        table, points = _open(path)
+        table, points = _open(path, box)
         columns = _needed_columns(table)
         table.subject = lambda row: f"the stake {table.cells.name[row]}".strip()
         if points is None:
@@ -145,10 +146,10 @@ def survey_year(dates: pd.Series, points: gpd.GeoSeries) -> pd.Series:
     return dates.dt.year + (is_southern & (dates.dt.month >= SOUTHERN_SUMMER))
 
 
-def _open(path: Path) -> tuple[Table, gpd.GeoSeries | None]:
+def _open(path: Path, box: Box) -> tuple[Table, gpd.GeoSeries | None]:
     """Cells of a file, and its points if it is a vector file."""
     if path.suffix.lower() in TABLE_SUFFIXES:
-        return open_table(path, COLUMNS), None
+        return open_glamos(path, box) or open_table(path, COLUMNS), None
     types = ("Point", "MultiPoint")
     shapes = read_shapes(path, "the file", types)
     if not (shapes.geom_type.dropna().isin(types).all() and (shapes.count_geometries() < 2).all()):
