@@ -6,7 +6,7 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study test test-all archive live results comparison change gps stack quick lint lint-types lint-style constraints weights summers solver bench gate publish site links lab clean help
+.PHONY: study real data test test-all archive live results comparison change gps stack quick lint lint-types lint-style constraints weights summers solver bench gate publish site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
@@ -14,6 +14,12 @@ help:  ## list the commands
 study: $(ENV)/study.ready  ## run the whole study on the synthetic Mer de Glace
 	$(RUN)/gdiv run mer-de-glace --profile demo
 	@echo "or build a web site: make site"
+
+real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys (36 MB), and run the study on it
+	$(RUN)/python archive/real.py $(OPTIONS)
+
+data: $(ENV)/study.ready  ## download all real data of the tests, benches and trainings (175 MB)
+	$(RUN)/python -m gdiv.validation.real_data
 
 SELECTED := not further
 test: $(ENV)/test.ready lint  ## run linters, type checks and the tests, with one whole study
@@ -23,12 +29,11 @@ test: $(ENV)/test.ready lint  ## run linters, type checks and the tests, with on
 test-all: SELECTED :=
 test-all: test  ## the same, and the tests of further studies, trainings, clusters, the browser, the site and the wheel
 
-# SWISS holds the real scenes of the Rhone Glacier; without them the twin is served. PROFILE=smoke is shorter.
+# It serves the Rhone Glacier of `make data`, or of the folder SWISS; else the twin. PROFILE=smoke is shorter.
 # REDUCED=1 keeps the method of the profile, with four pairs per set and two training steps.
 # NO_STUDY=1 runs only `gdiv glacier`. RESUME=1 only brings the last study up to date.
-SWISS := ../shared/swiss
 PROFILE := demo
-ARCHIVE = $(RUN)/python archive/run.py $(ENV)/archive --scenes $(SWISS)
+ARCHIVE = $(RUN)/python archive/run.py $(ENV)/archive --scenes "$(SWISS)"
 archive: $(ENV)/study.ready $(ENV)/archive/ready  ## run the study and gdiv glacier against a real STAC server on loopback (needs conda)
 	$(ARCHIVE) --profile $(PROFILE) --matchers "$(MATCHERS)" $(if $(REDUCED),--reduced) $(if $(NO_STUDY),--no-study) $(if $(RESUME),--resume)
 
@@ -64,9 +69,11 @@ constraints:  ## regenerate constraints.txt; UPGRADE=--upgrade also upgrades exi
 	uv pip compile pyproject.toml --all-extras --universal --python-version 3.11.0 --fork-strategy fewest \
 		--no-annotate --quiet --custom-compile-command "make constraints" $(UPGRADE) --output-file constraints.txt
 
+ALETSCH = --scenes "$$($(RUN)/python -m gdiv.validation.real_data real/aletsch-2020-07)"
 weights: $(ENV)/study.ready  ## train both shipped networks (2.5 hours on two cores, resumable)
-	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining --ship
-	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining \
+	$(RUN)/python -m gdiv.validation.real_data real/aletsch-2020-07
+	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining $(ALETSCH) --ship
+	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining $(ALETSCH) \
 		--preset refinement --stages rest --begin gdiv/flow/raft/weights/gdiv.safetensors --ship
 
 summers: $(ENV)/study.ready  ## train the RAFT for composites on the Swiss scenes, and ship it (one core-hour, resumable)

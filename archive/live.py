@@ -2,6 +2,7 @@
 
 ``make live`` runs it for Rhone and the Mer de Glace. It starts with an empty cache, downloads a few
 gigabytes, and fails unless every service is reached and right. ``GDIV_CATALOG`` replaces services.
+It also checks the addresses of the real data, such as those of ``make real``.
 """
 
 import argparse
@@ -27,6 +28,8 @@ from gdiv.imagery.inventory.finding import FoundGlacier
 from gdiv.study.by_name import load_planned
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.validation.other_map import fetch_mosaic
+from gdiv.validation.real_data.originals import read_registry
+from gdiv.validation.real_data.sets import SETS, make_set
 from gdiv.validation.stakes import COMPARED, read_stakes
 from gdiv.velocity.derived.field import Field
 
@@ -146,14 +149,30 @@ def visit_glacier(key: str) -> list[dict[str, object]]:
     return rows
 
 
+def visit_originals() -> list[dict[str, object]]:
+    """Download every set of real data, whose checksums must hold, and convert it."""
+
+    def visit(name: str) -> dict[str, object]:
+        def originals() -> Answer:
+            made = [make_set(key) for key, each in SETS.items() if each.originals == name]
+            return Answer(True, ", ".join(path.name for path in made))
+
+        return {"glacier": name} | try_service(originals)
+
+    return list(map(visit, read_registry()))
+
+
 def main(argv: list[str] | None = None) -> int:
     """Print the table, and return 1 unless all is right."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("glaciers", nargs="*", default=GLACIERS, help="keys of the catalog")
+    parser.add_argument(
+        "glaciers", nargs="*", help="keys of the catalog; then no sets are downloaded"
+    )
     keys = parser.parse_args(argv).glaciers
     with tempfile.TemporaryDirectory() as cache:
         os.environ["XDG_CACHE_HOME"] = cache
-        table = pd.DataFrame(row for key in keys for row in visit_glacier(key))
+        rows = [] if keys else visit_originals()
+        table = pd.DataFrame(rows + [row for key in keys or GLACIERS for row in visit_glacier(key)])
     print("", table.drop(columns="evidence").to_string(index=False), "", sep="\n")
     for row in table.itertuples():
         print(f"{row.glacier}, {row.service}: {row.evidence}")

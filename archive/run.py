@@ -32,6 +32,10 @@ from gdiv.study.published import CHAIN
 from gdiv.study.runner.plan import plan_run
 from gdiv.study.stored.cluster import environment
 from gdiv.study.study import Study
+from gdiv.validation.real_data import gps
+from gdiv.validation.real_data.originals import DataError
+from gdiv.validation.real_data.sets import RHONE_GPS, STACKS, fetch_together, find_set
+from gdiv.validation.real_data.swiss import CREDIT
 
 ROOT = Path(__file__).resolve().parent.parent
 WORKSPACE = ROOT / "runs" / "archive"
@@ -50,10 +54,6 @@ BLEMISH = re.compile(r'<tbody>[\\n",\s]*</tbody>|RuntimeWarning|TqdmWarning')
 SIZES = ("usable_scenes", "max_pairs", "matchers")
 #: Training of a reduced run. A step of the full RAFT and its validation take a CPU half a minute.
 TRAINING = {"train_steps": 2, "batch": 1}
-NOTE = """Contains modified Copernicus Sentinel data 2015 to 2018. The scenes are masked to the ice,
-so there is no stable ground, and they have no cloud mask. GPS: GLAMOS (2025), Swiss Glacier Flow
-Velocity, release 2025, doi:10.18750/flowvelocity.2025.r2025.
-"""
 
 
 def write_catalog(archive: Archive, profile: str, reduced: bool) -> Path:
@@ -79,7 +79,7 @@ def fill_archive(archive: Archive, swiss: Path | None, profile: str) -> list[Ite
         outline = swiss / key / "outline.geojson"
         stakes = pd.read_csv(swiss / "rhone-gps.csv").assign(crs=glacier.epsg)
         stakes.to_csv(WORKSPACE / "stakes.csv", index=False)
-        (WORKSPACE / "NOTE.md").write_text(NOTE, "utf-8")
+        (WORKSPACE / "NOTE.md").write_text(f"{CREDIT}\n{gps.CREDIT}", "utf-8")
     else:
         chosen = catalog.pick("profiles", profile)
         items = write_twin_scenes(glacier, chosen, archive.www, archive.files_url)
@@ -191,11 +191,28 @@ def run_against(archive: Archive, swiss: Path | None, arguments: argparse.Namesp
     return all(checks.values())
 
 
+def find_scenes(named: str) -> Path | None:
+    """Find the folder with rhone/ and its surveys, unless one is named; None selects the twin."""
+    if named:
+        folder = Path(named)
+    elif find_set(STACKS["rhone"]) and find_set(RHONE_GPS):
+        folder = fetch_together(STACKS["rhone"], RHONE_GPS) / "swiss"
+    else:
+        folder = None
+    if folder and (folder / "rhone" / "scenes.csv").exists():
+        return folder
+    absent = "there are no real scenes of the Rhone Glacier (make data downloads them)"
+    if os.environ.get("GDIV_REQUIRE_DATA") and not named:
+        raise DataError(absent)
+    print(f"{absent}, so the synthetic twin of the Mer de Glace is served")
+    return None
+
+
 def main() -> int:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("programs", type=Path, help="conda environment of archive/environment.yml")
-    parser.add_argument("--scenes", type=Path, help="folder with rhone/ and rhone-gps.csv")
+    parser.add_argument("--scenes", default="", help="folder with rhone/ and rhone-gps.csv")
     parser.add_argument("--profile", default="demo", help="smoke is the short form")
     parser.add_argument("--matchers", default="", help="as for gdiv run")
     parser.add_argument("--reduced", action="store_true", help="with few pairs and training steps")
@@ -204,17 +221,11 @@ def main() -> int:
     arguments = parser.parse_args()
     ports = read_record(PORTS).get("ports", []) if arguments.resume else []
     arguments.resume = bool(ports)
-    swiss = arguments.scenes
-    if not (swiss and (swiss / "rhone" / "scenes.csv").exists()):
-        print(
-            "There are no real scenes of the Rhone Glacier (docs/real_ice.md describes the "
-            "folder), so the synthetic twin of the Mer de Glace is served."
-        )
-        swiss = None
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
     os.environ["no_proxy"] = ",".join(filter(None, [os.environ.get("no_proxy"), "127.0.0.1"]))
     try:
         load_catalog().pick("profiles", arguments.profile)
+        swiss = find_scenes(arguments.scenes)
         if not arguments.resume:
             shutil.rmtree(WORKSPACE, ignore_errors=True)
             WORKSPACE.mkdir(parents=True)

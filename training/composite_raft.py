@@ -21,7 +21,7 @@ from gdiv.flow.training.recipe import new_network
 from gdiv.flow.training.samples import Samples
 from gdiv.imagery.local.stack import open_stack
 from training.drawn_summers import DrawnSummers, label_summers
-from training.real_ice import GLACIERS, open_real_ice
+from training.real_ice import GLACIERS, fetch_glaciers, open_real_ice
 
 PRESET = "composites"
 TRAINING = TrainConfig(steps=15000, batch=4, rate=1.5e-3, validate_every=500, muon=True)
@@ -81,11 +81,17 @@ def main() -> None:
     """Run the command line."""
     formatter = argparse.RawDescriptionHelpFormatter
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=formatter)
-    parser.add_argument("scenes", type=Path, help="folder with a folder for each glacier")
+    parser.add_argument(
+        "scenes",
+        type=Path,
+        nargs="?",
+        help="one folder per glacier; by default they are downloaded",
+    )
     parser.add_argument("--folder", type=Path, default=Path("runs/summers"), help="of the results")
     parser.add_argument("--steps", type=int, default=TRAINING.steps, help="of four samples")
     parser.add_argument("--ship", action="store_true", help="replace the shipped weights")
     arguments = parser.parse_args()
+    arguments.scenes = arguments.scenes or fetch_glaciers()
     if missing := [name for name in GLACIERS if not (arguments.scenes / name).is_dir()]:
         parser.error(f"{arguments.scenes} needs a folder of scenes for {', '.join(missing)}")
     torch.set_flush_denormal(True)  # a sharp softmax gives tiny numbers, which slow a CPU

@@ -32,6 +32,7 @@ from gdiv.images.contrast import gaussian_blur
 from gdiv.images.sampling import pixel_grid
 from gdiv.images.textures import fractal_texture
 from gdiv.images.warping import remove_motion
+from gdiv.validation.real_data.sets import STACKS, fetch_together
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.stack.product import velocity_from_stack
 
@@ -59,6 +60,11 @@ class RealIce(NamedTuple):
     orbits: npt.NDArray[np.int64]
     velocity: Flow
     reliable: Mask
+
+
+def fetch_glaciers() -> Path:
+    """Return a folder with the scenes of all `GLACIERS`."""
+    return fetch_together(*(STACKS[name] for name in GLACIERS)) / "swiss"
 
 
 def open_real_ice(scenes: Path, folder: Path) -> RealIce:

@@ -196,11 +196,17 @@ def main() -> None:
     """Run the command line."""
     formatter = argparse.RawDescriptionHelpFormatter
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=formatter)
-    parser.add_argument("scenes", type=Path, help="folder with a folder for each glacier")
+    parser.add_argument(
+        "scenes",
+        type=Path,
+        nargs="?",
+        help="one folder per glacier; by default they are downloaded",
+    )
     parser.add_argument("--folder", type=Path, default=Path("runs/solver"), help="of the results")
     parser.add_argument("--sources", nargs="*", choices=SOURCES, default=SOURCES)
     parser.add_argument("--ship", choices=(*SOURCES, "last"), help="ship this stage's networks")
     arguments = parser.parse_args()
+    arguments.scenes = arguments.scenes or real_ice.fetch_glaciers()
     batches = Batches(arguments.scenes, arguments.folder)
     for source in arguments.sources or [None]:
         torch.manual_seed(0)

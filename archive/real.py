@@ -1,0 +1,56 @@
+"""Download the Rhone Glacier with its GPS surveys, and run the published study on it.
+
+`make real` runs this script; it passes further options to `gdiv run`. The scenes are described as
+STAC items in a file, so they need no server. A repeated call resumes.
+"""
+
+import shutil
+import sys
+from pathlib import Path
+
+from scenes import write_real_scenes
+
+import gdiv
+from gdiv import command
+from gdiv.base.files import replacing, write_json
+from gdiv.validation.real_data.real_sample import NOTE, STAKES
+
+__all__ = ["describe_scenes", "main"]
+
+GLACIER = "rhone"
+#: Source of the catalog whose names of assets the items have.
+SOURCE = "earth-search-l1c"
+MATCHERS = "horn-schunck,raft,learned-solver,dis"
+RUNS = Path("runs")
+SCENES, WORKSPACE = RUNS / "real-scenes", RUNS / "real"
+
+
+def describe_scenes(sample: Path, folder: Path) -> Path:
+    """Write a sample as an archive holds it, with one file per band; return the file of items."""
+    if not folder.exists():  # new files would make the study stale
+        glacier = gdiv.load_catalog().glaciers[GLACIER]
+        with replacing(folder) as unfinished:
+            unfinished.mkdir()
+            items = write_real_scenes(sample, glacier, unfinished, ".")
+            write_json(unfinished / "items.json", {"type": "FeatureCollection", "features": items})
+    for name in ("outline.geojson", NOTE, STAKES):
+        if (sample / name).exists():
+            shutil.copyfile(sample / name, folder / name)
+    return folder / "items.json"
+
+
+def main(options: list[str]) -> int:
+    """Run the command line."""
+    if status := command.main(["sample", "--real", GLACIER, str(SCENES)]):
+        return status
+    items = describe_scenes(SCENES / GLACIER, SCENES / "sentinel-2-l1c")
+    if not items.with_name(STAKES).exists():
+        print("without the surveys, the study uses the speeds of the six sites in the catalog")
+    words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "--matchers", MATCHERS]
+    words += ["--workspace", str(WORKSPACE), *options]
+    print("gdiv", *words, flush=True)
+    return command.main(words)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
