@@ -1,26 +1,32 @@
-"""Programs that were written against each release still run."""
+"""Programs that were written against each release still run. Never adapt one to a change."""
 
-import subprocess
-import sys
+import gc
+import os
+import runpy
+from unittest import mock
 
 import pytest
-from places import ROOT, SHARED
+from places import ROOT
 
 from gdiv.study.published import published_picture
 
-PROGRAMS = sorted((SHARED / "releases").glob("programs-*/[0-9]*.py"))
+FOLDER = ROOT / "tests" / "releases" / "programs"
+PROGRAMS = sorted(path.relative_to(FOLDER).as_posix() for path in FOLDER.glob("*/*.py"))
 
 
 @pytest.mark.run
-@pytest.mark.skipif(not PROGRAMS, reason="no programs beside this checkout (../shared/releases)")
-@pytest.mark.parametrize("name", [f"{path.parent.name}/{path.name}" for path in PROGRAMS])
-def test_a_program_of_a_release_runs(name):
-    command = [sys.executable, "-B", SHARED / "releases" / name]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=900)
-    assert done.returncode == 0, done.stderr
+@pytest.mark.filterwarnings("ignore")  # old names warn, and programs leave files open
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_a_program_of_a_release_runs(name, monkeypatch):
+    monkeypatch.syspath_prepend(FOLDER)
+    with mock.patch.dict(os.environ):
+        runpy.run_path(str(FOLDER / name), run_name="__main__")  # each asserts its own results
+    gc.collect()  # closes those files now, and not in another test
 
 
 @pytest.mark.filterwarnings("ignore:.*no longer drawn")
-@pytest.mark.parametrize("name", ["mosaic", "site", "tiles", "stakes", "profile"])
+@pytest.mark.parametrize(
+    "name", ["mosaic", "site", "tiles", "stakes", "profile", "hard-case-narrow"]
+)
 def test_a_retired_picture_can_be_read(name):
     assert published_picture(name).read_bytes().startswith(b"\x89PNG")
