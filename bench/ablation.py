@@ -1,8 +1,7 @@
 """Switch each rule of the stack off in turn, beside the scatter that seeds and crops cause.
 
-`python bench/ablation.py` needs the real scenes and the synthetic sets in `--data`. It takes about
-half an hour on two cores, and resumes as long as the code is unchanged. Only a run of all rules on
-their own cases is published.
+`python bench/ablation.py` takes about 20 core-minutes. It keeps its maps, and always scores
+them again. Only a run of all rules on their own cases is published.
 """
 
 import argparse
@@ -10,45 +9,43 @@ import warnings
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import numpy as np
-from method_rows import ROOT
-from stack_cases import Score, open_case
+from kept_results import kept_map
+from method_versions import ROOT
+from stack_cases import CASES, Score
 
-from gdiv.base.files import read_record, write_json
-from gdiv.velocity.stack.checkpoints import hash_code
+from gdiv.base.files import write_json
 from gdiv.velocity.stack.product import solve_with
 from gdiv.velocity.stack.settings import Settings
 
-__all__ = ["RULES", "main", "summarise"]
+__all__ = ["RULES", "main", "score_case", "summarise"]
 
 TARGET = ROOT / "results" / "published" / "bench-rules.json"
 RHONE, ISCHMEER = "real/rhone", "real/ischmeer"
-LATE = "archive/slow late"
-ALLALIN, STEEP = "real/allalin-landsat", "world/steep icefall"
-#: Cases of `stack_cases.py` in which each rule acts.
+SLOW, ICEFALL, DEAD = "tongue/slow", "tongue/icefall", "tongue/dead margins"
+#: Cases of `stack_cases.py` in which each rule can act.
 RULES = {
-    "edges": [LATE, RHONE, "changing/lake"],
-    "clear_scenes": [LATE, "archive/arctic"],
-    "one_orbit": [LATE, "archive/arctic"],
-    "short_pairs": [ISCHMEER, STEEP],
-    "season_control": [LATE, RHONE, ISCHMEER],
-    "disputes": [ISCHMEER, STEEP],
-    "icefalls": ["real/everest-hillshades", ISCHMEER],
-    "slow_edges": [ALLALIN, "world/shrunk"],
+    "edges": [RHONE],
+    "clear_scenes": [SLOW],
+    "one_orbit": [SLOW],
+    "short_pairs": [ISCHMEER, ICEFALL],
+    "season_control": [ISCHMEER],
+    "disputes": [ISCHMEER, ICEFALL],
+    "icefalls": [ICEFALL],
+    "slow_edges": [SLOW],
     "counterflow": ["real/forno"],
-    "rims": [RHONE, "world/aletsch"],
-    "lakes": ["changing/lake"],
-    "neighbours": ["world/half"],
-    "margins": ["world/shrunk"],
-    "stripes": [LATE, "changing/slow"],
-    "warm_start": ["changing/narrow"],
-    "restored_speed": ["changing/narrow"],
-    "view_maps": [LATE, "archive/arctic", RHONE],
-    "wall_drift": [RHONE, ISCHMEER],
-    "events": ["changing/surge"],
+    "rims": [RHONE],
+    "lakes": [RHONE],
+    "neighbours": ["tongue/half an outline"],
+    "margins": [DEAD],
+    "stripes": [SLOW],
+    "warm_start": ["tongue/narrow"],
+    "restored_speed": ["tongue/narrow"],
+    "view_maps": [SLOW, RHONE],
+    "wall_drift": [RHONE],
+    "events": ["tongue/surge"],
 }
 #: Seeds of the pairs with which the default is repeated; real scenes lose as many rows and columns.
 REPEATS = {f"seed {seed}": Settings(seed=seed) for seed in range(3)}
@@ -56,20 +53,17 @@ REPEATS = {f"seed {seed}": Settings(seed=seed) for seed in range(3)}
 Scores = dict[str, list[float]]
 
 
-def _score_case(data: Path, rules: dict[str, list[str]], name: str) -> Scores:
+def score_case(rules: dict[str, list[str]], name: str) -> Scores:
+    """Score a case with each seed, and without each of its rules."""
     warnings.simplefilter("ignore")
-    path = ROOT / "runs" / "ablation" / hash_code()[:12] / f"{name}.json"
-    path.parent.mkdir(parents=True, exist_ok=True)
-    scores = read_record(path)
     switches: dict[str, Any] = {rule: {rule: False} for rule in rules if name in rules[rule]}
     variants = REPEATS | {rule: replace(Settings(), **off) for rule, off in switches.items()}
-    if missing := sorted(variants.keys() - scores.keys()):
-        cube, score = open_case(data, name)
-    for variant in missing:
-        settings = variants[variant]
+    cube, score = CASES[name]()
+    scores = {}
+    for variant, settings in variants.items():
         crop = slice(settings.seed if name.startswith("real") else 0, None)
-        scores[variant] = list(map(float, score(solve_with(cube.isel(x=crop, y=crop), settings))))
-        write_json(path, scores)
+        velocity = kept_map("stack", solve_with, cube.isel(x=crop, y=crop), settings)
+        scores[variant] = list(map(float, score(velocity)))
         print(name, variant, np.round(scores[variant], 1), flush=True)
     return scores
 
@@ -90,18 +84,13 @@ def summarise(rule: str, cases: dict[str, Scores]) -> dict[str, Any]:
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--data", type=Path, default=ROOT.parent / "shared")
     parser.add_argument("--rules", nargs="+", choices=list(RULES), default=list(RULES))
-    parser.add_argument(
-        "--cases", nargs="+", metavar="KIND/NAME", help="instead of each rule's own"
-    )
+    parser.add_argument("--cases", nargs="+", choices=CASES, help="instead of each rule's own")
     arguments = parser.parse_args()
-    if not (arguments.data / "more-ice").is_dir():
-        parser.error(f"{arguments.data} has no folder more-ice; name that of the cases with --data")
     rules = {rule: arguments.cases or RULES[rule] for rule in arguments.rules}
     names = list(dict.fromkeys(name for cases in rules.values() for name in cases))
     with ProcessPoolExecutor(2) as pool:
-        found = pool.map(partial(_score_case, arguments.data, rules), names)
+        found = pool.map(partial(score_case, rules), names)
         scores = dict(zip(names, found, strict=True))
     table = {rule: summarise(rule, {n: scores[n] for n in cases}) for rule, cases in rules.items()}
     for rule, row in table.items():

@@ -17,7 +17,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 import pandas as pd
-from leaderboard import code_hash
+from kept_results import Rows, identify, kept_folder
+from public_cases import describe_sources, fetch_scenes, list_public
 from scipy import optimize, stats
 from threads import set_threads
 from tqdm import tqdm
@@ -39,14 +40,13 @@ from gdiv.flow.matching import measure_displacement
 from gdiv.flow.registry import get_matcher
 from gdiv.validation.benchmark.cases import Case, Split
 from gdiv.validation.benchmark.scores import CLASSES, pixel_classes, sparsification_area
-from gdiv.validation.benchmark.suite import list_cases, load_case
+from gdiv.validation.benchmark.suite import load_case
 
 __all__ = ["Sample", "collect", "fit", "list_all", "main", "score"]
 
 ROOT = Path(__file__).parent.parent
 SHIPPED = Path(str(files("gdiv.flow.matchers").joinpath(CALIBRATIONS)))
 TARGET = ROOT / "results" / "published" / "bench-errors.json"
-STORE = ROOT / "runs" / "results"
 MATCHERS = (
     "horn-schunck",
     "raft",
@@ -109,7 +109,7 @@ def list_all(split: Split) -> Iterator[Case]:
     Case
         Cases.
     """
-    cases = list_cases(split)
+    cases = list_public(split)
     yield from cases
     for seed in FURTHER_SEEDS if split == "dev" else ():
         for case in cases:
@@ -140,15 +140,22 @@ def collect(case: Case, scenes: Path, matchers: Sequence[str] = MATCHERS) -> lis
         If the scene of the case is absent: without it, the calibration would rest on other cases.
     """
     set_threads(1)
-    store = STORE / "errors" / code_hash("validation/benchmark")
-    return [_measure(case, name, scenes, store) for name in matchers]
+    return [_measure(case, name, scenes, _store(name)) for name in matchers]
+
+
+def _store(matcher: str) -> Path:
+    return kept_folder("errors", f"{matcher} benchmark", matcher, _measure, describe_sources())
+
+
+def _twins() -> Path:
+    return kept_folder("twins", "benchmark", describe_sources())
 
 
 def _measure(case: Case, matcher: str, scenes: Path, store: Path) -> Sample:
     """Measure the pixels of a case with one matcher, and store them."""
     file = store / f"{case.name}-{matcher}.npz"
     if not file.is_file():
-        pair = load_case(case, scenes, STORE / "twins")
+        pair = load_case(case, scenes, _twins())
         measured = measure_displacement(
             get_matcher(matcher), pair.reference, pair.secondary, check_consistency=True
         )
@@ -292,9 +299,9 @@ def _collect_split(split: Split, scenes: Path, matchers: Sequence[str]) -> dict[
     cases = list(list_all(split))
     for case in cases:
         if case.kind == "twin":  # rendered here, so that no two processes render the same twin
-            load_case(case, scenes, STORE / "twins")
+            load_case(case, scenes, _twins())
     context = multiprocessing.get_context("spawn")
-    with ProcessPoolExecutor(min(PROCESSES, len(matchers)), mp_context=context) as pool:
+    with ProcessPoolExecutor(PROCESSES, mp_context=context) as pool:
         measured = pool.map(partial(collect, scenes=scenes, matchers=matchers), cases)
         found = list(tqdm(measured, split, total=len(cases)))
     return {name: [samples[number] for samples in found] for number, name in enumerate(matchers)}
@@ -321,33 +328,35 @@ def _fit_all(scenes: Path, matchers: Sequence[str]) -> None:
     write_json(SHIPPED, {"fitted_to": fitted_to, "matchers": stored})
 
 
+def _score_matcher(name: str, scenes: Path, calibrations: dict[str, Any]) -> dict[str, Any]:
+    samples = _collect_split("test", scenes, [name])[name]
+    sigmas = {
+        kind: [calibrate(s.image_error, s.second, Calibration(**values)) for s in samples]
+        for kind, values in calibrations.items()
+    }
+    sigmas["second predictor alone"] = [s.second for s in samples]
+    sigmas["forward-backward alone"] = [np.stack([s.residual] * 2) / 2 for s in samples]
+    return {method: score(samples, stated) for method, stated in sigmas.items()}
+
+
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--scenes", type=Path, default=ROOT.parent / "shared" / "real")
+    parser.add_argument("--scenes", type=Path, help="by default they are downloaded")
     parser.add_argument("--matchers", nargs="+", choices=MATCHERS, default=MATCHERS)
     parser.add_argument("--fit", action="store_true", help="else score the shipped calibration")
     arguments = parser.parse_args()
-    scenes, matchers = arguments.scenes, arguments.matchers
+    scenes, matchers = arguments.scenes or fetch_scenes(), arguments.matchers
     if arguments.fit:
         _fit_all(scenes, matchers)
-    calibrations = {
-        name: {kind: Calibration(**values) for kind, values in kinds.items()}
-        for name, kinds in read_record(SHIPPED)["matchers"].items()
-    }
-    test = _collect_split("test", scenes, matchers)
-    results = read_record(TARGET).get("matchers", {})
-    for name, samples in test.items():
-        sigmas = {
-            kind: [calibrate(s.image_error, s.second, calibration) for s in samples]
-            for kind, calibration in calibrations[name].items()
-        }
-        sigmas["second predictor alone"] = [s.second for s in samples]
-        sigmas["forward-backward alone"] = [np.stack([s.residual] * 2) / 2 for s in samples]
-        results[name] = {method: score(samples, stated) for method, stated in sigmas.items()}
-    write_json(TARGET, {"cases": len(test[matchers[0]]), "matchers": results})
+    rows = Rows(TARGET)
+    for name in matchers:
+        compute = partial(_score_matcher, name, scenes, read_record(SHIPPED)["matchers"][name])
+        key = identify(f"{name} benchmark", compute, describe_sources())
+        rows.keep(("matchers", name), key, compute)
+    write_json(TARGET, read_record(TARGET) | {"cases": len(list_public("test"))})
     print(f"wrote {TARGET.relative_to(ROOT)}; run python results/render.py to update the page")
 
 

@@ -16,18 +16,21 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 import xarray as xr
-from method_rows import ROOT, WORK, stack_pairs, stored
+from kept_results import Rows, identify, kept_map
+from method_rows import stack_pairs
+from method_versions import ROOT
 
 import gdiv
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.base.files import hash_parts, read_record, write_json
+from gdiv.base.files import read_record
 from gdiv.validation.benchmark.tongues import Tongue, draw_changing_tongue
 from gdiv.velocity import mosaic
 
 __all__ = ["METHODS", "main", "mean_velocity", "score_years"]
 
 TARGET = ROOT / "results" / "published" / "bench-change.json"
-FOLDER = WORK / "change"
+#: Methods behind the pairs of both inversions; the stack chooses these pairs.
+PAIRS = "learned-solver pairs registration"
 TICOI = ROOT / ".venv" / "ticoi" / "bin" / "python"
 #: Seeds with one case of each kind of change for tuning, and with two for the scores.
 DEVELOPMENT, TEST = range(4), range(1000, 1008)
@@ -80,7 +83,7 @@ def _match_pairs(cube: xr.Dataset) -> xr.Dataset:
 
 
 def _matched(case: Case) -> xr.Dataset:
-    return stored(FOLDER / "pairs" / f"{case.seed}.zarr", partial(_match_pairs, case.cube))
+    return kept_map(PAIRS, _match_pairs, case.cube)
 
 
 def _select_pairs(case: Case, settings: Settings) -> xr.Dataset:
@@ -156,6 +159,7 @@ class Method(NamedTuple):
     """A way to the years of a case; the tuning starts from the first value of each setting."""
 
     label: str
+    uses: str  # methods of method_versions.py
     solve: Callable[[Case, Settings], xr.Dataset]
     choices: dict[str, list[Any]]
 
@@ -172,12 +176,15 @@ TICOI_CHOICES: dict[str, list[Any]] = {
     "detect_temporal_decorrelation": [True, False],
 }
 METHODS = {
-    "stack": Method("the stack", _with_stack, {}),
-    "steady": Method("the stack, `steady=True`", _with_stack, {"steady": [True]}),
+    "stack": Method("the stack", "stack", _with_stack, {}),
+    "steady": Method("the stack, `steady=True`", "stack", _with_stack, {"steady": [True]}),
     "network": Method(
-        "pairs and `invert_network`", _with_network, FILTERS | {"smooth": [None, 0.1, 0.5, 3]}
+        "pairs and `invert_network`",
+        f"series {PAIRS}",
+        _with_network,
+        FILTERS | {"smooth": [None, 0.1, 0.5, 3]},
     ),
-    "ticoi": Method("pairs and TICOI", _with_ticoi, TICOI_CHOICES | FILTERS),
+    "ticoi": Method("pairs and TICOI", f"ticoi {PAIRS}", _with_ticoi, TICOI_CHOICES | FILTERS),
 }
 
 
@@ -197,13 +204,12 @@ def score_years(found: xr.Dataset, truth: xr.Dataset) -> dict[str, float]:
     }
 
 
-def score_case(key: str, seed: int, settings: Settings) -> dict[str, Any]:
+def score_case(method: Method, seed: int, settings: Settings) -> dict[str, Any]:
     """Solve a case with one method, unless the result is stored, and score it."""
     case = load_case(seed)
     if FILTERS.keys() <= settings.keys():
         _matched(case)  # timed apart, since the inversions share it
-    path = FOLDER / key / f"{seed}-{hash_parts(json.dumps(settings))[:8]}.zarr"
-    found = stored(path, partial(METHODS[key].solve, case, settings))
+    found = kept_map(method.uses, method.solve, case, settings)
     about = {"seed": seed, "kind": case.kind, "points": case.truth.sizes["point"]}
     return about | score_years(found, case.truth) | {"seconds": found.seconds}
 
@@ -212,7 +218,7 @@ def tune(key: str) -> Settings:
     """Choose one setting after the other, by the sum of both errors on the development cases."""
 
     def error(settings: Settings) -> float:
-        rows = [score_case(key, seed, settings) for seed in DEVELOPMENT]
+        rows = [score_case(METHODS[key], seed, settings) for seed in DEVELOPMENT]
         total = sum(row["error"] + row["change"] for row in rows) / len(rows)
         print(f"  {total:.2f} m/yr: {settings}", flush=True)
         return float(total)
@@ -224,16 +230,20 @@ def tune(key: str) -> Settings:
     return best
 
 
+def _score_method(method: Method, settings: Settings) -> dict[str, Any]:
+    cases = [score_case(method, seed, settings) for seed in TEST]
+    return {"label": method.label, "settings": settings, "cases": cases}
+
+
 def main() -> None:
     """Run the command line."""
     warnings.simplefilter("ignore")  # of surges, and of scenes without stable ground
     gdiv.velocity_from_stack(Tongue(scenes=3).render())  # so that compiling is not timed
-    for key in METHODS:
-        print(key, flush=True)
+    rows = Rows(TARGET)
+    for key, method in METHODS.items():
         settings = tune(key) if "--tune" in sys.argv else read_record(TARGET)[key]["settings"]
-        cases = [score_case(key, seed, settings) for seed in TEST]
-        row = {"label": METHODS[key].label, "settings": settings, "cases": cases}
-        write_json(TARGET, read_record(TARGET) | {key: row})
+        score = partial(_score_method, method, settings)
+        rows.keep((key,), identify(f"{method.uses} tongues", score), score)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,6 @@ the error on the ice of the dev split, which takes an hour.
 """
 
 import argparse
-import hashlib
 import json
 import multiprocessing
 import platform
@@ -17,7 +16,10 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+from kept_results import identify, kept_folder
+from method_versions import MATCHERS
 from peers import PEERS, PeerSettings
+from public_cases import describe_sources, fetch_scenes, list_public
 from threads import set_threads
 from tuning import tune_peer
 
@@ -30,13 +32,23 @@ from gdiv.validation.benchmark.running import TRAINED_ON, contestant
 from gdiv.validation.benchmark.suite import list_cases, load_case
 from gdiv.validation.benchmark.textures import MissingSceneError
 
-__all__ = ["code_hash", "main", "peer_contestant", "tune_on_dev"]
+__all__ = ["main", "peer_contestant", "tune_on_dev"]
 
 Row = dict[str, Any]
 
 ROOT = Path(__file__).parent.parent
 TARGET = ROOT / "results" / "published" / "benchmark.json"
-STORE = ROOT / "runs" / "results" / "leaderboard"
+#: Method of `method_versions.py` that a peer calls, by the start of its name.
+USES: dict[str | tuple[str, ...], str] = {
+    "horn-schunck": "horn-schunck",
+    "RAFT hybrid": "raft",
+    "RAFT alone": "raft-alone",
+    "Learned solver": "learned-solver",
+    "correlation": "correlation",
+    "autoRIFT": "autorift",
+    ("DIS", "Farnebäck", "Lucas-Kanade"): "dis",  # its conversion to bytes
+    ("zero", "OpenPIV", "phase correlation", "TV-L1", "ILK", "pyoptflow"): "images",
+}
 #: Kinds of cases used to choose settings.
 TUNING_KINDS = ("drawn", "moved", "twin")
 #: Matchers not scored on real pairs, whose images are large: they take hours or 30 GB of memory.
@@ -51,41 +63,22 @@ LEARNED = "Learned solver"
 YARDSTICK = "DIS, finest scale 0"
 
 
+def _store() -> Path:
+    return kept_folder("leaderboard", "benchmark", describe_sources())
+
+
 def peer_contestant(name: str, settings: PeerSettings, label: str) -> Contestant:
     """Make a contestant from a peer with given settings."""
     trained_on = TRAINED_ON["raft"] if name in NETWORKS else ()
     trained_on = TRAINED_ON["learned-solver"] if name == LEARNED else trained_on
-    identity = json.dumps([name, settings, code_hash("validation/benchmark")], sort_keys=True)
+    identity = json.dumps([name, settings, _identify_peer(name)], sort_keys=True)
     return Contestant(label, PEERS[name].make(**settings), identity, trained_on)
 
 
-def code_hash(*names: str) -> str:
-    """Hash the matchers of gdiv and of the bench, and further subpackages.
-
-    Parameters
-    ----------
-    *names : str
-        Further subpackages, as paths within gdiv.
-
-    Returns
-    -------
-    str
-        Sixteen hexadecimal digits.
-    """
-    folders = [ROOT / "gdiv" / name for name in ("flow", "images", *names)]
-    names_of_files = ("*.py", "*.json", "*.safetensors", "*.onnx")
-    files = [
-        path
-        for folder in folders
-        for pattern in names_of_files
-        for path in sorted(folder.rglob(pattern))
-    ]
-    peers = ("peers.py", "chips.py", "autorift_process.py")
-    files += [Path(__file__).with_name(name) for name in peers]
-    digest = hashlib.sha256()
-    for file in files:
-        digest.update(file.read_bytes())
-    return digest.hexdigest()[:16]
+def _identify_peer(name: str) -> str:
+    """Hash a peer with the matcher of gdiv that it calls; an unknown one may call any."""
+    own = (method for start, method in USES.items() if name.startswith(start))
+    return identify(f"benchmark matching {next(own, ' '.join(MATCHERS))}", PEERS[name])
 
 
 def tune_on_dev(name: str, scenes: Path) -> tuple[PeerSettings, int]:
@@ -106,14 +99,14 @@ def tune_on_dev(name: str, scenes: Path) -> tuple[PeerSettings, int]:
         Number of settings tried.
     """
     set_threads(1)
-    file = STORE / "tuned" / f"{name.replace(' ', '-')}-{code_hash()}.json"
+    file = _store() / "tuned" / f"{name.replace(' ', '-')}-{_identify_peer(name)}.json"
     if file.is_file():
         settings, tried = json.loads(file.read_text(encoding="utf-8"))
         return settings, tried
     pairs = []
     for case in list_cases("dev", TUNING_KINDS):
         with suppress(MissingSceneError):
-            pairs.append(load_case(case, scenes, STORE / "twins"))
+            pairs.append(load_case(case, scenes, _store() / "twins"))
 
     def loss(settings: PeerSettings) -> float:
         match = PEERS[name].make(**settings)
@@ -162,10 +155,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--scenes", type=Path, default=ROOT.parent / "shared" / "real")
+    parser.add_argument("--scenes", type=Path, help="by default they are downloaded")
     parser.add_argument("--tune", action="store_true", help="else keep the published settings")
     arguments = parser.parse_args()
-    scenes = arguments.scenes
+    scenes = arguments.scenes or fetch_scenes()
     published = read_record(TARGET)
     tuned = {name: published["rows"].get(name + TUNED, {}) for name in PEERS}
     kept = {name: (row.get("settings", {}), row.get("tried", 0)) for name, row in tuned.items()}
@@ -176,8 +169,8 @@ def main() -> None:
     results: dict[str, Any] = {"machine": platform.processor() or platform.machine()}
     results["dev"] = published["dev"]  # the record of the tuning
     for split in ("dev", "test") if arguments.tune else ("test",):
-        cases = list_cases(split)
-        scores, skipped = evaluate(contestants, cases, STORE, scenes)
+        cases = list_public(split)
+        scores, skipped = evaluate(contestants, cases, _store(), scenes)
         results[split] = summarise_benchmark(contestants, cases, scores, skipped)
     dev_rows = results["dev"]["rows"]
     results["dev"]["rows"] = [row for row in dev_rows if row["group"] == "ice"]
@@ -186,7 +179,7 @@ def main() -> None:
         for each in contestants
         if each.name not in NOT_FOR_LARGE_IMAGES and not each.name.endswith(TUNED)
     ]
-    results["real"], results["real_skipped"] = evaluate_real(quick, STORE, scenes)
+    results["real"], results["real_skipped"] = evaluate_real(quick, _store(), scenes)
     results["rows"] = {
         label: {
             "settings": settings,

@@ -3,7 +3,7 @@
 `python bench/learning.py` trains all runs on one core, resumably, and publishes their learning
 curves and controls. The full size takes five hours, and the others three minutes each. With
 `--only` for some runs, or with `--score` for the steps that are done, scores and figures only go to
-`runs/learning`.
+`runs/kept/learning`.
 """
 
 import argparse
@@ -16,8 +16,9 @@ from typing import Any, NamedTuple
 
 import pandas as pd
 import torch
+from code_identity import hash_values
 from learning_figures import draw_curves, draw_map, draw_tiles
-from learning_tiles import FOLDER, TESTS, Test, Twin
+from learning_tiles import TESTS, Test, Twin
 from published_pictures import PUBLISHED
 from threads import set_threads
 
@@ -63,13 +64,19 @@ POINTS = 10
 SCORES, CHECKPOINT = "scores.json", "checkpoint.safetensors"
 
 
+def folder_of(twin: Twin, name: str) -> Path:
+    """Name the folder of a run; other labels or settings give another one."""
+    run = RUNS[name]
+    return twin.folder / f"{name}-{hash_values(run, RUNS.get(run.after or name))}"
+
+
 def train(twin: Twin, run: Run, folder: Path) -> None:
     """Train a network or resume, and keep its weights at each validation."""
     profile = twin.study.profile
     steps = profile.chain.model_copy(update={"shifts": run.shifts})
     sets = twin.cut(profile.model_copy(update={"tile": run.tile, "seed": run.seed, "chain": steps}))
     if run.after:
-        last = FOLDER / run.after / f"{RUNS[run.after].steps}.safetensors"
+        last = folder_of(twin, run.after) / f"{RUNS[run.after].steps}.safetensors"
         network = gdiv.load_weights(last)[0]
     else:
         network = recipe.new_network(run.preset, run.seed, run.refinements)
@@ -117,18 +124,18 @@ def assess(twin: Twin, run: Run, folder: Path) -> None:
     draw_map(twin, network, run.tile, folder / "map.png")
 
 
-def read_scores() -> dict[str, Any]:
+def read_scores(twin: Twin) -> dict[str, Any]:
     """Read the scores of each run that has some."""
-    paths = {name: FOLDER / name / SCORES for name in RUNS}
+    paths = {name: folder_of(twin, name) / SCORES for name in RUNS}
     return {name: json.loads(path.read_bytes()) for name, path in paths.items() if path.exists()}
 
 
-def publish() -> None:
+def publish(twin: Twin) -> None:
     """Publish the scores and curves of all runs, and the figures of the full size."""
-    write_json(PUBLISHED / "bench-learning.json", read_scores())
-    shutil.copyfile(FOLDER / "curves.png", PUBLISHED / "learning-curves.png")
+    write_json(PUBLISHED / "bench-learning.json", read_scores(twin))
+    shutil.copyfile(twin.folder / "curves.png", PUBLISHED / "learning-curves.png")
     for name in ("tiles.png", "map.png"):
-        shutil.copyfile(FOLDER / "paper" / name, PUBLISHED / f"learning-{name}")
+        shutil.copyfile(folder_of(twin, "paper") / name, PUBLISHED / f"learning-{name}")
 
 
 def main() -> None:
@@ -142,12 +149,12 @@ def main() -> None:
     twin = Twin()
     for name in arguments.only or RUNS:
         if not arguments.score:
-            train(twin, RUNS[name], FOLDER / name)
-        assess(twin, RUNS[name], FOLDER / name)
-    if scores := read_scores():
-        draw_curves(scores, FOLDER / "curves.png")
+            train(twin, RUNS[name], folder_of(twin, name))
+        assess(twin, RUNS[name], folder_of(twin, name))
+    if scores := read_scores(twin):
+        draw_curves(scores, twin.folder / "curves.png")
     if not arguments.only and not arguments.score:
-        publish()
+        publish(twin)
 
 
 if __name__ == "__main__":

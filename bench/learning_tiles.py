@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 import xarray as xr
-from method_rows import ROOT, stored
+from kept_results import kept_folder, stored
 
 import gdiv
 from gdiv.catalog import Profile
@@ -24,10 +24,8 @@ from gdiv.twin.truth import read_truth
 from gdiv.validation.pairs import with_true_motion
 from gdiv.velocity import chain
 
-__all__ = ["FOLDER", "SIDE", "TESTS", "Test", "Twin"]
+__all__ = ["SIDE", "TESTS", "Test", "Twin"]
 
-#: Apart from the folders that `make results` empties, since the training takes hours.
-FOLDER = ROOT / "runs" / "learning"
 GLACIER = "mer-de-glace"
 #: Pairs of each set: 10 scenes with 17, and 7 with 10.
 PAIRS = {"train": 170, "validation": 70}
@@ -56,15 +54,18 @@ class Twin:
     """Images and labels of the profile ``paper``, computed once."""
 
     def __init__(self) -> None:
-        folder = FOLDER / "twin"
+        catalog = gdiv.load_catalog()
+        entries = catalog.profiles["paper"], catalog.glaciers[GLACIER]
+        self.folder = kept_folder("learning", "paper twin loading", Twin, entries)
+        folder = self.folder / "twin"
         options = ["--profile", "paper", "--source", "twin", "--only", "01,02", "-o", str(folder)]
-        if not (FOLDER / "images").exists():
+        if not (self.folder / "images").exists():
             subprocess.run([sys.executable, "-m", "gdiv", "run", GLACIER, *options], check=True)
         self.study = gdiv.open_study(GLACIER, "paper", "twin", folder)
         self.masks = self.study.open("masks").load()
         self.ice: Mask = self.masks.glacier.values
         self._labels: dict[str, xr.Dataset] = {}
-        self.images = stored(FOLDER / "images", self._filter_scenes)
+        self.images = stored(self.folder / "images", self._filter_scenes)
 
     def _filter_scenes(self) -> xr.Dataset:
         return chain.prepare_images(self.study.open("cube"), self.ice, self.study.profile.chain)
@@ -80,7 +81,7 @@ class Twin:
             return chain.label_pairs(self.images, pairs, stable, steps, within)
 
         if name not in self._labels:
-            self._labels[name] = stored(FOLDER / f"labels-{name}", match)
+            self._labels[name] = stored(self.folder / f"labels-{name}", match)
         return self._labels[name]
 
     @cached_property

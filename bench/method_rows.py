@@ -1,27 +1,54 @@
-"""Parts of the benches that compare whole methods: their folders, pairs and stored maps."""
+"""Parts of the benches that compare whole methods: their scenes, pairs and reference."""
 
-import time
-from collections.abc import Callable
-from pathlib import Path
+from functools import cache
 
 import numpy as np
 import xarray as xr
+from kept_results import kept_map
 
+import gdiv
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.base.files import replacing
+from gdiv.catalog import Glacier
+from gdiv.imagery.judging.pixels import judge_appearance, sample_glacier
+from gdiv.imagery.judging.verdicts import COARSENING
+from gdiv.validation.real_data.sets import fetch_stack
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
 
-__all__ = ["ROOT", "SWISS", "WORK", "Ends", "moving_ice", "stack_pairs", "stored", "years_of"]
+__all__ = [
+    "Ends",
+    "clear_scenes",
+    "moving_ice",
+    "open_glacier",
+    "stack_of",
+    "stack_pairs",
+    "years_of",
+]
 
-ROOT = Path(__file__).resolve().parent.parent
-#: Real scenes, which are not part of gdiv (docs/real_ice.md).
-SWISS = ROOT.parent / "shared" / "swiss"
-#: Each result keeps its steps in a folder here, which `make results` empties when they are stale.
-WORK = ROOT / "runs" / "results"
 #: Speed of the stack from which ice is scored, m/yr: one pixel.
 MOVING = 10.0
 #: Positions of the earlier and the later scene of a pair.
 Ends = list[int]
+
+
+@cache
+def open_glacier(name: str) -> xr.Dataset:
+    """Load the real scenes of a Swiss glacier."""
+    return gdiv.open_stack(fetch_stack(name)).load()
+
+
+def stack_of(cube: xr.Dataset) -> xr.Dataset:
+    """Solve the stack, unless a bench has done so."""
+    return kept_map("stack", gdiv.velocity_from_stack, cube)
+
+
+def clear_scenes(cube: xr.Dataset) -> list[bool]:
+    """Apply a study's test for snow, cloud and shadow to the scenes of one band."""
+    coarse = cube.thin(y=COARSENING, x=COARSENING)
+    samples = [sample_glacier(each, coarse.glacier.values) for each in coarse.reflectance.values]
+    judged = judge_appearance(samples, coarse.time.dt.dayofyear.values.tolist())
+    if judged is None:  # a study keeps the scenes that it cannot judge
+        return [True] * len(samples)
+    return [each.clear >= Glacier.model_fields["min_clear"].default for each in judged]
 
 
 def years_of(cube: xr.Dataset) -> np.ndarray:
@@ -37,15 +64,3 @@ def stack_pairs(cube: xr.Dataset) -> list[Ends]:
 def moving_ice(stack: xr.Dataset) -> xr.DataArray:
     """Select the ice on which a stack is the reference for other maps."""
     return (stack["flags"] == 0) & (stack.v > MOVING)
-
-
-def stored(path: Path, compute: Callable[[], xr.Dataset]) -> xr.Dataset:
-    """Compute a dataset once; its attribute ``seconds`` gains the time of this process."""
-    if not path.exists():
-        begun = time.process_time()
-        result = compute().load()
-        result.attrs["seconds"] = result.attrs.get("seconds", 0) + time.process_time() - begun
-        path.parent.mkdir(parents=True, exist_ok=True)
-        with replacing(path) as partial:
-            result.drop_encoding().to_zarr(partial, zarr_format=2)
-    return xr.open_zarr(path, decode_coords="all").load()

@@ -2,7 +2,7 @@
 
 import sys
 
-from method_rows import ROOT
+from method_versions import ROOT
 
 sys.path.append(str(ROOT / "results"))
 

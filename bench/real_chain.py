@@ -16,30 +16,30 @@ from typing import Any
 import numpy as np
 import pandas as pd
 import xarray as xr
-from comparison import read_sites, score_sites
+from code_identity import hash_values
+from kept_results import kept_folder
 from matplotlib.figure import Figure
-from method_rows import SWISS, WORK, moving_ice
+from method_rows import clear_scenes, moving_ice, open_glacier, stack_of
 from published_pictures import PUBLISHED, save_picture
+from site_scores import read_sites, score_sites
 from threads import set_threads
 
 import gdiv
 from gdiv import figures
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.files import replacing, write_json
-from gdiv.catalog import Chain, Glacier, load_catalog
+from gdiv.catalog import Chain, load_catalog
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.raft.checkpoints import SHIPPED
 from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.flow.training.scores import score_zero_motion
-from gdiv.imagery.judging.pixels import judge_appearance, sample_glacier
-from gdiv.imagery.judging.verdicts import COARSENING
 from gdiv.images.arrays import Mask
 from gdiv.images.contrast import local_contrast, sobel_gradient
 from gdiv.images.warping import remove_motion
+from gdiv.validation.real_data.sets import RHONE_GPS
 from gdiv.velocity import chain
 
 TARGET = PUBLISHED / "bench-real-chain.json"
-FOLDER = WORK / "paper"
 DEMO = load_catalog().profiles["demo"]
 SEEDS = (0, 1)
 #: Years in which the pairs end.
@@ -71,12 +71,10 @@ class RealSite:
     """The near infrared of a Swiss glacier, with its stack."""
 
     def __init__(self, name: str) -> None:
-        self.name, self.folder = name, FOLDER
-        self.survey = SWISS / f"{name}-gps.csv"
-        self.bands, self.window = (
-            gdiv.open_stack(SWISS / name).load(),
-            WINDOWS.get(name, {}),
-        )
+        self.name = name
+        self.survey = RHONE_GPS if name == "rhone" else None
+        self.bands, self.window = open_glacier(name), WINDOWS.get(name, {})
+        self.folder = kept_folder("paper", "paper composites loading", RealSite, self.bands)
         whole = self.bands.sel(band="B08", drop=True)
         self.whole = whole.assign(snow=xr.zeros_like(whole.reflectance, bool))
         self.cube = self.whole.isel(self.window)
@@ -85,19 +83,12 @@ class RealSite:
     @cached_property
     def clear(self) -> list[bool]:
         """Whether each scene passes the test for snow, cloud and shadow that a study applies."""
-        coarse = self.cube.thin(y=COARSENING, x=COARSENING)
-        samples = [
-            sample_glacier(each, coarse.glacier.values) for each in coarse.reflectance.values
-        ]
-        judged = judge_appearance(samples, coarse.time.dt.dayofyear.values.tolist()) or []
-        return [each.clear >= Glacier.model_fields["min_clear"].default for each in judged]
+        return clear_scenes(self.cube)
 
     @cached_property
     def whole_stack(self) -> xr.Dataset:
         """The mapped year by the stack of the whole glacier."""
-        path = self.folder / f"stack-{self.name}"
-        years = gdiv.annual_velocity(stored(path, lambda: gdiv.velocity_from_stack(self.bands)))
-        return years.sel(year=MAPPED)
+        return gdiv.annual_velocity(stack_of(self.bands)).sel(year=MAPPED)
 
     @property
     def stack(self) -> xr.Dataset:
@@ -154,7 +145,7 @@ class RealSite:
             "slope": float((found * true).sum() / (speed**2).sum()),
             "distance": float(np.hypot(*(found - true)).mean()),
         }
-        if self.survey.exists():
+        if self.survey:
             scores["gps"] = score_sites([velocity], self.surveyed())["error"][0]
         return scores
 
@@ -164,7 +155,7 @@ class RealSite:
 
     def labels(self, steps: Chain, year: int) -> xr.Dataset:
         """Labels of the pairs that end in a year."""
-        key = f"{self.name}-{year}-{steps.labels}-{steps.min_texture}-{steps.composites}"
+        key = f"{self.name}-{year}-{hash_values(steps)}"
         return stored(
             self.folder / key, lambda: chain.label_pairs(*self.inputs(steps, year)).load()
         )
@@ -252,7 +243,7 @@ def _plot_maps(sites: list[RealSite]) -> Figure:
         for panel, (title, each) in zip(axes, (maps | {"Stack": site.stack}).items(), strict=True):
             colours = {"vmin": 0, "vmax": MAX_SPEED}
             shown = panel.pcolormesh(each.x, each.y, np.hypot(each.vx, each.vy), **colours)
-            if site.survey.exists():
+            if site.survey:
                 gps = site.surveyed()
                 panel.scatter(gps.x, gps.y, c=np.hypot(gps.vx, gps.vy), edgecolors="w", **colours)
             panel.set(aspect=1, xticks=[], yticks=[], title=title if site is sites[0] else "")
@@ -281,7 +272,6 @@ def _plot_curves(sites: list[RealSite]) -> Figure:
 def main() -> None:
     """Run the command line."""
     set_threads(1)
-    FOLDER.mkdir(parents=True, exist_ok=True)
     warnings.simplefilter("ignore")  # the scenes have no stable ground
     sites = [RealSite(name) for name in WINDOWS]
     rows = [

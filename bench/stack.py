@@ -2,32 +2,38 @@
 
 import warnings
 from collections.abc import Callable
-from functools import partial
-from pathlib import Path
 from typing import Any
 
 import numpy as np
 import pandas as pd
-import pyproj
 import xarray as xr
-from method_rows import ROOT, SWISS, WORK, stored
+from kept_results import Rows, identify, kept_map
+from method_rows import open_glacier, stack_of
+from method_versions import ROOT
+from site_scores import read_cells, read_sites
 from stack_time import measure_time
 
 import gdiv
-from gdiv.base.files import read_record, write_json
 from gdiv.validation.benchmark.tongues import draw_tongue
+from gdiv.validation.real_data.millan import COVERED
+from gdiv.validation.real_data.sets import (
+    RHONE_GPS,
+    RHONE_TEST_GPS,
+    SETS,
+    SILVRETTA_GPS,
+    TEXTURES,
+    fetch_set,
+    identify_set,
+)
 from gdiv.validation.stakes import score_stakes
 
 __all__ = ["VARIANTS", "main"]
 
 TARGET = ROOT / "results" / "published" / "bench-stack.json"
-FOLDER = WORK / "stack"
 #: Sites on the tongue of the Rhone Glacier; the others are in the firn basin.
 TONGUE = ("S05", "S07", "S09", "S23")
 #: Seeds of the drawn tongues that are scored.
 TEST_TONGUES = range(1000, 1024)
-#: Speed from which a cell of the other map counts as fast, m/yr.
-FAST = 40
 solve = gdiv.velocity_from_stack
 
 
@@ -46,11 +52,6 @@ VARIANTS: dict[str, Callable[[xr.Dataset], xr.Dataset]] = {
 }
 
 
-def _stored(name: str, compute: Callable[[], xr.Dataset]) -> xr.Dataset:
-    """Compute a velocity once."""
-    return stored(FOLDER / f"{name}.zarr", compute)
-
-
 def _within(errors: Any, sigmas: Any) -> dict[str, float]:
     """Fractions of components within one and two sigma, and the median sigma."""
     ratios = np.abs(np.asarray(errors)) / np.asarray(sigmas)
@@ -59,22 +60,38 @@ def _within(errors: Any, sigmas: Any) -> dict[str, float]:
     return {"one_sigma": one, "two_sigma": two, "sigma": float(np.nanmedian(sigmas))}
 
 
-def score_gps(swiss: Path) -> dict[str, Any]:
-    """Compare each year of the Rhone Glacier with its surveys, for every variant."""
-    cube = gdiv.open_stack(swiss / "rhone").load()
+def score_gps() -> dict[str, Any]:
+    """Compare each year of the Rhone Glacier with the development sites, for every variant."""
     rows = {}
     for name, variant in VARIANTS.items():
-        velocity = _stored(f"rhone, {name}", lambda: variant(cube))  # noqa: B023
-        table = gdiv.compare_with_stakes(gdiv.annual_velocity(velocity), swiss / "rhone-gps.csv")
-        errors = [table.vx - table.measured_vx, table.vy - table.measured_vy]
-        sites = table.groupby("name")[["measured", "estimated", "error", "vector_difference"]]
-        rows[name] = score_stakes(table) | _within(errors, [table.vx_error, table.vy_error])
+        velocity = kept_map("stack", variant, open_glacier("rhone"))
+        table = _compare_years(velocity, RHONE_GPS)
+        rows[name] = _score_surveys(table)
         rows[name]["tongue"] = table.vector_difference[table.name.isin(TONGUE)].mean()
-        rows[name]["by_site"] = sites.mean().round(1).to_dict("index")
         if name == "the stack":
             years = table.groupby("name")[["measured", "estimated"]].agg(list)
             rows[name] |= {"by_year": years.to_dict("index"), "change": velocity.change}
     return rows
+
+
+def score_all_sites() -> dict[str, Any]:
+    """Compare each year with all sites and with both halves; no variant sees the test sites."""
+    velocity = stack_of(open_glacier("rhone"))
+    halves = {"development": RHONE_GPS, "test": RHONE_TEST_GPS}
+    tables = {half: _compare_years(velocity, name) for half, name in halves.items()}
+    tables["all"] = pd.concat(tables.values(), ignore_index=True)
+    return {half: _score_surveys(table) for half, table in tables.items()}
+
+
+def _compare_years(velocity: xr.Dataset, surveys: str) -> pd.DataFrame:
+    return gdiv.compare_with_stakes(gdiv.annual_velocity(velocity), fetch_set(surveys))
+
+
+def _score_surveys(table: pd.DataFrame) -> dict[str, Any]:
+    errors = [table.vx - table.measured_vx, table.vy - table.measured_vy]
+    sites = table.groupby("name")[["measured", "estimated", "error", "vector_difference"]]
+    scores = score_stakes(table) | _within(errors, [table.vx_error, table.vy_error])
+    return scores | {"by_site": sites.mean().round(1).to_dict("index")}
 
 
 def _against_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Any) -> dict[str, float]:
@@ -90,7 +107,7 @@ def _against_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Any) -> dict[st
     }
 
 
-def score_tongues(_: Path) -> dict[str, Any]:
+def score_tongues() -> dict[str, Any]:
     """Score drawn tongues that no setting was chosen on; a gap counts as zero motion."""
     rows = {}
     for seed in TEST_TONGUES:
@@ -124,12 +141,11 @@ def _at(velocity: xr.Dataset, x: Any, y: Any) -> xr.Dataset:
     return velocity.sel(x=xr.DataArray(x), y=xr.DataArray(y), method="nearest")
 
 
-def score_other_ice(swiss: Path) -> dict[str, Any]:
+def score_other_ice() -> dict[str, Any]:
     """Compare slow ice with GPS, and fast ice with the map of Millan et al. (2022)."""
-    more = swiss.parent / "more-ice"
-    sites = pd.read_csv(more / "silvretta-gps.csv").groupby("name").mean(numeric_only=True)
-    x, y = pyproj.Transformer.from_crs(4326, 32632, always_xy=True).transform(sites.lon, sites.lat)
-    found = _at(solve(gdiv.open_stack(more / "silvretta")), x, y)
+    cube = open_glacier("silvretta")
+    sites = read_sites(SILVRETTA_GPS, cube.crs)
+    found = _at(stack_of(cube), sites.x.to_numpy(), sites.y.to_numpy())
     vx, vy = sites.vx.to_numpy(), sites.vy.to_numpy()
     silvretta = _silent(found, vx, vy, ...) | {
         "sites": len(sites),
@@ -137,11 +153,8 @@ def score_other_ice(swiss: Path) -> dict[str, Any]:
         "speed": float(np.hypot(vx, vy).mean()),
     }
     millan = {}
-    for path in sorted((more / "millan").glob("*.csv")):
-        name, cells = path.stem, pd.read_csv(path)
-        cells = cells[np.hypot(cells.vx, cells.vy) > FAST]
-        folder = more / name if (more / name).exists() else swiss / name
-        whole = _stored(f"{name}, the stack", lambda: solve(gdiv.open_stack(folder)))  # noqa: B023
+    for name in COVERED:
+        cells, whole = read_cells(name), stack_of(open_glacier(name))
         found = _at(whole, cells.x.to_numpy(), cells.y.to_numpy())
         speed, flagged = np.hypot(cells.vx, cells.vy).to_numpy(), found["flags"].values != 0
         highest = found.v + 3 * np.maximum(found.vx_error, found.vy_error)
@@ -156,6 +169,7 @@ def score_other_ice(swiss: Path) -> dict[str, Any]:
 
 PARTS = {
     "gps": score_gps,
+    "sites": score_all_sites,
     "other": score_other_ice,
     "tongues": score_tongues,
     "time": measure_time,
@@ -165,13 +179,10 @@ PARTS = {
 def main() -> None:
     """Run the command line."""
     warnings.simplefilter("ignore")  # the scenes have no stable ground
-    for folder in (path for path in SWISS.iterdir() if path.is_dir()):  # for the picture
-        _stored(f"{folder.name}, the stack", partial(solve, gdiv.open_stack(folder)))
+    rows = Rows(TARGET)
+    data = [identify_set(name) for name in SETS if name not in TEXTURES]
     for name, score in PARTS.items():
-        print(name, flush=True)
-        if not (FOLDER / f"{name}.json").exists():
-            write_json(FOLDER / f"{name}.json", score(SWISS))
-    write_json(TARGET, {name: read_record(FOLDER / f"{name}.json") for name in PARTS})
+        rows.keep((name,), identify("stack tongues stakes loading", score, data), score)
 
 
 if __name__ == "__main__":

@@ -14,8 +14,8 @@ from pathlib import Path
 import xarray as xr
 from large.revisions import ROOT, extracted
 from large.valleys import Valleys
+from method_rows import open_glacier
 
-import gdiv
 from gdiv.validation.benchmark.tongues import Tongue
 
 __all__ = ["measure_time"]
@@ -49,9 +49,9 @@ def _measure(checkout: Path, cube: xr.Dataset) -> dict[str, float]:
     return dict(zip(("seconds", "gigabytes"), json.loads(printed), strict=True))
 
 
-def measure_time(swiss: Path) -> dict[str, dict[str, float]]:
+def measure_time() -> dict[str, dict[str, float]]:
     """Measure Rhone and 150 scenes of a megapixel with both versions, and 20 and 200 scenes."""
-    rhone = gdiv.open_stack(swiss / "rhone").load()
+    rhone = open_glacier("rhone")
     with extracted(RELEASE) as folder:
         _measure(folder, Tongue().render())  # compiling would raise the peak of memory
         release = _measure(folder, rhone)

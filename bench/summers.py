@@ -13,8 +13,8 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import xarray as xr
-from comparison import CROPS, read_sites, score_sites
-from method_rows import ROOT, SWISS, moving_ice, stored
+from method_rows import moving_ice, open_glacier, stack_of
+from site_scores import CROPS, read_sites, score_sites
 from threads import set_threads
 
 import gdiv
@@ -23,13 +23,12 @@ from gdiv.flow.raft.checkpoints import SHIPPED
 from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.recipe import new_network
 from gdiv.images.arrays import Component, Image
+from gdiv.validation.real_data.sets import RHONE_GPS, SILVRETTA_GPS
 
 __all__ = ["main"]
 
-FOLDER = ROOT / "runs" / "summers" / "held-out"
-MORE = SWISS.parent / "more-ice"
-#: Scenes of each glacier. Rhone has guided the method, and so does not decide between weights.
-GLACIERS = (SWISS / "zmutt", MORE / "ischmeer", MORE / "silvretta", SWISS / "rhone")
+#: Glaciers with their surveys. Rhone has guided the method, and so does not decide between weights.
+GLACIERS = {"zmutt": None, "ischmeer": None, "silvretta": SILVRETTA_GPS, "rhone": RHONE_GPS}
 
 Score = Callable[[xr.Dataset], float]
 
@@ -60,14 +59,13 @@ def _from_gps(sites: pd.DataFrame, found: xr.Dataset) -> float:
     return float(score_sites([found], sites)["error"][0])
 
 
-def _references(scenes: Path, cube: xr.Dataset) -> dict[str, Score]:
+def _references(survey: str | None, cube: xr.Dataset) -> dict[str, Score]:
     """The scores that a glacier allows."""
     scores: dict[str, Score] = {}
-    path = FOLDER / f"{scenes.name}.zarr"
-    stack = stored(path, lambda: gdiv.velocity_from_stack(cube)[["vx", "vy", "v", "flags"]])
+    stack = stack_of(cube)
     if (stack["flags"] == 0).any():
         scores["stack"] = partial(_from_stack, stack)
-    if (survey := scenes.with_name(f"{scenes.name}-gps.csv")).exists():
+    if survey:
         scores["GPS"] = partial(_from_gps, read_sites(survey, cube.crs))
     return scores
 
@@ -87,12 +85,12 @@ def main() -> None:
     networks["untrained"] = new_network("composites").eval()
     set_threads(1)
     warnings.simplefilter("ignore")  # the scenes have no stable ground
-    for scenes in GLACIERS:
-        cube = gdiv.open_stack(scenes).load()
+    for glacier, survey in GLACIERS.items():
+        cube = open_glacier(glacier)
         maps = {name: _map_crops(cube, network) for name, network in networks.items()}
         maps["zero motion"] = [xr.Dataset(dict.fromkeys(["vx", "vy"], 0.0 * cube.glacier))]
-        for reference, score in _references(scenes, cube).items():
-            print(f"{scenes.name}, from {reference}", flush=True)
+        for reference, score in _references(survey, cube).items():
+            print(f"{glacier}, from {reference}", flush=True)
             for name, crops in maps.items():
                 errors = [score(each) for each in crops]
                 print(f"  {np.mean(errors):5.1f} ({min(errors):.1f} to {max(errors):.1f}) {name}")

@@ -8,17 +8,18 @@ from published_values import format_interval, format_table
 from gdiv.flow.registry import matcher_label
 from gdiv.validation.benchmark.results import best_rows, label_row, shared_ranks
 
-__all__ = ["calibration_table", "leaderboard_table"]
+__all__ = ["RANKED", "calibration_table", "leaderboard_table"]
 
-#: Kinds of cases with glacier-like motion.
-KINDS = ("drawn", "twin", "moved", "published")
+#: Kind of cases that sets the ranks, with real textures, and the others that are shown.
+RANKED = "moved"
+KINDS = ("drawn", "twin")
 #: Classes of pixels whose coverage is listed, by heading.
 CLASSES = {"coverage": "ice", "on narrow ice": "half-width < 8 px", "on fast ice": "> 16 px"}
 
 
 def leaderboard_table(results: Mapping[str, Any]) -> str:
     """One row per matcher at its best settings, with its relative error on each kind of case."""
-    rows = best_rows(results)
+    rows = best_rows(results, RANKED)
     relative = {
         (row["matcher"], row["group"]): row["relative"]["ice"][0] for row in results["test"]["rows"]
     }

@@ -20,6 +20,8 @@ STYLES = {
     "autorift-16": ("#762A83", "s"),
     "composites-autorift-16": ("#C2A5CF", "D"),
     "learned-solver": (matcher_colour("learned-solver"), "^"),
+    "clear-learned-solver": (matcher_colour("learned-solver"), "P"),
+    "clear-autorift-16": ("#762A83", "X"),
     "composites-raft": (matcher_colour("raft"), "<"),
 }
 #: The stack, a network and the usual method, all with every scene as their input.
@@ -32,20 +34,25 @@ def _label(row: dict[str, Any]) -> str:
 
 def draw_cost(axis: Axes, rows: dict[str, Any]) -> None:
     """Plot the error of some methods against their time."""
-    axis.axhline(rows["zero"]["rhone"]["error"][0], color=INK, lw=0.8, ls=":", label="zero motion")
+    axis.axhline(
+        rows["zero"]["rhone-all"]["error"][0], color=INK, lw=0.8, ls=":", label="zero motion"
+    )
     for key, (colour, marker) in STYLES.items():
-        (error, low, high), seconds = rows[key]["rhone"]["error"], rows[key]["rhone"]["seconds"]
+        (error, low, high), seconds = (
+            rows[key]["rhone-all"]["error"],
+            rows[key]["rhone-all"]["seconds"],
+        )
         axis.vlines(seconds, low, high, colour, lw=0.8, alpha=0.5)
         axis.plot(seconds, error, marker, color=colour, ms=7, label=_label(rows[key]))
     axis.set(xlim=(0, None), ylim=(0, None), xlabel="processor time (s)")
-    axis.set_ylabel("vector error at GPS sites (m/yr), with 95 % interval")
+    axis.set_ylabel("vector error at 12 GPS sites (m/yr), with 95 % interval")
 
 
 def draw_sites(axis: Axes, rows: dict[str, Any]) -> None:
     """Plot estimated against surveyed speeds."""
     axis.axline((0, 0), slope=1, color=INK, lw=0.8)
     for key in AT_SITES:
-        sites, (colour, marker) = rows[key]["rhone"]["sites"], STYLES[key]
+        sites, (colour, marker) = rows[key]["rhone-all"]["sites"], STYLES[key]
         axis.plot(sites["measured"], sites["estimated"], marker, c=colour, label=_label(rows[key]))
     axis.set(xlabel="speed from GPS (m/yr)", ylabel="speed from the images (m/yr), every vector")
 

@@ -13,7 +13,7 @@ from typing import Any
 from pictures import reduce_colours, screenshot
 from PIL import Image
 from reading_copy import arrange_cells
-from real_runs import TUTORIAL, WORK
+from real_runs import STUDY, TUTORIAL, WORK
 
 from gdiv.study.claims import read_claims
 from gdiv.study.runner.freshness import outline_code
@@ -37,7 +37,7 @@ CELL_FILE = re.compile(r"^\S*ipykernel_\d+\S*: ", re.MULTILINE)
 MAPS = {"07": "products/map.html", "11": "products/stack/map.html"}
 MAP_SIZE = (900, 900)
 CREDIT = (
-    "This copy was run on real Sentinel-2 scenes of the Rhone Glacier, from a local STAC server. "
+    "This copy was run on real Sentinel-2 scenes of the Rhone Glacier, by `make real`. "
     "They are masked to the ice, so there is no stable ground. "
     "Contains modified Copernicus Sentinel data 2015 to 2018."
 )
@@ -127,7 +127,7 @@ def _shrink(png: bytes, width: int | None) -> tuple[str, bytes]:
 
 def main() -> None:
     """Run the command line."""
-    run = ROOT / "runs" / "archive"
+    run = STUDY
     if "scenes.synthetic" in read_claims(run):
         raise SystemExit(f"{run} has synthetic scenes; see docs/real_ice.md")
     tutorial = ROOT / "notebooks" / "tutorials" / TUTORIAL

@@ -5,12 +5,13 @@ import sys
 
 import numpy as np
 import xarray as xr
+from benches import ROOT
 from pictures import PUBLISHED, reduce_colours, screenshot
 from PIL import Image, ImageDraw
-from real_runs import ROOT, SWISS
 
 import gdiv
 from gdiv.figures.report.animation import follow_ice
+from gdiv.validation.real_data.sets import fetch_stack
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.stack.composites.excerpt import clearest_summers
 
@@ -45,13 +46,13 @@ def draw_summer(summer: xr.DataArray, places: np.ndarray) -> Image.Image:
 
 def main() -> None:
     """Run the command line."""
-    stack = ["-m", "gdiv", "stack", str(SWISS / "rhone"), "-o", str(FOLDER), "--overwrite"]
+    stack = ["-m", "gdiv", "stack", str(fetch_stack("rhone")), "-o", str(FOLDER), "--overwrite"]
     subprocess.run([sys.executable, *stack], check=True)
     reduce_colours(screenshot(FOLDER / "report.html", 900, 1150)).save(
         PUBLISHED / "report.png", optimize=True
     )
     velocity = xr.open_zarr(FOLDER / "velocity.zarr", decode_coords="all").load()
-    summers = clearest_summers(gdiv.open_stack(SWISS / "rhone"), velocity)
+    summers = clearest_summers(gdiv.open_stack(fetch_stack("rhone")), velocity)
     assert summers is not None
     summers = summers[1:]  # the first has one scene
     first, *others = map(draw_summer, summers, follow_ice(Field(velocity), summers))

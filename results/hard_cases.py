@@ -1,14 +1,11 @@
-"""Draw two hard cases of the benchmark with the truth and every matcher, and error against time.
+"""Draw a hard case of the benchmark with the truth and every matcher, and error against time."""
 
-Run `python results/hard_cases.py --scenes FOLDER`, with the folder of real scenes.
-"""
-
-import argparse
 from collections.abc import Mapping
 from pathlib import Path
 
 import matplotlib.pyplot as plt
 import numpy as np
+from benchmark_tables import RANKED
 from matplotlib.figure import Figure
 from pictures import save_picture
 
@@ -27,15 +24,14 @@ MATCHERS = ("learned-solver", "raft", "horn-schunck", "correlation", "dis")
 TIME_TICKS = (0.1, 0.3, 1, 3, 10, 30)
 
 
-def _draw_case(case: Case, scenes: Path, title: str, target: Path) -> None:
+def _draw_case(case: Case, title: str, target: Path) -> None:
     """Match the pair of a case with every matcher and save the figure."""
-    pair = gdiv.load_case(case, scenes)
+    pair = gdiv.load_case(case)
     flows = {
         matcher_label(name): np.stack(match_images(pair.reference, pair.secondary, name)[:2])
         for name in MATCHERS
     }
-    # Real scenes may not be redistributed, so the figures only show drawn textures.
-    images = (pair.reference, pair.secondary) if case.kind == "drawn" else ()
+    images = pair.reference, pair.secondary
     figure = plot_case(images, pair.flow, flows, pair.ice, pair.counted, title)
     save_picture(figure, target)
 
@@ -61,18 +57,10 @@ def plot_error_and_time(rows: Mapping[str, tuple[float, float, float, float]], u
 
 def main() -> None:
     """Run the command line."""
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--scenes", type=Path, required=True)
-    scenes = parser.parse_args().scenes
-    (narrow,) = gdiv.list_cases("test", "test-published-rhone-mdg-8px")
-    title = "Real texture warped by the published velocity of a narrow glacier (synthetic)"
-    _draw_case(narrow, scenes, title, PUBLISHED / "hard-case-narrow.png")
     fastest = max(gdiv.list_cases("test", "drawn"), key=lambda case: case.reach)
     title = "Random texture warped by a random motion field of fast ice (synthetic pair)"
-    _draw_case(fastest, scenes, title, PUBLISHED / "hard-case-fast.png")
-    rows = best_rows(gdiv.load_published("benchmark"))
+    _draw_case(fastest, title, PUBLISHED / "hard-case-fast.png")
+    rows = best_rows(gdiv.load_published("benchmark"), RANKED)
     by_label = {label_row(row["matcher"]): row for row in rows if row["matcher"] != "zero"}
     unit = by_label["DIS"]["seconds_per_megapixel"]
     points = {

@@ -1,24 +1,20 @@
-"""Run the notebooks and the tutorial on the real scenes of the Rhone Glacier."""
+"""Run the tutorial on the study of `make real`."""
 
-import subprocess
 from pathlib import Path
 
 import papermill
 
-__all__ = ["ROOT", "SWISS", "TUTORIAL", "WORK", "main"]
+__all__ = ["STUDY", "TUTORIAL", "WORK", "main"]
 
 ROOT = Path(__file__).resolve().parent.parent
-SWISS = ROOT.parent / "shared" / "swiss"
 WORK = ROOT / "runs" / "results" / "runs"
+STUDY = WORK / "study"
 TUTORIAL = "glaciology.ipynb"
-MATCHERS = "horn-schunck,raft,learned-solver,dis"
 
 
 def main() -> None:
     """Run the command line."""
-    # Through a real STAC server, which also gives the stack its second band.
-    subprocess.run(["make", "archive", f"MATCHERS={MATCHERS}"], cwd=ROOT, check=True)
-    result = {"result": str(ROOT / "runs" / "archive" / "products" / "stack")}
+    result = {"result": str(STUDY / "products" / "stack")}
     papermill.execute_notebook(
         ROOT / "notebooks" / "tutorials" / TUTORIAL, WORK / TUTORIAL, result, cwd=WORK
     )

@@ -2,122 +2,120 @@
 
 from typing import NamedTuple
 
-__all__ = ["RECIPES", "Recipe"]
+import benches  # noqa: F401
+from method_versions import MATCHERS
+
+from gdiv.validation.real_data import sets
+
+__all__ = ["PUBLISHED", "RECIPES", "Recipe"]
 
 
 class Recipe(NamedTuple):
-    """One result. Each text holds paths or patterns, separated by spaces."""
+    """One result. Each text holds names or patterns, separated by spaces.
+
+    The scripts of its commands count too, with all scripts and constants that they import.
+    """
 
     commands: list[str]
     outputs: str  # below results/published
-    code: str  # below the checkout, also other results
-    data: str = ""  # below the folder of the real data
+    methods: str = ""  # of bench/method_versions.py
+    data: str = ""  # sets of real data
+    catalog: str = ""  # entries, such as profiles.demo
+    code: str = ""  # further files below the checkout, also other results
     text: str = ""  # files whose prose counts too
-    reads: str = ""  # results whose folders in runs/results it reads
+    reads: str = ""  # results whose folders in runs/ it reads
+    is_experiment: bool = False  # a long training: it keeps its date, and is repeated on request
 
 
-#: Kept apart, since most results do not use these weights.
-COMPOSITES = "gdiv/flow/raft/weights/composites.safetensors"
-MATCHING = """gdiv/images gdiv/flow/*.py gdiv/flow/[!r_]*/ gdiv/flow/raft/*.py
-    gdiv/flow/raft/weights/[!c]*.safetensors gdiv/base/conventions.py"""
-PEERS = "bench/peers.py bench/chips.py bench/autorift*"
-CASES = "gdiv/validation/benchmark gdiv/twin"
-#: From files to a velocity, by pairs, composites or the stack.
-MAPPING = f"""{MATCHING} bench/method_rows.py gdiv/imagery/local gdiv/imagery/*.py
-    gdiv/imagery/files/bands.py gdiv/imagery/files/reprojection.py gdiv/velocity/pair.py
-    gdiv/velocity/displacement.py gdiv/velocity/filters.py gdiv/velocity/flags.py
-    gdiv/velocity/mosaic.py gdiv/velocity/periods.py gdiv/velocity/standard_errors.py
-    gdiv/velocity/stack/*.py gdiv/velocity/stack/[!l_]*/ gdiv/velocity/stack/large/layout.py"""
-TONGUES = "gdiv/validation/benchmark/tongues.py"
-STUDY = f"""{MAPPING} gdiv/catalog gdiv/imagery gdiv/twin gdiv/validation gdiv/velocity
-    gdiv/figures gdiv/study/bases gdiv/study/annual.py gdiv/study/job.py
-    data_catalog.yaml {COMPOSITES}"""
 PUBLISHED = "results/published"
+BENCHMARK = f"benchmark {' '.join(MATCHERS)}"
+COMPARED = "stack composites pairs learned-solver raft-alone horn-schunck dis autorift loading"
+RHONE = f"swiss/rhone {sets.RHONE_GPS}"
+SWISS = " ".join(name for name in sets.SETS if name not in sets.TEXTURES)
+TEXTURES = " ".join(sets.TEXTURES)
 
 RECIPES = {
     "leaderboard": Recipe(
-        [
-            "make .venv/autorift",
-            "python bench/leaderboard.py",
-            "python results/hard_cases.py --scenes ../shared/real",
-        ],
-        "benchmark.json leaderboard.png hard-case-*.png",
-        f"{MATCHING} {PEERS} {CASES} bench/leaderboard.py results/hard_cases.py",
-        "real swiss/zmutt",
+        ["make .venv/autorift", "python bench/leaderboard.py", "python results/hard_cases.py"],
+        "benchmark.json leaderboard.png hard-case-fast.png",
+        f"{BENCHMARK} autorift",
+        f"{TEXTURES} swiss/zmutt",
+        catalog="glaciers",
     ),
     "errors": Recipe(
-        ["python bench/calibration.py"],
-        "bench-errors.json",
-        f"{MATCHING} {CASES} bench/calibration.py",
-        "real",
+        ["python bench/calibration.py"], "bench-errors.json", BENCHMARK, TEXTURES, "glaciers"
     ),
     "paper": Recipe(
         ["python bench/real_chain.py"],
         "bench-real-chain.json real-*.png",
-        f"{MAPPING} gdiv/velocity/chain.py gdiv/imagery/judging data_catalog.yaml "
-        f"{COMPOSITES} bench/real_chain.py bench/comparison.py",
-        "swiss",
+        "paper composites stack loading",
+        f"{RHONE} swiss/zmutt",
+        catalog="profiles.demo",
+        is_experiment=True,
     ),
-    # The networks in runs/learning are kept, since they take hours; delete them to train again.
     "learning": Recipe(
         ["python bench/learning.py"],
         "bench-learning.json learning-*.png",
-        """gdiv/images gdiv/flow/horn_schunck gdiv/flow/raft/*.py gdiv/flow/training gdiv/twin
-        gdiv/velocity/chain.py bench/learning*.py""",
+        "paper twin loading",
+        catalog="profiles.demo profiles.paper glaciers.mer-de-glace",
+        is_experiment=True,
     ),
     "comparison": Recipe(
         ["make .venv/autorift", "python bench/comparison.py"],
         "bench-comparison.json",
-        f"{MAPPING} {COMPOSITES} {PEERS} bench/comparison.py",
-        "swiss more-ice",
+        COMPARED,
+        SWISS,
     ),
     "stack": Recipe(
-        ["python bench/stack.py"],
-        "bench-stack.json",
-        f"{MAPPING} {TONGUES} gdiv/validation/stake*.py bench/stack*.py bench/large/valleys.py",
-        "swiss more-ice",
+        ["python bench/stack.py"], "bench-stack.json", "stack tongues stakes loading", SWISS
     ),
     "rules": Recipe(
         ["python bench/ablation.py"],
         "bench-rules.json",
-        f"{MAPPING} bench/ablation.py bench/stack_cases.py",
-        "swiss more-ice far-ice archive",
+        "stack tongues loading",
+        f"{RHONE} swiss/forno more-ice/ischmeer {sets.MILLAN}",
     ),
     "change": Recipe(
         ["make .venv/ticoi", "python bench/change.py"],
         "bench-change.json",
-        f"{MAPPING} {TONGUES} gdiv/velocity/time_series.py bench/change.py bench/ticoi_process.py",
+        "stack tongues series learned-solver ticoi",
     ),
     "pictures": Recipe(
         [
+            "make .venv/autorift",
             "python results/comparison_picture.py",
             "python results/stack_maps.py",
             "python results/first_sight.py",
         ],
         "rhone.png stack-*.png moving-ice.* report.png",
-        f"""{MAPPING} gdiv/figures gdiv/velocity/derived results/*_picture.py results/stack_maps.py
-        results/first_sight.py {PUBLISHED}/bench-comparison.json {PUBLISHED}/bench-stack.json""",
-        "swiss",
-        reads="comparison stack",
+        "stack composites raft-alone loading",
+        SWISS,
+        code=f"gdiv/figures gdiv/velocity/derived {PUBLISHED}/bench-comparison.json",
     ),
     "demo": Recipe(
         ["python results/demo.py"],
         "claims.json costs.json motion.png speed.png differences.png figure-3.png",
-        f"{STUDY} notebooks/0[1-8]*.ipynb notebooks/11*.ipynb results/demo.py",
+        "study",
+        catalog="profiles.demo glaciers.mer-de-glace sources.twin",
+        code="gdiv/figures notebooks/0[1-8]*.ipynb notebooks/11*.ipynb",
     ),
     "runs": Recipe(
-        ["python results/real_runs.py"],
+        [
+            "python archive/real.py --workspace runs/results/runs/study",
+            "python results/real_runs.py",
+        ],
         "",
-        f"""{STUDY} notebooks/*.ipynb notebooks/tutorials/glaciology.ipynb gdiv/study/published.py
-        results/real_runs.py
-        {PUBLISHED}/bench-comparison.json {PUBLISHED}/bench-real-chain.json {PUBLISHED}/claims.json
-        {PUBLISHED}/rhone.png {PUBLISHED}/stack-*.png {PUBLISHED}/moving-ice.*""",
-        "swiss",
+        "study",
+        f"{RHONE} {sets.RHONE_TEST_GPS}",
+        catalog="profiles.demo glaciers sources.earth-search-l1c",
+        code=f"""gdiv/figures notebooks/*.ipynb notebooks/tutorials/glaciology.ipynb
+        gdiv/study/published.py {PUBLISHED}/bench-comparison.json {PUBLISHED}/bench-real-chain.json
+        {PUBLISHED}/claims.json {PUBLISHED}/rhone.png {PUBLISHED}/stack-*.png
+        {PUBLISHED}/moving-ice.*""",
     ),
     "notebooks": Recipe(
         ["python results/executed_notebooks.py"],
         "notebooks",
-        "results/executed_notebooks.py results/reading_copy.py",
         text="notebooks/*.ipynb notebooks/tutorials/glaciology.ipynb",
         reads="runs",
     ),

@@ -1,33 +1,30 @@
-"""Draw the stored maps of `bench/comparison.py` and `bench/stack.py`."""
+"""Draw the maps of real glaciers, which are shared with `bench/comparison.py`."""
 
 from pathlib import Path
 
+import benches  # noqa: F401
 import geopandas as gpd
 import matplotlib.pyplot as plt
+import pandas as pd
 import xarray as xr
+from compared_methods import METHODS
+from comparison import map_glacier
 from comparison_picture import AT_SITES, CREDIT, TITLE, draw_sites
 from matplotlib.axes import Axes
 from matplotlib.image import AxesImage
 from pictures import PUBLISHED, save_picture
-from real_runs import SWISS
+from site_scores import read_sites
 from stack_tables import GLACIERS
 
-import gdiv
 from gdiv.figures.panels import draw_scale_bar, styled
 from gdiv.figures.velocity import draw_speed_and_stakes
 from gdiv.study.published import read_comparison
-from gdiv.validation.stakes import read_stakes
+from gdiv.validation.real_data.sets import RHONE_GPS, RHONE_TEST_GPS, fetch_stack
 
 __all__ = ["main"]
 
-ROOT = Path(__file__).parent.parent
 #: Pixels between arrows, and the speed below which there is none, m/yr.
 ARROWS, SLOW = 24, 5
-
-
-def _open(glacier: str) -> xr.Dataset:
-    path = ROOT / "runs" / "results" / "stack" / f"{glacier}, the stack.zarr"
-    return xr.open_zarr(path, decode_coords="all").load()
 
 
 def _draw(
@@ -59,19 +56,19 @@ def _draw(
 
 
 @styled()
-def save_rhone(swiss: Path) -> None:
+def save_rhone() -> None:
     """Save the figure of the README."""
-    surveys = read_stakes(swiss / "rhone-gps.csv", gdiv.load_catalog().glaciers["rhone"])
-    sites = surveys.drop_duplicates("name").set_index("name")
-    sites["speed"] = surveys.groupby("name").speed.mean()
+    table = pd.concat(read_sites(name, "EPSG:32632") for name in (RHONE_GPS, RHONE_TEST_GPS))
+    sites = gpd.GeoDataFrame(table, geometry=gpd.points_from_xy(table.x, table.y), crs=32632)
     figure = plt.figure(figsize=(9.5, 5.2))
     maps, right = figure.subfigures(1, 2, width_ratios=[3, 2])
     axes, graph = maps.subplots(1, len(AT_SITES)), right.subplots()
     rows = read_comparison()
     for axis, key in zip(axes, AT_SITES, strict=True):
-        path = ROOT / "runs" / "results" / "comparison" / key / "rhone-0.zarr"
-        velocity = xr.open_zarr(path, decode_coords="all").load()
-        picture = _draw(axis, velocity, swiss / "rhone", sites, rows[key]["label"], 70)
+        velocity = map_glacier(METHODS[key], "rhone")
+        if "autorift" in key:
+            velocity = velocity.drop_vars("flags")  # they are gdiv's, not its own
+        picture = _draw(axis, velocity, fetch_stack("rhone"), sites, rows[key]["label"], 70)
     draw_scale_bar(axes[1], mirrored=True)
     label = "mean speed (m/yr); circles: GPS; pale: flagged; grey: no vector"
     maps.colorbar(
@@ -84,13 +81,13 @@ def save_rhone(swiss: Path) -> None:
 
 
 @styled()
-def save_all(swiss: Path) -> None:
+def save_all() -> None:
     """Save the map of every glacier, with its flags."""
     figure, axes = plt.subplots(3, 3, figsize=(8.2, 9))
     nowhere = gpd.GeoDataFrame({"speed": []}, geometry=[], crs=32632)
     for axis, (glacier, label) in zip(axes.flat, GLACIERS.items(), strict=True):
-        velocity = _open(glacier)
-        picture = _draw(axis, velocity, swiss / glacier, nowhere, label, 60)
+        velocity = map_glacier(METHODS["stack"], glacier)
+        picture = _draw(axis, velocity, fetch_stack(glacier), nowhere, label, 60)
         draw_scale_bar(axis, mirrored=glacier not in ("mittelaletsch", "ried"))
     label = "mean speed (m/yr); pale: flagged"
     figure.colorbar(picture, ax=axes, location="bottom", shrink=0.5, label=label, extend="max")
@@ -101,8 +98,8 @@ def save_all(swiss: Path) -> None:
 
 def main() -> None:
     """Run the command line."""
-    save_rhone(SWISS)
-    save_all(SWISS)
+    save_rhone()
+    save_all()
 
 
 if __name__ == "__main__":

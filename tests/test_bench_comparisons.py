@@ -13,7 +13,8 @@ from gdiv.validation.benchmark.tongues import Tongue
 sys.path.insert(0, str(ROOT / "bench"))
 import change
 import chips
-import comparison
+import compared_methods
+import site_scores
 
 
 def test_a_gap_and_a_flag_cost_the_same():
@@ -22,7 +23,7 @@ def test_a_gap_and_a_flag_cost_the_same():
     gap = xr.Dataset({"vx": vx, "vy": vx + 1})
     flag = gap.fillna({"vx": 3, "vy": 4}).assign(flags=vx.isnull())
     for velocity in (gap, flag):
-        scores = comparison.score_sites([velocity, velocity], sites)
+        scores = site_scores.score_sites([velocity, velocity], sites)
         assert (scores["error"][0], scores["trusted"][0], scores["withheld"]) == (0, 2.5, 1)
 
 
@@ -33,7 +34,7 @@ def test_a_peer_measures_an_easy_tongue(key):
         pytest.skip("no environment of autoRIFT")
     tongue = Tongue(angle=0.7, half_width=60, snow=0, standing=0, noise=0.1, life=30)
     cube = tongue.render()
-    found = comparison.METHODS[key].solve(cube, comparison.annual_pairs(cube)[:4])
+    found = compared_methods.METHODS[key].solve(cube, compared_methods.annual_pairs(cube)[:4])
     assert [found.vx[64, 88], found.vy[64, 88]] == pytest.approx(tongue.truth(1)[:, 64, 88], abs=6)
 
 

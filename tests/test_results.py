@@ -8,38 +8,76 @@ import pytest
 from places import ROOT
 
 sys.path.insert(0, str(ROOT / "results"))
+import recipe_inputs
 from recipes import RECIPES, Recipe
-from refresh import find_changes, make
+from refresh import describe_state, find_changes, make
+
+from gdiv.catalog import built_in_catalog
+from gdiv.imagery.fetching import stack_cube
+from gdiv.validation.real_data import sets
 
 PUBLISHED = ROOT / "results" / "published"
-SCRIPT = "from pathlib import Path\nPath('results/published/a').write_text('1')\n"
+SCRIPT = """
+from pathlib import Path
+import scorer
+def unused():
+    from gdiv.imagery.fetching.stack_cube import MAX_SCENES
+    raise ValueError("a message")
+Path("results/published/a").write_text("1")
+"""
+RECIPE = Recipe(["python a.py"], "a", data="swiss/rhone", catalog="profiles.demo")
 
 
-def test_a_result_goes_stale_with_code_data_or_output_but_not_with_a_comment(tmp_path):
-    root, recipe = tmp_path / "gdiv", Recipe(["python a.py"], "a", "a.py", "scene")
-    (root / "results/published").mkdir(parents=True)
-    (root / "constraints.txt").write_text("numpy==2")
-    (root / "a.py").write_text(SCRIPT)
-    with pytest.raises(SystemExit, match="real_ice.md"):
-        make(root, "a", recipe)
-    (tmp_path / "shared").mkdir()
-    (tmp_path / "shared/scene").write_text("1")
-    assert find_changes(root, "a", recipe)
-    make(root, "a", recipe)
-    (root / "a.py").write_text(f'"""Why."""\n{SCRIPT}# so')
-    assert not find_changes(root, "a", recipe)
-    for file, text in {
-        "a.py": SCRIPT + "x = 1",
-        "../shared/scene": "2",
-        "constraints.txt": "numpy==3",
-    }.items():
-        (old := root / "runs/results/a/old score").touch()
-        (root / file).write_text(text)
-        assert len(find_changes(root, "a", recipe)) == 1
-        make(root, "a", recipe)
-        assert not old.exists()
-    (root / "results/published/a").write_text("2")
-    assert find_changes(root, "a", recipe) == ["a"]
+@pytest.fixture
+def root(tmp_path):
+    """A checkout with one result that is current."""
+    (tmp_path / "results/published").mkdir(parents=True)
+    for name, text in {"constraints.txt": "numpy==2", "a.py": SCRIPT, "scorer.py": ""}.items():
+        (tmp_path / name).write_text(text)
+    assert find_changes(tmp_path, "a", RECIPE) == ["it has no record"]
+    make(tmp_path, "a", RECIPE)
+    return tmp_path
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "changes"),
+    [
+        ("a.py", f'"""Why."""{SCRIPT}# so', []),
+        ("a.py", SCRIPT.replace("a message", "other words"), []),
+        ("a.py", SCRIPT + "x = 1", ["a.py"]),
+        ("scorer.py", "x = 1", ["scorer.py"]),
+        ("constraints.txt", "numpy==3", ["libraries"]),
+        ("results/published/a", "2", ["a"]),
+    ],
+    ids=["comment", "message", "script", "import", "library", "output"],
+)
+def test_a_result_goes_stale_with_its_code_but_not_with_its_words(root, file, text, changes):
+    (old := root / "runs/results/a/old score").touch()
+    (root / file).write_text(text)
+    assert find_changes(root, "a", RECIPE) == changes
+    make(root, "a", RECIPE)
+    assert describe_state(root, "a", RECIPE) == "current"
+    assert not old.exists()
+
+
+def test_a_result_goes_stale_with_the_constants_data_and_profile_that_it_reads(root, monkeypatch):
+    catalog = built_in_catalog()
+    short = {"demo": catalog.profiles["demo"].model_copy(update={"train_steps": 10})}
+    edited = catalog.model_copy(update={"profiles": short})
+    monkeypatch.setattr(recipe_inputs, "built_in_catalog", lambda: edited)
+    monkeypatch.setattr(stack_cube, "MAX_SCENES", 5)
+    monkeypatch.setattr(sets, "VERSION", "next")
+    changes = f"{stack_cube.__name__}.MAX_SCENES, swiss/rhone, profiles.demo"
+    assert describe_state(root, "a", RECIPE) == f"stale: {changes}"
+    state = describe_state(root, "a", RECIPE._replace(is_experiment=True))
+    assert re.fullmatch(rf"experiment of 20\d\d.*; changed since: {changes}", state)
+
+
+@pytest.mark.parametrize("name", RECIPES)
+def test_a_recipe_names_the_profiles_that_its_scripts_read(name):
+    for script in recipe_inputs.list_scripts(ROOT, RECIPES[name]):
+        for key in re.findall(r'\.profiles\["(\w+)"\]', script.read_text("utf-8")):
+            assert f"profiles.{key}" in RECIPES[name].catalog.split()
 
 
 def test_each_published_file_has_a_recipe_whose_code_exists():

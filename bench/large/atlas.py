@@ -1,6 +1,6 @@
 """Run ``gdiv region`` on all real glaciers through a Dask scheduler with two workers.
 
-Run ``python bench/large/atlas.py DATA FOLDER``. DATA has the folders of `real_region.py`, and the
+Run ``python bench/large/atlas.py FOLDER``. The scenes are downloaded if they are absent, and the
 new FOLDER receives the atlas. The script compares the cost with the plan. With ``--faults
 EARLIER``, it runs one glacier, kills a worker and then the command, resumes, and compares the
 result with that in an EARLIER folder.
@@ -112,7 +112,6 @@ def compare(output: Path, reference: Path) -> None:
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("data", type=Path)
     parser.add_argument("folder", type=Path)
     parser.add_argument("--faults", type=Path, metavar="EARLIER")
     arguments = parser.parse_args()
@@ -121,7 +120,7 @@ def main() -> None:
     os.environ.update(dict.fromkeys(VARIABLES, "1"), XDG_CACHE_HOME=str(folder / "cache"))
     output = folder / "real-glaciers"
     with ExitStack() as running:
-        servers = serve_region(arguments.data, folder / "real.yaml", running)
+        servers = serve_region(folder / "real.yaml", running)
         if not arguments.faults:
             measure(output, lambda: sum(server.bytes for server in servers))
             return

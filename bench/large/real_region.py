@@ -15,6 +15,7 @@ import yaml
 from gdiv.imagery.local.folder_items import write_items
 from gdiv.study.opening import resolve_study
 from gdiv.study.region.plan import describe_glaciers
+from gdiv.validation.real_data.sets import STACKS, fetch_set
 
 sys.path.insert(0, str(Path(__file__).parents[2] / "tests"))
 from stac_server import StacServer
@@ -23,11 +24,7 @@ from stac_server import StacServer
 BANDS = {"image": 3, "blue": 1}
 #: First and last season of these crops, and of the glaciers with sensors of their own.
 SWISS = (2015, 2018)
-OTHERS = {
-    "more-ice/kaiserberg": (2003, 2023),
-    "real/perito-moreno-2020": (2020, 2020),
-    "real/yahtse-2016-west": (2016, 2016),
-}
+OTHERS = {"real/perito-moreno-2020": (2020, 2020)}
 
 
 def write_swiss(crops: list[Path], archive: Path) -> None:
@@ -67,14 +64,14 @@ def describe(crops: list[Path], years: tuple[int, int], archive: Path) -> dict[s
     return {key: entry | own for key, entry in entries.items()}
 
 
-def serve_region(data: Path, catalog: Path, running: ExitStack) -> list[StacServer]:
+def serve_region(catalog: Path, running: ExitStack) -> list[StacServer]:
     """Start one archive per sensor, and write a catalog that names no other service."""
-    crops = [f.parent for name in ("swiss", "more-ice") for f in data.glob(f"{name}/*/scenes.csv")]
+    crops = [fetch_set(name) for name in STACKS.values()]
     archives = [catalog.with_name("swiss")]
     write_swiss(sorted(crops), archives[0])
     glaciers = describe(sorted(crops), SWISS, archives[0])
     for name, years in OTHERS.items():
-        archive = shutil.copytree(data / name, catalog.with_name(Path(name).name))
+        archive = shutil.copytree(fetch_set(name), catalog.with_name(Path(name).name))
         if not (archive / "items.json").exists():
             write_items(archive)
         glaciers |= describe([archive], years, archive)

@@ -171,6 +171,8 @@ class RealScenes:
         }
 
     def _rasterise(self, name: str) -> Mask:
+        if not (self.folder / name).exists():
+            raise MissingSceneError(f"{self.folder.name}/{name} is missing")
         polygons = gpd.read_file(self.folder / name).to_crs(self._crs).geometry
         return geometry_mask(polygons, self._shape, self._transform, invert=True)
 

@@ -199,20 +199,22 @@ def format_real(results: Mapping[str, Any]) -> str:
     return "\n".join(lines)
 
 
-def best_rows(results: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+def best_rows(results: Mapping[str, Any], group: str = "ice") -> list[Mapping[str, Any]]:
     """Select the rows of all cases with glacier-like motion, with one row per matcher.
 
     Parameters
     ----------
     results : dict
         Published results, from ``gdiv.load_published("benchmark")``.
+    group : str, optional
+        One kind of these cases, such as "moved"; all by default.
 
     Returns
     -------
     list of dict
         Rows, the smallest relative error first; that with tuned settings if a matcher has two.
     """
-    rows = sorted_rows(results, "ice")
+    rows = sorted_rows(results, group)
     names = {row["matcher"] for row in rows}
     return [row for row in rows if row["matcher"] + TUNED not in names]
 

@@ -1,0 +1,90 @@
+"""Score a map at GPS sites, or on the cells of another map."""
+
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import pyproj
+import xarray as xr
+from scipy import ndimage, stats
+
+from gdiv.validation.real_data.sets import MILLAN, fetch_set
+
+__all__ = ["CROPS", "FAST", "read_cells", "read_sites", "score_cells", "score_sites"]
+
+#: Speed from which a cell of Millan's map counts, m/yr: over three times its own error at GPS.
+FAST = 40
+#: Rows and columns that are cut off, which moves the cells and chips of each method on the ice.
+CROPS = (0, 1, 2)
+
+
+def _sample(velocity: xr.Dataset, points: pd.DataFrame) -> pd.DataFrame:
+    """Compare a map with some points; a gap takes the nearest vector."""
+    at = {axis: velocity.indexes[axis].get_indexer(points[axis], "nearest") for axis in "yx"}
+    gaps = velocity.vx.isnull().values
+    nearest = ndimage.distance_transform_edt(gaps, return_indices=True)[1][:, at["y"], at["x"]]
+    vx, vy = (np.nan_to_num(velocity[name].values[*nearest]) for name in ("vx", "vy"))
+    sigma = velocity.v_error.values[at["y"], at["x"]] if "v_error" in velocity else 0.0
+    return points.assign(
+        sigma=np.nan_to_num(sigma),
+        measured=np.hypot(points.vx, points.vy),
+        estimated=np.hypot(vx, vy),
+        error=np.hypot(vx - points.vx, vy - points.vy),
+        gap=gaps[at["y"], at["x"]],
+        flagged=velocity["flags"].values[at["y"], at["x"]] != 0 if "flags" in velocity else False,
+    )
+
+
+def score_sites(maps: list[xr.Dataset], sites: pd.DataFrame) -> dict[str, Any]:
+    """Average the scores of some crops at sites with ``x``, ``y``, ``vx`` and ``vy``.
+
+    In ``trusted``, a gap or a flag counts as zero motion; ``kept`` leaves such sites out.
+    """
+    tables = [_sample(velocity, sites) for velocity in maps]
+    every = pd.concat(tables).assign(withheld=lambda rows: rows.gap | rows.flagged)
+    every["trusted"] = np.where(every.withheld, every.measured, every.error)
+    table = every.groupby(level=0).mean(numeric_only=True)
+
+    def with_interval(errors: pd.Series) -> list[float]:
+        drawn = stats.bootstrap([errors], np.mean, method="percentile", random_state=0)
+        return [errors.mean(), *drawn.confidence_interval]
+
+    return {
+        "error": with_interval(table.error),
+        "trusted": with_interval(table.trusted),
+        "kept": None if every.withheld.all() else every.error[~every.withheld.values].mean(),
+        "crops": [each.error.mean() for each in tables],
+        "bias": table.estimated.sum() / table.measured.sum() - 1,
+        "gaps": table.gap.sum(),
+        "flagged": table.flagged.sum(),
+        "withheld": table.withheld.sum(),
+        "sites": table[["measured", "estimated", "error"]].astype(float).round(2).to_dict("list"),
+        "doubts": table[["flagged", "sigma"]].astype(float).round(2).to_dict("index"),
+    }
+
+
+def score_cells(velocity: xr.Dataset, cells: pd.DataFrame) -> dict[str, float]:
+    """Score a map on the fast cells of another; the difference is relative to their speed."""
+    table = _sample(velocity, cells)
+    return {
+        "cells": len(table),
+        "difference": table.error.sum() / table.measured.sum(),
+        "gaps": table.gap.mean(),
+        "flagged": table.flagged.mean(),
+    }
+
+
+def read_sites(name: str, crs: str, year: int | None = None) -> pd.DataFrame:
+    """Average the surveys of each site of a set, or only those that end in a year."""
+    surveys = pd.read_csv(fetch_set(name))
+    if year:
+        surveys = surveys[pd.to_datetime(surveys.end).dt.year == year]
+    sites = surveys.groupby("name").mean(numeric_only=True)
+    x, y = pyproj.Transformer.from_crs(4326, crs, always_xy=True).transform(sites.lon, sites.lat)
+    return sites.assign(x=x, y=y)
+
+
+def read_cells(glacier: str) -> pd.DataFrame:
+    """Read the fast cells of the map of Millan et al. (2022)."""
+    cells = pd.read_csv(fetch_set(MILLAN) / f"{glacier}.csv")
+    return cells[np.hypot(cells.vx, cells.vy) > FAST]

@@ -1,0 +1,216 @@
+"""Guard the version of each method with the numbers of a small synthetic case.
+
+`python bench/small_cases.py` records them. It refuses numbers that have changed while the version
+and the settings have not.
+"""
+
+import platform
+import sys
+import tempfile
+import warnings
+from collections.abc import Callable, Iterable
+from functools import cache, partial
+from pathlib import Path
+from typing import Any
+
+import geopandas as gpd
+import numpy as np
+import pandas as pd
+import rasterio
+import shapely
+import xarray as xr
+from code_identity import digest
+from kept_results import identify
+from llvmlite import binding
+from method_versions import MATCHERS, ROOT
+from threadpoolctl import threadpool_limits
+
+import gdiv
+from gdiv.base.files import read_record, write_json
+from gdiv.base.installation import versions
+from gdiv.catalog import Chain
+from gdiv.flow.training.recipe import new_network, training_config
+from gdiv.twin.sample_pair import ACQUISITIONS, GLACIER
+from gdiv.twin.scenes import render_acquisitions
+from gdiv.twin.truth import read_truth
+from gdiv.validation.benchmark.scores import score_blocks
+from gdiv.validation.benchmark.suite import middle_grid
+from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.validation.stakes import score_stakes
+from gdiv.velocity import chain
+from gdiv.velocity.mosaic import stack_pairs
+
+__all__ = ["CASES", "find_faults", "is_exact", "main", "measure"]
+
+RECORD = ROOT / "results" / "method_numbers.json"
+#: Relative tolerances with the recorded arithmetic, and with other processors or packages.
+SAME, OTHER = 1e-4, 0.05
+TONGUE = Tongue(summers=3, scenes=3, standing=0.3, noise=0.4, snow=0.1)
+#: Scenes of that tongue that are a year apart, and two years.
+PAIRS = ([1, 4], [4, 7], [1, 7])
+#: Steps of the training. More would amplify the rounding.
+STEPS = 2
+
+Arrays = dict[str, Any]
+_cube = cache(TONGUE.render)
+
+
+def _maps(velocity: xr.Dataset) -> Arrays:
+    """The residual shows a small change more clearly than the velocity does."""
+    ice = velocity.where(_cube().glacier)
+    vx, vy = TONGUE.truth(1)
+    names = sorted({"vx", "vy", "v_error", "annual_v", "annual_v_error"} & set(ice))
+    arrays = {name: ice[name] for name in names} | {"residual": np.hypot(ice.vx - vx, ice.vy - vy)}
+    return arrays | ({"trusted": ice["flags"] == 0} if "flags" in ice else {})
+
+
+def _match(matcher: str) -> Arrays:
+    found = gdiv.match_images(*_cube().reflectance.values[PAIRS[0]], matcher)
+    return {name: getattr(found, name) for name in ("u", "v", "sigma_u", "quality")}
+
+
+@cache
+def _pairs() -> list[xr.Dataset]:
+    return [gdiv.velocity_from_pair(_cube().isel(scene=ends), "dis") for ends in PAIRS]
+
+
+def _series() -> Arrays:
+    return dict(gdiv.invert_network(stack_pairs(_pairs()))[["vx", "vy"]].load())
+
+
+def _paper() -> Arrays:
+    steps = Chain(network="narrow", shifts=3)
+    own = {"chain": steps, "tile": 64, "seed": 0}
+    profile = gdiv.load_catalog().profiles["smoke"].model_copy(update=own)
+    cube = _cube().isel(scene=PAIRS[0]).assign_coords(scene=["reference", "secondary"])
+    cube = cube.assign(snow=cube.reflectance < 0).assign_attrs(spacing=TONGUE.pixel)
+    pair = {end: end for end in cube.scene.values} | {"days": 365, "years": 1.0}
+    pair |= {f"{end}_date": cube.time.sel(scene=end).values[()] for end in cube.scene.values}
+    ice = cube.glacier.values
+    images = chain.prepare_images(cube, ice, steps).compute()
+    labels = chain.label_pairs(images, pd.DataFrame([pair]), ~ice, steps).load()
+    tiles = chain.cut_tiles(images, labels, ice, profile)["train"]
+    network = new_network(steps.network)
+    with tempfile.TemporaryDirectory() as folder:
+        settings = training_config(STEPS, 2, 0, steps.network), Path(folder, "network.safetensors")
+        history = gdiv.train_network(network, tiles.draw, tiles.spread(2), *settings, device="cpu")
+    return _maps(chain.average_pairs(labels, steps).load()) | {"loss": history[-1]["validation"]}
+
+
+def _benchmark() -> Arrays:
+    pairs = [gdiv.load_case(gdiv.list_cases("dev", kind)[0]) for kind in ("smooth", "drawn")]
+    scores = score_blocks(pairs[1], pairs[1].flow / 2, abs(pairs[1].flow) / 3 + 0.1)
+    changes = {f"change {n}": pair.secondary - pair.reference for n, pair in enumerate(pairs)}
+    return changes | scores._asdict()
+
+
+def _twin() -> Arrays:
+    glacier = gdiv.load_catalog().glaciers[GLACIER]
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        render_acquisitions(glacier, middle_grid(glacier, 128), ACQUISITIONS, folder, 0)
+        images = []
+        for path in sorted(folder.glob("*/nir.tif")):
+            with rasterio.open(path) as file:
+                images.append(file.read(1).astype(float))
+        truth = read_truth(folder)[["vx", "vy"]].load()
+    return {"images": images, "change": np.diff(images, axis=0), **truth}
+
+
+def _stakes() -> Arrays:
+    vx, vy = (_cube().glacier.copy(data=part) for part in TONGUE.truth(1))
+    velocity = xr.Dataset({"vx": vx, "vy": vy})
+    points = gpd.points_from_xy(vx.x[30:150:20], vx.y[50:80:5], crs=_cube().crs)
+    surveys = {"name": list("ABCDEF"), "start": "2017-08-01", "end": "2018-09-01"}
+    stakes = gpd.GeoDataFrame(surveys | {"dx": 40.0, "dy": -8.0}, geometry=points)
+    return score_stakes(gdiv.compare_with_stakes(velocity, stakes, crs=_cube().crs))
+
+
+def _loading() -> Arrays:
+    scenes = (10_000 * _cube().reflectance).astype("uint16").rio.write_crs(_cube().crs)
+    ice = gpd.GeoSeries([shapely.box(*scenes.rio.bounds()).buffer(-300)], crs=_cube().crs)
+    with tempfile.TemporaryDirectory() as folder:
+        for scene in scenes[::3]:
+            scene.rio.to_raster(f"{folder}/{scene.time.dt.date.item()}.tif")
+        ice.to_file(f"{folder}/outline.geojson")
+        cube = gdiv.open_stack(folder).load()
+    return {"detail": cube.reflectance.diff("x"), "ice": cube.glacier, "ground": cube.stable}
+
+
+#: The case of each method, under its name and the names of the others that the case needs.
+CASES: dict[str, Callable[[], Arrays]] = {
+    "tongues": lambda: {"detail": _cube().reflectance.diff("x"), "truth": TONGUE.truth(1)},
+    **{f"{name} tongues": partial(_match, name) for name in MATCHERS},
+    "stack tongues": lambda: _maps(gdiv.velocity_from_stack(_cube())),
+    "composites raft-alone tongues": lambda: _maps(
+        gdiv.velocity_from_composites(_cube(), matcher="raft-alone")
+    ),
+    "pairs dis tongues": lambda: _maps(gdiv.combine_pairs(_pairs()).load()),
+    "series dis tongues": _series,
+    "paper tongues": _paper,
+    "benchmark": _benchmark,
+    "twin": _twin,
+    "stakes tongues": _stakes,
+    "loading tongues": _loading,
+}
+
+
+def _arithmetic() -> str:
+    """Hash the processor and the packages, which decide the rounding."""
+    features = binding.get_host_cpu_features().flatten()
+    return digest(platform.system(), binding.get_host_cpu_name(), features, versions())
+
+
+def is_exact() -> bool:
+    """Check whether this machine rounds as the one that has recorded the numbers."""
+    return read_record(RECORD).get("arithmetic") == _arithmetic()
+
+
+@cache
+def measure(case: str) -> dict[str, Any]:
+    """Solve a case, and return its key with the mean magnitude of each result."""
+    with (
+        warnings.catch_warnings(action="ignore"),
+        threadpool_limits(1),
+    ):  # threads round differently
+        arrays = {name: np.asarray(values, float) for name, values in CASES[case]().items()}
+    means = {name: abs(np.nan_to_num(values)).mean() for name, values in arrays.items()}
+    numbers = {name: float(f"{mean:.7g}") for name, mean in means.items() if mean}
+    return {"key": identify(case), "numbers": numbers}
+
+
+def find_faults(cases: Iterable[str] = CASES, is_recording: bool = False) -> list[str]:
+    """State which cases need a higher version or a new record."""
+    faults = []
+    tolerance = SAME if is_exact() else OTHER
+    for case in cases:
+        now, before = measure(case), read_record(RECORD).get(case, {})
+        method = case.split()[0]
+        if now["key"] != before.get("key"):
+            if not is_recording:  # an outdated record would let the next change pass
+                faults.append(
+                    f"{method} has a new version or setting; run: python bench/small_cases.py"
+                )
+            continue
+        changed = [
+            name
+            for name, value in before["numbers"].items()
+            if not np.isclose(now["numbers"].get(name, 0), value, tolerance)
+        ]
+        if changed:
+            faults.append(
+                f"the numbers of {method} have changed ({', '.join(changed)}); raise its version "
+                "in bench/method_versions.py"
+            )
+    return faults
+
+
+def main() -> None:
+    """Run the command line."""
+    if faults := find_faults(is_recording=True):
+        sys.exit("\n".join(faults))
+    write_json(RECORD, {"arithmetic": _arithmetic()} | {case: measure(case) for case in CASES})
+
+
+if __name__ == "__main__":
+    main()
