@@ -10,7 +10,8 @@ import pytest
 from browsing import CHROMIUM
 from flavours import write_flavour
 from local_archive import judge
-from places import MATCHERS, ROOT, SHARED, file_source
+from places import MATCHERS, ROOT, file_source
+from real_sets import need_set
 from texture_pairs import make_clean_pairs
 
 from gdiv.base import files
@@ -44,6 +45,8 @@ os.environ |= {
 }
 # Many tests write an ItemCollection that links to the files of a twin in another folder.
 os.environ["GDIV_TRUST_LINKS"] = "1"
+# Tests demand the numbers of a CPU, and some virtual Macs announce a GPU that does not work.
+os.environ["GDIV_DEVICE"] = "cpu"
 
 # Simulate an installed package with a matcher, for the tests and the notebooks' kernels.
 FOREIGN = ROOT / "tests" / "packages" / "phase_correlation"
@@ -318,26 +321,14 @@ def smoke(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def real():
-    """Folder of real scenes; tests that need it are skipped if it is absent."""
-    if not (SHARED / "real").is_dir():
-        pytest.skip("no real scenes beside this checkout (../shared/real)")
-    return SHARED / "real"
-
-
-@pytest.fixture(scope="session")
-def swiss():
-    """Folder of real stacks of Sentinel-2; tests that need it are skipped if it is absent."""
-    if not (SHARED / "swiss").is_dir():
-        pytest.skip("no real stacks beside this checkout (../shared/swiss)")
-    return SHARED / "swiss"
+    """Folder of real scenes and items, not all of them public."""
+    return need_set("real")
 
 
 @pytest.fixture(scope="session")
 def stac_items():
     """Real items of two archives; tests that need them are skipped if they are absent."""
-    if not (SHARED / "stac-items").is_dir():
-        pytest.skip("no real items beside this checkout (../shared/stac-items)")
-    return sorted((SHARED / "stac-items").glob("*.json"))
+    return sorted(need_set("stac-items").glob("*.json"))
 
 
 @pytest.fixture(scope="module")

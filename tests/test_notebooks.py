@@ -15,6 +15,7 @@ import pytest
 from browsing import needs_chromium, watch_page
 from figure_data import EPSG, make_map
 from places import ROOT
+from real_sets import need_set
 
 from gdiv import load_catalog
 from gdiv.base.files import read_record
@@ -165,7 +166,8 @@ def test_no_notebook_shows_an_empty_cube_or_table(smoke, notebook):
         assert not re.search(r"Empty DataFrame|<tbody>\s*</tbody>", shown), run
 
 
-def test_real_scenes_are_matched_where_they_are_present(smoke, swiss):
+def test_real_scenes_are_matched_where_they_are_present(smoke):
+    need_set("swiss/rhone")
     assert (smoke / "figures" / "real-pair.png").exists()
     assert "Copernicus" in (smoke / "figures" / "real-pair.svg").read_text("utf-8")
 

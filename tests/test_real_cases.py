@@ -4,6 +4,7 @@ import shutil
 
 import numpy as np
 import pytest
+from real_sets import need_set
 
 import gdiv
 from gdiv.catalog import load_catalog
@@ -43,8 +44,8 @@ def test_yahtse_landsat_scenes_are_registered_on_rock(real):
 
 
 @pytest.mark.slow
-def test_zmutt_is_paired_within_an_orbit_and_registered_without_stable_ground(swiss, tmp_path):
-    shutil.copytree(swiss / "zmutt", tmp_path / "zmutt", copy_function=shutil.copyfile)
+def test_zmutt_is_paired_within_an_orbit_and_registered_without_stable_ground(tmp_path):
+    shutil.copytree(need_set("swiss/zmutt"), tmp_path / "zmutt", copy_function=shutil.copyfile)
     (tmp_path / "zmutt").chmod(0o755)
     write_items(tmp_path / "zmutt")
     table, cube, masks, pairs = prepare(tmp_path, "zmutt", "zmutt")

@@ -13,7 +13,8 @@ import surface
 import xarray as xr
 import yaml
 from known_flow import make_channel, with_years
-from places import ROOT, SHARED
+from places import ROOT
+from real_sets import need_set
 from two_layers import make_cube
 
 import gdiv
@@ -138,9 +139,7 @@ def test_the_version_is_that_of_the_citation_and_of_the_first_section_of_the_cha
 @pytest.mark.slow
 def test_a_study_of_da35f126_opens_with_its_stack(tmp_path, monkeypatch):
     """The stored run has only some of its results, so test_migrations.py cannot use it."""
-    packed = SHARED / "releases" / "stored-da35f126.tar.gz"
-    if not packed.exists():
-        pytest.skip("no stored runs beside this checkout (../shared/releases)")
+    packed = need_set("releases/stored-da35f126.tar.gz")
     with tarfile.open(packed) as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(tmp_path)

@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 import rasterio
+from real_sets import need_set
 from scipy import ndimage
 
 from gdiv.imagery import registration
@@ -27,9 +28,9 @@ def test_ice_between_stable_ground_does_not_count():
     assert abs(result["shift_x"]) < 0.1
 
 
-def test_shift_between_two_real_orbits_equals_an_independent_correlation(real):
+def test_shift_between_two_real_orbits_equals_an_independent_correlation():
     """Aletsch, two orbits within a week: (0.54, 0.76) px by an independent correlation."""
-    files = sorted((real / "aletsch-2020-07" / "nir08").glob("*.tif"))
+    files = sorted((need_set("real/aletsch-2020-07") / "nir08").glob("*.tif"))
     images = [rasterio.open(path).read(1).astype(np.float32) for path in files]
     measured = registration.measure_shift(*images, np.ones(images[0].shape, bool))
     assert (measured["shift_x"], measured["shift_y"]) == pytest.approx((0.54, 0.76), abs=0.1)

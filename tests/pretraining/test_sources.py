@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from real_sets import need_set
 from scipy import ndimage
 
 from gdiv.images.contrast import local_contrast
@@ -10,8 +11,8 @@ from gdiv.pretraining.sources import draw_textures
 
 
 @pytest.mark.slow
-def test_textures_of_real_scenes_are_added(real):
-    drawn = draw_textures(real / "aletsch-2020-07")
+def test_textures_of_real_scenes_are_added():
+    drawn = draw_textures(need_set("real/aletsch-2020-07"))
     assert drawn.shape == (48, 512, 512) and np.isfinite(drawn).all()
     assert len(draw_textures(None)) == 40
 

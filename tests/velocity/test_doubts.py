@@ -8,7 +8,7 @@ import pytest
 import xarray as xr
 from affine import Affine
 from odc.geo.geobox import GeoBox
-from places import SHARED
+from real_sets import need_set
 from velocity_fields import make_displacement, make_pair_table
 
 import gdiv
@@ -110,9 +110,7 @@ def test_the_summary_of_a_run_counts_doubts_and_unknown_orbits():
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:the images are from", "ignore:stable ground could not")
 def test_real_scenes_of_two_orbits_without_ground_are_flagged(tmp_path, capsys):
-    folder = SHARED / "swiss" / "zmutt"
-    if not folder.is_dir():
-        pytest.skip("the real scenes of Zmutt are absent")
+    folder = need_set("swiss/zmutt")
     images = [str(folder / f"{date}.tif") for date in ("2017-09-07", "2018-09-19")]
     options = ["--outline", str(folder / "outline.geojson"), "--matcher", "dis"]
     assert main(["pair", *images, *options, "-o", str(tmp_path)]) == 0

@@ -4,6 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 import rasterio
+from real_sets import need_set
 from scipy import ndimage
 
 from gdiv.imagery.judging.pixels import judge_appearance, sample_glacier
@@ -59,9 +60,9 @@ def test_the_sample_of_a_large_glacier_is_small():
         ("rhone", "2016-09-02", {"2018-06-24": "fresh_snow", "2018-09-17": "cloud"}),
     ],
 )
-def test_real_scenes(swiss, site, clear, obscured):
+def test_real_scenes(site, clear, obscured):
     images = {}
-    for path in sorted((swiss / site).glob("*.tif")):
+    for path in sorted(need_set(f"swiss/{site}").glob("*.tif")):
         with rasterio.open(path) as file:
             images[path.stem] = file.read(3)[::4, ::4]
     samples = [sample_glacier(image, images[clear] > 0) for image in images.values()]

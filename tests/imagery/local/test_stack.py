@@ -10,6 +10,7 @@ import rioxarray
 import shapely
 import xarray as xr
 from moving_scenes import GRID, ICE, write
+from real_sets import need_set
 from two_layers import MIDDLE, make_cube
 
 import gdiv
@@ -175,24 +176,25 @@ def test_a_folder_without_an_outline_names_the_option(folder, capsys):
 
 
 @pytest.mark.run
-def test_the_rhone_glacier_agrees_with_gps(swiss):
-    velocity = gdiv.velocity_from_stack(gdiv.open_stack(swiss / "rhone"))
-    table = gdiv.compare_with_stakes(gdiv.annual_velocity(velocity), swiss / "rhone-gps.csv")
+def test_the_rhone_glacier_agrees_with_gps():
+    velocity = gdiv.velocity_from_stack(gdiv.open_stack(need_set("swiss/rhone")))
+    table = gdiv.compare_with_stakes(
+        gdiv.annual_velocity(velocity), need_set("swiss/rhone-gps.csv")
+    )
     assert table.vector_difference.count() == 18 and table.vector_difference.mean() < 3.3
     assert abs(table.difference.sum() / table.measured.sum()) < 0.08
     assert velocity.vx[808:818, 68:78].isnull().all(), "the lake at the snout is no ice"
 
 
 @pytest.mark.slow
-def test_the_silvretta_glacier_has_no_result_and_errors_that_cover_gps(swiss):
-    if not (folder := swiss.parent / "more-ice" / "silvretta").is_dir():
-        pytest.skip("no stack of Silvretta beside this checkout (../shared/more-ice)")
-    cube = gdiv.open_stack(folder)
+def test_the_silvretta_glacier_has_no_result_and_errors_that_cover_gps():
+    cube = gdiv.open_stack(need_set("more-ice/silvretta"))
+    surveys = need_set("more-ice/silvretta-gps.csv")
     with pytest.warns(UserWarning, match=r"no motion .*add clear scenes"):
         velocity = gdiv.velocity_from_stack(cube)
     assert velocity["flags"].values[cube.glacier].all()
     with pytest.warns(UserWarning, match="listed twice"):
-        table = gdiv.compare_with_stakes(velocity, folder.parent / "silvretta-gps.csv")
+        table = gdiv.compare_with_stakes(velocity, surveys)
     assert (table.vector_difference / table.error).max() < 2
 
 

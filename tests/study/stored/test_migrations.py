@@ -11,7 +11,7 @@ import pytest
 import rasterio
 import safetensors.torch
 import xarray as xr
-from places import SHARED
+from real_sets import need_set
 from small_networks import make_network
 
 import gdiv
@@ -147,9 +147,7 @@ def test_a_newer_catalog_is_refused_before_its_entries_are_read(use_catalog):
 @pytest.mark.slow
 @pytest.mark.parametrize("release", ["0.1.0", "a2a72c4"])
 def test_the_run_of_a_release_opens_whole_and_can_be_used(release, tmp_path):
-    packed = SHARED / "releases" / f"stored-{release}.tar.gz"
-    if not packed.exists():
-        pytest.skip("no stored runs beside this checkout (../shared/releases)")
+    packed = need_set(f"releases/stored-{release}.tar.gz")
     with tarfile.open(packed) as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(tmp_path)

@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from real_sets import need_set
 from scipy import ndimage
 
 from gdiv.images.contrast import local_contrast
@@ -58,7 +59,8 @@ def test_the_test_split_covers_widths_speeds_families_and_conditions():
 
 
 @pytest.mark.parametrize("texture", cases.TEXTURES["test"], ids=lambda texture: texture.folder)
-def test_real_textures_can_be_moved(texture, real):
+def test_real_textures_can_be_moved(texture):
+    real = need_set(f"real/{texture.folder}").parent
     case = next(case for case in cases.moved_cases("test") if case.texture == texture)
     pair = cases.make_moved(case, real)
     assert np.isfinite(pair.secondary).all()

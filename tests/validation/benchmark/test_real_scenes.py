@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 import rasterio
+from real_sets import need_set
 
 import gdiv
 from gdiv.images.statistics import nmad
@@ -52,8 +53,8 @@ def yahtse(real):
 
 
 @pytest.fixture(scope="module")
-def zmutt(real):
-    return RealScenes(real, SITES[1])
+def zmutt():
+    return RealScenes(need_set("swiss/zmutt").parents[1], SITES[1])
 
 
 def score(scenes, name):
@@ -107,8 +108,6 @@ def test_a_missing_score_is_null_in_json(tmp_path, monkeypatch):
 
 
 def test_zmutt_is_the_near_infrared_on_the_satellites_own_pixels(zmutt):
-    if zmutt.folder.name != "zmutt":
-        pytest.skip("no stack of Zmutt beside this checkout (../shared/swiss/zmutt)")
     image = zmutt.images["2017-08-25"]
     with rasterio.open(zmutt.folder / "2017-08-25.tif") as file:
         assert file.descriptions[2] == "B08" and np.array_equal(np.nan_to_num(image), file.read(3))

@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
-from places import SHARED
+from real_sets import need_set
 from scipy import ndimage
 from two_layers import MIDDLE, make_cube
 
@@ -105,9 +105,7 @@ def test_the_verdict_stands_without_the_filled_vectors():
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
 def test_real_scenes_with_shuffled_dates_seldom_give_a_result():
-    if not (folder := SHARED / "unmasked" / "trient").is_dir():
-        pytest.skip("no stack of Trient beside this checkout (../shared/unmasked)")
-    cube = gdiv.open_stack(folder).load()
+    cube = gdiv.open_stack(need_set("unmasked/trient")).load()
     cube = cube.isel(scene=cube.time.dt.month.isin([7, 8, 9]).values)
     rng = np.random.default_rng(0)
     results = 0

@@ -5,7 +5,7 @@ import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
-from places import SHARED
+from real_sets import need_set
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
@@ -118,8 +118,7 @@ def test_the_chain_labels_one_pair_of_summers():
 
 @pytest.mark.parametrize("name", ["more-ice/silvretta", "unmasked/slovenia"])
 def test_real_scenes_without_motion_give_no_result(name):
-    if not (SHARED / name).is_dir():
-        pytest.skip(f"no real scenes beside this checkout (../shared/{name})")
+    folder = need_set(name)
     with pytest.warns(UserWarning, match="do not use the speeds"):
-        velocity = gdiv.velocity_from_composites(gdiv.open_stack(SHARED / name))
+        velocity = gdiv.velocity_from_composites(gdiv.open_stack(folder))
     assert velocity["flags"].all() and velocity.annual_flags.all()
