@@ -6,10 +6,10 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study real data test test-all archive live results comparison change gps stack quick lint lint-types lint-style constraints weights summers solver bench gate publish site links lab clean help
+.PHONY: study real data test test-further test-all archive live results comparison change gps stack quick lint lint-types lint-style lint-text constraints weights summers solver bench gate publish site links lab clean help
 
 help:  ## list the commands
-	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
 
 study: $(ENV)/study.ready  ## run the whole study on the synthetic Mer de Glace
 	$(RUN)/gdiv run mer-de-glace --profile demo
@@ -21,21 +21,23 @@ real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys (36
 data: $(ENV)/study.ready  ## download all real data of the tests, benches and trainings (175 MB)
 	$(RUN)/python -m gdiv.validation.real_data
 
-SELECTED := not further
-test: $(ENV)/test.ready lint  ## run linters, type checks and the tests, with one whole study
-	$(ONE_THREAD) $(RUN)/python -m pytest -n 2 -m "$(SELECTED)"
+PYTEST = $(ONE_THREAD) $(RUN)/python -m pytest -n 2
+test: lint-style  ## run ruff, the quick tests, and the chain from STAC items to a scored map
+	$(PYTEST) -m "not further"
 
-# One call of pytest, so that all tests share one run of the study.
-test-all: SELECTED :=
-test-all: test  ## the same, and the tests of further studies, trainings, clusters, the browser, the site and the wheel
+test-further: $(ENV)/test.ready
+	$(PYTEST) -m further --durations=30
+
+test-all: test lint test-further  ## also types, the notebooks, hard cases, clusters, the browser, the site, the wheel and old programs
 
 # It serves the Rhone Glacier of `make data`, or of the folder SWISS; else the twin. PROFILE=smoke is shorter.
 # REDUCED=1 keeps the method of the profile, with four pairs per set and two training steps.
 # NO_STUDY=1 runs only `gdiv glacier`. RESUME=1 only brings the last study up to date.
+# LOADING=1 runs only the notebooks that search and load scenes.
 PROFILE := demo
 ARCHIVE = $(RUN)/python archive/run.py $(ENV)/archive --scenes "$(SWISS)"
 archive: $(ENV)/study.ready $(ENV)/archive/ready  ## run the study and gdiv glacier against a real STAC server on loopback (needs conda)
-	$(ARCHIVE) --profile $(PROFILE) --matchers "$(MATCHERS)" $(if $(REDUCED),--reduced) $(if $(NO_STUDY),--no-study) $(if $(RESUME),--resume)
+	$(ARCHIVE) --profile $(PROFILE) --matchers "$(MATCHERS)" $(if $(REDUCED),--reduced) $(if $(NO_STUDY),--no-study) $(if $(RESUME),--resume) $(if $(LOADING),--loading)
 
 live: $(ENV)/study.ready  ## map two surveyed glaciers from the public services, and say which of them work (downloads gigabytes)
 	$(RUN)/python archive/live.py
@@ -51,14 +53,20 @@ quick: $(ENV)/test.ready  ## run the tests that take under a second
 	$(ONE_THREAD) $(RUN)/python -m pytest -n auto -m "not run and not slow"
 
 lint: $(ENV)/test.ready  ## run linters and type checks
-	@$(MAKE) --no-print-directory -j 2 lint-types lint-style
+	@$(MAKE) --no-print-directory -j 2 lint-types lint-style lint-text
 
+# Windows lacks some calls. Checking the files that could use them takes seconds instead of minutes.
+SYSTEM_CALLS = $$(grep -rlE '^ *(import|from) (os|signal|fcntl|resource|ctypes)\b' gdiv --include='*.py')
 lint-types:
 	$(RUN)/mypy
+	$(RUN)/mypy --config-file= --platform win32 --cache-dir .mypy_cache/windows --follow-imports skip \
+		--ignore-missing-imports --no-site-packages $(SYSTEM_CALLS)
 
-lint-style:
+lint-style: $(ENV)/test.ready
 	$(RUN)/ruff check .
 	$(RUN)/ruff format --check .
+
+lint-text:
 	$(RUN)/codespell
 	$(RUN)/python .ci/idioms
 	$(RUN)/numpydoc lint $$(find gdiv -name '*.py')
@@ -122,10 +130,10 @@ $(ENV)/ticoi: | $(ENV)/test.ready
 	$(RUN)/python -m venv $@
 	$@/bin/pip install -q ticoi==0.1.2
 
-# Each .ready file marks an extra of pyproject.toml as installed in the shared environment.
+# Each .ready file marks an extra of pyproject.toml as installed in the shared environment; `test` includes the others.
 # TORCH=cuda replaces the installed PyTorch with the CUDA build that suits the card.
 $(ENV)/%.ready: constraints.txt pyproject.toml .ci/environment $(if $(filter cu%,$(TORCH)),FORCE)
 	sh .ci/environment $(ENV) $*
-	touch $@
+	touch $@ $(if $(filter test,$*),$(ENV)/study.ready $(ENV)/site.ready $(ENV)/weights.ready)
 
 FORCE:

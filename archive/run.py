@@ -93,9 +93,27 @@ def fill_archive(archive: Archive, swiss: Path | None, profile: str) -> list[Ite
     return items
 
 
-def check_result(
-    study: Study, served: int, traffic: dict[str, Traffic], estimate: float
-) -> dict[str, bool]:
+def check_loading(study: Study, served: int, traffic: dict[str, Traffic]) -> dict[str, bool]:
+    """Check what notebooks 01 and 02 have read from the servers."""
+    claims = {key: claim["value"] for key, claim in read_claims(study.folder).items()}
+    has_pixels = study.open("cube").reflectance.notnull().any(["y", "x"])
+    return {
+        "no notebook shows an empty table or the warning of a library": not any(
+            BLEMISH.search(path.read_text("utf-8"))
+            for path in (study.folder / "notebooks").glob("*.ipynb")
+        ),
+        f"all {served} scenes were found, and some are dropped": (
+            claims["scenes.used"] < claims["scenes.found"] == served
+        ),
+        "the cube has the pixels of the others": int(has_pixels.sum()) == claims["scenes.used"],
+        "the scenes are marked as synthetic only if they are": (
+            study.synthetic == (study.key == TWIN[0])
+        ),
+        "no request failed": not any(each.failed for each in traffic.values()),
+    }
+
+
+def check_result(study: Study, traffic: dict[str, Traffic], estimate: float) -> dict[str, bool]:
     """Check that the run is complete and reports its errors; accuracy on real ice is not judged."""
     claims = {key: claim["value"] for key, claim in read_claims(study.folder).items()}
     record = read_record(study.folder / "run.json")
@@ -107,16 +125,6 @@ def check_result(
     read = traffic["images"].bytes
     checks = {
         f"all {len(notebooks)} notebooks have run": set(notebooks) <= set(record),
-        "none shows an empty table or the warning of a library": not any(
-            BLEMISH.search(path.read_text("utf-8"))
-            for path in (study.folder / "notebooks").glob("*.ipynb")
-        ),
-        f"all {served} scenes were found, and some are dropped": (
-            claims["scenes.used"] < claims["scenes.found"] == served
-        ),
-        "the scenes are marked as synthetic only if they are": (
-            study.synthetic == (study.key == TWIN[0])
-        ),
         f"every matcher has a velocity for {', '.join(map(str, years))}": all(
             has_vector.year[has_vector.values].values.tolist() == years for has_vector in annual
         ),
@@ -126,7 +134,6 @@ def check_result(
         "the paper's solver and its network each have a mosaic": all(
             bool(study.open(f"mosaic-{name}").vx.notnull().any()) for name in CHAIN
         ),
-        "no request failed": not any(each.failed for each in traffic.values()),
         f"gdiv search estimated {estimate / 1e6:.1f} MB of images, within 30 %": (
             abs(estimate - read) <= ESTIMATE_TOLERANCE * read
         ),
@@ -147,6 +154,7 @@ def check_study(
     source = f"{name}@{archive.stac_url}"
     options = ["--profile", profile, "--source", source, "--workspace", str(WORKSPACE)]
     options += ["--catalog", str(catalog), *(["--matchers", matchers] if matchers else [])]
+    options += ["--only", "01,02"] if arguments.loading else []
     print(f"{served} scenes at {archive.stac_url}\ngdiv run {key} {' '.join(options)}", flush=True)
     # The outline of this archive must not enter the user's cache.
     with environment(GDIV_CATALOG=str(catalog), XDG_CACHE_HOME=str(archive.folder / "cache")):
@@ -157,7 +165,9 @@ def check_study(
         traffic = archive.take_traffic()
         estimate = plan_run(key, profile, source, matchers).bytes_read
         study = open_study(key, profile, source, WORKSPACE, matchers)
-        checks = check_result(study, served, traffic, estimate)
+        checks = check_loading(study, served, traffic)
+        if not arguments.loading:
+            checks |= check_result(study, traffic, estimate)
         # The results can then be opened without the servers.
         study.outline().to_crs(4326).to_file(WORKSPACE / "outline.geojson")
     counts = {kind: each._asdict() for kind, each in traffic.items()}
@@ -217,6 +227,7 @@ def main() -> int:
     parser.add_argument("--matchers", default="", help="as for gdiv run")
     parser.add_argument("--reduced", action="store_true", help="with few pairs and training steps")
     parser.add_argument("--no-study", action="store_true", help="run only gdiv glacier")
+    parser.add_argument("--loading", action="store_true", help="run only notebooks 01 and 02")
     parser.add_argument("--resume", action="store_true", help="bring the last study up to date")
     arguments = parser.parse_args()
     ports = read_record(PORTS).get("ports", []) if arguments.resume else []

@@ -17,6 +17,7 @@ from texture_pairs import make_clean_pairs
 from gdiv.base import files
 from gdiv.catalog import load_catalog
 from gdiv.command import main
+from gdiv.command.entry import COLLECTIONS
 from gdiv.imagery import outlines
 from gdiv.imagery.cube import load_cube
 from gdiv.imagery.grid import grid_of_items, study_grid
@@ -66,98 +67,12 @@ def pytest_addoption(parser):
     parser.addoption("--record-steps", action="store_true", help="record the numbers of each step")
 
 
-#: Files that run further studies, build the site, or run the guides.
-FURTHER = (
-    "tests/test_landsat.py",
-    "tests/test_site.py",
-    "tests/test_docs.py",
-    "tests/study/region/test_running",
-    "tests/study/runner/test_run.py",
-    "tests/study/stored/test_cluster.py",
-)
-#: Faults of storage, sweeps and scores of networks, which take 3 to 80 core-seconds each.
-LONG = (
-    "tests/figures/report/test_page.py::test_a_large_noisy_stack",
-    "tests/flow/raft/test_hybrid.py::test_rotating_the_images",
-    "tests/flow/raft/test_hybrid.py::test_swapping_the_images",
-    "tests/flow/test_blocks.py::test_blocks_agree_with_the_whole",
-    "tests/flow/training/test_loop.py::test_training_resumes_between",
-    "tests/flow/training/test_recipe.py::test_the_small_network_fits",
-    "tests/flow/training/test_tiles.py::test_all_glaciers",
-    "tests/imagery/fetching/test_archive_stack.py::test_only_blocks_near",
-    "tests/imagery/fetching/test_archive_stack.py::test_the_place_chooses",
-    "tests/imagery/files/test_connections.py::test_judging_and_loading",
-    "tests/imagery/files/test_locations.py::test_copernicus_data_space",
-    "tests/imagery/files/test_signing.py::test_a_later_refusal",
-    "tests/imagery/judging/test_pixels.py::test_an_unreadable_file_drops_its_scene[['slow']]",
-    "tests/imagery/judging/test_tiles.py::test_a_study_across_two_tiles",
-    "tests/imagery/stac/test_archive.py::test_other_archives",
-    "tests/pretraining/test_gpu.py",
-    "tests/pretraining/test_stages.py::test_shipped_weights",
-    "tests/study/region/test_sheets.py::test_each_grid_has_a_sheet",
-    "tests/study/runner/test_plan.py::test_the_bytes_to_read",
-    "tests/study/stored/test_object_store.py",
-    "tests/study/stored/test_outputs.py",
-    "tests/study/stored/test_replaced.py",
-    "tests/study/stored/test_results_damage.py::test_damage_to_every_kind",
-    "tests/study/test_annual.py",
-    "tests/test_mutations.py::test_every_mutation_of_an_item",
-    "tests/test_notebooks.py::test_executed_notebooks_are_published",
-    "tests/twin/test_sample_pair.py::test_a_user_function",
-    "tests/twin/test_scenes.py::test_an_interrupted_rendering",
-    "tests/validation/benchmark/test_real_scenes.py",
-    "tests/validation/benchmark/test_running.py",
-    "tests/validation/benchmark/test_scores.py::test_intervals_cover",
-    "tests/validation/benchmark/test_suite.py::test_a_twin_is_rendered",
-    "tests/validation/test_stake_files.py::test_random_tables",
-    "tests/velocity/stack/large/test_tiled.py::test_the_command_writes",
-    "tests/velocity/test_displacement_in_blocks.py",
-    "tests/velocity/test_doubts.py::test_real_scenes_of_two_orbits",
-)
-#: Special cases that each solve a whole stack. The usual cases stay in `make test`.
-STACKS = (
-    "tests/command/test_stacks.py::test_a_south_western_position",
-    "tests/command/test_stake_report.py::test_stakes_and_notes",
-    "tests/twin/test_sample_pair.py::test_the_stack_of_the_sample",
-    "tests/velocity/stack/inputs/test_stripes.py::test_the_false_speed",
-    "tests/velocity/stack/test_any_ice.py::test_an_outlet_that_is_known",
-    "tests/velocity/stack/test_any_ice.py::test_fewer_and_noisier",
-    "tests/velocity/stack/test_change.py::test_dead_ice",
-    "tests/velocity/stack/test_change.py::test_fast_ice_beside",
-    "tests/velocity/stack/test_change.py::test_the_years_of_a_faint_surge",
-    "tests/velocity/stack/test_change.py::test_two_sides",
-)
-#: Tests of installations, terminals and workers, in which each new process imports gdiv again.
-PROCESSES = (
-    "tests/base/test_errors.py::test_a_missing_package",
-    "tests/base/test_errors.py::test_a_run_without_its_packages",
-    "tests/base/test_errors.py::test_the_command_and_the_classical_matchers",
-    "tests/base/test_startup.py",
-    "tests/base/test_telemetry.py::test_the_variable_is_set",
-    "tests/command/test_entry.py::test_a_closed_pipe",
-    "tests/command/test_entry.py::test_a_user_style",
-    "tests/command/test_entry.py::test_glaciers_are_listed_in_an_ascii",
-    "tests/command/test_entry.py::test_python_m_gdiv",
-    "tests/figures/report/test_page.py::test_the_core_install",
-    "tests/flow/horn_schunck/test_search.py::test_the_process_that_compiles",
-    "tests/flow/test_registry.py::test_a_matcher_of_another_package_is_found",
-    "tests/imagery/files/test_reprojection_layers.py::test_advised_commands",
-    "tests/study/runner/test_execution.py::test_a_lost_scheduler",
-    "tests/study/runner/test_execution.py::test_reads_and_writes",
-    "tests/study/runner/test_plan.py::test_a_search_does_not_import",
-    "tests/study/runner/test_plan_time.py::test_estimate_does_not_import",
-    "tests/study/test_opening.py::test_notebooks_show_the_remedy",
-    "tests/velocity/stack/test_checkpoints.py::test_a_single_block_is_solved_on_a_worker",
-)
-
-
 def pytest_itemcollected(item):
-    """Mark the tests that only `make test-all` runs."""
+    """Mark the tests that `make test` leaves out."""
+    markers = {marker.name for marker in item.iter_markers()}
     fixtures = set(getattr(item, "fixturenames", ()))
-    # Of all runs, `make test` keeps the smoke study and the stack against GPS.
-    has_own_run = item.get_closest_marker("run") and not fixtures & {"smoke", "swiss"}
-    needs_more = fixtures & {"browser", "wheel", "unprivileged_user"}
-    if has_own_run or needs_more or item.nodeid.startswith(FURTHER + LONG + STACKS + PROCESSES):
+    is_costly = markers & {"slow", "run"} or fixtures & {"smoke", "browser", "wheel"}
+    if is_costly and "core" not in markers:
         item.add_marker("further")
 
 
@@ -174,6 +89,7 @@ def pytest_collection_modifyitems(items):
 def pytest_collection_finish():
     """Keep the garbage collector from searching all modules and tests again and again."""
     gc.freeze()
+    gc.set_threshold(*COLLECTIONS)
 
 
 @pytest.hookimpl(optionalhook=True)
@@ -329,6 +245,24 @@ def real():
 def stac_items():
     """Real items of two archives; tests that need them are skipped if they are absent."""
     return sorted(need_set("stac-items").glob("*.json"))
+
+
+@pytest.fixture(scope="module")
+def blank_pictures():
+    """Build the figures of products, but skip their drawing, which takes most of their time."""
+    from matplotlib import pyplot
+
+    from gdiv.figures.report import contents
+
+    draw = contents.as_png
+
+    def draw_blank(figure, *arguments):
+        pyplot.close(figure)
+        return draw(pyplot.figure(figsize=(1, 1)), *arguments)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(contents, "as_png", draw_blank)
+        yield
 
 
 @pytest.fixture(scope="module")

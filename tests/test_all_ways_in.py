@@ -21,7 +21,11 @@ from gdiv.study.annual import solve_stack, stack_product
 from gdiv.study.glacier_plan import plan_glacier
 from gdiv.study.region import from_pairs, running
 
-pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.filterwarnings("ignore::UserWarning"),
+    pytest.mark.usefixtures("blank_pictures"),
+]
 PLACE = "11-00897"
 YEARS = ["--years", "2020", "2022"]
 CLOUD = np.s_[30:60, 20:50]

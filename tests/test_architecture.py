@@ -23,6 +23,7 @@ FILES_AND_TABLES = {"xarray", "dask", "pandas", "geopandas", "rasterio", "stacks
 FOLDERS = sorted(path.parent.relative_to(ROOT) for path in (ROOT / "gdiv").rglob("__init__.py"))
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_packages_import_only_packages_below_them():
     arrows = rooms.arrows(ROOT / "gdiv", "gdiv")
@@ -59,6 +60,7 @@ def test_only_the_twin_reads_the_truth():
             assert "truth.zarr" not in path.read_text(encoding="utf-8"), path.name
 
 
+@pytest.mark.slow
 def test_no_function_shares_its_name_with_a_module():
     today = [path for path in (ROOT / "gdiv").rglob("*.py") if "old_names" not in path.parts]
     modules = {path.stem for path in today}
@@ -156,6 +158,7 @@ def test_links_in_documents_have_a_target():
                 )
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_the_readme_shows_the_published_results():
     subprocess.run([sys.executable, ROOT / "results" / "render.py", "--check"], check=True)
@@ -164,7 +167,7 @@ def test_the_readme_shows_the_published_results():
 def test_the_limitations_quote_the_published_benchmark():
     text = " ".join((ROOT / "docs" / "trust.md").read_text(encoding="utf-8").split())
     published = json.loads((ROOT / "results" / "published" / "benchmark.json").read_text())
-    rows = [row for row in published["test"]["rows"] if row["group"] == "ice"]
+    rows = [row for row in published["test"]["rows"] if row["group"] == "moved"]
     classes = {row["matcher"]: row["classes"] for row in rows}
     for name in WIDTH_CLASSES:
         value, low, high = (-100 * end for end in classes["Learned solver"][name]["bias"])

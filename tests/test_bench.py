@@ -54,6 +54,7 @@ def test_shadows_darken_parts_of_both_images():
         assert 0.02 < (light < 0.5).mean() < 0.6 and (np.abs(light - 1) < 0.1).mean() > 0.3
 
 
+@pytest.mark.slow
 def test_a_calibration_recovers_the_drawn_errors():
     rng = np.random.default_rng(0)
     samples = []

@@ -28,6 +28,7 @@ def raise_version(monkeypatch, name):
     monkeypatch.setitem(METHODS, name, METHODS[name]._replace(version="next"))
 
 
+@pytest.mark.core
 @pytest.mark.slow
 @pytest.mark.parametrize("case", small_cases.CASES)
 def test_numbers_change_only_with_the_version_of_their_method(case):

@@ -12,12 +12,14 @@ from gdiv.study.opening import open_study
 
 @pytest.mark.timeout(5400)
 @pytest.mark.run
-def test_the_study_runs_on_landsat(tmp_path, capsys):
+def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
     """Scenes with 30 m pixels, other names, scale and mask reproduce the stakes to 0.2 pixels.
 
     The study treats these scenes as real, so they are not marked as synthetic. When the stakes
     change, only the notebooks that read them are out of date.
     """
+    for name in ("GDIV_DATA", "XDG_CACHE_HOME"):  # notebook 10 then renders a small tongue
+        monkeypatch.setenv(name, str(tmp_path / "empty"))
     twin = tmp_path / "twin"
     open_study("mer-de-glace", "smoke", workspace=str(tmp_path)).scene_source()
     scenes = write_flavour(twin, tmp_path / "scenes", "landsat")
@@ -35,6 +37,7 @@ def test_the_study_runs_on_landsat(tmp_path, capsys):
     results = ("notebooks/00", "notebooks/09", "notebooks/10", "figures/glaciers")
     synthetic = (*results, "figures/narrow", "figures/relative-errors")
     synthetic += ("figures/standing",)  # the example of notebook 11
+    synthetic += ("figures/crevasses", "figures/composites", "figures/real-pair")  # that tongue
     marked = [path for path in list_files(study.folder) if is_marked(path)]
     names = [path.relative_to(study.folder).as_posix() for path in marked]
     assert not [name for name in names if not name.startswith(synthetic)]

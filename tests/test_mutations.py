@@ -21,6 +21,8 @@ from gdiv.imagery.outlines import read_outline
 from gdiv.study.runner.run import check_parameters, notebooks
 from gdiv.validation.stakes import read_stakes
 
+pytestmark = pytest.mark.usefixtures("blank_pictures")
+
 #: Values that a field may contain by mistake.
 VALUES = (None, "", "x", -1, 1e99, float("nan"), [], {}, True, [None, "a"], {"a": 1})
 

@@ -45,6 +45,7 @@ def list_differences(old, new, place, exact=True):
     return [] if is_equal else [f"{place}: was {old}, is {new}"]
 
 
+@pytest.mark.core
 @pytest.mark.slow
 @quietly
 @pytest.mark.parametrize("name", old_calls.CALLS)
@@ -161,6 +162,7 @@ def test_one_row_moves_a_package_with_its_old_names_and_forms(tmp_path):
     assert "least" in done.stdout and "use gdiv.motion.mosaic.speed" in done.stderr
 
 
+@pytest.mark.slow
 def test_gdiv_uses_no_old_name():
     for path in (ROOT / "gdiv").rglob("*.py"):
         is_own = path.parent.name == "old_names" or path == ROOT / "gdiv" / "__init__.py"

@@ -33,6 +33,7 @@ def prepare(real, key, folder):
     return table, cube, masks, gdiv.register_pairs(cube, pairs, masks)
 
 
+@pytest.mark.slow
 def test_yahtse_landsat_scenes_are_registered_on_rock(real):
     _, cube, masks, pairs = prepare(real, "yahtse", "yahtse-2016-west")
     assert 0.03 < masks.stable.values.mean() < 0.05, "rock alone, not the fjord"

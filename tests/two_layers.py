@@ -1,5 +1,7 @@
 """A small synthetic stack with a layer that moves, a stronger one that stays, and known motion."""
 
+from functools import cache
+
 import numpy as np
 import pandas as pd
 import xarray as xr
@@ -12,6 +14,7 @@ DATES = pd.to_datetime(
 )
 #: Rows and columns of the middle of the stream, which moves east as a block.
 MIDDLE = {"y": slice(36, 60), "x": slice(30, -30)}
+_texture = cache(fractal_texture)
 
 
 def make_cube(
@@ -22,7 +25,7 @@ def make_cube(
     One of `second` scenes is of another orbit; with 1, none is.
     """
     rng = np.random.default_rng(0)
-    moving, still, rock = (fractal_texture(512, 0.8, seed) for seed in (1, 2, 3))
+    moving, still, rock = (_texture(512, 0.8, seed) for seed in (1, 2, 3))
     rows, columns = np.indices((96, width), float)
     ice = np.abs(rows - 47.5) < 36
     profile = np.clip((36 - np.abs(rows - 47.5)) / 16, 0, 1) * speed / pixel

@@ -76,6 +76,7 @@ def measure_reuse(**environment):
     return made == "True", int(pages)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows does not count pages")
 def test_a_freed_block_is_reused_where_the_library_allows_it():
     made, pages = measure_reuse()

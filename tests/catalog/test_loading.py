@@ -183,6 +183,7 @@ def test_a_user_catalog_is_merged_with_the_built_in_one(tmp_path, monkeypatch, c
     assert str(own) in out and str(CATALOG_FILE) in out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "words"),
     [

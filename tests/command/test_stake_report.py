@@ -25,7 +25,7 @@ C,2022,500500,5089520,,32632
 D,2022,600500,5089520,40,32632
 """
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("blank_pictures")]
 
 
 @pytest.fixture

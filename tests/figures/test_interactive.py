@@ -85,6 +85,7 @@ def test_colours_resolve_slow_ice_beside_fast_ice(max_speed, middle):
     assert colour == pytest.approx(colormaps["viridis"](middle)[:3], abs=0.01)
 
 
+@pytest.mark.slow
 def test_doubts_have_a_tab_and_are_counted_below_the_title():
     product = make_velocity().assign_attrs(matcher="raft")
     product["flags"] = product.v.notnull() * FLAGS["other_orbit"]
@@ -105,6 +106,7 @@ def test_the_band_states_its_limit_and_the_tools_are_opposite_the_colour_bar():
     assert "omits errors shared" in beside.children[-1].text
 
 
+@pytest.mark.slow
 def test_other_matchers_and_stakes_are_optional():
     product = make_velocity().assign_attrs(matcher="raft")
     titles, _, _ = draw_map(product, {}, make_stake_table()[:0])

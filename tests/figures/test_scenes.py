@@ -9,6 +9,7 @@ from figure_data import make_map, make_outline, make_stakes, titles_of
 from gdiv.figures import plot_images, plot_site, plot_timeline
 
 
+@pytest.mark.slow
 def test_the_site_has_named_stakes_coordinates_and_a_globe():
     data = make_map()
     figure = plot_site(data.values, data, make_outline(), make_stakes(), "Mer de Glace")
@@ -21,6 +22,7 @@ def test_the_site_has_named_stakes_coordinates_and_a_globe():
     figure.canvas.draw()
 
 
+@pytest.mark.slow
 def test_the_globe_shows_a_glacier_across_180_degrees():
     data = make_map()
     outline = gpd.GeoDataFrame(geometry=[shapely.box(-5e3, -1.31e6, 5e3, -1.30e6)], crs=3031)
@@ -53,6 +55,7 @@ def test_images_are_titled_by_their_names():
     assert titles_of(figure.axes) == ["reference", "local contrast"]
 
 
+@pytest.mark.slow
 def test_names_of_the_site_are_not_read_as_mathematics():
     data, name = make_map(), r"$\frac$"
     figure = plot_site(data.values, data, make_outline(), make_stakes().assign(name=name), name)

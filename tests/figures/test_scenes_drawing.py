@@ -9,6 +9,7 @@ from gdiv.figures import draw_outline
 TRIANGLE = {"xs": [[340_100, 340_300, 340_200]], "ys": [[5_089_700, 5_089_700, 5_089_900]]}
 
 
+@pytest.mark.slow
 def test_drawn_polygons_become_an_outline(tmp_path):
     drawing = draw_outline(make_map().rio.write_crs(EPSG))
     drawing._stream.event(data=TRIANGLE)  # like the browser

@@ -44,6 +44,7 @@ def own_stack(twin, **changes):
     return stackstac.stack(usable, ["nir"], chunksize=128, **where | options | changes)
 
 
+@pytest.mark.slow
 def test_a_readers_own_stack_becomes_the_cube(twin, twin_cube):
     arguments = twin["items"], twin["table"], twin["source"], twin["grid"]
     stack = own_stack(twin)

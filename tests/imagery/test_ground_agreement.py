@@ -33,6 +33,7 @@ def register(u, secondary, noise=0.0):
     return register_on_agreeing_ground(TEXTURE, secondary, flow, STABLE, ICE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("noise", [0, 0.2, 0.3, 0.6])
 @pytest.mark.parametrize("rows", [0, 16])
 def test_clean_or_noisy_ground_keeps_its_shift(rows, noise):

@@ -10,6 +10,7 @@ from gdiv.images.textures import fractal_texture
 from gdiv.twin.truth import read_truth, true_displacement
 
 
+@pytest.mark.slow
 def test_register_pairs_recovers_the_misregistration(twin, twin_cube, glacier, twin_folder):
     """Compare all pairs of both season pairs with the true mis-registration."""
     truth = read_truth(twin_folder)
@@ -77,6 +78,7 @@ def test_ground_near_snow_in_either_scene_is_not_stable():
     assert registration.register_pairs(bare, table, masks).blocks[0] == 9
 
 
+@pytest.mark.slow
 def test_without_stable_ground_shifts_come_from_the_pair_network(
     twin, twin_cube, glacier, twin_folder
 ):

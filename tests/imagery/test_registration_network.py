@@ -76,6 +76,7 @@ def test_a_season_of_fast_ice_does_not_count_as_an_outlier_of_a_slow_one():
     assert not find_outliers(measured, np.array([2020, 2020, 2021, 2021, 2021]))
 
 
+@pytest.mark.slow
 def test_the_offset_between_orbits_does_not_become_motion():
     """Nothing moves, but the second orbit sees the ice two pixels aside, and more often in 2021."""
     texture = fractal_texture(256, 1.2, seed=2)

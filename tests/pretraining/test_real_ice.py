@@ -35,6 +35,7 @@ def test_a_label_is_the_motion_of_the_stack_plus_the_shift_of_its_pair(glacier):
     np.testing.assert_allclose(np.nanmean(flows[0], (1, 2)), (2.5, -0.25), atol=0.05)
 
 
+@pytest.mark.slow
 def test_a_pair_depends_only_on_its_number(moved):
     together, alone = moved.draw(range(4), 64, 8), moved.draw([2], 64, 8)
     for batch, one in zip(together, alone, strict=True):

@@ -17,6 +17,7 @@ def test_textures_of_real_scenes_are_added():
     assert len(draw_textures(None)) == 40
 
 
+@pytest.mark.slow
 def test_displacement_of_a_twin_aligns_its_images(monkeypatch, twin_folder):
     """The displacement includes the mis-registration."""
     monkeypatch.setattr(sources, "render_glacier", lambda folder, glacier: twin_folder)

@@ -24,6 +24,8 @@ from gdiv.study.own_glacier import describe_glacier
 from gdiv.validation.stakes import score_matchers
 from gdiv.velocity.mosaic import combine_displacements
 
+pytestmark = pytest.mark.usefixtures("blank_pictures")
+
 EAST, NORTH = 338000, 5087000
 #: Pixels that the synthetic ice has moved east by each summer: 10, 20 and 30 m/yr.
 MOVED = {2018: 0, 2019: 1, 2020: 3, 2021: 6}

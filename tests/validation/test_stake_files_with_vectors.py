@@ -43,6 +43,7 @@ def read(row, folder, glacier, **options):
     return read_stakes(folder, glacier)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", list(forms()), ids=lambda row: "-".join(row))
 def test_every_form_gives_the_same_survey(row, tmp_path, glacier):
     stakes = read(row, tmp_path, glacier)

@@ -27,6 +27,7 @@ def speeds():
     return make_stakes(year=list(SPEEDS), speed=SPEED)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("select", "compared"),
     [

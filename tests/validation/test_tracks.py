@@ -25,6 +25,7 @@ def compare(table, folder):
     return gdiv.compare_with_stakes(YEARS, folder / "stakes.csv")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("every", "scatter"), [("D", 1.5), ("7D", 1.0), ("12h", 0.03)])
 def test_a_noisy_track_gives_one_survey_per_year(tmp_path, every, scatter):
     with pytest.warns(UserWarning, match="scatter"):

@@ -67,6 +67,7 @@ def test_dates_of_pairs_are_stored_to_the_microsecond(tmp_path):
     assert stored.indexes["mid_date"].is_unique and np.array_equal(stored.date1, cube.date1)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not CHECKER, reason="no compliance-checker (pipx install compliance-checker)")
 def test_the_compliance_checker_finds_no_fault(stored, tmp_path):
     for variable in stored.variables.values():

@@ -130,6 +130,7 @@ def test_an_interrupted_pair_resumes_with_the_missing_blocks(
         np.testing.assert_array_equal(stored[name], expected[name], name)
 
 
+@pytest.mark.slow
 def test_a_scene_is_large_by_its_pixels():
     assert displacement.is_large(10980, 10980) and not displacement.is_large(2000, 2000)
 

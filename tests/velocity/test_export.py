@@ -123,6 +123,7 @@ def test_packing_rounds_to_half_a_step_and_keeps_missing_data(tmp_path, fastest,
     assert np.array_equal(again.vx, opened.vx, equal_nan=True)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(
     not shutil.which("gdalinfo"), reason="GDAL's command line tools are not installed (gdal-bin)"
 )

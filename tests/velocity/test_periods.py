@@ -71,6 +71,7 @@ def test_the_mean_of_a_stack_does_not_take_the_dates_of_a_year(tmp_path):
     assert read_tags(make_stack().gdiv.to_geotiff(tmp_path)[0])["DATE_END"] == "2023-09-10"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("attributes", [{}, {"periods": 3}], ids=["0.3.0", "today"])
 @pytest.mark.parametrize(
     ("chosen", "speed", "end"), [(0, 30, 2021), ([2], 80, 2023), (slice(2), 35, 2022)]

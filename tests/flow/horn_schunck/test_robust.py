@@ -20,6 +20,7 @@ def tongue(half_width, speed):
     return moving, np.stack([np.where(moving, speed, 0.0), np.zeros_like(ROWS)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("speed", [0.02, 0.3, 2.0, 14.0, 30.0, 60.0])
 def test_a_shift_is_found_from_hundredths_to_sixty_pixels(speed):
     size = 160 + 2 * int(speed)

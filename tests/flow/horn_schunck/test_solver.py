@@ -44,6 +44,7 @@ def test_the_solver_recovers_a_shift(shift):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [CLEAN, Settings()], ids=["quadratic", "robust"])
 @pytest.mark.parametrize("shape", [(2, 2), (2, 9), (9, 2), (17, 16), (31, 29), (30, 31)])
 def test_images_of_any_size_are_solved(shape, settings):

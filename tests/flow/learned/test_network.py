@@ -26,6 +26,7 @@ def test_pytorch_and_the_matcher_agree(tmp_path):
     assert expected[2].std() > 0.005
 
 
+@pytest.mark.slow
 def test_the_gradient_of_the_solve_predicts_its_change(monkeypatch):
     def exact(*system, solve=network.solve_equations):
         """Iterative refinement; the gradient is that of an exact solve."""

@@ -17,6 +17,7 @@ MATCHERS = [name for name in gdiv.list_matchers() if name != "zero"]
 TOLERANCE = {"raft": 0.35, "phase-correlation": 0.3}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MATCHERS)
 def test_matchers_recover_a_shift_with_its_sign(name):
     reference, secondary = shift_texture(3, -2)
@@ -31,6 +32,7 @@ def test_matchers_recover_a_shift_with_its_sign(name):
     assert not result.quality[np.isnan(result.u)].any()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MATCHERS)
 def test_missing_data_stays_missing_and_does_not_spread(name):
     reference, secondary = shift_texture(2, 1)
@@ -47,6 +49,7 @@ def test_the_baseline_has_zero_motion():
     assert valid.mean() > 0.95 and not result.u[valid].any() and (result.quality[valid] == 1).all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "original"),
     [

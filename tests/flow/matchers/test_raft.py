@@ -16,6 +16,7 @@ def test_a_shipped_network_is_loaded_once_for_evaluation(preset):
     assert not network.training
 
 
+@pytest.mark.slow
 def test_another_network_can_propose_the_start():
     """An untrained network does not degrade the result of Horn-Schunck."""
     images = shift_texture(2, 1)
@@ -24,6 +25,7 @@ def test_another_network_can_propose_the_start():
     assert np.median(np.abs(other[0] - shipped[0])[8:-8, 8:-8]) < 0.05
 
 
+@pytest.mark.slow
 def test_the_errors_of_the_network_reach_the_match():
     images = shift_texture(2, 1)
     match = match_images(*images, "raft")
@@ -32,6 +34,7 @@ def test_the_errors_of_the_network_reach_the_match():
     assert np.corrcoef(match.sigma_u[kept], sigma_u[kept])[0, 1] > 0.5
 
 
+@pytest.mark.slow
 def test_large_images_are_matched_in_blocks(monkeypatch):
     images = shift_texture(2, 1)
     whole = match_images(*images, "raft")

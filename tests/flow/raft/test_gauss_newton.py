@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import numpy as np
+import pytest
 import torch
 from small_networks import make_renderer
 
@@ -11,6 +12,7 @@ from gdiv.flow.raft.network import Raft
 from gdiv.flow.raft.prediction import predict_flow
 
 
+@pytest.mark.slow
 def test_an_untrained_network_recovers_small_motion():
     """Gauss-Newton steps from zero motion need no training."""
     torch.manual_seed(0)

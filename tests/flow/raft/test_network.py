@@ -20,6 +20,7 @@ from gdiv.flow.training.samples import Samples
 from gdiv.flow.training.scores import score_network
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shape", [(64, 64), (70, 93), (33, 128)])
 @pytest.mark.parametrize("preset", PRESETS)
 def test_the_flow_has_the_size_of_the_images(preset, shape):
@@ -37,6 +38,7 @@ def test_the_paper_preset_has_the_size_of_the_paper():
     assert sum(p.numel() for p in network.parameters()) == pytest.approx(5.3e6, rel=0.02)
 
 
+@pytest.mark.slow
 def test_padding_affects_nearby_pixels_only():
     """Widths that are not a multiple of a cell are padded with no data."""
     network, _ = checkpoints.load_weights()

@@ -34,6 +34,7 @@ def test_a_network_fits_a_batch(tmp_path, preset):
     assert history[-1]["validation"] < 0.6 * before
 
 
+@pytest.mark.slow
 def test_an_interrupted_loop_of_ones_own_resumes_and_equals_train_network(tmp_path):
     draw, config = make_renderer().draw, training_config(4, 2)
     whole = new_network("small")

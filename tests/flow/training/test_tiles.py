@@ -13,6 +13,7 @@ def list_scene_pairs(count):
     return [(i, count + i) for i in range(count)]
 
 
+@pytest.mark.slow
 def test_the_random_split_has_the_counts_of_the_paper():
     """170 pairs of 10 and 17 scenes give 14,871 / 1,653 / 1,836 samples (section 2.2)."""
     entry = load_catalog().glaciers["mer-de-glace"]
@@ -56,11 +57,11 @@ def test_all_glaciers_of_the_catalog_can_be_split_by_space():
         if entry.twin is None:
             continue
         ice = Ice(entry, study_grid(entry.bbox, entry.epsg)).mask
-        for profile in catalog.profiles.values():
-            listed = tiles.list_tiles(list_scene_pairs(1), ice, profile.tile, "space")
+        for side in {profile.tile for profile in catalog.profiles.values()}:
+            listed = tiles.list_tiles(list_scene_pairs(1), ice, side, "space")
             assert {tile.set for tile in listed} == set(tiles.SETS), key
             window = next((t.row, t.column) for t in listed if t.set == "test")
-            assert ice[window[0] :, window[1] :][: profile.tile, : profile.tile].mean() > 0.1, key
+            assert ice[window[0] :, window[1] :][:side, :side].mean() > 0.1, key
 
 
 def test_tiles_that_do_not_fit_raise_an_error():

@@ -36,6 +36,7 @@ def test_a_stack_has_the_pixels_and_the_clouds_of_the_pairs(twin, twin_cube, loa
     assert np.array_equal(image[clear], screened[clear]) and np.isnan(image[~clear]).all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["absent", "coarse", "gone"])
 def test_a_band_is_added_only_if_all_scenes_have_it_on_their_pixels(fault, twin, load):
     items = copy.deepcopy(twin["items"])

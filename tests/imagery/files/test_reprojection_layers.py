@@ -89,6 +89,7 @@ def test_a_known_motion_is_found_within_a_twentieth_of_a_pixel(kind, tmp_path):
     assert motion_error(*images, float(images.x[1] - images.x[0])) < 0.05
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", UNCHANGED)
 def test_pixels_that_coincide_are_not_resampled(kind, tmp_path):
     with warnings.catch_warnings(action="error", category=UserWarning):
@@ -144,6 +145,7 @@ def test_large_windows_are_resampled_in_parts(tmp_path, monkeypatch):
     assert np.allclose(parts.secondary, pair.secondary, equal_nan=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("grid", [GRID, DEGREES], ids=["metres", "degrees"])
 def test_only_the_surroundings_of_the_outline_are_read(grid, tmp_path):
     file = tmp_path / "mosaic.tif"

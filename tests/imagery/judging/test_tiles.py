@@ -177,6 +177,7 @@ def test_a_study_across_two_tiles_equals_one_on_a_single_tile(
         assert np.array_equal(joined[name], twin_cube[name], equal_nan=True)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("short_waits")
 def test_an_unreadable_tile_is_removed_from_its_scene(twin, glacier, tmp_path):
     """Its header is readable, but not its pixels; the other tile suffices."""
@@ -203,6 +204,7 @@ def test_an_unreadable_tile_is_removed_from_its_scene(twin, glacier, tmp_path):
     assert by_id.reason[[item["id"] for item in broken]].str.startswith("could not be read").all()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("short_waits")
 def test_the_other_tiles_replace_an_unreadable_main_tile(twin, glacier, tmp_path):
     used = twin["table"].query("verdict == 'use'").id.tolist()[::3]

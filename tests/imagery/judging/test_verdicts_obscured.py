@@ -63,6 +63,7 @@ def test_obscured_scenes_are_dropped_unless_a_year_needs_them(judge):
     assert (judge(min_clear=0)[1].verdict == "use").all()
 
 
+@pytest.mark.slow
 def test_every_year_gets_its_clearest_pair_first(judge):
     glacier, table = judge(min_clear=0)
     pairs = choose_sets(table, glacier, max_pairs=1).set_index("set")
@@ -73,6 +74,7 @@ def test_every_year_gets_its_clearest_pair_first(judge):
     }
 
 
+@pytest.mark.slow
 def test_a_further_year_without_a_pair_is_reported(judge, capsys):
     years = {"train": [2020, 2021], "validation": [2020, 2021], "annual": [2019, 2020, 2021]}
     glacier, table = judge(years=years)

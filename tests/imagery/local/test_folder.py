@@ -23,6 +23,7 @@ from gdiv.imagery.stac.assets import load_asset
 from gdiv.imagery.stac.collections import adapt_to_items
 
 
+@pytest.mark.slow
 def test_a_folder_of_geotiffs_gives_the_same_pairs(twin, glacier, tmp_path):
     used = [
         i for i in twin["items"] if i["id"] in twin["table"].query("verdict == 'use'").id.tolist()

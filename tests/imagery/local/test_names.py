@@ -34,6 +34,7 @@ def landsat(folder, sensor, day, level="L1TP", dtype=np.uint16):
     return folder / name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["zip", "tar", "gztar"])
 def test_archives_are_read_in_place(form, tmp_path):
     scenes = tmp_path / "my scenes (2020)"

@@ -95,6 +95,7 @@ FORMS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_every_form_gives_the_same_cube(form):
     cube = standardise_cube(FORMS[form](), mask())
@@ -125,6 +126,7 @@ OTHER_GRIDS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:the images are not registered")
 @pytest.mark.parametrize("name", OTHER_GRIDS)
 def test_other_grids_give_the_velocity_on_the_ground(name):
@@ -152,6 +154,7 @@ def test_a_polar_grid_keeps_its_pixels_and_states_its_scale():
     assert float(cube.map_scale.mean()) == pytest.approx(1.035, abs=0.002)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("dtype", "fill", "attributes", "columns"),
     [
@@ -236,6 +239,7 @@ MASKS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", MASKS)
 def test_masks_are_aligned_by_their_coordinates(form, tmp_path):
     cube = standardise_cube(images().sortby("y"), MASKS[form](tmp_path))
@@ -347,6 +351,7 @@ SEEN = NUMBERS.astype(float)
 SEEN[:, :, 80:] = SEEN[1, :20] = np.nan
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("coordinates", ["topleft", "center"])
 def test_a_cube_of_stackstac_goes_in_as_it_is(items, coordinates):
     stack = stackstac.stack([item.to_dict() for item in items], xy_coords=coordinates)

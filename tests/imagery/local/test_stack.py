@@ -37,6 +37,7 @@ def folder(tmp_path):
     return folder
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_the_command_writes_the_files_of_a_pair_and_every_year(folder, tmp_path, capsys):
     (folder / "notes.txt").write_text("not a scene")
@@ -72,6 +73,7 @@ def test_tiles_are_joined_and_cloud_masks_are_applied(folder):
     assert cube.reflectance[4, 0].isnull().sum("x").values.tolist() == [112] * 20 + [0] * 76
 
 
+@pytest.mark.slow
 def test_unstable_ground_is_read_from_the_folder_or_an_argument(folder):
     files = folder / "scene_20200720.tif", folder / "scene_20210720.tif"
     options = {"outline": folder / "outline.geojson", "margin": 20}
@@ -175,6 +177,7 @@ def test_a_folder_without_an_outline_names_the_option(folder, capsys):
     assert main(["stack", str(folder)]) == 1 and "--outline FILE" in capsys.readouterr().err
 
 
+@pytest.mark.core
 @pytest.mark.run
 def test_the_rhone_glacier_agrees_with_gps():
     velocity = gdiv.velocity_from_stack(gdiv.open_stack(need_set("swiss/rhone")))

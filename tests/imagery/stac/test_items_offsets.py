@@ -59,6 +59,7 @@ def test_bright_ground_does_not_overrule_a_removed_offset(rule, dark):
     assert offset == 0 and "unconfirmed" in reason
 
 
+@pytest.mark.slow
 def test_a_wrong_offset_flag_is_corrected_by_dark_pixels(glacier, twin):
     """No scene since 2022 is flagged, but only some contain the offset.
 

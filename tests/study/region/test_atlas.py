@@ -21,6 +21,8 @@ from gdiv.imagery.fetching.cached import CachedAsset
 from gdiv.study.region import groups, member, running
 from gdiv.velocity.stack.change.months import describe_months
 
+pytestmark = pytest.mark.usefixtures("blank_pictures")
+
 #: First and last row of each glacier. The first two touch, and the last lies beyond the scenes.
 ROWS = {"Steady": (12, 84), "Slowing": (84, 156), "Atlas <b>": (180, 252), "Unseen": (330, 400)}
 
@@ -155,7 +157,6 @@ def test_the_atlas_is_written_again_only_if_it_is_damaged(valley):
 
 @needs_chromium
 @pytest.mark.run
-@pytest.mark.further
 @pytest.mark.enable_socket
 def test_the_table_leads_to_the_map_and_to_the_reports(valley, browser):
     page, requests, errors = watch_page(browser, width=1200, height=900)

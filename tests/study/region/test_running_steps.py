@@ -13,7 +13,7 @@ from gdiv.study.region.glacier import compute_glacier
 from gdiv.study.region.ledger import Ledger
 from gdiv.velocity.stack import blocks
 
-pytestmark = pytest.mark.run
+pytestmark = [pytest.mark.run, pytest.mark.usefixtures("blank_pictures")]
 
 
 @pytest.fixture(scope="module")

@@ -176,15 +176,11 @@ def test_figures_are_shown_in_the_notebook_that_saves_them(smoke):
         assert shown == len(figures), f"{path.name} shows {shown} of {len(figures)} figures"
 
 
-def test_a_second_run_only_recreates_lost_results(smoke, capsys):
+def test_a_second_run_repeats_nothing(smoke, capsys):
     command = ["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(smoke)]
     command += ["--matchers", MATCHERS]
     assert main(command) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks())
-    shutil.rmtree(smoke / "products" / "velocity.zarr")
-    assert main(command) == 0
-    assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 1
-    assert (smoke / "products" / "velocity.zarr").exists()
 
 
 @pytest.mark.timeout(3600)
@@ -198,12 +194,14 @@ def test_what_the_check_finds_the_next_run_repairs(smoke, tmp_path, capsys):
     files = one_of_each_kind(masks + products, run) + [run / name for name in others]
     for path, damage in zip(files, itertools.cycle(DAMAGES)):
         damage(path)
+    shutil.rmtree(run / "products" / "velocity.zarr")
     assert main(["check", str(run)]) == 1
     cube = (run / "data" / "cube.zarr" / "zarr.json").read_bytes()
     command = ["run", "mer-de-glace", "--profile", "smoke", "--matchers", MATCHERS]
     assert main([*command, "--workspace", str(run)]) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 2
     assert main(["check", str(run)]) == 0
+    assert (run / "products" / "velocity.zarr").exists()
     for name in ("claims.json", "data/pairs.csv", "products/v.tif"):
         assert (run / name).read_bytes() == (smoke / name).read_bytes()
     assert (run / "data" / "cube.zarr" / "zarr.json").read_bytes() == cube, "it was undamaged"

@@ -36,7 +36,7 @@ main(sys.argv[1:])
 """
 THREADS = ("OMP_NUM_THREADS", "NUMBA_NUM_THREADS", "OPENBLAS_NUM_THREADS", "DASK_NUM_WORKERS")
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("blank_pictures")]
 
 
 def stack(scenes, folder, *options):

@@ -9,6 +9,8 @@ from gdiv.command import main
 from gdiv.images.textures import fractal_texture
 from gdiv.study.stored.outputs import check_outputs
 
+pytestmark = pytest.mark.usefixtures("blank_pictures")
+
 
 @pytest.fixture
 def pair(tmp_path):

@@ -46,6 +46,7 @@ def holding_process(tmp_path):
         process.kill()
 
 
+@pytest.mark.slow
 def test_a_second_run_names_the_process_that_holds_the_workspace(holding_process, tmp_path, capsys):
     assert main(["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(tmp_path)]) == 1
     message = capsys.readouterr().err
@@ -82,6 +83,7 @@ def test_a_file_instead_of_a_folder_raises_a_one_sentence_error(tmp_path):
             prepare(path)
 
 
+@pytest.mark.slow
 def test_a_read_only_folder_raises_a_one_sentence_error(unprivileged_user, tmp_path):
     tmp_path.chmod(0o500)
     code = "import sys; from gdiv.command import main; sys.exit(main(sys.argv[1:]))"
@@ -104,6 +106,7 @@ def test_a_damaged_lock_file_is_ignored(text, tmp_path):
     assert _holder(tmp_path / "run.lock").startswith("; wait for it")
 
 
+@pytest.mark.slow
 def test_runs_are_in_the_checkout_regardless_of_its_name(tmp_path):
     clone = tmp_path / "mit Leerzeichen und ä"
     clone.mkdir()

@@ -9,6 +9,7 @@ from gdiv.validation.benchmark import fields
 SIDE = 160
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("family", fields.FAMILIES)
 @pytest.mark.parametrize(("half_width", "reach"), [(5, 4), (40, 30)])
 def test_ice_moves_by_the_reach_and_ground_is_stable(family, half_width, reach):

@@ -35,6 +35,7 @@ def images():
     return reference + noise[0], secondary + noise[1]
 
 
+@pytest.mark.slow
 def test_error_of_chips_is_that_of_their_displacements(images):
     images = [image.astype(np.float32) for image in images]
     chips = match_chips(*images, np.ones((500, 500), bool), side=24)
@@ -43,6 +44,7 @@ def test_error_of_chips_is_that_of_their_displacements(images):
     assert estimated == pytest.approx(actual, rel=0.3)
 
 
+@pytest.mark.slow
 def test_error_of_no_chips_is_unknown(images):
     assert np.isnan(chip_error(*images, np.empty((0, 4)))).all()
 
@@ -73,6 +75,7 @@ def test_dis_agrees_with_chips_and_with_the_published_field(yahtse):
     assert dis["stable"].low < dis["stable"].value < dis["stable"].high
 
 
+@pytest.mark.slow
 def test_the_field_is_relative_to_stable_ground_and_runs_east(yahtse):
     field = yahtse.published_field(("2016-07-18", "2016-08-03"))
     assert np.nanmedian(field[:, yahtse.stable], axis=1) == pytest.approx([0, 0], abs=0.01)
@@ -91,11 +94,13 @@ def test_null_pairs_and_closure_are_scored_without_stable_ground(zmutt):
     assert score_site(zmutt, steady)["closure"].value == pytest.approx(0, abs=1e-6)
 
 
+@pytest.mark.slow
 def test_the_compression_grid_of_perito_moreno_is_measured(real, yahtse):
     moreno = RealScenes(real, SITES[2])
     assert moreno.block_grid > 1.15 > 1.05 > yahtse.block_grid
 
 
+@pytest.mark.slow
 def test_a_missing_score_is_null_in_json(tmp_path, monkeypatch):
     image = np.ones((2, 2))
     scenes = SimpleNamespace(images={"a": image}, ice=image, stable=image, block_grid=1.0)
@@ -107,6 +112,7 @@ def test_a_missing_score_is_null_in_json(tmp_path, monkeypatch):
     assert format_real(results).endswith(" -")
 
 
+@pytest.mark.slow
 def test_zmutt_is_the_near_infrared_on_the_satellites_own_pixels(zmutt):
     image = zmutt.images["2017-08-25"]
     with rasterio.open(zmutt.folder / "2017-08-25.tif") as file:
@@ -114,6 +120,7 @@ def test_zmutt_is_the_near_infrared_on_the_satellites_own_pixels(zmutt):
     assert np.isfinite(image[zmutt.ice]).mean() > 0.99 and "near infrared" in zmutt.caveat
 
 
+@pytest.mark.slow
 def test_the_former_scenes_of_zmutt_are_read_with_a_caveat(real, tmp_path):
     shutil.copytree(real / "zmutt-2017-2018", tmp_path / "real" / "zmutt-2017-2018")
     assert "not comparable" in RealScenes(tmp_path / "real", SITES[1]).caveat

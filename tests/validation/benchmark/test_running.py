@@ -17,6 +17,7 @@ from gdiv.validation.benchmark.results import format_results
 CASES = ["dev-drawn-tongue", "dev-drawn-bend"]
 
 
+@pytest.mark.slow
 def test_a_user_function_is_scored_alongside_dis(tmp_path, monkeypatch):
     (tmp_path / "still.py").write_text(
         "def match(reference, secondary):\n    return 0 * reference, 0 * reference\n"
@@ -30,6 +31,7 @@ def test_a_user_function_is_scored_alongside_dis(tmp_path, monkeypatch):
     assert rows["still:match"]["relative"]["ice"][1] > 1, "no motion is worse than DIS"
 
 
+@pytest.mark.slow
 def test_an_unwritable_store_raises_an_error_at_once(tmp_path):
     (tmp_path / "file").write_text("")
     with pytest.raises(BenchmarkError, match=r"scores cannot be stored: .*file.*pass a folder"):
@@ -45,6 +47,7 @@ def test_a_benchmark_resumes_without_matching_again(tmp_path, monkeypatch, capsy
     assert capsys.readouterr().out.count("scores reused") == 1
 
 
+@pytest.mark.slow
 def test_a_setting_that_only_affects_large_motion_is_noticed(monkeypatch):
     def match(reference, secondary):
         return np.clip(gdiv.match_images(reference, secondary, "dis")[:2], -limit, limit)
@@ -70,6 +73,7 @@ def test_a_setting_that_only_affects_large_images_is_noticed():
     assert running.contestant(partial(match, scale=2)).name.endswith(":match(scale=2)")
 
 
+@pytest.mark.slow
 def test_an_edit_of_a_module_that_the_matcher_imports_is_noticed(tmp_path, monkeypatch):
     (tmp_path / "wrapper.py").write_text(
         "def match(reference, secondary):\n"
@@ -110,6 +114,7 @@ def test_new_weights_of_a_function_are_scored_again(tmp_path, monkeypatch):
     assert errors[0] == errors[2] < 40 < errors[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("result", "message"),
     [
@@ -132,6 +137,7 @@ def test_a_function_that_fails_is_named(result, message, tmp_path, monkeypatch):
         gdiv.run_benchmark(["faulty:match"], "dev", CASES, store=tmp_path / "store")
 
 
+@pytest.mark.slow
 def test_cases_are_given_by_name():
     with pytest.raises(TypeError, match=r"case\.name"):
         gdiv.run_benchmark("zero", cases=gdiv.list_cases("dev", CASES))
@@ -162,6 +168,7 @@ def test_matchers_of_the_same_name_are_rejected():
         gdiv.run_benchmark([lambda a, b: (0 * a, 0 * b), lambda a, b: (0 * a + 1, 0 * b)])
 
 
+@pytest.mark.slow
 def test_stated_errors_of_a_function_are_scored(tmp_path, monkeypatch):
     (tmp_path / "careful.py").write_text(
         "import numpy as np\n"
@@ -176,6 +183,7 @@ def test_stated_errors_of_a_function_are_scored(tmp_path, monkeypatch):
     assert row["ause"] is not None
 
 
+@pytest.mark.slow
 def test_a_matcher_scored_on_its_training_cases_is_marked(tmp_path, monkeypatch):
     assert running.contestant("raft").trained_on
     monkeypatch.setitem(running.TRAINED_ON, "zero", ("dev-drawn-tongue",))
@@ -185,6 +193,7 @@ def test_a_matcher_scored_on_its_training_cases_is_marked(tmp_path, monkeypatch)
     assert "* trained on the texture or the glacier of" in table.splitlines()[-1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [

@@ -31,6 +31,7 @@ def test_every_set_has_originals_that_are_pinned_to_a_commit():
         assert re.fullmatch("[0-9a-f]{64}", original.sha256)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["swiss/rhone", "more-ice/silvretta"])
 def test_a_stack_has_the_published_pixels(mirror, name):
     published, made = need_set(name), sets.make_set(name)
@@ -47,6 +48,7 @@ def test_the_surveys_are_the_published_ones(mirror, name):
     assert need_set(name).read_text() == sets.make_set(name).read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in sets.TEXTURES if "yahtse" not in name])
 def test_a_texture_has_the_published_pixels(mirror, name):
     published, made = need_set(name), sets.make_set(name)

@@ -25,6 +25,7 @@ def make_map(value, **attributes):
     return xr.full_like(make_channel().v, value).drop_attrs(deep=False).assign_attrs(attributes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("doubt", DOUBTS)
 def test_every_doubt_counts_in_the_mean_the_years_and_the_verdict(doubt):
     channel = make_channel()

@@ -35,6 +35,7 @@ def test_a_stored_block_gives_the_same_product(first_run, folder):
     xr.testing.assert_identical(solve(make_cube(), folder), first_run[1])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["pixel", "mask", "option", "code", "cut", "damage"])
 def test_a_block_is_solved_again_after_a_change(folder, monkeypatch, change):
     cube = make_cube().copy(deep=True)

@@ -33,6 +33,7 @@ def velocity(cube):
     return solve(cube)
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_motion_is_found_under_a_stronger_stationary_pattern(cube, velocity):
     assert middle_error(velocity) < 2
@@ -66,6 +67,7 @@ def test_a_pair_reads_the_same_ice_as_still_and_says_so(cube):
     assert float(still.mean()) > 0.5 and float(found.v_error.where(still).min()) >= 7
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_still_ice_and_rock_get_no_motion_but_the_ice_gets_a_flag():
     cube = make_cube(speed=0, masked=False)
@@ -118,12 +120,14 @@ def test_blocks_agree_with_the_whole_and_leave_no_seam(monkeypatch):
     assert float(abs(velocity.vx.isel(MIDDLE).diff("x")).max()) < 1
 
 
+@pytest.mark.slow
 def test_fast_ice_is_solved_from_the_scenes_of_one_summer():
     dates = pd.date_range("2020-06-01", periods=8, freq="10D")
     velocity = solve(make_cube(speed=700, dates=dates, standing=0.5), max_speed=1500)
     assert middle_error(velocity, 700) < 35 and velocity.year.values.tolist() == [2020]
 
 
+@pytest.mark.slow
 def test_small_pixels_are_enlarged_if_the_ice_moves_beyond_the_search():
     velocity = solve(make_cube(speed=15, pixel=3, standing=0), max_speed=120)
     assert middle_error(velocity, 15) < 3

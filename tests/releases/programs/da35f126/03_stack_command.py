@@ -21,7 +21,8 @@ with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         file.write(2000 + 2 * np.indices((128, 128), "f4").sum(0), 1)
     flags = "--max-speed 80 --bands 1 --no-fill --dem rising.tif --margin 50 --overwrite"
     gdiv(f"stack my-scenes --outline glacier.gpkg {flags} -o velocity")
-    files = "v.tif vx.tif vy.tif v_error.tif vx_error.tif vy_error.tif flags.tif velocity.zarr map.png errors.png"
+    files = "v.tif vx.tif vy.tif v_error.tif vx_error.tif vy_error.tif flags.tif"
+    files += " velocity.zarr map.png errors.png"
     assert all(Path("velocity", name).exists() for name in files.split())
     velocity = xr.open_zarr("velocity/velocity.zarr", decode_coords="all").load()
     point = velocity.sel(centre(), method="nearest")

@@ -7,6 +7,7 @@ from scipy import ndimage
 from gdiv.velocity.stack.large import layout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scenes", [3, 200, 5000])
 @pytest.mark.parametrize("cover", [0.02, 0.4, 1])
 def test_blocks_cover_the_ice_within_the_budget(scenes, cover):

@@ -43,6 +43,7 @@ def solved(cube, tmp_path_factory):
         return folder, lazy, gdiv.velocity_from_stack(cube, **options)
 
 
+@pytest.mark.slow
 def test_tiles_equal_the_whole_map(solved):
     folder, lazy, whole = solved
     assert lazy.vx.chunks and lazy.rio.crs == whole.rio.crs
@@ -52,6 +53,7 @@ def test_tiles_equal_the_whole_map(solved):
     assert not (folder / "v.zarr" / "vx" / "0.3").exists()
 
 
+@pytest.mark.slow
 def test_a_thinned_map_has_the_values_of_its_pixels(solved, monkeypatch):
     folder, lazy, _ = solved
     monkeypatch.setattr(tiled, "TILE", 64)
@@ -73,6 +75,7 @@ def to_pixels(block, values, shaped):
     return np.where(block.seen, np.where(block.ice, ice, ground) * profile, np.nan)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shaped", [False, True])
 def test_a_blend_of_one_block_equals_its_pixels(solved, shaped):
     block = read_block(min(list_blocks(solved[0]).values()))

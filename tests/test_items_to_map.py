@@ -1,0 +1,63 @@
+"""The study's chain in one process: STAC items, a lazy cube, labels, a network, scored maps."""
+
+import numpy as np
+import pytest
+
+import gdiv
+from gdiv.flow.training.recipe import new_network, training_config
+from gdiv.twin.truth import read_truth
+from gdiv.velocity import chain
+
+pytestmark = [pytest.mark.slow, pytest.mark.core]
+DEMO = gdiv.load_catalog().profiles["demo"]
+STEPS = 100
+
+
+@pytest.fixture(scope="module")
+def cube(twin):
+    lazy = gdiv.load_cube(twin["items"], twin["table"], twin["source"], twin["grid"])
+    assert lazy.reflectance.chunks
+    return lazy.persist()
+
+
+@pytest.fixture(scope="module")
+def pairs(cube, twin, glacier):
+    chosen = gdiv.choose_pairs(twin["table"], glacier, glacier.years.train, 4)
+    return gdiv.register_pairs(cube, chosen, twin["masks"])
+
+
+@pytest.fixture(scope="module")
+def score(twin, twin_folder):
+    """RMSE on the ice, relative to that of zero motion, as which a gap counts."""
+    truth, ice = read_truth(twin_folder, twin["masks"]), twin["masks"].glacier.values
+    true = np.array([truth.vx, truth.vy])[:, ice]
+
+    def relative_error(mosaic):
+        found = np.nan_to_num(mosaic[["vx", "vy"]].to_array().values)[:, ice]
+        return np.linalg.norm(found - true) / np.linalg.norm(true)
+
+    return relative_error
+
+
+def test_a_mosaic_of_pairs_maps_the_twin(cube, pairs, twin, score):
+    matched = gdiv.match_pairs(cube, pairs, twin["masks"].stable.values, "horn-schunck")
+    assert score(gdiv.combine_pairs(gdiv.to_velocity(matched))) < 0.4
+
+
+def test_labels_map_the_twin_and_a_network_learns_from_them(cube, pairs, twin, score, tmp_path):
+    ice, stable = twin["masks"].glacier.values, twin["masks"].stable.values
+    images = chain.prepare_images(cube, ice, DEMO.chain).compute()
+    inputs = images, chain.screen_pairs(cube, ice, pairs, DEMO.chain), stable, DEMO.chain
+    labels = chain.label_pairs(*inputs).compute()
+    assert score(chain.average_pairs(labels, DEMO.chain)) < 0.6  # this is the fastest ice
+
+    def score_network():
+        return score(chain.average_pairs(chain.predict_pairs(*inputs, network), DEMO.chain))
+
+    network = new_network(DEMO.chain.network)
+    untrained = score_network()
+    tiles = chain.cut_tiles(images, labels, ice, DEMO)
+    config = training_config(STEPS, DEMO.batch, 0, DEMO.chain.network)
+    samples = tiles["train"].draw, tiles["validation"].spread(2)
+    gdiv.train_network(network, *samples, config, tmp_path / "network.safetensors")
+    assert score_network() < 0.9 * min(untrained, 1)
