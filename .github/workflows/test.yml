@@ -45,15 +45,36 @@ jobs:
         env:
           BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
 
-  # The versions of constraints.txt, on every supported Python and system.
+  # Every check, with the real data.
+  all:
+    name: all checks
+    runs-on: ubuntu-24.04 # later images have no conda
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          persist-credentials: false
+      - run: PATH="$PATH:$CONDA/bin" bash .ci/run
+
+  real:
+    name: the whole study on real ice, from files and through a server
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          persist-credentials: false
+      - run: PATH="$PATH:$CONDA/bin" make real data archive PROFILE=smoke
+
+  # The versions of constraints.txt on the other systems; weekly, with every supported Python.
   test:
     name: Python ${{ matrix.python }}, ${{ matrix.system }}
-    if: github.event_name != 'schedule'
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13", "3.14"]
-        system: [ubuntu-latest, macos-latest, windows-latest]
+        python: ${{ fromJSON(github.event_name == 'schedule' && '["3.11", "3.12", "3.13", "3.14"]' || '["3.14"]') }}
+        system: [macos-latest, windows-latest]
     runs-on: ${{ matrix.system }}
     timeout-minutes: 90
     steps:
@@ -65,13 +86,15 @@ jobs:
           python-version: ${{ matrix.python }}
           cache: pip
           cache-dependency-path: constraints.txt
-      - run: make test-all
+      - run: make "$GOAL"
         env:
+          GOAL: ${{ github.event_name == 'schedule' && 'test-all' || 'test' }}
           PYTHON: python # the one set up above
 
   # The oldest versions that pyproject.toml allows, and the newest that exist.
   versions:
     name: ${{ matrix.versions }} versions, Python ${{ matrix.python }}
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     strategy:
       fail-fast: false
       matrix:
