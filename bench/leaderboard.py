@@ -19,7 +19,7 @@ import numpy as np
 from kept_results import identify, kept_folder
 from method_versions import MATCHERS
 from peers import PEERS, PeerSettings
-from public_cases import describe_sources, fetch_scenes, list_public
+from public_cases import describe_sources, fetch_scenes
 from threads import set_threads
 from tuning import tune_peer
 
@@ -169,7 +169,7 @@ def main() -> None:
     results: dict[str, Any] = {"machine": platform.processor() or platform.machine()}
     results["dev"] = published["dev"]  # the record of the tuning
     for split in ("dev", "test") if arguments.tune else ("test",):
-        cases = list_public(split)
+        cases = list_cases(split)  # those without a download are skipped where they are absent
         scores, skipped = evaluate(contestants, cases, _store(), scenes)
         results[split] = summarise_benchmark(contestants, cases, scores, skipped)
     dev_rows = results["dev"]["rows"]

@@ -20,7 +20,8 @@ MAPPED = {
 
 def comparison_blocks(rows: Published) -> dict[str, str]:
     """Generated blocks by the name in their markers."""
-    return {"lead": _lead(rows), "gps": "\n".join(_gps(rows)), "millan": "\n".join(_millan(rows))}
+    tables = {"gps": _gps(rows), "sites": _sites(rows), "millan": _millan(rows)}
+    return {"lead": _lead(rows)} | {name: "\n".join(lines) for name, lines in tables.items()}
 
 
 def mean_with_interval(values: Any) -> str:
@@ -31,7 +32,7 @@ def mean_with_interval(values: Any) -> str:
 
 def _lead(rows: Published) -> str:
     """Differences from the best peer and from the default matcher, site by site."""
-    errors = {key: np.array(row["rhone"]["sites"]["error"]) for key, row in rows.items()}
+    errors = {key: np.array(row["rhone-all"]["sites"]["error"]) for key, row in rows.items()}
     best = min((key for key in rows if "autorift" in key), key=lambda key: errors[key].mean())
     peer, own = (errors[key] - errors["stack"] for key in (best, "composites"))
     return (
@@ -45,8 +46,10 @@ def _gps(rows: Published) -> list[str]:
     heads = (
         "method",
         "seconds",
-        "every vector",
+        "every vector, 12 sites",
         "its range over crops",
+        "development sites",
+        "test sites",
         "trusted alone",
         "sites withheld",
         "Silvretta, every vector",
@@ -55,16 +58,35 @@ def _gps(rows: Published) -> list[str]:
 
 
 def _at_sites(key: str, row: Published) -> list[str]:
-    rhone = row["rhone"]
+    rhone = row["rhone-all"]
     trusted = [format_interval(rhone["trusted"], ".1f"), f"{rhone['withheld']:.1f}"]
     has_foreign_flags = key.startswith("composites-autorift")  # they are gdiv's, not its own
     return [
         f"{rhone['seconds']:.0f}",
         format_interval(rhone["error"], ".1f"),
         f"{min(rhone['crops']):.1f} to {max(rhone['crops']):.1f}",
+        *(f"{row[half]['error'][0]:.1f}" for half in ("rhone", "rhone-test")),
         *(["", ""] if has_foreign_flags else trusted),
         f"{row['silvretta']['error'][0]:.1f}",
     ]
+
+
+def _sites(rows: Published) -> list[str]:
+    """Each site of Rhone, with the doubts that the stack states there."""
+    stack = rows["stack"]["rhone-all"]
+    others = ("composites", "clear-learned-solver", "composites-autorift-16")
+    heads = ("site", "speed", "the stack", "its stated error", "flagged in crops")
+    cells = [
+        (
+            f"{site} (test)" if site in rows["stack"]["rhone-test"]["doubts"] else site,
+            *(f"{stack['sites'][name][number]:.1f}" for name in ("measured", "error")),
+            f"{doubts['sigma']:.0f}",
+            f"{len(stack['crops']) * doubts['flagged']:.0f}",
+            *(f"{rows[key]['rhone-all']['sites']['error'][number]:.1f}" for key in others),
+        )
+        for number, (site, doubts) in enumerate(stack["doubts"].items())
+    ]
+    return format_table((*heads, *(rows[key]["label"] for key in others)), cells)
 
 
 def _millan(rows: Published) -> list[str]:

@@ -70,14 +70,15 @@ INTRODUCTION = """\
 # Comparison with the paper
 
 The paper is Tlhomole, Piggott and Hughes (2023), *Deep Glacier Image Velocimetry*, which maps the
-real Mer de Glace. **On two other glaciers, its method removes less than half of the error of
-assuming no motion. On one composite of each summer, the labels do better, but not the network.**
+real Mer de Glace. **With few pairs of two other glaciers, its network removes less than half of the
+error of assuming no motion. On Rhone it learns from three pairs that share one scene, and the paper
+had 170, so this does not refute the paper.** On composites, only the labels improve.
 
 ## On real ice
 
 `python bench/real_chain.py` trains [the narrow RAFT](networks.md) on the Horn-Schunck labels of
 2017 to 2018. The network then maps the year before alone. Of the Zmutt Glacier, only the tongue
-is used.
+is used. {experiment}
 
 ![Speed of both glaciers by five methods](published/real-maps.png)
 
@@ -86,7 +87,8 @@ Contains modified Copernicus Sentinel data.*
 
 {table}
 
-Cells are mean distances in m/yr, from six GPS sites or from the stack's trusted ice above 10 m/yr.
+Cells are mean distances in m/yr, from the six development sites of GPS or from the stack's trusted
+ice above 10 m/yr. Horn-Schunck is scored on the mapped year, not on the labels of the training.
 A gap takes the nearest vector at a GPS site, and counts as zero motion against the stack. Brackets
 span two seeds. The scenes have no ground, so pairs share an orbit instead of being registered;
 Zmutt has one such clear pair. *One summer* is a control: scenes that are weeks apart are taken for
@@ -126,7 +128,7 @@ FIGURE = """\
 """
 
 
-def paper_page(claims: Claims, real: dict[str, Any]) -> str:
+def paper_page(claims: Claims, real: dict[str, Any], experiment: str) -> str:
     """Compare the paper with the profiles of the catalog and with the claims of the demo."""
     profiles = built_in_catalog().profiles
     rows = []
@@ -139,7 +141,9 @@ def paper_page(claims: Claims, real: dict[str, Any]) -> str:
     steps = format_table(heads, rows)
     results = format_table(("result", "paper", "demo"), _result_rows(claims))
     table = chain_table(real)
-    introduction = INTRODUCTION.format(table=table, **real, **real["correlations"])
+    introduction = INTRODUCTION.format(
+        table=table, experiment=experiment, **real, **real["correlations"]
+    )
     return "\n".join([introduction, *steps, "", RESULTS, *results, "", FIGURE])
 
 

@@ -22,6 +22,7 @@ from stack_tables import rules_table, stack_blocks
 from tables import demo_cost, demo_table
 
 from gdiv import load_published
+from gdiv.base.files import read_record
 from gdiv.study.published import read_comparison
 
 __all__ = ["main"]
@@ -29,6 +30,11 @@ __all__ = ["main"]
 RESULTS_FOLDER = Path(__file__).parent
 README = RESULTS_FOLDER.parent / "README.md"
 DOCS = RESULTS_FOLDER.parent / "docs"
+
+
+def _date_experiment(name: str) -> str:
+    record = read_record(RESULTS_FOLDER / "sources.json")[name]
+    return f"This experiment is of {record['date']}, at commit {record['commit']}."
 
 
 def _generated_blocks() -> dict[Path, dict[str, str]]:
@@ -48,7 +54,8 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
         },
         RESULTS_FOLDER / "comparison.md": comparison_blocks(read_comparison()),
         RESULTS_FOLDER / "networks.md": {
-            "controls": learning_table(load_published("bench-learning"))
+            "controls": learning_table(load_published("bench-learning")),
+            "experiment": _date_experiment("learning"),
         },
         DOCS / "index.md": {"findings": format_findings("")},
         DOCS / "results.md": {"results": demo_table(claims)},
@@ -59,7 +66,7 @@ def _generated_files() -> dict[Path, str]:
     """Current text of every file that is generated completely or in part."""
     texts = {file: _replace_blocks(file, blocks) for file, blocks in _generated_blocks().items()}
     texts[RESULTS_FOLDER / "paper.md"] = paper_page(
-        load_published("claims"), load_published("bench-real-chain")
+        load_published("claims"), load_published("bench-real-chain"), _date_experiment("paper")
     )
     return texts
 

@@ -28,11 +28,12 @@ def _percent(fraction: float) -> str:
 
 
 def _gps(stack: Published) -> list[str]:
-    gps = stack["gps"]["the stack"]
+    gps = stack["sites"]["all"]
     return [
         f"Of the components of {gps['compared']:.0f} annual surveys, {gps['one_sigma']:.2f} lie "
         f"within one stated sigma of their year, and {gps['two_sigma']:.2f} within two. The median "
-        f"sigma is {gps['sigma']:.1f} m/yr."
+        f"sigma is {gps['sigma']:.1f} m/yr. At the six test sites alone, "
+        f"{stack['sites']['test']['one_sigma']:.2f} lie within one sigma."
     ]
 
 

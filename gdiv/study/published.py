@@ -106,37 +106,31 @@ def list_findings() -> list[str]:
     """
     rows = pd.DataFrame(load_published("bench-real-chain")["rows"])
     gps = rows.groupby(["name", "map"]).gps.mean()
-    scores = {key: row["rhone"] for key, row in read_comparison().items()}
-    error, low, high = scores["stack"]["error"]
+    scores = {key: row["rhone-all"] for key, row in read_comparison().items()}
+    errors = {key: f"{row['error'][0]:.1f}" for key, row in scores.items()}
+    _, low, high = scores["stack"]["error"]
+    stack, composites = (read_comparison()[key] for key in ("stack", "composites"))
     peers = (row for key, row in scores.items() if key.startswith("composites-autorift"))
-    peer = min(peers, key=lambda row: row["error"][0])
-    worst = np.argmax(peer["sites"]["error"])
-    solver, network, autorift, stack = (
-        np.delete(row["sites"]["error"], worst).mean()
-        for row in (scores["composites"], scores["composites-raft"], peer, scores["stack"])
-    )
+    peer = min(peers, key=lambda row: row["error"][0])["sites"]["error"]
     return [
-        "1. **The paper's neural network misses much of the motion.** At "
-        f"{len(peer['sites']['error'])} GPS sites of the Rhone Glacier, a small version of it errs "
-        f"by {gps['clear pairs', 'network']:.0f} m/yr, and the maps that it learns from by "
-        f"{gps['clear pairs', 'labels']:.0f}. The ice moves by {gps['any', 'zero']:.0f} m/yr.",
-        "2. **Two images alone lock onto patterns that stay in place,** such as shading. From such "
-        f"pairs, gdiv errs by {scores['learned-solver']['error'][0]:.0f} m/yr, and NASA's program "
-        f"autoRIFT by {_best(scores, 'autorift'):.0f}.",
+        "1. **Trained on three pairs, the network of *Deep Glacier Image Velocimetry* misses much "
+        "of the motion;** that paper had 170. At six GPS sites of the Rhone Glacier, a small "
+        f"version errs by {gps['clear pairs', 'network']:.0f} m/yr of {gps['any', 'zero']:.0f}, "
+        f"and Horn-Schunck, its teacher, by {gps['clear pairs', 'labels']:.0f} in the same year.",
+        f"2. **Clear pairs map the tongue, but fail on firn.** At all {len(peer)} sites, gdiv "
+        f"errs by {errors['clear-learned-solver']} m/yr from screened pairs, and NASA's program "
+        f"autoRIFT by {errors['clear-autorift-16']}. Unscreened pairs give "
+        f"{errors['learned-solver']} and {errors['autorift-16']}.",
         "3. **One mean image per summer shows the ice.** On these *composites*, gdiv errs by "
-        f"{scores['composites']['error'][0]:.1f} m/yr, a network that has learned on other "
-        f"glaciers by {scores['composites-raft']['error'][0]:.1f}, and autoRIFT by "
-        f"{peer['error'][0]:.1f}. The lead over autoRIFT rests on one site: at the others, the "
-        f"three err by {solver:.1f}, {network:.1f} and {autorift:.1f}.",
-        f"4. **One model of all images, *the stack*, errs by {error:.1f} m/yr** (95 % interval "
-        f"{low:.1f} to {high:.1f}), and by {stack:.1f} without that site. All these figures "
-        "include the values that a method flags as doubtful; the stack flags "
-        f"{scores['stack']['flagged']:.0f} of the sites.",
+        f"{errors['composites']} m/yr, and a network that has learned on other glaciers by "
+        f"{errors['composites-raft']}. autoRIFT has {np.mean(peer):.1f}, but "
+        f"{np.mean(sorted(peer)[:-1]):.1f} without its worst site.",
+        f"4. **One model of all images, *the stack*, errs by {errors['stack']} m/yr** (95 % "
+        f"interval {low:.1f} to {high:.1f}): by {stack['rhone']['error'][0]:.1f} at the six sites "
+        f"that guided development, and by {stack['rhone-test']['error'][0]:.1f} at the six others, "
+        f"where composites have {composites['rhone-test']['error'][0]:.1f}. Twelve sites cannot "
+        "rank the two. All figures include the values that a method flags as doubtful.",
     ]
-
-
-def _best(scores: Mapping[str, Any], method: str) -> float:
-    return min(row["error"][0] for key, row in scores.items() if key.startswith(method))
 
 
 def example_stack() -> xr.Dataset:
@@ -165,8 +159,8 @@ def published_findings() -> str:
     pairs = claims["pairs.validation"]["value"]
     raft_rmse = _estimate(claims, "mosaic.raft.rmse")
     horn_schunck_rmse = _estimate(claims, "mosaic.horn-schunck.rmse")
-    bias = 100 * read_comparison()["learned-solver"]["rhone"]["bias"]
-    gps = load_published("bench-stack")["gps"]["the stack"]
+    bias = 100 * read_comparison()["clear-learned-solver"]["rhone-all"]["bias"]
+    gps = load_published("bench-stack")["sites"]["all"]
     stack = [gps[f"vector_misfit{end}"] for end in ("", "_low", "_high")]
     paper = fill_in_claims(
         "The paper's method, with a small network, has {mosaic.paper-raft.rmse:.2f} m/yr.", claims
@@ -180,7 +174,7 @@ def published_findings() -> str:
         "2. **Uncertainty.** Every velocity has a one-sigma uncertainty, its *stated error*. For "
         f"RAFT hybrid, {_fraction(_estimate(claims, 'mosaic.raft.covered'))} of the true errors "
         f"lie within it (ideally 68 %). On the real Rhone Glacier, however, pairs are "
-        f"{-bias:.0f} % below those from GPS. Only the stack comes close, to "
+        f"{-bias:.0f} % below those from GPS. The stack errs by "
         f"{_rmse(stack)}.\n"
         "3. **Limitation.** In separate tests on warped images, RAFT hybrid underestimates the "
         f"motion by {_lost_motion(raft)} and Horn-Schunck by {_lost_motion(horn_schunck)} where "
@@ -212,19 +206,19 @@ def read_comparison() -> dict[str, Any]:
 
 def real_ice_finding() -> str:
     """State how mosaics of pairs compare with GPS on the Rhone Glacier."""
-    rows = {key: row["rhone"] for key, row in read_comparison().items()}
-    own = rows["learned-solver"]
-    peer = _best(rows, "autorift")
+    rows = {key: row["rhone-all"] for key, row in read_comparison().items()}
+    own = rows["clear-learned-solver"]
+    peer = rows["clear-autorift-16"]["error"][0]
     return (
         f"At {len(own['sites']['error'])} GPS sites of the real Rhone Glacier, gdiv's learned "
-        f"solver errs by {own['error'][0]:.0f} m/yr and autoRIFT by {peer:.0f} m/yr. "
-        f"The ice there moves by {rows['zero']['error'][0]:.0f} m/yr."
+        f"solver errs by {own['error'][0]:.0f} m/yr and autoRIFT by {peer:.0f} m/yr, from "
+        f"clear pairs. The ice there moves by {rows['zero']['error'][0]:.0f} m/yr."
     )
 
 
 def stack_finding() -> str:
     """State how the stack compares with GPS on the Rhone Glacier."""
-    gps = load_published("bench-stack")["gps"]["the stack"]
+    gps = load_published("bench-stack")["sites"]["all"]
     return (
         f"On real Sentinel-2 scenes of one glacier, the Rhone Glacier, the stack has a velocity "
         f"for {gps['compared']:.0f} of {gps['surveys']:.0f} GPS surveys at {gps['sites']:.0f} "
