@@ -141,8 +141,9 @@ def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
         for name in ("perito-moreno", "yahtse", "zmutt", "hard-case-narrow")
     }
     assert pictures == {f"gdiv/published/{name}.png" for name in shown} | retired
+    addresses = "gdiv/validation/real_data/originals.csv"
     weights = "gdiv/flow/raft/weights/gdiv.safetensors"
-    assert {"gdiv/data_catalog.yaml", "gdiv/py.typed", weights} <= set(names)
+    assert {"gdiv/data_catalog.yaml", "gdiv/py.typed", weights, addresses} <= set(names)
     for path in (ROOT / "notebooks").glob("*.ipynb"):
         assert f"gdiv/notebooks/{path.name}" in names
     for path in (ROOT / "results" / "published").glob("*.json"):
@@ -156,9 +157,17 @@ def read_example(page, subcommand):
     return command, re.search(r"```python\n(.*?)```", text, re.S)[1]
 
 
+def unpack(wheel, folder):
+    """Unpack the wheel with the compiled kernels of the checkout, which hold for equal sources."""
+    zipfile.ZipFile(wheel).extractall(folder)
+    for path in (ROOT / "gdiv").rglob("*.nb[ic]"):
+        (copy := folder / path.relative_to(ROOT)).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(path, copy)
+
+
 def run_with_the_core(wheel, folder, lines):
     """Run code that can import only the wheel and the packages of the core."""
-    zipfile.ZipFile(wheel).extractall(folder / "unpacked")
+    unpack(wheel, folder / "unpacked")
     code = f"{BLOCK}\nfrom gdiv.command import main\n{lines}\nassert 'unpacked' in gdiv.__file__"
     variables = os.environ | {"PYTHONPATH": str(folder / "unpacked")}
     done = subprocess.run(
@@ -214,7 +223,7 @@ def test_the_wheel_alone_runs_the_study_in_an_empty_folder(wheel, twin_folder, t
     """Published results and catalog are in the wheel; runs lie below the current folder."""
     site, here = tmp_path / "site", tmp_path / "empty"
     here.mkdir()
-    zipfile.ZipFile(wheel).extractall(site)
+    unpack(wheel, site)
 
     def run(*command):
         done = subprocess.run(

@@ -17,7 +17,7 @@ PROGRAMS = sorted(path.relative_to(FOLDER).as_posix() for path in FOLDER.glob("*
 @pytest.mark.run
 @pytest.mark.filterwarnings("ignore")  # old names warn, and programs leave files open
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_a_program_of_a_release_runs(name, monkeypatch):
+def test_a_program_of_a_release_runs(name, monkeypatch, blank_pictures):
     monkeypatch.syspath_prepend(FOLDER)
     with mock.patch.dict(os.environ):
         runpy.run_path(str(FOLDER / name), run_name="__main__")  # each asserts its own results
