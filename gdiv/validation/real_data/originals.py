@@ -5,7 +5,6 @@ import os
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-import pooch
 import requests
 from tqdm import tqdm
 
@@ -70,6 +69,8 @@ def download(name: str) -> list[Path]:
 
 
 def _fetch(original: Original) -> Path:
+    import pooch  # its import warns in a notebook without widgets
+
     checksum = _mirrored_checksums().get(original.name, original.sha256)
     folder = cache_folder("originals") / checksum[:16]  # two originals can have one name
     downloader = pooch.HTTPDownloader(timeout=TIMEOUT, chunk_size=CHUNK)
