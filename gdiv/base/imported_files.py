@@ -13,15 +13,15 @@ def follow_imports(file: Path, root: Path) -> list[Path]:
     """List a file, and the modules below the search path `root` that it imports at any depth."""
     files = [file]
     for each in files:
-        files += sorted(_find_imported(each, root).difference(files))
+        files += sorted(_find_imported(each, root, each.read_bytes()).difference(files))
     return sorted(files)
 
 
 @cache
-def _find_imported(file: Path, root: Path) -> frozenset[Path]:
+def _find_imported(file: Path, root: Path, source: bytes) -> frozenset[Path]:
     """Modules that a file imports from its own package or folder."""
     package, *inner = file.relative_to(root).parts
-    names = (name.split(".") for name in _list_names(file.read_text("utf-8")))
+    names = (name.split(".") for name in _list_names(source.decode()))
     stems = [root.joinpath(*parts) for parts in names if parts[0] == package or not inner]
     paths = [path for stem in stems for path in (stem.with_suffix(".py"), stem / "__init__.py")]
     return frozenset(path for path in paths if path.is_file())

@@ -2,7 +2,6 @@
 
 import inspect
 from collections.abc import Callable
-from functools import cache
 from pathlib import Path
 from typing import Any, TypeAlias, TypeVar
 
@@ -64,14 +63,10 @@ def _cached(function: Kernel, options: dict[str, Any]) -> Kernel:
 
 def hash_sources(function: Callable[..., Any]) -> str:
     """Hash the file of a function with all that it imports from its package; empty without one."""
-    return _hash_module(Path(inspect.getfile(function)).absolute(), function.__module__)
-
-
-@cache
-def _hash_module(file: Path, name: str) -> str:
+    file = Path(inspect.getfile(function)).absolute()
     if not file.is_file():
         return ""
-    files = follow_imports(file, file.parents[name.count(".")])
+    files = follow_imports(file, file.parents[function.__module__.count(".")])
     return hash_parts(*(each.read_bytes() for each in files))
 
 

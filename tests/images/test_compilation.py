@@ -3,9 +3,6 @@
 import sys
 from importlib import import_module
 
-from gdiv.base import imported_files
-from gdiv.images import compilation
-
 KERNEL = """
 from gdiv.images.compilation import compile_kernel, inline_kernel
 from edited.{} import (
@@ -24,14 +21,12 @@ def test_a_kernel_is_compiled_again_only_after_an_edit_of_what_it_imports(tmp_pa
     (package / "b.py").write_text(KERNEL.format("c", "GAIN", "inline_kernel", "weigh", "GAIN * x"))
     monkeypatch.syspath_prepend(tmp_path)
 
-    def run_as_new_process(gain):
+    def import_and_run(gain):
         (package / "c.py").write_text(f"GAIN = {gain}")
-        compilation._hash_module.cache_clear()
-        imported_files._find_imported.cache_clear()
         kernel = import_module("edited.a").run
         outcome = kernel(1), bool(kernel.stats.cache_hits)
         for name in ("edited", "edited.a", "edited.b", "edited.c"):
             del sys.modules[name]
         return outcome
 
-    assert list(map(run_as_new_process, [2, 2, 30])) == [(2, False), (2, True), (30, False)]
+    assert list(map(import_and_run, [2, 2, 30])) == [(2, False), (2, True), (30, False)]
