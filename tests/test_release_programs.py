@@ -3,6 +3,7 @@
 import gc
 import os
 import runpy
+import sys
 from unittest import mock
 
 import pytest
@@ -19,6 +20,8 @@ PROGRAMS = sorted(path.relative_to(FOLDER).as_posix() for path in FOLDER.glob("*
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_a_program_of_a_release_runs(name, monkeypatch, blank_pictures):
     monkeypatch.syspath_prepend(FOLDER)
+    for helper in FOLDER.glob("_*.py"):  # a program may have changed their constants
+        sys.modules.pop(helper.stem, None)
     with mock.patch.dict(os.environ):
         runpy.run_path(str(FOLDER / name), run_name="__main__")  # each asserts its own results
     gc.collect()  # closes those files now, and not in another test
