@@ -23,7 +23,8 @@ def test_a_program_of_a_release_runs(name, monkeypatch, blank_pictures):
     for helper in FOLDER.glob("_*.py"):  # a program may have changed their constants
         sys.modules.pop(helper.stem, None)
     with mock.patch.dict(os.environ):
-        runpy.run_path(str(FOLDER / name), run_name="__main__")  # each asserts its own results
+        # Each asserts its own results. As __main__, it would run again in the workers of a region.
+        runpy.run_path(str(FOLDER / name))
     gc.collect()  # closes those files now, and not in another test
 
 
