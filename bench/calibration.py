@@ -9,7 +9,7 @@ import multiprocessing
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache, partial
 from importlib.resources import files
 from pathlib import Path
 from typing import Any
@@ -18,12 +18,13 @@ import numpy as np
 import numpy.typing as npt
 import pandas as pd
 from kept_results import Rows, identify, kept_folder
+from method_versions import MATCHERS as VERSIONED
 from public_cases import describe_sources, fetch_scenes, list_public
 from scipy import optimize, stats
 from threads import set_threads
 from tqdm import tqdm
 
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import hash_file, read_record, write_json
 from gdiv.flow.calibration import (
     ANY,
     CALIBRATIONS,
@@ -41,23 +42,14 @@ from gdiv.flow.registry import get_matcher
 from gdiv.validation.benchmark.cases import Case, Split
 from gdiv.validation.benchmark.scores import CLASSES, pixel_classes, sparsification_area
 from gdiv.validation.benchmark.suite import load_case
+from gdiv.validation.real_data.sets import TEXTURES
 
 __all__ = ["Sample", "collect", "fit", "list_all", "main", "score"]
 
 ROOT = Path(__file__).parent.parent
 SHIPPED = Path(str(files("gdiv.flow.matchers").joinpath(CALIBRATIONS)))
 TARGET = ROOT / "results" / "published" / "bench-errors.json"
-MATCHERS = (
-    "horn-schunck",
-    "raft",
-    "dis",
-    "correlation",
-    "farneback",
-    "ilk",
-    "tv-l1",
-    "raft-alone",
-    "learned-solver",
-)
+MATCHERS = tuple(VERSIONED)
 #: Added to the seeds of the dev split for further cases.
 FURTHER_SEEDS = (500, 900)
 #: Pixels drawn from each case, and fraction of them on ice.
@@ -140,11 +132,27 @@ def collect(case: Case, scenes: Path, matchers: Sequence[str] = MATCHERS) -> lis
         If the scene of the case is absent: without it, the calibration would rest on other cases.
     """
     set_threads(1)
-    return [_measure(case, name, scenes, _store(name)) for name in matchers]
+    return [_measure(case, name, scenes, _store(name, scenes)) for name in matchers]
 
 
-def _store(matcher: str) -> Path:
-    return kept_folder("errors", f"{matcher} benchmark", matcher, _measure, describe_sources())
+@cache
+def _hash_scenes(scenes: Path) -> list[str]:
+    return [
+        hash_file(path)
+        for name in TEXTURES
+        for path in sorted((scenes / Path(name).name).rglob("*.tif"))
+    ]
+
+
+def _store(matcher: str, scenes: Path) -> Path:
+    return kept_folder(
+        "errors",
+        f"{matcher} benchmark",
+        matcher,
+        _measure,
+        describe_sources(),
+        _hash_scenes(scenes),
+    )
 
 
 def _twins() -> Path:
@@ -344,7 +352,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--scenes", type=Path, help="by default they are downloaded")
+    parser.add_argument("--scenes", type=Path, help="a copy of the downloaded scenes")
     parser.add_argument("--matchers", nargs="+", choices=MATCHERS, default=MATCHERS)
     parser.add_argument("--fit", action="store_true", help="else score the shipped calibration")
     arguments = parser.parse_args()
@@ -354,7 +362,7 @@ def main() -> None:
     rows = Rows(TARGET)
     for name in matchers:
         compute = partial(_score_matcher, name, scenes, read_record(SHIPPED)["matchers"][name])
-        key = identify(f"{name} benchmark", compute, describe_sources())
+        key = identify(f"{name} benchmark", compute, describe_sources(), _hash_scenes(scenes))
         rows.keep(("matchers", name), key, compute)
     write_json(TARGET, read_record(TARGET) | {"cases": len(list_public("test"))})
     print(f"wrote {TARGET.relative_to(ROOT)}; run python results/render.py to update the page")

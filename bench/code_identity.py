@@ -16,7 +16,7 @@ from pydantic import BaseModel
 
 from gdiv.base.files import hash_parts
 
-__all__ = ["digest", "hash_code", "hash_settings", "hash_values"]
+__all__ = ["digest", "hash_code", "hash_content", "hash_settings", "hash_values"]
 
 BENCH = Path(__file__).resolve().parent
 #: Modules that keep results, and compute none.
@@ -63,7 +63,12 @@ def hash_code(path: Path) -> str:
         return digest(*_words([_parse("".join(cell["source"])) for cell in cells]))
     if path.suffix == ".py":
         return digest(*_words(_parse(content)))
-    return digest(content.replace(b"\r\n", b"\n"))
+    return hash_content(path)
+
+
+def hash_content(path: Path) -> str:
+    """Hash a file, whichever ends its lines have."""
+    return digest(path.read_bytes().replace(b"\r\n", b"\n"))
 
 
 def hash_settings(path: Path) -> list[str]:
@@ -124,7 +129,7 @@ def _split(value: Any) -> list[Any] | None:
     if isinstance(value, partial):
         return [value.func, value.args, value.keywords]
     if isinstance(value, BaseModel):
-        return [value.model_dump(mode="json", exclude={"label"}, exclude_defaults=True)]
+        return [value.model_dump(mode="json", exclude={"label"})]
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return [dataclasses.asdict(value)]
     return None

@@ -6,11 +6,11 @@ from importlib import import_module
 from pathlib import Path
 
 import benches  # noqa: F401
-from code_identity import BOOKKEEPING, digest, hash_code, hash_values
+from code_identity import BOOKKEEPING, digest, hash_code, hash_content, hash_values
 from method_versions import identify_methods
 from recipes import PUBLISHED, RECIPES, Recipe
 
-from gdiv.base.imported_files import follow_imports
+from gdiv.base.imported_files import IMPORT, follow_imports
 from gdiv.catalog import built_in_catalog
 from gdiv.validation.real_data.sets import identify_set
 
@@ -28,18 +28,22 @@ def identify_inputs(root: Path, recipe: Recipe) -> dict[str, str]:
     for name in recipe.reads.split():
         inputs[name] = hash_values(identify_inputs(root, RECIPES[name]))
     inputs |= _hash_files(root, recipe.code, hash_code)
-    return inputs | _hash_files(root, recipe.text, _hash_content)
+    return inputs | _hash_files(root, recipe.text, hash_content)
 
 
 def identify_outputs(root: Path, recipe: Recipe) -> dict[str, str]:
     """Hash the published files."""
-    return _hash_files(root / PUBLISHED, recipe.outputs, _hash_content)
+    return _hash_files(root / PUBLISHED, recipe.outputs, hash_content)
 
 
 def list_scripts(root: Path, recipe: Recipe) -> list[Path]:
-    """List the scripts of the commands, and those beside them that they import."""
+    """List the scripts of the commands, and those beside them or in bench/ that they import."""
     called = [root / word for word in " ".join(recipe.commands).split() if word.endswith(".py")]
     scripts = {each for script in called for each in follow_imports(script, script.parent)}
+    imports = (found for each in scripts for found in IMPORT.findall(each.read_text("utf-8")))
+    named = {root / "bench" / f"{module or whole}.py" for module, _, whole in imports}
+    for script in filter(Path.exists, named):
+        scripts.update(follow_imports(script, script.parent))
     return sorted(script for script in scripts if script.stem not in BOOKKEEPING)
 
 
@@ -59,10 +63,6 @@ def _hash_entry(name: str) -> str:
     entries = getattr(built_in_catalog(), section)
     chosen = [entries[key]] if key else entries.values()
     return hash_values([entry.model_dump(mode="json", exclude={"label"}) for entry in chosen])
-
-
-def _hash_content(path: Path) -> str:
-    return digest(path.read_bytes().replace(b"\r\n", b"\n"))
 
 
 def _hash_files(folder: Path, patterns: str, hash_file: Callable[[Path], str]) -> dict[str, str]:
