@@ -59,5 +59,7 @@ def unit_features(features: torch.Tensor) -> torch.Tensor:
 
 def local_unit_features(features: torch.Tensor) -> torch.Tensor:
     """The same with the mean of the nearby cells, so that the size of the image has no effect."""
-    mean = F.avg_pool2d(features.float(), NEARBY, 1, NEARBY // 2, count_include_pad=False)
+    # With channels last, CUDA's gradient ignores the padding up to PyTorch 2.13 (its issue 188344).
+    ordered = features.float().contiguous()
+    mean = F.avg_pool2d(ordered, NEARBY, 1, NEARBY // 2, count_include_pad=False)
     return F.normalize(features.float() - mean, dim=1)
