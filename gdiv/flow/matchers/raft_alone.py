@@ -40,18 +40,19 @@ class RaftAlone:
         with requires("train", "RAFT"):
             from gdiv.flow.raft.checkpoints import load_weights
             from gdiv.flow.raft.prediction import predict_flow
-            from gdiv.flow.training.device import on_fastest_device
+            from gdiv.flow.training.device import on_fastest_device, one_thread_on_mps
         if isinstance(network, str | Path):
             network, _ = load_weights(Path(network))
-        network = network and on_fastest_device(network)
-        if stationary is not None:
-            first, second = (
-                np.stack([image - stays, image])
-                for image, stays in zip((reference, secondary), stationary, strict=True)
-            )
-            found = predict_flow(network or shipped_network("composites"), first, second, tile)
-            return (*found[:2], *np.exp(found[2:]))
-        u, v, *_ = predict_flow(network or shipped_network(), reference, secondary, tile)
+        with one_thread_on_mps():
+            network = network and on_fastest_device(network)
+            if stationary is not None:
+                first, second = (
+                    np.stack([image - stays, image])
+                    for image, stays in zip((reference, secondary), stationary, strict=True)
+                )
+                found = predict_flow(network or shipped_network("composites"), first, second, tile)
+                return (*found[:2], *np.exp(found[2:]))
+            u, v, *_ = predict_flow(network or shipped_network(), reference, secondary, tile)
         return u, v
 
 

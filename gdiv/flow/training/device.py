@@ -2,8 +2,11 @@
 
 import os
 import warnings
+from contextlib import AbstractContextManager, nullcontext
 from copy import deepcopy
 from functools import cache
+from threading import RLock
+from typing import TypeVar
 
 import torch
 
@@ -14,6 +17,8 @@ from gdiv.flow.raft.network import Raft
 DEVICE_VARIABLE = "GDIV_DEVICE"
 #: Side of the images of the trial step, pixels.
 TRIAL_SIDE = 64
+Module = TypeVar("Module", bound=torch.nn.Module)
+_MPS = RLock()
 
 
 class DeviceError(FixableError, RuntimeError):
@@ -21,11 +26,12 @@ class DeviceError(FixableError, RuntimeError):
 
 
 def choose_device() -> str:
-    """Choose the device for training: CUDA, else Apple's MPS, else the CPU.
+    """Choose the device for training: CUDA, else the CPU.
 
     A GPU is chosen only if a trial step runs on it, and is otherwise skipped with a warning. Many
-    releases of PyTorch lack the gradient of ``grid_sample`` on MPS, or kernels for older NVIDIA
-    cards. The environment variable ``GDIV_DEVICE`` overrides the choice.
+    releases of PyTorch lack kernels for older NVIDIA cards. The environment variable
+    ``GDIV_DEVICE`` overrides the choice. Only it selects Apple's MPS, on which some releases
+    compute wrong gradients.
 
     Returns
     -------
@@ -43,7 +49,7 @@ def choose_device() -> str:
                 f"{', '.join([*gpus, 'cpu'])}; unset it, or choose one of these"
             )
         return requested
-    for device in gpus:
+    for device in set(gpus) - {"mps"}:
         try:
             _trial_step(device)
         except (RuntimeError, TypeError) as error:
@@ -53,7 +59,12 @@ def choose_device() -> str:
     return "cpu"
 
 
-def on_fastest_device(network: Raft) -> Raft:
+def one_thread_on_mps() -> AbstractContextManager[object]:
+    """Let one thread at a time use Apple's GPU; two end the process (PyTorch's issue 197805)."""
+    return _MPS if os.environ.get(DEVICE_VARIABLE) == "mps" else nullcontext()
+
+
+def on_fastest_device(network: Module) -> Module:
     """Copy a network from the CPU to the device of `choose_device`; any other one stays."""
     if not next(network.parameters()).is_cpu or (device := choose_device()) == "cpu":
         return network

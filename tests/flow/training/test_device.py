@@ -32,7 +32,7 @@ def imitate(monkeypatch, *gpus, broken=()):
 
 
 @pytest.mark.parametrize(
-    ("gpus", "chosen"), [((), "cpu"), (("mps",), "mps"), (("mps", "cuda"), "cuda")]
+    ("gpus", "chosen"), [((), "cpu"), (("mps",), "cpu"), (("mps", "cuda"), "cuda")]
 )
 def test_cuda_is_preferred_to_mps_and_mps_to_the_cpu(monkeypatch, gpus, chosen):
     imitate(monkeypatch, *gpus)
@@ -40,8 +40,8 @@ def test_cuda_is_preferred_to_mps_and_mps_to_the_cpu(monkeypatch, gpus, chosen):
 
 
 def test_a_gpu_that_cannot_train_is_skipped_with_the_reason(monkeypatch):
-    imitate(monkeypatch, "mps", broken=["mps"])
-    with pytest.warns(UserWarning, match="mps cannot train RAFT: aten::grid_sampler"):
+    imitate(monkeypatch, "cuda", broken=["cuda"])
+    with pytest.warns(UserWarning, match="cuda cannot train RAFT: aten::grid_sampler"):
         assert choose_device() == "cpu"
 
 
