@@ -48,6 +48,7 @@ MATCHERS = {
     "tv-l1": Method("1", "flow/matchers/tv_l1.py flow/total_variation.py", "matching"),
 }
 METHODS = {
+    "joint": Method("1", "velocity/joint/* flow/raft/joint.py", "composites"),
     "composites": Method("1", "*/composites/* */composites.safetensors", "registration matching"),
     "registration": Method(
         "", "*/stack/inputs/* */stack/solver/registration.py */stack/solver/drift.py */layout.py"
@@ -67,7 +68,7 @@ METHODS = {
         " ".join(VERSIONS.values()),
         """imagery/fetching/* imagery/stac/* imagery/inventory/* validation/* study/annual.py
         study/job.py study/bases/* velocity/derived/* velocity/ex*""",
-        f"{' '.join(MATCHERS)} composites stack paper series twin stakes loading",
+        f"{' '.join(MATCHERS)} composites stack paper joint series twin stakes loading",
     ),
     "pairs": Method("1", "velocity/* imagery/registration.py imagery/shifts.py", "matching"),
     "images": Method("", "images/* base/conventions.py imagery/ground_agreement.py", ""),

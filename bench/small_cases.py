@@ -37,7 +37,7 @@ from gdiv.validation.benchmark.scores import score_blocks
 from gdiv.validation.benchmark.suite import middle_grid
 from gdiv.validation.benchmark.tongues import Tongue
 from gdiv.validation.stakes import score_stakes
-from gdiv.velocity import chain
+from gdiv.velocity import chain, joint
 from gdiv.velocity.mosaic import stack_pairs
 
 __all__ = ["CASES", "find_faults", "is_exact", "main", "measure"]
@@ -97,6 +97,16 @@ def _paper() -> Arrays:
     return _maps(chain.average_pairs(labels, steps).load()) | {"loss": history[-1]["validation"]}
 
 
+def _joint() -> Arrays:
+    frames = joint.prepare_frames(_cube()).compute()
+    labels = joint.label_frames(frames).compute()
+    with tempfile.TemporaryDirectory() as folder:
+        training = joint.JointTraining(frames, labels, Path(folder, "raft.safetensors"), STEPS)
+        for costs, label in training:
+            training.update(training.loss(training.predict(costs), label))
+    return _maps(joint.assess_motion(frames, labels)) | {"loss": training.history[-1]["validation"]}
+
+
 def _benchmark() -> Arrays:
     pairs = [gdiv.load_case(gdiv.list_cases("dev", kind)[0]) for kind in ("smooth", "drawn")]
     scores = score_blocks(pairs[1], pairs[1].flow / 2, abs(pairs[1].flow) / 3 + 0.1)
@@ -148,6 +158,7 @@ CASES: dict[str, Callable[[], Arrays]] = {
     "pairs dis tongues": lambda: _maps(gdiv.combine_pairs(_pairs()).load()),
     "series dis tongues": _series,
     "paper tongues": _paper,
+    "joint tongues": _joint,
     "benchmark": _benchmark,
     "twin": _twin,
     "stakes tongues": _stakes,

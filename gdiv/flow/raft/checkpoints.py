@@ -18,6 +18,7 @@ from gdiv.base.files import free_name, hash_parts, replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.flow.precision import torch_in_float32
 from gdiv.flow.raft.config import RaftConfig
+from gdiv.flow.raft.joint import JointConfig, JointRaft
 from gdiv.flow.raft.network import Raft
 
 #: The weights shipped with gdiv; those of the other presets are in the same folder.
@@ -85,7 +86,10 @@ def load_weights(path: str | Path | None = None) -> tuple[Raft, dict[str, Any]]:
                 key: tuple(value) if isinstance(value, list) else value
                 for key, value in json.loads(metadata["config"]).items()
             }
-            network = Raft(RaftConfig(**sizes))
+            is_joint = sizes.get("joint")
+            network: Any = (
+                JointRaft(JointConfig(**sizes)) if is_joint else Raft(RaftConfig(**sizes))
+            )
             network.load_state_dict({key: file.get_tensor(key) for key in file.keys()})
     except FormatError:
         raise

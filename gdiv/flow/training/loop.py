@@ -216,8 +216,8 @@ class Training:
                 f"a batch of {config.batch} cannot be split among {_process_count()} processes; "
                 "make it a multiple of their number"
             )
-        self._validation = as_samples(validation, 2 * network.config.channels)
         self._network = network.to(device)
+        self._score = self._scorer(validation)
         self._draw = draw
         self._config = config
         self._path = Path(checkpoint)
@@ -226,7 +226,7 @@ class Training:
         self._title = title if self._rank == 0 else ""
         optimiser = Muon if config.muon else torch.optim.AdamW
         self._optimiser = optimiser(network.parameters(), lr=config.rate, weight_decay=config.decay)
-        self._run = _run_identity(network, draw, config)
+        self._run = _run_identity(network, self._hash_samples(), config)
         self.step, self.history = resume(network, self._optimiser, self._run, self._path, device)
         self._losses, self._seconds = read_progress(self._path) if self.step else ([], 0.0)
         self._learner = DistributedDataParallel(network) if _process_count() > 1 else network
@@ -278,7 +278,7 @@ class Training:
             Flow after each refinement, in pixels.
         """
         with torch.autocast(torch.device(self._device).type, torch.bfloat16, enabled=self._bf16):
-            flows: list[torch.Tensor] = self._learner(*pair.chunk(2, dim=1))
+            flows: list[torch.Tensor] = self._learner(*self._arguments(pair))
         return flows
 
     def update(self, loss: torch.Tensor) -> None:
@@ -296,11 +296,23 @@ class Training:
         self._losses.append(_sum_over_processes(loss.detach() / _process_count()).item())
         self.step += 1
 
+    def _arguments(self, pair: Any) -> Sequence[Any]:
+        return tuple(pair.chunk(2, dim=1))
+
+    def _scorer(self, validation: Any) -> Callable[[], float]:
+        samples = as_samples(validation, 2 * self._network.config.channels)
+        return lambda: score_network(self._network, samples, self._device)
+
+    def _hash_samples(self) -> str:
+        first, count = self._config.seed * SEED_STRIDE, self._config.batch
+        batch = self._draw(range(first, first + count))
+        return hash_batch(batch, count, 2 * self._network.config.channels)
+
     def _validate(self) -> None:
         row = {
             "step": self.step,
             "loss": float(np.mean(self._losses)),
-            "validation": score_network(self._network, self._validation, self._device),
+            "validation": self._score(),
             "seconds": self._seconds,
         }
         self._losses.clear()
@@ -341,14 +353,12 @@ def _process_count() -> int:
     return dist.get_world_size() if dist.is_initialized() else 1
 
 
-def _run_identity(network: Network, draw: Draw, config: TrainConfig) -> str:
-    first = config.seed * SEED_STRIDE
-    batch = draw(range(first, first + config.batch))
+def _run_identity(network: Network, samples: str, config: TrainConfig) -> str:
     parts = {
         "train": _settings(config, "muon"),
         "network": _settings(network.config, "half_steps", "cosines"),
         "from": fingerprint(network),
-        "data": hash_batch(batch, config.batch, 2 * network.config.channels),
+        "data": samples,
     }
     return json.dumps(parts)
 

@@ -1,7 +1,9 @@
 """The composites of a cube as a lazy dataset, with one task for each block of pixels."""
 
 import math
+from collections.abc import Callable
 from functools import partial
+from typing import Any
 
 import dask.array as da
 import numpy as np
@@ -58,8 +60,10 @@ def seasonal_composites(cube: xr.Dataset | xr.DataArray, masks: Masks | None = N
     return with_crs_of(restore_order(compose(cube, describe_problem(cube)), cube), cube)
 
 
-def compose(cube: xr.Dataset, problem: Problem) -> xr.Dataset:
-    """Make the composites of a cube from `standardise_cube`."""
+def map_scene_blocks(
+    work: Callable[[Image, Mask, Mask], Image], cube: xr.Dataset, sizes: tuple[int, int]
+) -> Any:
+    """Turn the bands, ice and stable ground of each block into layers (*sizes, H, W), lazily."""
     scenes, bands, *shape = cube.reflectance.shape
     pixels = BUDGET / (FLOAT_BYTES * scenes * (bands + COPIES))
     side = np.clip(math.sqrt(pixels) - 2 * HALO, *SIDES)
@@ -72,12 +76,15 @@ def compose(cube: xr.Dataset, problem: Problem) -> xr.Dataset:
     depth = dict(enumerate([0, 0, *halos]))
     chunked = [da.asarray(each).rechunk((-1, -1, *blocks)) for each in inputs]
     wide = [da.overlap.overlap(each, depth, "none") for each in chunked]
-    dates = pd.Series(cube.time.values).groupby(problem.seasons).mean()
-    chunks = (len(LAYERS), len(dates), *wide[0].chunks[2:])
-    work = partial(_compose_block, problem)
+    chunks = (*sizes, *wide[0].chunks[2:])
     layers = da.map_blocks(work, *wide, chunks=chunks, meta=np.empty((0,) * 4, np.float32))
-    layers = da.overlap.trim_internal(layers, depth, "none")
+    return da.overlap.trim_internal(layers, depth, "none")
 
+
+def compose(cube: xr.Dataset, problem: Problem) -> xr.Dataset:
+    """Make the composites of a cube from `standardise_cube`."""
+    dates = pd.Series(cube.time.values).groupby(problem.seasons).mean()
+    layers = map_scene_blocks(partial(_compose_block, problem), cube, (len(LAYERS), len(dates)))
     summers = cube.drop_dims(["scene", "band"])
     for name, layer in zip(Composite._fields, layers, strict=True):
         units, meaning = LAYERS[name]

@@ -1,0 +1,206 @@
+"""The RAFT of the joint recipe, which reads costs that are summed over all pairs.
+
+As in the original, the flow starts at zero, a GRU looks up the costs around it and refines it, and
+a convex combination of cells gives the pixels. It differs in four ways:
+
+- The costs compare pixels, not learned features (`gdiv.velocity.joint.costs`). They have steps of
+  one pixel, not of one cell, and end at a reach.
+- The pyramid of the lookup is a set of ever wider Gaussian windows.
+- Each window proposes a step to its centre of mass, as do the slope of the costs and the
+  neighbouring cells. The GRU learns how far to follow each step, and adds one of its own.
+- The context is the outline, not the image.
+
+Shapes: B batch, H x W pixels, h x w cells. Flows are (right, down), in pixels per interval.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import NamedTuple, Self
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor, nn
+
+from gdiv.flow.raft.config import RaftConfig
+from gdiv.flow.raft.update import Update, Upsampling
+
+#: Step of the costs of slow motion, pixels.
+FINE_STEP = 0.5
+#: Sigmas of a cell's own window, of one for faint texture, and of its neighbourhood; cells.
+OWN, WIDE, AROUND = 0.7, 1.6, 2.5
+#: Sigma of a broad peak, pixels. Pairs of weeks make one, which is certain to exist but imprecise.
+BROAD = 2.0
+#: Sigma of the sharp peak of annual pairs, pixels.
+PEAK = 0.7
+#: Logarithm of the odds per standard deviation of the costs, and the most deviations that count.
+SHARPNESS, CERTAIN = 2.0, 6.0
+#: Sigmas of the lookup, pixels. The last spans any reach.
+LEVELS = (1.0, 3.0, 50.0)
+#: Steps that are proposed: each level of two pyramids, two slopes, two means, and the flow itself.
+PROPOSALS = 2 * len(LEVELS) + 5
+#: Motion that the GRU sees as one, pixels.
+UNIT = 4.0
+#: Keeps divisions and logarithms finite where there are no data.
+TINY = 1e-6
+
+
+@dataclass(frozen=True)
+class JointConfig(RaftConfig):
+    """Sizes of the network."""
+
+    joint: bool = True  # tells a file of these weights from others
+    stride: int = 8
+    hidden: int = 24
+    fine: int = 0
+    cost_layers: tuple[int, int] = (32, 24)
+    flow_layers: tuple[int, ...] = (4,)
+    radius: int = 2
+    iterations: int = 5
+
+    @property
+    def costs(self) -> int:
+        """Values looked up per cell: three squares, the steps, and the masses of the windows."""
+        return 3 * (2 * self.radius + 1) ** 2 + 3 * PROPOSALS + 2 * len(LEVELS) + 2
+
+
+class Costs(NamedTuple):
+    """The input of the network. Planes have the axes (down, right), with zero in their middle."""
+
+    moving: Tensor  # (B, h, w, S, S); without most of the stationary layer
+    main: Tensor  # (B, h, w, s, s); slow motion of the whole contrast, in successive summers
+    long: Tensor  # the same in pairs that skip a summer
+    ice: Tensor  # (B, H, W)
+
+    def to(self, device: str | torch.device) -> Self:
+        """Move to a device, in float32."""
+        return self._make(each.to(device, torch.float32) for each in self)
+
+
+class JointRaft(nn.Module):
+    """Network that predicts one flow from the costs of many pairs."""
+
+    def __init__(self, config: JointConfig | None = None):
+        super().__init__()
+        self.config = config = config or JointConfig()
+        self.context = nn.Sequential(
+            nn.Conv2d(1, config.hidden, 2 * config.stride, config.stride, config.stride // 2),
+            nn.ReLU(),
+            nn.Conv2d(config.hidden, 2 * config.hidden, 3, padding=1),
+        )
+        self.update = Update(config)
+        self.trust = nn.Conv2d(config.hidden, PROPOSALS, 3, padding=1)
+        for parameter in self.trust.parameters():  # the untrained network finds no motion
+            nn.init.zeros_(parameter)
+        self.upsampling = Upsampling(config)
+
+    def forward(self, costs: Costs) -> list[Tensor]:
+        """Predict flows ``(B, 2, H, W)``: one per refinement in training, else only the last."""
+        config = self.config
+        # Autocast would round the products of matrices, and so the flow, to 8 bits.
+        exact = torch.autocast(costs.ice.device.type, enabled=False)
+        with exact:
+            lookup = Lookup(costs, config)
+        state, context = self.context(1 - costs.ice[:, None]).chunk(2, dim=1)
+        state, gates = state.tanh(), self.update.prepare(context.relu())
+        flow = torch.zeros_like(state[:, :2], dtype=torch.float32)
+        flows = []
+        for refinement in range(config.iterations):
+            if self.training and refinement:
+                flows.append(F.interpolate(flow, scale_factor=config.stride, mode="bilinear"))
+            with exact:
+                seen, steps = lookup.around(flow.detach())
+            scaled = flow.detach() / UNIT
+            state, moved = self.update(state, gates, seen, flow[:, :0], scaled)
+            trust = self.trust(state).float().tanh()[:, :, None]
+            flow = flow.detach() + (moved - scaled) + (trust * steps).sum(1)
+        return [*flows, self.upsampling(flow, state)]
+
+
+class Lookup:
+    """The costs as standard scores and probabilities, and their values around a flow."""
+
+    def __init__(self, costs: Costs, config: JointConfig) -> None:
+        self.ice = F.avg_pool2d(costs.ice[:, None], config.stride).movedim(1, -1)
+        self.offsets = _centred(2 * config.radius + 1, costs.ice)
+        places = _centred(costs.moving.shape[-1], costs.ice)
+        broad = F.normalize(_gaussian((places[:, None] - places) / BROAD), p=1)
+        sharp = costs.moving - broad @ costs.moving @ broad.T
+        self.scores, self.main, self.long = map(_standardise, (sharp, costs.main, costs.long))
+        # The square lets the motion that most neighbours share outweigh scattered peaks.
+        votes = _blur(_softmax(_standardise(costs.moving)), AROUND).square()
+        self.probabilities = (
+            _softmax(self.scores),
+            votes / votes.sum((3, 4), keepdim=True),
+        )
+
+    def around(self, flow: Tensor) -> tuple[Tensor, Tensor]:
+        """Return the inputs of the GRU ``(B, C, h, w)``, and steps ``(B, PROPOSALS, 2, h, w)``."""
+        flow = flow.movedim(1, -1)
+        moments = [_moments(each, flow, LEVELS) for each in self.probabilities]
+        centres = [moment / (mass[..., None] + TINY) for mass, moment in moments]
+        means = [self._mean(flow, sigma) - flow for sigma in (OWN, AROUND)]
+        height, slope = _moments(self.scores, flow, [PEAK])
+        own = torch.cat([slope[..., 0, :], height / CERTAIN], 3)
+        # Each neighbour adds the slope at its own flow, so shear does not blur this window.
+        local = torch.stack([own, self._mean(own, WIDE)], 3)
+        steps = torch.cat([*centres, local[..., :2] / 2, torch.stack([*means, flow], 3)], 3)
+        lengths = steps.norm(dim=-1)
+        seen = [
+            self._square(self.scores, flow),
+            self._square(self.main, flow / FINE_STEP),
+            self._square(self.long, flow / FINE_STEP),
+            (steps / (1 + lengths[..., None])).flatten(3),
+            lengths.log1p(),
+            local[..., 2],
+            *(mass.sqrt() for mass, _ in moments),
+        ]
+        return torch.cat(seen, 3).movedim(3, 1), steps.permute(0, 3, 4, 1, 2)
+
+    def _square(self, planes: Tensor, centre: Tensor) -> Tensor:
+        """Interpolate a square of each plane; the result has about unit size."""
+        places = centre[..., None, None] + self.offsets[:, None]
+        weights = (1 - (places - _centred(planes.shape[-1], planes)).abs()).clamp(min=0)
+        right, down = weights.unbind(3)
+        return (down @ planes @ right.mT).flatten(3) / SHARPNESS
+
+    def _mean(self, values: Tensor, sigma: float) -> Tensor:
+        return _blur(self.ice * values, sigma) / (_blur(self.ice, sigma) + TINY)
+
+
+def _moments(planes: Tensor, flow: Tensor, sigmas: Sequence[float]) -> tuple[Tensor, Tensor]:
+    """Sum the planes in Gaussian windows around a flow, and find their first moments."""
+    distance = _centred(planes.shape[-1], planes) - flow[..., None, None]
+    weights = _gaussian(distance / planes.new_tensor(sigmas)[:, None])
+    right, down = weights.unbind(3)
+    lever_right, lever_down = (weights * distance).unbind(3)
+    rows, levered = (torch.cat([down, lever_down], 3) @ planes).chunk(2, 3)
+    mass = (rows * right).sum(-1)
+    moments = torch.stack([(rows * lever_right).sum(-1), (levered * right).sum(-1)], -1)
+    return mass, moments
+
+
+def _softmax(scores: Tensor) -> Tensor:
+    logits = SHARPNESS * scores.clamp(-CERTAIN, CERTAIN)
+    return logits.flatten(3).softmax(3).view_as(scores)
+
+
+def _standardise(planes: Tensor) -> Tensor:
+    shared = _blur(planes, OWN)
+    return F.layer_norm(shared, shared.shape[-2:])
+
+
+def _blur(values: Tensor, sigma: float) -> Tensor:
+    """Add up the cells around each in ``(B, h, w, ...)``."""
+    places = (_centred(count, values) for count in values.shape[1:3])
+    down, right = (_gaussian((each[:, None] - each) / sigma) for each in places)
+    along_columns = (down @ values.flatten(2)).view(*values.shape[:3], -1)
+    return (right @ along_columns).view(values.shape)
+
+
+def _gaussian(sigmas: Tensor) -> Tensor:
+    """A Gaussian that ends at three sigma; its tiny values would be slow on a CPU."""
+    return torch.exp(-sigmas.square().clamp(max=9) / 2) * (sigmas.abs() < 3)
+
+
+def _centred(count: int, like: Tensor) -> Tensor:
+    return torch.arange(count, dtype=like.dtype, device=like.device) - count // 2

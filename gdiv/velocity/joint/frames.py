@@ -1,0 +1,92 @@
+"""The images that the joint recipe matches, and their pairs.
+
+Time is counted in *intervals*: a year on most glaciers, and days on fast ones. A *frame* is the
+sum of the registered scenes within a tenth of an interval. Motion is in pixels per interval, to the
+right and down.
+"""
+
+from itertools import combinations
+from typing import NamedTuple, Self
+
+import numpy as np
+
+from gdiv.images.arrays import Image, Mask, Series
+from gdiv.velocity.stack.composites.averaging import stationary_part
+from gdiv.velocity.stack.inputs.scenes import Integers
+
+#: Time within which scenes form one frame, intervals. Ice at ten pixels blurs by one.
+MERGED = 0.1
+#: A sum is divided by this power of its count: noise fades in it, but lasting texture does not.
+MERGING = 0.75
+#: Longest pair within a summer, of successive summers, and of all; intervals.
+SHORT, MAIN, LONG = 0.5, 1.5, 2.5
+#: Share of the stationary layer that is removed for a search. The rest keeps still ice still.
+REMOVED = 0.7
+#: Motion that differs from the wandering of shadows within a summer, pixels.
+DISTINCT = 2.5
+
+
+class Pair(NamedTuple):
+    """Two frames by their numbers, and the intervals from the one to the other."""
+
+    reference: int
+    secondary: int
+    time: float
+
+
+class Frames(NamedTuple):
+    """Frames in order of time; zero is no data."""
+
+    contrast: Image  # (frames, H, W)
+    stationary: Image  # its part that distant frames show in the same place
+    time: Series  # intervals
+    geometry: Integers  # numbers the orbits or elevation models that no pair may join
+    ice: Mask  # (H, W)
+
+    def weakened(self, share: float | Image = REMOVED) -> Image:
+        """Subtract a share of the stationary layer."""
+        return self.contrast - np.float32(share) * self.stationary
+
+    def pairs(self, shortest: float = 0, longest: float = LONG) -> list[Pair]:
+        """List the pairs within a range of intervals."""
+        return list_pairs(self.time, self.geometry, shortest, longest)
+
+    def select(self, chosen: Mask) -> Self:
+        """Keep some frames."""
+        names = "contrast", "stationary", "time", "geometry"
+        return self._replace(**{name: getattr(self, name)[chosen] for name in names})
+
+
+def list_pairs(time: Series, geometry: Integers, shortest: float, longest: float) -> list[Pair]:
+    """Pair frames of one geometry, since another one displaces thinned ice.
+
+    Half of the pairs look back in time, so that a vector belongs to the middle of its path.
+    """
+    ends = [
+        (i, j) if (i + j // 2) % 2 == 0 else (j, i)
+        for i, j in combinations(range(len(time)), 2)
+        if shortest < abs(time[j] - time[i]) <= longest and geometry[i] == geometry[j]
+    ]
+    return [Pair(i, j, float(time[j] - time[i])) for i, j in ends]
+
+
+def merging_weights(time: Series, geometry: Integers) -> Image:
+    """Make the matrix (frames, scenes) that merges scenes."""
+    starts: dict[int, int] = {}
+    firsts = []
+    for scene, label in enumerate(geometry.tolist()):
+        if label not in starts or time[scene] - time[starts[label]] >= MERGED:
+            starts[label] = scene
+        firsts.append(starts[label])
+    members = np.unique(firsts)[:, None] == firsts
+    return np.asarray(members / members.sum(1, keepdims=True) ** MERGING, np.float32)
+
+
+def find_stationary(contrast: Image, time: Series) -> Image:
+    """Predict each frame by the mean of those in which the ice has moved on."""
+    stationary = np.zeros_like(contrast)
+    for image, moment, out in zip(contrast, time, stationary, strict=True):
+        if (distant := abs(time - moment) > SHORT).any() and image.any():
+            others = np.tensordot(np.float32(distant / distant.sum()), contrast, 1)
+            out[:] = stationary_part(image, others, image != 0)
+    return stationary

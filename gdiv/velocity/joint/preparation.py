@@ -1,0 +1,150 @@
+"""Turn a cube into a dataset of frames: register its scenes, choose the reach, and merge them."""
+
+from functools import partial
+from typing import Any
+
+import dask.array as da
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.imagery.local.own_data import REVERSED, StackError, standardise_cube
+from gdiv.imagery.local.own_masks import Masks
+from gdiv.images.arrays import Image, Mask
+from gdiv.velocity.joint.frames import (
+    MAIN,
+    SHORT,
+    find_stationary,
+    list_pairs,
+    merging_weights,
+)
+from gdiv.velocity.joint.reach import find_reach, sample_places, score_dates, usual_interval
+from gdiv.velocity.stack.composites.averaging import register_scenes
+from gdiv.velocity.stack.composites.summers import map_scene_blocks
+from gdiv.velocity.stack.inputs.cells import CELL
+from gdiv.velocity.stack.inputs.scenes import Integers
+from gdiv.velocity.stack.notes import name_lacks
+from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
+from gdiv.velocity.stack.product import describe_problem, describe_scenes
+from gdiv.velocity.stack.solver.drift import DRIFT
+
+#: Registered scenes up to this size stay in memory; larger ones are computed twice. Bytes.
+KEPT = 5e8
+#: Scenes per orbit and summer from which pairs stay within their orbit. Registration leaves some
+#: parallax on thinned ice, but with fewer scenes the further pairs matter more.
+CROWDED = 3
+#: Side of a chunk, and the pixels around it that the stationary layer depends on.
+CHUNK, HALO = 1024, 48
+#: Score of the dates that about one shuffle in a hundred reaches.
+DATED = 2.5
+MISDATED = (
+    "scenes of nearby dates are no more alike than others, so all ice is flagged; unless the "
+    "surface is still, check the dates of the scenes"
+)
+MIXED = (
+    "every pair joins two orbits or two terrain models, which displaces the ice, so all of it is "
+    "flagged; add scenes of one orbit and one processing baseline"
+)
+
+
+def prepare_frames(cube: xr.Dataset | xr.DataArray, masks: Masks | None = None) -> xr.Dataset:
+    """Register the scenes of a cube, and merge those of a few weeks into frames.
+
+    The registration and a sample of the motion are computed now; the frames are lazy.
+
+    Parameters
+    ----------
+    cube, masks : xarray.Dataset
+        As in `gdiv.velocity_from_stack`.
+
+    Returns
+    -------
+    xarray.Dataset
+        The ``contrast`` of the ice and its ``stationary`` part, ``(frame, y, x)`` with zero for no
+        data. The attribute ``interval`` is the time of the main pairs in years, and ``reach`` the
+        motion that is searched in it, in pixels.
+
+    Raises
+    ------
+    StackError
+        If fewer than two scenes show the ice.
+    """
+    cube = standardise_cube(cube, masks, MIN_SIDE)
+    problem, ice = describe_problem(cube), cube.glacier.values
+    work = partial(_register_block, problem)
+    scenes = map_scene_blocks(work, cube, (1, len(problem.years)))[0]
+    scenes = scenes.persist() if scenes.nbytes <= KEPT else scenes
+    stable = cube.stable.values if "stable" in cube else np.zeros_like(ice)
+    seen = scenes != 0
+    shown, ground = da.compute((seen & ice).any((1, 2)), (seen.any(0) & stable).sum())
+    if shown.sum() < 2:
+        raise StackError("fewer than two scenes show the ice; add scenes, or check the outline")
+
+    has_ground = bool(ground >= DRIFT.min_ground * CELL**2)
+    cube, scenes = cube.isel(scene=shown), (scenes * ice)[np.flatnonzero(shown)]
+    problem = describe_problem(cube)
+    usual = usual_interval(problem.years, problem.seasons)
+    geometry, is_sound = _choose_geometry(problem, usual)
+    sample = sample_places(scenes, ice)
+    interval, reach = find_reach(sample, problem.years, geometry, usual)
+    # On ice that needs pairs of days, no two scenes are alike.
+    is_misdated = interval > SHORT and score_dates(sample, problem.years / usual) < DATED
+    faults = [MIXED] * (not is_sound) + [MISDATED] * is_misdated
+    frames = _merge(cube, scenes, problem, geometry, interval)
+    frames.attrs = describe_scenes(cube, "the joint recipe") | {
+        **{name: cube.attrs[name] or "" for name in ("crs", REVERSED) if name in cube.attrs},
+        "spacing": problem.spacing,
+        "interval": interval,
+        "reach": reach,
+        "has_ground": int(has_ground),
+        "is_sound": int(not faults),
+        "notes": "\n".join(faults + name_lacks(problem, has_ground)),
+    }
+    return frames
+
+
+def _register_block(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> Image:
+    if not (np.isfinite(bands) & ice).any():
+        return np.zeros((1, len(bands), *ice.shape[2:]), np.float32)
+    return register_scenes(problem, bands, ice[0, 0], stable[0, 0]).images[None]
+
+
+def _choose_geometry(problem: Problem, interval: float) -> tuple[Integers, bool]:
+    """Label the scenes that may be paired; False if every pair joins two orbits or terrains."""
+
+    def has_pairs(labels: Integers) -> bool:
+        return bool(list_pairs(problem.years / interval, labels, SHORT, MAIN))
+
+    passes = pd.crosstab(problem.orbits, problem.seasons).to_numpy()
+    is_sound = has_pairs(problem.views)
+    if is_sound and passes.mean() >= CROWDED:
+        return problem.views, True
+    return problem.terrains * has_pairs(problem.terrains), is_sound
+
+
+def _merge(
+    cube: xr.Dataset, scenes: Any, problem: Problem, geometry: Integers, interval: float
+) -> xr.Dataset:
+    time = problem.years / interval
+    weights = merging_weights(time, geometry)
+    groups = [np.flatnonzero(row) for row in weights]
+    scenes = scenes.rechunk({0: -1})
+    chunks = (len(groups), *scenes.chunks[1:])
+    contrast = scenes.map_blocks(partial(np.tensordot, weights, axes=1), chunks=chunks, dtype="f4")
+    contrast = contrast.rechunk((-1, CHUNK, CHUNK))
+    depth = (0, *(HALO * (count > 1) for count in contrast.numblocks[1:]))
+    find = partial(find_stationary, time=weights @ time / weights.sum(1))
+    stationary = contrast.map_overlap(find, depth, "none", meta=contrast._meta)
+
+    dates, firsts = pd.DatetimeIndex(cube.time.values), [group[0] for group in groups]
+    axes = "frame", "y", "x"
+    frames = cube.drop_dims(["scene", "band"]).compute()
+    frames["contrast"] = axes, contrast, {"units": "1", "long_name": "registered local contrast"}
+    stays = {"units": "1", "long_name": "part of the contrast that stays in place"}
+    frames["stationary"] = axes, stationary.rechunk(contrast.chunks), stays
+    return frames.assign_coords(
+        time=("frame", [dates[group].mean().round("s") for group in groups]),
+        season=("frame", problem.seasons[firsts]),
+        geometry=("frame", geometry[firsts]),
+        scenes=("frame", [len(group) for group in groups]),
+    )

@@ -1,0 +1,116 @@
+"""Learn from a sample of the ice how far it moves, and whether the dates of its scenes fit."""
+
+from typing import Any, NamedTuple
+
+import numpy as np
+from dask.base import compute
+
+from gdiv.images.arrays import Image, Mask, Series
+from gdiv.velocity.joint.frames import (
+    DISTINCT,
+    MAIN,
+    MERGED,
+    SHORT,
+    Frames,
+    find_stationary,
+    merging_weights,
+)
+from gdiv.velocity.joint.labels import TINY, search
+from gdiv.velocity.joint.support import CONFIRMED, measure_support
+from gdiv.velocity.stack.inputs.cells import pool
+from gdiv.velocity.stack.inputs.scenes import Integers
+
+#: Range of the reach, pixels per interval. Time and memory grow with its square.
+LEAST, MOST = 12, 32
+#: Places of the sample, and their side in pixels.
+PLACES, SIDE = 8, 48
+#: Factor between the intervals that are tried; their ranges of motion overlap.
+SHORTER = 4
+#: Share of the sample in which an interval must confirm a motion.
+ENOUGH = 0.2
+#: Quantile of that motion, and the reach over it; the fastest ice has the least texture.
+FAST, SPARE = 0.9, 1.7
+#: Shuffles of the dates, and the pairs within summers that such a test needs.
+SHUFFLES, TESTABLE = 500, 8
+
+
+class Sample(NamedTuple):
+    """Places from all over the ice, one below the other, with their surroundings."""
+
+    images: Image  # (scenes, H, W)
+    ice: Mask  # of the places themselves
+
+
+def sample_places(scenes: Any, ice: Mask) -> Sample:
+    """Load a sample of registered scenes, which may be lazy."""
+    coverage = pool(ice, SIDE)
+    corners = SIDE * np.argwhere(coverage >= coverage.max() / 2)
+    corners = corners[np.unique(np.linspace(0, len(corners), 2 * PLACES + 1, dtype=int)[1::2])]
+    starts, ends = (corners - MOST).clip(0), corners + SIDE + MOST
+    windows = [scenes[:, *map(slice, *each)] for each in zip(starts, ends, strict=True)]
+    parts = np.zeros((len(corners), len(scenes), *[SIDE + 2 * MOST] * 2), np.float32)
+    for out, window, (y, x) in zip(parts, compute(*windows), starts - corners + MOST, strict=True):
+        out[:, y : y + window.shape[1], x : x + window.shape[2]] = window
+    images = np.concatenate(list(parts), 1)
+    inner = np.tile(np.pad(np.ones((SIDE, SIDE), bool), MOST), (len(corners), 1))
+    return Sample(images, inner & images.any(0))
+
+
+def usual_interval(years: Series, seasons: Integers) -> float:
+    """Find the whole years between successive summers; in one summer, its median pair."""
+    lags = years - years[:, None]
+    if len(gaps := np.diff(np.unique(seasons))):
+        whole = float(np.quantile(gaps, 0.5, method="lower"))
+        if ((lags > SHORT * whole) & (lags <= MAIN * whole)).any():
+            return whole
+    return float(np.quantile(lags[lags > 0], 0.5, method="higher"))
+
+
+def find_reach(
+    sample: Sample, years: Series, geometry: Integers, usual: float
+) -> tuple[float, int]:
+    """Choose the longest interval, in years, that shows the motion; and its reach, in pixels."""
+    lags = (years - years[:, None])[geometry == geometry[:, None]]
+    intervals = [usual] * int(sample.ice.any())
+    for interval in intervals:
+        motion = _confirmed_motion(sample, years / interval, geometry)
+        if interval != usual:
+            motion = motion[motion > DISTINCT]
+        if len(motion) >= ENOUGH * sample.ice.sum():
+            return interval, int(np.clip(SPARE * np.quantile(motion, FAST), LEAST, MOST))
+        if (shorter := lags[(lags > 0) & (lags <= SHORT * interval)]).size:
+            intervals.append(float(shorter[abs(shorter - interval / SHORTER).argmin()]))
+    return usual, LEAST
+
+
+def _confirmed_motion(sample: Sample, time: Series, geometry: Integers) -> Image:
+    """Search with the widest reach, and list the motion of the pixels that the frames confirm."""
+    weights = merging_weights(time, geometry)
+    contrast, time = np.tensordot(weights, sample.images, 1), weights @ time / weights.sum(1)
+    stationary = find_stationary(contrast, time)
+    frames = Frames(contrast, stationary, time, geometry[weights.argmax(1)], sample.ice)
+    flow = search(frames, MOST)
+    support, _ = measure_support(frames, flow)
+    return np.hypot(*flow)[sample.ice & (support > CONFIRMED)]
+
+
+def score_dates(sample: Sample, time: Series) -> float:
+    """Check that scenes resemble those of nearby dates: a standard score against shuffled dates.
+
+    Wrong dates can give a wrong motion that the frames confirm. NaN for too few scenes.
+    """
+    others = ~np.eye(len(time), dtype=bool)
+    lags = abs(time - time[:, None])
+    if (lags[others] <= SHORT).sum() < 2 * TESTABLE:
+        return np.nan
+    pixels = sample.images.reshape(len(time), -1)
+    products = pixels @ pixels.T
+    norms = np.sqrt(products.diagonal()) + TINY
+    likeness = others * products / np.outer(norms, norms)
+    # A clear scene resembles all others more than a cloudy one does.
+    usual = likeness.sum(0) / (len(time) - 1)
+    likeness = others * (likeness - np.outer(usual, usual) / (abs(usual.mean()) + TINY))
+    nearness = 1 / (1 + lags / MERGED)
+    orders = np.random.default_rng(0).random((SHUFFLES, len(time))).argsort(1)
+    chance = [(likeness * nearness[np.ix_(order, order)]).sum() for order in orders]
+    return float(((likeness * nearness).sum() - np.mean(chance)) / (np.std(chance) + TINY))

@@ -1,0 +1,137 @@
+"""The costs of some frames as the input of the network, and tiles of them for its training."""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+import torch
+import torch.nn.functional as F
+from torch.utils.data import default_collate
+
+from gdiv.flow.raft.joint import FINE_STEP, Costs
+from gdiv.images.arrays import Flow, Mask
+from gdiv.velocity.joint.costs import sum_costs
+from gdiv.velocity.joint.frames import LONG, MAIN, SHORT, Frames
+from gdiv.velocity.stack.inputs.cells import PATCH, number_cells, pool
+
+#: Motions of slow ice, for which the stationary layer cannot be removed, pixels.
+SLOW = FINE_STEP * np.arange(-7, 8)
+#: Side of a tile, cells; it holds the neighbourhood of its middle.
+TILE = 16
+#: Selections of frames beside all of them. From fewer pairs, the network learns to bear noise.
+SELECTIONS = 5
+#: Share of the tiles that have all pairs, as the map will.
+COMPLETE = 0.5
+#: Share of the tiles with a further motion, so that no place has a fixed one; its limit in pixels.
+SHIFTED, SHIFT = 0.15, 3
+
+
+class Volume:
+    """The costs of the cells with ice."""
+
+    def __init__(self, frames: Frames, reach: int, wanted: Mask | bool = True) -> None:
+        cells = pool(frames.ice & wanted, PATCH) > 0
+        inputs = (
+            (frames.weakened(), frames.pairs(0, MAIN), np.arange(-reach, reach + 1.0)),
+            (frames.contrast, frames.pairs(SHORT, MAIN), SLOW),
+            (frames.contrast, frames.pairs(MAIN, LONG), SLOW),
+        )
+        self.planes = []
+        for images, pairs, motions in inputs:
+            mean = sum_costs(images, pairs, cells, motions) / max(len(pairs), 1)
+            # Cells without ice have the number -1, and so get the appended plane of zeros.
+            self.planes.append(F.pad(torch.from_numpy(mean).half(), (0, 0, 0, 0, 0, 1)))
+        self.numbers = torch.from_numpy(number_cells(cells))
+        self.ice = torch.from_numpy(frames.ice.copy())
+
+    def whole(self) -> Costs:
+        """Arrange all cells as a batch of one."""
+        return Costs._make([*(each[self.numbers[None]] for each in self.planes), self.ice[None]])
+
+    def tile(self, row: int, column: int) -> Costs:
+        """Cut the tile around a cell."""
+        numbers = _cut(self.numbers, row, column, 1, -1)
+        ice = _cut(self.ice, row, column, PATCH, 0)
+        return Costs._make([*(each[numbers] for each in self.planes), ice])
+
+
+class Area(NamedTuple):
+    """A part of the map from which the network learns."""
+
+    volumes: list[Volume]  # of all frames, and then of selections
+    labels: torch.Tensor  # (2, H, W); NaN where nothing is learned
+
+
+class Tiles:
+    """Tiles of costs with their labels, turned, mirrored, reversed in time and shifted."""
+
+    def __init__(self, parts: Iterator[tuple[Frames, Flow]], reach: int, seed: int = 0) -> None:
+        self.seed = seed
+        self.areas: list[Area] = []
+        self.places: list[tuple[int, int, int]] = []
+        rng = np.random.default_rng(seed)
+        for number, (frames, labels) in enumerate(parts):
+            known = np.isfinite(labels[0])
+            selections = [frames, *(_select(frames, rng) for _ in range(SELECTIONS))]
+            volumes = [Volume(each, reach, known) for each in selections]
+            self.areas.append(Area(volumes, torch.from_numpy(labels)))
+            self.places += [(number, *cell) for cell in np.argwhere(pool(known, PATCH)).tolist()]
+
+    def spread(self, count: int) -> tuple[Costs, torch.Tensor]:
+        """Cut a batch of unchanged tiles from all over the ice."""
+        places = np.linspace(0, len(self.places) - 1, 2 * count + 1, dtype=int)[1::2]
+        return tuple(default_collate([self._tile(place, 0) for place in places]))
+
+    def draw(self, numbers: Sequence[int]) -> tuple[Costs, torch.Tensor]:
+        """Draw a batch at random; it depends only on the numbers and the seed."""
+        samples = []
+        for number in numbers:
+            rng = np.random.default_rng([self.seed, number])
+            selection = 0 if rng.random() < COMPLETE else 1 + rng.integers(SELECTIONS)
+            tile = self._tile(int(rng.integers(len(self.places))), int(selection))
+            samples.append(_vary(*tile, rng))
+        return tuple(default_collate(samples))
+
+    def _tile(self, place: int, selection: int) -> tuple[Costs, torch.Tensor]:
+        number, row, column = self.places[place]
+        volumes, labels = self.areas[number]
+        return volumes[selection].tile(row, column), _cut(labels, row, column, PATCH, torch.nan)
+
+
+def _select(frames: Frames, rng: np.random.Generator) -> Frames:
+    """Keep one main pair, and at random either its two summers or half of the other frames."""
+    pairs = frames.pairs(SHORT, MAIN)
+    ends = list(pairs[rng.integers(len(pairs))][:2])
+    if rng.random() < 0.5:
+        return frames.select((abs(frames.time[:, None] - frames.time[ends]) < SHORT).any(1))
+    chosen = rng.random(len(frames.time)) < 0.5
+    chosen[ends] = True
+    return frames.select(chosen)
+
+
+def _cut(layers: torch.Tensor, row: int, column: int, scale: int, void: float) -> torch.Tensor:
+    top, left = scale * (row - TILE // 2), scale * (column - TILE // 2)
+    height, width = layers.shape[-2:]
+    side = scale * TILE
+    return F.pad(layers, (-left, left + side - width, -top, top + side - height), value=void)
+
+
+def _vary(costs: Costs, flow: torch.Tensor, rng: np.random.Generator) -> tuple[Costs, torch.Tensor]:
+    *planes, ice = costs
+    for axis in (0, 1):
+        if rng.random() < 0.5:
+            planes = [each.flip(axis, axis + 2) for each in planes]
+            ice, flow = ice.flip(axis), flow.flip(axis + 1)
+            flow[1 - axis] *= -1
+    if rng.random() < 0.5:
+        planes = [each.permute(1, 0, 3, 2) for each in planes]
+        ice, flow = ice.T, flow.mT.flip(0)
+    if rng.random() < 0.5:  # time runs backwards
+        planes, flow = [each.flip(2, 3) for each in planes], -flow
+    if rng.random() < SHIFTED:
+        shift = rng.integers(-SHIFT, SHIFT + 1, 2)
+        for number, step in enumerate((1, FINE_STEP, FINE_STEP)):
+            right, down = (round(each / step) for each in shift)
+            planes[number] = F.pad(planes[number], (right, -right, down, -down))
+        flow = flow + flow.new_tensor(shift).view(2, 1, 1)
+    return Costs._make([*planes, ice]), flow
