@@ -60,6 +60,14 @@ RECIPES = {
         catalog="profiles.demo profiles.paper glaciers.mer-de-glace",
         is_experiment=True,
     ),
+    "joint": Recipe(
+        ["python bench/joint.py", "python bench/joint_time.py"],
+        "bench-joint.json",
+        "joint stack twin loading",
+        f"{RHONE} {sets.RHONE_TEST_GPS} more-ice/ischmeer",
+        catalog="glaciers.mer-de-glace",
+        is_experiment=True,
+    ),
     "comparison": Recipe(
         ["make .venv/autorift", "python bench/comparison.py"],
         "bench-comparison.json",
