@@ -9,7 +9,7 @@ from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.velocity.joint.chunks import to_flow
 from gdiv.velocity.joint.frames import DISTINCT, SHORT
 from gdiv.velocity.joint.support import CONFIRMED
-from gdiv.velocity.stack.inputs.cells import WINDOW, local_mean
+from gdiv.velocity.stack.inputs.cells import WINDOW, distance_from, local_mean
 from gdiv.velocity.stack.maps.surface import Motion
 
 
@@ -29,11 +29,13 @@ class Doubts:
 
 
 DOUBTS = Doubts()
+#: Distance from data up to which the smoothness fills a gap, pixels.
+BRIDGED = 2 * WINDOW
 
 
 def judge(motion: xr.Dataset, frames: xr.Dataset, other: xr.Dataset | None = None) -> Motion:
     """Give a motion in memory its errors and flags; an `other` estimate of it widens them."""
-    ice = (motion.pairs > 0).values
+    ice = find_mapped(motion)
     flow = np.nan_to_num(to_flow(motion, frames))
     speed, support = np.hypot(*flow), motion.support.fillna(0).values
     shared = DOUBTS.on_ground if frames.attrs["has_ground"] else DOUBTS.on_ice
@@ -42,7 +44,7 @@ def judge(motion: xr.Dataset, frames: xr.Dataset, other: xr.Dataset | None = Non
     variance = noise**2 + (DOUBTS.relative * speed) ** 2 + DOUBTS.smoothed**2 * variation
 
     still = speed < DOUBTS.moving * noise
-    doubted = still | (support < CONFIRMED)
+    doubted = still | (support < CONFIRMED) | ~(motion.pairs.values > 0)
     doubted |= abs(flow).max(0) > DOUBTS.edge * frames.attrs["reach"]
     if frames.attrs["interval"] < SHORT:
         doubted |= speed < DISTINCT
@@ -65,6 +67,11 @@ def judge(motion: xr.Dataset, frames: xr.Dataset, other: xr.Dataset | None = Non
         stationary=ice & still,
         missing=~ice,
     )
+
+
+def find_mapped(motion: xr.Dataset) -> Mask:
+    """Select the ice with pairs, and its small gaps, such as debris that is taken for cloud."""
+    return motion.pairs.notnull().values & (distance_from(motion.pairs.values > 0) <= BRIDGED)
 
 
 def _smooth(flow: Flow, ice: Mask) -> Image:

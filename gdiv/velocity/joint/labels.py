@@ -67,10 +67,10 @@ TINY = 1e-5
 
 def solve_labels(frames: Frames, reach: int) -> Flow:
     """Find the motion (2, H, W) of frames whose sides are divisible by eight."""
-    return refine(frames, search(frames, reach))
+    return refine(frames, search_start(frames, reach))
 
 
-def search(frames: Frames, reach: int) -> Flow:
+def search_start(frames: Frames, reach: int) -> Flow:
     """Choose the whole motion within `reach` that the costs of a cell and its neighbours favour."""
     cells = pool(frames.ice, PATCH) > 0
     motions = np.arange(-reach, reach + 1.0)
@@ -89,7 +89,7 @@ def search(frames: Frames, reach: int) -> Flow:
 
     down, right = np.divmod(belief.argmax(1), len(motions))
     start = np.zeros((2, *cells.shape), np.float32)
-    start[:, cells] = np.where(costs.any(1), [motions[right], motions[down]], 0)
+    start[:, cells] = np.where(around @ costs.any(1) > 0, [motions[right], motions[down]], 0)
     return enlarge(_median(start, cells, 3), PATCH)
 
 

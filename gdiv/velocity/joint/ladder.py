@@ -30,13 +30,15 @@ def climb_ladder(frames: xr.Dataset) -> dict[str, xr.Dataset]:
     dict
         Maps as from `label_frames`. "frames" has the mean of the paper's solver on up to six pairs
         of them. "one energy" refines that for all pairs at once, and "search" starts from the costs
-        instead. The joint labels also weaken the stationary layer.
+        instead. The joint labels also weaken the stationary layer. "peak" reads the costs of the
+        network without it.
     """
     plain, side = frames.assign(stationary=0 * frames.stationary), default_side(frames)
     return {
         "frames": solve_chunks(_average_pairs, plain, side, "pairs"),
         "one energy": solve_chunks(_refine_pairs, plain, side, "energy"),
         "search": label_frames(plain),
+        "peak": solve_chunks(peak_of_costs, frames, side, "peak"),
     }
 
 

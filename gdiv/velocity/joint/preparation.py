@@ -21,7 +21,7 @@ from gdiv.velocity.joint.frames import (
 from gdiv.velocity.joint.reach import find_reach, sample_places, score_dates, usual_interval
 from gdiv.velocity.stack.composites.averaging import register_scenes
 from gdiv.velocity.stack.composites.summers import map_scene_blocks
-from gdiv.velocity.stack.inputs.cells import CELL
+from gdiv.velocity.stack.inputs.cells import CELL, distance_from
 from gdiv.velocity.stack.inputs.scenes import Integers
 from gdiv.velocity.stack.notes import name_lacks
 from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
@@ -33,6 +33,8 @@ KEPT = 5e8
 #: Scenes per orbit and summer from which pairs stay within their orbit. Registration leaves some
 #: parallax on thinned ice, but with fewer scenes the further pairs matter more.
 CROWDED = 3
+#: Pixels inside the outline that are left out. The edge of the ice stays, and would hold it back.
+EDGE = 2
 #: Side of a chunk, and the pixels around it that the stationary layer depends on.
 CHUNK, HALO = 1024, 48
 #: Score of the dates that about one shuffle in a hundred reaches.
@@ -81,7 +83,8 @@ def prepare_frames(cube: xr.Dataset | xr.DataArray, masks: Masks | None = None) 
         raise StackError("fewer than two scenes show the ice; add scenes, or check the outline")
 
     has_ground = bool(ground >= DRIFT.min_ground * CELL**2)
-    cube, scenes = cube.isel(scene=shown), (scenes * ice)[np.flatnonzero(shown)]
+    inner = distance_from(~ice) > EDGE
+    cube, scenes = cube.isel(scene=shown), (scenes * inner)[np.flatnonzero(shown)]
     problem = describe_problem(cube)
     usual = usual_interval(problem.years, problem.seasons)
     geometry, is_sound = _choose_geometry(problem, usual)

@@ -15,7 +15,7 @@ from gdiv.velocity.joint.frames import (
     find_stationary,
     merging_weights,
 )
-from gdiv.velocity.joint.labels import TINY, search
+from gdiv.velocity.joint.labels import TINY, search_start
 from gdiv.velocity.joint.support import CONFIRMED, measure_support
 from gdiv.velocity.stack.inputs.cells import pool
 from gdiv.velocity.stack.inputs.scenes import Integers
@@ -89,7 +89,7 @@ def _confirmed_motion(sample: Sample, time: Series, geometry: Integers) -> Image
     contrast, time = np.tensordot(weights, sample.images, 1), weights @ time / weights.sum(1)
     stationary = find_stationary(contrast, time)
     frames = Frames(contrast, stationary, time, geometry[weights.argmax(1)], sample.ice)
-    flow = search(frames, MOST)
+    flow = search_start(frames, MOST)
     support, _ = measure_support(frames, flow)
     return np.hypot(*flow)[sample.ice & (support > CONFIRMED)]
 

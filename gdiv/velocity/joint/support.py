@@ -1,6 +1,7 @@
 """Check a motion against the frames. A pattern that stays fits its reverse just as well."""
 
 import numpy as np
+from scipy import ndimage
 
 from gdiv.images.arrays import Flow, Image
 from gdiv.velocity.joint.frames import MAIN, SHORT, Frames
@@ -34,6 +35,6 @@ def measure_support(frames: Frames, flow: Flow) -> Image:
     variance = blur(scatter**2, WINDOW / 2**0.5) / (4 * np.pi * WINDOW**2)
     support = blur(signal, WINDOW) / (np.sqrt(variance) + TINY)
 
-    seen = [pool(each != 0, CELL) > 0 for each in frames.contrast]
+    seen = [ndimage.binary_dilation(pool(each != 0, CELL) > 0) for each in frames.contrast]
     pairs = sum((seen[i] & seen[j] for i, j, _ in main), np.zeros_like(signal))
     return enlarge(np.stack([support, pairs]), CELL)
