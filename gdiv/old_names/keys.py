@@ -5,6 +5,7 @@ import sys
 import warnings
 from collections.abc import Callable
 from functools import cache, partial
+from math import nan
 from pathlib import Path
 from types import FrameType
 from typing import Any
@@ -180,7 +181,15 @@ def with_published_claims(content: Any) -> Any:
         rows = {
             key: row | {"label": f"{row['label']} (release 0.3.0)"} for key, row in retired.items()
         }
+        for row in rows.values():  # scores that 0.3.0 did not make
+            for place in row.keys() & content["stack"].keys() - {"label"}:
+                today = content["stack"][place].items()
+                blank = {k: [nan] * len(v) if isinstance(v, list) else nan for k, v in today}
+                row[place] = blank | row[place]
         return content | {key: row for key, row in rows.items() if key not in content}
+    if isinstance(content, dict) and {"rows", "recovered"} <= content.keys():
+        retired = json.loads((RETIRED / "retired-real-chain.json").read_text(encoding="utf-8"))
+        return content | {"rows": content["rows"] + retired}
     if not isinstance(content, dict) or "scenes.used" not in content:
         return content
     is_demo = content.get("scenes.synthetic", {}).get("value") == 1

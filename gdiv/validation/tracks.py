@@ -18,6 +18,8 @@ from gdiv.validation.stake_files import survey_year
 
 #: Steps from which their scatter can be measured.
 MIN_STEPS = 6
+#: Usual step of a logger at most, days. Longer steps are surveys, which are compared as they are.
+LOGGED_DAYS = 20
 #: Error of a survey, relative to the motion, above which it is too short to measure a speed.
 TOO_SHORT = 0.1
 #: Part of the positions of a period that is averaged at each of its ends.
@@ -49,7 +51,8 @@ def join_tracks(surveys: gpd.GeoDataFrame, bounds: pd.DatetimeIndex) -> gpd.GeoD
     omitted = f"; {is_short.sum()} still too short and not compared" if is_short.any() else ""
     warnings.warn(
         f"the positions of {names} are too close in time for their scatter, so they are joined to "
-        f"{len(joined)} surveys over the periods of the map{omitted}",
+        f"{len(joined)} surveys over the periods of the map{omitted}; to compare each step, "
+        "give it a name of its own",
         stacklevel=3,
     )
     joined.loc[is_short, [*MOTION, "speed"]] = np.nan
@@ -61,7 +64,7 @@ def _find_chains(surveys: gpd.GeoDataFrame) -> Iterator[gpd.GeoDataFrame]:
     """Runs of surveys of one stake in which each begins when the last has ended."""
     for _, own in surveys.dropna(subset=MOTION).sort_values("start").groupby("name"):
         for _, steps in own.groupby((own.start != own.end.shift()).cumsum()):
-            if len(steps) >= MIN_STEPS:
+            if len(steps) >= MIN_STEPS and _years(steps).median() * DAYS_PER_YEAR <= LOGGED_DAYS:
                 yield steps
 
 

@@ -59,7 +59,7 @@ STORE_FILES = (".zgroup", ZARR_ROOT)
 TILE = 512
 #: Cache of GDAL, bytes; by default it takes a twentieth of the machine's memory.
 GDAL_CACHE = 64 * 2**20
-#: Empty tiles of a GeoTIFF are left out, and the file may exceed 4 GB.
+#: Options of the copy in memory. The final file has all its tiles, since libtiff needs them.
 SPARSE = {"sparse_ok": True, "bigtiff": "if_safer"}
 #: Compression of netCDF; higher levels gain little.
 COMPRESSION = {"zlib": True, "complevel": 1, "shuffle": True, "contiguous": False}
@@ -150,7 +150,7 @@ def _write_geotiff(layer: xr.DataArray, tags: dict[str, Any], path: Path) -> Non
             **tiles,
             **SPARSE,
         )
-        options = {"compress": "deflate", "overview_resampling": "nearest", **SPARSE}
+        options = {"compress": "deflate", "overview_resampling": "nearest", "bigtiff": "if_safer"}
         rasterio.shutil.copy(plain.name, final.name, driver="COG", **options)
         with replacing(path) as partial:
             partial.write_bytes(final.getbuffer())

@@ -171,6 +171,7 @@ def velocity_from_pair(
     if enlargement > 1:
         warnings.warn(describe_enlargement(enlargement, pair.attrs["spacing"]), stacklevel=2)
         pair = _with_true_pixels(pair, whole_factor(enlargement))
+        options = {name: _on_pixels_of(pair, given, each) for name, each in options.items()}
         reference, secondary = pair.reference.values, pair.secondary.values
     match = _match(reference, secondary, matcher, options)
     logging.getLogger(__name__).info("registering on stable ground")
@@ -220,6 +221,14 @@ def velocity_from_pair(
         velocity = velocity.reindex(y=given.y.values, x=given.x.values, method="nearest")
     velocity = restore_order(velocity, pair)
     return with_crs(velocity, pair.attrs["crs"]) if "crs" in pair.attrs else velocity
+
+
+def _on_pixels_of(coarse: xr.Dataset, given: xr.Dataset, option: Any) -> Any:
+    """Reduce an option of a matcher that has a value for each given pixel."""
+    if getattr(option, "shape", ())[-2:] != given.reference.shape:
+        return option
+    rows, columns = (given.indexes[axis].get_indexer(coarse[axis], "nearest") for axis in "yx")
+    return np.asarray(option)[..., rows[:, None], columns]
 
 
 def _with_true_pixels(pair: xr.Dataset, factor: int) -> xr.Dataset:

@@ -54,3 +54,8 @@ def test_what_is_too_short_to_measure_is_named(tmp_path):
     assert table.status.tolist() == ["not measured"]
     with pytest.warns(UserWarning, match="too short"):
         compare(log("2021-07-01", "2021-07-02", "D", 2.0), tmp_path)
+
+
+def test_yearly_surveys_are_no_track_however_noisy(tmp_path):
+    table = compare(log("2014-08-15", "2022-08-20", "365D", 12.0), tmp_path)
+    assert len(table) == 8 and (table.status == "compared").sum() == 2

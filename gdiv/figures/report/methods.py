@@ -44,7 +44,9 @@ def describe_methods(contents: Contents) -> Html:
     """Describe the method so that a paper can quote it, and credit the data."""
     attributes, field = contents.velocity.attrs, contents.field
     software = attributes.get("source", "gdiv")
-    is_solved_at_once = "scene_dates" in attributes and "composites" not in attributes
+    is_solved_at_once = "scene_dates" in attributes and not {"composites", "reach"} & set(
+        attributes
+    )
     sentences = [
         f"The surface velocity was measured with {software}, which extends the work of Tlhomole "
         "et al. (2023).",
@@ -75,6 +77,12 @@ def _describe_stack(attributes: dict[Any, Any]) -> str:
 
 def _describe_pairs(attributes: dict[Any, Any]) -> str:
     matcher = f" with the matcher {attributes['matcher']}" if "matcher" in attributes else ""
+    if "reach" in attributes:
+        return (
+            f"All pairs of registered scenes were matched at once{matcher}, by the joint recipe of "
+            "Horn-Schunck labels and a RAFT. Motion that matches little better than its reverse is "
+            "flagged."
+        )
     if "composites" in attributes:
         return (
             "The registered local contrast of each summer was averaged, and successive summers "

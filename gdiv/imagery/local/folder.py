@@ -45,6 +45,8 @@ from gdiv.imagery.local.names import (
 from gdiv.imagery.local.visibility import file_void
 from gdiv.imagery.stac.items import read_orbit, read_track
 
+#: Attributes, variables and units that only the files of a velocity have.
+VELOCITY_TRACES = {"date_start", "first_date", "flag_masks", "vx", "uvelsurfobs", "meter/year"}
 #: Reflectance per digital number if a file does not state it, by type: the convention of
 #: Sentinel-2 and Planet for 16-bit integers, and the full range for 8 bits.
 SCALES = {"uint8": 1 / 255, "uint16": 1e-4, "int16": 1e-4, "uint32": 1e-4, "int32": 1e-4}
@@ -231,7 +233,11 @@ def _require_scene(path: Path) -> None:
     """Leave out gdiv's own files, wherever they were copied, and pictures without a position."""
     with suppress(OSError), open_raster(path) as file:  # `open_band` describes any damage
         tags = {key.removeprefix("NC_GLOBAL#").lower() for key in file.tags()}
-        if FORMAT_KEY in tags or {"matcher", "date_start"} <= tags:
+        # gdiv also saves scenes, so its mark alone is no evidence.
+        layers = {name.rpartition(":")[2] for name in file.subdatasets}
+        units = {value for key, value in file.tags().items() if key.endswith("units")}
+        is_velocity = bool(VELOCITY_TRACES & (tags | layers | units))
+        if (FORMAT_KEY in tags and is_velocity) or {"matcher", "date_start"} <= tags:
             raise _NoSceneError(OWN_FILE)
         if file.driver in ("PNG", "JPEG") and file.transform.is_identity:
             raise _NoSceneError(PICTURE)

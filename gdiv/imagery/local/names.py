@@ -50,7 +50,7 @@ RESOLUTION = re.compile(r"(?<=[_R])[126]0m\b")
 MASK = "left out, because the name is that of a mask; rename it if it is a scene"
 OTHER_BAND = "left out: not the band that is matched on its date (see --bands)"
 OWN_FILE = "left out: result of gdiv"
-PICTURE = "not read: a preview, or a picture without a position"
+PICTURE = "not read: a preview, or a picture without a position; if it is a scene, rename it"
 #: Names of the small pictures that come with products.
 PREVIEW = re.compile(r"(?:^|[_.-])(thumb(nail)?|preview|quick.?look|browse|pvi)(?:[_.-]|$)", re.I)
 #: End of the fate of a damaged file.
@@ -90,8 +90,11 @@ def sort_files(folder: Path, band: str) -> dict[Path, str]:
     else:
         folder, fates = folder.parent, {folder: ""}
     moments: dict[tuple[object, ...], list[Path]] = {}
-    for path in [path for path, fate in fates.items() if not fate]:
-        fates[path] = _name_fate(path, folder)
+    unnamed = [path for path, fate in fates.items() if not fate]
+    fates |= {path: _name_fate(path, folder) for path in unnamed}
+    images = [path for path in unnamed if not fates[path]]
+    fates |= dict.fromkeys(_find_previews(images), PICTURE)
+    for path in unnamed:
         if not fates[path]:
             moments.setdefault((_acquisition(path), rank(path)), []).append(path)
     for paths in moments.values():
@@ -184,6 +187,14 @@ def _unpack(archive: Path) -> list[tuple[Path, str]]:
     return [(path, "") for path in members] if has_images else [(archive, OTHER_FILE)]
 
 
+def _find_previews(images: list[Path]) -> list[Path]:
+    """Find the files that are named like a preview, and whose day has another image."""
+    days = {path: (moment := read_date(path)) and moment.date() for path in images}
+    named = [path for path in images if PREVIEW.search(path.stem)]
+    others = {days[path] for path in days.keys() - named}
+    return [path for path in named if days[path] in others or (others and not days[path])]
+
+
 def _name_fate(path: Path, folder: Path) -> str:
     """Reason not to match a file that follows from its name; empty if there is none."""
     suffix = path.suffix.lower()
@@ -204,8 +215,6 @@ def _name_fate(path: Path, folder: Path) -> str:
         return "part of the file with the same name"
     if suffix not in (*SUFFIXES, *OTHER_DRIVERS) or path == folder / TERRAIN_FILE:
         return OTHER_FILE
-    if PREVIEW.search(path.stem):
-        return PICTURE
     return MASK if MASK_NAME.search(CLEANED.sub("", path.stem)) else ""
 
 

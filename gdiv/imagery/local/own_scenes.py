@@ -12,7 +12,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import listed
-from gdiv.imagery.clouds import UNKNOWN as UNCLASSIFIED, apply_views
+from gdiv.imagery.clouds import HIDDEN, UNKNOWN as UNCLASSIFIED, apply_views
 from gdiv.imagery.files.bands import COLOURS, find_band
 from gdiv.imagery.files.dates import DateError, day_comes_first, parse_date
 from gdiv.imagery.files.rasters import PairError
@@ -200,7 +200,7 @@ def find_reflectance(cube: xr.Dataset, is_prepared: bool) -> xr.Dataset:
     if not views:
         return xr.Dataset({"reflectance": reflectance})
     # A cube of several sensors has each scene's classes in one of its variables.
-    view = reduce(lambda first, other: first.where(first != UNCLASSIFIED, other), views)
+    view = reduce(lambda a, b: a.where((a != UNCLASSIFIED) & (b != HIDDEN), b), views)
     return apply_views(reflectance, view)
 
 
