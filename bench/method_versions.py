@@ -53,7 +53,7 @@ METHODS = {
     "registration": Method(
         "", "*/stack/inputs/* */stack/solver/registration.py */stack/solver/drift.py */layout.py"
     ),
-    "stack": Method("1", "velocity/stack/* images/tracing.py images/vectors.py", "registration"),
+    "stack": Method("2", "velocity/stack/* images/tracing.py images/vectors.py", "registration"),
     "paper": Method("1", "velocity/chain.py flow/training/*", "pairs horn-schunck raft-alone dis"),
     "search": Method("", "*/horn_schunck/search.py */horn_schunck/pyramid.py"),
     **MATCHERS,
@@ -67,7 +67,7 @@ METHODS = {
     "study": Method(
         " ".join(VERSIONS.values()),
         """imagery/fetching/* imagery/stac/* imagery/inventory/* validation/* study/annual.py
-        study/job.py study/bases/* velocity/derived/* velocity/ex*""",
+        study/job.py study/bases/* study/story/* velocity/derived/* velocity/ex*""",
         f"{' '.join(MATCHERS)} composites stack paper joint series twin stakes loading",
     ),
     "pairs": Method("1", "velocity/* imagery/registration.py imagery/shifts.py", "matching"),

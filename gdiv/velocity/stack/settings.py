@@ -27,6 +27,8 @@ class Settings:
     season_control: bool = True
     #: Flag slow motion that rests on edges (`errors/slow_edges.py`).
     slow_edges: bool = True
+    #: Flag small patches of motion within still ice (`errors/islands.py`).
+    islands: bool = True
     #: Widen the errors where moving ice loses its texture (`errors/icefalls.py`).
     icefalls: bool = True
     #: Flag the ice on which lag classes contradict each other (`solver/search/short_pairs.py`).

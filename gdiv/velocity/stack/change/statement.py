@@ -98,7 +98,9 @@ def _describe_peak(series: Series, years: Any) -> str:
 def _describe_trend(trend: float, error: float, years: Any, speed: float) -> str:
     """State a trend, which is relative to the mean `speed`, as the change over the record."""
     span = np.ptp(years)
-    if not (np.isfinite(trend) and span):
+    if span and not np.isfinite(trend):
+        return "these scenes cannot show a trend: the ice is too slow, or its texture too faint"
+    if not span:
         return "these scenes cannot show a trend, which needs three or more clear summers"
     period = f"from {years[0]} to {years[-1]}"
     if abs(trend) <= SIGNIFICANT * error:

@@ -8,16 +8,18 @@ import numpy as np
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.errors.counterflow import find_counterflow
 from gdiv.velocity.stack.errors.icefalls import icefall_variance
+from gdiv.velocity.stack.errors.islands import find_islands
 from gdiv.velocity.stack.errors.parts import (
     drift_error,
     find_resolution,
     fixed_variance,
+    held_back_variance,
     variance_parts,
 )
 from gdiv.velocity.stack.errors.slow_edges import find_slow_edges
 from gdiv.velocity.stack.errors.stillness import is_measured_still
 from gdiv.velocity.stack.inputs.cells import CELL, WINDOW
-from gdiv.velocity.stack.inputs.pairs import ANNUAL, LAG_CLASSES, at_most
+from gdiv.velocity.stack.inputs.pairs import ANNUAL, LAG_CLASSES, Pairs, at_most
 from gdiv.velocity.stack.inputs.scenes import Brightness
 from gdiv.velocity.stack.inputs.seasons import Span
 from gdiv.velocity.stack.solver.cross_validation import Check
@@ -82,15 +84,22 @@ def assess(
     unseen = FLAGGING.still / np.maximum(interval, stack.interval)
     slowest = np.maximum(unseen, FLAGGING.drifts * drift_error(state))
     is_slow = cells.ice & ((middle < slowest) | (state.prior.valley.profile < SLIP / 2))
-    stationary = is_slow & (_correlation_in_place(state) > FLAGGING.lasts)
+    stationary = is_slow & (_correlation_in_place(state, stack.main) > FLAGGING.lasts)
     measured = _is_supported(state, support, check) & ~is_slow
     if stack.settings.disputes:
         measured &= ~disputed
     if stack.settings.slow_edges:
         measured &= ~find_slow_edges(given, state)
+    if stack.settings.islands:
+        measured &= ~find_islands(cells, measured, stationary, support.fitted)
     filled = (cells.ice & ~stationary & ~measured) | (count == 0)
-    is_still = measured[cells.ice].mean() < USABLE and is_measured_still(given, state, stationary)
-    variance = parts.sum(1) + fixed_variance(state, measured | (stationary & is_still))
+    # Scenes that would show a motion bound that of the still ice, also beside some that moves.
+    is_bounded = is_measured_still(given, state, stationary)
+    is_still = is_bounded and measured[cells.ice].mean() < USABLE
+    variance = parts.sum(1) + fixed_variance(state, measured | (stationary & is_bounded))
+    longest = max(pair.lag for pair in stack.pairs)
+    staying = _correlation_in_place(state, [pair for pair in stack.pairs if pair.lag == longest])
+    variance += held_back_variance(state, staying)
     if stack.settings.icefalls:
         variance += icefall_variance(state, support)
 
@@ -119,11 +128,11 @@ def _is_supported(state: Solution, support: Support, check: Check) -> Mask:
     return supported & check.passed
 
 
-def _correlation_in_place(state: Solution) -> Image:
-    """Correlate the main pairs without any motion, around each cell."""
+def _correlation_in_place(state: Solution, pairs: Pairs) -> Image:
+    """Correlate some pairs without any motion, around each cell."""
     cells, images = state.stack.cells, state.registered.images
     product, energy = np.zeros((2, *images.shape[1:]), np.float32)
-    for pair in at_most(state.stack.main, FLAGGING.lasting_pairs):
+    for pair in at_most(pairs, FLAGGING.lasting_pairs):
         own = images[pair.first] * images[pair.second]
         product += own
         energy += images[pair.first] ** 2 * (own != 0)

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask
+from gdiv.velocity.flags import HALF
 from gdiv.velocity.stack.inputs.cells import CELL
 from gdiv.velocity.stack.inputs.pairs import ANNUAL
 from gdiv.velocity.stack.solver.cross_validation import Check
@@ -62,6 +63,9 @@ class Scales:
     orbit_error: tuple[float, float] = (0.2, 0.6)
     #: Standard errors of the shifts' trend from which ground that follows it may be moving ice.
     suspect: float = 6.0
+    #: Share of a slow motion that a stationary layer hides if it is as strong as all else. Set on
+    #: real rock and forest under a known flow.
+    held_back: float = 0.25
 
 
 ERRORS = Scales()
@@ -117,6 +121,19 @@ def fixed_variance(state: Solution, measured: Mask) -> Image:
     if not stack.separable:
         variance += (ERRORS.orbit_error[not state.at_rest.any()] / stack.interval) ** 2
     return (variance + suspect_drift(state) ** 2).astype(np.float32)
+
+
+def held_back_variance(state: Solution, staying: Image) -> Image:
+    """Compute the variance (cells, 1) under a layer whose correlation is `staying`.
+
+    All pairs share that layer, so more scenes do not reduce this error.
+    """
+    cells = state.stack.cells
+    speed = cells.smooth(np.hypot(*state.velocity.T), CHECK_WINDOW, cells.ice)
+    # Beyond the motion at which both layers mix, the pull grows no further.
+    pulled = np.minimum(speed, LAGS.mixed / state.stack.interval) * cells.ice
+    share = staying.clip(0, HALF)
+    return (ERRORS.held_back * share / (1 - share) * pulled)[:, None] ** 2
 
 
 def find_gaps(state: Solution, support: Support) -> Image:
