@@ -59,12 +59,13 @@ CORNER = 16
 #: Maximum position error of resampled pixels, in pixels; GDAL does not accept zero.
 TOLERANCE = 0.001
 #: GDAL settings for remote files: do not look for files beside them, repeat failed requests, and
-#: abandon slow ones.
+#: abandon stalled ones.
 ALONE = {"GDAL_DISABLE_READDIR_ON_OPEN": "EMPTY_DIR"}
 REMOTE_OPTIONS = ALONE | {
     "GDAL_HTTP_MAX_RETRY": "4",
     "GDAL_HTTP_RETRY_DELAY": "1",  # seconds, doubled each time
-    "GDAL_HTTP_TIMEOUT": "60",  # seconds
+    "GDAL_HTTP_LOW_SPEED_LIMIT": "1000",  # bytes per second; a slow line takes minutes for a block
+    "GDAL_HTTP_LOW_SPEED_TIME": "60",  # seconds
     "GDAL_HTTP_CONNECTTIMEOUT": "20",  # seconds
 }
 #: GDAL settings with credentials.
