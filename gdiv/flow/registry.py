@@ -30,10 +30,12 @@ ENTRY_POINTS = "gdiv.matchers"
 EXTRAS = {"torch": "train", "safetensors": "train"}
 #: Colour for unknown matcher names.
 GREY = "#777777"
-#: Label and colour of the paper's method and of the stack, which a study lists beside matchers.
+#: Label and colour of the two recipes and of the stack, which a study lists beside matchers.
 CHAIN_RESULTS = {
     "paper-raft": ("RAFT, paper's method", "#332288"),
     "paper-horn-schunck": ("Horn-Schunck, paper's method", "#44AA99"),
+    "joint-labels": ("Horn-Schunck, joint", "#999933"),
+    "joint-raft": ("RAFT, joint", "#AA4499"),
     "stack": ("Stack", "#117733"),
 }
 #: Matchers by name, and those of them that every process finds.

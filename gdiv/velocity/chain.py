@@ -5,6 +5,7 @@ the network between `cut_tiles` and `predict_pairs`. Only the steps with tiles o
 PyTorch.
 """
 
+import warnings
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -233,8 +234,17 @@ def cut_tiles(
 
     chain = profile.chain
     pixels, scenes, flows = training_arrays(images, labels, np.ones_like(ice), chain.reliable_only)
-    size = largest_tile_size(scenes, ice, profile.tile, chain.split)
-    tiles = list_tiles(scenes, ice, size, chain.split, profile.seed)
+    split = chain.split
+    try:
+        size = largest_tile_size(scenes, ice, profile.tile, split)
+    except ValueError:
+        split, size = "random", largest_tile_size(scenes, ice, profile.tile, "random")
+        warnings.warn(
+            f"the ice or the scenes do not suffice for the split {chain.split}, so "
+            "the tiles are divided at random; those of the test then show ice that was learned",
+            stacklevel=2,
+        )
+    tiles = list_tiles(scenes, ice, size, split, profile.seed)
     tiles = [tile for tile in tiles if chain.rotations or not tile.turns]
     train, *held_out = ([tile for tile in tiles if tile.set == name] for name in SETS)
     on_ice = flows if chain.mask == "before" else np.where(ice, flows, np.float32("nan"))

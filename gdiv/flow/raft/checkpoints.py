@@ -4,6 +4,7 @@ A weights file contains the sizes of its network and a card that documents its t
 """
 
 import json
+import re
 import warnings
 from collections.abc import Sequence
 from dataclasses import asdict
@@ -25,6 +26,8 @@ from gdiv.flow.raft.network import Raft
 SHIPPED = Path(__file__).parent / "weights" / "gdiv.safetensors"
 #: Hexadecimal digits of a fingerprint of weights or samples.
 FINGERPRINT_DIGITS = 16
+#: Part of the identity of a run that the checkpoints of earlier releases lack.
+LATER = "later"
 #: Moments in the state of AdamW.
 MOMENTS = ("exp_avg", "exp_avg_sq")
 
@@ -168,7 +171,7 @@ def resume(
     try:
         with safe_open(path, "pt") as file:
             metadata = file.metadata()
-            same_run = metadata["run"] == run
+            same_run = metadata["run"] in (run, re.sub(rf', "{LATER}": "\w+"', "", run))
     except Exception as error:  # a folder, other tensors, or no safetensors at all
         raise ValueError(
             f"{path} is not a gdiv.train_network checkpoint; use another file"

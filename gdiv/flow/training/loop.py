@@ -25,6 +25,7 @@ from gdiv.base.files import hash_parts
 from gdiv.flow.learned.network import SolverConfig
 from gdiv.flow.raft.checkpoints import (
     FINGERPRINT_DIGITS,
+    LATER,
     fingerprint,
     read_progress,
     resume,
@@ -43,6 +44,8 @@ SEED_STRIDE = 10**9
 WARM_UP = 20
 #: Maximum time between checkpoints, which is the work that an interruption loses, seconds.
 CHECKPOINT_SECONDS = 120.0
+#: Batches from all over a run by which a checkpoint recognises its samples.
+CHECKED_BATCHES = 8
 #: Images and flows of samples by their numbers; a pure function.
 Draw: TypeAlias = Callable[[Sequence[int]], tuple[torch.Tensor, torch.Tensor]]
 #: Weight of the negative log-likelihood of the errors.
@@ -228,6 +231,11 @@ class Training:
         self._optimiser = optimiser(network.parameters(), lr=config.rate, weight_decay=config.decay)
         self._run = _run_identity(network, self._hash_samples(), config)
         self.step, self.history = resume(network, self._optimiser, self._run, self._path, device)
+        if self.step and self._rank == 0:  # the identity cannot include every sample
+            print(
+                f"note: {self.step} of {config.steps} steps are taken from the checkpoint "
+                f"{self._path.name}; if the samples have changed, remove it"
+            )
         self._losses, self._seconds = read_progress(self._path) if self.step else ([], 0.0)
         self._learner = DistributedDataParallel(network) if _process_count() > 1 else network
         self.report: Callable[[dict[str, float]], None] | None = None
@@ -303,10 +311,17 @@ class Training:
         samples = as_samples(validation, 2 * self._network.config.channels)
         return lambda: score_network(self._network, samples, self._device)
 
-    def _hash_samples(self) -> str:
+    def _hash_samples(self) -> dict[str, str]:
+        """Identify the first batch, some later samples, and all labels where they are stored."""
         first, count = self._config.seed * SEED_STRIDE, self._config.batch
         batch = self._draw(range(first, first + count))
-        return hash_batch(batch, count, 2 * self._network.config.channels)
+        hashes = {"data": hash_batch(batch, count, 2 * self._network.config.channels)}
+        steps = np.unique(np.linspace(0, self._config.steps - 1, CHECKED_BATCHES, dtype=int))
+        starts = (first + count * steps).tolist()
+        tensors = [each for n in starts for each in self._draw(range(n, n + count))]
+        stored = getattr(getattr(self._draw, "__self__", None), "labels", None)
+        tensors += [stored] if isinstance(stored, torch.Tensor) else []
+        return hashes | {LATER: hash_parts(*(each.cpu().numpy().tobytes() for each in tensors))}
 
     def _validate(self) -> None:
         row = {
@@ -353,12 +368,12 @@ def _process_count() -> int:
     return dist.get_world_size() if dist.is_initialized() else 1
 
 
-def _run_identity(network: Network, samples: str, config: TrainConfig) -> str:
+def _run_identity(network: Network, samples: dict[str, str], config: TrainConfig) -> str:
     parts = {
         "train": _settings(config, "muon"),
         "network": _settings(network.config, "half_steps", "cosines"),
         "from": fingerprint(network),
-        "data": samples,
+        **samples,
     }
     return json.dumps(parts)
 

@@ -70,9 +70,12 @@ class Samples:
         return pair.cpu().numpy(), flow.cpu().numpy()
 
     def spread(self, count: int) -> list[Sample]:
-        """Cut about `count` tiles that are evenly spaced in the list."""
+        """Cut about `count` tiles that are evenly spaced in the list, and over its places."""
         step = max(1, len(self) // count)
-        return [self[index] for index in range(0, len(self), step)]
+        order, places = list(range(len(self))), [tile[1:3] for tile in self.tiles]
+        if 2 * len(set(places[::step])) <= min(count, len(set(places))):
+            order.sort(key=places.__getitem__)  # the step meets the same places in every pair
+        return [self[index] for index in order[::step]]
 
     def with_labels(self, labels: npt.NDArray[np.float32]) -> "Samples":
         """Make samples of the same images and tiles with other labels."""
