@@ -17,7 +17,9 @@ from gdiv.flow.raft.joint import JointRaft
 from gdiv.flow.training.controls import SHIFT
 from gdiv.flow.training.device import on_fastest_device, one_thread_on_mps
 from gdiv.flow.training.loop import TrainConfig, Training, sequence_loss
+from gdiv.imagery.local.own_data import StackError
 from gdiv.images.arrays import Flow, Image
+from gdiv.velocity.joint.assessment import find_mapped
 from gdiv.velocity.joint.chunks import default_side, in_intervals, solve_chunks, to_flow
 from gdiv.velocity.joint.frames import Frames
 from gdiv.velocity.joint.tiles import Tiles, Volume
@@ -110,15 +112,16 @@ class JointTraining(Training):
 
         return score
 
-    def _hash_samples(self) -> str:
+    def _hash_samples(self) -> dict[str, str]:
         areas = self._tiles.areas
         tensors = [each for area in areas for each in (area.labels, *area.volumes[0].planes)]
-        return hash_parts(*(each.numpy().tobytes() for each in tensors))
+        return {"data": hash_parts(*(each.numpy().tobytes() for each in tensors))}
 
 
 def _cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[Frames, Flow]]:
     """Load squares of frames and labels; of a large map, an even sample."""
-    known = (labels.pairs > 0).values | ~(labels.pairs > 0).values.any() & frames.glacier.values
+    if not (known := find_mapped(labels)).any():
+        raise StackError("no pair of frames shows the same ice, so there is no label; add scenes")
     corners = AREA * np.argwhere(pool(known, AREA) > 0)
     values = known.sum() * ((2 * frames.attrs["reach"] + 1) / PATCH) ** 2
     count = int(np.clip(len(corners) * VALUES / values, 1, len(corners)))

@@ -28,6 +28,10 @@ from gdiv.velocity.standard_errors import CORRELATION_LENGTH
 CORRELATED = 6 * WINDOW
 #: Scenes below which a map rests on few pairs, and the share of trusted ice that needs no note.
 FEW_SCENES, MOST = 8, 0.5
+UNTRAINED = (
+    "the network misses motion that its labels show; train it for more steps (in a study, the "
+    "parameter joint_steps)"
+)
 #: Attributes of the frames that describe no product.
 INTERNAL = ("crs", "has_ground", "is_sound", "written", REVERSED)
 
@@ -105,10 +109,9 @@ def assess_motion(
     velocity = velocity.assign_coords(axes)
     described = {name: value for name, value in frames.attrs.items() if name not in INTERNAL}
     notes = _collect_notes(frames, velocity)
-    if labels is not None and _confirmed(whole) < MOST * _confirmed(
-        judge(labels.compute(), frames)
-    ):
-        notes.append("the network misses motion that its labels show; train it for more steps")
+    taught = whole if labels is None else judge(labels.compute(), frames)
+    if _confirmed(whole) < MOST * _confirmed(taught):
+        notes.append(UNTRAINED)
     velocity.attrs = described | {
         PERIODS: len(_spans(frames)),
         CORRELATION_LENGTH: CORRELATED * frames.attrs["spacing"],

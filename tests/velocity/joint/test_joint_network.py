@@ -1,0 +1,68 @@
+"""The joint RAFT learns to measure, resumes, and is fit for a GPU."""
+
+from itertools import islice
+
+import numpy as np
+import pytest
+import torch
+from two_layers import MIDDLE, make_cube
+
+from gdiv.flow.raft.joint import JointRaft
+from gdiv.velocity import joint
+
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
+
+
+def prepare(speed):
+    frames = joint.prepare_frames(make_cube(speed, 1.0, masked=False, second=1)).compute()
+    return frames, joint.label_frames(frames).compute()
+
+
+def learn(training, steps=None):
+    for costs, label in islice(training, steps):
+        training.update(training.loss(training.predict(costs), label))
+    return training.network
+
+
+@pytest.fixture(scope="module")
+def taught():
+    return prepare(40)
+
+
+@pytest.fixture(scope="module")
+def network(taught, tmp_path_factory):
+    return learn(joint.JointTraining(*taught, tmp_path_factory.mktemp("joint") / "raft", 120))
+
+
+def test_the_untrained_network_finds_nothing_and_says_so(taught):
+    frames, labels = taught
+    velocity = joint.assess_motion(frames, joint.predict_frames(frames, JointRaft().eval()), labels)
+    assert velocity.v.max() < 1 and (velocity["flags"] != 0).all()
+    assert "train it for more steps" in velocity.notes
+
+
+def test_the_network_measures_a_speed_that_no_label_had(network):
+    middle = joint.predict_frames(prepare(-60)[0], network).isel(MIDDLE).compute()
+    assert np.hypot(middle.vx + 60, middle.vy).mean() < 9
+
+
+def test_the_network_passes_its_controls(taught, network):
+    expected = {"share": 1, "identical": 0, "reversed": -1, "shifted": 1}
+    assert joint.control_network(*taught, network) == pytest.approx(expected, abs=0.25)
+
+
+def test_an_interrupted_training_ends_with_the_same_weights(taught, tmp_path):
+    whole = learn(joint.JointTraining(*taught, tmp_path / "whole", 6))
+    learn(joint.JointTraining(*taught, tmp_path / "parts", 6), 4)
+    resumed = learn(joint.JointTraining(*taught, tmp_path / "parts", 6), 3)
+    torch.testing.assert_close(resumed.state_dict(), whole.state_dict())
+
+
+def test_the_flow_survives_autocast_and_follows_the_device(taught, network, tmp_path):
+    costs, _ = next(iter(joint.JointTraining(*taught, tmp_path / "raft", 1)))
+    with torch.autocast("cpu", torch.bfloat16):
+        rounded = network(costs)[-1]
+    assert rounded.dtype == torch.float32
+    assert (rounded - network(costs)[-1]).abs().mean() < 0.05
+    with torch.device("meta"):  # a tensor that is made without a device would be there
+        assert network(costs)[-1].isfinite().all()
