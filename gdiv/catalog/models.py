@@ -226,9 +226,12 @@ class Profile(Entry):
         256, description="side of a training tile, pixels"
     )
     train_steps: PositiveInt = Field(description="steps of the training on labels")
+    joint_steps: PositiveInt | None = Field(
+        None, description="steps of the joint RAFT; by default half of train_steps, at most 2000"
+    )
     batch: PositiveInt = Field(4, description="samples per step of the training")
     matchers: list[str] = Field(
-        description="names of registered matchers, including horn-schunck, raft and dis"
+        description="names of registered matchers, including horn-schunck, raft and dis; or none"
     )
     seed: Annotated[int, Field(ge=0, lt=2**63)] = Field(0, description="seed of all random numbers")
     chain: Chain = Field(
@@ -236,10 +239,15 @@ class Profile(Entry):
         description="steps of the paper's method; its band is the image of the source",
     )
 
+    @property
+    def steps_of_joint(self) -> int:
+        """Training steps of the joint RAFT."""
+        return self.joint_steps or min(max(self.train_steps // 2, 1), 2000)
+
     @model_validator(mode="after")
     def _check_matchers(self) -> Self:
         missing = set(REQUIRED_MATCHERS) - set(self.matchers)
-        if missing:
+        if missing and self.matchers:
             raise ValueError(
                 f"add {', '.join(sorted(missing))} to matchers; every study compares them"
             )

@@ -115,6 +115,7 @@ COMMANDS = {
     "check": studies.check,
     "clean": studies.clean,
     "search": studies.search_scenes,
+    "notebooks": studies.copy_notebooks,
     "items": scenes.describe_folder,
     "pair": scenes.compute_pair,
     "stack": _solve_stack,

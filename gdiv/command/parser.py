@@ -33,6 +33,8 @@ examples:
   the demo, and a shorter run of another glacier; both synthetic and offline
     gdiv run mer-de-glace
     gdiv run argentiere --profile smoke
+  any glacier by its name, from a public archive
+    gdiv run Hintereisferner --years 2019 2023
   real scenes from a public archive, compared with GPS
     gdiv run rhone
   the paper's method at its size; needs a GPU, or days with --train-on-cpu
@@ -118,7 +120,13 @@ def make_parser() -> argparse.ArgumentParser:
         nargs="?",
         default="",
         metavar="GLACIER",
-        help="catalog key; `gdiv glaciers` lists them",
+        help="a key of `gdiv glaciers`, or any glacier as for `gdiv glacier`",
+    )
+    run._negative_number_matcher = glacier._negative_number_matcher
+    _add_seasons(run, "first and last season of a glacier outside the catalog")
+    copy = commands.add_parser("notebooks", help="copy the notebooks of the study into a folder")
+    copy.add_argument(
+        "folder", nargs="?", default="notebooks", metavar="FOLDER", help="default: %(default)s"
     )
     search.add_argument("glacier", metavar="GLACIER", help="catalog key")
     for command, folders in (
@@ -319,7 +327,7 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
         "--matchers",
         "NAME,...",
         "matchers to compare, from `gdiv matchers`; default from the profile; horn-schunck, "
-        "raft and dis are always included",
+        "raft and dis are always included, except with the value none",
     )
     command.add_argument(
         "--serial", action="store_true", help="run one notebook at a time, which takes less memory"

@@ -20,6 +20,7 @@ from gdiv.catalog.glacier import MONTH_DAY
 from gdiv.imagery.local.folder import read_folder
 from gdiv.imagery.local.folder_items import format_fates, format_files, write_items
 from gdiv.study.claims import read_claims
+from gdiv.study.opening import DESCRIPTION
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
 from gdiv.study.region.plan import (
     MIN_AREA,
@@ -36,7 +37,7 @@ from gdiv.study.region.plan import (
 from gdiv.study.runner.freshness import hash_content
 from gdiv.study.runner.notebook import is_described
 from gdiv.study.runner.plan import format_plan, plan_run
-from gdiv.study.runner.run import run_study
+from gdiv.study.runner.run import NOTEBOOKS, run_study
 from gdiv.study.stored.cluster import connect, environment, use_cluster
 from gdiv.study.stored.outputs import CHECKSUMS, check_outputs, holding, is_unfinished
 from gdiv.study.stored.results import check_run
@@ -49,6 +50,7 @@ from gdiv.velocity.stack import STACK
 CONTENTS = {
     "notebooks/": "the executed study",
     "products/stack/": "the velocity from all scenes at once; open its map.html",
+    "products/joint/": "the velocity from the joint RAFT",
     "products/map.html": "the interactive map of the pairs alone",
     "products/annual/": "the velocity of every year",
     "products/": "the velocity as GeoTIFF and Zarr",
@@ -77,7 +79,7 @@ def run_named(arguments: argparse.Namespace) -> None:
         raise StudyError("--outline, --bands and --aligned require --scenes FOLDER")
     elif not arguments.glacier:
         raise StudyError(
-            "name a glacier of the catalog (see `gdiv glaciers`), or a folder of scenes: "
+            "name any glacier, or one of the catalog (see `gdiv glaciers`), or a folder of scenes: "
             "gdiv run --scenes FOLDER --outline FILE; for only a velocity: gdiv glacier NAME"
         )
     else:
@@ -86,13 +88,15 @@ def run_named(arguments: argparse.Namespace) -> None:
 
 
 def _run(arguments: argparse.Namespace) -> Path:
+    seasons = {name: getattr(arguments, name, None) for name in ("years", "season")}
     return run_study(
         arguments.glacier,
         arguments.profile,
         arguments.source,
         arguments.workspace,
         arguments.only,
-        _split_parameters(arguments.parameter),
+        _split_parameters(arguments.parameter)
+        | {key: each for key, each in seasons.items() if each},
         arguments.matchers,
         arguments.cluster,
         arguments.store,
@@ -143,6 +147,9 @@ def _report(folder: Path, glacier: str) -> None:
         print(f"\n{summary}")
     results = _relative_if_below(folder, Path.cwd())
     print(f"\nresults: {results}")
+    if "joint.error" in claims and "product.pairs" not in claims:
+        print(f"start with: {results / 'products' / 'map.html'}")
+        return
     for name, content in CONTENTS.items():
         if (results / name).exists():
             print(f"  {name:<19}{content}")
@@ -171,6 +178,19 @@ def _split_parameters(texts: list[str]) -> dict[str, str]:
 
 def _relative_if_below(folder: Path, base: Path) -> Path:
     return folder.relative_to(base) if folder.is_relative_to(base) else folder
+
+
+def copy_notebooks(arguments: argparse.Namespace) -> None:
+    """Copy the notebooks and the tutorials; a file that is there already stays."""
+    folder = Path(arguments.folder)
+    for source in sorted([*NOTEBOOKS.glob("*.ipynb"), *NOTEBOOKS.glob("tutorials/*.ipynb")]):
+        target = folder / source.relative_to(NOTEBOOKS)
+        if not target.exists():
+            target.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(source, target)
+        elif target.read_bytes() != source.read_bytes():
+            print(f"kept your {target}, which differs; remove it to get the original")
+    print(f"the notebooks are in {folder}; open them with: jupyter lab {shlex.quote(str(folder))}")
 
 
 def search_scenes(arguments: argparse.Namespace) -> None:
@@ -254,12 +274,13 @@ def clean(arguments: argparse.Namespace) -> None:
 def _folder_of_run(arguments: argparse.Namespace) -> Path:
     if arguments.glacier not in load_catalog().glaciers and _runs_in(Path(arguments.glacier)):
         return Path(arguments.glacier).resolve()
-    load_catalog().pick("glaciers", arguments.glacier)
     load_catalog().pick("profiles", arguments.profile)
     if arguments.workspace:
         folder = Path(arguments.workspace)
     else:
         folder = default_workspace(arguments.glacier, arguments.profile, arguments.source)
+    if not (folder / DESCRIPTION).exists():
+        load_catalog().pick("glaciers", arguments.glacier)
     if not _is_run(folder):
         raise StudyError(f"{folder} is not a run folder; nothing was changed")
     return folder

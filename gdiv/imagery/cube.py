@@ -1,5 +1,6 @@
 """Load scenes as one lazy cube: reflectance, snow and water on the grid of the study."""
 
+import warnings
 from typing import Any
 
 import numpy as np
@@ -7,6 +8,7 @@ import pandas as pd
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
+from gdiv.base.files import short_message
 from gdiv.catalog import Source
 from gdiv.imagery.grid import GRID_TOLERANCE, MAP_SCALE, lazy_if_large, map_scale, pixel_centres
 from gdiv.imagery.stac.assets import classify, describe_stack, load_asset
@@ -34,18 +36,18 @@ def load_picture(item: dict[str, Any], source: Source, grid: GeoBox) -> xr.DataA
     -------
     xarray.DataArray
         Reflectance in true colour, ``(y, x, band)``, or that of the matched band, ``(y, x)``, if
-        the scene lacks a colour. NaN is no data. The offset of the scene is not added.
+        a colour cannot be read. NaN is no data. The offset of the scene is not added.
     """
     if len(source.colour) == len(COLOURS) and item["assets"].keys() >= set(source.colour.values()):
-        bands = [
-            load_asset([item], source, colour, grid)[0].drop_vars("time", errors="ignore")
-            for colour in COLOURS
-        ]
-        picture = xr.concat(bands, "band", coords="minimal", compat="override")
-        picture = picture.transpose("y", "x", "band")
-    else:
-        picture = load_asset([item], source, "image", grid)[0]
-    return picture.compute() * np.float32(source.scale)
+        try:
+            bands = [load_asset([item], source, each, grid)[0].compute() for each in COLOURS]
+        except Exception as error:  # any reader may fail, and no result needs the colours
+            warnings.warn(f"the picture is grey: {short_message(error)}", stacklevel=2)
+        else:
+            bands = [each.drop_vars("time", errors="ignore") for each in bands]
+            picture = xr.concat(bands, "band", coords="minimal", compat="override")
+            return picture.transpose("y", "x", "band") * np.float32(source.scale)
+    return load_asset([item], source, "image", grid)[0].compute() * np.float32(source.scale)
 
 
 def prepare_stackstac(

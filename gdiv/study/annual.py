@@ -221,20 +221,21 @@ def compare_with_mosaic(study: Study) -> pd.DataFrame:
     pandas.DataFrame
         Rows "stack" and "raft". ``rmse`` with its interval, ``nmad`` and ``stakes`` are in m/yr;
         ``along``, ``covered`` and ``valid`` are fractions; ``compared`` counts surveys.
+        A study without other matchers has only the first row.
     """
     masks = study.open("masks").load()
     stack = study.open(STACK).load()
     truth, stakes = read_truth(study.companions, masks), study.stakes()
     # Both are scored on the ground that the stack covers.
     ice, stable = masks.glacier.values, masks.stable.values & stack.vx.notnull().values
-    surveys = study.open("surveys").query("matcher == 'raft'")
-    years = study.open("annual-raft").year.values
     own = compare_with_stakes(annual_velocity(stack), stakes, crs=study.glacier.crs)
+    compared = {STACK: (stack, own)}
+    if study.profile.matchers:
+        surveys = study.open("surveys").query("matcher == 'raft'")
+        compared[STACK] = stack, own[own.year.isin(study.open("annual-raft").year.values)]
+        compared["raft"] = study.open("mosaic-raft").load(), surveys
     rows = {}
-    for name, velocity, table in (
-        (STACK, stack, own[own.year.isin(years)]),
-        ("raft", study.open("mosaic-raft").load(), surveys),
-    ):
+    for name, (velocity, table) in compared.items():
         rows[name] = check_mosaic(velocity, truth, ice, stable, table)
         rows[name]["valid"] = float(velocity.vx.notnull().values[ice].mean())
         rows[name]["compared"] = score_stakes(table)["compared"]
@@ -258,7 +259,7 @@ def is_better(scores: pd.DataFrame, stack: xr.Dataset) -> bool:
         True if the stack is to be preferred to the mosaic.
     """
     for score in ("rmse", "stakes"):
-        own, other = scores[score][[STACK, "raft"]]
+        own, other = scores[score].reindex([STACK, "raft"])
         if np.isfinite(own):
             return not other <= own
     return stack.sizes["time"] + 1 >= ENOUGH_SEASONS

@@ -24,8 +24,9 @@ from gdiv.images.arrays import Image
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.study.job import Solved, with_images, write_stack
 from gdiv.study.own_glacier import key_of
-from gdiv.study.stored.outputs import REPORT, Context, holding
+from gdiv.study.stored.outputs import REPORT, Context, holding, save_product
 from gdiv.study.stored.replaced import Replaced
+from gdiv.velocity.periods import is_stack
 from gdiv.velocity.stack.product import velocity_from_stack
 
 #: Attributes of a cube that its velocity keeps.
@@ -127,7 +128,12 @@ def save_glacier(velocity: xr.Dataset, cube: xr.Dataset, folder: str | Path = ""
     """
     key = key_of(cube.attrs["glacier_name"])
     folder = Path(folder or key)
-    solved = Solved.of(with_provenance(velocity, cube), cube.stable.reindex_like(velocity.v))
+    velocity = with_provenance(velocity, cube)
+    if not is_stack(velocity):  # one map has no summary of years
+        with holding(folder):
+            save_product(velocity, key, Replaced(folder), {})
+        return folder / REPORT
+    solved = Solved.of(velocity, cube.stable.reindex_like(velocity.v))
     context = with_images(describe_cube(cube), cube, solved)
     with holding(folder):
         write_stack(solved, context, Replaced(folder), key)

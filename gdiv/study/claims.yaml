@@ -34,6 +34,9 @@ labels.back: ["px", "mean forward-backward error of one pair, on ice"]
 labels.trusted: ["1", "fraction of the glacier with a reliable label"]
 labels.motion: ["px", "median displacement on the glacier, over pairs"]
 labels.*.error: ["px", "mean error against the truth, every fourth pair: {row}"]
+joint.frames: ["1", "frames of the joint recipe"]
+joint.reach: ["px", "motion that the joint recipe searches in one interval"]
+joint.labels: ["m/yr", "median speed of the joint labels"]
 
 # 04, training RAFT
 training.*.labels: ["px", "{row}: distance to the labels, on test tiles"]
@@ -46,6 +49,10 @@ controls.share: ["1", "share of the labels' motion that the network finds, on te
 controls.identical: ["1", "the same in two identical images"]
 controls.reversed: ["1", "the same with the images exchanged"]
 controls.shifted: ["1", "share of a further shift that the network finds"]
+controls.*.share: ["1", "{row}: share of the labels' motion that it finds, all over the ice"]
+controls.*.identical: ["1", "{row}: the same in identical images"]
+controls.*.reversed: ["1", "{row}: the same with time reversed"]
+controls.*.shifted: ["1", "{row}: share of a further shift that it finds"]
 
 # 05, velocity from every matcher
 pairs.*.error: ["px", "{row}: mean error of a single pair against the truth, on ice"]
@@ -57,8 +64,16 @@ pairs.*.stable_ground: ["px", "{row}: spread on stable ground, single pairs"]
 pairs.*.closure: ["px", "{row}: closure of triplets of scenes"]
 motion.px_per_day: ["px/day", "median speed of the ice, Horn-Schunck"]
 motion.speed: ["m/yr", "median speed of reliable matches, Horn-Schunck"]
+joint.speed: ["m/yr", "joint RAFT: median speed of the ice"]
+joint.unflagged: ["1", "joint RAFT: fraction of the ice without a flag"]
 
 # 06, a year of motion
+recipes.*.rmse: ["m/yr", "{row}: RMSE against the truth on all ice, with gaps as no motion"]
+recipes.*.rmse_low: ["m/yr", "{row}: lower end of its 95 % interval"]
+recipes.*.rmse_high: ["m/yr", "{row}: upper end of its 95 % interval"]
+recipes.*.misfit: ["m/yr", "{row}: mean absolute difference from the speeds of the validation year's stakes"]
+recipes.*.vector_misfit: ["m/yr", "{row}: mean length of the difference from their vectors"]
+recipes.*.unflagged: ["1", "{row}: fraction of the ice without a flag"]
 mosaic.*.stakes: ["m/yr", "{row}: mean absolute difference from the stakes"]
 mosaic.*.rmse: ["m/yr", "{row}: root mean square error against truth, on ice"]
 mosaic.*.rmse_low: ["m/yr", "{row}: lower end of its 95 % interval"]
@@ -102,6 +117,7 @@ stakes.*.speed_bias_low: ["%", "{row}: lower end of the 95 % interval of the bia
 stakes.*.speed_bias_high: ["%", "{row}: upper end of the 95 % interval of the bias of the speed at the stakes"]
 
 # 07, maps and products
+joint.error: ["m/yr", "joint RAFT: median stated error of the speed"]
 product.pairs: ["pairs", "in the exported mosaic"]
 product.valid: ["1", "fraction of the ice that has a velocity in the product"]
 product.unregistered: ["1", "fraction of vectors on ice from an unregistered pair"]
@@ -119,6 +135,9 @@ product.gcos_goal: ["1", "fraction of vectors on ice with two sigma of at most 1
 product.gcos_threshold: ["1", "fraction of vectors on ice with two sigma of at most 100 m/yr"]
 
 # 08, effect of the choices
+ladder.*.rmse: ["m/yr", "{row}: RMSE against the truth on all ice"]
+ladder.*.misfit: ["m/yr", "{row}: mean absolute difference from the stakes"]
+ladder.*.unflagged: ["1", "{row}: fraction of the ice without a flag"]
 steps.*.change: ["m/yr", "the paper's Horn-Schunck, {row}: change of the RMSE on all ice"]
 steps.*.change_low: ["m/yr", "{row}: lower end of its 95 % interval"]
 steps.*.change_high: ["m/yr", "{row}: upper end of its 95 % interval"]

@@ -1,8 +1,9 @@
 """Plan the stack of any glacier before a pixel is read: its outline, seasons, source and cost."""
 
+import re
 import shutil
 import warnings
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
@@ -79,7 +80,7 @@ class GlacierPlan:
 
 def plan_glacier(
     glacier: Place | FoundGlacier,
-    years: Sequence[int] | None = None,
+    years: Sequence[int] | str | None = None,
     season: Sequence[str] | None = None,
     source: str = "",
     max_scenes: int = MAX_SCENES,
@@ -88,8 +89,7 @@ def plan_glacier(
     """Find a glacier and its scenes, and print each choice; the arguments are `open_glacier`'s."""
     if max_scenes < 1:
         raise StudyError(f"--max-scenes must be at least 1, got {max_scenes}")
-    if years is not None:
-        _check_years(years)
+    years = _parse_years(years)
     days = _parse_season(season) if season else None
     sources = _list_sources(source, years)
     glacier = _find(glacier, sources[0], years)
@@ -107,18 +107,29 @@ def plan_glacier(
     return plan
 
 
-def _check_years(years: Sequence[int]) -> None:
+def _parse_years(given: Any) -> list[int] | None:
+    """Read two years, or a whole run of them, also from a text such as "2019-2023"."""
+    words = (
+        list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given or ""]
+    )
+    if given is None or words == [""]:
+        return None
+    parts = re.split(r"[-–:,\s]+", " ".join(map(str, words)).strip("[]() "))
+    years = [int(part) for part in parts] if all(map(str.isdecimal, parts)) else []
+    if len(years) > 2 and years == list(range(years[0], years[-1] + 1)):
+        years = [years[0], years[-1]]
     latest = date.today().year + 1  # a southern summer has the name of the year in which it ends
     if len(years) != 2 or not EARLIEST <= years[0] <= years[1] <= latest:
         raise StudyError(
             f"--years needs the first and then the last season, from {EARLIEST} to {latest}, such "
             f"as --years 2019 2023"
         )
+    return years
 
 
 def _parse_season(season: Sequence[str]) -> Season:
     try:
-        start, end = season
+        start, end = season.replace(",", " ").split() if isinstance(season, str) else season
         return Season(start=start, end=end)
     except ValueError:
         raise StudyError(

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from gdiv.base.files import redacted
+from gdiv.base.files import read_record, redacted
 from gdiv.catalog import (
     REQUIRED_MATCHERS,
     CatalogError,
@@ -20,6 +20,13 @@ from gdiv.study.stored.run_record import with_stored_crs
 from gdiv.study.stored.workspace import default_workspace, prepare, split_source
 from gdiv.study.study import Study
 
+#: Value of `matchers` for a study of its two recipes alone.
+NO_MATCHERS = "none"
+#: Files of a run that describe a glacier outside the catalog, and its downloaded scenes.
+DESCRIPTION, ITEMS = "glacier.json", "scenes/items.json"
+#: Extent of the paper's recipe for such a glacier, in profiles for a CPU. It is only a comparison.
+BRIEF = {"train_steps": 200, "max_pairs": 4}
+
 
 def open_study(
     glacier: str,
@@ -33,7 +40,7 @@ def open_study(
     Parameters
     ----------
     glacier : str
-        Key of a glacier in the catalog.
+        Key of a glacier in the catalog, or any other glacier as `gdiv.run_study` was given it.
     profile : str, optional
         Key of a profile: ``"smoke"``, ``"demo"``, ``"full"`` or ``"paper"``.
     source : str, optional
@@ -43,6 +50,7 @@ def open_study(
         Folder of the run; ``runs/GLACIER-PROFILE`` if empty.
     matchers : str or sequence of str, optional
         Names of the matchers to compare, separated by commas; those of the profile if empty.
+        With ``"none"``, the study has only the paper's recipe, the joint one and the stack.
 
     Returns
     -------
@@ -65,14 +73,46 @@ def open_study(
     >>> study.subject
     'synthetic Mer de Glace'
     """
-    entry, chosen, resolved = resolve_study(glacier, profile, source, matchers)
     folder = Path(workspace) if workspace else default_workspace(glacier, profile, source)
+    if glacier in load_catalog().glaciers:
+        entry, chosen, resolved = resolve_study(glacier, profile, source, matchers)
+    else:
+        entry, chosen, resolved = _resolve_named(glacier, profile, folder, matchers)
     if resolved.kind == "twin":
         _check_twin(glacier, entry)
     connect()
     prepare(folder)
     entry = with_stored_crs(entry, folder)
     return Study(glacier, profile, source, folder, entry, chosen, resolved)
+
+
+def for_named_glacier(profile: Profile) -> Profile:
+    """Leave out the other matchers; in a profile for a CPU, also shorten the paper's recipe."""
+    changes: dict[str, object] = {"matchers": []}
+    if profile.source == "twin":
+        changes |= {key: min(getattr(profile, key) or most, most) for key, most in BRIEF.items()}
+        changes["joint_steps"] = profile.steps_of_joint
+    return profile.model_copy(update=changes)
+
+
+def _resolve_named(
+    glacier: str, profile: str, folder: Path, matchers: str | Sequence[str]
+) -> tuple[Glacier, Profile, Source]:
+    """Read the entries that a run has made for a glacier outside the catalog."""
+    description = read_record(folder / DESCRIPTION)
+    if description.get("request", {}).get("glacier") != glacier:
+        try:
+            load_catalog().pick("glaciers", glacier)
+        except CatalogError as error:
+            raise CatalogError(f"{error} For any other glacier, run notebook 01 first.") from None
+    chosen = for_named_glacier(load_catalog().pick("profiles", profile))
+    chosen = chosen.model_copy(update={"matchers": resolve_matchers(matchers or NO_MATCHERS)})
+    entry = with_pairing(Glacier.model_validate(description["glacier"]), glacier, chosen)
+    return (
+        entry,
+        chosen,
+        Source.model_validate(description["source"] | {"path": str(folder / ITEMS)}),
+    )
 
 
 def _check_twin(glacier: str, entry: Glacier) -> None:
@@ -116,6 +156,8 @@ def resolve_matchers(names: str | Sequence[str]) -> list[str]:
     """Split and check a comma-separated list of matchers; prepend the required ones it lacks."""
     listed = names.split(",") if isinstance(names, str) else names
     chosen = [name.strip() for name in listed if name.strip()]
+    if chosen == [NO_MATCHERS] or not (chosen or isinstance(names, str)):
+        return []
     required = [name for name in REQUIRED_MATCHERS if name not in chosen]
     for name in chosen:
         if name not in list_matchers():

@@ -25,6 +25,8 @@ NARROW = "half-width < 8 px"
 PLACEHOLDER = re.compile(r"\{([\w.-]+):([^}]+)\}")
 #: Names under which a study stores and scores the solver and the network of the paper's method.
 CHAIN = ("paper-horn-schunck", "paper-raft")
+#: The same for the joint recipe.
+JOINT = ("joint-labels", "joint-raft")
 #: Printed speed at three stakes from September 2020 to September 2021, m/yr. The paper does not
 #: state their positions.
 STAKES = pd.DataFrame(

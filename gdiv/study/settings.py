@@ -80,7 +80,7 @@ def change_settings(profile: Profile, changes: Mapping[str, Any]) -> Profile:
 
 
 def require_agreement(records: Mapping[str, Settings]) -> None:
-    """Name the first notebook to repeat, if a result has other settings than the one before it."""
+    """Name the first notebook to repeat, for results whose only recorded inputs are settings."""
     for (earlier, wanted), (later, used) in pairwise(records.items()):
         for name, value in wanted.items():
             if used[name] != value:
@@ -92,7 +92,9 @@ def require_agreement(records: Mapping[str, Settings]) -> None:
 
 def with_pairing(glacier: Glacier, key: str, profile: Profile) -> Glacier:
     """Give the glacier `key` of the catalog the rule of pairing that a profile asks for."""
-    own = load_catalog().pick("glaciers", key).pairing
+    own = load_catalog().glaciers.get(key, glacier).pairing
+    if own.rule == "paper" and key not in load_catalog().glaciers:
+        own = Pairing(rule="annual")
     if profile.pairing == "paper" and own.rule == "interval":
         raise PairingError(
             f"the pairing of the paper joins two seasons, but {key} is matched over days within "

@@ -27,6 +27,12 @@ STAKE_SCORES = {
     "speed_bias": ("bias", "(%)", "{:+z.0f}"),
     "within": ("within", "1 sigma", "{:.0f}"),
 }
+RECIPE_SCORES = {
+    "rmse": ("RMSE", "(m/yr)", "{:.1f}"),
+    "misfit": ("speed error at", "stakes (m/yr)", "{:.1f}"),
+    "vector_misfit": ("vector error", "(m/yr)", "{:.1f}"),
+    "unflagged": ("ice without", "a flag", "{:.0%}"),
+}
 #: Mosaics that are made only for comparison with the robust ones.
 OTHER_MOSAICS = ("-mean", "-median", "-unfiltered", "zero", "paper-horn-schunck")
 #: First rows of each table: the recommended method, and that of the paper.
@@ -42,6 +48,8 @@ SIGNIFICANCE = 0.05
 def summarise_run(claims: Claims) -> str:
     """State the scenes, the speed and the scores of each matcher, as far as they are recorded."""
     values = {key: claim["value"] for key, claim in claims.items()}
+    if "joint.speed" in values and "motion.speed" not in values and "mosaic.speed" not in values:
+        return _summarise_recipes(values)
     sentences = [*_describe_data(values), *_describe_stack(values), *_describe_chain(values)]
     sentences += _describe_velocity(values)
     of_stack = {f"mosaic.{key}": value for key, value in values.items() if key.startswith("stack.")}
@@ -56,6 +64,16 @@ def summarise_run(claims: Claims) -> str:
         fits = lines and len(lines[-1]) + len(sentence) < WIDTH
         lines.append(f"{lines.pop()} {sentence}" if fits else sentence)
     return "\n\n".join(filter(None, ["\n".join(lines), *tables]))
+
+
+def _summarise_recipes(values: dict[str, float]) -> str:
+    """Summarise a run without other matchers."""
+    lines = list(_describe_data(values))[:1]
+    if values["joint.unflagged"]:
+        lines.append(f"The joint RAFT finds a median speed of {values['joint.speed']:.1f} m/yr.")
+    else:
+        lines.append("WARNING: the joint RAFT confirms no motion; notebook 05 gives the reason.")
+    return "\n".join([*lines, "", _format_scores(values, "recipes", RECIPE_SCORES)]).strip()
 
 
 def _describe_data(values: dict[str, float]) -> Iterator[str]:

@@ -98,7 +98,7 @@ class ArchiveStack:
 
     def _missing_bytes(self, role: str) -> Any:
         """Estimate both for one asset of all scenes, from a few headers."""
-        assets = [self._asset(name, role) for name in self.used.id]
+        assets = [self.asset(name, role) for name in self.used.id]
         missing = {asset: squares for asset in assets if (squares := asset.missing())}
         squares = sorted({square for each in missing.values() for square in each})
         tiles = [tile for asset in missing for tile in parts_of(asset.item)]
@@ -135,7 +135,7 @@ class ArchiveStack:
         kind = self.source.mask_kind
         clear_ice = clear_pixels = bare_pixels = 0
         for square in self.lattice.squares:
-            classes = self._asset(name, "mask").read(square)
+            classes = self.asset(name, "mask").read(square)
             clear, snow, _ = classify(classes, kind)
             is_shaded = (classes == SCL_SHADE) & (kind == "scl")
             clear_ice += int(np.count_nonzero(clear & self.ice[self.lattice.window(square)]))
@@ -152,7 +152,7 @@ class ArchiveStack:
             if not has_ice:
                 self._drop(row, NO_ICE)
                 continue
-            image = self._asset(self.table.id[row], "image")
+            image = self.asset(self.table.id[row], "image")
             self.table.loc[row, ["offset", "offset_reason"]] = image.find_offset()
         self._require_two_dates()
 
@@ -199,9 +199,10 @@ class ArchiveStack:
     def _readers(
         self, rows: pd.DataFrame, role: str, kind: type[AssetReader] = AssetReader
     ) -> list[AssetReader]:
-        return [kind(self._asset(name, role), self._asset(name, "image")) for name in rows.id]
+        return [kind(self.asset(name, role), self.asset(name, "image")) for name in rows.id]
 
-    def _asset(self, name: str, role: str) -> CachedAsset:
+    def asset(self, name: str, role: str) -> CachedAsset:
+        """Return the image, the mask or a colour of a scene, by its identifier."""
         if (name, role) not in self._cached:
             item = self.items[name]
             if self.preview and role != "mask":
@@ -215,13 +216,13 @@ class ArchiveStack:
         return self._cached[name, role]
 
     def _fetch_scene(self, name: str) -> bool:
-        image, lattice = self._asset(name, "image"), self.lattice
+        image, lattice = self.asset(name, "image"), self.lattice
         on_ice = (image.read(each)[self.ice[lattice.window(each)]] for each in lattice.squares)
         if not any(np.isfinite(values).any() for values in on_ice):
             return False
         image.find_offset()
         for role in self.bands:
-            self._asset(name, role).fetch()
+            self.asset(name, role).fetch()
         return True
 
     def _each_scene(self, read: Callable[[str], Result], step: str) -> Iterator[tuple[int, Result]]:

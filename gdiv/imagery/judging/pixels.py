@@ -27,8 +27,8 @@ from gdiv.base.parallel import CLUSTER_FAILURES
 from gdiv.catalog import Source
 from gdiv.imagery.files.locations import access_note
 from gdiv.imagery.files.signing import SigningError
-from gdiv.imagery.stac.assets import SCL_SHADE, classify, load_asset
-from gdiv.imagery.stac.items import SceneItem, choose_offset
+from gdiv.imagery.stac.assets import SCL_SHADE, classify, load_asset, read_asset
+from gdiv.imagery.stac.items import CROPPED, SceneItem, choose_offset
 from gdiv.images.arrays import Image, Mask
 
 #: Minimum number of scenes; of two that differ, either may be the obscured one.
@@ -155,6 +155,8 @@ def reading_fault(item: dict[str, Any], source: Source, grid: GeoBox) -> str:
 
 def _read(item: dict[str, Any], source: Source, role: str, grid: GeoBox) -> npt.NDArray[Any]:
     """Read the digital numbers of one asset; failed requests are repeated."""
+    if item["properties"].get(CROPPED):  # a graph would take longer than the whole file
+        return read_asset(item, source, role, [grid])[0]
     return retry(load_asset([item], source, role, grid)[0].compute).values
 
 

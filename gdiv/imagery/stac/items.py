@@ -51,6 +51,8 @@ ALIGNED = "gdiv:aligned"
 FILLED = "gdiv:filled_from"
 #: Field of an asset whose scale and offset may differ from those of the other scenes.
 OWN_SCALE = "gdiv:own_scale"
+#: Property of an item whose files gdiv has cut to one glacier.
+CROPPED = "gdiv:cropped"
 #: Fields added to items in memory: further tiles, and a mark for resampled pixels.
 PARTS = "gdiv:parts"
 RESAMPLED = "gdiv:resampled"

@@ -41,6 +41,7 @@ class StudyClaims(StudyInputs):
         self._record_all([(key, value, words)])
 
     def _record_all(self, claims: Iterable[tuple[str, float, dict[str, str]]]) -> None:
+        self._lineage.note_change(self.folder)
         recorded = read_claims(self.folder)
         for key, value, words in claims:
             claim = find_claim(key)

@@ -1,6 +1,7 @@
 """The figures and the interactive maps of a study, and their backgrounds."""
 
 import sys
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -12,6 +13,7 @@ from gdiv.imagery.elevation import shade_terrain
 from gdiv.imagery.stac.items import NOTICE
 from gdiv.images.arrays import Image
 from gdiv.study.bases.claims import StudyClaims
+from gdiv.study.published import JOINT
 from gdiv.study.stored.workspace import (
     EMBEDDED_PAGE,
 )
@@ -22,6 +24,8 @@ SAMPLED_PAIRS = 3
 SAMPLED_SIDE = 300
 #: Fraction of the ice that the colour scale covers at least; faster vectors are often outliers.
 FAST_QUANTILE = 0.95
+#: The same for the joint labels, which have few outliers.
+JOINT_QUANTILE = 0.995
 
 
 class StudyFigures(StudyClaims):
@@ -90,32 +94,37 @@ class StudyFigures(StudyClaims):
 
     def speed_limit(self) -> float:
         """Upper colour limit of speeds, m/yr: that of the catalog, unless much ice is faster."""
+        if not self.path("labels").exists() and self.path(JOINT[0]).exists():
+            joint = self.open(JOINT[0]).v.thin(max(self.grid.shape) // SAMPLED_SIDE + 1)
+            fastest = joint.to_series().quantile(JOINT_QUANTILE)
+            return float(np.fmax(self.glacier.speed[1], fastest))
         every = slice(None, None, max(self.grid.shape) // SAMPLED_SIDE + 1)
         labels = self.open("labels").isel(pair=slice(SAMPLED_PAIRS), y=every, x=every)
         ice = self.open("masks").glacier.isel(y=every, x=every).values
         speeds = pd.Series(combine_displacements(labels, "median").v.values[ice])
         return float(np.fmax(self.glacier.speed[1], speeds.quantile(FAST_QUANTILE)))
 
-    def publish_map(self, view: Any, name: str = "map.html") -> None:
+    def publish_map(self, view: Any, name: str | Path = "map.html", show: bool = True) -> None:
         """Save an interactive map as one offline HTML file in ``products``.
-
-        A notebook shows the page.
 
         Parameters
         ----------
         view : bokeh.model.Model
             Map, from `gdiv.figures.interactive_map`.
-        name : str, optional
+        name : str or pathlib.Path, optional
             Path of the file within that folder.
+        show : bool, optional
+            Whether a notebook shows it.
         """
         from gdiv.figures.interactive_page import embed_page, render_page
 
         page = render_page(view, f"gdiv: {self.subject}")
+        name = Path(name).as_posix()
         path = self.folder / "products" / name
         path.write_text(page, encoding="utf-8")
         self._note_written(f"products/{name}")
         print(f"published products/{name}, {path.stat().st_size / 1e6:.1f} MB")
-        if "ipykernel.zmqshell" in sys.modules:  # the kernel of a notebook
+        if show and "ipykernel.zmqshell" in sys.modules:  # the kernel of a notebook
             from IPython.display import display
 
             title = f"Interactive map: {self.subject}"

@@ -46,7 +46,7 @@ class StudyInputs(StoredStudy):
 
     def scene_source(self) -> Source:
         """Prepare the source for a search: render the twin if its scenes do not exist yet."""
-        log_access("read", "scenes")
+        self._note_read("scenes")
         if self.source.kind != "twin":
             return self.source
         from gdiv.twin.scenes import render_twin  # loads a compiler, which takes a second
@@ -114,7 +114,7 @@ class StudyInputs(StoredStudy):
             self._locate_outline()
 
     def _outline_file(self) -> str | Path:
-        log_access("read", "outline.geojson")
+        self._note_read("outline.geojson")
         location = self._locate_outline()
         if isinstance(location, Path):
             return location
@@ -166,7 +166,7 @@ class StudyInputs(StoredStudy):
             `unstable.geojson` beside the scenes; may be empty.
         """
         other = outlines.read_other_ice(self._outline_file(), self.glacier, grid)
-        log_access("read", UNSTABLE_FILE)
+        self._note_read(UNSTABLE_FILE)
         file = self.companion(UNSTABLE_FILE)
         if not file.exists():
             return other
@@ -187,7 +187,7 @@ class StudyInputs(StoredStudy):
             Polygons of a `stable.geojson` or `rock.geojson` beside the scenes; None without one.
         """
         for name in STABLE_FILES:
-            log_access("read", name)
+            self._note_read(name)
             file = self.companion(name)
             if file.exists():
                 ground = outlines.read_polygons(file, "stable ground", grid)
@@ -204,7 +204,7 @@ class StudyInputs(StoredStudy):
 
         It is a `dem.tif` beside the scenes, or else the catalog's `dem` or `services.elevation`.
         """
-        log_access("read", TERRAIN_FILE)
+        self._note_read(TERRAIN_FILE)
         own = self.companion(TERRAIN_FILE)
         location = own if own.exists() else self.glacier.dem or self.services.elevation
         # The terrain of a twin differs from that of the glacier.
@@ -229,7 +229,7 @@ class StudyInputs(StoredStudy):
         geopandas.GeoDataFrame
             ``name``, ``year`` and ``speed`` (m/yr) of each stake.
         """
-        log_access("read", "stakes.geojson")
+        self._note_read("stakes.geojson")
         stakes = read_stakes(self.companion("stakes.geojson"), self.glacier)
         return stakes if year is None else stakes[stakes.year == year]
 

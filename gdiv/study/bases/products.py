@@ -9,6 +9,7 @@ import xarray as xr
 from gdiv.base.errors import StudyError
 from gdiv.study.bases.figures import StudyFigures
 from gdiv.study.claims import read_claims
+from gdiv.study.published import JOINT
 from gdiv.study.stored.outputs import CHECKSUMS, REPORT, Context
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.workspace import (
@@ -21,6 +22,7 @@ from gdiv.velocity import products
 from gdiv.velocity.export import write_geotiffs, write_points, write_product, write_zarr
 from gdiv.velocity.filters import against_slope, match_error
 from gdiv.velocity.flags import PAIR_DOUBTS, flag_pixels, has_flag
+from gdiv.velocity.joint.contradiction import flag_contradicted
 
 #: Displacement of the training seasons by matcher.
 OTHER_SEASONS = {"horn-schunck": "labels", "dis": "displacement-second-season"}
@@ -98,6 +100,8 @@ class StudyProducts(StudyFigures):
         xarray.Dataset
             Velocity, errors and flags on ice and stable ground.
         """
+        if self.path(f"mosaic-{matcher}").exists():  # a stale one would get the dates of new pairs
+            self._lineage.use(self.folder, f"mosaic-{matcher}", is_strict=True)
         masks = self.open("masks").load()
         pairs = self._pairs_of(year)
         if year in (None, self.glacier.years.validation[-1]):
@@ -115,6 +119,8 @@ class StudyProducts(StudyFigures):
             uphill = against_slope(mosaic, elevation, self.grid.resolution.x)
         still = has_flag(mosaic.get("flags", masks.glacier * 0), "stationary")
         mosaic["flags"] = flag_pixels(mosaic, masks.glacier, uphill, stationary=still)
+        if self.path(labels := f"mosaic-{JOINT[0]}").exists():  # earlier releases made none
+            mosaic = flag_contradicted(mosaic, self.open(labels))
         dates = pairs.reference_date.min(), pairs.secondary_date.max()
         title = f"Surface velocity: {self.subject}"
         provenance = self.product_provenance(matcher, year)
@@ -167,7 +173,7 @@ class StudyProducts(StudyFigures):
             Store velocities as 16-bit integers with a scale, which takes half the space.
         """
         folder = self.folder / "products"
-        identifier = f"{self.key}-{product.attrs['matcher']}"
+        identifier = f"{self._identifier}-{product.attrs['matcher']}"
         surveyed = self.stakes(self.glacier.years.validation[-1])
         points = folder / "stakes-and-profile.gpkg"
         written: list[Path | None] = [
@@ -227,6 +233,9 @@ class StudyProducts(StudyFigures):
         replaced = Replaced(self.folder / "products" / "stack", overwrite=True)
         replaced.folder.mkdir(parents=True, exist_ok=True)
         solved = Solved.of(product, self.open("masks").stable.load())
-        for name in [*write_stack(solved, context, replaced, f"{self.key}-stack"), CHECKSUMS]:
+        for name in [
+            *write_stack(solved, context, replaced, f"{self._identifier}-stack"),
+            CHECKSUMS,
+        ]:
             self._note_written(f"products/stack/{name}")
         print(f"published products/stack/: velocity.zarr, GeoTIFFs, item.json and {REPORT}")

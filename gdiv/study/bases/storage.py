@@ -12,7 +12,8 @@ from typing import Any, Self
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import Location, file_sizes, read_record, write_json
+from gdiv.base.escaping import escape_file_name
+from gdiv.base.files import Location, file_sizes, read_record, remove, write_json
 from gdiv.base.installation import __version__, code_hash, versions
 from gdiv.catalog import (
     Glacier,
@@ -26,9 +27,13 @@ from gdiv.catalog import (
 from gdiv.flow.registry import list_matchers
 from gdiv.imagery.files.rasters import crs_name
 from gdiv.imagery.grid import grid_of_items
+from gdiv.imagery.judging.verdicts import mark_unreadable
+from gdiv.imagery.stac.archive import SceneError
 from gdiv.imagery.stac.collections import make_links_absolute
 from gdiv.imagery.stac.items import MARKS, is_synthetic
 from gdiv.study import settings
+from gdiv.study.stored.failed_reads import UNREAD, find_unread
+from gdiv.study.stored.lineage import Lineage, read_inputs, stamp_content
 from gdiv.study.stored.results import (
     BRIEF,
     KINDS,
@@ -65,6 +70,7 @@ class StoredStudy:
     profile: Profile
     source: Source
     _is_varied: bool = field(default=False, kw_only=True, compare=False)
+    _lineage: Lineage = field(default_factory=Lineage, kw_only=True, compare=False)
 
     def __repr__(self) -> str:
         parts = [self.subject, f"profile {self.profile_key}", f"source {self.source.label}"]
@@ -85,6 +91,15 @@ class StoredStudy:
     def subject(self) -> str:
         """Name of the glacier for titles, marked if the scenes are synthetic."""
         return f"synthetic {self.glacier.label}" if self.synthetic else self.glacier.label
+
+    @property
+    def _identifier(self) -> str:
+        """The key, without the characters of a place that a STAC item cannot have."""
+        return (
+            self.key
+            if self.key in load_catalog().glaciers
+            else escape_file_name(self.glacier.label)
+        )
 
     @property
     def marks(self) -> dict[str, str]:
@@ -163,7 +178,10 @@ class StoredStudy:
         """
         stages = settings.stages_until(after) if after else []
         records = {name: self._recorded(name) for name in stages if self.path(name).exists()}
-        settings.require_agreement(records)
+        if after in records:
+            self._lineage.use(self.folder, after, is_strict=True)
+            if not read_inputs(self.folder, after).get("files"):
+                settings.require_agreement(records)
         given = {name: value for name, value in changes.items() if value != ""}
         profile = settings.change_settings(self.profile, records.get(after, {}) | given)
         glacier = self.glacier
@@ -175,6 +193,7 @@ class StoredStudy:
         """Read the settings of a result; one without a record followed the profile."""
         name = settings.record_name(result)
         log_access("read", name)
+        log_access("read", f"data/{self.path(result).name}")
         record = read_record(self.folder / name)
         if not record and (self.folder / name).exists():
             raise StudyError(f"{name} is damaged; {self._how_to_repair(result)}")
@@ -228,6 +247,7 @@ class StoredStudy:
         if recorded is not None and (fault := describe_damage(path, recorded[:BRIEF])):
             raise StudyError(f"{name!r} is damaged: {fault}; {self._how_to_repair(name)}")
         log_access("read", f"data/{path.name}")
+        self._lineage.use(self.folder, name)
         value = migrate(name, read_result(path, "items" if name == "items" else KINDS[path.suffix]))
         if name == "items":
             log_access("read", "scenes")  # the files that the items link to
@@ -260,15 +280,43 @@ class StoredStudy:
         data = self.folder / "data"
         content = move_links(value, data) if kind == "items" else value
         journal = data / f"{name}.journal.json"
-        write_result(content, path, kind, self.glacier.crs, self.provenance(), journal)
-        self._record_settings(name, value)  # before other notebooks learn of the result
-        self._note_written(f"data/{path.name}")
+        with self._lineage.writing(self.folder):
+            self._lineage.note_change(self.folder)
+            write_result(content, path, kind, self.glacier.crs, self.provenance(), journal)
+            self._record_settings(name, value)  # before other notebooks learn of the result
+            self._record_inputs(name, path, value)
+            self._note_written(f"data/{path.name}")
         seconds = time.perf_counter() - start
         size = sum(file_sizes(path)) / 1e6
         shown = relative(path, self.folder) if isinstance(path, Path) else path
         print(f"saved {shown}, {size:.1f} MB, {seconds:.1f} s")
 
+    def _record_inputs(self, name: str, path: Location, value: Any) -> None:
+        if not self._lineage.is_recording(self.folder, name):
+            return
+        try:
+            unread = self._find_unread(name, path, value)
+        except SceneError:
+            remove(path)  # nothing may go on with the rest
+            raise
+        stamp = stamp_content(path, value, read_record(self.folder / settings.record_name(name)))
+        self._lineage.record(self.folder, name, stamp, **{UNREAD: unread}, **self.marks)
+
+    def _find_unread(self, name: str, path: Location, value: Any) -> list[str]:
+        if not self._lineage.notebook or name not in ("scenes", "cube"):
+            return []
+        if name == "cube":
+            stored = read_result(path, "dataset").scene.values
+            value = mark_unreadable(self.open("scenes").query("verdict == 'use'"), stored)
+        return find_unread(self.open("items"), value, self.source.image)
+
+    def _note_read(self, name: str) -> None:
+        """Note that results depend on the scenes, or on a file beside them."""
+        log_access("read", name)
+        self._lineage.files.add(name)
+
     def _note_written(self, name: str) -> None:
+        self._lineage.note_change(self.folder)
         log_access("wrote", name)
         update_size(self.folder, name)
 
@@ -293,7 +341,7 @@ class StoredStudy:
         """Command that runs this study, or one notebook of it, from any folder."""
         compared = matchers or self.profile.matchers
         words = ["gdiv", "run", self.key, "--profile", self.profile_key]
-        if self.source.kind == "file" and self.source.path:
+        if self.source.kind == "file" and self.source.path and self.key in load_catalog().glaciers:
             key, _ = split_source(self.source_name)
             path = str(Path(self.source.path).resolve())
             words += ["--source", f"{key}@{path}" if key else path]
@@ -303,7 +351,7 @@ class StoredStudy:
         if folder != default_workspace(self.key, self.profile_key, self.source_name).resolve():
             words += ["--workspace", str(folder)]
         if set(compared) != set(load_catalog().profiles[self.profile_key].matchers):
-            words += ["--matchers", ",".join(compared)]
+            words += ["--matchers", ",".join(compared) or "none"]
         if catalog := own_catalog():
             words += ["--catalog", str(catalog)]
         return shlex.join([*words, "--only", notebook] if notebook else words)

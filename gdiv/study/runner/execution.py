@@ -46,7 +46,7 @@ BAR = re.compile(r"([^\r\n|]*\d%)\|[^|\r\n]*\|( [^\r\n]*\])")
 #: Seconds between the lines of progress in a log.
 LOG_SECONDS = 60.0
 #: Link from a stored notebook to a page of the repository.
-PAGE_LINK = re.compile(r"\[(?P<text>[^\]]+)\]\(\.\./(?P<page>[^)]+\.md)\)")
+PAGE_LINK = re.compile(r"\[(?P<text>[^\]]+)\]\(\.\./(?P<page>[^)]+\.md(#[\w-]+)?)\)")
 #: Row of a stored notebook that links to its published copy, whose outputs are of another run.
 PUBLISHED_ROW = re.compile(r"^\| with outputs \|.*\n", re.MULTILINE)
 #: Seconds that a notebook took, and the names that it read and wrote through the study.

@@ -22,11 +22,15 @@ from gdiv.imagery.outlines import outline_addresses
 from gdiv.imagery.stac.collections import local_path, read_collection
 from gdiv.study.bases.inputs import STABLE_FILES
 from gdiv.study.claims import read_claims
+from gdiv.study.stored.lineage import read_inputs
 from gdiv.study.stored.results import find_result, locate, measure_size
 from gdiv.study.stored.run_record import State
 from gdiv.study.study import Study
 from gdiv.twin.acquisitions import VERSION as TWIN_VERSION
+from gdiv.validation.real_data.sets import find_set
 
+#: Input of notebook 10, which shows synthetic scenes without it.
+RHONE = "the download of the Rhone Glacier"
 #: Version of the method of each notebook. Raise it when a change in the package changes the
 #: notebook's numbers; tests/study/runner/test_steps.py fails until then. Later notebooks follow
 #: by themselves.
@@ -37,12 +41,12 @@ VERSIONS = {
     "03": "4",
     "04": "2",
     "05": "5",
-    "06": "4",
-    "07": "3",
+    "06": "5",
+    "07": "4",
     "08": "1",
     "09": "1",
     "10": "5",
-    "11": "14",
+    "11": "15",
 }
 #: Optional companion files beside the scenes of a source.
 COMPANIONS = (
@@ -91,6 +95,12 @@ def hash_content(path: Path) -> str:
     return hash_file(path)[:16] if path.is_file() else ""
 
 
+def hash_with_companions(path: Path) -> str:
+    """Hash a file with those that GDAL reads beside it; empty if there is no such file."""
+    is_file = path.suffix and path.exists()
+    return recipe_hash([hash_content(part) for part in _with_companions(path)]) if is_file else ""
+
+
 def shared_hash(study: Study) -> str:
     """Hash the catalog entries on which every notebook of a study depends.
 
@@ -100,12 +110,13 @@ def shared_hash(study: Study) -> str:
     """
     elsewhere = {"stakes", "outline", "outline_sha256", "dem", "references"}
     unused = set() if study.source.kind == "twin" else elsewhere
+    located = {"path", "label"} | ({"collection"} if study.source.kind == "file" else set())
     return recipe_hash(
         study.key,
         study.profile_key,
         study.glacier.model_dump(mode="json", exclude=unused, exclude_defaults=True),
         study.profile.model_dump(mode="json", exclude_defaults=True),
-        study.source.model_dump(mode="json", exclude={"path", "label"}, exclude_defaults=True),
+        study.source.model_dump(mode="json", exclude=located, exclude_defaults=True),
     )
 
 
@@ -118,7 +129,7 @@ def signatures(study: Study) -> dict[str, str]:
     signed = {name: hash_content(study.companion(name)) for name in COMPANIONS}
     for name in COMPANIONS:
         if (file := study.companion(name)).suffix.lower() == ".shp":  # with its .dbf and .prj
-            signed[name] = recipe_hash([hash_content(part) for part in _with_companions(file)])
+            signed[name] = hash_with_companions(file)
     outlines = outline_addresses(study.glacier.outline or [], study.services)
     elevation = study.glacier.dem or study.services.elevation
     for name, locations in (("outline.geojson", outlines), (TERRAIN_FILE, [elevation])):
@@ -130,6 +141,7 @@ def signatures(study: Study) -> dict[str, str]:
         hash_content(study.companion("stakes.csv")),
         study.glacier.model_dump(mode="json")["stakes"],
     )
+    signed[RHONE] = str(find_set("swiss/rhone") is not None)
     signed["itslive"] = recipe_hash(study.services.itslive)
     is_twin = study.source.kind == "twin"
     items = study.companions / "items.json" if is_twin else Path(study.source.path or "")
@@ -173,9 +185,8 @@ def sign_reads(
 ) -> dict[str, str]:
     """Compute a signature of each input that notebook `number` has read, given `signatures`.
 
-    Tables, published results and claims of earlier notebooks are identified by their content, so
-    that an unchanged result does not cause reruns. Datasets and weights are identified by the
-    fingerprint of the notebook that made them.
+    Results are identified by the stamps of `gdiv.study.stored.lineage`, and published results and
+    claims by their content, so that an unchanged one does not cause reruns.
     """
     parts = {}
     for name in sorted(reads):
@@ -188,7 +199,8 @@ def sign_reads(
         elif kind == "claims":
             parts[name] = _claims_hash(study.folder, rest, state, number)
         else:
-            parts[name] = _result_signature(locate(study.folder, name), state)
+            stamp = read_inputs(study.folder, Path(name).stem).get("stamp")
+            parts[name] = stamp or _result_signature(locate(study.folder, name), state)
     return parts
 
 
@@ -201,7 +213,7 @@ def _claims_hash(folder: Path, start: str, state: State, number: str) -> str:
 
 
 def _result_signature(path: Location, state: State) -> str:
-    """Signature of a result by its content, or by the notebook that made it."""
+    """Signature of a result without a stamp: by its content, or by the notebook that made it."""
     if isinstance(path, Path) and path.suffix in (".csv", ".json"):
         return hash_content(path)
     try:

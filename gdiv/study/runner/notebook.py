@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from gdiv.base.errors import listed
 from gdiv.base.escaping import escape_markdown
 from gdiv.base.files import write_json
 from gdiv.imagery.stac.items import NOTICE
@@ -15,6 +16,8 @@ from gdiv.study.runner.execution import Outcome, prepare_for_jupyter, read_noteb
 from gdiv.study.runner.freshness import VERSIONS, outline_code
 from gdiv.study.runner.plan import TimeLeft
 from gdiv.study.stored.cluster import environment
+from gdiv.study.stored.failed_reads import UNREAD
+from gdiv.study.stored.lineage import BY_HAND, read_inputs
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import (
     OWN,
@@ -165,7 +168,15 @@ class Notebook:
             return EARLIER if is_earlier(past) else ""
         now = self._inputs(state, past["reads"], freshness.signatures(self.study))
         changed = [name for name, value in now.items() if past["inputs"].get(name) != value]
-        return f"{', '.join(changed)} changed" if changed else ""
+        if changed:
+            return f"{', '.join(changed)} changed"
+        records = [read_inputs(self.folder, name) for name in past.get("recorded", [])]
+        reasons = {
+            "it has since run by hand, perhaps with other settings": BY_HAND in past,
+            "the record of its inputs is damaged": not all(records),
+            "some scenes could not be read": any(each.get(UNREAD) for each in records),
+        }
+        return next((reason for reason, applies in reasons.items() if applies), "")
 
     def _earlier_results(self, past: State, change: str) -> list[str]:
         state = read_run(self.folder)
@@ -213,6 +224,10 @@ class Notebook:
         if self.study.synthetic:
             state["about"] = NOTICE
         del state[UNFINISHED][self.number]
+        results = (Path(name).stem for name in outputs if name.startswith("data/"))
+        records = {name: read_inputs(self.folder, name) for name in results}
+        if unread := [name for each in records.values() for name in each.get(UNREAD, [])]:
+            print(f"  note: left out as unreadable, until the next run: {listed(unread)}")
         entry = {
             "fingerprint": freshness.recipe_hash(inputs),
             "inputs": inputs,
@@ -222,6 +237,7 @@ class Notebook:
             "outputs": outputs,
             "measures": {name: measure_size(locate(self.folder, name)) for name in outputs},
             "claims": made,
+            "recorded": [name for name, record in records.items() if record],
             **({"attempt": self._ahead.attempt} if self._ahead else {}),
         }
         record_step(self.folder, state, self.number, entry)

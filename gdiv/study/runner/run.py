@@ -17,9 +17,10 @@ from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
 from gdiv.flow.plugins import source_hash
 from gdiv.flow.registry import get_matcher, is_installed
 from gdiv.study.costs import estimate_size
-from gdiv.study.opening import open_study, resolve_matchers, resolve_study
+from gdiv.study.opening import NO_MATCHERS, open_study, resolve_matchers, resolve_study
 from gdiv.study.runner.execution import RunError, compiling_ahead, usable_home
 from gdiv.study.runner.notebook import Notebook
+from gdiv.study.runner.parameters import convert_parameter
 from gdiv.study.runner.plan import (
     MAX_CPU_SECONDS,
     TimeLeft,
@@ -27,8 +28,9 @@ from gdiv.study.runner.plan import (
     estimate_training,
     training_device,
 )
+from gdiv.study.runner.request import Request, prepare_request
 from gdiv.study.runner.side_by_side import AT_ONCE, has_room, running_ahead
-from gdiv.study.settings import NAMES
+from gdiv.study.settings import NAMES, change_settings
 from gdiv.study.stored.cluster import environment, use_cluster
 from gdiv.study.stored.replaced import Replaced, repair_record
 from gdiv.study.stored.run_record import choose_storage, dataset_folder, read_run
@@ -51,6 +53,8 @@ NOTEBOOKS = shipped_path("notebooks")
 COMMON = ("glacier", "profile", "source", "workspace")
 #: Parameter of the notebooks that compare matchers; also an option of the command.
 MATCHERS = "matchers"
+#: Notebooks that use only the required matchers, so that a further one does not repeat them.
+FIXED_MATCHERS = ("03", "08")
 
 
 def run_study(
@@ -76,6 +80,8 @@ def run_study(
     ----------
     glacier, profile, source, workspace : str
         As in `gdiv.open_study`: keys of the catalog, the source of the scenes, and the folder.
+        Any other `glacier` is found as by `gdiv.find_glacier`, and its scenes are downloaded; the
+        parameters ``years`` and ``season`` choose them.
     only : str, optional
         Numbers of notebooks to run, separated by commas, even if their inputs have not changed.
     parameters : dict, optional
@@ -122,7 +128,10 @@ def run_study(
         consent = check_parameters(consent, notebooks())
         others = {name: value for name, value in given.items() if name != ON_CPU}
         checked = check_parameters(others, chosen)
-        compared = resolve_matchers(matchers or load_catalog().pick("profiles", profile).matchers)
+        glacier = convert_parameter("glacier", glacier, "")
+        is_listed = glacier in load_catalog().glaciers
+        usual = load_catalog().pick("profiles", profile)
+        compared = resolve_matchers(matchers or (usual.matchers if is_listed else NO_MATCHERS))
         for name in compared:
             # Fails before a folder is created if a package is missing.
             if not is_installed(get_matcher(name)):
@@ -131,16 +140,21 @@ def run_study(
                     f"runs in its own; provide it through an entry point "
                     f"(docs/howto/add_a_matcher.md)"
                 )
+        change_settings(usual, {name: checked[name] for name in NAMES if checked.get(name)})
+        seasons = checked.get("years", ""), checked.get("season", "")
+        first = JUDGING if notebooks(JUDGING)[0] in chosen else chosen[0].name[:2]
+        prepare_request(Request(glacier, profile, source, str(workspace), *seasons), first)
         study = open_study(glacier, profile, source, workspace)
-        # Results of an earlier release may belong to another entry; new ones follow the catalog.
-        study = replace(study, glacier=resolve_study(glacier, profile, source, "")[0])
-        if checked.get("matcher", compared[0]) not in compared:
+        if is_listed:  # results of an earlier release may belong to another entry
+            study = replace(study, glacier=resolve_study(glacier, profile, source, "")[0])
+        if "matcher" in checked and checked["matcher"] not in compared:
             raise StudyError(
-                f"parameter matcher={checked['matcher']}: this study compares {', '.join(compared)}"
+                f"parameter matcher={checked['matcher']}: this study compares "
+                f"{', '.join(compared) or NO_MATCHERS}"
             )
         varied = study.with_settings(**{name: checked[name] for name in NAMES if name in checked})
         if compared != study.profile.matchers:
-            checked[MATCHERS] = ",".join(compared)
+            checked[MATCHERS] = ",".join(compared) or NO_MATCHERS
         if notebooks(JUDGING)[0] in chosen:
             study.check_outline()
         if study.caution:
@@ -151,7 +165,7 @@ def run_study(
         common = {
             "glacier": glacier,
             "profile": profile,
-            "source": _relative_source(study, source),
+            "source": _relative_source(study, source) if is_listed else source,
             "workspace": "..",  # as seen from its notebooks, so that they also run in JupyterLab
         }
         (folder / "notebooks").mkdir(exist_ok=True)
@@ -162,10 +176,13 @@ def run_study(
             names = notebook_parameters(path)
             own = {name: value for name, value in checked.items() if name in names}
             hashed = source_hash(compared) if MATCHERS in names else ""
+            if path.name[:2] in FIXED_MATCHERS and compared and study.profile.matchers:
+                own.pop(MATCHERS, None)
+                hashed = ""
             unhashed = (common | consent) if ON_CPU in names else common
             return Notebook(path, study, folder, unhashed, own, hashed, time_left, replaced)
 
-        with locked(folder), nullcontext() if only else compiling_ahead():
+        with locked(folder), nullcontext() if only or not compared else compiling_ahead():
             repair_record(replaced)
             choose_storage(folder, store)
             if notebooks(TRAINING)[0] in chosen:
@@ -225,8 +242,8 @@ def _warn_of_stale(earlier: Iterable[Notebook]) -> None:
     if stale := {number: change for number, change in changes.items() if change}:
         reasons = "; ".join(dict.fromkeys(stale.values()))
         print(
-            f"note: results of notebooks {', '.join(stale)} are out of date ({reasons}) and are "
-            f"used as they are; omit --only to update them"
+            f"note: results of notebooks {', '.join(stale)} are out of date ({reasons}); "
+            "omit --only to update them"
         )
 
 
@@ -285,21 +302,5 @@ def check_parameters(parameters: dict[str, Any], chosen: list[Path]) -> dict[str
             )
         if not any(name in notebook_parameters(path) for path in chosen):
             raise StudyError(f"notebook {chosen[0].name[:2]} has no parameter {name!r}")
-        default = ast.literal_eval(defaults[name])
-        try:
-            checked[name] = _converted(str(text), default)
-            if isinstance(checked[name], int) and checked[name] < 0:
-                raise ValueError(text)
-        except ValueError:
-            kinds = {bool: "true or false", int: "a non-negative integer", float: "a number"}
-            kind = kinds[type(default)]
-            raise StudyError(f"parameter {name}={text} must be {kind}") from None
+        checked[name] = convert_parameter(name, text, ast.literal_eval(defaults[name]))
     return checked
-
-
-def _converted(text: str, default: Any) -> Any:
-    if not isinstance(default, bool):
-        return type(default)(text)
-    if text.lower() not in ("true", "false"):
-        raise ValueError(text)
-    return text.lower() == "true"

@@ -92,10 +92,16 @@ RESULTS = (
     ),
     Result("paper-labels", "dataset", "03", _DISPLACEMENT),
     Result("labels", "dataset", "03", (*_DISPLACEMENT, "residual")),
+    Result("joint-frames", "dataset", "03", ("contrast", "stationary", "glacier")),
+    Result("joint-labels", "dataset", "03", ("vx", "vy", "support", "pairs")),
     Result("tiles", "table", "04", ("pair", "row", "column", "turns", "set")),
     Result("history", "table", "04", ("network", "step", "loss", "validation")),
     Result("training", "table", "04", ("network", "labels", "truth")),
     Result("weights", "weights", "04"),
+    Result("joint-history", "table", "04", ("network", "step", "loss", "validation")),
+    Result("joint-weights", "weights", "04"),
+    Result("mosaic-joint-labels", "dataset", "05", (*_MOSAIC, "flags")),
+    Result("mosaic-joint-raft", "dataset", "05", (*_MOSAIC, "flags")),
     Result("displacement-*", "dataset", "05", _DISPLACEMENT),
     Result("further-*", "dataset", "05", _DISPLACEMENT),
     Result("scores", "table", "05", ("matcher", "error", "along", "bias", "nmad", "closure")),
@@ -107,6 +113,8 @@ RESULTS = (
     Result("reliability", "table", "06", ("matcher", "speed", "stated", "found")),
     Result("blocks", "table", "06", ("side", "blocks", "ratio")),
     Result("series-*", "dataset", "06", ("vx", "vy", "error", "closure")),
+    Result("recipe-scores", "table", "06", ("method", "rmse", "misfit")),
+    Result("ladder-scores", "table", "08", ("method", "rmse", "misfit")),
     Result("steps", "table", "08", ("variant",)),
     Result("fewer-pairs", "table", "08", ("pairs", "mosaic", "rmse")),
     Result("choices", "table", "08", ("variant", *_CHECKS)),
@@ -158,9 +166,8 @@ def stored_results(folder: Path, maker: str) -> list[str]:
     names = {
         path.name for root in {folder / "data", dataset_folder(folder)} for path in root.glob("*")
     }
-    return sorted(
-        f"data/{name}" for name in names if any(fnmatchcase(name, each) for each in patterns)
-    )
+    fitting = (name for name in names if any(fnmatchcase(name, each) for each in patterns))
+    return sorted(f"data/{name}" for name in fitting if find_result(Path(name).stem).maker == maker)
 
 
 def kind_of(name: str, value: Any) -> Kind:

@@ -7,6 +7,7 @@ that run side by side use it to wait for each other.
 
 import errno
 import os
+import re
 import shutil
 import time
 from contextlib import suppress
@@ -17,7 +18,8 @@ import xarray as xr
 from dask.utils import format_bytes
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import Location, file_sizes, not_writable
+from gdiv.base.escaping import escape_file_name
+from gdiv.base.files import Location, file_sizes, hash_parts, not_writable
 from gdiv.base.installation import checkout
 from gdiv.catalog import load_catalog
 
@@ -53,6 +55,12 @@ def default_workspace(glacier: str, profile: str, source: str) -> Path:
         label = "-" + Path(location).resolve().parent.name
     else:
         label = "-" + location
+    if glacier not in load_catalog().glaciers and not re.fullmatch(r"[a-z0-9-]+", glacier):
+        # Signs, folders and accents distinguish places, but are lost in the name of a file.
+        is_plain = glacier.isascii() and glacier.replace(" ", "").replace("-", "").isalnum()
+        ending = "" if is_plain else f"-{hash_parts(glacier)[:6]}"
+        glacier = f"{escape_file_name(Path(glacier).name)}{ending}"
+        glacier += "-by-name" * (glacier in load_catalog().glaciers)
     return root / "runs" / f"{glacier}-{profile}{label}"
 
 

@@ -1,0 +1,118 @@
+"""Make the study of any glacier from its name: download its scenes, and describe it as an entry."""
+
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+import xarray as xr
+
+from gdiv.base.errors import counted
+from gdiv.base.files import write_json
+from gdiv.catalog import Glacier, Profile, Source
+from gdiv.imagery.elevation import TERRAIN_FILE
+from gdiv.imagery.fetching.local_copy import copy_scenes, write_layer
+from gdiv.imagery.judging.verdicts import judge_scenes
+from gdiv.imagery.local.polygons import UNSTABLE_FILE
+from gdiv.imagery.pairs import choose_pairs
+from gdiv.imagery.stac.archive import SceneError, find_items
+from gdiv.imagery.stac.items import MARKS, is_synthetic
+from gdiv.study.by_name import mask_planned
+from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
+from gdiv.study.opening import DESCRIPTION, ITEMS, for_named_glacier
+from gdiv.study.stored.failed_reads import UNREAD
+from gdiv.velocity.export import write_shapes
+
+#: Scenes of a season. More add little to its frames, but take as long to download.
+SCENES = 12
+#: Least upper limit of the colours, m/yr; the labels raise it.
+SLOW = 10
+#: Pairs of the paper's recipe that a year should have.
+ENOUGH_PAIRS = 3
+#: Days between the scenes of such a pair, if there is only one season.
+WITHIN_SEASON = [10, 90]
+
+
+def plan_study(glacier: str, years: str, season: str, source: str, profile: Profile) -> GlacierPlan:
+    """Find a glacier and its scenes as ``gdiv glacier`` does, and state the choices and costs."""
+    plan = plan_glacier(glacier, years, season, source, SCENES)
+    own = for_named_glacier(profile)
+    print(
+        f"study:   the {SCENES} best scenes of each season; besides the stack, it trains the joint "
+        f"RAFT for {own.steps_of_joint} steps, and the paper's for {own.train_steps}; each 1000 "
+        "steps of the demo take two minutes of one core",
+        flush=True,
+    )
+    return plan
+
+
+def download_study(plan: GlacierPlan, folder: Path, request: dict[str, str]) -> None:
+    """Write the scenes, outlines and terrain to the folder of a run, and last their description."""
+    plan.require_disk(folder)
+    scenes, masks, items = plan.scenes, mask_planned(plan), folder / ITEMS
+    scenes.screen(plan.max_scenes)
+    print(
+        f"{counted(len(scenes.used), 'useful scene')}, {plan.estimate_bytes() / 1e6:.1f} MB to read"
+    )
+    scenes.fetch()
+
+    (folder / DESCRIPTION).unlink(missing_ok=True)
+    source = copy_scenes(scenes, items)
+    for name, shapes in {
+        "outline.geojson": plan.glacier.outline,
+        UNSTABLE_FILE: plan.glacier.neighbours,
+    }.items():
+        items.with_name(name).unlink(missing_ok=True)
+        if len(shapes):
+            write_shapes(shapes[["geometry"]], items.with_name(name), driver="GeoJSON")
+    items.with_name(TERRAIN_FILE).unlink(missing_ok=True)
+    if "elevation" in masks:
+        write_layer(masks.elevation.values, scenes.grid, items.with_name(TERRAIN_FILE))
+
+    entry = _describe(plan, source, masks)
+    print(f"the paper's recipe learns on {entry.years.train}, and maps {entry.years.validation}")
+    is_unread = scenes.table.reason.str.startswith("could not be read")
+    description = {
+        "request": request,
+        "glacier": entry.model_dump(mode="json", exclude_defaults=True),
+        "source": source.model_dump(mode="json", exclude_defaults=True, exclude={"path"}),
+        "outline": plan.glacier.credit,
+        UNREAD: list(scenes.table.id[is_unread]),
+    }
+    marks = MARKS if is_synthetic(list(scenes.items.values())) else {}
+    write_json(folder / DESCRIPTION, description | dict(marks))
+
+
+def _describe(plan: GlacierPlan, source: Source, masks: xr.Dataset) -> Glacier:
+    """Make the entry of the glacier; the paper's recipe gets the latest years with clear pairs."""
+    seasons, grid = plan.entry.years.spanned, plan.scenes.grid
+    fields = plan.entry.model_dump() | {"epsg": grid.crs and grid.crs.epsg, "speed": [0, SLOW]}
+
+    def entry(train: Any, validation: Any) -> Glacier:
+        years = {"train": train, "validation": validation, "annual": seasons * (len(seasons) > 1)}
+        return Glacier.model_validate(fields | {"years": years})
+
+    if len(seasons) == 1:
+        fields["pairing"] = {"rule": "interval", "days": WITHIN_SEASON}
+        return entry(seasons, seasons)
+    fields["pairing"] = {"rule": "annual"}
+    first = entry(seasons[:2], seasons[:2])
+    ground = masks.glacier.values, masks.stable.values
+    table = judge_scenes(find_items(source, first, seasons), source, first, grid, *ground)
+    worth = {years: _count_pairs(table, first, list(years)) for years in pairwise(seasons)}
+    best = sorted((years for years in worth if any(worth[years])), key=worth.__getitem__)[-2:]
+    if not best:
+        raise SceneError(
+            f"no two successive summers of {plan.glacier.label} have clear scenes of one orbit; "
+            "choose other years or another season, or use gdiv glacier, which needs no clear scene"
+        )
+    return entry(best[-1], best[0])
+
+
+def _count_pairs(scenes: pd.DataFrame, glacier: Glacier, years: list[int]) -> tuple[int, int]:
+    """Count the pairs of one terrain model, and all; more than enough count as enough."""
+    try:
+        pairs = choose_pairs(scenes, glacier, years)
+    except ValueError:
+        return 0, 0
+    return min(int((~pairs.mixed_terrain).sum()), ENOUGH_PAIRS), min(len(pairs), ENOUGH_PAIRS)

@@ -1,0 +1,31 @@
+"""A failed read of an archive is no verdict on a scene."""
+
+import warnings
+from typing import Any
+
+import pandas as pd
+
+from gdiv.base.errors import listed
+from gdiv.imagery.fetching.archive_stack import MAX_UNREADABLE
+from gdiv.imagery.stac.archive import SceneError
+from gdiv.imagery.stac.items import read_id
+
+#: Key of such scenes in the record of a result's inputs.
+UNREAD = "unread"
+
+
+def find_unread(items: list[dict[str, Any]], scenes: pd.DataFrame, asset: str) -> list[str]:
+    """List the remote scenes that could not be read; raise a SceneError if they are many."""
+    links = {read_id(item): item["assets"].get(asset, {}).get("href", "") for item in items}
+    failed = scenes[scenes.reason.fillna("").str.startswith("could not be read")]
+    failed = failed[["://" in links.get(name, "") for name in failed.id]] if len(failed) else failed
+    if len(failed) > max(MAX_UNREADABLE * len(scenes), 1):
+        raise SceneError(
+            f"{len(failed)} of {len(scenes)} scenes {failed.reason.iloc[0]}; check the network and "
+            "run this again, or use another source"
+        )
+    if len(failed):
+        warnings.warn(
+            f"left out as unreadable, until the next run: {listed(failed.id)}", stacklevel=4
+        )
+    return list(failed.id)

@@ -1,0 +1,48 @@
+"""The notebooks run for a glacier that only an inventory knows."""
+
+import subprocess
+import sys
+
+import pytest
+import xarray as xr
+from small_world import write_scenes
+
+from gdiv.base.errors import StudyError
+from gdiv.command import main
+from gdiv.study import story
+
+pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
+DATES = [f"{year}-{day}" for year in range(2019, 2023) for day in ("06-01", "07-10", "08-20")]
+
+
+@pytest.mark.run
+def test_a_name_is_enough_and_other_years_leave_no_stale_number(small_world, tmp_path, monkeypatch):
+    small_world.items += write_scenes(small_world.folder, "16-00001", DATES, mistaken=False)
+    monkeypatch.chdir(tmp_path)
+    run = tmp_path / "run"
+    command = ["run", "Zongo", "--years", "2019", "2022", "--profile", "smoke", "-o", str(run)]
+    assert main([*command, "-p", "joint_steps=120"]) == 0
+    product = xr.open_zarr(run / "products" / "velocity.zarr", consolidated=False).load()
+    assert float(product.vx.where(product["flags"] == 0).median()) == pytest.approx(40, rel=0.1)
+    assert list(product.year) == [2020, 2021, 2022] and product.attrs["synthetic"]
+    assert not list(run.glob("data/mosaic-dis*"))
+
+    given = {"glacier": "Zongo", "profile": "smoke", "workspace": str(run), "years": "2020 2022"}
+    with pytest.raises(StudyError, match="years changed; run notebook 01"):
+        story.begin_notebook("05", dict(given))
+
+    small_world.broken = {"nir": 403}  # no band is downloaded twice
+    assert main(["notebooks"]) == 0
+    (first,) = tmp_path.glob("notebooks/01_*.ipynb")
+    options = [word for pair in given.items() for word in ("-p", *pair)]
+    subprocess.run([sys.executable, "-m", "papermill", first, "out.ipynb", *options], check=True)
+    with pytest.raises(StudyError, match=r"out of date.*run notebook 02"):
+        story.begin_notebook("05", given).open("joint-frames")
+
+
+def test_a_copy_of_the_notebooks_replaces_no_edited_one(tmp_path):
+    assert main(["notebooks", str(tmp_path)]) == 0
+    first, *others = sorted(tmp_path.glob("*.ipynb"))
+    first.write_text("mine")
+    main(["notebooks", str(tmp_path)])
+    assert len(others) == 11 and first.read_text() == "mine"
