@@ -39,8 +39,8 @@ ARCHIVE = $(RUN)/python archive/run.py $(ENV)/archive --scenes "$(SWISS)"
 archive: $(ENV)/study.ready $(ENV)/archive/ready  ## run the study and gdiv glacier against a real STAC server on loopback (needs conda)
 	$(ARCHIVE) --profile $(PROFILE) --matchers "$(MATCHERS)" $(if $(REDUCED),--reduced) $(if $(NO_STUDY),--no-study) $(if $(RESUME),--resume) $(if $(LOADING),--loading)
 
-live: $(ENV)/study.ready  ## map two surveyed glaciers from the public services, and say which of them work (downloads gigabytes)
-	$(RUN)/python archive/live.py
+live: $(ENV)/study.ready  ## map and study two surveyed glaciers from the public services, and say which of them work (downloads gigabytes)
+	$(RUN)/python archive/live.py --study
 
 # CHECK=1 only lists what is stale, and fails if anything is. ONLY="stack demo" selects results.
 results: $(ENV)/test.ready  ## repeat the published results whose code or data have changed, and rewrite their tables

@@ -99,7 +99,19 @@ class Visit:
 
     def scenes(self) -> Answer:
         """The map must agree with the stakes; the time includes the solver."""
-        table = gdiv.compare_with_stakes(gdiv.annual_velocity(self._velocity), self.stakes)
+        return self._meet_stakes(self._velocity)
+
+    def study(self) -> Answer:
+        """The notebooks must run by that name, and their network must agree with the stakes."""
+        last = int(self.stakes.year.max())
+        years = {"years": f"{last - YEARS} {last}"}
+        with tempfile.TemporaryDirectory() as folder:
+            gdiv.run_study(self.entry.label, workspace=folder, parameters=years)
+            study = gdiv.open_study(self.entry.label, workspace=folder)
+            return self._meet_stakes(study.open("mosaic-joint-raft").load())
+
+    def _meet_stakes(self, velocity: xr.Dataset) -> Answer:
+        table = gdiv.compare_with_stakes(gdiv.annual_velocity(velocity), self.stakes)
         table = table[table.status == COMPARED]
         misfit, speed = table.difference.abs().mean(), table.measured.mean()
         is_right = 2 * len(table) >= len(self.stakes) and misfit <= MISFIT * speed
@@ -134,17 +146,18 @@ def try_service(ask: Callable[[], Answer]) -> dict[str, object]:
     }
 
 
-def visit_glacier(key: str) -> list[dict[str, object]]:
+def visit_glacier(key: str, with_study: bool) -> list[dict[str, object]]:
     """Try the services that the catalog has, as far as they do not need one that has failed."""
     visit = Visit(load_catalog().glaciers[key])
     asks = [visit.inventory, visit.search]
     asks += [visit.elevation] if visit.services.elevation else []
     asks += [visit.scenes]
     asks += [visit.itslive] if visit.services.itslive else []
+    asks += [visit.study] if with_study else []
     rows: list[dict[str, object]] = []
     for ask in asks:
         rows.append({"glacier": key} | try_service(ask))
-        if not rows[-1]["reached"] and ask != visit.elevation:
+        if not rows[-1]["reached"] and ask not in (visit.elevation, visit.itslive):
             break
     return rows
 
@@ -168,11 +181,15 @@ def main(argv: list[str] | None = None) -> int:
     parser.add_argument(
         "glaciers", nargs="*", help="keys of the catalog; then no sets are downloaded"
     )
-    keys = parser.parse_args(argv).glaciers
+    parser.add_argument("--study", action="store_true", help="also run the notebooks by name")
+    arguments = parser.parse_args(argv)
+    keys = arguments.glaciers
     with tempfile.TemporaryDirectory() as cache:
         os.environ["XDG_CACHE_HOME"] = cache
         rows = [] if keys else visit_originals()
-        table = pd.DataFrame(rows + [row for key in keys or GLACIERS for row in visit_glacier(key)])
+        for key in keys or GLACIERS:
+            rows += visit_glacier(key, arguments.study)
+    table = pd.DataFrame(rows)
     print("", table.drop(columns="evidence").to_string(index=False), "", sep="\n")
     for row in table.itertuples():
         print(f"{row.glacier}, {row.service}: {row.evidence}")
