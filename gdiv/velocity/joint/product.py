@@ -11,7 +11,9 @@ from gdiv.base.errors import counted, listed
 from gdiv.imagery.local.own_data import REVERSED, restore_order
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint.assessment import judge
+from gdiv.velocity.joint.chunks import unit_speed
 from gdiv.velocity.joint.frames import SHORT
+from gdiv.velocity.joint.reach import MOST as WIDEST
 from gdiv.velocity.periods import PERIODS
 from gdiv.velocity.products import layer_attributes
 from gdiv.velocity.stack.inputs.cells import WINDOW
@@ -141,6 +143,11 @@ def _collect_notes(frames: xr.Dataset, velocity: xr.Dataset) -> list[str]:
         notes.append(
             f"the pairs span about {DAYS_PER_YEAR * frames.attrs['interval']:.0f} days, so the "
             "speeds are those of the season, and slow ice is not measured"
+        )
+    if frames.attrs["reach"] == WIDEST:
+        notes.append(
+            f"the search ends at {WIDEST * unit_speed(frames):.0f} m/yr, and faster ice would "
+            "read too slow; compare with gdiv.velocity_from_stack"
         )
     if not shows_motion(velocity):
         return notes

@@ -16,7 +16,7 @@ from gdiv.velocity.joint.frames import (
     merging_weights,
 )
 from gdiv.velocity.joint.labels import TINY, search_start
-from gdiv.velocity.joint.support import CONFIRMED, measure_support
+from gdiv.velocity.joint.support import CONFIRMED, compare_with_reverse, measure_support
 from gdiv.velocity.stack.inputs.cells import pool
 from gdiv.velocity.stack.inputs.scenes import Integers
 
@@ -28,8 +28,13 @@ PLACES, SIDE = 8, 48
 SHORTER = 4
 #: Share of the sample in which an interval must confirm a motion.
 ENOUGH = 0.2
-#: Quantile of that motion, and the reach over it; the fastest ice has the least texture.
+#: Share of the evidence of short pairs that may favour the reverse. With wrong dates, a year's
+#: motion passes for that of days, but in both directions.
+DISSENT = 0.05
+#: Quantile of the motion, and the reach over it; the fastest ice has the least texture.
 FAST, SPARE = 0.9, 1.7
+#: Share of the widest reach from which that motion may be only the margin of faster ice.
+FULL = 0.75
 #: Shuffles of the dates, and the pairs within summers that such a test needs.
 SHUFFLES, TESTABLE = 500, 8
 
@@ -72,18 +77,20 @@ def find_reach(
     """Choose the longest interval, in years, that shows the motion; and its reach, in pixels."""
     lags = (years - years[:, None])[geometry == geometry[:, None]]
     intervals = [usual] * int(sample.ice.any())
+    chosen = usual, LEAST
     for interval in intervals:
-        motion = _confirmed_motion(sample, years / interval, geometry)
-        if interval != usual:
-            motion = motion[motion > DISTINCT]
+        motion = _confirmed_motion(sample, years / interval, geometry, interval != usual)
         if len(motion) >= ENOUGH * sample.ice.sum():
-            return interval, int(np.clip(SPARE * np.quantile(motion, FAST), LEAST, MOST))
+            fast = np.quantile(motion, FAST)
+            chosen = interval, int(np.clip(SPARE * fast, LEAST, MOST))
+            if fast < FULL * MOST:
+                break
         if (shorter := lags[(lags > 0) & (lags <= SHORT * interval)]).size:
             intervals.append(float(shorter[abs(shorter - interval / SHORTER).argmin()]))
-    return usual, LEAST
+    return chosen
 
 
-def _confirmed_motion(sample: Sample, time: Series, geometry: Integers) -> Image:
+def _confirmed_motion(sample: Sample, time: Series, geometry: Integers, is_short: bool) -> Image:
     """Search with the widest reach, and list the motion of the pixels that the frames confirm."""
     weights = merging_weights(time, geometry)
     contrast, time = np.tensordot(weights, sample.images, 1), weights @ time / weights.sum(1)
@@ -91,7 +98,12 @@ def _confirmed_motion(sample: Sample, time: Series, geometry: Integers) -> Image
     frames = Frames(contrast, stationary, time, geometry[weights.argmax(1)], sample.ice)
     flow = search_start(frames, MOST)
     support, _ = measure_support(frames, flow)
-    return np.hypot(*flow)[sample.ice & (support > CONFIRMED)]
+    motion, confirmed = np.hypot(*flow), sample.ice & (support > CONFIRMED)
+    if is_short:
+        confirmed &= motion > DISTINCT
+        gains = np.array([each[confirmed].sum() for each in compare_with_reverse(frames, flow)])
+        confirmed &= -gains[gains < 0].sum() <= DISSENT * abs(gains).sum()
+    return motion[confirmed]
 
 
 def score_dates(sample: Sample, time: Series) -> float:

@@ -1,5 +1,7 @@
 """Check a motion against the frames. A pattern that stays fits its reverse just as well."""
 
+from collections.abc import Iterator
+
 import numpy as np
 from scipy import ndimage
 
@@ -20,15 +22,19 @@ CHECKS = {
 }
 
 
-def measure_support(frames: Frames, flow: Flow) -> Image:
-    """Compare a motion (2, H, W) with its reverse, and return the maps of `CHECKS`."""
+def compare_with_reverse(frames: Frames, flow: Flow) -> Iterator[Image]:
+    """Compute how much better each main pair matches along a motion (2, H, W) than against it."""
     images, ice = frames.weakened(), pool(frames.ice, CELL) > 0
     motion = np.dstack([local_mean(pool(each, CELL), ice, SMOOTHING) for each in flow])
-
-    main, products = frames.pairs(SHORT, MAIN), np.zeros_like(images[0])
-    for i, j, time in main:
+    for i, j, time in frames.pairs(SHORT, MAIN):
         along, against = (displace(images[j], each * motion) for each in (time, -time))
-        products += images[i] * (along - against)
+        yield images[i] * (along - against)
+
+
+def measure_support(frames: Frames, flow: Flow) -> Image:
+    """Compute the maps of `CHECKS` for a motion (2, H, W)."""
+    main, ice = frames.pairs(SHORT, MAIN), pool(frames.ice, CELL) > 0
+    products = sum(compare_with_reverse(frames, flow), np.zeros_like(frames.contrast[0]))
     signal = pool(products, CELL) * ice
     # The squared weights of a Gaussian are a narrower Gaussian, so this is the variance of the sum.
     scatter = (signal - local_mean(signal, ice, WINDOW)) * ice

@@ -35,7 +35,7 @@ def test_the_costs_are_their_equation():
     assert costs[0, 3 + 1, 3 - 2] == pytest.approx(forward.sum() + back.sum(), abs=1e-3)
 
 
-@pytest.mark.parametrize("speed", [-40, 80, 200])
+@pytest.mark.parametrize("speed", [-40, 80, 200, 400])
 def test_the_reach_follows_ice_under_a_pattern_that_stays(speed):
     middle = measure(scenes(speed, width=200)).isel(MIDDLE)
     assert np.hypot(middle.vx - speed, middle.vy).median() < 0.08 * abs(speed)

@@ -1,8 +1,8 @@
 """Many scenes are no evidence against a fault that all of them share."""
 
 import numpy as np
-import pandas as pd
 import pytest
+from passing_things import crowded_dates
 from two_layers import make_cube
 
 import gdiv
@@ -10,7 +10,6 @@ from gdiv.velocity.stack.errors.islands import find_islands
 from gdiv.velocity.stack.inputs.cells import Cells
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
-DATES = pd.to_datetime([f"{y}-{d}" for y in range(2017, 2023) for d in ("07-20", "09-01")])
 
 
 @pytest.mark.parametrize(
@@ -29,7 +28,9 @@ def test_only_a_small_weak_patch_in_still_ice_is_flagged(
 
 @pytest.mark.slow
 def test_still_ice_beside_moving_ice_has_a_small_error():
-    cube, moving = (make_cube(n, 0.5, DATES, 200, masked=False, second=1) for n in (0, 30))
-    cube["reflectance"][..., 120:] = moving.reflectance[..., 120:]
+    cube, moving = (
+        make_cube(n, 0.5, crowded_dates(), 240, masked=False, second=1) for n in (0, 30)
+    )
+    cube["reflectance"][..., 210:] = moving.reflectance[..., 210:]
     still = gdiv.velocity_from_stack(cube).isel(y=slice(36, 60), x=slice(20, 70))
     assert still.v.median() < 1 and still.vx_error.median() < 5
