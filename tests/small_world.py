@@ -128,7 +128,7 @@ def write_scene(folder, key, day, image, classes, orbit=108):
     }
 
 
-def write_scenes(folder, key, dates, overcast=(), mistaken=True):
+def write_scenes(folder, key, dates, overcast=(), mistaken=True, ground=11):
     """Items of ice that moves east at 40 m/yr, with a lake. Half of it is mistaken for cloud."""
     items = []
     cube = make_cube(masked=False, dates=pd.to_datetime(dates))
@@ -136,6 +136,7 @@ def write_scenes(folder, key, dates, overcast=(), mistaken=True):
         classes = np.full(image.shape, 9)
         if day not in overcast:
             classes[:, 56 * mistaken :] = 11
+            classes[~cube.glacier.values & (classes == 11)] = ground
             classes[:8, 90:] = 6
         orbit = int(image.orbit)
         items.append(write_scene(folder, key, pd.Timestamp(day), image.values, classes, orbit))

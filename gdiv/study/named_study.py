@@ -102,9 +102,12 @@ def _describe(plan: GlacierPlan, source: Source, masks: xr.Dataset) -> Glacier:
     worth = {years: _count_pairs(table, first, list(years)) for years in pairwise(seasons)}
     best = sorted((years for years in worth if any(worth[years])), key=worth.__getitem__)[-2:]
     if not best:
+        reasons = table.reason[table.verdict != "use"].mode()
+        usual = f" (such as: {reasons[0]})" if len(reasons) else ""
         raise SceneError(
-            f"no two successive summers of {plan.glacier.label} have clear scenes of one orbit; "
-            "choose other years or another season, or use gdiv glacier, which needs no clear scene"
+            f"no two successive summers of {plan.glacier.label} have clear scenes of one orbit"
+            f"{usual}; choose other years or another season, or use gdiv glacier, which needs no "
+            "clear scene"
         )
     return entry(best[-1], best[0])
 

@@ -17,7 +17,9 @@ DATES = [f"{year}-{day}" for year in range(2019, 2023) for day in ("06-01", "07-
 
 @pytest.mark.run
 def test_a_name_is_enough_and_other_years_leave_no_stale_number(small_world, tmp_path, monkeypatch):
-    small_world.items += write_scenes(small_world.folder, "16-00001", DATES, mistaken=False)
+    small_world.items += write_scenes(
+        small_world.folder, "16-00001", DATES, mistaken=False, ground=5
+    )
     monkeypatch.chdir(tmp_path)
     run = tmp_path / "run"
     command = ["run", "Zongo", "--years", "2019", "2022", "--profile", "smoke", "-o", str(run)]
