@@ -33,7 +33,7 @@ from gdiv.imagery.stac.collections import make_links_absolute
 from gdiv.imagery.stac.items import MARKS, is_synthetic
 from gdiv.study import settings
 from gdiv.study.stored.failed_reads import UNREAD, find_unread
-from gdiv.study.stored.lineage import Lineage, read_inputs, stamp_content
+from gdiv.study.stored.lineage import Lineage, read_inputs, record_of, stamp_content
 from gdiv.study.stored.results import (
     BRIEF,
     KINDS,
@@ -301,6 +301,7 @@ class StoredStudy:
             raise
         stamp = stamp_content(path, value, read_record(self.folder / settings.record_name(name)))
         self._lineage.record(self.folder, name, stamp, **{UNREAD: unread}, **self.marks)
+        update_size(self.folder, record_of(name))
 
     def _find_unread(self, name: str, path: Location, value: Any) -> list[str]:
         if not self._lineage.notebook or name not in ("scenes", "cube"):

@@ -17,7 +17,7 @@ from gdiv.study.runner.freshness import VERSIONS, outline_code
 from gdiv.study.runner.plan import TimeLeft
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.failed_reads import UNREAD
-from gdiv.study.stored.lineage import BY_HAND, read_inputs
+from gdiv.study.stored.lineage import BY_HAND, read_inputs, record_of
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import (
     OWN,
@@ -133,13 +133,14 @@ class Notebook:
         is_repair = is_current and not forced
         replaced, names = self._begin(past, names, is_repair)
         intact = [name for name in past["outputs"] if name not in damage] if is_repair else []
+        intact = [name for name in intact if record_of(Path(name).stem) not in damage]
         try:
             (seconds, reads, outputs), signed = self._execute(forced, intact)
         except BaseException:
             replaced.put_back([] if is_current else names)
             raise
         # These only resembled results of this notebook.
-        replaced.put_back(set(names) - {*past.get("outputs", []), TWIN, CHECKPOINTS})
+        replaced.put_back(set(names) - {*past.get("outputs", []), *damage, TWIN, CHECKPOINTS})
         if self.study.source.kind == "twin":  # the first notebook renders the scenes
             signed = freshness.signatures(self.study)
         self._finish(past["seconds"] if is_repair else seconds, reads, outputs, signed)
@@ -173,7 +174,6 @@ class Notebook:
         records = [read_inputs(self.folder, name) for name in past.get("recorded", [])]
         reasons = {
             "it has since run by hand, perhaps with other settings": BY_HAND in past,
-            "the record of its inputs is damaged": not all(records),
             "some scenes could not be read": any(each.get(UNREAD) for each in records),
         }
         return next((reason for reason, applies in reasons.items() if applies), "")
@@ -228,6 +228,8 @@ class Notebook:
         records = {name: read_inputs(self.folder, name) for name in results}
         if unread := [name for each in records.values() for name in each.get(UNREAD, [])]:
             print(f"  note: left out as unreadable, until the next run: {listed(unread)}")
+        recorded = [name for name, record in records.items() if record]
+        files = [*outputs, *map(record_of, recorded)]
         entry = {
             "fingerprint": freshness.recipe_hash(inputs),
             "inputs": inputs,
@@ -235,9 +237,9 @@ class Notebook:
             "seconds": round(seconds, 1),
             "reads": reads,
             "outputs": outputs,
-            "measures": {name: measure_size(locate(self.folder, name)) for name in outputs},
+            "measures": {name: measure_size(locate(self.folder, name)) for name in files},
             "claims": made,
-            "recorded": [name for name, record in records.items() if record],
+            "recorded": recorded,
             **({"attempt": self._ahead.attempt} if self._ahead else {}),
         }
         record_step(self.folder, state, self.number, entry)

@@ -38,9 +38,14 @@ BY_HAND = "by hand"
 PASSING = ("written", "code", "versions", "history", "date_created")
 
 
+def record_of(name: str) -> str:
+    """Name the file with the inputs of a result, below the folder of the run."""
+    return f"{FOLDER}/{name}.json"
+
+
 def read_inputs(folder: Path, name: str) -> dict[str, Any]:
     """Read the record of a result; empty if it has none, as in earlier releases."""
-    return read_record(folder / FOLDER / f"{name}.json")
+    return read_record(folder / record_of(name))
 
 
 def stamp_content(path: Location, value: Any, settings: object) -> str:
@@ -141,7 +146,7 @@ class Lineage:
             "files": {key: each for key, each in self.signed.items() if key in wanted},
         }
         (folder / FOLDER).mkdir(exist_ok=True)
-        write_json(folder / FOLDER / f"{name}.json", {"stamp": stamp, **inputs, **further})
+        write_json(folder / record_of(name), {"stamp": stamp, **inputs, **further})
         self.stamps[name] = stamp
 
     def note_change(self, folder: Path) -> None:

@@ -191,6 +191,7 @@ def test_what_the_check_finds_the_next_run_repairs(smoke, tmp_path, capsys):
     products = [path for path in (run / "products").rglob("*") if path.is_file()]
     products = [path for path in products if "stack" not in path.relative_to(run).parts]
     others = ["claims.json", "run.json", "data/pairs.csv", "figures/pairs.png"]
+    others.append("data/inputs/masks.json")
     files = one_of_each_kind(masks + products, run) + [run / name for name in others]
     for path, damage in zip(files, itertools.cycle(DAMAGES)):
         damage(path)
@@ -205,6 +206,15 @@ def test_what_the_check_finds_the_next_run_repairs(smoke, tmp_path, capsys):
     for name in ("claims.json", "data/pairs.csv", "products/v.tif"):
         assert (run / name).read_bytes() == (smoke / name).read_bytes()
     assert (run / "data" / "cube.zarr" / "zarr.json").read_bytes() == cube, "it was undamaged"
+
+
+def test_a_lost_product_repeats_only_its_notebook(smoke, tmp_path, capsys):
+    run = shutil.copytree(smoke, tmp_path / "run")
+    shutil.rmtree(run / "products" / "velocity.zarr")
+    command = ["run", "mer-de-glace", "--profile", "smoke", "--matchers", MATCHERS]
+    assert main([*command, "--workspace", str(run)]) == 0
+    assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 1
+    assert (run / "products" / "velocity.zarr").exists()
 
 
 @pytest.mark.timeout(3600)
