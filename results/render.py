@@ -15,6 +15,7 @@ from benchmark_tables import calibration_table, leaderboard_table
 from change_table import change_blocks
 from comparison_tables import comparison_blocks
 from findings import format_findings
+from joint_tables import joint_blocks
 from launch_links import format_launch_links, read_origin
 from learning_table import learning_table
 from paper_page import paper_page
@@ -45,6 +46,8 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
         README: {"findings": format_findings("docs/"), "costs": demo_cost(load_published("costs"))},
         DOCS / "stack.md": stack_blocks(stack)
         | {"rules": rules_table(load_published("bench-rules"))},
+        DOCS / "joint.md": joint_blocks(load_published("bench-joint"))
+        | {"experiment": _date_experiment("joint")},
         DOCS / "change.md": stack_blocks(stack) | change_blocks(load_published("bench-change")),
         RESULTS_FOLDER / "leaderboard.md": {
             "ranks": leaderboard_table(load_published("benchmark"))
