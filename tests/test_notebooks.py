@@ -224,19 +224,31 @@ def test_the_first_table_lists_the_results_that_a_notebook_opens(notebook):
         result = re.sub("{.*}", "*", name)
         if call == "save":
             known.append(result)
-        assert any(fnmatchcase(result, pattern) for pattern in known), result
+        assert any(fnmatchcase(result, each) or fnmatchcase(each, result) for each in known), result
 
 
 def test_results_are_saved_by_their_notebook_before_another_opens_them():
-    saved = {}
+    story = (ROOT / "gdiv" / "study" / "story").glob("*.py")
+    folded = "".join(path.read_text(encoding="utf-8") for path in story)
+    saved = {find_result(name).name for name in re.findall(r'save\(f?"(\w[^"]+)"', folded)}
     for path in NOTEBOOKS:
         code = "\n".join(load(path)[1])
         for call, name in re.findall(r'study\.(open|save)\(f?"([^"]+)"', code):
             result = find_result(name)
             if call == "save":
-                saved[result.name] = path.name[:2]
-            assert result.name in saved, f"{path.name} opens {name}, which nothing has saved"
-    assert saved == {result.name: result.maker for result in RESULTS}
+                assert result.maker == path.name[:2]
+                saved.add(result.name)
+            assert result.name in saved and result.maker <= path.name[:2], (path.name, name)
+
+
+def test_every_declared_result_is_written_by_its_notebook(smoke):
+    made = {
+        (find_result(path.stem).name, number)
+        for path in (smoke / "data" / "inputs").glob("*.json")
+        for number in (each.name[:2] for each in NOTEBOOKS)
+        if any(f"/{path.stem}." in n for n in read_record(smoke / "run.json")[number]["outputs"])
+    }
+    assert made == {(result.name, result.maker) for result in RESULTS}
 
 
 @pytest.fixture(scope="module")
@@ -244,13 +256,14 @@ def lab(smoke, tmp_path_factory):
     """Address of JupyterLab with copies of the notebooks that read the finished smoke run."""
     folder = tmp_path_factory.mktemp("lab")
     (folder / "notebooks").mkdir()
+    run = shutil.copytree(smoke, folder / "run")  # `gdiv run` would repeat what runs by hand
     for path in sorted((ROOT / "notebooks").glob("*.ipynb")):
         content = json.loads(path.read_text(encoding="utf-8"))
         cell = next(
             cell for cell in content["cells"] if "parameters" in cell["metadata"].get("tags", [])
         )
         source = "".join(cell["source"]).replace('profile: str = "demo"', 'profile: str = "smoke"')
-        cell["source"] = source.replace('workspace: str = ""', f'workspace: str = "{smoke}"')
+        cell["source"] = source.replace('workspace: str = ""', f'workspace: str = "{run}"')
         (folder / "notebooks" / path.name).write_text(json.dumps(content), encoding="utf-8")
     (executed,) = (smoke / "notebooks").glob("07_*.ipynb")
     shutil.copy(executed, folder / "notebooks" / "executed.ipynb")

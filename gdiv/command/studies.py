@@ -79,7 +79,7 @@ def run_named(arguments: argparse.Namespace) -> None:
         raise StudyError("--outline, --bands and --aligned require --scenes FOLDER")
     elif not arguments.glacier:
         raise StudyError(
-            "name any glacier, or one of the catalog (see `gdiv glaciers`), or a folder of scenes: "
+            "name a glacier of the catalog (see `gdiv glaciers`), any other, or a folder: "
             "gdiv run --scenes FOLDER --outline FILE; for only a velocity: gdiv glacier NAME"
         )
     else:

@@ -16,7 +16,7 @@ from gdiv.command.entry import COMMANDS
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        (["run", "mont-blanc"], ["'mont-blanc'", "mer-de-glace", "jakobshavn"]),
+        (["run", "mer-de-glase"], ["'mer-de-glase'", "mer-de-glace", "jakobshavn"]),
         (["run", "mer-de-glace", "--profile", "quick"], ["'quick'", "smoke, demo, full"]),
         (
             ["run", "mer-de-glace", "--source", "landsat"],

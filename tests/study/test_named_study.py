@@ -48,3 +48,11 @@ def test_a_copy_of_the_notebooks_replaces_no_edited_one(tmp_path):
     first.write_text("mine")
     main(["notebooks", str(tmp_path)])
     assert len(others) == 11 and first.read_text() == "mine"
+
+
+def test_an_unknown_name_is_reported_with_the_keys(small_world, tmp_path, capsys):
+    (small_world.folder / "photon").write_text('{"type": "FeatureCollection", "features": []}')
+    assert main(["run", "mont-blanc", "-o", str(tmp_path / "run")]) == 1
+    message = capsys.readouterr().err
+    assert "'mont-blanc'" in message and "jakobshavn" in message
+    assert not (tmp_path / "run").exists()

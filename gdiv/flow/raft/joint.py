@@ -15,7 +15,7 @@ Shapes: B batch, H x W pixels, h x w cells. Flows are (right, down), in pixels p
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, Self
+from typing import NamedTuple
 
 import torch
 import torch.nn.functional as F
@@ -59,7 +59,7 @@ class JointConfig(RaftConfig):
 
     @property
     def costs(self) -> int:
-        """Values looked up per cell: three squares, the steps, and the masses of the windows."""
+        """Count the values of a cell: three squares, the steps, and the masses of the windows."""
         return 3 * (2 * self.radius + 1) ** 2 + 3 * PROPOSALS + 2 * len(LEVELS) + 2
 
 
@@ -71,9 +71,9 @@ class Costs(NamedTuple):
     long: Tensor  # the same in pairs that skip a summer
     ice: Tensor  # (B, H, W)
 
-    def to(self, device: str | torch.device) -> Self:
+    def to(self, device: str | torch.device) -> "Costs":
         """Move to a device, in float32."""
-        return self._make(each.to(device, torch.float32) for each in self)
+        return Costs(*(each.to(device, torch.float32) for each in self))
 
 
 class JointRaft(nn.Module):

@@ -317,7 +317,7 @@ class Training:
         batch = self._draw(range(first, first + count))
         hashes = {"data": hash_batch(batch, count, 2 * self._network.config.channels)}
         steps = np.unique(np.linspace(0, self._config.steps - 1, CHECKED_BATCHES, dtype=int))
-        starts = (first + count * steps).tolist()
+        starts = (first + count * steps[1:]).tolist()
         tensors = [each for n in starts for each in self._draw(range(n, n + count))]
         stored = getattr(getattr(self._draw, "__self__", None), "labels", None)
         tensors += [stored] if isinstance(stored, torch.Tensor) else []

@@ -67,7 +67,7 @@ def prepare_request(request: Request, notebook: str = CHOOSING) -> None:
         except InventoryError as error:
             keys = ", ".join(catalog.glaciers)
             raise CatalogError(
-                f"no glacier {request.glacier!r} in the catalog; choose from: {keys}.\n"
+                f"no glacier {request.glacier!r} in the catalog; choose from: {keys}. "
                 f"As a place: {error}"
             ) from None
         prepare(folder)

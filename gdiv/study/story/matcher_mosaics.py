@@ -100,8 +100,10 @@ class _Mosaics:
         checks = with_chain_on_all_ice(checks).loc[[*CHAIN, *checks.index.drop(list(CHAIN))]]
         if self.truth is None:
             pairs = study.open("pairs").query("set == 'validation'")
-            inputs = self.maps, study.glacier, pairs, self.ice
-            checks = checks.join(comparison.compare_all_with_itslive(*inputs, **study.itslive))
+            compare = comparison.compare_all_with_itslive
+            checks = checks.join(
+                compare(self.maps, study.glacier, pairs, self.ice, **study.itslive)
+            )
         study.save("validation", checks.reset_index(names="matcher"))
         study.record_rows("mosaic", checks)
 

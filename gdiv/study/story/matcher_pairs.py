@@ -88,8 +88,8 @@ def _draw_narrow_ice(study: Study) -> None:
     case = load_case("dev-drawn-sliding-05")
     images = case.reference, case.secondary
     flows = {
-        "quadratic": solve_horn_schunck(*images, QUADRATIC),
-        "robust": solve_horn_schunck(*images),
+        "quadratic": np.stack(solve_horn_schunck(*images, QUADRATIC)),
+        "robust": np.stack(solve_horn_schunck(*images)),
     }
     title = "Random texture warped like a narrow glacier (synthetic)"
     figure = figures.plot_case(images[:1], case.flow, flows, case.ice, case.counted, title)

@@ -99,11 +99,11 @@ def refine(frames: Frames, start: Flow) -> Flow:
     images = frames.weakened(ENERGY.removed * is_fast)
     ice = pool(frames.ice, CELL) > 0
     coverage = _window(frames.ice) + TINY
-    variances = [_window(image**2) / coverage + ENERGY.blank for image in images]
+    variances: list[Image] = [_window(image**2) / coverage + ENERGY.blank for image in images]
     pairs = frames.pairs()
     motion = np.stack([pool(each, CELL) for each in start])
     for _ in range(ENERGY.warps):
-        terms = np.zeros((5, *ice.shape), np.float32)
+        terms: Image = np.zeros((5, *ice.shape), np.float32)
         for pair in pairs:
             terms += _linearise(images, variances, coverage, pair, motion)
         # Pairs share their frames, so their information grows more slowly than their number.
@@ -133,7 +133,7 @@ def _linearise(
     def product(first: Image, second: Image) -> Image:
         return pool(first * second, CELL)
 
-    x, y = (np.float32(cv2.Sobel(moved, -1, n, 1 - n, ksize=1, scale=0.5)) for n in (1, 0))
+    x, y = (np.asarray(cv2.Sobel(moved, -1, n, 1 - n, ksize=1, scale=0.5), "f4") for n in (1, 0))
     moving, staying = (cv2.resize(each, None, fx=CELL, fy=CELL) for each in (m, s))
     residual = reference - moving * moved - staying * still
     slope = m * pair.time

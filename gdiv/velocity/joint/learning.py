@@ -78,10 +78,10 @@ class JointTraining(Training):
         with torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(seed)
             self.network = JointRaft()
-        self._tiles: Any = Tiles(_cut_areas(frames, labels), frames.attrs["reach"], seed)
+        self._tiles = Tiles(_cut_areas(frames, labels), frames.attrs["reach"], seed)
         every = max(steps // VALIDATIONS, 1)
         config = TrainConfig(steps, BATCH, RATE, seed=seed, validate_every=every, muon=True)
-        samples = self._tiles.draw, self._tiles.spread(MONITORED)
+        samples: tuple[Any, Any] = self._tiles.draw, self._tiles.spread(MONITORED)
         super().__init__(self.network, *samples, config, checkpoint, device, title)
 
     def loss(self, refinements: list[torch.Tensor], label: torch.Tensor) -> torch.Tensor:

@@ -75,7 +75,7 @@ class Tiles:
             selections = [frames, *(_select(frames, rng) for _ in range(SELECTIONS))]
             volumes = [Volume(each, reach, known) for each in selections]
             self.areas.append(Area(volumes, torch.from_numpy(labels)))
-            self.places += [(number, *cell) for cell in np.argwhere(pool(known, PATCH)).tolist()]
+            self.places += [(number, y, x) for y, x in np.argwhere(pool(known, PATCH)).tolist()]
 
     def spread(self, count: int) -> tuple[Costs, torch.Tensor]:
         """Cut a batch of unchanged tiles from all over the ice."""
@@ -103,7 +103,7 @@ def _select(frames: Frames, rng: np.random.Generator) -> Frames:
     pairs = frames.pairs(SHORT, MAIN)
     ends = list(pairs[rng.integers(len(pairs))][:2])
     if rng.random() < 0.5:
-        return frames.select((abs(frames.time[:, None] - frames.time[ends]) < SHORT).any(1))
+        return frames.select(abs(frames.time[:, None] - frames.time[ends]).min(1) < SHORT)
     chosen = rng.random(len(frames.time)) < 0.5
     chosen[ends] = True
     return frames.select(chosen)
