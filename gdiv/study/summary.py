@@ -129,6 +129,10 @@ def _describe_chain(values: dict[str, float]) -> Iterator[str]:
     misfit = values.get("mosaic.paper-raft.stakes")
     if misfit and "mosaic.paper-raft.rmse" not in values:
         yield f"The paper's RAFT differs from the stakes by {misfit:.1f} m/yr."
+    if rmse := values.get("recipes.joint-raft.rmse"):
+        yield f"The joint RAFT has RMSE {rmse:.1f} m/yr."
+    elif misfit := values.get("recipes.joint-raft.misfit"):
+        yield f"The joint RAFT differs by {misfit:.1f} m/yr."
 
 
 def _describe_stack(values: dict[str, float]) -> Iterator[str]:
