@@ -38,9 +38,9 @@ def plan_study(glacier: str, years: str, season: str, source: str, profile: Prof
     plan = plan_glacier(glacier, years, season, source, SCENES)
     own = for_named_glacier(profile)
     print(
-        f"study:   the {SCENES} best scenes of each season; besides the stack, it trains the joint "
-        f"RAFT for {own.steps_of_joint} steps, and the paper's for {own.train_steps}; each 1000 "
-        "steps of the demo take two minutes of one core",
+        f"study:   the {SCENES} best scenes of each season; by default it trains the joint "
+        f"RAFT for {own.steps_of_joint} steps, and the paper's for {own.train_steps}; beside "
+        "the stack's time, the demo takes about four minutes of one core for 0.1 megapixels",
         flush=True,
     )
     return plan
