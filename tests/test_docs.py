@@ -20,6 +20,7 @@ from gdiv.images.textures import fractal_texture
 PAGES = [
     "README.md",
     "docs/benchmark.md",
+    "docs/joint.md",
     "docs/stack.md",
     "docs/howto/add_a_matcher.md",
     "docs/howto/choose_a_matcher.md",

@@ -175,7 +175,7 @@ def test_limits_and_disk_are_checked_before_any_download(wide, tmp_path, monkeyp
 def test_the_cache_of_an_earlier_release_is_read(wide, tmp_path):
     scenes = wide(6000).scenes
     numbers = np.random.default_rng(1).random(scenes.ice.shape, np.float32)
-    asset = scenes._asset(scenes.used.id.iloc[0], "image")
+    asset = scenes.asset(scenes.used.id.iloc[0], "image")
     members = {"(0, 0)": numbers[:, :512], "(0, 1)": numbers[:, 512:]}
     write_arrays(tmp_path / "cache/gdiv/scenes" / asset._old_name, members)
     assert not asset.missing()
