@@ -7,6 +7,7 @@ import json
 import re
 import warnings
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
@@ -200,10 +201,15 @@ def resume(
                 state["state"].setdefault(int(index), {})[name] = value
     network.load_state_dict(weights)
     optimiser.load_state_dict(state)
-    history = json.loads(metadata["history"])
-    validated = history[-1]["step"] if history else 0
-    losses, _ = read_progress(path)
-    return validated + len(losses), history
+    return count_steps(path), json.loads(metadata["history"])
+
+
+def count_steps(path: Path) -> int:
+    """Count the steps of a stored state; 0 for any other file, which `resume` reports."""
+    with suppress(Exception), safe_open(path, "pt") as file:
+        history = json.loads(file.metadata()["history"])
+        return int(history[-1]["step"] if history else 0) + len(read_progress(path)[0])
+    return 0
 
 
 def _write(tensors: dict[str, torch.Tensor], path: Path, metadata: dict[str, str]) -> None:

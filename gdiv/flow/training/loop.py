@@ -26,6 +26,7 @@ from gdiv.flow.learned.network import SolverConfig
 from gdiv.flow.raft.checkpoints import (
     FINGERPRINT_DIGITS,
     LATER,
+    count_steps,
     fingerprint,
     read_progress,
     resume,
@@ -230,7 +231,9 @@ class Training:
         optimiser = Muon if config.muon else torch.optim.AdamW
         self._optimiser = optimiser(network.parameters(), lr=config.rate, weight_decay=config.decay)
         self._run = _run_identity(network, self._hash_samples(), config)
-        self.step, self.history = resume(network, self._optimiser, self._run, self._path, device)
+        self._hashes: dict[int, str] = {}
+        run = self._identify(count_steps(self._path))
+        self.step, self.history = resume(network, self._optimiser, run, self._path, device)
         if self.step and self._rank == 0:  # the identity cannot include every sample
             print(
                 f"note: {self.step} of {config.steps} steps are taken from the checkpoint "
@@ -312,16 +315,26 @@ class Training:
         return lambda: score_network(self._network, samples, self._device)
 
     def _hash_samples(self) -> dict[str, str]:
-        """Identify the first batch, some later samples, and all labels where they are stored."""
-        first, count = self._config.seed * SEED_STRIDE, self._config.batch
-        batch = self._draw(range(first, first + count))
-        hashes = {"data": hash_batch(batch, count, 2 * self._network.config.channels)}
-        steps = np.unique(np.linspace(0, self._config.steps - 1, CHECKED_BATCHES, dtype=int))
-        starts = (first + count * steps[1:]).tolist()
-        tensors = [each for n in starts for each in self._draw(range(n, n + count))]
+        """Identify the first batch, and all labels where they are stored."""
+        first = hash_batch(self._redraw(0), self._config.batch, 2 * self._network.config.channels)
         stored = getattr(getattr(self._draw, "__self__", None), "labels", None)
-        tensors += [stored] if isinstance(stored, torch.Tensor) else []
-        return hashes | {LATER: hash_parts(*(each.cpu().numpy().tobytes() for each in tensors))}
+        return {"data": first, LATER: _hash_tensors([stored] if torch.is_tensor(stored) else [])}
+
+    def _redraw(self, step: int) -> Any:
+        first = self._config.seed * SEED_STRIDE + step * self._config.batch
+        return self._draw(range(first, first + self._config.batch))
+
+    def _identify(self, done: int) -> str:
+        """Add some of the batches that have been learned to the identity of the run."""
+        run = json.loads(self._run)
+        if LATER not in run:
+            return self._run
+        checked = np.linspace(0, self._config.steps - 1, CHECKED_BATCHES, dtype=int).tolist()
+        steps = [step for step in checked if 0 < step < done]
+        for step in set(steps) - set(self._hashes):
+            self._hashes[step] = _hash_tensors(self._redraw(step))
+        later = hash_parts(run[LATER], *(self._hashes[step] for step in steps))
+        return self._run.replace(run[LATER], later)
 
     def _validate(self) -> None:
         row = {
@@ -340,8 +353,12 @@ class Training:
 
     def _save(self, compact: bool) -> None:
         if self._rank == 0:
-            state = (self._network, self._optimiser, self._run, self.history)
+            state = (self._network, self._optimiser, self._identify(self.step), self.history)
             save_state(*state, self._path, compact, self._losses, self._seconds)
+
+
+def _hash_tensors(tensors: Iterable[Any]) -> str:
+    return hash_parts(*(each.detach().float().cpu().numpy().tobytes() for each in tensors))
 
 
 def _steps(start: int, end: int, title: str) -> Iterable[int]:

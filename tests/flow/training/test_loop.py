@@ -277,3 +277,13 @@ def test_the_loss_ignores_pixels_without_a_label():
     assert float(sequence_loss([flow], truth, valid)) == pytest.approx(2)
     assert float(sequence_loss([flow, flow], truth, valid, gamma=0.5)) == pytest.approx(3)
     assert float(sequence_loss([flow], truth, valid, count=torch.tensor(24))) == pytest.approx(1)
+
+
+@pytest.mark.slow
+def test_other_samples_after_the_first_batch_begin_a_new_training(tmp_path):
+    config = train.TrainConfig(steps=3, batch=1, validate_every=3)
+    old, new = make_renderer(), make_renderer(seed=9)
+    rest = old.samples(1), config, tmp_path / "state"
+    train.train_network(make_network(), old.draw, *rest)
+    with pytest.warns(UserWarning, match="another run"):
+        train.train_network(make_network(), lambda n: (new if n[0] else old).draw(n), *rest)
