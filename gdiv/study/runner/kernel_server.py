@@ -58,5 +58,7 @@ if sys.platform == "linux":
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         os.chdir(launch["folder"])
         os.environ.update(launch["variables"], JPY_PARENT_PID=str(os.getppid()))
+        # pandas was imported outside a kernel, and has chosen the width of a terminal.
+        importlib.import_module("pandas").set_option("display.max_columns", 20)
         sys.argv[1:] = [*launch["arguments"], f"--IPKernelApp.parent_handle={os.getppid()}"]
         runpy.run_module(LAUNCHER, run_name="__main__")
