@@ -88,15 +88,15 @@ def _describe(plan: GlacierPlan, source: Source, masks: xr.Dataset) -> Glacier:
     seasons, grid = plan.entry.years.spanned, plan.scenes.grid
     fields = plan.entry.model_dump() | {"epsg": grid.crs and grid.crs.epsg, "speed": [0, SLOW]}
 
-    def entry(train: Any, validation: Any) -> Glacier:
+    def with_years(train: Any, validation: Any) -> Glacier:
         years = {"train": train, "validation": validation, "annual": seasons * (len(seasons) > 1)}
         return Glacier.model_validate(fields | {"years": years})
 
     if len(seasons) == 1:
         fields["pairing"] = {"rule": "interval", "days": WITHIN_SEASON}
-        return entry(seasons, seasons)
+        return with_years(seasons, seasons)
     fields["pairing"] = {"rule": "annual"}
-    first = entry(seasons[:2], seasons[:2])
+    first = with_years(seasons[:2], seasons[:2])
     ground = masks.glacier.values, masks.stable.values
     table = judge_scenes(find_items(source, first, seasons), source, first, grid, *ground)
     worth = {years: _count_pairs(table, first, list(years)) for years in pairwise(seasons)}
@@ -109,7 +109,7 @@ def _describe(plan: GlacierPlan, source: Source, masks: xr.Dataset) -> Glacier:
             f"{usual}; choose other years or another season, or use gdiv glacier, which needs no "
             "clear scene"
         )
-    return entry(best[-1], best[0])
+    return with_years(best[-1], best[0])
 
 
 def _count_pairs(scenes: pd.DataFrame, glacier: Glacier, years: list[int]) -> tuple[int, int]:

@@ -130,34 +130,34 @@ def _linearise(
     s = (with_still - m * overlap) / penalised
     noise = np.maximum(total - m * with_moved - s * with_still, ENERGY.noise * total)
 
-    def product(first: Image, second: Image) -> Image:
+    def cell_product(first: Image, second: Image) -> Image:
         return pool(first * second, CELL)
 
     x, y = (np.asarray(cv2.Sobel(moved, -1, n, 1 - n, ksize=1, scale=0.5), "f4") for n in (1, 0))
     moving, staying = (cv2.resize(each, None, fx=CELL, fy=CELL) for each in (m, s))
     residual = reference - moving * moved - staying * still
     slope = m * pair.time
-    squares = [ENERGY.damping * slope * product(*both) for both in ((x, x), (x, y), (y, y))]
+    squares = [ENERGY.damping * slope * cell_product(*both) for both in ((x, x), (x, y), (y, y))]
     weight = slope / noise * (ENERGY.long if abs(pair.time) > MAIN else 1)
-    return weight * np.stack([*squares, product(x, residual), product(y, residual)])
+    return weight * np.stack([*squares, cell_product(x, residual), cell_product(y, residual)])
 
 
 def _solve(terms: Image, motion: Flow, ice: Mask) -> Flow:
     """Iterate Horn and Schunck's equations, in which each cell follows its neighbours on ice."""
 
-    def neighbours(values: Image) -> Image:
+    def mean_beside(values: Image) -> Image:
         return np.asarray(cv2.filter2D(values * ice, -1, NEIGHBOURS), np.float32)
 
     xx, xy, yy, xt, yt = terms
     u, v = motion
     data_u, data_v = xx * u + xy * v + xt, xy * u + yy * v + yt
     alpha = ENERGY.smoothness / (ENERGY.slow + local_mean(np.hypot(u, v), ice, ENERGY.nearby))
-    on_ice = neighbours(np.ones_like(u))
+    on_ice = mean_beside(np.ones_like(u))
     stiffness = alpha * (on_ice + (1 - on_ice) * _wall_drag(motion, ice)) + TINY
     xx, yy = xx + stiffness, yy + stiffness
     determinant = np.maximum(xx * yy - xy**2, stiffness**2)
     for _ in range(ENERGY.sweeps):
-        right_u, right_v = data_u + alpha * neighbours(u), data_v + alpha * neighbours(v)
+        right_u, right_v = data_u + alpha * mean_beside(u), data_v + alpha * mean_beside(v)
         u = (yy * right_u - xy * right_v) / determinant
         v = (xx * right_v - xy * right_u) / determinant
     return np.stack([u, v])
