@@ -158,6 +158,8 @@ def _collect_notes(frames: xr.Dataset, velocity: xr.Dataset) -> list[str]:
             "texture; add scenes, or use gdiv.velocity_from_stack"
         )
     if "annual_flags" in velocity:
+        if trusted.any() and np.median(velocity.v.values[trusted]) < unit_speed(frames):
+            notes.append("under a pixel per year, single years read too fast; quote their mean")
         is_weak = is_trusted(velocity.annual_flags).sum((1, 2)) < MOST * trusted.sum()
         if is_weak.any():
             notes.append(

@@ -95,3 +95,11 @@ def test_a_map_is_flagged_only_where_trusted_labels_contradict_it():
     assert (flag_contradicted(slow, labels)["flags"].isel(MIDDLE) & FLAGS["pairs_disagree"]).all()
     doubted = labels.assign(flags=labels["flags"] | FLAGS["filled"])
     assert flag_contradicted(slow, doubted)["flags"].equals(slow["flags"])
+
+
+@pytest.mark.parametrize("speed", [8, 40])
+def test_single_years_of_slow_ice_have_a_note(speed):
+    frames = joint.prepare_frames(scenes(speed)).compute()
+    years = {year: joint.label_frames(each) for year, each in joint.split_years(frames).items()}
+    velocity = joint.assess_motion(frames, joint.label_frames(frames), years=years)
+    assert ("single years read too fast" in velocity.notes) == (speed < 10)
