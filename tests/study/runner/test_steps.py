@@ -68,7 +68,7 @@ def steady_numbers(steps):
     """Only the means of whole datasets, without training; rounding can change the others a lot."""
 
     def is_steady(name):
-        return name.endswith(".zarr") and "paper-raft" not in name
+        return name.endswith(".zarr") and not name.endswith(("paper-raft.zarr", "joint-raft.zarr"))
 
     return {
         number: step | {"numbers": {n: each for n, each in step["numbers"].items() if is_steady(n)}}
