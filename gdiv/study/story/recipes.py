@@ -61,7 +61,8 @@ def save_mosaics(study: Study) -> None:
         if name in CHAIN:
             mosaics[title] = average_pairs(pairs, study.profile.chain)
         else:
-            mosaics[title] = combine_displacements(pairs, kind or "robust")  # type: ignore[arg-type]
+            kind = kind or "robust"
+            mosaics[title] = combine_displacements(pairs, kind)  # type: ignore[arg-type]
     if study.profile.matchers and years.train != years.validation:
         seasons["horn-schunck"] = combine_displacements(study.open("labels"))
         seasons["dis"] = combine_displacements(study.open("displacement-second-season"))
