@@ -20,7 +20,7 @@ from gdiv.imagery.stac.items import MARKS, is_synthetic
 from gdiv.study.by_name import mask_planned
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.study.opening import DESCRIPTION, ITEMS, for_named_glacier
-from gdiv.study.stored.failed_reads import UNREAD
+from gdiv.study.stored.failed_reads import UNREAD, select_unread
 from gdiv.velocity.export import write_shapes
 
 #: Scenes of a season. More add little to its frames, but take as long to download.
@@ -71,13 +71,12 @@ def download_study(plan: GlacierPlan, folder: Path, request: dict[str, str]) -> 
 
     entry = _describe(plan, source, masks)
     print(f"the paper's recipe learns on {entry.years.train}, and maps {entry.years.validation}")
-    is_unread = scenes.table.reason.str.startswith("could not be read")
     description = {
         "request": request,
         "glacier": entry.model_dump(mode="json", exclude_defaults=True),
         "source": source.model_dump(mode="json", exclude_defaults=True, exclude={"path"}),
         "outline": plan.glacier.credit,
-        UNREAD: list(scenes.table.id[is_unread]),
+        UNREAD: list(select_unread(scenes.table).id),
     }
     marks = MARKS if is_synthetic(list(scenes.items.values())) else {}
     write_json(folder / DESCRIPTION, description | dict(marks))

@@ -14,10 +14,15 @@ from gdiv.imagery.stac.items import read_id
 UNREAD = "unread"
 
 
+def select_unread(scenes: pd.DataFrame) -> pd.DataFrame:
+    """Select the rows of the scenes that could not be read."""
+    return scenes[scenes.reason.fillna("").str.startswith("could not be read")]
+
+
 def find_unread(items: list[dict[str, Any]], scenes: pd.DataFrame, asset: str) -> list[str]:
     """List the remote scenes that could not be read; raise a SceneError if they are many."""
     links = {read_id(item): item["assets"].get(asset, {}).get("href", "") for item in items}
-    failed = scenes[scenes.reason.fillna("").str.startswith("could not be read")]
+    failed = select_unread(scenes)
     failed = failed[["://" in links.get(name, "") for name in failed.id]] if len(failed) else failed
     if len(failed) > max(MAX_UNREADABLE * len(scenes), 1):
         raise SceneError(
