@@ -173,6 +173,8 @@ def resume(
         with safe_open(path, "pt") as file:
             metadata = file.metadata()
             same_run = metadata["run"] in (run, re.sub(rf', "{LATER}": "\w+"', "", run))
+        history = json.loads(metadata["history"])
+        read_progress(path)  # a damaged entry must not pass for a training without steps
     except Exception as error:  # a folder, other tensors, or no safetensors at all
         raise ValueError(
             f"{path} is not a gdiv.train_network checkpoint; use another file"
@@ -201,7 +203,7 @@ def resume(
                 state["state"].setdefault(int(index), {})[name] = value
     network.load_state_dict(weights)
     optimiser.load_state_dict(state)
-    return count_steps(path), json.loads(metadata["history"])
+    return count_steps(path), history
 
 
 def count_steps(path: Path) -> int:

@@ -53,3 +53,13 @@ def test_invalid_weights_raise_an_error(tmp_path, fault):
         )
     with pytest.raises(ValueError, match="holds no gdiv weights"):
         checkpoints.load_weights(path)
+
+
+def test_damaged_progress_is_not_taken_for_a_new_training(tmp_path):
+    from safetensors.torch import save_file
+
+    network, path = make_network(), tmp_path / "state.safetensors"
+    weights = {f"network.{name}": each.contiguous() for name, each in network.state_dict().items()}
+    save_file(weights, path, {"run": "run", "history": "[]", "losses": "[0.3,"})
+    with pytest.raises(ValueError, match="use another file"):
+        checkpoints.resume(network, torch.optim.AdamW(network.parameters()), "run", path, "cpu")
