@@ -45,6 +45,7 @@ RULES = {
     "restored_speed": ["tongue/narrow"],
     "view_maps": [SLOW, RHONE],
     "wall_drift": [RHONE],
+    "islands": [SLOW, DEAD],
     "events": ["tongue/surge"],
 }
 #: Seeds of the pairs with which the default is repeated; real scenes lose as many rows and columns.
