@@ -115,8 +115,6 @@ def interactive_map(
     require_installed("maps", "the interactive map", "bokeh", "holoviews", "hvplot")
     import holoviews as hv
     import holoviews.plotting.bokeh
-    from bokeh.layouts import column
-    from bokeh.models.widgets import Div
 
     # This replaces `hv.extension`, which would also load five megabytes of scripts.
     hv.Store.set_current_backend("bokeh")
@@ -125,7 +123,7 @@ def interactive_map(
     every = {"x": slice(None, None, step), "y": slice(None, None, step)}
     doubts = describe_doubts(share_flagged(product))
     product = product.isel(every)
-    below = [] if image is None else [_draw_background(image[::step, ::step], product)]
+    below = [] if image is None else [draw_background(image[::step, ::step], product.v)]
     thinned = {name: speed.isel(every).compute() for name, speed in others.items()}
     layers = _draw_layers(product, thinned, max_speed)
     layers += [_draw_doubt(product, name) for name in doubts]
@@ -135,27 +133,45 @@ def interactive_map(
     tabs = []
     for label, matcher, layer in layers:
         flow = [arrows] if matcher == own else []
-        tabs.append(hv.Overlay([*below, layer, *flow, *above]).relabel(label))
-    rendered = hv.render(hv.Layout(tabs).opts(tabs=True), backend="bokeh")
+        tabs.append((matcher, hv.Overlay([*below, layer, *flow, *above]).relabel(label)))
+    legend = STAKE_KEY + HOW_TO_USE if above else HOW_TO_USE
+    note = ", ".join(doubts.values())
+    return arrange_map(tabs, product, series, max_speed, legend, note, has_scene=bool(below))
+
+
+def arrange_map(
+    tabs: list[tuple[str, Any]],
+    product: xr.Dataset,
+    series: Mapping[str, xr.Dataset],
+    max_speed: float,
+    legend: str,
+    doubts: str = "",
+    has_scene: bool = True,
+) -> "Column":
+    """Render overlays of HoloViews as tabs, each after the key of its time series."""
+    import holoviews as hv
+    from bokeh.layouts import column
+    from bokeh.models.widgets import Div
+
+    of_tab = [key for key, _ in tabs]
+    rendered = hv.render(hv.Layout([tab for _, tab in tabs]).opts(tabs=True), backend="bokeh")
     fit_to_window(rendered, product)
-    plot, lines = draw_series(series[own], max_speed)
-    of_tab = [matcher for _, matcher, _ in layers]
+    plot, lines = draw_series(series[of_tab[0]], max_speed)
     connect_series(rendered, (plot, lines), series, of_tab, max_speed)
-    slider = [] if image is None else [opacity_slider(rendered)]
-    legend = Div(text=STAKE_KEY + HOW_TO_USE if above else HOW_TO_USE)
-    beside = [*slider, plot, legend]
+    slider = [opacity_slider(rendered)] if has_scene else []
+    beside = [*slider, plot, Div(text=legend)]
     text = ""
     if title := product.attrs.get("title"):
         text += f'<h1 style="font-size: 1.2em; margin: 0">{escape(title)}</h1>'
     if description := product.attrs.get("description"):  # for example, a note on synthetic scenes
         text += escape(description)
     if doubts:
-        text += f"<p><b>Vectors in doubt:</b> {escape(', '.join(doubts.values()))}</p>"
+        text += f"<p><b>Vectors in doubt:</b> {escape(doubts)}</p>"
     header = Div(text=text, disable_math=True)
     return column(header, place_side_by_side(rendered, beside), sizing_mode="stretch_width")
 
 
-def _draw_background(image: Image, grid: xr.Dataset) -> "ImageLayer":
+def draw_background(image: Image, grid: xr.DataArray) -> "ImageLayer":
     """Draw an image in pale grey; it has no values on hover."""
     import holoviews as hv
 

@@ -131,9 +131,11 @@ def white_text() -> dict[str, Any]:
     return {"color": "white", "path_effects": dark_outline(), "fontsize": 8, "weight": "bold"}
 
 
-def make_panels(count: int, data: Gridded, bars: int = 1) -> tuple[Figure, npt.NDArray[Any]]:
+def make_panels(
+    count: int, data: Gridded, bars: int = 1, columns: int = 0
+) -> tuple[Figure, npt.NDArray[Any]]:
     """Make `count` panels with the aspect ratio of a grid, and room for `bars` colour bars."""
-    columns = choose_columns(count)
+    columns = columns or choose_columns(count)
     rows = -(-count // columns)
     if rows * columns > count:
         bars = 0  # a shared bar is drawn in an empty panel
@@ -305,6 +307,13 @@ def draw_colour_bar(
 def count_ticks(largest: int) -> list[int]:
     """Choose ticks for a colour bar of the whole numbers from 1."""
     return list(range(1, largest + 1, max(largest // MAX_COUNT_TICKS, 1)))
+
+
+def has_room_on_right(values: Image) -> bool:
+    """Check whether the lower right corner of a map has fewer values than the lower left."""
+    has_value = np.isfinite(values)
+    left, _, right = np.array_split(has_value[-len(has_value) // 4 :], 3, axis=1)
+    return bool(right.mean() < left.mean())
 
 
 def draw_scale_bar(axis: Axes, mirrored: bool = False) -> None:

@@ -33,6 +33,7 @@ from gdiv.figures.panels import (
     draw_outline_patch,
     draw_scale_bar,
     draw_signs,
+    has_room_on_right,
     make_panels,
     scene_norm,
     speed_norm,
@@ -257,10 +258,7 @@ def plot_speeds(speeds: dict[str, Image], data: Gridded, max_speed: float) -> Fi
     for axis, (name, values) in zip(axes, speeds.items(), strict=True):
         picture = draw_image(axis, values, data, matcher_label(name), SPEED, norm)
     draw_colour_bar(figure, picture, axes, "speed (m/yr)", "max")
-    # The scale bar goes into the lower corner with fewer values.
-    has_value = np.isfinite(next(iter(speeds.values())))
-    left, _, right = np.array_split(has_value[-len(has_value) // 4 :], 3, axis=1)
-    draw_scale_bar(axes[0], mirrored=bool(right.mean() < left.mean()))
+    draw_scale_bar(axes[0], has_room_on_right(next(iter(speeds.values()))))
     return figure
 
 
