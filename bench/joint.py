@@ -25,7 +25,7 @@ from gdiv.velocity import joint
 from gdiv.velocity.joint.chunks import default_side, solve_chunks
 from gdiv.velocity.joint.ladder import peak_of_costs
 
-__all__ = ["Case", "main", "open_real", "score_labels", "score_network"]
+__all__ = ["Case", "main", "map_with_network", "open_real", "score_labels", "score_network"]
 
 TARGET = ROOT / "results" / "published" / "bench-joint.json"
 METHODS = "joint stack twin loading"
@@ -129,11 +129,17 @@ def _train(frames: xr.Dataset, seed: int) -> tuple[xr.Dataset, JointRaft]:
     return labels, training.network
 
 
-def score_network(case: Case, seed: int) -> dict[str, Any]:
-    """Score a network of all years, and another on a year whose pairs gave it no labels."""
+def map_with_network(case: Case, seed: int) -> tuple[xr.Dataset, xr.Dataset, xr.Dataset]:
+    """Train on all years; return the frames, the labels and the network's velocity."""
     frames = joint.prepare_frames(case.cube).compute()
     labels, network = _train(frames, seed)
     velocity = joint.assess_motion(frames, joint.predict_frames(frames, network), labels)
+    return frames, labels, velocity
+
+
+def score_network(case: Case, seed: int) -> dict[str, Any]:
+    """Score a network of all years, and another on a year whose pairs gave it no labels."""
+    frames, labels, velocity = map_with_network(case, seed)
     rows = {"network": _score(case, velocity), **_at_sites(case, velocity)}
 
     # Each seed holds out another year. No pair joins frames of two geometries.
