@@ -154,9 +154,32 @@ def test_a_run_shows_its_search_its_chunks_and_words_instead_of_keys(smoke):
     folder = smoke / "notebooks"
     assert re.search(r'items found: [1-9].*"href"', printed(folder, "01"), re.S)
     assert "dask.array" in printed(folder, "02") and "Dask graph" in printed(folder, "03")
-    assert 'glacier = "argentiere"' in printed(folder, "09")
     keys = "|".join(map(re.escape, read_claims(smoke)))
     assert not any(re.search(keys, printed(folder, path.name[:2])) for path in NOTEBOOKS)
+
+
+def test_the_rerun_within_a_notebook_shows_its_figure_and_leaves_the_run_alone(smoke):
+    content, text, _ = load(smoke / "notebooks" / NOTEBOOKS[9].name)
+    cell = next(c for c, code in zip(content["cells"], text, strict=True) if "another_run" in code)
+    assert ["image/png" in each.get("data", {}) for each in cell["outputs"]] == [True]
+    assert not [n for n in read_record(smoke / "run.json")["09"]["outputs"] if "ipynb" not in n]
+
+
+@needs_chromium
+def test_the_map_has_one_tab_per_method_and_one_scale_for_maps_and_stakes(smoke, browser):
+    page, _, errors = watch_page(browser, width=1300, height=1000)
+    page.goto((smoke / "products" / "stack" / "recipes.html").as_uri())
+    page.locator(".bk-tab").first.wait_for()
+    recipes = [f"{a}, {b}" for b in ("joint", "paper's method") for a in ("RAFT", "Horn-Schunck")]
+    assert page.locator(".bk-tab").all_inner_texts() == ["Stack", *recipes, "truth"]
+    scales = page.evaluate(
+        """[...Bokeh.documents[0].all_models].filter(each => each.palette?.[0] == "#440154")
+        .map(each => `${each.low} ${each.high}`)"""
+    )
+    assert len(scales) == 12
+    assert len(set(scales)) == 1
+    assert not errors
+    page.close()
 
 
 def test_no_notebook_shows_an_empty_cube_or_table(smoke, notebook):

@@ -98,6 +98,44 @@ def published_picture(name: str) -> Path:
     return shipped_path("published") / f"{name}.png"
 
 
+def errors_at_gps() -> pd.DataFrame:
+    """Tabulate the published errors of each method at the GPS sites of the Rhone Glacier.
+
+    Returns
+    -------
+    pandas.DataFrame
+        Texts by method: its input, and its mean vector error in m/yr at all twelve sites, with a
+        95 % interval, and at the six test sites. A network has the mean of two seeds.
+    """
+    recipes, others = load_published("bench-joint"), read_comparison()
+
+    def of_recipe(key: str, kind: str) -> list[Any]:
+        runs = [run for name, run in recipes[key].items() if name.startswith(kind)]
+        groups = "all sites", "test sites"
+        return [np.mean([run[group]["error"] for run in runs], 0) for group in groups]
+
+    def of_other(key: str) -> list[Any]:
+        return [others[key][case]["error"] for case in ("rhone-all", "rhone-test")]
+
+    rows = [
+        ("zero motion", "", of_other("zero")),
+        ("the paper's Horn-Schunck", "clear pairs, 1 band", of_recipe("paper", "labels")),
+        ("the paper's RAFT, small", "clear pairs, 1 band", of_recipe("paper", "seed")),
+        ("joint Horn-Schunck", "all scenes, 1 band", of_recipe("rhone", "labels")),
+        ("joint RAFT", "all scenes, 1 band", of_recipe("rhone", "seed")),
+        ("the stack", "all scenes, 2 bands", of_other("stack")),
+        ("learned solver", "clear pairs, 2 bands", of_other("clear-learned-solver")),
+        ("learned solver", "composites, 2 bands", of_other("composites")),
+        ("autoRIFT", "clear pairs, 2 bands", of_other("clear-autorift-16")),
+        ("autoRIFT", "composites, 2 bands", of_other("composites-autorift-16")),
+    ]
+    texts = [
+        (method, given, "{:.1f} ({:.1f} to {:.1f})".format(*every), f"{test[0]:.1f}")
+        for method, given, (every, test) in rows
+    ]
+    return pd.DataFrame(texts, columns=["method", "input", "all 12 sites", "6 test sites"])
+
+
 def list_findings() -> list[str]:
     """State one finding for each part of the study, from the published results.
 

@@ -37,6 +37,8 @@ RECIPE_SCORES = {
 OTHER_MOSAICS = ("-mean", "-median", "-unfiltered", "zero", "paper-horn-schunck")
 #: First rows of each table: the recommended method, and that of the paper.
 LEADING = ("stack", "paper-raft")
+#: Rows of a run without other matchers, in the order of its notebooks.
+RECIPES = ("zero", "paper-horn-schunck", "paper-raft", "joint-labels", "joint-raft", "stack")
 #: Sentences share a line up to this number of characters.
 WIDTH = 88
 #: Fraction of normal errors within one sigma.
@@ -73,7 +75,8 @@ def _summarise_recipes(values: dict[str, float]) -> str:
         lines.append(f"The joint RAFT finds a median speed of {values['joint.speed']:.1f} m/yr.")
     else:
         lines.append("WARNING: the joint RAFT confirms no motion; notebook 05 gives the reason.")
-    return "\n".join([*lines, "", _format_scores(values, "recipes", RECIPE_SCORES)]).strip()
+    table = _format_scores(values, "recipes", RECIPE_SCORES, RECIPES, ())
+    return "\n".join([*lines, "", table]).strip()
 
 
 def _describe_data(values: dict[str, float]) -> Iterator[str]:
@@ -148,19 +151,23 @@ def _describe_stack(values: dict[str, float]) -> Iterator[str]:
 
 
 def _format_scores(
-    values: dict[str, float], kind: str, scores: dict[str, tuple[str, str, str]]
+    values: dict[str, float],
+    kind: str,
+    scores: dict[str, tuple[str, str, str]],
+    leading: tuple[str, ...] = LEADING,
+    omitted: tuple[str, ...] = OTHER_MOSAICS,
 ) -> str:
     columns: dict[tuple[str, str], dict[str, str]] = {}
     for score, (heading, unit, number_format) in scores.items():
         for key, value in values.items():
             name = key.removeprefix(f"{kind}.").removesuffix(f".{score}")
-            if key == f"{kind}.{name}.{score}" and not name.endswith(OTHER_MOSAICS):
+            if key == f"{kind}.{name}.{score}" and not name.endswith(omitted):
                 cell = number_format.format(value).replace("%", " %")
                 columns.setdefault((heading, unit), {})[name] = cell
     if not columns:
         return ""
     table = pd.DataFrame(columns).fillna("")
-    first = [name for name in LEADING if name in table.index]
+    first = [name for name in leading if name in table.index]
     return table.loc[[*first, *table.index.drop(first)]].rename(index=matcher_label).to_string()
 
 

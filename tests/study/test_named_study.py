@@ -56,3 +56,12 @@ def test_an_unknown_name_is_reported_with_the_keys(small_world, tmp_path, capsys
     message = capsys.readouterr().err
     assert "'mont-blanc'" in message and "jakobshavn" in message
     assert not (tmp_path / "run").exists()
+
+
+@pytest.mark.parametrize(("asked", "has_matchers"), [("", False), ("dis", True)])
+def test_a_notebook_by_hand_keeps_a_study_without_matchers_so(tmp_path, asked, has_matchers):
+    given = {"profile": "smoke", "workspace": str(tmp_path)}
+    assert story.begin_notebook("05", dict(given)).profile.matchers
+    story.compare_matchers(story.begin_notebook("03", given | {"matchers": "none"}), "labels")
+    study = story.begin_notebook("05", given | {"matchers": asked})
+    assert bool(study.profile.matchers) == has_matchers

@@ -77,7 +77,13 @@ class Costs(NamedTuple):
 
 
 class JointRaft(nn.Module):
-    """Network that predicts one flow from the costs of many pairs."""
+    """Network that predicts one flow from the costs of many pairs.
+
+    Parameters
+    ----------
+    config : JointConfig, optional
+        Sizes of its layers.
+    """
 
     def __init__(self, config: JointConfig | None = None):
         super().__init__()

@@ -275,6 +275,8 @@ def choose_offset(
     """Choose the reflectance to add after scaling, with the reason.
 
     `rule` is that of the source; `dark` is the first percentile of the valid digital numbers.
+    Some archives remove ESA's offset without saying so. Dark pixels prove that, but bright ones
+    prove nothing, since snow and vegetation are bright without an offset.
     """
     if not isinstance(rule, str):
         return rule, "fixed by the source"

@@ -31,10 +31,8 @@ JOINT_QUANTILE = 0.995
 class StudyFigures(StudyClaims):
     """Saving and showing of figures."""
 
-    def figure(self, name: str, figure: Any) -> None:
+    def figure(self, name: str, figure: Any, show: bool = True) -> None:
         """Save a Matplotlib figure as PNG and SVG, with a notice if the scenes are synthetic.
-
-        A notebook shows the PNG.
 
         Parameters
         ----------
@@ -42,6 +40,8 @@ class StudyFigures(StudyClaims):
             Name of the files.
         figure : matplotlib.figure.Figure
             Figure to save.
+        show : bool, optional
+            Whether a notebook shows the PNG.
         """
         import matplotlib.pyplot as plt
 
@@ -67,7 +67,9 @@ class StudyFigures(StudyClaims):
                 figure.savefig(path, bbox_inches=box, **settings)
                 self._note_written(f"figures/{path.name}")
         return_freed_memory()
-        if "inline" in plt.get_backend():  # a notebook, which would draw the figure once more
+        if not show:
+            plt.close(figure)
+        elif "inline" in plt.get_backend():  # a notebook, which would draw the figure once more
             from IPython.display import Image, display
 
             plt.close(figure)
@@ -95,14 +97,16 @@ class StudyFigures(StudyClaims):
     def speed_limit(self) -> float:
         """Upper colour limit of speeds, m/yr: that of the catalog, unless much ice is faster."""
         if not self.path("labels").exists() and self.path(JOINT[0]).exists():
-            joint = self.open(JOINT[0]).v.thin(max(self.grid.shape) // SAMPLED_SIDE + 1)
-            fastest = joint.to_series().quantile(JOINT_QUANTILE)
-            return float(np.fmax(self.glacier.speed[1], fastest))
+            return self._joint_limit()
         every = slice(None, None, max(self.grid.shape) // SAMPLED_SIDE + 1)
         labels = self.open("labels").isel(pair=slice(SAMPLED_PAIRS), y=every, x=every)
         ice = self.open("masks").glacier.isel(y=every, x=every).values
         speeds = pd.Series(combine_displacements(labels, "median").v.values[ice])
         return float(np.fmax(self.glacier.speed[1], speeds.quantile(FAST_QUANTILE)))
+
+    def _joint_limit(self) -> float:
+        joint = self.open(JOINT[0]).v.thin(max(self.grid.shape) // SAMPLED_SIDE + 1)
+        return float(np.fmax(self.glacier.speed[1], joint.to_series().quantile(JOINT_QUANTILE)))
 
     def publish_map(self, view: Any, name: str | Path = "map.html", show: bool = True) -> None:
         """Save an interactive map as one offline HTML file in ``products``.

@@ -1,6 +1,9 @@
-from .beginning import begin_notebook as begin_notebook
+from .beginning import another_run as another_run, begin_notebook as begin_notebook
+from .held_out import score_tiles as score_tiles
+from .live_map import open_layers as open_layers, show_map as show_map
 from .other_matchers import compare_matchers as compare_matchers
-from .publishing import map_recipes as map_recipes, publish_joint as publish_joint
+from .pictures import show_speeds as show_speeds, show_verdicts as show_verdicts
+from .publishing import publish_joint as publish_joint
 from .recipes import (
     open_scenes as open_scenes,
     save_mosaics as save_mosaics,

@@ -37,6 +37,15 @@ def _pairs_of(study: Study, name: str) -> pd.DataFrame:
     return pairs[pairs.set == name].reset_index(drop=True)
 
 
+def _draw_label(study: Study, near: xr.Dataset, pair: int) -> None:
+    """Draw one of the paper's labels on a part of the cube."""
+    labels = study.open("paper-labels").sel(x=near.x, y=near.y)
+    label = labels.isel(pair=min(pair, labels.sizes["pair"] - 1)).load()
+    first = near.reflectance[abs(near.time.values - label.reference_date.values).argmin()]
+    limit = np.nanpercentile(np.hypot(label.u, label.v), 99.5) or 1
+    study.figure("label", figures.plot_pair(label, first.values, limit))
+
+
 def label_robustly(study: Study, pair: int) -> None:
     """Match the training pairs with the robust Horn-Schunck, and compare five solvers."""
     cube, masks = study.open("cube"), study.open("masks").load()
@@ -44,6 +53,7 @@ def label_robustly(study: Study, pair: int) -> None:
     inputs = cube, _pairs_of(study, "train"), stable, "horn-schunck"
     matched = match_pairs(*inputs, within=around_ice(ice, stable), check_consistency=True)
     study.save("labels", matched)
+    _draw_label(study, cube.isel(ice_window(ice)), pair)
     robust = study.open("labels")
     summary = summarise_pairs(robust, ice)
     scores = score_pairs(robust, true_pairs(read_truth(study.companions, cube), robust), ice)

@@ -1,8 +1,9 @@
-"""The product and the maps of one of the other matchers: notebook 07."""
+"""The product and the maps of one of the other matchers: notebooks 07 and 11."""
 
 import xarray as xr
 
 from gdiv import figures
+from gdiv.study.annual import map_stack
 from gdiv.study.published import CHAIN
 from gdiv.study.study import Study
 from gdiv.validation import profiles
@@ -41,6 +42,11 @@ def publish_matcher(study: Study, matcher: str, packed: bool) -> None:
     for name, share in share_flagged(product).items():
         study.record(f"product.{name}", share)
     study.record("product.unknown_orbits", provenance["relative_orbits"].count("unknown"))
+
+
+def map_with_stack(study: Study, stack: xr.Dataset) -> None:
+    """Save the interactive map of the stack and every matcher."""
+    study.publish_map(map_stack(study, stack), "stack/map.html", show=False)
 
 
 def _draw_with_hvplot(study: Study, speeds: xr.DataArray, limit: float) -> None:

@@ -6,6 +6,8 @@ from typing import Any
 from gdiv.base.errors import StudyError
 from gdiv.study.study import Study
 
+#: Claim from which a notebook that runs by hand learns whether its study has other matchers.
+COMPARED = "matchers.compared"
 #: Module and function of each part, in the order of the notebooks.
 PARTS = {
     "labels": ("matcher_pairs", "label_robustly"),
@@ -14,6 +16,7 @@ PARTS = {
     "mosaics": ("matcher_mosaics", "check_mosaics"),
     "product": ("matcher_product", "publish_matcher"),
     "choices": ("matcher_choices", "vary_choices"),
+    "stack": ("matcher_product", "map_with_stack"),
 }
 
 
@@ -24,13 +27,15 @@ def compare_matchers(study: Study, part: str, **parameters: Any) -> None:
     ----------
     study : gdiv.study.study.Study
         Study that has the results of the earlier parts.
-    part : {"labels", "pairs", "scores", "mosaics", "product", "choices"}
+    part : {"labels", "pairs", "scores", "mosaics", "product", "choices", "stack"}
         Work of one notebook; "pairs" and "scores" belong to notebook 05.
     **parameters
         Parameters of that notebook.
     """
     if part not in PARTS:
         raise StudyError(f"the comparison has no part {part!r}; choose from: {', '.join(PARTS)}")
+    if part == "labels":
+        study.record(COMPARED, len(study.profile.matchers))
     if study.profile.matchers:
         module, function = PARTS[part]
         getattr(import_module(f"{__package__}.{module}"), function)(study, **parameters)

@@ -1,0 +1,89 @@
+"""The figures that several notebooks of a study share."""
+
+import warnings
+from collections.abc import Mapping
+
+import geopandas as gpd
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.base.escaping import escape_figure
+from gdiv.base.files import short_message
+from gdiv.catalog import Source
+from gdiv.figures.rows import plot_scene_row, plot_speed_row
+from gdiv.flow.registry import matcher_label
+from gdiv.imagery.stac.assets import load_asset
+from gdiv.study.study import Study
+
+#: Scores that a title can state, of which the first known one counts.
+ERRORS = {"rmse": "RMSE", "vector_misfit": "error", "misfit": "error"}
+#: Thumbnails of each verdict, and the pixels along their longer side.
+EXAMPLES, THUMBNAIL = 3, 400
+
+
+def show_speeds(
+    study: Study, name: str, maps: Mapping[str, xr.Dataset], scores: pd.DataFrame | None = None
+) -> None:
+    """Show and save the speed of some maps in a row, in the colours of the whole study.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that has the joint labels.
+    name : str
+        Name of the figure.
+    maps : mapping of str to xarray.Dataset
+        Velocities by title, or by the name of their method.
+    scores : pandas.DataFrame, optional
+        From `score_maps`. The figure then has the error of each map, and the stakes.
+    """
+    ice = study.open("masks").glacier.load()
+    speeds = {
+        _title(key, scores): ice.copy(data=np.hypot(each.vx.values, each.vy.values)).where(ice)
+        for key, each in maps.items()
+    }
+    stakes = None if scores is None else list_surveyed(study)
+    study.figure(name, plot_speed_row(speeds, study._joint_limit(), stakes))
+
+
+def list_surveyed(study: Study) -> gpd.GeoDataFrame:
+    """List the stakes with a speed in the validation year, in the projection of the study."""
+    stakes = study.stakes(study.glacier.years.validation[-1])
+    return stakes.dropna(subset="speed").drop_duplicates("name").to_crs(study.glacier.crs)
+
+
+def _title(key: str, scores: pd.DataFrame | None) -> str:
+    known = {} if scores is None else scores.loc[key].dropna()
+    errors = [f"{word} {known[score]:.1f} m/yr" for score, word in ERRORS.items() if score in known]
+    return "\n".join([matcher_label(key), *errors[:1]])
+
+
+def show_verdicts(study: Study, source: Source) -> None:
+    """Show and save thumbnails of some used and some dropped scenes, with their verdicts.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that has its ``items`` and ``scenes``.
+    source : gdiv.catalog.Source
+        Archive of the scenes.
+    """
+    items = {item.get("id"): item for item in study.open("items")}
+    scenes = study.open("scenes").dropna(subset="clear").sort_values("clear", ascending=False)
+    grid = study.grid.zoom_out(-(-max(study.grid.shape) // THUMBNAIL))
+    pictures = {}
+    for verdict, group in reversed(list(scenes.groupby("verdict"))):
+        spread = np.unique(np.linspace(0, len(group) - 1, EXAMPLES, dtype=int))
+        for scene in group.iloc[spread].itertuples():
+            reason = f"{scene.clear:.0%} clear" if verdict == "use" else scene.reason
+            brief = escape_figure(reason.partition(";")[0].partition(" (")[0])
+            try:
+                numbers = load_asset([items[scene.id]], source, "image", grid)[0].compute()
+            except Exception as error:  # any reader may fail, and no result needs the picture
+                warnings.warn(f"no thumbnail of {scene.id}: {short_message(error)}", stacklevel=2)
+            else:
+                reflectance = numbers * source.scale + np.nan_to_num(scene.offset)
+                pictures[f"{str(scene.date)[:10]}\n{verdict}: {brief}"] = reflectance
+    if pictures:
+        study.figure("verdicts", plot_scene_row(pictures))
