@@ -188,7 +188,7 @@ def link_notebooks(app, name, source):
 
 def list_old_names(app, name, source):
     """Add the tables of old names to their page."""
-    if name == "old_names":
+    if name == "stored_work":
         source[0] += render_tables()
 
 

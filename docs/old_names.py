@@ -3,25 +3,25 @@
 from gdiv.old_names import hook, keys, table
 
 TEXT = """
-## Modules
+### Modules
 
 A name that is not listed further down has kept its name in the new module.
 
 {modules}
 
-## Names
+### Names
 
 With an adapter, the successor has other arguments or another result: see its page.
 
 {names}
 
-## Functions that have kept their name
+### Functions that have kept their name
 
 These take both forms of call.
 
 {changed}
 
-## Keys of results
+### Keys of results
 
 {keys}
 """

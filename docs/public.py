@@ -52,10 +52,9 @@ def _used_names() -> Iterator[str]:
         yield from _names_in("\n".join(code))
     docs = ROOT / "docs"
     for path in (ROOT / "README.md", *docs.glob("*.md"), *docs.glob("howto/*.md")):
-        if path.name != "old_names.md":
-            text = path.read_text(encoding="utf-8")
-            yield from _names_in("\n".join(re.findall(r"^```python\n(.*?)^```", text, re.M | re.S)))
-            yield from re.findall(r"`~?(gdiv(?:\.\w+){2,})[`(]", text)
+        text = path.read_text(encoding="utf-8")
+        yield from _names_in("\n".join(re.findall(r"^```python\n(.*?)^```", text, re.M | re.S)))
+        yield from re.findall(r"`~?(gdiv(?:\.\w+){2,})[`(]", text)
 
 
 def public_names() -> list[str]:

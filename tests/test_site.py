@@ -82,7 +82,7 @@ def test_the_site_has_the_public_names_and_no_internal_function(site):
 
 
 def test_the_old_names_have_their_page(site):
-    assert "horn_schunck_blocks" in (site / "old_names.html").read_text(encoding="utf-8")
+    assert "horn_schunck_blocks" in (site / "stored_work.html").read_text(encoding="utf-8")
 
 
 def test_links_have_targets_and_pages_work_offline(site):
@@ -122,7 +122,7 @@ def test_pages_fit_phone_and_desktop_and_the_map_is_interactive(site, browser):
         if path.match("run/07*"):
             tabs = page.frame_locator("iframe").locator(".bk-tab")
             tabs.first.wait_for()
-            assert tabs.count() >= 6
+            assert tabs.count() == 5
         for width in (1300, 390):
             page.set_viewport_size({"width": width, "height": 900})
             over = page.evaluate(EXCESS_WIDTH)
@@ -170,8 +170,8 @@ def test_the_search_lists_guides_before_the_reference(site, browser):
 def test_the_first_screen_of_the_study_shows_the_map_and_the_findings(site, browser):
     page, _, _ = watch_page(browser, width=1920, height=1000)
     page.goto((site / "notebooks" / "00_the_study_on_one_page.html").as_uri())
-    findings = page.locator("article ol").first
-    assert findings.locator("li").count() == 4
+    findings = page.locator("article table").first
+    assert findings.get_by_text("joint RAFT").count() == 1
     for element in (page.locator("article img").first, findings):
         box = element.bounding_box()
         assert box["y"] + box["height"] <= 1000

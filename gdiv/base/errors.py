@@ -6,7 +6,7 @@ from importlib.util import find_spec
 
 #: Number of things that a message names.
 MAX_LISTED = 10
-#: Largest count of each kind, well above real use (docs/limits.md), and the remedy beyond it.
+#: Largest count of each kind, well above real use (docs/inputs.md), and the remedy beyond it.
 LIMITS = {
     # Eight tiles of Sentinel-2.
     "pixels": (1_000_000_000, "use an outline of a smaller area, or larger pixels"),

@@ -83,7 +83,7 @@ def test_a_run_without_its_packages_raises_a_one_sentence_error():
 
 @pytest.mark.parametrize("kind", LIMITS)
 def test_the_page_states_each_limit(kind):
-    page = (ROOT / "docs" / "limits.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "inputs.md").read_text(encoding="utf-8")
     assert f"| {kind} | {LIMITS[kind][0]:,} |" in page
 
 
