@@ -20,7 +20,6 @@ __all__ = ["describe_scenes", "main"]
 GLACIER = "rhone"
 #: Source of the catalog whose names of assets the items have.
 SOURCE = "earth-search-l1c"
-MATCHERS = "horn-schunck,raft,learned-solver,dis"
 RUNS = Path("runs")
 SCENES, WORKSPACE = RUNS / "real-scenes", RUNS / "real"
 
@@ -46,8 +45,10 @@ def main(options: list[str]) -> int:
     items = describe_scenes(SCENES / GLACIER, SCENES / "sentinel-2-l1c")
     if not items.with_name(STAKES).exists():
         print("without the surveys, the study uses the speeds of the six sites in the catalog")
-    words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "--matchers", MATCHERS]
+    words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "--matchers", "none"]
     words += ["--workspace", str(WORKSPACE), *options]
+    if not any(each.startswith("--only") for each in options):  # only notebook 09 accepts it
+        words += ["-p", "other=argentiere"]
     print("gdiv", *words, flush=True)
     return command.main(words)
 

@@ -158,11 +158,15 @@ def test_a_run_shows_its_search_its_chunks_and_words_instead_of_keys(smoke):
     assert not any(re.search(keys, printed(folder, path.name[:2])) for path in NOTEBOOKS)
 
 
-def test_the_rerun_within_a_notebook_shows_its_figure_and_leaves_the_run_alone(smoke):
-    content, text, _ = load(smoke / "notebooks" / NOTEBOOKS[9].name)
+@pytest.mark.run
+def test_the_rerun_within_a_notebook_shows_its_figure_and_leaves_the_run_alone(tmp_path):
+    command = ["run", "mer-de-glace", "--only", "09", "-p", "other=argentiere"]
+    assert main([*command, "--workspace", str(tmp_path)]) == 0
+    content, text, _ = load(tmp_path / "notebooks" / NOTEBOOKS[9].name)
     cell = next(c for c, code in zip(content["cells"], text, strict=True) if "another_run" in code)
     assert ["image/png" in each.get("data", {}) for each in cell["outputs"]] == [True]
-    assert not [n for n in read_record(smoke / "run.json")["09"]["outputs"] if "ipynb" not in n]
+    assert "scenes" not in str(read_record(tmp_path / "run.json")["09"]["outputs"])
+    assert not read_claims(tmp_path)
 
 
 @needs_chromium
