@@ -11,9 +11,10 @@ RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 help:  ## list the commands
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
 
-study: $(ENV)/study.ready  ## run the whole study on the synthetic Mer de Glace
-	$(RUN)/gdiv run mer-de-glace --profile demo
-	@echo "or build a web site: make site"
+# The story alone, with short trainings; binder/demo has the same options.
+STORY := --matchers none -p steps=300 -p joint_steps=200
+study: $(ENV)/study.ready  ## run the study on the synthetic Mer de Glace; MATCHERS=all adds the other matchers, and trains longer
+	$(RUN)/gdiv run mer-de-glace $(if $(MATCHERS),$(addprefix --matchers ,$(filter-out all,$(MATCHERS))),$(STORY)) $(OPTIONS)
 
 real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys (36 MB), and run the study on it
 	$(RUN)/python archive/real.py $(OPTIONS)

@@ -1,12 +1,11 @@
-"""Run the demo from nothing on two cores, and publish its claims, figures and cost.
+"""Publish the cost of `make study` on two cores, and the claims and figures of the whole demo.
 
-It needs an idle machine. Peak memory is that of the largest process, the kernel of a notebook.
+Peak memory is that of the largest process, the kernel of a notebook.
 """
 
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
@@ -21,24 +20,26 @@ __all__ = ["main", "measure"]
 
 ROOT = Path(__file__).parent.parent
 FOLDER = ROOT.resolve() / "runs" / "results" / "demo" / "run"
-FIGURES = ("motion", "speed", "differences", "figure-3")
+#: Largest side of each figure, pixels. The wheel ships the first two.
+FIGURES = {"motion": 560, "speed": 560, "differences": 1200, "figure-3": 1200}
 CORES = 2
 KIBIBYTES_PER_GIGABYTE = 1e9 / 1024  # Linux reports the memory of a process in kibibytes
 
 
-def measure(profile: str, glacier: str, checkout: Path, folder: Path) -> dict[str, Any]:
-    """Run a study with the gdiv of a checkout; return ``minutes``, ``memory`` and ``disk`` (GB)."""
-    command = [sys.executable, "-m", "gdiv", "run", glacier, "--profile", profile]
+def _command(folder: Path) -> list[str]:
+    return ["make", "study", f"OPTIONS=--workspace {folder.relative_to(ROOT.resolve())}"]
+
+
+def measure(folder: Path) -> dict[str, Any]:
+    """Run `make study` from nothing; return ``minutes``, ``memory`` and ``disk`` (GB)."""
     with tempfile.TemporaryDirectory() as kernels:
-        environment = os.environ | {"NUMBA_CACHE_DIR": kernels, "PYTHONPATH": str(checkout)}
+        environment = os.environ | {"NUMBA_CACHE_DIR": kernels}
         start = time.perf_counter()
-        with subprocess.Popen(
-            [*command, "--workspace", folder], cwd=checkout, env=environment
-        ) as run:
+        with subprocess.Popen(_command(folder), cwd=ROOT, env=environment) as run:
             _, status, usage = os.wait4(run.pid, 0)
         seconds = time.perf_counter() - start
     if status:
-        raise SystemExit(f"the run of {checkout} failed")
+        raise SystemExit("make study has failed")
     size = sum(file.stat().st_size for file in folder.rglob("*") if file.is_file())
     return {
         "minutes": round(seconds / 60, 2),
@@ -52,11 +53,13 @@ def main() -> None:
     """Run the command line."""
     os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:CORES])
     shutil.rmtree(FOLDER, ignore_errors=True)
-    cost = measure("demo", "mer-de-glace", ROOT.resolve(), FOLDER)
+    cost = measure(FOLDER)
     write_json(PUBLISHED / "costs.json", [{"profile": "demo", "cores": CORES} | cost])
+    subprocess.run([*_command(FOLDER), "MATCHERS=all"], cwd=ROOT, check=True)
     shutil.copy(FOLDER / "claims.json", PUBLISHED)
-    for name in FIGURES:
+    for name, side in FIGURES.items():
         picture = Image.open(FOLDER / "figures" / f"{name}.png")
+        picture.thumbnail((side, side))
         reduce_colours(picture).save(PUBLISHED / f"{name}.png", optimize=True)
 
 

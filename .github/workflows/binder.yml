@@ -43,5 +43,7 @@ jobs:
           python-version: "3.12"
       - run: python -m pip install --constraint constraints.txt jupyter-repo2docker
       - run: jupyter-repo2docker --no-run --image-name gdiv --user-id 1000 --user-name reader .
+      - name: the image has the finished demo
+        run: test "$(docker run --rm gdiv bash binder/demo | grep -c 'up to date')" = 12
       # Binder gives 2 GB of memory.
       - run: docker run --rm --memory 2g gdiv gdiv run mer-de-glace --profile smoke
