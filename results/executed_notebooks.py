@@ -12,7 +12,7 @@ from typing import Any
 
 from pictures import reduce_colours, screenshot
 from PIL import Image
-from reading_copy import arrange_cells
+from reading_copy import arrange_cells, state_parameters
 from real_runs import STUDY, TUTORIAL, WORK
 
 from gdiv.study.claims import read_claims
@@ -50,7 +50,7 @@ def copy_notebook(stored: Path, path: Path, credit: str = "") -> bytes:
     code = [cell for cell in notebook["cells"] if cell["cell_type"] == "code"]
     if not code or not all(map(_has_succeeded, code)):
         raise SystemExit(f"{path} has not run to its end; run: make results")
-    notebook["metadata"].pop("papermill", None)
+    parameters = notebook["metadata"].pop("papermill", {}).get("parameters", {})
     page = path.parents[1] / MAPS.get(path.name[:2], "")
     executed = [
         _tidy_cell(cell, page)
@@ -60,7 +60,7 @@ def copy_notebook(stored: Path, path: Path, credit: str = "") -> bytes:
     current = json.loads(stored.read_text("utf-8"))["cells"]
     if _outline_cells(current) != _outline_cells(executed):
         raise SystemExit(f"{path} was run with older code; run: make results")
-    cells = arrange_cells(current, executed, credit)
+    cells = arrange_cells(state_parameters(current, parameters), executed, credit)
     notebook["cells"] = [cell | {"id": str(number)} for number, cell in enumerate(cells)]
     return (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode()
 

@@ -1,4 +1,4 @@
-"""Make the two pictures of the README: real ice that moves, and the top of a report."""
+"""Make the pictures of the guides from `gdiv stack`, and the animation of notebook 00."""
 
 import subprocess
 import sys
@@ -20,6 +20,8 @@ __all__ = ["main"]
 FOLDER = ROOT / "runs" / "results" / "pictures" / "rhone"
 #: Pixels of the picture per pixel of a scene, the radius of a ring, and the time of a frame in ms.
 ZOOM, RING, PAUSE = 3, 11, 600
+#: Largest width and height of a picture in a guide, pixels.
+GUIDE_SIZE = (900, 760)
 #: Few grey levels keep the file small; the last colour is that of the rings.
 GREYS = 8
 PALETTE = [*np.linspace(0, 255, GREYS).astype(int).repeat(3).tolist(), 255, 140, 0]
@@ -51,6 +53,10 @@ def main() -> None:
     reduce_colours(screenshot(FOLDER / "report.html", 900, 1150)).save(
         PUBLISHED / "report.png", optimize=True
     )
+    for name in ("map", "errors"):
+        picture = Image.open(FOLDER / f"{name}.png")
+        picture.thumbnail(GUIDE_SIZE)
+        reduce_colours(picture).save(PUBLISHED / f"guide-{name}.png", optimize=True)
     velocity = xr.open_zarr(FOLDER / "velocity.zarr", decode_coords="all").load()
     summers = clearest_summers(gdiv.open_stack(fetch_stack("rhone")), velocity)
     assert summers is not None

@@ -72,7 +72,8 @@ INTRODUCTION = """\
 The paper is Tlhomole, Piggott and Hughes (2023), *Deep Glacier Image Velocimetry*, which maps the
 real Mer de Glace. **With few pairs of two other glaciers, its network removes less than half of the
 error of assuming no motion. On Rhone it learns from three pairs that share one scene, and the paper
-had 170, so this does not refute the paper.** On composites, only the labels improve.
+had 170, so this does not refute the paper.** On composites, only the labels improve. The README
+scores it on the pairs of all three years.
 
 ## On real ice
 
@@ -96,7 +97,7 @@ a year, and should score nearly as zero motion does.
 
 - **The solver is not the limit.** From real scenes that are warped by known motion, it recovers
   {recovered[zmutt]:.2f} on Zmutt and {recovered[rhone]:.2f} on Rhone.
-- **Texture that lasts separates the two.** After a year, clear scenes of one orbit correlate by
+- **Little texture lasts on Rhone.** After a year, clear scenes of one orbit correlate by
   {zmutt[moved]:.2f} along the flow on Zmutt, and by {rhone[moved]:.2f} on Rhone. In place, they
   correlate by {zmutt[still]:.2f} and {rhone[still]:.2f}, which holds the match back.
 
@@ -192,7 +193,7 @@ def _result_rows(claims: Claims) -> list[tuple[str, str, str]]:
             "site, three tiles, mosaic with stakes",
             "Figures 1 to 3",
             "figures `site` ([01](../notebooks/01_which_scenes_can_we_use.ipynb)), `tiles` "
-            "([04](../notebooks/04_training_raft.ipynb)) and `figure-3` "
+            "([04](../notebooks/04_training_raft.ipynb)) and `networks` "
             "([06](../notebooks/06_a_year_of_motion.ipynb))",
         ),
     ]

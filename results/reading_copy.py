@@ -1,11 +1,12 @@
 """Arrange an executed notebook for reading: question and credit first, bookkeeping folded."""
 
+import json
 import re
 from typing import Any
 
 from gdiv.study.runner.execution import PUBLISHED_ROW
 
-__all__ = ["arrange_cells"]
+__all__ = ["arrange_cells", "state_parameters"]
 
 Cell = dict[str, Any]
 #: Tags of the cells whose code is folded. GitHub ignores the metadata that does so in Jupyter.
@@ -15,6 +16,20 @@ ABOUT = "## About this notebook"
 TABLE = re.compile(r"(^\|.*\n)+\n", re.MULTILINE)
 #: Sentence on the default data, which a run on real scenes replaces with their credit.
 DEFAULT_DATA = re.compile(r" (The default data|By default the) [^.]*synthetic twin[^.]*\.")
+
+
+def state_parameters(cells: list[Cell], parameters: dict[str, Any]) -> list[Cell]:
+    """Replace the defaults in the cell of the parameters by the values of a run."""
+
+    def with_values(cell: Cell) -> Cell:
+        lines = ["# As run on the scenes of `make real`; paths start in the notebook's folder."]
+        for line in "".join(cell["source"]).splitlines():
+            if (name := line.partition(":")[0]) in parameters:
+                line = f"{line.partition(' = ')[0]} = {json.dumps(parameters[name])}"
+            lines.append(line)
+        return cell | {"source": "\n".join(lines)}
+
+    return [with_values(c) if "parameters" in c["metadata"].get("tags", []) else c for c in cells]
 
 
 def arrange_cells(stored: list[Cell], executed: list[Cell], credit: str) -> list[Cell]:

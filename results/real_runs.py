@@ -1,5 +1,7 @@
-"""Run the tutorial on the study of `make real`."""
+"""Run the script of `make real` in an empty folder, and the tutorial on its study."""
 
+import subprocess
+import sys
 from pathlib import Path
 
 import papermill
@@ -8,13 +10,14 @@ __all__ = ["STUDY", "TUTORIAL", "WORK", "main"]
 
 ROOT = Path(__file__).resolve().parent.parent
 WORK = ROOT / "runs" / "results" / "runs"
-STUDY = WORK / "study"
+STUDY = WORK / "runs" / "real"
 TUTORIAL = "glaciology.ipynb"
 
 
 def main() -> None:
     """Run the command line."""
-    result = {"result": str(STUDY / "products" / "stack")}
+    subprocess.run([sys.executable, ROOT / "archive" / "real.py"], cwd=WORK, check=True)
+    result = {"result": (STUDY / "products" / "stack").relative_to(WORK).as_posix()}
     papermill.execute_notebook(
         ROOT / "notebooks" / "tutorials" / TUTORIAL, WORK / TUTORIAL, result, cwd=WORK
     )

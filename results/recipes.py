@@ -61,11 +61,11 @@ RECIPES = {
         is_experiment=True,
     ),
     "joint": Recipe(
-        ["python bench/joint.py", "python bench/joint_time.py"],
-        "bench-joint.json",
-        "joint stack twin loading",
+        ["python bench/joint.py", "python bench/paper_sites.py", "python bench/joint_time.py"],
+        "bench-joint.json joint-rhone.png",
+        "joint paper stack twin loading",
         f"{RHONE} {sets.RHONE_TEST_GPS} more-ice/ischmeer",
-        catalog="glaciers.mer-de-glace",
+        catalog="glaciers.mer-de-glace profiles.demo",
         is_experiment=True,
     ),
     "comparison": Recipe(
@@ -95,7 +95,7 @@ RECIPES = {
             "python results/stack_maps.py",
             "python results/first_sight.py",
         ],
-        "rhone.png stack-*.png moving-ice.* report.png",
+        "rhone.png stack-*.png moving-ice.* report.png guide-*.png",
         "stack composites raft-alone loading",
         SWISS,
         code=f"gdiv/figures gdiv/velocity/derived {PUBLISHED}/bench-comparison.json",
@@ -106,20 +106,18 @@ RECIPES = {
         "study",
         catalog="profiles.demo glaciers.mer-de-glace sources.twin",
         code="gdiv/figures notebooks/0[1-8]*.ipynb notebooks/11*.ipynb",
+        text="binder/demo",
     ),
     "runs": Recipe(
-        [
-            "python archive/real.py --workspace runs/results/runs/study",
-            "python results/real_runs.py",
-        ],
+        ["python results/real_runs.py"],
         "",
         "study",
         f"{RHONE} {sets.RHONE_TEST_GPS}",
         catalog="profiles.demo glaciers sources.earth-search-l1c",
         code=f"""gdiv/figures notebooks/*.ipynb notebooks/tutorials/glaciology.ipynb
-        gdiv/study/published.py {PUBLISHED}/bench-comparison.json {PUBLISHED}/bench-real-chain.json
-        {PUBLISHED}/claims.json {PUBLISHED}/rhone.png {PUBLISHED}/stack-*.png
-        {PUBLISHED}/moving-ice.*""",
+        gdiv/study/published.py {PUBLISHED}/bench-comparison.json {PUBLISHED}/bench-joint.json
+        archive/real.py archive/scenes.py {PUBLISHED}/rhone.png {PUBLISHED}/stack-*.png
+        {PUBLISHED}/moving-ice.* {PUBLISHED}/joint-rhone.png""",
     ),
     "notebooks": Recipe(
         ["python results/executed_notebooks.py"],

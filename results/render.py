@@ -14,13 +14,12 @@ from pathlib import Path
 from benchmark_tables import calibration_table, leaderboard_table
 from change_table import change_blocks
 from comparison_tables import comparison_blocks
-from findings import format_findings
 from joint_tables import joint_blocks
 from launch_links import format_launch_links, read_origin
 from learning_table import learning_table
 from paper_page import paper_page
-from stack_tables import rules_table, stack_blocks
-from tables import demo_cost, demo_table
+from stack_tables import list_rules, stack_blocks
+from tables import demo_cost, demo_table, gps_table
 
 from gdiv import load_published
 from gdiv.base.files import read_record
@@ -43,9 +42,9 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
     claims = load_published("claims")
     stack = load_published("bench-stack")
     return {
-        README: {"findings": format_findings("docs/"), "costs": demo_cost(load_published("costs"))},
+        README: {"findings": gps_table(), "costs": demo_cost(load_published("costs"))},
         DOCS / "stack.md": stack_blocks(stack)
-        | {"rules": rules_table(load_published("bench-rules"))},
+        | {"rules": list_rules(load_published("bench-rules"))},
         DOCS / "joint.md": joint_blocks(load_published("bench-joint"))
         | {"experiment": _date_experiment("joint")},
         DOCS / "change.md": stack_blocks(stack) | change_blocks(load_published("bench-change")),
@@ -60,8 +59,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
             "controls": learning_table(load_published("bench-learning")),
             "experiment": _date_experiment("learning"),
         },
-        DOCS / "index.md": {"findings": format_findings("")},
-        DOCS / "results.md": {"results": demo_table(claims)},
+        DOCS / "twin.md": {"results": demo_table(claims)},
     }
 
 

@@ -57,7 +57,7 @@ def _draw(
 
 @styled()
 def save_rhone() -> None:
-    """Save the figure of the README."""
+    """Save the maps of three methods beside their speeds at GPS."""
     table = pd.concat(read_sites(name, "EPSG:32632") for name in (RHONE_GPS, RHONE_TEST_GPS))
     sites = gpd.GeoDataFrame(table, geometry=gpd.points_from_xy(table.x, table.y), crs=32632)
     figure = plt.figure(figsize=(9.5, 5.2))

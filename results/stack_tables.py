@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 from published_values import format_interval, format_table
 
-__all__ = ["GLACIERS", "rules_table", "stack_blocks"]
+__all__ = ["GLACIERS", "list_rules", "stack_blocks"]
 
 Published = Mapping[str, Any]
 GLACIERS = {
@@ -101,37 +101,29 @@ def _ablation(stack: Published) -> list[str]:
     return format_table(heads, rows)
 
 
-def rules_table(rules: Published) -> str:
-    """Table of the results of `bench/ablation.py`."""
-    scores = ("error", "silent", "flagged")
-    heads = ("rule", "cases", "error, % of the speed", "silent, %", "flagged, %")
-    rows = [
-        (
-            f"`{rule}`",
-            ", ".join(map(_name_case, row["cases"])),
-            *(_with_and_without(row[score]) if score in row else "" for score in scores),
+def list_rules(rules: Published) -> str:
+    """Name the rules of `bench/ablation.py` that gain, and those that lose."""
+
+    def named(sign: int) -> str:
+        return ", ".join(
+            f"`{rule}`"
+            for rule, row in rules.items()
+            if any(
+                sign * (row[score]["without"] - row[score]["with"]) > max(row[score]["scatter"], 1)
+                for score in row.keys() & {"error", "silent"}
+            )
         )
-        for rule, row in rules.items()
-    ]
-    return "\n".join(format_table(heads, rows))
 
-
-def _name_case(case: str) -> str:
-    kind, _, name = case.partition("/")
-    return name.split("-")[0].title() if kind == "real" else name
-
-
-def _with_and_without(score: Published) -> str:
-    return f"{score['with']:.1f} ({score['scatter']:.1f}) → {score['without']:.1f}"
+    return (
+        "These reduce the error, or the ice that is wrong without a flag, by over one percentage "
+        f"point and beyond the scatter of seeds: {named(1)}. These raise it: {named(-1) or 'none'}."
+    )
 
 
 def _time(stack: Published) -> list[str]:
-    own, release, few, many = (stack["time"][n] for n in ("rhone", "release", "few", "many"))
-    large, before = (stack["time"][n]["seconds"] for n in ("megapixel", "release, megapixel"))
+    own, few, many, large = (stack["time"][n] for n in ("rhone", "few", "many", "megapixel"))
     return [
         f"The 19 scenes of the Rhone Glacier take {own['seconds']:.0f} s of one core and "
-        f"{own['gigabytes']:.1f} GB. That is {own['seconds'] / release['seconds']:.2f} of the time "
-        f"of version 0.3 in the same run. On a synthetic tongue, 200 scenes of ten summers take "
-        f"{many['seconds'] / few['seconds']:.1f} times as long as 20 scenes of four. "
-        f"150 scenes of a megapixel take {large:.0f} s, {large / before:.2f} of the time of 0.3."
+        f"{own['gigabytes']:.1f} GB, and 150 scenes of a megapixel {large['seconds']:.0f} s. Ten "
+        f"times the scenes take {many['seconds'] / few['seconds']:.1f} times as long."
     ]

@@ -12,9 +12,9 @@ from published_values import (
 )
 
 from gdiv.flow.registry import matcher_label
-from gdiv.study.published import CHAIN
+from gdiv.study.published import CHAIN, errors_at_gps
 
-__all__ = ["demo_cost", "demo_table"]
+__all__ = ["demo_cost", "demo_table", "gps_table"]
 
 #: Matchers of the demo, in the order of its table.
 DEMO_MATCHERS = (*CHAIN, "learned-solver", "raft-alone", *STUDY_MATCHERS[1:], "zero")
@@ -42,10 +42,17 @@ def demo_table(claims: Claims) -> str:
     return "\n".join(format_table(heads, rows))
 
 
+def gps_table() -> str:
+    """The errors at GPS that notebook 00 shows."""
+    table = errors_at_gps()
+    return "\n".join(format_table(list(table), table.to_numpy().tolist()))
+
+
 def demo_cost(costs: Sequence[Mapping[str, Any]]) -> str:
     """Time, memory and disk space of the latest measured demo."""
     *_, run = (run for run in costs if run["profile"] == "demo")
     return (
-        f"The demo takes about {run['minutes']:.0f} minutes on {run['cores']} idle cores without "
-        f"a GPU, {run['memory']:.1f} GB of memory per notebook, and {run['disk']:.1f} GB of disk."
+        f"`make study` takes about {run['processor_minutes']:.0f} core-minutes "
+        f"without a GPU, {run['memory']:.1f} GB of memory per notebook, and "
+        f"{run['disk']:.1f} GB of disk."
     )

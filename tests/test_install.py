@@ -135,7 +135,7 @@ def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     assert wheel.stat().st_size < 4.9e6 + 0.35e6  # the second part is the RAFT for composites
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
     shown = ("motion", "speed", "rhone", "stack-maps", "stack-rhone")
-    shown += ("moving-ice",)
+    shown += ("moving-ice", "joint-rhone")
     retired = {
         f"gdiv/old_names/published/{name}.png"
         for name in ("perito-moreno", "yahtse", "zmutt", "hard-case-narrow")

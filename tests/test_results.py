@@ -92,6 +92,14 @@ def test_the_readme_states_the_findings_of_the_published_notebook():
     outputs = [
         each for cell in json.loads(path.read_bytes())["cells"] for each in cell.get("outputs", [])
     ]
-    shown = "".join("".join(each.get("data", {}).get("text/markdown", "")) for each in outputs)
-    stated = re.findall(r"^(\d\. \*\*.*) See \[", (ROOT / "README.md").read_text("utf-8"), re.M)
-    assert stated and stated == shown.splitlines()
+    shown = "".join("".join(each.get("data", {}).get("text/html", "")) for each in outputs)
+    error = r"\d+\.\d \(\d+\.\d to \d+\.\d\)"
+    stated = re.findall(error, (ROOT / "README.md").read_text("utf-8"))
+    assert len(stated) >= 5
+    assert stated == re.findall(error, shown)
+
+
+def test_published_notebooks_state_the_parameters_of_their_run():
+    for path in PUBLISHED.glob("notebooks/[01]*"):
+        code = "".join("".join(cell["source"]) for cell in json.loads(path.read_bytes())["cells"])
+        assert re.findall(r'glacier: str = "(.*?)"', code) == ["rhone"]
