@@ -17,8 +17,10 @@ from gdiv.figures import panels
 LOWEST, LONGEST = 0.8, 6
 #: Height of a map above which a few of them do not fill the width, inches.
 HIGHEST = 4.8
-#: Size of the titles in points, their letters per inch, and the room for further lines in inches.
-FONT, LETTERS, TITLES = 8, 16, 0.5
+#: Size of the titles in points, their letters per inch, and the height of a line in inches.
+FONT, LETTERS, LINE = 8, 15, 0.14
+#: Room for the margins and a title of the whole figure, inches.
+HEAD = 0.45
 #: Area of the circle of a stake, points squared.
 STAKE = 22
 
@@ -35,7 +37,7 @@ def plot_speed_row(
         for axis in axes:
             axis.autoscale(False)
             axis.scatter(x, y, STAKE, stakes.speed, cmap=panels.SPEED, norm=scale, edgecolor="w")
-        label += "; circles: stakes"
+        label += "\ncircles: stakes"
     panels.draw_colour_bar(figure, axes[0].images[0], axes, label, "max")
     panels.draw_scale_bar(axes[0], panels.has_room_on_right(next(iter(speeds.values())).values))
     return figure
@@ -55,10 +57,11 @@ def _draw_row(
     columns = int(np.clip(room * aspect / LOWEST, 1, min(len(maps), LONGEST)))
     width, rows = min(room / columns, HIGHEST / aspect), -(-len(maps) // columns)
     figure, axes = panels.make_panels(len(maps), grid, columns=columns)
-    figure.set_size_inches(columns * width + panels.BAR_WIDTH, rows * (width * aspect + TITLES))
-    letters = int(LETTERS * max(width, 1))
-    for axis, (title, values) in zip(axes, maps.items(), strict=True):
-        lines = (textwrap.fill(line, letters) for line in title.splitlines())
+    wrap = textwrap.TextWrapper(int(LETTERS * max(width, 1))).wrap
+    titles = [[part for line in title.splitlines() for part in wrap(line)] for title in maps]
+    height = width * aspect + LINE * max(map(len, titles))
+    figure.set_size_inches(columns * max(width, 1) + panels.BAR_WIDTH, rows * height + HEAD)
+    for axis, lines, values in zip(axes, titles, maps.values(), strict=True):
         panels.draw_image(axis, values.values, grid, "", colours, scale)
         axis.set_title("\n".join(lines), fontsize=FONT, **panels.TITLE)
     return figure, axes

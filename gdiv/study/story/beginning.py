@@ -64,7 +64,7 @@ def begin_notebook(number: str, variables: dict[str, Any]) -> Study:
 
 
 def _matchers_of_run(study: Study) -> str:
-    """Keep a study without other matchers so, unless `gdiv run` has been told otherwise."""
+    """Keep a study without other matchers so, outside `gdiv run`."""
     claim = None if JOURNAL in os.environ else read_claims(study.folder).get(COMPARED)
     return NO_MATCHERS if claim and not claim["value"] else ""
 

@@ -64,4 +64,5 @@ def _save_figure_2(
     factor = float(labels.attrs["spacing"] / labels.years.mean())
     figure = figures.plot_tiles(cropped[:SHOWN], flows[:SHOWN], factor, study.speed_limit())
     study.figure("tiles", figure, show=False)
-    study.record("training.figure_2", np.nanmean(rms_differences(flows[2:], cropped[2:], factor)))
+    differences = rms_differences(flows[2:], cropped[2:], factor)
+    study.record("training.figure_2", float(np.nanmean(differences)))

@@ -1,5 +1,6 @@
 """The figures that several notebooks of a study share."""
 
+import re
 import warnings
 from collections.abc import Mapping
 
@@ -77,7 +78,7 @@ def show_verdicts(study: Study, source: Source) -> None:
         spread = np.unique(np.linspace(0, len(group) - 1, EXAMPLES, dtype=int))
         for scene in group.iloc[spread].itertuples():
             reason = f"{scene.clear:.0%} clear" if verdict == "use" else scene.reason
-            brief = escape_figure(reason.partition(";")[0].partition(" (")[0])
+            brief = escape_figure(re.split(r"[;:]| \(", reason)[0])
             try:
                 numbers = load_asset([items[scene.id]], source, "image", grid)[0].compute()
             except Exception as error:  # any reader may fail, and no result needs the picture
