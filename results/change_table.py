@@ -9,7 +9,7 @@ from published_values import format_table
 
 __all__ = ["change_blocks"]
 
-HEADS = ("method", "error of a year, m/yr", "error of its change, m/yr", "gaps, %", "seconds")
+HEADS = ("method", "error of a year, m/yr", "error of its change, m/yr", "gaps, %")
 
 
 def change_blocks(rows: Mapping[str, Any]) -> dict[str, str]:
@@ -22,7 +22,6 @@ def change_blocks(rows: Mapping[str, Any]) -> dict[str, str]:
             mean_with_interval(cases.error),
             mean_with_interval(cases.change),
             f"{100 * cases.gaps.mean():.0f}",
-            f"{cases.seconds.mean():.1f}",
         )
         for label, cases in tables.items()
     ]
@@ -31,8 +30,6 @@ def change_blocks(rows: Mapping[str, Any]) -> dict[str, str]:
         f"Mean vector errors on {len(stack)} synthetic tongues, with 95 % intervals over them. "
         f"The ice moves by {stack.true_speed.mean():.0f} m/yr, and a year departs from the mean of "
         f"all years by {stack.true_change.mean():.1f} m/yr. A gap counts as no motion and no "
-        f"change. Seconds are processor time per tongue, with the matching; `invert_network` "
-        f"solves a thinned grid, and TICOI only the {stack.points.mean():.0f} scored pixels. "
-        f"Some of these lie on the edge of the scenes, where gaps are likely."
+        "change."
     )
     return {"peers": "\n".join([*format_table(HEADS, cells), "", caption])}

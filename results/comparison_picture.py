@@ -17,11 +17,11 @@ CREDIT = "Contains modified Copernicus Sentinel data. GPS: GLAMOS (2025)."
 #: Colour and marker of each method; the markers tell them apart in greyscale.
 STYLES = {
     "stack": (matcher_colour("stack"), "o"),
-    "autorift-16": ("#762A83", "s"),
     "composites-autorift-16": ("#C2A5CF", "D"),
-    "learned-solver": (matcher_colour("learned-solver"), "^"),
+    "composites": (matcher_colour("learned-solver"), "^"),
     "clear-learned-solver": (matcher_colour("learned-solver"), "P"),
     "clear-autorift-16": ("#762A83", "X"),
+    "zero": (INK, "|"),
     "composites-raft": (matcher_colour("raft"), "<"),
 }
 #: The stack, a network and the usual method, all with every scene as their input.
@@ -32,20 +32,16 @@ def _label(row: dict[str, Any]) -> str:
     return str(row["label"])
 
 
-def draw_cost(axis: Axes, rows: dict[str, Any]) -> None:
-    """Plot the error of some methods against their time."""
-    axis.axhline(
-        rows["zero"]["rhone-all"]["error"][0], color=INK, lw=0.8, ls=":", label="zero motion"
-    )
-    for key, (colour, marker) in STYLES.items():
-        (error, low, high), seconds = (
-            rows[key]["rhone-all"]["error"],
-            rows[key]["rhone-all"]["seconds"],
-        )
-        axis.vlines(seconds, low, high, colour, lw=0.8, alpha=0.5)
-        axis.plot(seconds, error, marker, color=colour, ms=7, label=_label(rows[key]))
-    axis.set(xlim=(0, None), ylim=(0, None), xlabel="processor time (s)")
-    axis.set_ylabel("vector error at 12 GPS sites (m/yr), with 95 % interval")
+def draw_errors(axis: Axes, rows: dict[str, Any]) -> None:
+    """Plot the error of some methods, the best first."""
+    errors = {key: rows[key]["rhone-all"]["error"] for key in STYLES}
+    keys = sorted(errors, key=errors.__getitem__, reverse=True)
+    for place, key in enumerate(keys):
+        (error, low, high), (colour, marker) = errors[key], STYLES[key]
+        axis.hlines(place, low, high, colour, lw=1)
+        axis.plot(error, place, marker, color=colour, ms=7)
+    axis.set_yticks(range(len(keys)), [_label(rows[key]) for key in keys], fontsize=9)
+    axis.set(xlim=(0, None), xlabel="vector error at 12 GPS sites (m/yr), with 95 % interval")
 
 
 def draw_sites(axis: Axes, rows: dict[str, Any]) -> None:
@@ -61,10 +57,9 @@ def draw_sites(axis: Axes, rows: dict[str, Any]) -> None:
 def main() -> None:
     """Run the command line."""
     rows = read_comparison()
-    figure, (cost, sites) = plt.subplots(1, 2, figsize=(9.5, 5), width_ratios=[3, 2])
-    draw_cost(cost, rows)
+    figure, (errors, sites) = plt.subplots(1, 2, figsize=(9, 3.8))
+    draw_errors(errors, rows)
     draw_sites(sites, rows)
-    figure.legend(*cost.get_legend_handles_labels(), loc="outside lower center", ncols=3)
     figure.suptitle(f"{TITLE}. {CREDIT}", x=0.01, ha="left")
     save_picture(figure, PUBLISHED / "rhone.png")
 

@@ -45,7 +45,6 @@ def _lead(rows: Published) -> str:
 def _gps(rows: Published) -> list[str]:
     heads = (
         "method",
-        "seconds",
         "every vector, 12 sites",
         "its range over crops",
         "development sites",
@@ -62,7 +61,6 @@ def _at_sites(key: str, row: Published) -> list[str]:
     trusted = [format_interval(rhone["trusted"], ".1f"), f"{rhone['withheld']:.1f}"]
     has_foreign_flags = key.startswith("composites-autorift")  # they are gdiv's, not its own
     return [
-        f"{rhone['seconds']:.0f}",
         format_interval(rhone["error"], ".1f"),
         f"{min(rhone['crops']):.1f} to {max(rhone['crops']):.1f}",
         *(f"{row[half]['error'][0]:.1f}" for half in ("rhone", "rhone-test")),
