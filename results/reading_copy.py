@@ -22,7 +22,7 @@ def state_parameters(cells: list[Cell], parameters: dict[str, Any]) -> list[Cell
     """Replace the defaults in the cell of the parameters by the values of a run."""
 
     def with_values(cell: Cell) -> Cell:
-        lines = ["# As run on the scenes of `make real`; paths start in the notebook's folder."]
+        lines = ["# These are the values of the published run, `make real`."]
         for line in "".join(cell["source"]).splitlines():
             if (name := line.partition(":")[0]) in parameters:
                 line = f"{line.partition(' = ')[0]} = {json.dumps(parameters[name])}"
