@@ -20,8 +20,9 @@ __all__ = ["main", "measure"]
 
 ROOT = Path(__file__).parent.parent
 FOLDER = ROOT.resolve() / "runs" / "results" / "demo" / "run"
-#: Largest side of each figure, pixels. The wheel ships the first two.
-FIGURES = {"motion": 560, "speed": 560, "differences": 1200, "figure-3": 1200}
+FIGURES = ("differences", "figure-3")
+#: Figures that the wheel ships, with their largest side in pixels and their number of colours.
+SHIPPED = {"motion": (600, 12), "speed": (560, 128)}
 CORES = 2
 KIBIBYTES_PER_GIGABYTE = 1e9 / 1024  # Linux reports the memory of a process in kibibytes
 
@@ -57,10 +58,14 @@ def main() -> None:
     write_json(PUBLISHED / "costs.json", [{"profile": "demo", "cores": CORES} | cost])
     subprocess.run([*_command(FOLDER), "MATCHERS=all"], cwd=ROOT, check=True)
     shutil.copy(FOLDER / "claims.json", PUBLISHED)
-    for name, side in FIGURES.items():
+    for name in FIGURES:
         picture = Image.open(FOLDER / "figures" / f"{name}.png")
-        picture.thumbnail((side, side))
         reduce_colours(picture).save(PUBLISHED / f"{name}.png", optimize=True)
+    for name, (side, colours) in SHIPPED.items():
+        small = Image.open(FOLDER / "figures" / f"{name}.png").convert("RGB")
+        small.thumbnail((side, side))
+        small = small.quantize(colours, Image.Quantize.MAXCOVERAGE)
+        small.save(PUBLISHED / f"{name}.png", optimize=True)
 
 
 if __name__ == "__main__":
