@@ -39,7 +39,7 @@ def _join(values: Iterable[float], digits: int = 1) -> str:
 
 
 def joint_blocks(results: Mapping[str, Any]) -> dict[str, str]:
-    """Tabulate the maps and the GPS sites, and state the time."""
+    """Tabulate the maps, and state the time."""
 
     def seeds(case: str, name: str, score: str, factor: int = 1) -> list[float]:
         return [factor * run[name][score] for run in results[case].values() if name in run]
@@ -52,19 +52,9 @@ def joint_blocks(results: Mapping[str, Any]) -> dict[str, str]:
         (title, *(_join(seeds(case, *keys, 100), 0) for case in CASES))
         for title, keys in SHARES.items()
     ]
-    groups = "all sites", "test sites"
-    sites = [
-        (
-            name.replace("seed", "network, seed"),
-            *("{:.1f} ({:.1f} to {:.1f})".format(*run[each]["error"]) for each in groups),
-            f"{run['all sites']['flagged']:.0f}",
-        )
-        for name, run in results["rhone"].items()
-    ]
     time = results["time"]
     return {
         "maps": "\n".join(format_table(("map", *(title for title, _ in CASES.values())), maps)),
-        "sites": "\n".join(format_table(("map", *groups, "flagged sites"), sites)),
         "time": f"With their preparation, Rhone's labels take {time['seconds']:.0f} s of one core. "
         f"That is {time['dis']:.2f} of the time of OpenCV's DIS on the same {time['pairs']} pairs, "
         f"or {time['dis, half size']:.2f} if DIS ends at half the resolution. Ten times the area "

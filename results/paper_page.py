@@ -108,9 +108,8 @@ show the same ice.*
 
 ## Method
 
-`gdiv run mer-de-glace --profile paper` runs its method at its size, and needs a GPU. Its network
-has [learned on smaller tiles](networks.md); the whole profile has run only at a reduced size
-(`make archive PROFILE=paper REDUCED=1 SWISS=none`).
+`gdiv run mer-de-glace --profile paper` runs its method at its size, and needs a GPU. The profile
+has run only with a few training steps, and its network [on smaller tiles](networks.md).
 
 Both match the near infrared of Sentinel-2 (band 8), from summer scenes with few clouds. The paper
 takes its scenes from Google Earth Engine. gdiv takes them from a STAC archive, and
@@ -182,18 +181,5 @@ def _result_rows(claims: Claims) -> list[tuple[str, str, str]]:
             "bias of RAFT (%)",
             f"{lost.min():.0f} to {lost.max():.0f} at the stakes",
             f"{format_claim(claims, 'mosaic.paper-raft.along', '{:+.1f}')} along the flow, all ice",
-        ),
-        (
-            "RMSE of Horn-Schunck and of RAFT on all ice (m/yr)",
-            "unknown",
-            f"{format_claim(claims, 'mosaic.paper-horn-schunck.rmse')} and "
-            f"{format_claim(claims, 'mosaic.paper-raft.rmse')}",
-        ),
-        (
-            "site, three tiles, mosaic with stakes",
-            "Figures 1 to 3",
-            "figures `site` ([01](../notebooks/01_which_scenes_can_we_use.ipynb)), `tiles` "
-            "([04](../notebooks/04_training_raft.ipynb)) and `networks` "
-            "([06](../notebooks/06_a_year_of_motion.ipynb))",
         ),
     ]
