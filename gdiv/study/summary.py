@@ -39,6 +39,8 @@ OTHER_MOSAICS = ("-mean", "-median", "-unfiltered", "zero", "paper-horn-schunck"
 LEADING = ("stack", "paper-raft")
 #: Rows of a run without other matchers, in the order of its notebooks.
 RECIPES = ("zero", "paper-horn-schunck", "paper-raft", "joint-labels", "joint-raft", "stack")
+#: Share of doubted vectors that needs no line where the table has the true errors.
+MINOR = 0.05
 #: Sentences share a line up to this number of characters.
 WIDTH = 88
 #: Fraction of normal errors within one sigma.
@@ -111,7 +113,8 @@ def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
             f"stated error (1 sigma) of {values['product.error']:.1f} m/yr."
         )
     shares = {name: round(values.get(f"product.{name}", 0), 2) for name in DOUBTS}
-    if doubts := describe_doubts(shares):
+    is_minor = has_truth and sum(shares.values()) < MINOR
+    if not is_minor and (doubts := describe_doubts(shares)):
         yield f"Vectors in doubt: {', '.join(doubts.values())}."
     if count := values.get("product.unknown_orbits"):
         yield f"Unknown orbit of {counted(count, 'scene')}: pairs from two orbits are not flagged."
