@@ -1,5 +1,4 @@
 from .beginning import another_run as another_run, begin_notebook as begin_notebook
-from .held_out import score_tiles as score_tiles
 from .live_map import open_layers as open_layers, show_map as show_map
 from .other_matchers import compare_matchers as compare_matchers
 from .pictures import show_speeds as show_speeds, show_verdicts as show_verdicts
@@ -9,3 +8,4 @@ from .recipes import (
     save_mosaics as save_mosaics,
     score_maps as score_maps,
 )
+from .tile_scores import score_tiles as score_tiles
