@@ -13,7 +13,7 @@ a convex combination of cells gives the pixels. It differs in four ways:
 Shapes: B batch, H x W pixels, h x w cells. Flows are (right, down), in pixels per interval.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -127,13 +127,15 @@ class Lookup:
 
     def __init__(self, costs: Costs, config: JointConfig) -> None:
         self.ice = F.avg_pool2d(costs.ice[:, None], config.stride).movedim(1, -1)
+        self.blurs = {sigma: _Blur(self.ice, sigma) for sigma in (OWN, WIDE, AROUND)}
+        self.areas = {sigma: blur(self.ice) + TINY for sigma, blur in self.blurs.items()}
         self.offsets = _centred(2 * config.radius + 1, costs.ice)
         places = _centred(costs.moving.shape[-1], costs.ice)
         broad = F.normalize(_gaussian((places[:, None] - places) / BROAD), p=1)
         sharp = costs.moving - broad @ costs.moving @ broad.T
-        self.scores, self.main, self.long = map(_standardise, (sharp, costs.main, costs.long))
+        self.scores, self.main, self.long = map(self._standardise, (sharp, costs.main, costs.long))
         # The square lets the motion that most neighbours share outweigh scattered peaks.
-        votes = _blur(_softmax(_standardise(costs.moving)), AROUND).square()
+        votes = self.blurs[AROUND](_softmax(self._standardise(costs.moving))).square()
         self.probabilities = (
             _softmax(self.scores),
             votes / votes.sum((3, 4), keepdim=True),
@@ -142,19 +144,18 @@ class Lookup:
     def around(self, flow: Tensor) -> tuple[Tensor, Tensor]:
         """Return the inputs of the GRU ``(B, C, h, w)``, and steps ``(B, PROPOSALS, 2, h, w)``."""
         flow = flow.movedim(1, -1)
-        moments = [_moments(each, flow, LEVELS) for each in self.probabilities]
+        moments = list(_moments(self.probabilities, flow, LEVELS))
         centres = [moment / (mass[..., None] + TINY) for mass, moment in moments]
         means = [self._mean(flow, sigma) - flow for sigma in (OWN, AROUND)]
-        height, slope = _moments(self.scores, flow, [PEAK])
+        height, slope = next(_moments([self.scores], flow, [PEAK]))
         own = torch.cat([slope[..., 0, :], height / CERTAIN], 3)
         # Each neighbour adds the slope at its own flow, so shear does not blur this window.
         local = torch.stack([own, self._mean(own, WIDE)], 3)
         steps = torch.cat([*centres, local[..., :2] / 2, torch.stack([*means, flow], 3)], 3)
         lengths = steps.norm(dim=-1)
         seen = [
-            self._square(self.scores, flow),
-            self._square(self.main, flow / FINE_STEP),
-            self._square(self.long, flow / FINE_STEP),
+            *self._squares([self.scores], flow),
+            *self._squares([self.main, self.long], flow / FINE_STEP),
             (steps / (1 + lengths[..., None])).flatten(3),
             lengths.log1p(),
             local[..., 2],
@@ -162,27 +163,45 @@ class Lookup:
         ]
         return torch.cat(seen, 3).movedim(3, 1), steps.permute(0, 3, 4, 1, 2)
 
-    def _square(self, planes: Tensor, centre: Tensor) -> Tensor:
-        """Interpolate a square of each plane; the result has about unit size."""
+    def _squares(self, volumes: Sequence[Tensor], centre: Tensor) -> list[Tensor]:
+        """Interpolate a square of each plane; the results have about unit size."""
         places = centre[..., None, None] + self.offsets[:, None]
-        weights = (1 - (places - _centred(planes.shape[-1], planes)).abs()).clamp(min=0)
+        weights = (1 - (places - _centred(volumes[0].shape[-1], centre)).abs()).clamp(min=0)
         right, down = weights.unbind(3)
-        return (down @ planes @ right.mT).flatten(3) / SHARPNESS
+        return [(down @ planes @ right.mT).flatten(3) / SHARPNESS for planes in volumes]
 
     def _mean(self, values: Tensor, sigma: float) -> Tensor:
-        return _blur(self.ice * values, sigma) / (_blur(self.ice, sigma) + TINY)
+        return self.blurs[sigma](self.ice * values) / self.areas[sigma]
+
+    def _standardise(self, planes: Tensor) -> Tensor:
+        return F.layer_norm(self.blurs[OWN](planes), planes.shape[-2:])
 
 
-def _moments(planes: Tensor, flow: Tensor, sigmas: Sequence[float]) -> tuple[Tensor, Tensor]:
-    """Sum the planes in Gaussian windows around a flow, and find their first moments."""
-    distance = _centred(planes.shape[-1], planes) - flow[..., None, None]
-    weights = _gaussian(distance / planes.new_tensor(sigmas)[:, None])
+class _Blur:
+    """Adds up the cells around each in ``(B, h, w, ...)``."""
+
+    def __init__(self, cells: Tensor, sigma: float) -> None:
+        places = (_centred(count, cells) for count in cells.shape[1:3])
+        self.down, self.right = (_gaussian((each[:, None] - each) / sigma) for each in places)
+
+    def __call__(self, values: Tensor) -> Tensor:
+        along_columns = (self.down @ values.flatten(2)).view(*values.shape[:3], -1)
+        return (self.right @ along_columns).view(values.shape)
+
+
+def _moments(
+    volumes: Sequence[Tensor], flow: Tensor, sigmas: Sequence[float]
+) -> Iterator[tuple[Tensor, Tensor]]:
+    """Sum the planes of each volume in Gaussian windows around a flow, with their first moments."""
+    distance = _centred(volumes[0].shape[-1], flow) - flow[..., None, None]
+    weights = _gaussian(distance / flow.new_tensor(sigmas)[:, None])
     right, down = weights.unbind(3)
     lever_right, lever_down = (weights * distance).unbind(3)
-    rows, levered = (torch.cat([down, lever_down], 3) @ planes).chunk(2, 3)
-    mass = (rows * right).sum(-1)
-    moments = torch.stack([(rows * lever_right).sum(-1), (levered * right).sum(-1)], -1)
-    return mass, moments
+    both_down = torch.cat([down, lever_down], 3)
+    for planes in volumes:
+        rows, levered = (both_down @ planes).chunk(2, 3)
+        moments = torch.stack([(rows * lever_right).sum(-1), (levered * right).sum(-1)], -1)
+        yield (rows * right).sum(-1), moments
 
 
 def _softmax(scores: Tensor) -> Tensor:
@@ -190,22 +209,10 @@ def _softmax(scores: Tensor) -> Tensor:
     return logits.flatten(3).softmax(3).view_as(scores)
 
 
-def _standardise(planes: Tensor) -> Tensor:
-    shared = _blur(planes, OWN)
-    return F.layer_norm(shared, shared.shape[-2:])
-
-
-def _blur(values: Tensor, sigma: float) -> Tensor:
-    """Add up the cells around each in ``(B, h, w, ...)``."""
-    places = (_centred(count, values) for count in values.shape[1:3])
-    down, right = (_gaussian((each[:, None] - each) / sigma) for each in places)
-    along_columns = (down @ values.flatten(2)).view(*values.shape[:3], -1)
-    return (right @ along_columns).view(values.shape)
-
-
 def _gaussian(sigmas: Tensor) -> Tensor:
     """A Gaussian that ends at three sigma; its tiny values would be slow on a CPU."""
-    return torch.exp(-sigmas.square().clamp(max=9) / 2) * (sigmas.abs() < 3)
+    squares = sigmas.square()
+    return torch.exp(-0.5 * squares.clamp(max=9)) * (squares < 9)
 
 
 def _centred(count: int, like: Tensor) -> Tensor:
