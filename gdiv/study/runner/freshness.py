@@ -6,8 +6,10 @@ an upgrade keeps every result whose numbers it does not change.
 """
 
 import ast
-import glob
 import json
+import os
+from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -163,20 +165,33 @@ def _image_states(items: Path) -> list[list[Any]]:
     assets = [dictionary(asset) for each in listed for asset in each.values()]
     links = {str(asset["href"]) for asset in assets if "href" in asset}
     states = []
+    list_names = cache(_list_names)  # a folder may hold thousands of scenes
     for link in sorted(links):
         if "://" in link and not link.startswith("file://"):
             continue
         path = stored_file(local_path(link, items.parent))
-        for file in _with_companions(path):
+        for file in _with_companions(path, list_names):
             state = file.stat()
             states.append([link, file.name, state.st_size, state.st_mtime_ns])
     return states
 
 
-def _with_companions(path: Path) -> list[Path]:
+def _list_names(folder: Path) -> list[str]:
+    return [file.name for file in folder.glob("*")]
+
+
+def _with_companions(
+    path: Path, list_names: Callable[[Path], list[str]] = _list_names
+) -> list[Path]:
     """A file and the sidecar files that GDAL reads with it: masks, world files, tables."""
-    # A geodatabase is a folder of files.
-    found = path.rglob("*") if path.is_dir() else path.parent.glob(f"{glob.escape(path.stem)}.*")
+    if path.is_dir():  # a geodatabase
+        found = list(path.rglob("*"))
+    else:
+        start = os.path.normcase(f"{path.stem}.")
+        names = (
+            each for each in list_names(path.parent) if os.path.normcase(each).startswith(start)
+        )
+        found = [path.parent / name for name in names]
     return sorted(file for file in found if file.is_file())
 
 
