@@ -30,10 +30,12 @@ KERNEL = "python3"
 COMPILE = """import gdiv, numpy
 for name in ("horn-schunck", "learned-solver"):
     gdiv.match_images(*numpy.random.default_rng(0).random((2, 64, 64)), name)"""
-#: Options of a kernel. Frequent collections of all garbage would slow imports and Dask's graphs.
+#: Options of a kernel. Frequent collections of all garbage would slow imports and Dask's graphs,
+#: and those at its end would take a second.
 ARGUMENTS = (
     "--log-level=CRITICAL",
     "--IPKernelApp.exec_lines=__import__('gc').set_threshold(20_000)",
+    "--IPKernelApp.exec_lines=__import__('atexit').register(__import__('gc').freeze)",
 )
 #: Exists if Linux offers transparent huge pages; without them, PyTorch would warn.
 HUGE_PAGES = Path("/sys/kernel/mm/transparent_hugepage")

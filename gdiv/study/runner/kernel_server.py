@@ -19,6 +19,7 @@ from typing import Any
 LIBRARIES = (
     *("gdiv.study.opening", "ipykernel.kernelapp", "matplotlib.figure", "matplotlib.pyplot"),
     *("dask.array", "distributed", "numba", "scipy.stats", "stackstac", "torch"),
+    *("bokeh.models", "ipykernel.debugger", "pyogrio", "zarr"),
 )
 LAUNCHER = "ipykernel_launcher"
 
@@ -33,6 +34,8 @@ if sys.platform == "linux":
             for name in LIBRARIES:
                 with suppress(Exception):  # the notebook that needs it reports the error
                     importlib.import_module(name)
+            with suppress(Exception):
+                importlib.import_module("gdiv.catalog").load_catalog()
             gc.freeze()
             gc.enable()
             for request in map(json.loads, sys.stdin):
