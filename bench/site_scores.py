@@ -38,7 +38,8 @@ def _sample(velocity: xr.Dataset, points: pd.DataFrame) -> pd.DataFrame:
 def score_sites(maps: list[xr.Dataset], sites: pd.DataFrame) -> dict[str, Any]:
     """Average the scores of some crops at sites with ``x``, ``y``, ``vx`` and ``vy``.
 
-    In ``trusted``, a gap or a flag counts as zero motion; ``kept`` leaves such sites out.
+    In ``trusted``, a gap or a flag counts as zero motion; ``kept`` leaves such sites out. In
+    ``doubts``, a ``sigma`` of zero means that the map states no error there.
     """
     tables = [_sample(velocity, sites) for velocity in maps]
     every = pd.concat(tables).assign(withheld=lambda rows: rows.gap | rows.flagged)
