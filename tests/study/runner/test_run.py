@@ -20,6 +20,7 @@ from gdiv.command import main
 from gdiv.flow.registry import matcher_label
 from gdiv.study.opening import open_study
 from gdiv.study.runner.run import notebooks
+from gdiv.validation.real_data.sets import FOLDER_VARIABLE, find_own
 
 
 def test_a_damaged_record_of_a_run_is_ignored(tmp_path):
@@ -219,7 +220,9 @@ def test_a_lost_product_repeats_only_its_notebook(smoke, tmp_path, capsys):
 
 
 @pytest.mark.timeout(3600)
-def test_a_study_stays_up_to_date_if_comments_change_and_modules_move(smoke, tmp_path):
+def test_a_study_stays_up_to_date_if_comments_change_and_modules_move(smoke, tmp_path, monkeypatch):
+    if rhone := find_own("swiss/rhone"):  # an input of notebook 10 that is not beside the copy
+        monkeypatch.setenv(FOLDER_VARIABLE, str(rhone.parents[1]))
     run = shutil.copytree(smoke, tmp_path / "run")
     for name in ("gdiv", "notebooks", "results/published"):
         shutil.copytree(ROOT / name, tmp_path / name)
