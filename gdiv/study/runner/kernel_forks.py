@@ -19,6 +19,8 @@ from gdiv.study.runner import kernel_server
 
 #: A kernel sets this backend before Matplotlib is imported.
 INLINE = {"MPLBACKEND": "module://matplotlib_inline.backend_inline"}
+#: ipykernel imports a debugger, which would warn of breakpoints that no run sets.
+QUIET_DEBUGGER = {"PYDEVD_DISABLE_FILE_VALIDATION": "1"}
 #: Answer of a server that has died, which reads as the status of a killed kernel.
 KILLED = -9
 Ask = Callable[[Any], int | None]
@@ -31,7 +33,7 @@ def forking_kernels() -> Iterator[Ask | None]:
         yield None
         return
     command, lock = [sys.executable, "-P", "-m", kernel_server.__name__], Lock()
-    variables = os.environ | INLINE
+    variables = os.environ | INLINE | QUIET_DEBUGGER
     server = Popen(command, 0, stdin=PIPE, stdout=PIPE, env=variables, start_new_session=True)
 
     def ask(request: Any) -> int | None:

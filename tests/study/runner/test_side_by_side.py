@@ -163,3 +163,11 @@ def test_less_time_is_left_if_notebooks_overlap():
         return int(left.finish("01", 60).split()[1])
 
     assert minutes(["05", "11"]) < minutes([])
+
+
+@pytest.mark.run
+@pytest.mark.timeout(300)
+def test_the_start_of_kernels_prints_no_warning(make_notebooks, capfd, monkeypatch):
+    monkeypatch.delenv("PYDEVD_DISABLE_FILE_VALIDATION", raising=False)
+    run(make_notebooks({"03": "pass"}))
+    assert capfd.readouterr().err == ""
