@@ -100,3 +100,10 @@ def test_the_offset_between_orbits_does_not_become_motion():
         registered = register_pairs(scenes, pairs, masks)
         assert set(registered.registered_on) == {"pair network"}
         assert registered.shift_x.abs().max() < 0.05
+
+
+def test_a_slow_network_shows_its_progress(cube, monkeypatch, capsys):
+    minutes = iter(range(0, 60_000, 60))
+    monkeypatch.setattr("tqdm.std.time", lambda: next(minutes))
+    network_shifts(cube, ["a", "b", "c"], np.ones(cube.reflectance.shape[1:], bool))
+    assert "registering on ice: 100%" in capsys.readouterr().err
