@@ -215,7 +215,8 @@ def _format_costs(plan: GlacierPlan) -> str:
     reading, solving = cost.read / costs.DOWNLOAD_RATE, costs.on_this_machine(cost.seconds)
     memory = costs.estimate_memory(scenes.ice, cost.scenes, len(scenes.bands))
     is_long = reading + solving > LONG and not scenes.preview
-    advice = "\nfor a preview in about a tenth of that time, add --quick" if is_long else ""
+    preview = "\nfor a preview in about a tenth of that time, add --quick to gdiv glacier"
+    advice = preview if is_long else ""
     return (
         f"scenes:  {len(scenes.used)}{kind} in {', '.join(scenes.bands.values())} ({by_year})\n"
         f"grid:    {grid.width} x {grid.height} pixels of {grid.affine.a:g} m in {grid.crs}\n"

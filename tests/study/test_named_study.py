@@ -8,8 +8,10 @@ import xarray as xr
 from small_world import write_scenes
 
 from gdiv.base.errors import StudyError
+from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.study import story
+from gdiv.study.named_study import plan_study
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 DATES = [f"{year}-{day}" for year in range(2019, 2023) for day in ("06-01", "07-10", "08-20")]
@@ -40,6 +42,17 @@ def test_a_name_is_enough_and_other_years_leave_no_stale_number(small_world, tmp
     subprocess.run([sys.executable, "-m", "papermill", first, "out.ipynb", *options], check=True)
     with pytest.raises(StudyError, match=r"out of date.*run notebook 02"):
         story.begin_notebook("05", given).open("joint-frames")
+
+
+def test_choices_and_costs_are_stated_before_any_image_is_read(small_world, capsys, monkeypatch):
+    small_world.items += write_scenes(small_world.folder, "16-00001", DATES, mistaken=False)
+    small_world.broken = {"nir": 403}
+    monkeypatch.setattr("gdiv.study.glacier_plan.LONG", 0)
+    plan_study("Zongo", "2019 2022", "05-01 09-30", "", load_catalog().profiles["demo"])
+    stated = capsys.readouterr().out
+    assert "2019 to 2022, from 05-01 to 09-30" in stated
+    assert "500 steps, and the paper's for 200" in stated and "GB with --serial" in stated
+    assert "--quick to gdiv glacier" in stated, "gdiv run has no such option"
 
 
 def test_a_copy_of_the_notebooks_replaces_no_edited_one(tmp_path):
