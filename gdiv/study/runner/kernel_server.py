@@ -4,6 +4,7 @@ It answers each line of JSON with one line: a launch with the new process ID, an
 exit status. It ends with its input, and so do its kernels. `kernel_forks.py` is its client.
 """
 
+import atexit
 import gc
 import importlib
 import json
@@ -57,6 +58,11 @@ if sys.platform == "linux":
             os.waitpid(group, 0)
         return None
 
+    def _leave() -> None:
+        """End a fork without freeing the libraries, which would copy the memory that it shares."""
+        atexit._run_exitfuncs()
+        os._exit(0)
+
     if __name__ == "__main__" and (launch := _serve()):
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         os.chdir(launch["folder"])
@@ -65,3 +71,4 @@ if sys.platform == "linux":
         importlib.import_module("pandas").set_option("display.max_columns", 20)
         sys.argv[1:] = [*launch["arguments"], f"--IPKernelApp.parent_handle={os.getppid()}"]
         runpy.run_module(LAUNCHER, run_name="__main__")
+        _leave()

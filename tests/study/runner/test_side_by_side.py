@@ -171,3 +171,15 @@ def test_the_start_of_kernels_prints_no_warning(make_notebooks, capfd, monkeypat
     monkeypatch.delenv("PYDEVD_DISABLE_FILE_VALIDATION", raising=False)
     run(make_notebooks({"03": "pass"}))
     assert capfd.readouterr().err == ""
+
+
+@pytest.mark.run
+@pytest.mark.timeout(300)
+def test_the_end_of_a_kernel_loses_nothing_that_a_notebook_has_written(make_notebooks):
+    code = """import atexit
+left_open = open('left-open', 'w'); left_open.write('kept')
+atexit.register(pathlib.Path('at-exit').write_text, 'kept')"""
+    (notebook,) = make_notebooks({"03": code})
+    run([notebook])
+    for name in ("left-open", "at-exit"):
+        assert (notebook.folder / "notebooks" / name).read_text() == "kept"
