@@ -21,6 +21,8 @@ from gdiv.study.runner import kernel_server
 INLINE = {"MPLBACKEND": "module://matplotlib_inline.backend_inline"}
 #: ipykernel imports a debugger, which would warn of breakpoints that no run sets.
 QUIET_DEBUGGER = {"PYDEVD_DISABLE_FILE_VALIDATION": "1"}
+#: With a heap for each thread, none could reuse the memory that another has freed.
+ONE_HEAP = {"MALLOC_ARENA_MAX": "1"}
 #: Answer of a server that has died, which reads as the status of a killed kernel.
 KILLED = -9
 Ask = Callable[[Any], int | None]
@@ -33,7 +35,7 @@ def forking_kernels() -> Iterator[Ask | None]:
         yield None
         return
     command, lock = [sys.executable, "-P", "-m", kernel_server.__name__], Lock()
-    variables = os.environ | INLINE | QUIET_DEBUGGER
+    variables = ONE_HEAP | os.environ | INLINE | QUIET_DEBUGGER
     server = Popen(command, 0, stdin=PIPE, stdout=PIPE, env=variables, start_new_session=True)
 
     def ask(request: Any) -> int | None:

@@ -13,6 +13,7 @@ from gdiv.base.errors import StudyError, require_installed
 from gdiv.base.files import locked
 from gdiv.base.installation import shipped_path
 from gdiv.base.parallel import count_cores
+from gdiv.base.startup import return_freed_memory
 from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
 from gdiv.flow.plugins import source_hash
 from gdiv.flow.registry import get_matcher, is_installed
@@ -213,6 +214,7 @@ def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, seri
                 print(f"up to {AT_ONCE} notebooks run side by side; their times are those waited")
                 stack.enter_context(running_ahead(later))
                 is_started = True
+            return_freed_memory()  # of the download or the last notebook; kernels need it now
             notebook.bring_up_to_date(forced)
             if notebook.number == PAIRING:
                 print(_describe_space(study, matchers))
