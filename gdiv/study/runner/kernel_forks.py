@@ -34,7 +34,8 @@ def forking_kernels() -> Iterator[Ask | None]:
     if sys.platform != "linux":
         yield None
         return
-    command, lock = [sys.executable, "-P", "-m", kernel_server.__name__], Lock()
+    # With -m, gdiv's imports would register exit handlers before the server's, and lose them.
+    command, lock = [sys.executable, "-P", kernel_server.__file__], Lock()
     variables = ONE_HEAP | os.environ | INLINE | QUIET_DEBUGGER
     server = Popen(command, 0, stdin=PIPE, stdout=PIPE, env=variables, start_new_session=True)
 

@@ -58,12 +58,8 @@ if sys.platform == "linux":
             os.waitpid(group, 0)
         return None
 
-    def _leave() -> None:
-        """End a fork without freeing the libraries, which would copy the memory that it shares."""
-        atexit._run_exitfuncs()
-        os._exit(0)
-
-    if __name__ == "__main__" and (launch := _serve()):
+    def _run_kernel(launch: dict[str, Any]) -> None:
+        """Turn this fork into the kernel that was requested."""
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         os.chdir(launch["folder"])
         os.environ.update(launch["variables"], JPY_PARENT_PID=str(os.getppid()))
@@ -71,4 +67,17 @@ if sys.platform == "linux":
         importlib.import_module("pandas").set_option("display.max_columns", 20)
         sys.argv[1:] = [*launch["arguments"], f"--IPKernelApp.parent_handle={os.getppid()}"]
         runpy.run_module(LAUNCHER, run_name="__main__")
-        _leave()
+
+    def _main() -> None:
+        """Serve, and end without freeing the libraries, which would copy a fork's shared memory."""
+        # The first handler runs last, after all threads and the handlers of all libraries.
+        atexit.register(os._exit, 0)
+        try:
+            if launch := _serve():
+                _run_kernel(launch)
+        except BaseException:
+            atexit.unregister(os._exit)  # a failure keeps its status
+            raise
+
+    if __name__ == "__main__":
+        _main()

@@ -183,3 +183,20 @@ atexit.register(pathlib.Path('at-exit').write_text, 'kept')"""
     run([notebook])
     for name in ("left-open", "at-exit"):
         assert (notebook.folder / "notebooks" / name).read_text() == "kept"
+
+
+@pytest.mark.run
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("is_forked", [True, False], ids=["forked", "usual"])
+def test_the_end_of_a_kernel_waits_for_threads_and_writes_logs(make_notebooks, is_forked):
+    code = """import logging.handlers, threading
+log = logging.getLogger('own')
+log.addHandler(logging.handlers.MemoryHandler(10, target=logging.FileHandler('log')))
+def write_late():
+    threading.main_thread().join()
+    log.warning('kept')
+threading.Thread(target=write_late).start()"""
+    (notebook,) = make_notebooks({"03": code})
+    with module.running_ahead([notebook] if is_forked else []):
+        notebook.bring_up_to_date(forced=False)
+    assert (notebook.folder / "notebooks" / "log").read_text() == "kept\n"
