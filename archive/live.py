@@ -88,7 +88,8 @@ class Visit:
         scenes = self._plan.scenes
         counts = scenes.used.season_year.value_counts().sort_index()
         is_complete = len(counts) > YEARS and counts.min() >= SCENES
-        return Answer(bool(is_complete), f"{scenes.source.label}: {counts.to_dict()}")
+        seasons = ", ".join(f"{count} in {year}" for year, count in counts.items())
+        return Answer(bool(is_complete), f"{scenes.source.label}: {seasons}")
 
     def elevation(self) -> Answer:
         """The ice must have a slope."""

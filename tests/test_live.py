@@ -43,7 +43,9 @@ def test_the_table_says_which_service_fails(
     catalog["services"] |= {"elevation": None, "itslive": None}
     use_catalog(yaml.safe_dump(catalog))
     assert runpy.run_path(ROOT / "archive" / "live.py")["main"](["zongo"]) == int(not right)
-    rows = [line.split() for line in capsys.readouterr().out.splitlines()]
+    printed = capsys.readouterr().out
+    assert "3 in 2019, 3 in 2020, 3 in 2021, 3 in 2022" in printed
+    rows = [line.split() for line in printed.splitlines()]
     table = {row[1]: (row[2], row[5]) for row in rows if row[:1] == ["zongo"]}
     fine = ("True", "True")
     assert table == {"inventory": fine, "search": fine, "scenes": (str(reached), str(right))}
