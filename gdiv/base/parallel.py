@@ -159,10 +159,16 @@ def map_tasks(
     items: Sequence[Item],
     name: str,
     max_threads: int = MAX_THREADS,
+    after_each: Callable[[], object] = lambda: None,
 ) -> list[Result]:
     """Call a function with each item in parallel (see `make_tasks`); results keep their order."""
     results: dict[int, Result] = {}
-    run_tasks(dict(enumerate(make_tasks(function, items, name))), results.__setitem__, max_threads)
+
+    def keep(number: int, result: Result) -> None:
+        results[number] = result
+        after_each()
+
+    run_tasks(dict(enumerate(make_tasks(function, items, name))), keep, max_threads)
     return [results[number] for number in sorted(results)]
 
 

@@ -27,7 +27,7 @@ from tqdm import tqdm
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.formats import with_scene_ids
-from gdiv.base.parallel import load_in_task, make_tasks, map_tasks, run_tasks
+from gdiv.base.parallel import load_in_task, map_tasks
 from gdiv.imagery.ground_agreement import describe_moving_ground, register_quickly
 from gdiv.imagery.shifts import MAX_SPREAD, MIN_BLOCKS, measure_shift as measure_shift
 from gdiv.images.arrays import Mask
@@ -215,16 +215,11 @@ def _measure_pairs(
         reference, secondary = load_in_task(images.isel(scene=list(pair))).values
         return measure_shift(reference, secondary, ice)
 
-    def keep(pair: tuple[int, int], shift: dict[str, float]) -> None:
-        shifts[pair] = shift
-        bar.update()
-
-    shifts: dict[tuple[int, int], dict[str, float]] = {}
-    tasks = dict(zip(pairs, make_tasks(measure, pairs, "register_ice"), strict=True))
     # Most networks take seconds, but their pairs grow with the square of the scenes.
     with tqdm(desc="registering on ice", total=len(pairs), unit="pair", delay=10) as bar:
-        run_tasks(tasks, keep, parallel_pairs(ice.size))
-    return {pair: shifts[pair] for pair in pairs if shifts[pair]["blocks"] >= MIN_BLOCKS}
+        shifts = map_tasks(measure, pairs, "register_ice", parallel_pairs(ice.size), bar.update)
+    measured = zip(pairs, shifts, strict=True)
+    return {pair: shift for pair, shift in measured if shift["blocks"] >= MIN_BLOCKS}
 
 
 def find_outliers(
