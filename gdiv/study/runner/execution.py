@@ -30,12 +30,18 @@ KERNEL = "python3"
 COMPILE = """import gdiv, numpy
 for name in ("horn-schunck", "learned-solver"):
     gdiv.match_images(*numpy.random.default_rng(0).random((2, 64, 64)), name)"""
+#: Start of an option that calls a function at the end of a kernel.
+AT_EXIT = "--IPKernelApp.exec_lines=__import__('atexit').register"
 #: Options of a kernel. Frequent collections of all garbage would slow imports and Dask's graphs,
 #: and those at its end would take a second.
 ARGUMENTS = (
     "--log-level=CRITICAL",
     "--IPKernelApp.exec_lines=__import__('gc').set_threshold(20_000)",
-    "--IPKernelApp.exec_lines=__import__('atexit').register(__import__('gc').freeze)",
+    f"{AT_EXIT}(__import__('gc').freeze)",
+    # ipykernel closes its output before it ends the control thread, which then hangs if it is
+    # still answering. The kernel would be killed, and lose buffered logs. The last runs first.
+    f"{AT_EXIT}(get_ipython().kernel.control_thread.join)",
+    f"{AT_EXIT}(get_ipython().kernel.control_thread.stop)",
 )
 #: Exists if Linux offers transparent huge pages; without them, PyTorch would warn.
 HUGE_PAGES = Path("/sys/kernel/mm/transparent_hugepage")

@@ -200,3 +200,21 @@ threading.Thread(target=write_late).start()"""
     with module.running_ahead([notebook] if is_forked else []):
         notebook.bring_up_to_date(forced=False)
     assert (notebook.folder / "notebooks" / "log").read_text() == "kept\n"
+
+
+@pytest.mark.run
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("is_forked", [True, False], ids=["forked", "usual"])
+def test_a_kernel_keeps_its_output_open_for_its_last_answer(make_notebooks, is_forked):
+    """The thread that answers is held back, as on a busy machine; without output, it can hang."""
+    code = """kernel = get_ipython().kernel
+async def answer_late(*request, kernel=kernel, file=pathlib.Path('is-open')):
+    await kernel.shutdown_request(*request)
+    output = kernel.iopub_thread.thread
+    output.join(0.5)
+    file.write_text(f'{output.is_alive()}')
+kernel.control_handlers['shutdown_request'] = answer_late"""
+    (notebook,) = make_notebooks({"03": code})
+    with module.running_ahead([notebook] if is_forked else []):
+        notebook.bring_up_to_date(forced=False)
+    assert (notebook.folder / "notebooks" / "is-open").read_text() == "True"
