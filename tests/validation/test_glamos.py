@@ -49,3 +49,37 @@ def test_the_real_table_agrees_with_the_converted_surveys():
     expected = read_stake_file(need_set("swiss/rhone-gps.csv"), BOX, 32632)
     for column in ("v_east", "v_north"):
         assert sorted(found[column]) == pytest.approx(sorted(expected[column]), abs=0.05)
+
+
+def survey(start, end, x="672610.5"):
+    return ROW.replace("2020-09-01,2021-09-01", f"{start},{end}").replace("672600.5", x)
+
+
+@pytest.mark.parametrize(
+    "span",
+    [("2020-09-01", "2020-10-15"), ("2020-10-15", "2021-07-01"), ("2021-07-01", "2021-09-01")],
+)
+def test_a_step_between_two_visits_is_left_out(tmp_path, span):
+    with pytest.warns(UserWarning, match="within a longer one"):
+        (year,) = read(tmp_path, survey(*span) + ROW).itertuples()
+    assert (year.end - year.start).days == 365
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        survey("2019-09-01", "2021-09-01"),
+        survey("2021-09-01", "2022-07-01"),
+        survey("2021-07-01", "2021-09-01", x="674000"),
+    ],
+    ids=["two years", "the next winter", "a distant namesake"],
+)
+def test_other_surveys_of_one_name_all_count(tmp_path, other):
+    assert len(read(tmp_path, ROW + other)) == 2
+
+
+@pytest.mark.parametrize("x", ["", "None", "0"])
+def test_a_survey_of_the_glacier_without_a_position_is_named(tmp_path, x):
+    lost = survey("2021-09-01", "2022-09-01", x)
+    with pytest.warns(UserWarning, match=r"without a position are left out: A \(row 6\)$"):
+        assert len(read(tmp_path, ROW + lost + lost.replace("B1", "C2"))) == 1
