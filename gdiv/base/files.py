@@ -229,12 +229,14 @@ def under_ascii_name(path: Path) -> Iterator[Path]:
         shutil.copyfile(Path(folder, "file"), path)
 
 
-def retry(read: Callable[[], T]) -> T:
-    """Repeat a remote read after an `OSError` or `RuntimeError`; raise the last attempt's error."""
+def retry(
+    read: Callable[[], T], errors: tuple[type[Exception], ...] = (OSError, RuntimeError)
+) -> T:
+    """Repeat a remote read after one of some errors; raise the last attempt's error."""
     for attempt in range(ATTEMPTS - 1):
         try:
             return read()
-        except (OSError, RuntimeError):
+        except errors:
             time.sleep(PAUSE * 2**attempt)
     return read()
 

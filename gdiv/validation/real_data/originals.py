@@ -2,14 +2,20 @@
 
 import csv
 import os
+import sys
+import time
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 import requests
 from tqdm import tqdm
+from urllib3 import Retry
+from urllib3.exceptions import InvalidHeader
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import read_text, redacted
+from gdiv.base.files import read_text, redacted, retry
 from gdiv.imagery.files.cache import ADVICE, CacheError
 from gdiv.imagery.files.locations import cache_folder
 
@@ -23,6 +29,14 @@ CHECKSUMS_VARIABLE = "GDIV_DATA_CHECKSUMS"
 TIMEOUT = 30
 #: Bytes that are written at once; the default of pooch flushes after each kilobyte.
 CHUNK = 2**16
+#: Responses of a busy host. GitHub answers 429 after a few anonymous downloads.
+BUSY = (429, 500, 502, 503, 504)
+#: Failures of a connection, which are also tried again.
+BROKEN = (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError)
+#: Seconds between the attempts unless the host states them. GitHub asks for a minute at least.
+PAUSES = (2, 10, 60, 120)
+#: Longest pause that a host may ask for, seconds; after a longer one the user repeats the command.
+MAX_PAUSE = 600
 
 
 class DataError(FixableError, OSError):
@@ -73,7 +87,9 @@ def _fetch(original: Original) -> Path:
 
     checksum = _mirrored_checksums().get(original.name, original.sha256)
     folder = cache_folder("originals") / checksum[:16]  # two originals can have one name
-    downloader = pooch.HTTPDownloader(timeout=TIMEOUT, chunk_size=CHUNK)
+    downloader = partial(
+        _download_patiently, pooch.HTTPDownloader(timeout=TIMEOUT, chunk_size=CHUNK)
+    )
     address = redacted(original.url)
     logger = pooch.get_logger()
     was_disabled, logger.disabled = logger.disabled, True  # it would print a line for each file
@@ -93,6 +109,31 @@ def _fetch(original: Original) -> Path:
         raise CacheError(f"cannot write to {folder} ({error.strerror}); {ADVICE}") from None
     finally:
         logger.disabled = was_disabled
+
+
+def _download_patiently(downloader: Callable[..., object], *arguments: object) -> None:
+    """Repeat a download while the host is busy."""
+    for usual in PAUSES:
+        try:
+            retry(partial(downloader, *arguments), BROKEN)
+            return
+        except requests.HTTPError as error:
+            if error.response is None or error.response.status_code not in BUSY:
+                raise
+            pause = _read_pause(error.response, usual)
+            if pause > MAX_PAUSE:
+                raise
+            tqdm.write(f"the host is busy; trying again in {pause:.0f} s", sys.stderr)
+            time.sleep(pause)
+    downloader(*arguments)
+
+
+def _read_pause(response: requests.Response, usual: float) -> float:
+    """Seconds that a response asks for, as a number or a date."""
+    try:
+        return Retry().parse_retry_after(response.headers.get("Retry-After", ""))
+    except InvalidHeader:
+        return usual
 
 
 def _describe_failure(error: requests.RequestException) -> str:

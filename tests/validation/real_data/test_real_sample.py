@@ -2,6 +2,7 @@
 
 import json
 import runpy
+from types import SimpleNamespace
 
 import numpy as np
 import pandas as pd
@@ -157,3 +158,20 @@ def test_cells_of_the_other_map_lie_wholly_on_the_ice(host, tmp_path):
     cells = millan.read_cells(tmp_path / "grid.nc", sets.fetch_stack("rhone") / "outline.geojson")
     assert sorted(set(cells.y)) == [5161670, 5161770, 5161870]
     assert set(zip(cells.vx, cells.vy, strict=True)) == {(30, -40)}
+
+
+@pytest.mark.parametrize(
+    ("asked", "pauses", "status"),
+    [
+        (["7", "soon", "Wed, 21 Oct 2015 07:28:00 GMT"], [7, 10, 0], 0),
+        (["1"] * 5, [1] * 4, 1),
+        (["3600"], [], 1),
+    ],
+    ids=["for a while", "for good", "for an hour"],
+)
+def test_a_busy_host_gets_the_pauses_that_it_asks_for(host, monkeypatch, asked, pauses, status):
+    slept = []
+    monkeypatch.setattr(originals, "time", SimpleNamespace(sleep=slept.append))
+    host.pauses = list(asked)
+    assert main(SAMPLE) == status
+    assert slept == pauses
