@@ -17,6 +17,7 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from gdiv.base.files import read_record, write_json
+from gdiv.base.memory import memory_limit
 from gdiv.base.parallel import count_cores
 from gdiv.study.claims import OWN_CLAIMS, read_claims
 from gdiv.study.runner.execution import Outcome, execute, kernel_settings, relay_progress
@@ -48,10 +49,8 @@ def has_room(study: Study) -> bool:
         return False
     if estimate_training(study.profile) > MAX_CPU_SECONDS or not study.path("items").exists():
         return False
-    from distributed.system import MEMORY_LIMIT  # follows the limit of a container
-
     needed = MEMORY + MEMORY_PER_PIXEL * study.grid.width * study.grid.height
-    return bool(AT_ONCE * needed <= MEMORY_LIMIT)
+    return bool(AT_ONCE * needed <= memory_limit())
 
 
 @contextmanager
