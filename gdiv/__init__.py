@@ -43,8 +43,7 @@ from typing import Any
 
 import lazy_loader as _lazy_loader
 
-from gdiv.base.garbage import pausing_collection as _pausing_collection
-from gdiv.base.startup import prepare_process as _prepare_process
+from gdiv.base.startup import prepare_libraries as _prepare_libraries
 from gdiv.base.telemetry import switch_off_telemetry as _switch_off_telemetry
 from gdiv.old_names import hook as _old_names
 
@@ -63,6 +62,5 @@ def __getattr__(name: str) -> Any:
 
 _switch_off_telemetry()
 _old_names.install()
-with _pausing_collection():
-    import_module("gdiv.accessor")  # registers .gdiv of xarray datasets
-_prepare_process()
+import_module("gdiv.accessor")  # registers .gdiv of xarray datasets
+_prepare_libraries()

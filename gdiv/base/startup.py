@@ -1,4 +1,4 @@
-"""Changes that importing gdiv makes to the process, and the handling of freed memory."""
+"""Changes that gdiv makes to the process, and the handling of freed memory."""
 
 import ctypes
 import os
@@ -21,7 +21,7 @@ SWITCH = "GDIV_PREPARE_PROCESS"
 
 
 def prepare_process() -> None:
-    """Adjust three libraries in this process; ``import gdiv`` calls this function.
+    """Adjust three libraries in this process; ``import gdiv`` adjusts only the last two.
 
     - The C library reuses freed memory (`gdiv.base.startup.reuse_freed_memory`).
     - Idle threads of PyTorch sleep (`gdiv.base.parallel.let_idle_threads_sleep`).
@@ -32,6 +32,12 @@ def prepare_process() -> None:
     """
     if os.environ.get(SWITCH) != "0":
         reuse_freed_memory()
+    prepare_libraries()
+
+
+def prepare_libraries() -> None:
+    """Adjust PyTorch and Rasterio as `prepare_process` does, but leave the allocator alone."""
+    if os.environ.get(SWITCH) != "0":
         let_idle_threads_sleep()
         use_own_projections()
 

@@ -1,8 +1,5 @@
 """The ``gdiv`` command."""
 
-from gdiv.base.garbage import pausing_collection
-
-with pausing_collection():
-    from gdiv.command.entry import main as main
+from gdiv.command.entry import main as main
 
 __all__ = ["main"]

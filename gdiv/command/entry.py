@@ -12,7 +12,7 @@ from pathlib import Path
 
 from gdiv.base.errors import FixableError, counted
 from gdiv.base.files import write_json
-from gdiv.base.startup import save_addresses
+from gdiv.base.startup import prepare_process, save_addresses
 from gdiv.catalog import CATALOG_FILE, OWN_CATALOG, load_catalog, own_catalog
 from gdiv.command import export, scenes, studies
 from gdiv.command.parser import make_parser
@@ -132,6 +132,7 @@ COMMANDS = {
 def main(argv: list[str] | None = None) -> int:
     """Run the command and return its exit status; a `FixableError` prints no traceback."""
     if argv is None:  # the process is that of the command, not of a user's program
+        prepare_process()
         save_addresses()
         gc.freeze()  # the imported modules stay in use
         gc.set_threshold(*COLLECTIONS)

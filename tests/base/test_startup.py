@@ -1,4 +1,4 @@
-"""Importing gdiv reuses freed memory, sets one variable only, and has a switch."""
+"""Importing gdiv leaves the memory alone, sets one variable only, and has a switch."""
 
 import os
 import subprocess
@@ -29,6 +29,7 @@ COUNT_PAGES = """
 import resource
 import gdiv
 
+gdiv.base.startup.prepare_process()
 for _ in range(3):
     before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
     block = b"x" * (50 * 2**20)
@@ -90,3 +91,18 @@ def test_a_freed_block_is_reused_where_the_library_allows_it():
 @pytest.mark.parametrize("name", VARIABLES)
 def test_an_environment_setting_is_kept(name):
     assert not measure_reuse(**{name: "1048576"})[0]
+
+
+@pytest.mark.slow
+def test_the_import_touches_neither_the_allocator_nor_the_collector():
+    code = """
+import gc, sys
+touched = []
+sys.addaudithook(lambda event, of: event == "ctypes.dlsym" and touched.append(of[1]))
+gc.freeze = gc.set_threshold = None
+import gdiv, gdiv.command
+assert gc.isenabled()
+assert "mallopt" not in touched
+"""
+    done = run(code)
+    assert done.returncode == 0, done.stderr

@@ -36,6 +36,7 @@ AT_EXIT = "--IPKernelApp.exec_lines=__import__('atexit').register"
 #: and those at its end would take a second.
 ARGUMENTS = (
     "--log-level=CRITICAL",
+    "--IPKernelApp.exec_lines=__import__('gdiv').base.startup.prepare_process()",
     "--IPKernelApp.exec_lines=__import__('gc').set_threshold(20_000)",
     f"{AT_EXIT}(__import__('gc').freeze)",
     # ipykernel closes its output before it ends the control thread, which then hangs if it is
