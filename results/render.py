@@ -17,6 +17,7 @@ from comparison_tables import comparison_blocks
 from joint_tables import joint_blocks
 from launch_links import format_launch_links, read_origin
 from learning_table import learning_table
+from limit_figures import limit_blocks
 from paper_page import paper_page
 from stack_tables import list_rules, stack_blocks
 from tables import demo_cost, demo_table, gps_table
@@ -59,6 +60,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
             "controls": learning_table(load_published("bench-learning")),
             "experiment": _date_experiment("learning"),
         },
+        DOCS / "trust.md": limit_blocks(load_published("benchmark")),
         DOCS / "twin.md": {"results": demo_table(claims)},
     }
 

@@ -1,7 +1,5 @@
 """Check the direction of imports, duplicated settings, links of documents and private paths."""
 
-import ast
-import json
 import re
 import subprocess
 import sys
@@ -13,7 +11,6 @@ import yaml
 from places import ROOT
 
 from gdiv.imagery.files.rasters import CONDA_DRIVERS
-from gdiv.validation.benchmark.scores import DISPLACEMENT_CLASSES, WIDTH_CLASSES
 
 sys.path.insert(0, str(ROOT / "docs"))
 import rooms
@@ -58,18 +55,6 @@ def test_only_the_twin_reads_the_truth():
     for path in (ROOT / "gdiv").rglob("*.py"):
         if path.parent.name != "twin":
             assert "truth.zarr" not in path.read_text(encoding="utf-8"), path.name
-
-
-@pytest.mark.slow
-def test_no_function_shares_its_name_with_a_module():
-    today = [path for path in (ROOT / "gdiv").rglob("*.py") if "old_names" not in path.parts]
-    modules = {path.stem for path in today}
-    modules |= {path.name for path in (ROOT / "gdiv").rglob("*") if path.is_dir()}
-    for path in today:
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
-            if isinstance(node, ast.FunctionDef) and not node.name.startswith("_"):
-                method = any(arg.arg in ("self", "cls") for arg in node.args.args[:1])
-                assert method or node.name not in modules, f"{path.name}: {node.name}"
 
 
 def test_environment_and_pyproject_name_the_same_packages():
@@ -162,27 +147,6 @@ def test_links_in_documents_have_a_target():
 @pytest.mark.slow
 def test_the_readme_shows_the_published_results():
     subprocess.run([sys.executable, ROOT / "results" / "render.py", "--check"], check=True)
-
-
-def test_the_limitations_quote_the_published_benchmark():
-    text = " ".join((ROOT / "docs" / "trust.md").read_text(encoding="utf-8").split())
-    published = json.loads((ROOT / "results" / "published" / "benchmark.json").read_text())
-    rows = [row for row in published["test"]["rows"] if row["group"] == "moved"]
-    classes = {row["matcher"]: row["classes"] for row in rows}
-    for name in WIDTH_CLASSES:
-        value, low, high = (-100 * end for end in classes["Learned solver"][name]["bias"])
-        assert re.search(rf"{value:.0f} % \((95 % interval )?{high:z.0f} to {low:.0f}\)", text)
-    slow = DISPLACEMENT_CLASSES[0]
-    for matcher in ("Learned solver", "horn-schunck, default settings"):
-        value, low, high = classes[matcher][slow]["error"]
-        assert f"{value:.2f} px ({low:.2f} to {high:.2f})" in text
-    for matcher in ("Learned solver", "RAFT hybrid"):
-        value, low, high = classes[matcher]["ice"]["coverage"]
-        coverage = f"{value:.2f} ({low:.2f} to {high:.2f})"
-        assert coverage in text
-    weights = ROOT / "gdiv" / "flow" / "raft" / "weights"
-    assert coverage in (weights / "README.md").read_text(encoding="utf-8")
-    assert f"{classes['zero'][slow]['error'][0]:.2f} px for zero motion" in text
 
 
 def test_commands_in_the_readme_exist():

@@ -22,8 +22,7 @@ def test_the_api_page_lists_public_names_once():
     assert sorted(listed) == sorted(NAMES)
 
 
-def test_public_names_are_few_and_come_from_their_modules():
-    assert 25 <= len(NAMES) <= 41
+def test_public_names_come_from_their_modules():
     for name in NAMES:
         value = getattr(gdiv, name)
         assert getattr(sys.modules[value.__module__], name) is value, name

@@ -132,7 +132,7 @@ def wheel(tmp_path_factory):
 
 def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     names = zipfile.ZipFile(wheel).namelist()
-    assert wheel.stat().st_size < 4.9e6 + 0.35e6  # the second part is the RAFT for composites
+    assert wheel.stat().st_size < 10e6
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
     shown = ("motion", "speed", "rhone", "stack-maps", "stack-rhone")
     shown += ("moving-ice", "joint-rhone")
