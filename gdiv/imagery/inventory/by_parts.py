@@ -4,6 +4,7 @@ import warnings
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from importlib.metadata import version
 from typing import Any, TypeAlias
 
 import geopandas as gpd
@@ -15,6 +16,8 @@ from gdiv.imagery.grid import Box, box_polygon
 from gdiv.imagery.inventory.remote_file import RemoteFile, RewrittenError
 from gdiv.imagery.inventory.tables import FACTS, RGI6
 
+#: First version that reads GeoParquet 2.
+MIN_PYARROW = 21
 #: Smallest and largest value of each column of a row group, by paths such as ``bbox.xmin``.
 Ranges: TypeAlias = dict[str, tuple[Any, Any]]
 #: A cleaned name, which few glaciers have, and the name as it was submitted.
@@ -129,6 +132,14 @@ def _read(
         return read_groups()
     except RewrittenError:
         return read_groups()
+
+
+def advise_on_pyarrow() -> str:
+    """Name the cure for a PyArrow without the geometry type of GeoParquet 2, as that of Colab."""
+    installed = version("pyarrow")
+    if int(installed.partition(".")[0]) >= MIN_PYARROW:
+        return ""
+    return f", perhaps because PyArrow {installed} is too old: install gdiv[glacier]"
 
 
 def _may_be_needed(group: Any, is_needed: Callable[[Ranges], bool]) -> bool:

@@ -13,7 +13,7 @@ import geopandas as gpd
 from gdiv.base.files import redacted, short_message
 from gdiv.catalog import Inventory, Services, load_catalog
 from gdiv.imagery.files.locations import VECTOR_SUFFIXES
-from gdiv.imagery.inventory.by_parts import ParquetReader
+from gdiv.imagery.inventory.by_parts import ParquetReader, advise_on_pyarrow
 from gdiv.imagery.inventory.by_regions import RegionReader
 from gdiv.imagery.inventory.gazetteer import name_countries
 from gdiv.imagery.inventory.namesakes import select_named
@@ -180,6 +180,8 @@ def _from_any_copy(read: Callable[[Reader], Result], services: Services) -> Resu
             return read(reader)
         except (OSError, ValueError, RuntimeError) as error:
             faults.append(f"{redacted(address)} ({short_message(error)})")
+            if isinstance(reader, ParquetReader):
+                faults[-1] += advise_on_pyarrow()
     raise InventoryError(
         f"the inventory cannot be read: {'; '.join(faults) or 'it is switched off'}. Check the "
         f"network and services.inventory in the catalog, or give a file with the outline"

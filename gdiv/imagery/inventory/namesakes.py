@@ -9,7 +9,7 @@ import shapely
 from gdiv.base.errors import MAX_LISTED, counted
 from gdiv.catalog import Inventory, load_catalog
 from gdiv.imagery.inventory.gazetteer import name_countries, search_places
-from gdiv.imagery.inventory.spelling import contain_name, match_names, suggest_names
+from gdiv.imagery.inventory.spelling import contain_name, lacks_ending, match_names, suggest_names
 from gdiv.imagery.inventory.tables import (
     InventoryError,
     Reader,
@@ -37,13 +37,18 @@ def select_named(text: str, reader: Reader, inventory: Inventory) -> gpd.GeoData
     for alias in aliases[match_names(name, aliases.name)].itertuples():
         rows += _new_rows(reader.select(alias.rgi_id), alias.name, rows)
     spellings = [*names.name, *aliases.name]
+    containing = names[contain_name(name, names.name) & ~names.rgi_id.isin(named.rgi_id)]
+    if rows and all(lacks_ending(name, row["name"]) for row in rows):
+        # Langjökull has only its stem in common with Lang Glacier, but is in "Langjökull Ice Cap".
+        whole = containing.loc[[not lacks_ending(name, each) for each in containing.name]]
+        rivals = _describe(whole, reader)
+        rows += rivals[rivals.area_km2 > max(row["area_km2"] for row in rows)].to_dict("records")
     if not rows or country:  # the inventory may name only a namesake in another country
         places = search_places(name, inventory.gazetteer)
         is_match = match_names(name, places.name)
         spellings += list(places.name[~is_match])
         for place in places[is_match].itertuples():
             rows += _new_rows(nearest_outline(reader, place.lon, place.lat), place.name, rows)
-    containing = names[contain_name(name, names.name) & ~names.rgi_id.isin(named.rgi_id)]
     if not rows:
         similar = suggest_names(name, spellings)
         hint = f" Did you mean {', '.join(map(repr, similar))}?" if similar else ""
@@ -58,7 +63,7 @@ def select_named(text: str, reader: Reader, inventory: Inventory) -> gpd.GeoData
     _warn_of_larger(chosen, containing, reader)
     outline = reader.select(chosen.rgi_id)
     own_name = outline["name"].dropna()
-    is_elsewhere = chosen.rgi_id not in set(named.rgi_id)
+    is_elsewhere = chosen.rgi_id not in {*named.rgi_id, *containing.rgi_id}
     if is_elsewhere and len(own_name) and not match_names(name, own_name).any():
         warnings.warn(
             f"the inventory counts {name} to {own_name.iloc[0]}, whose whole outline is used",

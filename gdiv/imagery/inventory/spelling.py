@@ -62,6 +62,19 @@ def contain_name(name: str, names: "pd.Series[str]") -> "pd.Series[bool]":
     return names.map(lambda each: wanted <= set(map(_stem, _words(each)))).astype(bool)
 
 
+def are_spelt_alike(first: str, second: str) -> bool:
+    """Compare two names regardless of case and accents; the signs of positions count."""
+    if any(map(str.isdigit, first)):
+        return first.casefold().split() == second.casefold().split()
+    return _words(first) == _words(second)
+
+
+def lacks_ending(name: str, other: str) -> bool:
+    """Check whether only the first of two names has a word for glacier attached to it."""
+    wanted = _simplify(name)
+    return wanted != _stem(wanted) and wanted not in _simplify(other)
+
+
 def _words(name: str) -> list[str]:
     split = unicodedata.normalize("NFKD", name.casefold().translate(LETTERS))
     plain = "".join(letter for letter in split if not unicodedata.combining(letter))

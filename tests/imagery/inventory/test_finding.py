@@ -105,3 +105,19 @@ def test_only_an_outline_works_without_any_inventory(small_world):
 @pytest.mark.parametrize("text", ["G291855E16274S", "16.274S 68.145W", "68.145° W, 16.274° S"])
 def test_a_glims_identifier_and_hemispheres_name_a_position(small_world, text):
     assert find_glacier(text).name == "Zongo"
+
+
+def test_a_stem_in_another_language_does_not_hide_a_larger_glacier(small_world):
+    ice = make_ice()
+    ice.loc[0, "name"] = "Zongojoekull Ice Cap"
+    write_inventory(ice, small_world.folder, "")
+    with pytest.raises(InventoryError, match=r"\n.*Zongojoekull Ice Cap.*\n.*Zongo, Bolivia"):
+        find_glacier("Zongojökull")
+
+
+@pytest.mark.filterwarnings("ignore:cannot read")
+def test_an_old_pyarrow_is_named_with_its_cure(small_world, monkeypatch):
+    monkeypatch.setattr("gdiv.imagery.inventory.by_parts.version", lambda _: "18.1.0")
+    (small_world.folder / "glaciers.parquet").write_text("a type that it does not know")
+    with pytest.raises(InventoryError, match=r"install gdiv\[glacier\]"):
+        find_glacier("Zongo")
