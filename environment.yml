@@ -49,6 +49,7 @@ dependencies:
   - shapely>=2.0.6
   - threadpoolctl>=3.5
   - tqdm>=4.67
+  - urllib3>=2
   - xarray>=2025.1.2
   - zarr>=3.0.8
   - pip:
