@@ -62,6 +62,7 @@ def test_the_image_is_built_even_if_the_demo_fails(tmp_path):
     done = subprocess.run([ROOT / "binder" / "postBuild"], cwd=ROOT, env=os.environ | own)
     assert done.returncode == 0
     assert (tmp_path / "share" / "jupyter" / "lab" / "settings" / "overrides.json").is_file()
+    assert "cull_idle" in (tmp_path / "etc" / "jupyter" / "jupyter_server_config.json").read_text()
     story = (ROOT / "Makefile").read_text().partition("STORY := ")[2].splitlines()[0]
     assert calls.read_text().splitlines()[-1] == f"gdiv run mer-de-glace {story}"
 
