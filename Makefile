@@ -6,7 +6,7 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study real data test test-further test-all archive live results comparison change gps stack quick lint lint-types lint-style lint-text constraints weights summers solver bench gate publish site links lab clean help
+.PHONY: study real data test test-push test-further test-all archive live results comparison change gps stack quick lint lint-types lint-style lint-text constraints weights summers solver bench gate publish site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
@@ -25,6 +25,9 @@ data: $(ENV)/study.ready  ## download all real data of the tests, benches and tr
 PYTEST = $(ONE_THREAD) $(RUN)/python -m pytest -n 2
 test: lint-style  ## run ruff, the quick tests, and the chain from STAC items to a scored map
 	$(PYTEST) -m "not further"
+
+test-push: $(ENV)/test.ready  ## run the slow tests of every push: both promises, a study by name, the joint recipe and reruns
+	$(PYTEST) -m "further and push" --durations=15
 
 test-further: $(ENV)/test.ready
 	$(PYTEST) -m further --durations=30
@@ -57,10 +60,10 @@ lint: $(ENV)/test.ready  ## run linters and type checks
 	@$(MAKE) --no-print-directory -j 2 lint-types lint-style lint-text
 
 # Windows lacks some calls. Checking the files that could use them takes seconds instead of minutes.
-SYSTEM_CALLS = $$(grep -rlE '^ *(import|from) (os|signal|fcntl|resource|ctypes)\b' gdiv --include='*.py')
+SYSTEM_CALLS = $$(grep -rlE '^ *(import|from) (os|signal|fcntl|resource|ctypes)\b|sys\.platform' gdiv --include='*.py')
 lint-types:
 	$(RUN)/mypy
-	$(RUN)/mypy --config-file= --platform win32 --cache-dir .mypy_cache/windows --follow-imports skip \
+	$(RUN)/mypy --config-file= --platform win32 --warn-unreachable --cache-dir .mypy_cache/windows --follow-imports skip \
 		--ignore-missing-imports --no-site-packages $(SYSTEM_CALLS)
 
 lint-style: $(ENV)/test.ready
@@ -113,8 +116,9 @@ lab: $(ENV)/study.ready  ## open the executed notebooks in JupyterLab; STUDY=fol
 	PATH="$$PWD/$(RUN):$$PATH" jupyter lab --ServerApp.root_dir="$$root" --LabApp.app_settings_dir="$$PWD/binder" \
 		--LabApp.extension_manager=readonly "$$1"
 
-clean:  ## remove the environment and all runs
-	rm -rf $(ENV) runs site jupyter_execute docs/notebooks docs/run docs/published docs/extra docs/api docs/modules
+clean:  ## remove the environment and all runs, except for your own files in them
+	-for run in runs/*/; do test ! -f "$$run/run.json" || $(RUN)/gdiv clean "$$run"; done
+	rm -rf $(ENV) site jupyter_execute docs/notebooks docs/run docs/published docs/extra docs/api docs/modules
 
 # Optional environments of conda-forge: the servers of `make archive`, and autoRIFT, without which the leaderboard omits it.
 CONDA := $(firstword $(foreach name,micromamba mamba conda,$(shell command -v $(name))))

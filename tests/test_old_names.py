@@ -19,6 +19,8 @@ from places import ROOT
 import gdiv
 from gdiv.old_names import hook, table
 
+pytestmark = pytest.mark.push
+
 RESULTS = json.loads((ROOT / "tests" / "releases" / "results" / "0.1.0.json").read_text())
 quietly = pytest.mark.filterwarnings("ignore:gdiv:DeprecationWarning")
 

@@ -11,6 +11,8 @@ from places import ROOT
 
 from gdiv.study.published import published_picture
 
+pytestmark = pytest.mark.push
+
 FOLDER = ROOT / "tests" / "releases" / "programs"
 PROGRAMS = sorted(path.relative_to(FOLDER).as_posix() for path in FOLDER.glob("*/*.py"))
 

@@ -25,7 +25,7 @@ from gdiv.study.annual import stack_product
 LISTS = sorted((ROOT / "tests" / "releases").glob("*.json"))
 HINT = "keep it, or add a row to gdiv/old_names/table.py"
 
-pytestmark = pytest.mark.filterwarnings("ignore:gdiv:DeprecationWarning")
+pytestmark = [pytest.mark.push, pytest.mark.filterwarnings("ignore:gdiv:DeprecationWarning")]
 
 
 @pytest.fixture(params=LISTS, ids=lambda path: path.stem)

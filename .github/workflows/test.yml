@@ -45,16 +45,22 @@ jobs:
         env:
           BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
 
-  # Every check, with the real data.
+  # With the real data: a selection for every push, and every check weekly.
   all:
-    name: all checks
+    name: checks on Linux
     runs-on: ubuntu-24.04 # later images have no conda
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
-      - run: PATH="$PATH:$CONDA/bin" bash .ci/run
+      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        with:
+          path: ~/.cache/gdiv/originals # their host limits anonymous downloads
+          key: originals-${{ hashFiles('gdiv/validation/real_data/originals.csv') }}
+      - run: PATH="$PATH:$CONDA/bin" bash ".ci/$CHECKS"
+        env:
+          CHECKS: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 'run' || 'all' }}
 
   real:
     name: the whole study on real ice, from files and through a server

@@ -13,7 +13,7 @@ from gdiv.command import main
 from gdiv.study import story
 from gdiv.study.named_study import plan_study
 
-pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
+pytestmark = [pytest.mark.push, pytest.mark.filterwarnings("ignore::UserWarning")]
 DATES = [f"{year}-{day}" for year in range(2019, 2023) for day in ("06-01", "07-10", "08-20")]
 
 

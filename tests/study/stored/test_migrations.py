@@ -23,6 +23,8 @@ from gdiv.images.textures import fractal_texture
 from gdiv.study.stored.results import measure_size
 from gdiv.velocity.products import pair_cube
 
+pytestmark = pytest.mark.push
+
 NEWER = rf"has format {FORMAT + 1}, but this gdiv reads formats up to {FORMAT}; upgrade gdiv$"
 COORDS = {"y": 5086000 - 10.0 * np.arange(64), "x": 340000 + 10.0 * np.arange(64)}
 DATES = pd.to_datetime(["2020-08-01", "2021-08-01"]).as_unit("ns")

@@ -9,7 +9,7 @@ from gdiv.command import main
 from gdiv.images.textures import fractal_texture
 from gdiv.study.stored.outputs import check_outputs
 
-pytestmark = pytest.mark.usefixtures("blank_pictures")
+pytestmark = [pytest.mark.push, pytest.mark.usefixtures("blank_pictures")]
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from gdiv.velocity.joint.contradiction import flag_contradicted
 from gdiv.velocity.joint.costs import sum_costs
 from gdiv.velocity.joint.frames import Pair
 
-pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
+pytestmark = [pytest.mark.push, pytest.mark.filterwarnings("ignore::UserWarning")]
 
 
 def scenes(speed=40, **options):

@@ -10,7 +10,7 @@ from two_layers import MIDDLE, make_cube
 from gdiv.flow.raft.joint import JointRaft
 from gdiv.velocity import joint
 
-pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
+pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
 
 def prepare(speed):
