@@ -14,7 +14,7 @@ from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from subprocess import Popen
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gdiv.base.files import read_record, write_json
 from gdiv.base.memory import memory_limit
@@ -28,9 +28,6 @@ from gdiv.study.stored.run_record import CLAIMS
 from gdiv.study.stored.workspace import JOURNAL, SHARED_JOURNAL
 from gdiv.study.stored.writing import ATTEMPT
 from gdiv.study.study import Study
-
-if TYPE_CHECKING:
-    from gdiv.study.runner.kernel_forks import Ask
 
 #: A kernel is stopped with its group of processes, which Windows lacks.
 HAS_GROUPS = os.name == "posix"
@@ -56,23 +53,20 @@ def has_room(study: Study) -> bool:
 @contextmanager
 def running_ahead(notebooks: Sequence[Notebook]) -> Iterator[None]:
     """Execute new notebooks in the background; `Notebook.bring_up_to_date` then awaits each."""
-    from gdiv.study.runner.kernel_forks import forking_kernels
-
     with (
         kernel_settings(),
-        forking_kernels() as ask,
         ThreadPoolExecutor(AT_ONCE) as pool,
         ExitStack() as kernels,  # the last is stopped first, so that none starts in a freed place
     ):
         for notebook in notebooks:
-            kernels.callback(_Kernel(notebook, pool, ask).stop)
+            kernels.callback(_Kernel(notebook, pool).stop)
         yield
 
 
 class _Kernel:
     """A notebook that a thread of a pool executes, with its own journal and file of claims."""
 
-    def __init__(self, notebook: Notebook, pool: Executor, ask: "Ask | None") -> None:
+    def __init__(self, notebook: Notebook, pool: Executor) -> None:
         self._notebook = notebook
         folder = notebook.folder.resolve() / "notebooks"
         self._journal = folder / f"{notebook.number}{SHARED_JOURNAL}"
@@ -84,19 +78,14 @@ class _Kernel:
         self._journal.write_text("", encoding="utf-8")
         self._claims.unlink(missing_ok=True)
         variables = {ATTEMPT: attempt, JOURNAL: str(self._journal), OWN_CLAIMS: str(self._claims)}
-        self._future = pool.submit(self._run, variables, ask)
+        self._future = pool.submit(self._run, variables)
 
-    def _run(self, variables: dict[str, str], ask: "Ask | None") -> Outcome:
+    def _run(self, variables: dict[str, str]) -> Outcome:
         from jupyter_core.utils import ensure_event_loop
 
-        from gdiv.study.runner.kernel_forks import ForkProvisioner
         from gdiv.study.runner.kernel_sockets import PrivateManager
 
         async def start_kernel(manager: Any, **options: Any) -> None:
-            if ask:
-                spec = manager.kernel_spec
-                manager.provisioner = ForkProvisioner(kernel_spec=spec, parent=manager)
-                manager.provisioner.ask = ask
             await PrivateManager.start_kernel(manager, env=os.environ | variables, **options)
             self._process = manager.provisioner.process
             if self._is_stopped:
