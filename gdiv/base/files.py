@@ -96,17 +96,26 @@ def replacing(path: Path) -> Iterator[Path]:
     remove(partial)
     try:
         yield partial
-        if path.is_dir() and not path.is_symlink():
-            previous = path.with_name(f"{path.name}.{mark}.old")
-            rename(path, previous)
-            rename(partial, path)
-            remove(previous)
-        else:
-            if partial.is_dir():
-                path.unlink(missing_ok=True)
-            rename(partial, path)
+        swap(partial, path)
     finally:
         remove(partial)
+
+
+def swap(source: Path, target: Path) -> None:
+    """Give a file or folder the name of another, which is removed only afterwards."""
+    if not target.is_dir() or target.is_symlink():
+        if source.is_dir():
+            target.unlink(missing_ok=True)
+        rename(source, target)
+        return
+    previous = target.with_name(f"{target.name}.{os.getpid()}-{threading.get_ident()}.old")
+    try:
+        rename(target, previous)
+        rename(source, target)
+    finally:
+        if not target.exists():
+            rename(previous, target)
+    remove(previous)
 
 
 def rename(source: Path, target: Path) -> None:
@@ -151,10 +160,10 @@ def publish(source: Location, target: Location) -> None:
     On an object store, `source` is copied and stays. The root is copied last, so that the store
     cannot be opened before it is complete.
     """
-    remove(target)
     if isinstance(source, Path):
-        rename(source, Path(str(target)))
+        swap(source, Path(str(target)))
         return
+    remove(target)
     root = f"{source.path}/{ZARR_ROOT}"
     chunks = [name for name in source.fs.find(source.path) if name != root]
     source.fs.copy(chunks, [f"{target}{name.removeprefix(source.path)}" for name in chunks])
