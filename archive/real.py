@@ -26,14 +26,14 @@ SCENES, WORKSPACE = RUNS / "real-scenes", RUNS / "real"
 
 def describe_scenes(sample: Path, folder: Path) -> Path:
     """Write a sample as an archive holds it, with one file per band; return the file of items."""
-    if not folder.exists():  # new files would make the study stale
+    if not folder.exists():
         glacier = gdiv.load_catalog().glaciers[GLACIER]
         with replacing(folder) as unfinished:
             unfinished.mkdir()
             items = write_real_scenes(sample, glacier, unfinished, ".")
             write_json(unfinished / "items.json", {"type": "FeatureCollection", "features": items})
     for name in ("outline.geojson", NOTE, STAKES):
-        if (sample / name).exists():
+        if (sample / name).exists() and not (folder / name).exists():  # it may have been edited
             shutil.copyfile(sample / name, folder / name)
     return folder / "items.json"
 

@@ -1,6 +1,8 @@
 """Write the description of a folder: as STAC items for a study, and as text for the user."""
 
+import json
 import math
+import shutil
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,7 +14,7 @@ import shapely
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import counted
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import free_name, read_record, write_json
 from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.files.bands import FIRST_BAND
 from gdiv.imagery.files.locations import COMPANION_NAMES, find_companions
@@ -89,10 +91,14 @@ def write_items(
             f"{target} was not written by gdiv and would be overwritten; use it with --source "
             f"{target}, or move it away"
         )
+    collection = {"type": "FeatureCollection", GENERATOR_KEY: GENERATOR, "features": items}
     try:
-        write_json(
-            target, {"type": "FeatureCollection", GENERATOR_KEY: GENERATOR, "features": items}
-        )
+        if target.exists() and read_record(target) != json.loads(json.dumps(collection)):
+            kept = shutil.copy2(
+                target, free_name(folder / "items-replaced.json")
+            )  # it may be edited
+            print(f"the earlier {target.name} is kept as {kept}")
+        write_json(target, collection)
     except OSError as error:
         raise FolderError(
             f"{target} cannot be written ({error.strerror or error}); put links to the scenes into "
