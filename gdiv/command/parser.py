@@ -75,7 +75,7 @@ def make_parser() -> argparse.ArgumentParser:
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     check = commands.add_parser("check", help="check that the stored results are undamaged")
-    clean = commands.add_parser("clean", help="remove the folder of a run")
+    clean = commands.add_parser("clean", help="remove a run, except for your own files")
     search = commands.add_parser(
         "search", help="list the scenes and pairs of a run and estimate its cost"
     )
@@ -117,24 +117,31 @@ def make_parser() -> argparse.ArgumentParser:
     )
     run.add_argument(
         "glacier",
-        nargs="?",
-        default="",
+        nargs="*",
+        action=_JoinWords,
         metavar="GLACIER",
         help="a key of `gdiv glaciers`, or any glacier as for `gdiv glacier`",
     )
-    run._negative_number_matcher = glacier._negative_number_matcher
+    for command in (run, search, check, clean):
+        command._negative_number_matcher = glacier._negative_number_matcher
     _add_seasons(run, "first and last season of a glacier outside the catalog")
     copy = commands.add_parser("notebooks", help="copy the notebooks of the study into a folder")
     copy.add_argument(
         "folder", nargs="?", default="notebooks", metavar="FOLDER", help="default: %(default)s"
     )
-    search.add_argument("glacier", metavar="GLACIER", help="catalog key")
+    search.add_argument(
+        "glacier", nargs="+", action=_JoinWords, metavar="GLACIER", help="as for gdiv run"
+    )
     for command, folders in (
         (check, "a run, a region, a stack or a pair"),
         (clean, "a run or a region"),
     ):
         command.add_argument(
-            "glacier", metavar="GLACIER|FOLDER", help=f"catalog key, or folder of {folders}"
+            "glacier",
+            nargs="+",
+            action=_JoinWords,
+            metavar="GLACIER|FOLDER",
+            help=f"as for gdiv run, or the folder of {folders}",
         )
     for command in (search, region):
         command.add_argument("--profile", default="full", help="extent of the study; default full")
@@ -162,6 +169,13 @@ def make_parser() -> argparse.ArgumentParser:
         # No default here: it would override the option given before the subcommand.
         _add_catalog_option(command, default=argparse.SUPPRESS)
     return parser
+
+
+class _JoinWords(argparse.Action):
+    """Read a name without quotes as one text."""
+
+    def __call__(self, parser: Any, namespace: Any, values: Any, option_string: Any = None) -> None:
+        setattr(namespace, self.dest, " ".join(values))
 
 
 def _add_text(command: argparse.ArgumentParser, option: str, metavar: str, meaning: str) -> None:
