@@ -10,17 +10,17 @@ from textwrap import shorten
 import pandas as pd
 import yaml
 
-from gdiv.base.errors import StudyError, counted
+from gdiv.base.errors import StudyError, counted, listed
 from gdiv.base.escaping import write_csv
 from gdiv.base.files import hash_parts, locked, read_text, remove_parts, replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.installation import checkout
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.catalog.glacier import MONTH_DAY
+from gdiv.imagery.files.locations import find_companion
 from gdiv.imagery.local.folder import read_folder
 from gdiv.imagery.local.folder_items import format_fates, format_files, write_items
 from gdiv.study.claims import read_claims
-from gdiv.study.opening import DESCRIPTION
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
 from gdiv.study.region.plan import (
     MIN_AREA,
@@ -37,11 +37,21 @@ from gdiv.study.region.plan import (
 from gdiv.study.runner.freshness import hash_content
 from gdiv.study.runner.notebook import is_described
 from gdiv.study.runner.plan import format_plan, plan_run
+from gdiv.study.runner.request import Request, plan_request
 from gdiv.study.runner.run import NOTEBOOKS, run_study
+from gdiv.study.stored.cleaning import clean_run
 from gdiv.study.stored.cluster import connect, environment, use_cluster
 from gdiv.study.stored.outputs import CHECKSUMS, check_outputs, holding, is_unfinished
+from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import check_run
-from gdiv.study.stored.run_record import RECORD, SPARE, is_earlier, read_run, remove_datasets
+from gdiv.study.stored.run_record import (
+    DESCRIPTION,
+    RECORD,
+    SPARE,
+    is_earlier,
+    read_run,
+    remove_datasets,
+)
 from gdiv.study.stored.workspace import default_workspace, relative
 from gdiv.study.summary import summarise_run
 from gdiv.velocity.stack import STACK
@@ -110,6 +120,9 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
     """Write items and a catalog for a folder of scenes, and set the arguments that name them."""
     if arguments.glacier or arguments.source:
         raise StudyError("--scenes replaces GLACIER and --source; omit both")
+    arguments.outline = arguments.outline or find_companion(
+        Path(arguments.scenes), "outline.geojson"
+    )
     if not arguments.outline:
         raise StudyError("--scenes also needs the outline of the ice: --outline FILE")
     folder, outline = Path(arguments.scenes).resolve(), Path(arguments.outline).resolve()
@@ -195,6 +208,9 @@ def copy_notebooks(arguments: argparse.Namespace) -> None:
 
 def search_scenes(arguments: argparse.Namespace) -> None:
     """Print the scenes and pairs that a run would use, without writing anything."""
+    if arguments.glacier not in load_catalog().glaciers:
+        plan_request(Request(arguments.glacier, arguments.profile, arguments.source, ""))
+        return
     plan = plan_run(arguments.glacier, arguments.profile, arguments.source, arguments.matchers)
     print(format_plan(plan))
 
@@ -221,10 +237,10 @@ def check(arguments: argparse.Namespace) -> None:
             f"gdiv run or gdiv stack"
         )
     if faults:
-        listed = "\n  ".join(faults)
+        lines = "\n  ".join(faults)
         raise StudyError(
             f"{len(faults)} of {len(found)} results in {folder} are damaged; repeat the command "
-            f"that made them, which keeps whatever it replaces:\n  {listed}"
+            f"that made them, which keeps whatever it replaces:\n  {lines}"
         )
     print(f"{len(found)} results in {folder} are undamaged")
     states = map(read_run, _runs_in(folder))
@@ -259,16 +275,21 @@ def _is_unfinished(folder: Path) -> bool:
 
 
 def clean(arguments: argparse.Namespace) -> None:
-    """Remove the folder of a run, or those of the glaciers of a region."""
+    """Remove a run, or the glaciers of a region, except for the user's files."""
     folder = _folder_of_run(arguments)
     for run in _runs_in(folder):
         with locked(run):  # raises if a study is using it
             remove_datasets(run)
         try:
-            shutil.rmtree(run)
+            kept = clean_run(run)
         except OSError as error:
             raise StudyError(f"{run} could not be removed ({error.strerror or error})") from None
-        print(f"removed {run}")
+        if kept:
+            print(
+                f"removed the results in {run}; these files may be yours, and stay: {listed(kept)}"
+            )
+        else:
+            print(f"removed {run}")
 
 
 def _folder_of_run(arguments: argparse.Namespace) -> Path:
@@ -357,7 +378,7 @@ def _find_glaciers(arguments: argparse.Namespace) -> Path:
 def _plan(arguments: argparse.Namespace, folder: Path, keys: list[str]) -> dict[str, str]:
     """Write and print the plan; return the reason why each rejected glacier cannot run, by key."""
     plan = plan_region(keys, arguments.profile, arguments.source, arguments.matcher, folder)
-    with replacing(folder / PLAN) as partial:
+    with Replaced(folder).keeping([PLAN]), replacing(folder / PLAN) as partial:
         write_csv(plan, partial)
     print(plan.drop(columns="reason").to_string(index=False))
     for reason, rejected in plan[plan.reason != ""].groupby("reason"):

@@ -11,7 +11,7 @@ import xarray as xr
 
 from gdiv.catalog import CATALOG_FILE, Catalog, loading
 from gdiv.old_names import keys
-from gdiv.study.claims import read_claims, row_claims, write_claims
+from gdiv.study.claims import change_claims, read_claims, row_claims
 from gdiv.study.published import load_published
 from gdiv.study.stored import writing
 from gdiv.study.stored.results import KINDS, SUFFIXES, kind_of_value
@@ -62,10 +62,10 @@ def read(folder: Path) -> dict[str, Any]:
 
 def record(folder: Path, key: str, value: float, unit: str, meaning: str) -> None:
     """Record any claim, or remove it if the value is not finite."""
-    claims = {name: claim for name, claim in read_claims(folder).items() if name != key}
+    claims: dict[str, Any] = {key: None}
     if np.isfinite(value):
         claims[key] = {"value": float(f"{value:.4g}"), "unit": unit, "meaning": meaning}
-    write_claims(folder, claims)
+    change_claims(folder, claims)
 
 
 def table(claims: dict[str, Any]) -> str:

@@ -2,7 +2,7 @@
 
 import json
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple, TypeAlias, TypedDict
@@ -11,10 +11,10 @@ import yaml
 
 from gdiv.base.errors import StudyError
 from gdiv.base.files import read_record, write_json
-from gdiv.study.stored.run_record import CLAIMS, SHARED, read_run, write_shared
-from gdiv.study.stored.workspace import JOURNAL
+from gdiv.study.stored.run_record import CLAIMS, write_shared
 
-#: Environment variable with the file that takes the claims of a notebook that runs beside others.
+#: Environment variable with the file that takes the claims of a notebook until it has succeeded.
+#: There, null hides a claim of the run.
 OWN_CLAIMS = "GDIV_OWN_CLAIMS"
 
 
@@ -62,37 +62,26 @@ def read_claims(folder: Path) -> Claims:
     """Read the claims of a run, if it has any; raise a StudyError if their file is damaged."""
     file = folder / CLAIMS
     own = read_record(Path(os.environ[OWN_CLAIMS])) if OWN_CLAIMS in os.environ else {}
-    if not file.exists():
-        return own
     try:
-        return {**json.loads(file.read_text(encoding="utf-8")), **own}
+        shared = json.loads(file.read_text(encoding="utf-8")) if file.exists() else {}
     except ValueError as error:
         raise StudyError(
             f"{file} is damaged ({error}); repeat the command that made it. If that fails too, "
             f"remove it and run.json in the same folder"
         ) from None
+    return {key: claim for key, claim in {**shared, **own}.items() if claim}
 
 
-def write_claims(folder: Path, claims: Claims) -> None:
-    """Write all claims of a run."""
-    claims = dict(sorted(claims.items()))
-    if JOURNAL in os.environ:  # the run adopts them when the notebook has succeeded
-        write_json(Path(os.environ.get(OWN_CLAIMS, folder / CLAIMS)), claims)
+def change_claims(folder: Path, changes: Mapping[str, Claim | None]) -> None:
+    """Add claims to a run, or remove those that are None."""
+    if own := os.environ.get(OWN_CLAIMS):
+        write_json(Path(own), {**read_record(Path(own)), **changes})
     else:
-        write_shared(folder, CLAIMS, claims)
+        claims = sorted({**read_claims(folder), **changes}.items())
+        write_shared(folder, CLAIMS, {key: claim for key, claim in claims if claim})
 
 
 def forget_claims(folder: Path, keys: Iterable[str]) -> None:
-    """Remove the claims of a notebook before it runs, since it may no longer record them."""
-    claims = read_claims(folder)
-    if claims:
-        forgotten = set(keys)
-        write_claims(folder, {key: claim for key, claim in claims.items() if key not in forgotten})
-
-
-def adopt_claims(folder: Path) -> list[str]:
-    """Add the claims of a notebook that has just succeeded to the record; return the new keys."""
-    claims = read_claims(folder)
-    before = read_run(folder).get(SHARED, {}).get(CLAIMS, {})
-    write_shared(folder, CLAIMS, claims)
-    return sorted(claims.keys() - before.keys())
+    """Remove claims from a run."""
+    if read_claims(folder):
+        change_claims(folder, dict.fromkeys(keys))

@@ -4,14 +4,15 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
+import geopandas as gpd
 import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import counted
-from gdiv.base.files import write_json
 from gdiv.catalog import Glacier, Profile, Source
 from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.fetching.local_copy import copy_scenes, write_layer
+from gdiv.imagery.inventory.finding import FoundGlacier
 from gdiv.imagery.judging.verdicts import judge_scenes
 from gdiv.imagery.local.polygons import UNSTABLE_FILE
 from gdiv.imagery.pairs import choose_pairs
@@ -19,8 +20,9 @@ from gdiv.imagery.stac.archive import SceneError, find_items
 from gdiv.imagery.stac.items import MARKS, is_synthetic
 from gdiv.study.by_name import mask_planned
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
-from gdiv.study.opening import DESCRIPTION, ITEMS, for_named_glacier
+from gdiv.study.opening import for_named_glacier
 from gdiv.study.stored.failed_reads import UNREAD, select_unread
+from gdiv.study.stored.run_record import ITEMS
 from gdiv.velocity.export import write_shapes
 
 #: Scenes of a season. More add little to its frames, but take as long to download.
@@ -33,7 +35,9 @@ ENOUGH_PAIRS = 3
 WITHIN_SEASON = [10, 90]
 
 
-def plan_study(glacier: str, years: str, season: str, source: str, profile: Profile) -> GlacierPlan:
+def plan_study(
+    glacier: str | FoundGlacier, years: str, season: str, source: str, profile: Profile
+) -> GlacierPlan:
     """Find a glacier and its scenes as ``gdiv glacier`` does, and state the choices and costs."""
     plan = plan_glacier(glacier, years, season, source, SCENES)
     own = for_named_glacier(profile)
@@ -47,8 +51,8 @@ def plan_study(glacier: str, years: str, season: str, source: str, profile: Prof
     return plan
 
 
-def download_study(plan: GlacierPlan, folder: Path, request: dict[str, str]) -> None:
-    """Write the scenes, outlines and terrain to the folder of a run, and last their description."""
+def download_study(plan: GlacierPlan, folder: Path, outline: gpd.GeoDataFrame) -> dict[str, Any]:
+    """Write the scenes, outlines and terrain to an empty folder, and return their description."""
     plan.require_disk(folder)
     scenes, masks, items = plan.scenes, mask_planned(plan), folder / ITEMS
     scenes.screen(plan.max_scenes)
@@ -57,30 +61,26 @@ def download_study(plan: GlacierPlan, folder: Path, request: dict[str, str]) -> 
     )
     scenes.fetch()
 
-    (folder / DESCRIPTION).unlink(missing_ok=True)
     source = copy_scenes(scenes, items)
     for name, shapes in {
-        "outline.geojson": plan.glacier.outline,
+        "outline.geojson": outline,
         UNSTABLE_FILE: plan.glacier.neighbours,
     }.items():
-        items.with_name(name).unlink(missing_ok=True)
         if len(shapes):
             write_shapes(shapes[["geometry"]], items.with_name(name), driver="GeoJSON")
-    items.with_name(TERRAIN_FILE).unlink(missing_ok=True)
     if "elevation" in masks:
         write_layer(masks.elevation.values, scenes.grid, items.with_name(TERRAIN_FILE))
 
     entry = _describe(plan, source, masks)
     print(f"the paper's recipe learns on {entry.years.train}, and maps {entry.years.validation}")
     description = {
-        "request": request,
         "glacier": entry.model_dump(mode="json", exclude_defaults=True),
         "source": source.model_dump(mode="json", exclude_defaults=True, exclude={"path"}),
         "outline": plan.glacier.credit,
         UNREAD: list(select_unread(scenes.table).id),
     }
     marks = MARKS if is_synthetic(list(scenes.items.values())) else {}
-    write_json(folder / DESCRIPTION, description | dict(marks))
+    return description | dict(marks)
 
 
 def _describe(plan: GlacierPlan, source: Source, masks: xr.Dataset) -> Glacier:

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from pathlib import Path
 
+from gdiv.base.contents import hash_with_parts
 from gdiv.base.files import read_record, redacted
 from gdiv.catalog import (
     REQUIRED_MATCHERS,
@@ -13,18 +14,17 @@ from gdiv.catalog import (
     load_catalog,
 )
 from gdiv.flow.registry import UnknownMatcherError, list_matchers
+from gdiv.imagery.inventory.spelling import are_spelt_alike
 from gdiv.imagery.stac.collections import adapt_to_items
 from gdiv.study.settings import with_pairing
 from gdiv.study.stored.cluster import connect
-from gdiv.study.stored.run_record import with_stored_crs
+from gdiv.study.stored.run_record import DESCRIPTION, ITEMS, with_stored_crs
 from gdiv.study.stored.workspace import default_workspace, prepare, split_source
 from gdiv.study.study import Study
 
 #: Value of `matchers` for a study of its two recipes alone.
 NO_MATCHERS = "none"
-#: Files of a run that describe a glacier outside the catalog, and its downloaded scenes.
-DESCRIPTION, ITEMS = "glacier.json", "scenes/items.json"
-#: Extent of the paper's recipe for such a glacier, in profiles for a CPU. It is only a comparison.
+#: Extent of the paper's recipe outside the catalog, in profiles for a CPU. It is a comparison.
 BRIEF = {"train_steps": 200, "max_pairs": 4}
 
 
@@ -95,12 +95,27 @@ def for_named_glacier(profile: Profile) -> Profile:
     return profile.model_copy(update=changes)
 
 
+def hash_outline(glacier: str) -> str:
+    """Hash a glacier that is given as a file; empty for a name, or if the file is not found."""
+    return hash_with_parts(Path(glacier)) if Path(glacier).suffix else ""
+
+
+def is_same_glacier(glacier: str, request: dict[str, str]) -> bool:
+    """Recognise the glacier of a download, also in another spelling or as a file that has moved."""
+    before = request.get("glacier", "")
+    if request.get("outline"):
+        return Path(glacier).resolve() == Path(before).resolve() or (
+            hash_outline(glacier) == request["outline"]
+        )
+    return bool(before) and are_spelt_alike(glacier, before)
+
+
 def _resolve_named(
     glacier: str, profile: str, folder: Path, matchers: str | Sequence[str]
 ) -> tuple[Glacier, Profile, Source]:
     """Read the entries that a run has made for a glacier outside the catalog."""
     description = read_record(folder / DESCRIPTION)
-    if description.get("request", {}).get("glacier") != glacier:
+    if not is_same_glacier(glacier, description.get("request", {})):
         try:
             load_catalog().pick("glaciers", glacier)
         except CatalogError as error:
@@ -154,14 +169,20 @@ def resolve_study(
 
 def resolve_matchers(names: str | Sequence[str]) -> list[str]:
     """Split and check a comma-separated list of matchers; prepend the required ones it lacks."""
+    chosen = complete_matchers(names)
+    for name in chosen:
+        if name not in list_matchers():
+            raise CatalogError(str(UnknownMatcherError(name)))
+    return chosen
+
+
+def complete_matchers(names: str | Sequence[str]) -> list[str]:
+    """Split a list of matchers, which need not be installed, and prepend the required ones."""
     listed = names.split(",") if isinstance(names, str) else names
     chosen = [name.strip() for name in listed if name.strip()]
     if chosen == [NO_MATCHERS] or not (chosen or isinstance(names, str)):
         return []
     required = [name for name in REQUIRED_MATCHERS if name not in chosen]
-    for name in chosen:
-        if name not in list_matchers():
-            raise CatalogError(str(UnknownMatcherError(name)))
     return list(dict.fromkeys([*required, *chosen]))
 
 

@@ -56,15 +56,8 @@ def render_twin(
     folder = Path(folder)
     items_file = folder / "items.json"
     recipe_file = folder / "recipe.json"
-    recipe = {
-        "synthetic": True,
-        "version": VERSION,
-        "glacier": glacier.model_dump(mode="json", exclude_defaults=True),
-        "grid": str(geobox),
-        "usable": usable,
-        "seed": seed,
-    }
-    if items_file.exists() and read_record(recipe_file) == recipe:
+    recipe = _describe_recipe(glacier, geobox, usable, seed)
+    if is_rendered(glacier, geobox, usable, folder, seed):
         return items_file
     require_description(glacier)
     folder.mkdir(parents=True, exist_ok=True)
@@ -98,6 +91,27 @@ def render_twin(
     write_json(items_file, {"type": "FeatureCollection", "features": features})
     progress_file.unlink()
     return items_file
+
+
+def is_rendered(
+    glacier: Glacier, geobox: GeoBox, usable: list[int], folder: Path, seed: int
+) -> bool:
+    """Check whether a folder has all that `render_twin` would write."""
+    recipe = _describe_recipe(glacier, geobox, usable, seed)
+    return (folder / "items.json").exists() and read_record(folder / "recipe.json") == recipe
+
+
+def _describe_recipe(
+    glacier: Glacier, geobox: GeoBox, usable: list[int], seed: int
+) -> dict[str, Any]:
+    return {
+        "synthetic": True,
+        "version": VERSION,
+        "glacier": glacier.model_dump(mode="json", exclude_defaults=True),
+        "grid": str(geobox),
+        "usable": usable,
+        "seed": seed,
+    }
 
 
 def render_acquisitions(

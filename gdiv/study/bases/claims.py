@@ -9,7 +9,7 @@ import pandas as pd
 
 from gdiv.flow.registry import matcher_label
 from gdiv.study.bases.inputs import StudyInputs
-from gdiv.study.claims import find_claim, read_claims, row_claims, write_claims
+from gdiv.study.claims import Claim, change_claims, find_claim, read_claims, row_claims
 from gdiv.study.published import PLACEHOLDER, fill_in_claims
 from gdiv.study.stored.workspace import (
     log_access,
@@ -41,8 +41,7 @@ class StudyClaims(StudyInputs):
         self._record_all([(key, value, words)])
 
     def _record_all(self, claims: Iterable[tuple[str, float, dict[str, str]]]) -> None:
-        self._lineage.note_change(self.folder)
-        recorded = read_claims(self.folder)
+        recorded: dict[str, Claim | None] = {}
         for key, value, words in claims:
             claim = find_claim(key)
             if np.isfinite(value):
@@ -50,8 +49,11 @@ class StudyClaims(StudyInputs):
                 rounded = float(f"{value:.4g}")
                 recorded[key] = {"value": rounded, "unit": claim.unit, "meaning": meaning}
             else:
-                recorded.pop(key, None)
-        write_claims(self.folder, recorded)
+                recorded[key] = None
+        past = read_claims(self.folder)
+        is_new = any(past.get(key) != claim for key, claim in recorded.items())
+        self._lineage.note_output(self.folder, is_new and self._lineage.is_by_hand)
+        change_claims(self.folder, recorded)
 
     def record_range(self, key: str, value: float, low: float, high: float) -> None:
         """Record a claim with the ends of its range, whose keys end in ``_low`` and ``_high``.

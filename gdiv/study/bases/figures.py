@@ -8,6 +8,7 @@ import numpy as np
 import pandas as pd
 
 from gdiv.base.escaping import escape_figure
+from gdiv.base.files import replacing
 from gdiv.base.startup import return_freed_memory
 from gdiv.imagery.elevation import shade_terrain
 from gdiv.imagery.stac.items import NOTICE
@@ -61,10 +62,15 @@ class StudyFigures(StudyClaims):
             "svg": {"metadata": metadata | {"Date": None}},
         }
         # With the salt, the same figure gives the same file.
-        with plt.rc_context({"svg.hashsalt": "gdiv"}), fixed_layout(figure) as box:
+        with (
+            plt.rc_context({"svg.hashsalt": "gdiv"}),
+            fixed_layout(figure) as box,
+            self._replacing([f"figures/{name}.{suffix}" for suffix in options]),
+        ):
             for suffix, settings in options.items():
                 path = folder / f"{name}.{suffix}"
-                figure.savefig(path, bbox_inches=box, **settings)
+                with replacing(path) as partial:
+                    figure.savefig(partial, bbox_inches=box, **settings)
                 self._note_written(f"figures/{path.name}")
         return_freed_memory()
         if not show:
@@ -125,7 +131,8 @@ class StudyFigures(StudyClaims):
         page = render_page(view, f"gdiv: {self.subject}")
         name = Path(name).as_posix()
         path = self.folder / "products" / name
-        path.write_text(page, encoding="utf-8")
+        with self._replacing([f"products/{name}"]), replacing(path) as partial:
+            partial.write_text(page, encoding="utf-8")
         self._note_written(f"products/{name}")
         print(f"published products/{name}, {path.stat().st_size / 1e6:.1f} MB")
         if show and "ipykernel.zmqshell" in sys.modules:  # the kernel of a notebook

@@ -2,6 +2,7 @@
 
 import html
 import re
+import shutil
 import sys
 from functools import cached_property
 from pathlib import Path
@@ -13,7 +14,7 @@ from odc.geo.geobox import GeoBox
 from tqdm import tqdm
 
 from gdiv.base.errors import StudyError, counted, listed
-from gdiv.base.files import read_text
+from gdiv.base.files import read_text, redacted, swap
 from gdiv.catalog import (
     Source,
     built_in_catalog,
@@ -28,9 +29,8 @@ from gdiv.study.bases.storage import StoredStudy
 from gdiv.study.stored.results import (
     result_path,
 )
-from gdiv.study.stored.workspace import (
-    log_access,
-)
+from gdiv.study.stored.uses import PIXELS
+from gdiv.study.stored.workspace import relative
 from gdiv.validation.stake_files import has_vectors
 from gdiv.validation.stakes import read_stakes
 
@@ -39,6 +39,15 @@ from gdiv.validation.stakes import read_stakes
 LINK = re.compile(r"(\][(:])(?!\s*(?:https?://|mailto:))\s*", re.IGNORECASE)
 #: Optional files beside the scenes with polygons of stable ground.
 STABLE_FILES = ("stable.geojson", "rock.geojson")
+#: Optional files in the folder of a run or beside its scenes, and their content.
+COMPANIONS = {
+    "outline.geojson": "outline",
+    "stakes.geojson": "stakes",
+    TERRAIN_FILE: "elevation",
+    **dict.fromkeys(STABLE_FILES, "stable ground"),
+    UNSTABLE_FILE: "moving ground",
+    "NOTE.md": "note",
+}
 
 
 class StudyInputs(StoredStudy):
@@ -46,13 +55,23 @@ class StudyInputs(StoredStudy):
 
     def scene_source(self) -> Source:
         """Prepare the source for a search: render the twin if its scenes do not exist yet."""
-        self._note_read("scenes")
-        if self.source.kind != "twin":
-            return self.source
-        from gdiv.twin.scenes import render_twin  # loads a compiler, which takes a second
+        source = self.source
+        if source.kind == "twin":
+            self._render_twin()
+            path = str(self.companions / "items.json")
+            source = source.model_copy(update={"kind": "file", "path": path})
+        self._lineage.use_file(PIXELS)
+        return source
+
+    def _render_twin(self) -> None:
+        """Render the twin beside an earlier one, which it replaces once it is complete."""
+        from gdiv.twin.scenes import is_rendered, render_twin  # loads a compiler
 
         grid = study_grid(self.glacier.bbox, self.glacier.crs)
-        usable = self.profile.usable_scenes
+        usable, seed, folder = self.profile.usable_scenes, self.profile.seed, self.companions
+        if is_rendered(self.glacier, grid, usable, folder, seed):
+            return
+        aside = folder.with_suffix(".part")
         # Without a delay, an empty bar would appear where the scenes exist already.
         with tqdm(desc="rendering the twin", unit="scene", file=sys.stdout, delay=1) as bar:
 
@@ -60,9 +79,13 @@ class StudyInputs(StoredStudy):
                 bar.total = total
                 bar.update(done - bar.n)
 
-            seed = self.profile.seed
-            path = render_twin(self.glacier, grid, usable, self.companions, seed, advance)
-        return self.source.model_copy(update={"kind": "file", "path": str(path)})
+            render_twin(self.glacier, grid, usable, aside, seed, advance)
+        for file in folder.glob("*"):
+            if file.is_file() and not (aside / file.name).exists():  # the user has added it
+                shutil.copy2(file, aside)
+        with self._replacing([folder.name]):
+            swap(aside, folder)
+            self._note_written(folder.name)
 
     @cached_property
     def companions(self) -> Path:
@@ -72,7 +95,7 @@ class StudyInputs(StoredStudy):
         return Path(self.source.path).parent if self.source.path else self.folder
 
     def companion(self, *names: str) -> Path:
-        """Find a file by one of its names, in `companions` or else beside the run's `items.json`.
+        """Find a file by one of its names, in the run's folder, in `companions`, or in ``data``.
 
         Vector files and tables may be of any format. If there is none, the path is that of the
         first name in `companions`.
@@ -80,7 +103,8 @@ class StudyInputs(StoredStudy):
         return next(iter(self._companions(*names)), self.companions / names[0])
 
     def _companions(self, *names: str) -> list[Path]:
-        folders = (self.companions, self.folder / "data")
+        places = (self.folder, self.companions, self.folder / "data")
+        folders = {each.resolve(): each for each in places}.values()
         paths = [path for each in folders for name in names for path in find_companions(each, name)]
         results = [result_path(self.folder, name) for name in ("stakes", "scenes")]
         return [path for path in paths if path not in results]
@@ -88,7 +112,7 @@ class StudyInputs(StoredStudy):
     @cached_property
     def note(self) -> str:
         """Markdown of the limitations in a NOTE.md beside the scenes, if any; HTML is escaped."""
-        log_access("read", "NOTE.md")
+        self._lineage.use_file("NOTE.md")
         file = self.companion("NOTE.md")
         text = html.escape(read_text(file), quote=False) if file.exists() else ""
         return LINK.sub(r"\1#", text.replace("&gt;", ">"))
@@ -114,7 +138,7 @@ class StudyInputs(StoredStudy):
             self._locate_outline()
 
     def _outline_file(self) -> str | Path:
-        self._note_read("outline.geojson")
+        self._lineage.use_file("outline.geojson")
         location = self._locate_outline()
         if isinstance(location, Path):
             return location
@@ -128,10 +152,8 @@ class StudyInputs(StoredStudy):
 
     def _locate_outline(self) -> Path | list[str]:
         """The file beside the scenes, or else the addresses of the catalog."""
-        own = self.companion("outline.geojson")
         named = self.glacier.outline
-        is_named = isinstance(named, str) and "://" not in named and Path(named).exists()
-        if own.exists() and (own.name == "outline.geojson" or not is_named):
+        if own := self._own_outline():
             return own
         label = self.glacier.label
         remedy = self._how_to_add_outline()
@@ -146,6 +168,43 @@ class StudyInputs(StoredStudy):
                 f"file that contains: services: {{outlines: {folders}}}"
             )
         return addresses
+
+    def _own_outline(self) -> Path | None:
+        own, named = self.companion("outline.geojson"), self.glacier.outline
+        is_named = isinstance(named, str) and "://" not in named and Path(named).exists()
+        return own if own.exists() and (own.name == "outline.geojson" or not is_named) else None
+
+    def _locate(self, name: str) -> list[Path | str]:
+        """The files, or the addresses of the catalog, that are read for one of `COMPANIONS`."""
+        files: list[Path] = self._companions(name)
+        if name == UNSTABLE_FILE:  # the user's file adds to the neighbours of a download
+            return list({file.parent: file for file in reversed(files)}.values())
+        if name == STABLE_FILES[1] and self._companions(STABLE_FILES[0]):
+            return []
+        if name == "outline.geojson" and not self._own_outline():
+            return [*outlines.outline_addresses(self.glacier.outline or [], self.services)]
+        if name == TERRAIN_FILE and not files and self.source.kind != "twin":
+            return [*filter(None, [self.glacier.dem or self.services.elevation])]
+        return [*files[:1]]
+
+    def _describe_files(self) -> list[str]:
+        """State the file that is used for each kind of input, and those that it hides."""
+
+        def shown(location: Path | str) -> str:
+            if "://" in str(location):
+                return redacted(str(location))
+            return Path(relative(location, self.folder)).as_posix()
+
+        lines = []
+        for name, kind in COMPANIONS.items():
+            used = self._locate(name)
+            if self.source.kind == "twin":  # whose own files may not exist yet
+                used = [each for each in used if each in self._companions(name)]
+            hidden = [shown(file) for file in self._companions(name) if file not in used]
+            parts = [", ".join(map(shown, used)), *(f"{file} is not used" for file in hidden)]
+            if used or hidden:
+                lines.append(f"  {kind}: {'; '.join(filter(None, parts))}")
+        return ["files in use, as seen from the folder of the run:", *lines] if lines else []
 
     def _how_to_add_outline(self) -> str:
         own = self.companion("outline.geojson")
@@ -166,12 +225,12 @@ class StudyInputs(StoredStudy):
             `unstable.geojson` beside the scenes; may be empty.
         """
         other = outlines.read_other_ice(self._outline_file(), self.glacier, grid)
-        self._note_read(UNSTABLE_FILE)
-        file = self.companion(UNSTABLE_FILE)
-        if not file.exists():
-            return other
-        unstable = outlines.read_polygons(file, "unstable ground", grid)
-        return pd.concat([other, unstable[["geometry"]]], ignore_index=True)
+        self._lineage.use_file(UNSTABLE_FILE)
+        unstable = [
+            outlines.read_polygons(file, "unstable ground", grid)[["geometry"]]
+            for file in self._locate(UNSTABLE_FILE)
+        ]
+        return pd.concat([other, *unstable], ignore_index=True) if unstable else other
 
     def stable_ground_on(self, grid: GeoBox) -> gpd.GeoDataFrame | None:
         """Read the polygons of stable ground of the source, in the CRS of a grid.
@@ -187,7 +246,7 @@ class StudyInputs(StoredStudy):
             Polygons of a `stable.geojson` or `rock.geojson` beside the scenes; None without one.
         """
         for name in STABLE_FILES:
-            self._note_read(name)
+            self._lineage.use_file(name)
             file = self.companion(name)
             if file.exists():
                 ground = outlines.read_polygons(file, "stable ground", grid)
@@ -204,11 +263,10 @@ class StudyInputs(StoredStudy):
 
         It is a `dem.tif` beside the scenes, or else the catalog's `dem` or `services.elevation`.
         """
-        self._note_read(TERRAIN_FILE)
-        own = self.companion(TERRAIN_FILE)
-        location = own if own.exists() else self.glacier.dem or self.services.elevation
+        self._lineage.use_file(TERRAIN_FILE)
+        location = next(iter(self._locate(TERRAIN_FILE)), None)
         # The terrain of a twin differs from that of the glacier.
-        if location is None or (self.synthetic and location is not own):
+        if location is None or (self.synthetic and isinstance(location, str)):
             return None
         try:
             return read_elevation(location, self.glacier, grid)
@@ -229,14 +287,14 @@ class StudyInputs(StoredStudy):
         geopandas.GeoDataFrame
             ``name``, ``year`` and ``speed`` (m/yr) of each stake.
         """
-        self._note_read("stakes.geojson")
+        self._lineage.use_file("stakes.geojson")
         stakes = read_stakes(self.companion("stakes.geojson"), self.glacier)
         return stakes if year is None else stakes[stakes.year == year]
 
     def check_stakes(self) -> str:
         """Count the usable stakes in the user's file, if any; a fault in it ends a run early."""
         files = self._companions("stakes.geojson")
-        if not files or self.source.kind == "twin":
+        if not files or files[0].parent == self.folder / "twin":
             return ""
         stakes = self.stakes()
         periods = self.glacier.years.periods

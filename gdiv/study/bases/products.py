@@ -1,5 +1,7 @@
 """The velocity products of a study, from its pairs and from its stack."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import geopandas as gpd
@@ -19,11 +21,19 @@ from gdiv.study.stored.workspace import (
 from gdiv.study.summary import describe_stakes
 from gdiv.validation.stakes import compare_with_stakes
 from gdiv.velocity import products
-from gdiv.velocity.export import write_geotiffs, write_points, write_product, write_zarr
+from gdiv.velocity.export import (
+    PRODUCT_FILES,
+    write_geotiffs,
+    write_points,
+    write_product,
+    write_zarr,
+)
 from gdiv.velocity.filters import against_slope, match_error
 from gdiv.velocity.flags import PAIR_DOUBTS, flag_pixels, has_flag
 from gdiv.velocity.joint.contradiction import flag_contradicted
 
+#: Files of a product that hold its years.
+OF_YEARS = ("annual.zarr", "annual/*/*.tif")
 #: Displacement of the training seasons by matcher.
 OTHER_SEASONS = {"horn-schunck": "labels", "dis": "displacement-second-season"}
 
@@ -101,7 +111,7 @@ class StudyProducts(StudyFigures):
             Velocity, errors and flags on ice and stable ground.
         """
         if self.path(f"mosaic-{matcher}").exists():  # a stale one would get the dates of new pairs
-            self._lineage.use(self.folder, f"mosaic-{matcher}", is_strict=True)
+            self._lineage.use(self.folder, self.path(f"mosaic-{matcher}"), is_strict=True)
         masks = self.open("masks").load()
         pairs = self._pairs_of(year)
         if year in (None, self.glacier.years.validation[-1]):
@@ -149,6 +159,19 @@ class StudyProducts(StudyFigures):
         verdict = " ".join(describe_stakes(read_claims(self.folder), matcher))
         return self.provenance() | used | ({"validation": verdict} if verdict else {})
 
+    @contextmanager
+    def _publishing(self, folder: Path, *patterns: str) -> Iterator[list[Path]]:
+        """Keep the files that a block may replace, and record those that it lists as written."""
+
+        def name_of(path: Path) -> str:
+            return path.relative_to(self.folder).as_posix()
+
+        written: list[Path] = []
+        with self._replacing([name_of(path) for each in patterns for path in folder.glob(each)]):
+            yield written
+            for path in written:
+                self._note_written(name_of(path))
+
     def publish(
         self,
         product: xr.Dataset,
@@ -176,14 +199,11 @@ class StudyProducts(StudyFigures):
         identifier = f"{self._identifier}-{product.attrs['matcher']}"
         surveyed = self.stakes(self.glacier.years.validation[-1])
         points = folder / "stakes-and-profile.gpkg"
-        written: list[Path | None] = [
-            *write_product(product, folder, identifier, packed),
-            write_zarr(pairs, folder / "pairs.zarr", packed),
-            write_points(stakes, surveyed, profile, points, self.marks),
-        ]
-        names = [f"products/{path.name}" for path in written if path is not None]
-        for name in names:
-            self._note_written(name)
+        with self._publishing(folder, *PRODUCT_FILES, "pairs.zarr", points.name) as written:
+            written += write_product(product, folder, identifier, packed)
+            written.append(write_zarr(pairs, folder / "pairs.zarr", packed))
+            written += filter(None, [write_points(stakes, surveyed, profile, points, self.marks)])
+        names = [f"products/{path.name}" for path in written]
         print("published " + ", ".join(names))
 
     def publish_years(self, matcher: str, packed: bool = False) -> None:
@@ -203,16 +223,13 @@ class StudyProducts(StudyFigures):
             return
         annual = self.open(f"annual-{matcher}")
         folder = self.folder / "products"
-        layers = []
-        written = []
-        for year in annual.year.values.tolist():
-            layers.append(self.product(matcher, year))
-            written += write_geotiffs(layers[-1], folder / "annual" / str(year))
-        stack = xr.concat(layers, annual.year.variable, combine_attrs="drop_conflicts")
+        layers = {year: self.product(matcher, year) for year in annual.year.values.tolist()}
+        stack = xr.concat(layers.values(), annual.year.variable, combine_attrs="drop_conflicts")
         dates = {name: ("year", annual[name].values) for name in ("start", "end")}
-        written.append(write_zarr(stack.assign_coords(dates), folder / "annual.zarr", packed))
-        for path in written:
-            self._note_written(path.relative_to(self.folder).as_posix())
+        with self._publishing(folder, *OF_YEARS) as written:
+            for year, layer in layers.items():
+                written += write_geotiffs(layer, folder / "annual" / str(year))
+            written.append(write_zarr(stack.assign_coords(dates), folder / "annual.zarr", packed))
         print(f"published products/annual.zarr and products/annual/, {len(layers)} years")
 
     def publish_stack(self, product: xr.Dataset) -> None:
@@ -229,13 +246,11 @@ class StudyProducts(StudyFigures):
         surveys = compare_with_stakes(annual_velocity(product), self.stakes(), crs=self.glacier.crs)
         stakes = None if surveys.empty else surveys
         context = Context(self.subject, self.background(), stakes=stakes)
-        # The run itself keeps the results that a notebook replaces.
-        replaced = Replaced(self.folder / "products" / "stack", overwrite=True)
-        replaced.folder.mkdir(parents=True, exist_ok=True)
+        folder = self.folder / "products" / "stack"
+        folder.mkdir(parents=True, exist_ok=True)
         solved = Solved.of(product, self.open("masks").stable.load())
-        for name in [
-            *write_stack(solved, context, replaced, f"{self._identifier}-stack"),
-            CHECKSUMS,
-        ]:
-            self._note_written(f"products/stack/{name}")
+        with self._publishing(folder, "*") as written:  # which keeps what is overwritten
+            replaced = Replaced(folder, overwrite=True)
+            names = write_stack(solved, context, replaced, f"{self._identifier}-stack")
+            written += [folder / name for name in (*names, CHECKSUMS)]
         print(f"published products/stack/: velocity.zarr, GeoTIFFs, item.json and {REPORT}")

@@ -1,9 +1,8 @@
 """The facts of a study, and the results in its folder."""
 
 import os
-import shlex
 import time
-from collections.abc import Sequence
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -16,41 +15,44 @@ from gdiv.base.escaping import escape_file_name
 from gdiv.base.files import Location, file_sizes, read_record, remove, write_json
 from gdiv.base.installation import __version__, code_hash, versions
 from gdiv.catalog import (
-    Glacier,
-    Profile,
     Services,
-    Source,
     load_catalog,
-    own_catalog,
     services_of,
 )
-from gdiv.flow.registry import list_matchers
 from gdiv.imagery.files.rasters import crs_name
 from gdiv.imagery.grid import grid_of_items
 from gdiv.imagery.judging.verdicts import mark_unreadable
-from gdiv.imagery.stac.archive import SceneError
 from gdiv.imagery.stac.collections import make_links_absolute
 from gdiv.imagery.stac.items import MARKS, is_synthetic
 from gdiv.study import settings
+from gdiv.study.bases.advice import StudyAdvice
 from gdiv.study.stored.failed_reads import UNREAD, find_unread
-from gdiv.study.stored.lineage import Lineage, read_inputs, record_of, stamp_content
+from gdiv.study.stored.lineage import (
+    SOURCE_FOLDER,
+    Lineage,
+    maker_of,
+    read_inputs,
+    read_stamp,
+    record_of,
+    stamp_content,
+)
+from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import (
     BRIEF,
     KINDS,
     await_result,
     describe_damage,
-    find_result,
     kind_of,
+    list_edited,
     recorded_sizes,
     result_path,
     update_size,
 )
-from gdiv.study.stored.run_record import migrate, read_run
+from gdiv.study.stored.run_record import migrate
+from gdiv.study.stored.uses import METHOD, PIXELS
 from gdiv.study.stored.workspace import (
-    default_workspace,
     log_access,
     relative,
-    split_source,
 )
 from gdiv.study.stored.writing import move_links, read_result, write_result
 
@@ -59,24 +61,18 @@ INTACT = "GDIV_INTACT"
 
 
 @dataclass(frozen=True, repr=False)
-class StoredStudy:
-    """The entries of the catalog, and results that are opened and saved by name."""
+class StoredStudy(StudyAdvice):
+    """Results that are opened and saved by name."""
 
-    key: str
-    profile_key: str
-    source_name: str
-    folder: Path
-    glacier: Glacier
-    profile: Profile
-    source: Source
     _is_varied: bool = field(default=False, kw_only=True, compare=False)
     _lineage: Lineage = field(default_factory=Lineage, kw_only=True, compare=False)
 
     def __repr__(self) -> str:
         parts = [self.subject, f"profile {self.profile_key}", f"source {self.source.label}"]
-        if self.path("items").exists():
-            size = f"{self.grid.width} x {self.grid.height} px"
-            parts[-1] += f", {size} of {abs(self.grid.resolution.x):g} m in {crs_name(self.grid)}"
+        with suppress(OSError, ValueError):  # the items may be missing, or of another place
+            grid = grid_of_items(self._read_items(), self.source.image, self.glacier)
+            size = f"{grid.width} x {grid.height} px"
+            parts[-1] += f", {size} of {abs(grid.resolution.x):g} m in {crs_name(grid)}"
         return f"{', '.join(parts)}; gdiv {__version__}, seed {self.profile.seed}"
 
     @property
@@ -132,14 +128,15 @@ class StoredStudy:
     @property
     def itslive(self) -> dict[str, str]:
         """The arguments ``catalog`` and ``stac`` for ITS_LIVE; empty if they are switched off."""
-        log_access("read", "itslive")
+        self._lineage.use_file("itslive")
         addresses = self.services.itslive
         return {name: getattr(addresses, name, None) or "" for name in ("catalog", "stac")}
 
     @cached_property
     def grid(self) -> GeoBox:
         """Grid of the study, from the items."""
-        return grid_of_items(self.open("items"), self.source.image, self.glacier)
+        self._use("items")
+        return grid_of_items(self._read_items(), self.source.image, self.glacier)
 
     def provenance(self) -> dict[str, str]:
         """Attributes for files: source, glacier, profile, seed, licence, code and versions."""
@@ -179,8 +176,11 @@ class StoredStudy:
         stages = settings.stages_until(after) if after else []
         records = {name: self._recorded(name) for name in stages if self.path(name).exists()}
         if after in records:
-            self._lineage.use(self.folder, after, is_strict=True)
-            if not read_inputs(self.folder, after).get("files"):
+            for name in reversed(records):
+                self._lineage.use(self.folder, self.path(name), is_strict=True)
+            if METHOD.format(maker_of(after)) not in read_inputs(self.folder, after).get(
+                "files", {}
+            ):
                 settings.require_agreement(records)
         given = {name: value for name, value in changes.items() if value != ""}
         profile = settings.change_settings(self.profile, records.get(after, {}) | given)
@@ -193,7 +193,6 @@ class StoredStudy:
         """Read the settings of a result; one without a record followed the profile."""
         name = settings.record_name(result)
         log_access("read", name)
-        log_access("read", f"data/{self.path(result).name}")
         record = read_record(self.folder / name)
         if not record and (self.folder / name).exists():
             raise StudyError(f"{name} is damaged; {self._how_to_repair(result)}")
@@ -240,20 +239,40 @@ class StoredStudy:
         Any
             A lazy dataset, a table, STAC items, a network, or what else `save` has stored.
         """
+        path = self._use(name)
+        if name == "items":
+            self._lineage.use_file(PIXELS)
+            return self._read_items()
+        return migrate(name, read_result(path, KINDS[path.suffix]))
+
+    def _use(self, name: str) -> Location:
+        """Find a result that is present, undamaged and fresh."""
         path = self.path(name)
         if not path.exists():
             raise StudyError(f"the study has no {name!r} yet; {self._how_to_make(name)}")
         recorded = recorded_sizes(self.folder).get(f"data/{path.name}")
         if recorded is not None and (fault := describe_damage(path, recorded[:BRIEF])):
             raise StudyError(f"{name!r} is damaged: {fault}; {self._how_to_repair(name)}")
-        log_access("read", f"data/{path.name}")
-        self._lineage.use(self.folder, name)
-        value = migrate(name, read_result(path, "items" if name == "items" else KINDS[path.suffix]))
-        if name == "items":
-            log_access("read", "scenes")  # the files that the items link to
-            for item in value:
-                make_links_absolute(item, (self.folder / "data").resolve())
-        return value
+        self._lineage.use(self.folder, path)
+        return path
+
+    def _read_items(self) -> list[dict[str, Any]]:
+        """Read the items. Their links follow the source, if it or the run has moved."""
+        data = (self.folder / "data").resolve()
+        items = read_result(self.path("items"), "items")
+        then, now = read_inputs(self.folder, "items").get(SOURCE_FOLDER), self._source_folder
+        for item in items:
+            for asset in item["assets"].values() if then and now else ():
+                if (link := Path(asset["href"])).is_relative_to(str(then)) and then != now:
+                    asset["href"] = str(now / link.relative_to(str(then)))
+            make_links_absolute(item, data)
+        return items
+
+    @property
+    def _source_folder(self) -> str:
+        """Path from ``data`` to the folder of a file of items; empty for another source."""
+        path = self.source.path
+        return relative(Path(path).parent, self.folder / "data") if path else ""
 
     def save(self, name: str, value: Any) -> None:
         """Write a result and print its path, size and duration.
@@ -272,6 +291,8 @@ class StoredStudy:
         path = result_path(self.folder, name, kind)
         if f"data/{path.name}" in os.environ.get(INTACT, "").split("\n"):
             self._record_settings(name, value)
+            if maker_of(name):
+                self._lineage.stamps[name] = read_stamp(self.folder, name)
             log_access("wrote", f"data/{path.name}")
             print(f"kept data/{path.name}, which is undamaged")
             return
@@ -280,79 +301,65 @@ class StoredStudy:
         data = self.folder / "data"
         content = move_links(value, data) if kind == "items" else value
         journal = data / f"{name}.journal.json"
-        with self._lineage.writing(self.folder):
-            self._lineage.note_change(self.folder)
-            write_result(content, path, kind, self.glacier.crs, self.provenance(), journal)
+        file, inputs = f"data/{path.name}", self._lineage.list_inputs(name)
+        unread: list[str] = []
+
+        def accept(written: Any) -> None:
+            unread.extend(self._find_unread(name, written))
+
+        is_edited = bool(list_edited(self.folder, [file]))
+        with (
+            self._lineage.writing(self.folder),
+            self._replacing([file, settings.record_name(name)]) as copies,
+        ):
+            crs, card = self.glacier.crs, self.provenance()
+            write_result(content, path, kind, crs, card, journal, inputs, accept)
             self._record_settings(name, value)  # before other notebooks learn of the result
-            self._record_inputs(name, path, value)
-            self._note_written(f"data/{path.name}")
+            is_new = self._record_inputs(name, unread)
+            self._note_written(file)
+            if file in copies and not (is_new or is_edited):
+                remove(copies[file])  # it differs only by its time
         seconds = time.perf_counter() - start
         size = sum(file_sizes(path)) / 1e6
         shown = relative(path, self.folder) if isinstance(path, Path) else path
         print(f"saved {shown}, {size:.1f} MB, {seconds:.1f} s")
 
-    def _record_inputs(self, name: str, path: Location, value: Any) -> None:
+    def _record_inputs(self, name: str, unread: list[str]) -> bool:
+        """Write the record of a result; False if it equals the one that it has replaced."""
         if not self._lineage.is_recording(self.folder, name):
-            return
-        try:
-            unread = self._find_unread(name, path, value)
-        except SceneError:
-            remove(path)  # nothing may go on with the rest
-            raise
-        stamp = stamp_content(path, value, read_record(self.folder / settings.record_name(name)))
-        self._lineage.record(self.folder, name, stamp, **{UNREAD: unread}, **self.marks)
+            return True
+        further = {UNREAD: unread, **self.marks}
+        if name == "items":
+            further[SOURCE_FOLDER] = self._source_folder
+        is_new = self._lineage.record(self.folder, name, self._hash_result(name), **further)
         update_size(self.folder, record_of(name))
+        return is_new
 
-    def _find_unread(self, name: str, path: Location, value: Any) -> list[str]:
+    def _hash_result(self, name: str) -> str:
+        path = result_path(self.folder, name)
+        dataset = read_result(path, "dataset") if path.suffix == ".zarr" else None
+        return stamp_content(path, dataset, read_record(self.folder / settings.record_name(name)))
+
+    def _find_unread(self, name: str, value: Any) -> list[str]:
+        """List the scenes that an archive has failed to deliver; many raise a SceneError."""
         if not self._lineage.notebook or name not in ("scenes", "cube"):
             return []
         if name == "cube":
-            stored = read_result(path, "dataset").scene.values
-            value = mark_unreadable(self.open("scenes").query("verdict == 'use'"), stored)
+            used = self.open("scenes").query("verdict == 'use'")
+            value = mark_unreadable(used, value.scene.values)
         return find_unread(self.open("items"), value, self.source.image)
 
-    def _note_read(self, name: str) -> None:
-        """Note that results depend on the scenes, or on a file beside them."""
-        log_access("read", name)
-        self._lineage.files.add(name)
+    def _replacing(self, names: list[str]) -> AbstractContextManager[dict[str, Location]]:
+        """Keep the outputs that a block replaces, if they were edited or a notebook runs by hand.
+
+        `gdiv run` keeps the others itself, and a program that saves has asked to replace them.
+        """
+        self._lineage.note_output(self.folder)
+        kept = names if self._lineage.is_by_hand else list_edited(self.folder, names)
+        return Replaced(self.folder, name=self._lineage.place).keeping(kept)
 
     def _note_written(self, name: str) -> None:
-        self._lineage.note_change(self.folder)
+        is_product = name.startswith("products/")  # it has a time, so it cannot be compared
+        self._lineage.note_output(self.folder, is_product and self._lineage.is_by_hand)
         log_access("wrote", name)
         update_size(self.folder, name)
-
-    def _how_to_repair(self, name: str) -> str:
-        try:
-            return f"recompute it: {self._command(find_result(name).maker)}"
-        except StudyError:
-            return "save it again"
-
-    def _how_to_make(self, name: str) -> str:
-        result = find_result(name)
-        matcher = name.removeprefix(result.name.rstrip("*"))
-        compared = self.profile.matchers
-        if matcher in set(list_matchers()) - {*compared, "zero"}:
-            return f"add {matcher} to the study: {self._command(matchers=[*compared, matcher])}"
-        state = read_run(self.folder)
-        if all(f"{number:02d}" in state for number in range(1, int(result.maker))):
-            return f"run notebook {result.maker} first: {self._command(result.maker)}"
-        return f"run the study first: {self._command()}"
-
-    def _command(self, notebook: str = "", matchers: Sequence[str] = ()) -> str:
-        """Command that runs this study, or one notebook of it, from any folder."""
-        compared = matchers or self.profile.matchers
-        words = ["gdiv", "run", self.key, "--profile", self.profile_key]
-        if self.source.kind == "file" and self.source.path and self.key in load_catalog().glaciers:
-            key, _ = split_source(self.source_name)
-            path = str(Path(self.source.path).resolve())
-            words += ["--source", f"{key}@{path}" if key else path]
-        elif self.source_name:
-            words += ["--source", self.source_name]
-        folder = self.folder.resolve()
-        if folder != default_workspace(self.key, self.profile_key, self.source_name).resolve():
-            words += ["--workspace", str(folder)]
-        if set(compared) != set(load_catalog().profiles[self.profile_key].matchers):
-            words += ["--matchers", ",".join(compared) or "none"]
-        if catalog := own_catalog():
-            words += ["--catalog", str(catalog)]
-        return shlex.join([*words, "--only", notebook] if notebook else words)

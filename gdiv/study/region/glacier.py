@@ -19,14 +19,14 @@ from gdiv.study.opening import open_study
 from gdiv.study.region import from_pairs
 from gdiv.study.region.ledger import STACK_RESULTS, Ledger
 from gdiv.study.region.plan import KM2, OUTLINE, PRODUCTS, SUMMARY
-from gdiv.study.region.together import Complex, FetchedGroup, hash_inputs
-from gdiv.study.runner.freshness import VERSIONS, recipe_hash, shared_hash
+from gdiv.study.region.together import Complex, FetchedGroup, hash_as_earlier, hash_inputs
+from gdiv.study.runner.freshness import VERSIONS, recipe_hash
 from gdiv.study.stored.outputs import (
     Context,
     save_product,
 )
 from gdiv.study.stored.replaced import Replaced, repair_record
-from gdiv.study.stored.run_record import choose_storage
+from gdiv.study.stored.run_record import choose_storage, read_run, write_run
 from gdiv.study.study import Study
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import find_headline
@@ -58,15 +58,21 @@ def run_steps(
     study: Study, source: str, matcher: str, store: str, ice: Complex | None
 ) -> dict[str, Any]:
     """Run the steps that are missing or outdated; a stack has its connected `ice`."""
-    inputs = ice.group.recipe if ice else hash_inputs(study)
+    group = ice.group.recipe if ice else ""
     versions = [VERSIONS[number] for number in NOTEBOOKS]
     methods = versions, (VERSIONS["11"], STACK_RESULTS) if ice else source_hash([matcher])
-    recipe = recipe_hash(shared_hash(study), methods, matcher, source, inputs)
+    recipe = recipe_hash(hash_inputs(study), methods, matcher, group)
     with locked(study.folder):
         remove_parts(study.folder)
         remove_parts(study.folder / "data")
         repair_record(Replaced(study.folder))
         choose_storage(study.folder, store)
+        state = read_run(study.folder)
+        if state.get("recipe", recipe) != recipe:  # an earlier release may have signed these inputs
+            catalog, files = hash_as_earlier(study)
+            inputs = ice.group.earlier_recipe if ice else files
+            if state["recipe"] == recipe_hash(catalog, methods, matcher, source, inputs):
+                write_run(study.folder, state | {"recipe": recipe})
         steps = Ledger(study, recipe, _has_new_scenes(study, ice))
         if ice:
             steps.run(STACK, lambda: _solve(study, ice))

@@ -22,6 +22,7 @@ from gdiv.study.opening import resolve_source
 from gdiv.study.own_glacier import key_of
 from gdiv.study.region.costs import Estimate, estimate_mosaics, estimate_rendered, estimate_stacks
 from gdiv.study.stored.outputs import CHECKSUMS
+from gdiv.study.stored.replaced import Replaced
 from gdiv.velocity.export import write_shapes
 from gdiv.velocity.stack import STACK
 
@@ -93,6 +94,7 @@ def describe_glaciers(
     print(f"glaciers {rule}: {len(chosen)} of {len(ice)}")
     folder.mkdir(parents=True, exist_ok=True)
     remove_parts(folder)
+    replaced = Replaced(folder.parent)
     entries: dict[str, dict[str, Any]] = {}
     for row in chosen.itertuples():
         key = key_of(str(row.identifier))
@@ -107,6 +109,7 @@ def describe_glaciers(
         around = ice[ice.intersects(box_polygon(entry["bbox"]))]
         file = folder / f"{key}.gpkg"
         columns = {"RGIId": around.identifier, "geometry": around.geometry}
+        replaced.set_aside([f"{folder.name}/{file.name}"])  # the user may have edited it
         write_shapes(gpd.GeoDataFrame(columns, crs=4326), file, driver="GPKG")
         entries[key] = entry | {"outline": str(file.resolve())}
     return entries

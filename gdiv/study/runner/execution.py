@@ -18,14 +18,17 @@ from typing import Any, TypeAlias
 from tqdm import tqdm
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import redacted, write_json
+from gdiv.base.files import redacted, rename, write_json
 from gdiv.base.installation import PACKAGE, checkout
 from gdiv.base.parallel import CLUSTER_FAILURES, count_cores
+from gdiv.study.runner.parameters import merge_parameters
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.workspace import EMBEDDED_PAGE, JOURNAL, is_full, read_journal, relative
 
 #: Kernel that every notebook runs in.
 KERNEL = "python3"
+#: Beginning of the name of an executed copy, until it has succeeded and replaces the last one.
+UNFINISHED_COPY = "unfinished-"
 #: Calls that compile the solvers, in the order in which the notebooks need them.
 COMPILE = """import gdiv, numpy
 for name in ("horn-schunck", "learned-solver"):
@@ -125,7 +128,8 @@ def execute(
     options.setdefault("kernel_manager_class", PrivateManager)
     # papermill logs failures in addition to raising them.
     logging.getLogger("papermill").setLevel(logging.CRITICAL)
-    output = folder / "notebooks" / path.name
+    final = folder / "notebooks" / path.name
+    output = final.with_name(UNFINISHED_COPY + path.name) if final.exists() else final
     start = time.perf_counter()
     try:
         try:
@@ -145,6 +149,7 @@ def execute(
             )
         finally:
             scrub_notebook(output)  # fails on a full disk, which is reported below
+        rename(output, final)
         seconds = time.perf_counter() - start
         return seconds, read_journal(journal, "read"), read_journal(journal, "wrote")
     except papermill.PapermillExecutionError as error:
@@ -287,6 +292,14 @@ def read_notebook(path: Path) -> dict[str, Any]:
         return {"cells": []}
 
 
+def read_executed_parameters(folder: Path, number: str = "??") -> dict[str, Any]:
+    """Read the parameters with which a run has executed a notebook, by default its first."""
+    for path in sorted(folder.glob(f"notebooks/{number}_*.ipynb")):
+        if papermill := read_notebook(path).get("metadata", {}).get("papermill"):
+            return papermill.get("parameters", {})
+    return {}
+
+
 def scrub_notebook(path: Path) -> None:
     """Replace local paths and secrets in URLs in the text of an executed notebook, in place.
 
@@ -296,12 +309,16 @@ def scrub_notebook(path: Path) -> None:
     notebook = read_notebook(path)
     if not notebook["cells"]:
         return
+    merge_parameters(notebook)
     labels = _folder_labels(workspace=path.parent.parent)
     for cell in notebook["cells"]:
         for output in cell.get("outputs", []):
             if EMBEDDED_PAGE not in output.get("metadata", {}):
                 output.update(_scrub(output, labels))
+    given = notebook["metadata"].get("papermill", {}).get("parameters", {})
     notebook["metadata"] = _scrub(notebook["metadata"], labels)
+    for name in given.keys() & {"glacier", "source"}:  # paths that the cell of parameters needs
+        notebook["metadata"]["papermill"]["parameters"][name] = given[name]
     try:
         write_json(path, notebook)
     except OSError:

@@ -1,32 +1,33 @@
 """Signatures of the inputs of a notebook, which runs again only if one of them has changed.
 
-The inputs are a declared version of its method, the code of its cells, its parameters, catalog
-entries, and the files that `Study` has logged as read. The code of the package is not hashed, so
+The inputs are a declared version of its method, the code of its cells, the settings that it
+uses, and the content of the files that it has read. The code of the package is not hashed, so
 an upgrade keeps every result whose numbers it does not change.
 """
 
 import ast
 import json
-import os
-from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 from typing import Any
 
+from tqdm import tqdm
+
+from gdiv.base.contents import hash_with_parts, list_folder
 from gdiv.base.errors import StudyError
 from gdiv.base.files import Location, hash_file, hash_parts
 from gdiv.base.installation import shipped_path
-from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.files.locations import stored_file
 from gdiv.imagery.grid import dictionary
-from gdiv.imagery.local.polygons import UNSTABLE_FILE
-from gdiv.imagery.outlines import outline_addresses
-from gdiv.imagery.stac.collections import local_path, read_collection
-from gdiv.study.bases.inputs import STABLE_FILES
+from gdiv.imagery.stac.collections import make_links_absolute, read_collection
+from gdiv.study.bases.inputs import COMPANIONS
 from gdiv.study.claims import read_claims
-from gdiv.study.stored.lineage import read_inputs
+from gdiv.study.opening import complete_matchers
+from gdiv.study.settings import NAMES
+from gdiv.study.stored.lineage import read_stamp, without_local_link
 from gdiv.study.stored.results import find_result, locate, measure_size
 from gdiv.study.stored.run_record import State
+from gdiv.study.stored.uses import METHOD, PARAMETERS, PIXELS
 from gdiv.study.study import Study
 from gdiv.twin.acquisitions import VERSION as TWIN_VERSION
 from gdiv.validation.real_data.sets import find_set
@@ -50,10 +51,13 @@ VERSIONS = {
     "10": "5",
     "11": "15",
 }
-#: Optional companion files beside the scenes of a source.
-COMPANIONS = (
-    "outline.geojson", "stakes.geojson", *STABLE_FILES, UNSTABLE_FILE, TERRAIN_FILE, "NOTE.md"
-)  # fmt: skip
+#: Inputs that are neither results nor settings.
+FILES = (PIXELS, *COMPANIONS, RHONE, "itslive")
+#: Beginning of their signatures, which those of earlier releases lack.
+BY_CONTENT = "content:"
+#: Keys of a source that change no number, and those of a glacier from which no twin is rendered.
+ABOUT_SOURCE = {"label", "path", "licence", "first_year"}
+NOT_RENDERED = {"country", "references", "speed", "outline", "outline_sha256", "dem", "source"}
 
 
 def outline_code(source: str) -> Any:
@@ -97,19 +101,8 @@ def hash_content(path: Path) -> str:
     return hash_file(path)[:16] if path.is_file() else ""
 
 
-def hash_with_companions(path: Path) -> str:
-    """Hash a file with those that GDAL reads beside it; empty if there is no such file."""
-    is_file = path.suffix and path.exists()
-    return recipe_hash([hash_content(part) for part in _with_companions(path)]) if is_file else ""
-
-
 def shared_hash(study: Study) -> str:
-    """Hash the catalog entries on which every notebook of a study depends.
-
-    Other entries are excluded, so that adding a glacier causes no reruns; so are references to
-    publications, and keys at their defaults, which an upgrade may add. Stakes and outlines of real
-    scenes are included in `signatures`, where they are read.
-    """
+    """Hash all catalog entries of a study together, as releases up to 0.6.0 recorded them."""
     elsewhere = {"stakes", "outline", "outline_sha256", "dem", "references"}
     unused = set() if study.source.kind == "twin" else elsewhere
     located = {"path", "label"} | ({"collection"} if study.source.kind == "file" else set())
@@ -122,77 +115,93 @@ def shared_hash(study: Study) -> str:
     )
 
 
+class Inputs:
+    """The present settings and files of a study, each signed when it is first needed."""
+
+    def __init__(self, study: Study) -> None:
+        self._study = study
+        self._files: dict[str, str] = {}
+        self._settings: dict[str, dict[str, str]] = {}
+
+    def sign_settings(self, parameters: dict[str, Any]) -> dict[str, str]:
+        """Sign each setting, as the parameters of a notebook change it, and each method."""
+        if (key := recipe_hash(parameters)) not in self._settings:
+            values = _list_settings(self._study, parameters)
+            self._settings[key] = {name: recipe_hash(each) for name, each in values.items()}
+        return self._settings[key] | {METHOD.format(n): each for n, each in VERSIONS.items()}
+
+    def sign_file(self, name: str, anew: bool = False) -> str:
+        """Sign one of `FILES` by its content, wherever it lies; empty for another name."""
+        if name in FILES and (anew or name not in self._files):
+            self._files[name] = BY_CONTENT + recipe_hash(_identify(self._study, name))
+        return self._files.get(name, "")
+
+
 def signatures(study: Study) -> dict[str, str]:
-    """Compute a signature of each external input of a study, by the name used to log reads.
-
-    A companion file is identified by its content, regardless of its location. Images are identified
-    by size and modification time, because hashing them would take as long as using them.
-    """
-    signed = {name: hash_content(study.companion(name)) for name in COMPANIONS}
-    for name in COMPANIONS:
-        if (file := study.companion(name)).suffix.lower() == ".shp":  # with its .dbf and .prj
-            signed[name] = hash_with_companions(file)
-    outlines = outline_addresses(study.glacier.outline or [], study.services)
-    elevation = study.glacier.dem or study.services.elevation
-    for name, locations in (("outline.geojson", outlines), (TERRAIN_FILE, [elevation])):
-        local = [Path(each) for each in locations if each and "://" not in each]
-        files = [file for path in local for file in _with_companions(path)]
-        signed[name] += recipe_hash(locations, [[file.name, hash_content(file)] for file in files])
-    signed["outline.geojson"] += study.glacier.outline_sha256 or ""
-    signed["stakes.geojson"] += recipe_hash(
-        hash_content(study.companion("stakes.csv")),
-        study.glacier.model_dump(mode="json")["stakes"],
-    )
-    signed[RHONE] = str(find_set("swiss/rhone") is not None)
-    signed["itslive"] = recipe_hash(study.services.itslive)
-    is_twin = study.source.kind == "twin"
-    items = study.companions / "items.json" if is_twin else Path(study.source.path or "")
-    signed["scenes"] = ""
-    if items.is_file():
-        # A twin follows from its recipe, also if it was copied or rendered again.
-        images = hash_content(items.with_name("recipe.json")) if is_twin else _image_states(items)
-        signed["scenes"] = recipe_hash(hash_content(items), images)
-    return signed
+    """Sign all `FILES` of a study."""
+    return {name: Inputs(study).sign_file(name) for name in FILES}
 
 
-def _image_states(items: Path) -> list[list[Any]]:
-    """Link, name, size and modification time of the local files of an ItemCollection."""
+def _list_settings(study: Study, parameters: dict[str, Any]) -> dict[str, Any]:
+    """Values by the names in `gdiv.study.stored.uses`."""
+    others = dict(parameters)
+    study = study.with_settings(**{name: others.pop(name) for name in NAMES if name in others})
+    glacier, profile, source = study.glacier, study.profile, study.source
+    values: dict[str, Any] = {}
+    for prefix, entry in {"glacier": glacier, "profile": profile, "chain": profile.chain}.items():
+        # Without defaults, so that an upgrade can add keys.
+        stated = entry.model_dump(mode="json", exclude_defaults=True)
+        values |= {f"{prefix}.{key}": stated.get(key) for key in type(entry).model_fields}
+    matchers = complete_matchers(others.pop("matchers", "") or profile.matchers)
+    rendered = glacier.model_dump(mode="json", exclude=NOT_RENDERED, exclude_defaults=True)
+    unused = ABOUT_SOURCE | ({"collection"} if source.kind == "file" else set())
+    return values | {
+        "profile.joint_steps": others.pop("joint_steps", 0) or profile.steps_of_joint,
+        "profile.matchers": matchers,
+        "has_matchers": bool(matchers),
+        "source": source.model_dump(mode="json", exclude=unused, exclude_defaults=True),
+        "source.kind": source.kind,
+        "twin": source.kind == "twin" and [rendered, profile.usable_scenes, profile.seed],
+        "provenance": [study._identifier, study.profile_key, profile.seed, source.licence],
+        PARAMETERS: others,
+    }
+
+
+def _identify(study: Study, name: str) -> object:
+    if name == PIXELS:
+        return _identify_scenes(study)
+    if name == RHONE:
+        return find_set("swiss/rhone") is not None
+    if name == "itslive":
+        return study.services.itslive
+    places = study._locate(name)
+    contents = [each if "://" in str(each) else hash_with_parts(Path(each)) for each in places]
+    if name == "stakes.geojson" and not places:
+        return study.glacier.model_dump(mode="json")["stakes"]
+    return [contents, name == "outline.geojson" and study.glacier.outline_sha256]
+
+
+def _identify_scenes(study: Study) -> object:
+    """The items of a source on this machine, and the content of the bands that a study reads."""
+    source = study.source
+    path = study.companions / "items.json" if source.kind == "twin" else Path(source.path or "")
     try:
-        features = read_collection(items)["features"]
-        listed = [dictionary(dictionary(item).get("assets")) for item in features]
+        items = [dictionary(item) for item in read_collection(path)["features"]]
     except (OSError, ValueError, TypeError, KeyError, RecursionError):
-        return []  # not a collection; the notebook that reads it raises the error
-    assets = [dictionary(asset) for each in listed for asset in each.values()]
-    links = {str(asset["href"]) for asset in assets if "href" in asset}
-    states = []
-    list_names = cache(_list_names)  # a folder may hold thousands of scenes
-    for link in sorted(links):
-        if "://" in link and not link.startswith("file://"):
-            continue
-        path = stored_file(local_path(link, items.parent))
-        for file in _with_companions(path, list_names):
-            state = file.stat()
-            states.append([link, file.name, state.st_size, state.st_mtime_ns])
-    return states
-
-
-def _list_names(folder: Path) -> list[str]:
-    return [file.name for file in folder.glob("*")]
-
-
-def _with_companions(
-    path: Path, list_names: Callable[[Path], list[str]] = _list_names
-) -> list[Path]:
-    """A file and the sidecar files that GDAL reads with it: masks, world files, tables."""
-    if path.is_dir():  # a geodatabase
-        found = list(path.rglob("*"))
-    else:
-        start = os.path.normcase(f"{path.stem}.")
-        names = (
-            each for each in list_names(path.parent) if os.path.normcase(each).startswith(start)
-        )
-        found = [path.parent / name for name in names]
-    return sorted(file for file in found if file.is_file())
+        return hash_content(path)  # the notebook that reads it reports the fault
+    bands = dict.fromkeys([source.image, source.mask or "", *sorted(source.colour.values())])
+    links = []
+    for item in items:
+        make_links_absolute(item, path.parent)
+        assets = dictionary(item.get("assets"))
+        links += [str(dictionary(assets.get(band)).get("href") or "") for band in bands]
+    files = [Path(link) for link in links if link and "://" not in link]
+    listing = cache(list_folder)  # a folder may hold thousands of scenes
+    contents = []
+    for file in tqdm(files, "hashing the scenes", unit="file", delay=3, leave=False):
+        whole = stored_file(file)
+        contents.append([hash_with_parts(whole, listing), file.relative_to(whole).as_posix()])
+    return [json.loads(json.dumps(items), object_hook=without_local_link), contents]
 
 
 def sign_reads(
@@ -214,7 +223,7 @@ def sign_reads(
         elif kind == "claims":
             parts[name] = _claims_hash(study.folder, rest, state, number)
         else:
-            stamp = read_inputs(study.folder, Path(name).stem).get("stamp")
+            stamp = read_stamp(study.folder, Path(name).stem)
             parts[name] = stamp or _result_signature(locate(study.folder, name), state)
     return parts
 

@@ -1,5 +1,6 @@
 """Bring one notebook of a run up to date: decide whether it runs, and record its success."""
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -7,17 +8,26 @@ from typing import Any, NamedTuple
 
 from gdiv.base.errors import listed
 from gdiv.base.escaping import escape_markdown
-from gdiv.base.files import write_json
+from gdiv.base.files import read_record, write_json
 from gdiv.imagery.stac.items import NOTICE
 from gdiv.study.bases.storage import INTACT
-from gdiv.study.claims import Claims, adopt_claims, forget_claims, read_claims
+from gdiv.study.claims import OWN_CLAIMS, Claims, change_claims, read_claims
 from gdiv.study.runner import freshness
-from gdiv.study.runner.execution import Outcome, prepare_for_jupyter, read_notebook, run_notebook
+from gdiv.study.runner.earlier_records import CATALOG
+from gdiv.study.runner.executed_copy import is_edited, renew_text
+from gdiv.study.runner.execution import (
+    UNFINISHED_COPY,
+    Outcome,
+    prepare_for_jupyter,
+    read_notebook,
+    run_notebook,
+)
 from gdiv.study.runner.freshness import VERSIONS, outline_code
+from gdiv.study.runner.parameters import select_chosen
 from gdiv.study.runner.plan import TimeLeft
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.failed_reads import UNREAD
-from gdiv.study.stored.lineage import BY_HAND, read_inputs, record_of
+from gdiv.study.stored.lineage import ALTERED, list_changes, read_inputs, record_of
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import (
     OWN,
@@ -28,14 +38,19 @@ from gdiv.study.stored.results import (
     stored_results,
 )
 from gdiv.study.stored.run_record import UNFINISHED, State, is_earlier, read_run, write_run
+from gdiv.study.stored.uses import select_settings
 from gdiv.study.stored.writing import ATTEMPT
 from gdiv.study.study import Study
 
 #: Folders that notebooks fill as a whole. Rendering and training resume from their content.
 TWIN, CHECKPOINTS = "twin", "checkpoints"
 FOLDERS = {"01": [TWIN], "04": [CHECKPOINTS]}
-#: Notebook that writes the products.
+#: Notebook that writes the products, and their files.
 PUBLISHING = "07"
+PRODUCT = re.compile(
+    r"products/(joint/)?(annual/\d+/\w+\.tif|(velocity|annual|pairs)\.zarr|\w+\.tif"
+    r"|item\.json|map\.html|stakes-and-profile\.gpkg)"
+)
 #: Name of the input that `VERSIONS` signs.
 METHOD = "the method in gdiv"
 #: Why results of formats 0 and 1 are out of date; their record does not say what they depend on.
@@ -55,11 +70,10 @@ FINDING = "finding"
 
 
 class _Ahead(NamedTuple):
-    """How to await a notebook that was started ahead, and its external inputs and attempt then."""
+    """How to await a notebook that was started ahead, and its external inputs then."""
 
     wait: Callable[[], Outcome]
     signed: dict[str, str]
-    attempt: str
 
 
 @dataclass
@@ -89,38 +103,37 @@ class Notebook:
     def _executed(self) -> str:
         return f"notebooks/{self.path.name}"
 
+    @property
+    def _claims(self) -> Path:
+        return self.folder.resolve() / "notebooks" / f"{self.number}.claims.part"
+
     def is_new(self) -> bool:
         """Check whether the notebook has neither a success nor results that it would replace."""
-        state = read_run(self.folder)
-        names = self._earlier_results({}, "")
-        names += state.get(UNFINISHED, {}).get(self.number, {}).get("names", [])
-        is_stored = any(locate(self.folder, name).exists() for name in names)
-        return self.number not in state and not is_stored
+        is_stored = any(locate(self.folder, name).exists() for name in self._earlier_results({}))
+        return self.number not in read_run(self.folder) and not is_stored
 
-    def begin_ahead(self, wait: Callable[[], Outcome]) -> str:
-        """Record that a new notebook starts before earlier ones have ended; return its attempt."""
-        signed = freshness.signatures(self.study)
-        attempt = self._attempt(signed)
-        self._begin({}, [], is_repair=False)
-        state = read_run(self.folder)
-        state[UNFINISHED][self.number]["attempt"] = attempt
-        write_run(self.folder, state)
-        self._ahead = _Ahead(wait, signed, attempt)
+    def begin_ahead(self, wait: Callable[[], Outcome]) -> dict[str, str]:
+        """Record that a new notebook starts before earlier ones end; return its environment."""
+        self._ahead = _Ahead(wait, freshness.signatures(self.study))
         self.time_left.overlap(self.number)
-        return attempt
+        replaced = self._find_place()
+        self._clear_failed_copies(replaced)
+        return self._begin({}, replaced)
 
     def bring_up_to_date(self, forced: bool) -> None:
         """Run the notebook if it is `forced` or not up to date; print the reason and the time.
 
-        Results that are out of date or damaged are kept. If results are only damaged, the others
-        are not computed again.
+        Its earlier results stay in place until new ones replace them, and are then kept. If results
+        are only damaged, the others are not computed again.
         """
         past = read_run(self.folder).get(self.number, {})
         change = self.describe_change()
         is_current = "inputs" in past and not change
-        damage = find_damage(self.folder, past["measures"]) if "inputs" in past else {}
+        measures = past["measures"] if "inputs" in past else {}
+        damage = find_damage(self.folder, measures, is_quick=True)
         if is_current and not damage and not forced:
             print(f"{self.path.stem}: up to date (took {past['seconds']:.0f} s)")
+            self._clear_failed_copies(self._find_place())
             self._renew_text(past)
             self.time_left.skip(self.number)
             return
@@ -129,33 +142,52 @@ class Notebook:
             print(f"  out of date: {change}")
         for name, fault in damage.items():
             print(f"  {name} is damaged: {fault}; it will be recomputed")
-        names = list(damage) if is_current else [*damage, *self._earlier_results(past, change)]
-        is_repair = is_current and not forced
-        replaced, names = self._begin(past, names, is_repair)
-        intact = [name for name in past["outputs"] if name not in damage] if is_repair else []
-        intact = [name for name in intact if record_of(Path(name).stem) not in damage]
-        try:
-            (seconds, reads, outputs), signed = self._execute(forced, intact)
-        except BaseException:
-            replaced.put_back([] if is_current else names)
-            raise
-        # These only resembled results of this notebook.
-        replaced.put_back(set(names) - {*past.get("outputs", []), *damage, TWIN, CHECKPOINTS})
-        if self.study.source.kind == "twin":  # the first notebook renders the scenes
+        if self._ahead:
+            (seconds, reads, outputs), signed = self._ahead.wait(), self._ahead.signed
+        else:
+            signed = freshness.signatures(self.study)  # before the notebook reads them
+            seconds, reads, outputs = self._replace_results(past, change, list(damage), forced)
+        if TWIN in outputs:  # it has rendered its own inputs
             signed = freshness.signatures(self.study)
+        is_repair = is_current and not forced
         self._finish(past["seconds"] if is_repair else seconds, reads, outputs, signed)
         left = self.time_left.finish(self.number, seconds)
         ending = f"; {left}" if left else ""
         print(f"{self.path.stem}: {seconds:.0f} s{ending}", flush=True)
 
-    def _execute(self, forced: bool, intact: list[str]) -> tuple[Outcome, dict[str, str]]:
-        """Run or await the notebook; also return its external inputs from before it read them."""
-        if self._ahead:
-            return self._ahead.wait(), self._ahead.signed
-        signed = freshness.signatures(self.study)
-        attempt = "" if forced else self._attempt(signed)
-        with environment(**{ATTEMPT: attempt or None, INTACT: "\n".join(intact) or None}):
-            return run_notebook(self.path, self.folder, self.common | self.own), signed
+    def _replace_results(
+        self, past: State, change: str, damaged: list[str], forced: bool
+    ) -> Outcome:
+        """Run the notebook, and keep the results that it replaces or no longer makes."""
+        replaced, is_current = self._find_place(), "inputs" in past and not change
+        attempt = read_run(self.folder).get(UNFINISHED, {}).get(self.number, {})
+        is_resumed = attempt.get("method") == VERSIONS.get(self.number)
+        unusable = list(damaged)
+        if (change == EARLIER or METHOD in change) and not is_resumed:
+            unusable += {CHECKPOINTS}.intersection(FOLDERS.get(self.number, []))
+        if replaced.set_aside(unusable):
+            print(f"  {listed(unusable)}: kept in {replaced.place}", flush=True)
+        self._clear_failed_copies(replaced)
+        made = [name for name in past.get("outputs", []) if name not in (TWIN, CHECKPOINTS)]
+        intact = [name for name in made if {name, record_of(Path(name).stem)}.isdisjoint(damaged)]
+
+        earlier = [] if is_current else self._earlier_results(past)
+        with replaced.keeping(earlier) as copies:
+            variables = self._begin(past, replaced)
+            variables[INTACT] = "\n".join(intact) if is_current and not forced else ""
+            if forced:
+                variables[ATTEMPT] = ""
+            try:
+                with environment(**variables):
+                    outcome = run_notebook(self.path, self.folder, self.common | self.own)
+            except BaseException:
+                self._claims.unlink(missing_ok=True)
+                raise
+            for name in made:
+                copies.pop(name, None)  # equal ones too, so that the kept results are complete
+            products = (name for name in earlier if name.startswith("products/"))
+            replaced.set_aside({*made, *products} - {*outcome[2], self._executed})
+        return outcome
 
     def is_stale(self) -> bool:
         """Check whether the inputs have changed since the last success; False without one."""
@@ -167,56 +199,85 @@ class Notebook:
         past = state.get(self.number, {})
         if "inputs" not in past:
             return EARLIER if is_earlier(past) else ""
-        now = self._inputs(state, past["reads"], freshness.signatures(self.study))
+        inputs = freshness.Inputs(self.study)
+        signed = {name: inputs.sign_file(name) for name in past["reads"] if name in freshness.FILES}
+        now = self._inputs(state, past["reads"], signed)
         changed = [name for name, value in now.items() if past["inputs"].get(name) != value]
+        # The records of its results decide too, as they do for a notebook that opens them.
+        names = past.get("recorded", [])
+        measures = {record_of(name): past["measures"][record_of(name)] for name in names}
+        damage = find_damage(self.folder, measures)
+        names = [name for name in names if record_of(name) not in damage]
+        if not changed:
+            changed = [each for name in names for each in list_changes(self.folder, name, inputs)]
         if changed:
-            return f"{', '.join(changed)} changed"
-        records = [read_inputs(self.folder, name) for name in past.get("recorded", [])]
-        reasons = {
-            "it has since run by hand, perhaps with other settings": BY_HAND in past,
-            "some scenes could not be read": any(each.get(UNREAD) for each in records),
-        }
-        return next((reason for reason, applies in reasons.items() if applies), "")
+            causes = [CATALOG] if CATALOG in past["inputs"] else dict.fromkeys(changed)
+            return f"{', '.join(causes)} changed"
+        if ALTERED in past:
+            is_unfinished = self.number in state.get(UNFINISHED, {})
+            return (
+                "its last run did not end"
+                if is_unfinished
+                else "it has since run by hand, with other settings or results"
+            )
+        is_incomplete = any(read_inputs(self.folder, name).get(UNREAD) for name in names)
+        return "some scenes could not be read" if is_incomplete else ""
 
-    def _earlier_results(self, past: State, change: str) -> list[str]:
+    def _earlier_results(self, past: State) -> list[str]:
+        """Outputs that the notebook may replace. Training itself keeps other checkpoints."""
         state = read_run(self.folder)
-        found = stored_results(self.folder, self.number)
+        by_hand = state.get(OWN, {}).get("measures", {})
+        names = {*stored_results(self.folder, self.number), *FOLDERS.get(self.number, [])}
         if self.number == PUBLISHING:
-            found += [f"products/{path.name}" for path in (self.folder / "products").glob("*")]
+            names |= {name for name in by_hand if PRODUCT.fullmatch(name)}
         if not past and self.number in state.get(UNFINISHED, {}):  # it resumes with its results
-            return [name for name in found if name in state.get(OWN, {}).get("measures", {})]
-        names = {*found, self._executed}
-        if past:
-            names |= {*past["outputs"], *FOLDERS.get(self.number, [])}
-        if change != EARLIER and METHOD not in change:
-            names.discard(CHECKPOINTS)  # training recognises those that still apply
-        return sorted(names)
+            return sorted(names & by_hand.keys())
+        return sorted({*names, *past.get("outputs", []), self._executed} - {CHECKPOINTS})
 
-    def _begin(self, past: State, names: list[str], is_repair: bool) -> tuple[Replaced, list[str]]:
-        """Set results aside and forget the last success; return their place and names."""
+    def _find_place(self) -> Replaced:
+        """The place of the replaced results; a resumed notebook adds to its earlier one."""
         replaced = self.replaced or Replaced(self.folder)
+        name = read_run(self.folder).get(UNFINISHED, {}).get(self.number, {}).get("place")
+        return replace(replaced, name=name) if name and (self.folder / name).exists() else replaced
+
+    def _clear_failed_copies(self, replaced: Replaced) -> None:
+        """Remove the executed copies of runs that did not end; keep those that a reader edited."""
         state = read_run(self.folder)
-        names = [name for name in names if locate(self.folder, name).exists()]
-        unfinished = state.setdefault(UNFINISHED, {}).get(self.number)
-        if unfinished and not past and not replaced.overwrite:
-            replaced = replace(replaced, name=unfinished["place"])
-            names = sorted({*names, *unfinished["names"]})
-        if replaced.set_aside(names):
-            print(f"  its earlier results are kept in {self.folder / replaced.name}", flush=True)
-        state[UNFINISHED][self.number] = {"place": replaced.name, "names": names}
-        if not is_repair:
-            state.pop(self.number, None)
+        names = [f"notebooks/{UNFINISHED_COPY}{self.path.name}"]
+        if self.number not in state and self.number in state.get(UNFINISHED, {}):
+            names.append(self._executed)
+        for name in names:
+            if is_edited(self.folder / name, self.path):
+                replaced.set_aside([name])
+            (self.folder / name).unlink(missing_ok=True)
+
+    def _begin(self, past: State, replaced: Replaced) -> dict[str, str]:
+        """Record that the notebook runs, and return the variables of its kernel."""
+        state = read_run(self.folder)
+        attempt = {"place": replaced.name, "method": VERSIONS.get(self.number)}
+        state.setdefault(UNFINISHED, {})[self.number] = attempt
+        # A training that is interrupted has not damaged its checkpoints.
+        state.get(self.number, {}).get("measures", {}).pop(CHECKPOINTS, None)
         write_run(self.folder, state)
-        forget_claims(self.folder, past.get("claims", []))
-        return replaced, names
+        write_json(self._claims, dict.fromkeys(past.get("claims", [])))
+        return {ATTEMPT: freshness.recipe_hash(self._base()), OWN_CLAIMS: str(self._claims)}
+
+    def _adopt_claims(self) -> list[str]:
+        """Replace the claims of the notebook in the run; return those that no other has made."""
+        changes, state = read_record(self._claims), read_run(self.folder)
+        change_claims(self.folder, changes)
+        self._claims.unlink()
+        others = [state[number] for number in state if number.isdigit() and number != self.number]
+        taken = {key for entry in others for key in entry.get("claims", [])}
+        return sorted(key for key, claim in changes.items() if claim and key not in taken)
 
     def _finish(
         self, seconds: float, reads: list[str], outputs: list[str], signed: dict[str, str]
     ) -> None:
         folders = [name for name in FOLDERS.get(self.number, []) if (self.folder / name).exists()]
-        outputs = [*outputs, *folders, self._executed]
+        outputs = list(dict.fromkeys([*outputs, *folders, self._executed]))
         reads = [name for name in reads if name not in outputs]
-        made = adopt_claims(self.folder)
+        made = self._adopt_claims()
         self._prepare_for_readers(made)
         state = read_run(self.folder)
         inputs = self._inputs(state, reads, signed)
@@ -237,10 +298,11 @@ class Notebook:
             "seconds": round(seconds, 1),
             "reads": reads,
             "outputs": outputs,
-            "measures": {name: measure_size(locate(self.folder, name)) for name in files},
+            "measures": {
+                name: measure_size(locate(self.folder, name), is_quick=True) for name in files
+            },
             "claims": made,
             "recorded": recorded,
-            **({"attempt": self._ahead.attempt} if self._ahead else {}),
         }
         record_step(self.folder, state, self.number, entry)
         for name in outputs:
@@ -258,32 +320,11 @@ class Notebook:
         if past["text"] == self._text_hash():
             return
         executed = self.folder / self._executed
-        notebook = read_notebook(executed)
-        ran = iter(cell for cell in notebook["cells"] if cell["cell_type"] == "code")
-        cells = []
-        for cell in self._cells():
-            done = next(ran) if cell["cell_type"] == "code" else cell
-            cells.append(done | {"id": cell["id"], "source": cell["source"]})
-            if "parameters" in cell["metadata"].get("tags", []):
-                cells.append(next(ran))  # papermill's cell with their values
-        write_json(executed, notebook | {"cells": cells})
+        renew_text(executed, self.path)
         self._prepare_for_readers(past["claims"])
         past["measures"][self._executed] = measure_size(executed)
         entry = past | {"text": self._text_hash()}
         write_run(self.folder, read_run(self.folder) | {self.number: entry})
-
-    def _attempt(self, signed: dict[str, str]) -> str:
-        """Hash of all possible inputs of the notebook, whether or not it reads them.
-
-        A notebook that is started ahead has no fingerprint yet, so its attempt stands for it.
-        """
-        state = read_run(self.folder)
-        earlier = {
-            number: entry.get("attempt") or entry.get("fingerprint")
-            for number, entry in (state.get(UNFINISHED, {}) | state).items()
-            if number < self.number
-        }
-        return freshness.recipe_hash(self._base(), signed, earlier)
 
     def _inputs(self, state: State, reads: list[str], signed: dict[str, str]) -> dict[str, str]:
         return self._base() | freshness.sign_reads(self.study, state, reads, signed, self.number)
@@ -291,11 +332,11 @@ class Notebook:
     def _base(self) -> dict[str, str]:
         """Signatures of the inputs that every notebook has."""
         code = ["".join(cell["source"]) for cell in self._cells() if cell["cell_type"] == "code"]
+        settings = freshness.Inputs(self.study).sign_settings(select_chosen(self.path, self.own))
         return {
             METHOD: VERSIONS.get(self.number, ""),
             "the notebook's code": freshness.recipe_hash([outline_code(each) for each in code]),
-            "the catalog": freshness.shared_hash(self.study),
-            "the parameters": freshness.recipe_hash(self.own),
+            **select_settings(self.number, settings),
             "the code of a matcher": self.matchers_hash,
         }
 
@@ -303,7 +344,7 @@ class Notebook:
         return list(read_notebook(self.path)["cells"])
 
     def _text_hash(self) -> str:
-        return freshness.recipe_hash([cell["source"] for cell in self._cells()])
+        return freshness.recipe_hash(["".join(cell["source"]) for cell in self._cells()])
 
 
 def is_described(glacier: str, synthetic: bool) -> bool:

@@ -2,14 +2,64 @@
 
 import ast
 import json
+import re
 from pathlib import Path
 from typing import Any
 
 from gdiv.base.errors import StudyError
+from gdiv.base.installation import shipped_path
 
+#: Parameters of every notebook; the command has an option for each.
+COMMON = ("glacier", "profile", "source", "workspace")
+#: The workspace as seen from its executed notebooks, so that they also run in JupyterLab.
+OWN_RUN = ".."
+#: Parameters that choose the scenes of a download, which then stand for them.
+SEASONS = ("years", "season")
+#: Parameter that accepts a long training on the CPU. It changes no result, so it causes no rerun.
+ON_CPU = "train_on_cpu"
 KINDS = {bool: "true or false", int: "a non-negative integer", float: "a number"}
+#: Line of a parameter with its type, its default and its comment.
+DECLARATION = re.compile(r"(?P<start>(?P<name>\w+): \w+ = ).*?(?P<comment>(  # .*)?)")
 #: Parameters whose values may be lists, and the text between their parts.
 LISTS = {"matchers": ",", "glacier": ",", "years": " ", "season": " "}
+
+
+def find_notebook(number: str) -> Path:
+    """Find the stored notebook of a number."""
+    return min(shipped_path("notebooks").glob(f"{number}_*.ipynb"))
+
+
+def select_chosen(path: Path, parameters: dict[str, Any]) -> dict[str, Any]:
+    """Select the parameters that change the results of a notebook, and are not at their default."""
+    defaults = read_defaults(path)
+    return {
+        name: value
+        for name, value in parameters.items()
+        if name not in (*COMMON, *SEASONS, ON_CPU) and value != defaults.get(name)
+    }
+
+
+def merge_parameters(notebook: dict[str, Any]) -> None:
+    """Write the values of a run into the cell of the defaults, and remove papermill's cell.
+
+    That cell comes second, so it would undo whatever a reader edits in the first.
+    """
+    values = dict(notebook["metadata"].get("papermill", {}).get("parameters", {}))
+    tagged = {tag: cell for cell in notebook["cells"] for tag in cell["metadata"].get("tags", [])}
+    if "parameters" not in tagged:
+        return
+
+    def as_code(value: Any) -> str:
+        return json.dumps(value, ensure_ascii=False) if isinstance(value, str) else repr(value)
+
+    lines = "".join(tagged["parameters"]["source"]).splitlines()
+    for index, line in enumerate(lines):
+        if (match := DECLARATION.fullmatch(line)) and match["name"] in values:
+            lines[index] = match["start"] + as_code(values.pop(match["name"])) + match["comment"]
+    lines += [f"{name} = {as_code(value)}" for name, value in values.items()]
+    tagged["parameters"]["source"] = "\n".join(lines)
+    if "injected-parameters" in tagged:
+        notebook["cells"].remove(tagged["injected-parameters"])
 
 
 def read_defaults(path: Path) -> dict[str, Any]:

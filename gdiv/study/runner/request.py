@@ -1,22 +1,50 @@
 """Decide whether the scenes of a glacier outside the catalog have to be downloaded."""
 
-import difflib
+import re
+import shlex
+from dataclasses import replace
+from datetime import datetime
+from difflib import get_close_matches
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+import geopandas as gpd
+import pandas as pd
+import shapely
+
+from gdiv.base.contents import hash_once
 from gdiv.base.errors import StudyError
-from gdiv.base.files import locked, read_record
+from gdiv.base.files import locked, read_record, remove, write_json
 from gdiv.catalog import CatalogError, load_catalog
+from gdiv.imagery.files.locations import find_companion
+from gdiv.imagery.grid import box_polygon
 from gdiv.imagery.inventory.tables import InventoryError
-from gdiv.study.opening import DESCRIPTION
-from gdiv.study.runner.freshness import hash_with_companions
+from gdiv.imagery.outlines import read_inventory
+from gdiv.study.opening import hash_outline, is_same_glacier
+from gdiv.study.runner.earlier_signatures import hash_with_companions
+from gdiv.study.stored.download import (
+    ASIDE,
+    SCENES,
+    WRITTEN,
+    adopt_download,
+    is_sealed,
+    seal_download,
+)
 from gdiv.study.stored.failed_reads import UNREAD
-from gdiv.study.stored.workspace import default_workspace, prepare
+from gdiv.study.stored.run_record import DESCRIPTION
+from gdiv.study.stored.workspace import default_workspace, prepare, split_source
+from gdiv.study.study import Study
+
+if TYPE_CHECKING:
+    from gdiv.imagery.inventory.finding import FoundGlacier
+    from gdiv.study.glacier_plan import GlacierPlan
 
 #: Notebook that chooses the scenes; the others follow it.
 CHOOSING = "01"
-#: Likeness to a key of the catalog from which a word in lower case is taken for a typing error.
-MISTYPED = 0.8
+#: Key of the description with the area, as WKT in degrees, within which ice has its scenes.
+COVERED = "covered"
+#: Width of that area around the outline, degrees. It is at most 110 m, so ground remains beyond it.
+LEEWAY = 0.001
 
 
 class Request(NamedTuple):
@@ -29,9 +57,17 @@ class Request(NamedTuple):
     years: str = ""
     season: str = ""
 
+    @property
+    def folder(self) -> Path:
+        """Folder of the run."""
+        return Path(self.workspace or default_workspace(self.glacier, self.profile, self.source))
 
-def prepare_request(request: Request, notebook: str = CHOOSING) -> None:
-    """Bring the scenes of a named glacier into its workspace, unless they are there."""
+
+def prepare_request(request: Request, notebook: str = CHOOSING, place: str = "") -> None:
+    """Bring the scenes of a named glacier into its workspace, unless they are there.
+
+    Replaced files are kept in `place`, below the folder of the run.
+    """
     catalog = load_catalog()
     if request.glacier in catalog.glaciers:
         if request.years or request.season:
@@ -40,36 +76,132 @@ def prepare_request(request: Request, notebook: str = CHOOSING) -> None:
                 "there, or give the glacier by its name, its RGI identifier or its outline"
             )
         return
-    profile = catalog.pick("profiles", request.profile)
-    is_key = request.glacier.islower() and not Path(request.glacier).suffix
-    if is_key and difflib.get_close_matches(request.glacier, catalog.glaciers, 1, MISTYPED):
-        catalog.pick("glaciers", request.glacier)
-    folder = Path(request.workspace or default_workspace(*request[:3]))
-    stored = read_record(folder / DESCRIPTION)
-    before = stored.get("request", {})
-    asked = {name: getattr(request, name) for name in ("glacier", "source", "years", "season")}
-    # A copy of the notebook in another folder does not find a relative file.
-    asked["outline"] = hash_with_companions(Path(request.glacier)) or before.get("outline", "")
-    changed = [name for name, value in asked.items() if value != before.get(name)]
+    folder = request.folder
+    if is_sealed(folder):
+        with locked(folder):
+            adopt_download(folder, place)
+    stored = _read_description(request)
+    changed = _list_changes(request, stored)
     if notebook != CHOOSING and stored:
-        if changed := [name for name in changed if asked[name]]:
+        if changed := [name for name in changed if getattr(request, name, True)]:
             raise StudyError(
                 f"the scenes in {folder} were chosen before {', '.join(changed)} changed; run "
                 f"notebook {CHOOSING} again with these parameters, or choose another workspace"
             )
     elif notebook <= CHOOSING and (changed or stored.get(UNREAD)):
-        from gdiv.study.named_study import download_study, plan_study  # loads the solvers
+        _download(request, stored, place)
 
+
+def _read_description(request: Request) -> dict[str, Any]:
+    """Read the description of a download, and translate the hash of an outline of release 0.6.0."""
+    stored = read_record(request.folder / DESCRIPTION)
+    outline = stored.get("request", {}).get("outline")
+    if outline and COVERED not in stored and outline == hash_with_companions(Path(request.glacier)):
+        stored["request"]["outline"] = hash_outline(request.glacier)
+        write_json(request.folder / DESCRIPTION, stored)
+    return stored
+
+
+def _list_changes(request: Request, stored: dict[str, Any]) -> list[str]:
+    """Name what differs from the request of a download, apart from its spelling."""
+    before = stored.get("request", {})
+    if not is_same_glacier(request.glacier, before):
+        return ["glacier"]
+    covered = shapely.from_wkt(stored.get(COVERED)) or box_polygon(stored["glacier"]["bbox"])
+    is_same = {
+        "source": _resolve(request.source) == _resolve(before["source"]),
+        "years": _span(request.years, r"\d+") == _span(before["years"], r"\d+"),
+        "season": _span(request.season, r"\d+-\d+") == _span(before["season"], r"\d+-\d+"),
+        # A copy of the notebook in another folder does not find a relative file.
+        "outline": hash_outline(request.glacier) in ("", before["outline"]),
+        "the extent of the outline": _find_ice_beyond(request.folder, covered).empty,
+    }
+    return [name for name, same in is_same.items() if not same]
+
+
+def _resolve(source: str) -> tuple[str, Path]:
+    key, location = split_source(source)
+    return key, Path(location).resolve()
+
+
+def _span(text: str, pattern: str) -> object:
+    parts = re.findall(pattern, text)
+    return (parts[0], parts[-1]) if len(parts) > 1 else text
+
+
+def _surround(outline: gpd.GeoDataFrame) -> shapely.Geometry:
+    return outline.make_valid().union_all().buffer(LEEWAY).simplify(LEEWAY / 2)
+
+
+def _find_ice_beyond(folder: Path, covered: shapely.Geometry) -> gpd.GeoDataFrame:
+    """Select the polygons of the user's outline that leave an area, as after an advance."""
+    written = read_record(folder / DESCRIPTION).get(WRITTEN, {})
+    for place in (folder, folder / SCENES):
+        file = find_companion(place, "outline.geojson")
+        if file and hash_once(file) != written.get(file.name):
+            ice = read_inventory(file, datetime.now()).to_crs(4326)
+            return ice.loc[ice.intersects(covered) & ~ice.within(covered), ["geometry"]]
+    return gpd.GeoDataFrame(geometry=[], crs=4326)
+
+
+def plan_request(request: Request, found: "FoundGlacier | None" = None) -> "GlacierPlan":
+    """Find a glacier and its scenes, and print the choices and the costs of its study."""
+    from gdiv.study.named_study import plan_study  # loads the solvers
+
+    profile = load_catalog().pick("profiles", request.profile)
+    try:
+        choices = request.years, request.season, request.source
+        return plan_study(found or request.glacier, *choices, profile)
+    except InventoryError as error:
+        raise _unknown_glacier(request.glacier, error) from None
+
+
+def _download(request: Request, stored: dict[str, Any], place: str) -> None:
+    from gdiv.study.named_study import download_study
+
+    plan, folder = plan_request(request), request.folder
+    outline = ice = plan.glacier.outline
+    while len(beyond := _find_ice_beyond(folder, _surround(ice))):
+        ice = pd.concat([ice, beyond], ignore_index=True)
+    if ice is not outline:
+        print("your outline reaches further, so the scenes will cover it too:")
+        plan = plan_request(request, replace(plan.glacier, outline=ice))
+
+    asked = {name: getattr(request, name) for name in ("glacier", "source", "years", "season")}
+    asked["outline"] = hash_outline(request.glacier)
+    is_same = is_same_glacier(request.glacier, stored.get("request", {}))
+    prepare(folder)
+    with locked(folder):
+        remove(folder / ASIDE)  # of a run that was killed; the cache has its scenes
+        (folder / ASIDE).mkdir()
         try:
-            plan = plan_study(
-                request.glacier, request.years, request.season, request.source, profile
-            )
-        except InventoryError as error:
-            keys = ", ".join(catalog.glaciers)
-            raise CatalogError(
-                f"no glacier {request.glacier!r} in the catalog; choose from: {keys}. "
-                f"As a place: {error}"
-            ) from None
-        prepare(folder)
-        with locked(folder):
-            download_study(plan, folder, asked)
+            description = download_study(plan, folder / ASIDE, outline)
+        except BaseException:
+            remove(folder / ASIDE)
+            raise
+        description[COVERED] = shapely.to_wkt(_surround(ice), rounding_precision=-1)
+        seal_download(folder, {"request": asked} | description, is_same)
+        adopt_download(folder, place)
+
+
+def _unknown_glacier(glacier: str, error: InventoryError) -> CatalogError:
+    keys = load_catalog().glaciers
+    hint = "".join(f" Did you mean {key!r}?" for key in get_close_matches(glacier, keys, 1))
+    return CatalogError(
+        f"no glacier {glacier!r} in the catalog; choose from: {', '.join(keys)}.{hint} "
+        f"As a place: {error}"
+    )
+
+
+def describe_twin(study: Study) -> str:
+    """Say that a key gives synthetic scenes, and how to get real ones; empty for real scenes."""
+    if study.source.kind != "twin":
+        return ""
+    archive = load_catalog().profiles["full"].source
+    words = ["gdiv", "run", study.key, "--source", archive]
+    if study.glacier.rgi and study.glacier.label != study.key:
+        words = ["gdiv", "run", study.glacier.label]
+    return (
+        f"note: the key {study.key} gives synthetic scenes with known motion; for real ones: "
+        f"{shlex.join(words)}"
+    )

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from gdiv.base.errors import StudyError, require_installed
-from gdiv.base.files import locked
+from gdiv.base.files import locked, read_record
 from gdiv.base.installation import shipped_path
 from gdiv.base.parallel import count_cores
 from gdiv.base.startup import return_freed_memory
@@ -19,9 +19,17 @@ from gdiv.flow.plugins import source_hash
 from gdiv.flow.registry import get_matcher, is_installed
 from gdiv.study.costs import estimate_size
 from gdiv.study.opening import NO_MATCHERS, open_study, resolve_matchers, resolve_study
+from gdiv.study.runner.earlier_records import translate_records
 from gdiv.study.runner.execution import RunError, compiling_ahead, usable_home
 from gdiv.study.runner.notebook import Notebook
-from gdiv.study.runner.parameters import convert_parameter
+from gdiv.study.runner.parameters import (
+    COMMON,
+    ON_CPU,
+    OWN_RUN,
+    SEASONS,
+    convert_parameter,
+    select_chosen,
+)
 from gdiv.study.runner.plan import (
     MAX_CPU_SECONDS,
     TimeLeft,
@@ -29,12 +37,19 @@ from gdiv.study.runner.plan import (
     estimate_training,
     training_device,
 )
-from gdiv.study.runner.request import Request, prepare_request
+from gdiv.study.runner.request import Request, describe_twin, prepare_request
 from gdiv.study.runner.side_by_side import AT_ONCE, has_room, running_ahead
 from gdiv.study.settings import NAMES, change_settings
 from gdiv.study.stored.cluster import environment, use_cluster
 from gdiv.study.stored.replaced import Replaced, repair_record
-from gdiv.study.stored.run_record import choose_storage, dataset_folder, read_run
+from gdiv.study.stored.run_record import (
+    DESCRIPTION,
+    REQUEST,
+    choose_storage,
+    dataset_folder,
+    note_request,
+    read_run,
+)
 from gdiv.study.stored.workspace import (
     SHARED_JOURNAL,
     describe_space,
@@ -47,11 +62,7 @@ from gdiv.study.study import Study
 JUDGING = "01"
 PAIRING = "02"
 TRAINING = "04"
-#: Parameter that accepts a long training on the CPU. It changes no result, so it causes no rerun.
-ON_CPU = "train_on_cpu"
 NOTEBOOKS = shipped_path("notebooks")
-#: Parameters of every notebook; the command has an option for each.
-COMMON = ("glacier", "profile", "source", "workspace")
 #: Parameter of the notebooks that compare matchers; also an option of the command.
 MATCHERS = "matchers"
 #: Notebooks that use only the required matchers, so that a further one does not repeat them.
@@ -144,8 +155,12 @@ def run_study(
         change_settings(usual, {name: checked[name] for name in NAMES if checked.get(name)})
         seasons = checked.get("years", ""), checked.get("season", "")
         first = JUDGING if notebooks(JUDGING)[0] in chosen else chosen[0].name[:2]
-        prepare_request(Request(glacier, profile, source, str(workspace), *seasons), first)
-        study = open_study(glacier, profile, source, workspace)
+        request = Request(glacier, profile, source, str(workspace), *seasons)
+        replaced = Replaced(request.folder.resolve(), overwrite)
+        prepare_request(request, first, replaced.name)
+        if not is_listed and (asked := read_record(request.folder / DESCRIPTION).get("request")):
+            glacier = asked["glacier"]  # all notebooks get one spelling
+        study = open_study(glacier, profile, source, request.folder)
         if is_listed:  # results of an earlier release may belong to another entry
             study = replace(study, glacier=resolve_study(glacier, profile, source, "")[0])
         if "matcher" in checked and checked["matcher"] not in compared:
@@ -158,6 +173,8 @@ def run_study(
             checked[MATCHERS] = ",".join(compared) or NO_MATCHERS
         if notebooks(JUDGING)[0] in chosen:
             study.check_outline()
+        for line in filter(None, [describe_twin(study), *study._describe_files()]):
+            print(line)
         if study.caution:
             print(f"note: {study.caution}")
         if stakes := study.check_stakes():
@@ -167,15 +184,16 @@ def run_study(
             "glacier": glacier,
             "profile": profile,
             "source": _relative_source(study, source) if is_listed else source,
-            "workspace": "..",  # as seen from its notebooks, so that they also run in JupyterLab
+            "workspace": OWN_RUN,
         }
         (folder / "notebooks").mkdir(exist_ok=True)
         time_left = TimeLeft(path.name[:2] for path in chosen)
-        replaced = Replaced(folder, overwrite)
 
         def prepared(path: Path) -> Notebook:
             names = notebook_parameters(path)
             own = {name: value for name, value in checked.items() if name in names}
+            if path not in chosen:  # it keeps the parameters with which it last ran
+                own = read_run(folder).get(REQUEST, {}).get(path.name[:2], {}) | own
             hashed = source_hash(compared) if MATCHERS in names else ""
             if path.name[:2] in FIXED_MATCHERS and compared and study.profile.matchers:
                 own.pop(MATCHERS, None)
@@ -186,12 +204,17 @@ def run_study(
         with locked(folder), nullcontext() if only or not compared else compiling_ahead():
             repair_record(replaced)
             choose_storage(folder, store)
+            translate_records(study)
             if notebooks(TRAINING)[0] in chosen:
                 _plan_training(prepared(notebooks(TRAINING)[0]), varied.profile, bool(only))
             if only:
                 skipped = [path for path in notebooks() if path < chosen[-1] and path not in chosen]
                 _warn_of_stale(map(prepared, skipped))
-            _run_all(list(map(prepared, chosen)), compared, bool(only), serial)
+            steps = list(map(prepared, chosen))
+            note_request(
+                folder, {each.number: select_chosen(each.path, each.own) for each in steps}
+            )
+            _run_all(steps, compared, bool(only), serial)
     return folder
 
 
@@ -302,7 +325,7 @@ def check_parameters(parameters: dict[str, Any], chosen: list[Path]) -> dict[str
                 f"no notebook parameter {name!r}; choose from: {', '.join(extra) or 'none'} "
                 f"(or use the options --profile, --source, --workspace, --matchers)"
             )
-        if not any(name in notebook_parameters(path) for path in chosen):
+        if name not in SEASONS and not any(name in notebook_parameters(path) for path in chosen):
             raise StudyError(f"notebook {chosen[0].name[:2]} has no parameter {name!r}")
         checked[name] = convert_parameter(name, text, ast.literal_eval(defaults[name]))
     return checked

@@ -12,21 +12,20 @@ import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
+from pathlib import Path
 from subprocess import Popen
 from types import SimpleNamespace
 from typing import Any
 
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
 from gdiv.base.memory import memory_limit
 from gdiv.base.parallel import count_cores
-from gdiv.study.claims import OWN_CLAIMS, read_claims
+from gdiv.study.claims import OWN_CLAIMS, change_claims
 from gdiv.study.runner.execution import Outcome, execute, kernel_settings, relay_progress
 from gdiv.study.runner.notebook import Notebook
 from gdiv.study.runner.plan import MAX_CPU_SECONDS, estimate_training
 from gdiv.study.stored.cluster import ADDRESS
-from gdiv.study.stored.run_record import CLAIMS
 from gdiv.study.stored.workspace import JOURNAL, SHARED_JOURNAL
-from gdiv.study.stored.writing import ATTEMPT
 from gdiv.study.study import Study
 
 #: A kernel is stopped with its group of processes, which Windows lacks.
@@ -70,14 +69,12 @@ class _Kernel:
         self._notebook = notebook
         folder = notebook.folder.resolve() / "notebooks"
         self._journal = folder / f"{notebook.number}{SHARED_JOURNAL}"
-        self._claims = folder / f"{notebook.number}.claims.part"
         self._relay = SimpleNamespace(write=len, flush=lambda: None)
         self._process: Popen[bytes] | None = None
         self._is_stopped = False
-        attempt = notebook.begin_ahead(self.wait)
+        variables = notebook.begin_ahead(self.wait) | {JOURNAL: str(self._journal)}
+        self._claims = Path(variables[OWN_CLAIMS])
         self._journal.write_text("", encoding="utf-8")
-        self._claims.unlink(missing_ok=True)
-        variables = {ATTEMPT: attempt, JOURNAL: str(self._journal), OWN_CLAIMS: str(self._claims)}
         self._future = pool.submit(self._run, variables)
 
     def _run(self, variables: dict[str, str]) -> Outcome:
@@ -99,16 +96,15 @@ class _Kernel:
 
     def wait(self) -> Outcome:
         """Show the progress until the end, and add the claims; seconds are those of the wait."""
-        start, folder = time.perf_counter(), self._notebook.folder
+        start = time.perf_counter()
         with relay_progress() as relay:
             self._relay.write = relay.write
             try:
                 _, reads, outputs = self._future.result()
             finally:
                 self._relay.write = len
-        claims = read_claims(folder) | read_record(self._claims)
-        write_json(folder / CLAIMS, dict(sorted(claims.items())))
-        self.stop()  # later notebooks wait for the end of the journal
+        change_claims(self._notebook.folder, read_record(self._claims))
+        self._journal.unlink()  # later notebooks wait for that, and then read the claims
         return time.perf_counter() - start, reads, outputs
 
     def stop(self) -> None:

@@ -2,24 +2,38 @@
 
 import os
 import shutil
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
+from typing import Any
 
-from gdiv.base.files import Location, free_name, publish, read_record, remove, write_json
-from gdiv.study.stored.results import locate
+from gdiv.base.files import (
+    Location,
+    free_name,
+    list_files,
+    publish,
+    read_record,
+    remove,
+    replacing,
+    write_json,
+)
+from gdiv.study.stored.results import locate, measure_size
 from gdiv.study.stored.run_record import (
     CLAIMS,
+    DESCRIPTION,
     RECORD,
     REPLACED,
     SHARED,
     STORAGE,
-    UNFINISHED,
     check_record,
     read_run,
     write_run,
 )
+
+#: Files with which kept results open as a study.
+CONTEXT = (RECORD, CLAIMS, DESCRIPTION)
 
 
 @dataclass
@@ -46,40 +60,89 @@ class Replaced:
         return Replaced(self.folder / subfolder, self.overwrite, f"../{self.name}/{subfolder}")
 
     def set_aside(self, names: Iterable[str]) -> bool:
-        """Move results to the place, unless it has an earlier version; True if any was kept.
+        """Move results to the place; True if any was kept.
 
         `names` are paths below the folder of the run; missing ones are skipped.
         """
         present = [name for name in names if locate(self.folder, name).exists()]
-        if self.overwrite:
-            for name in present:
-                remove(locate(self.folder, name))
-            return False
-        place = self.place
-        if present and not place.exists():
-            place.mkdir(parents=True)
-            for name in {RECORD, CLAIMS} - set(present):
-                if (self.folder / name).exists():
-                    shutil.copy2(self.folder / name, place)
-            if url := read_record(self.folder / STORAGE).get("url"):
-                write_json(place / STORAGE, {"url": f"{url.rstrip('/')}/{self.name}"})
+        for name, target in self._choose_targets(present).items():
+            publish(locate(self.folder, name), target)
         for name in present:
-            _move(locate(self.folder, name), locate(place, name))
-        return bool(present)
+            remove(locate(self.folder, name))
+        return bool(present) and not self.overwrite
 
-    def put_back(self, names: Iterable[str]) -> None:
-        """Return the results that nothing has replaced after all."""
+    @contextmanager
+    def keeping(self, names: Iterable[str]) -> Iterator[dict[str, Location]]:
+        """Copy the results that a block may replace, and afterwards drop the unneeded copies.
+
+        The results stay in use meanwhile, so a failure or a kill takes nothing from the run. The
+        block gets the copies by name; one that it takes off this list is kept in any case.
+        """
+        is_new = not self.place.exists()
+        copies = self._choose_targets([n for n in names if locate(self.folder, n).exists()])
+        for name, copy in copies.items():
+            _copy(locate(self.folder, name), copy)
+        made = list(copies.values())
+        try:
+            yield copies
+        finally:
+            for name, copy in copies.items():
+                if _are_equal(copy, locate(self.folder, name)):
+                    remove(copy)
+            if any(copy.exists() for copy in made):
+                print(f"  earlier results are kept in {self.place}", flush=True)
+            elif made and is_new:
+                self._remove_if_empty()
+
+    def _choose_targets(self, names: list[str]) -> dict[str, Location]:
+        """Create the place, and find a free path for each result that it does not have yet."""
+        if self.overwrite or not names:
+            return {}
+        if not self.place.exists():
+            self.place.mkdir(parents=True)
+            for name in set(CONTEXT) - set(names):
+                if (self.folder / name).exists():
+                    shutil.copy2(self.folder / name, self.place)
+            if url := read_record(self.folder / STORAGE).get("url"):
+                write_json(self.place / STORAGE, {"url": f"{url.rstrip('/')}/{self.name}"})
+        targets: dict[str, Location] = {}
         for name in names:
-            _move(locate(self.place, name), locate(self.folder, name))
+            target: Any = locate(self.place, name)
+            if isinstance(target, Path):
+                target.parent.mkdir(parents=True, exist_ok=True)
+            if not _are_equal(target, locate(self.folder, name)):
+                targets[name] = free_name(target)
+        return targets
+
+    def _remove_if_empty(self) -> None:
+        if list_files(self.place).keys() <= {*CONTEXT, STORAGE}:
+            remove(self.place)
+            with suppress(OSError):
+                self.place.parent.rmdir()
 
 
-def _move(source: Location, target: Location) -> None:
-    """Move a file or store, unless it is missing or its new name is taken."""
-    if source.exists() and not target.exists():
-        if isinstance(target, Path):
-            target.parent.mkdir(parents=True, exist_ok=True)
+def _are_equal(first: Location, second: Location) -> bool:
+    return first.exists() and second.exists() and measure_size(first) == measure_size(second)
+
+
+def _copy(source: Location, target: Location) -> None:
+    """Copy a result. A store is only ever replaced whole, so its copy can share its files."""
+    if not (isinstance(source, Path) and isinstance(target, Path)):
         publish(source, target)
-        remove(source)
+        return
+    with replacing(target) as partial:
+        if source.is_dir():
+            copy_file = _link if source.suffix == ".zarr" else shutil.copy2
+            shutil.copytree(source, partial, copy_function=copy_file)
+        else:
+            shutil.copy2(source, partial)
+
+
+def _link(source: str, target: str) -> None:
+    try:
+        os.link(source, target)
+    except OSError:  # not every disk has hard links
+        shutil.copy2(source, target)
 
 
 def repair_record(replaced: Replaced) -> None:
@@ -87,7 +150,7 @@ def repair_record(replaced: Replaced) -> None:
     folder = replaced.folder
     faults = {name: fault for name, fault in check_record(folder).items() if fault}
     state = read_run(folder)
-    if not faults and not state.get(UNFINISHED):  # it may have left some of its claims
+    if not faults:
         return
     shared = state.get(SHARED, {})
     for name, fault in faults.items():

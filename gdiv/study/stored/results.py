@@ -9,6 +9,7 @@ still detected when it is read.
 import difflib
 import os
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
@@ -20,6 +21,7 @@ import pandas as pd
 import rasterio
 import xarray as xr
 
+from gdiv.base.contents import forget_hashes, hash_once
 from gdiv.base.errors import StudyError
 from gdiv.base.files import (
     ZARR_ROOT,
@@ -207,31 +209,35 @@ def check_content(name: str, value: Any) -> None:
         raise StudyError(f"the result {name!r} lacks {', '.join(missing)}")
 
 
-def measure_size(path: Location, length: int = WHOLE) -> list[Any]:
+def measure_size(path: Location, length: int = WHOLE, is_quick: bool = False) -> list[Any]:
     """Measure a file as 1, bytes and a hash; a store as files, bytes and a hash of its metadata.
 
-    A local store also gets a hash of all its files, unless `length` is less than `WHOLE`.
+    A local store also gets a hash of all its files, unless `length` is less than `WHOLE`. If it
+    `is_quick`, unchanged large files are not read again, so faults of the disk pass unnoticed.
     """
+    digest: Callable[[Any], str] = hash_once if is_quick and isinstance(path, Path) else hash_file
     if isinstance(path, Path) and path.is_file():
-        return [1, path.stat().st_size, hash_file(path)[:16]]
+        return [1, path.stat().st_size, digest(path)[:16]]
     sizes = {name: size for name, size in list_files(path).items() if not FOREIGN.search(name)}
     hashed = [[name for name in sizes if name.endswith(METADATA)]]
     if length >= WHOLE and isinstance(path, Path):
         hashed.append(list(sizes))
-    texts = (repr([sizes, [hash_file(path / name)[:16] for name in names]]) for names in hashed)
+    texts = (repr([sizes, [digest(path / name)[:16] for name in names]]) for names in hashed)
     digests = [hash_parts(text)[:16] for text in texts]
     return [len(sizes), sum(sizes.values()), *digests]
 
 
-def describe_damage(path: Location, recorded: list[Any]) -> str:
+def describe_damage(path: Location, recorded: list[Any], is_quick: bool = False) -> str:
     """Describe how a result differs from its measure, or from its beginning, which is faster."""
     if not path.exists():
         return "it is missing"
     if recorded == [UNREADABLE]:
         return "a chunk cannot be read"
-    found = measure_size(path, len(recorded))
+    found = measure_size(path, len(recorded), is_quick)
     if found[: len(recorded)] == recorded:
         return ""
+    if isinstance(path, Path):
+        forget_hashes(path)  # so that the run which repairs it finds the fault too
     if found[0] != recorded[0]:
         return f"it has {found[0]} files instead of {recorded[0]}"
     if found[1] != recorded[1]:
@@ -239,9 +245,14 @@ def describe_damage(path: Location, recorded: list[Any]) -> str:
     return "its content has changed"
 
 
-def find_damage(folder: Path, measures: dict[str, list[Any]]) -> dict[str, str]:
+def find_damage(
+    folder: Path, measures: dict[str, list[Any]], is_quick: bool = False
+) -> dict[str, str]:
     """Fault of each damaged result, given the measures by their paths below the folder."""
-    faults = {name: describe_damage(locate(folder, name), each) for name, each in measures.items()}
+    faults = {
+        name: describe_damage(locate(folder, name), each, is_quick)
+        for name, each in measures.items()
+    }
     return {name: fault for name, fault in faults.items() if fault}
 
 
@@ -252,6 +263,24 @@ def recorded_sizes(folder: Path) -> dict[str, list[Any]]:
         for entry in _entries(read_run(folder))
         for name, recorded in entry.get("measures", {}).items()
     }
+
+
+def list_outputs(folder: Path) -> dict[str, list[Any]]:
+    """List all outputs of a run with their measures, which formats 0 and 1 may lack."""
+    names = [name for entry in _entries(read_run(folder)) for name in entry.get("outputs", [])]
+    return {name: [] for name in names} | recorded_sizes(folder)
+
+
+def list_edited(folder: Path, names: list[str]) -> list[str]:
+    """List the outputs that are not as gdiv wrote them. Results in ``data`` may lack a measure."""
+    measures = recorded_sizes(folder)
+
+    def is_edited(name: str) -> bool:
+        if name not in measures:
+            return not name.startswith("data/")
+        return bool(describe_damage(locate(folder, name), measures[name], is_quick=True))
+
+    return [name for name in names if locate(folder, name).exists() and is_edited(name)]
 
 
 def record_step(folder: Path, state: State, step: str, entry: dict[str, Any]) -> None:

@@ -43,9 +43,13 @@ SPARE = "run.spare.json"
 #: Keys of the checksum, and of the content of the shared files by their names.
 CHECKSUM = "checksum"
 SHARED = "shared"
-#: Entry with the results that each unfinished notebook has set aside, by its number.
+#: Entry with the last parameters of each notebook, by its number.
+REQUEST = "request"
+#: Files of a run that describe a glacier outside the catalog, and its downloaded scenes.
+DESCRIPTION, ITEMS = "glacier.json", "scenes/items.json"
+#: Entry with the place of the results that each unfinished notebook replaces, by its number.
 UNFINISHED = "unfinished"
-#: File of the claims, to which a notebook adds before its success is recorded.
+#: File of the claims.
 CLAIMS = "claims.json"
 State = dict[str, Any]
 #: File in the folder of a run that names the location of its datasets.
@@ -103,13 +107,20 @@ def write_shared(folder: Path, name: str, content: dict[str, Any]) -> None:
     write_json(folder / name, content)
 
 
+def note_request(folder: Path, request: dict[str, Any]) -> None:
+    """Add to the entry `REQUEST`, from which the command that repeats the run is derived."""
+    state = read_run(folder)
+    past = state.get(REQUEST, {})
+    if past | request != past:
+        write_run(folder, state | {REQUEST: past | request})
+
+
 def check_record(folder: Path) -> dict[str, str]:
     """Fault of the record of a run, its spare copy and each shared file; empty if it has none."""
     state = read_run(folder)
     whole = {
         name: read_record(folder / name) == content
         for name, content in state.get(SHARED, {}).items()
-        if name != CLAIMS or not state.get(UNFINISHED)
     }
     if FORMAT_KEY in state or (not state and (folder / SPARE).exists()):
         whole |= {name: read_sealed(folder / name) == state != {} for name in (RECORD, SPARE)}
@@ -263,7 +274,8 @@ def with_stored_crs(glacier: Glacier, folder: Path) -> Glacier:
 
     This holds until the first notebook runs again.
     """
-    if not is_earlier(read_run(folder).get("01")):
+    state = read_run(folder)
+    if not is_earlier(state.get("01")) or "01" in state.get(UNFINISHED, {}):
         return glacier
     for mapping in (GRID_MAPPING, ITSLIVE_MAPPING):
         metadata = read_record(folder / "data" / "masks.zarr" / mapping / ZARR_ROOT)

@@ -9,7 +9,7 @@ import math
 import os
 import sys
 from collections import defaultdict
-from collections.abc import Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from datetime import UTC, datetime
 from functools import partial
 from itertools import groupby
@@ -69,8 +69,8 @@ TEXT_COLUMNS = ("id", "reference", "secondary", "name", "baseline")
 #: Maximum number of values of a variable whose pairs are stored and read whole. For so few, the
 #: tasks of smaller chunks take longer than the computation.
 MAX_SMALL = 2**23
-#: Environment variable with a hash of all inputs of a notebook. If an interrupted run is repeated
-#: with the same hash, its finished stores are kept.
+#: Environment variable with a hash of the code and settings of a notebook. If an interrupted run is
+#: repeated with the same hash and inputs, its finished stores are kept.
 ATTEMPT = "GDIV_ATTEMPT"
 _OPTIONS: dict[str, Any] = {"consolidated": False, "zarr_format": 3}
 #: Index of a scene, or indices of a pair and of a block of it.
@@ -121,16 +121,20 @@ def write_result(
     crs: int | str,
     card: dict[str, str],
     journal: Path | None = None,
+    inputs: object = None,
+    accept: Callable[[Any], None] | None = None,
 ) -> None:
-    """Write a result, completely or not at all; `crs` and `journal` are for `write_dataset`.
+    """Write a result, completely or not at all; see `write_dataset` for the other arguments.
 
     `card` is the provenance. Weights store all of it, tables and datasets only the synthetic mark.
     """
     marks = {MARK: card[MARK]} if MARK in card else {}
     if kind == "dataset":
-        for scene in write_dataset(value.assign_attrs(marks), path, crs, journal):
+        for scene in write_dataset(value.assign_attrs(marks), path, crs, journal, inputs, accept):
             print(f"omitted: {scene}")
         return
+    if accept:
+        accept(value)
     file = Path(str(path))
     if kind == "table":
         with replacing(file) as partial:
@@ -174,13 +178,19 @@ def _without_secrets(value: Any) -> Any:
 
 
 def write_dataset(
-    dataset: xr.Dataset, path: Location, crs: int | str, journal: Path | None = None
+    dataset: xr.Dataset,
+    path: Location,
+    crs: int | str,
+    journal: Path | None = None,
+    inputs: object = None,
+    accept: Callable[[Any], None] | None = None,
 ) -> list[str]:
     """Write a dataset with its CRS as a Zarr store, which is replaced once the new one is complete.
 
-    `journal` lists the stored parts, so that a call with the same content resumes; by default it
+    `journal` lists the stored parts, so that a call with the same `inputs` resumes; by default it
     is beside the store, which must then be local. An interrupted notebook keeps completed stores.
     Scenes that fail in several attempts are omitted, and their ids returned with the reason.
+    `accept` gets the dataset without them, and raises an error to keep the earlier store.
     """
     dataset = dataset.drop_encoding().drop_vars(("spatial_ref", "mapping"), errors="ignore")
     dataset = dataset.unify_chunks()
@@ -188,7 +198,7 @@ def write_dataset(
     dataset = dataset.assign_coords(dataset.coords.to_dataset().compute().coords)
     coords = {str(name): dataset[name].values for name in dataset.coords}
     # A hash, because coordinates such as the map scale are as large as a scene.
-    recipe = tokenize(dataset.attrs, coords, dict(dataset.chunks), attempt or code_hash())
+    recipe = tokenize(dataset.attrs, coords, dict(dataset.chunks), attempt or code_hash(), inputs)
     # Datasets computed from this store copy the time, so that they do not resume with changed
     # input.
     stamps = {"written": datetime.now(UTC).isoformat(), FORMAT_KEY: FORMAT}
@@ -214,6 +224,8 @@ def write_dataset(
         with single_blas_thread():
             dataset.to_zarr(**zarr_target(partial), mode="w", encoding=encoding, **_OPTIONS)
     return_freed_memory()
+    if accept:
+        accept(dataset.drop_isel(scene=list(failed)) if failed else dataset)
     publish(partial, path)
     if dimension and attempt and not failed:
         write_json(journal, {"recipe": recipe, "complete": measure_size(path)})

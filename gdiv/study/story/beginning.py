@@ -2,25 +2,42 @@
 
 import os
 import tempfile
+import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
 from gdiv.base.errors import StudyError
-from gdiv.base.installation import shipped_path
+from gdiv.base.files import read_record
+from gdiv.base.memory import free_memory
+from gdiv.catalog import load_catalog
 from gdiv.study.bases.storage import INTACT
 from gdiv.study.claims import OWN_CLAIMS, read_claims
-from gdiv.study.opening import NO_MATCHERS, open_study, resolve_matchers
-from gdiv.study.runner.freshness import RHONE, VERSIONS, shared_hash, signatures
-from gdiv.study.runner.parameters import convert_parameter, read_defaults
-from gdiv.study.runner.request import Request, prepare_request
+from gdiv.study.opening import NO_MATCHERS, is_same_glacier, open_study, resolve_matchers
+from gdiv.study.runner.earlier_records import translate_records
+from gdiv.study.runner.execution import read_executed_parameters
+from gdiv.study.runner.freshness import RHONE, VERSIONS, Inputs
+from gdiv.study.runner.parameters import (
+    OWN_RUN,
+    convert_parameter,
+    find_notebook,
+    read_defaults,
+    select_chosen,
+)
+from gdiv.study.runner.request import CHOOSING, Request, describe_twin, prepare_request
 from gdiv.study.stored.cluster import ADDRESS, environment
-from gdiv.study.stored.lineage import CATALOG, METHOD, Lineage
-from gdiv.study.stored.workspace import JOURNAL, log_access
+from gdiv.study.stored.lineage import Lineage
+from gdiv.study.stored.replaced import Replaced
+from gdiv.study.stored.run_record import DESCRIPTION, REPLACED
+from gdiv.study.stored.workspace import JOURNAL
 from gdiv.study.stored.writing import ATTEMPT
+from gdiv.study.story.joint_completion import complete_joint_recipe
 from gdiv.study.story.other_matchers import COMPARED
 from gdiv.study.study import Study
+
+#: Bytes that a notebook of the demo takes beyond its imports; Binder has 2 GB for all kernels.
+NEEDED_MEMORY = 0.8e9
 
 
 def begin_notebook(number: str, variables: dict[str, Any]) -> Study:
@@ -42,25 +59,62 @@ def begin_notebook(number: str, variables: dict[str, Any]) -> Study:
     """
     if number not in VERSIONS:
         raise StudyError(f"no notebook {number!r}; choose from: {', '.join(VERSIONS)}")
-    path = min(shipped_path("notebooks").glob(f"{number}_*.ipynb"))
-    for name, default in read_defaults(path).items():
+    path = find_notebook(number)
+    defaults = read_defaults(path)
+    for name, default in defaults.items():
         variables[name] = convert_parameter(name, variables.get(name, default), default)
     texts = (convert_parameter(name, variables.get(name, ""), "") for name in Request._fields)
     request = Request._make(texts)
-    if JOURNAL not in os.environ:  # else `gdiv run` has done this
-        prepare_request(request, number)
+    is_by_hand = JOURNAL not in os.environ
+    if is_by_hand:  # else `gdiv run` has done all this
+        _check_memory()
+        request = _avoid_other_glacier(request)
+    place = f"{Replaced(request.folder).name}-{number}"
+    if is_by_hand:
+        prepare_request(request, number, place)
     study = open_study(*request[:4])
-    if "real_scenes" in variables:
-        log_access("read", RHONE)
+    if is_by_hand:
+        with Lineage(number).writing(study.folder):
+            translate_records(study)
+        if number == CHOOSING:
+            print(*filter(None, [describe_twin(study), *study._describe_files()]), sep="\n")
+    complete_joint_recipe(study, number)
 
-    def sign() -> dict[str, str]:
-        methods = {METHOD.format(key): version for key, version in VERSIONS.items()}
-        return signatures(study) | methods | {CATALOG: shared_hash(study)}
-
+    chosen = select_chosen(path, {name: variables[name] for name in defaults})
     profile = study.profile
     if matchers := variables.get("matchers") or _matchers_of_run(study):
         profile = profile.model_copy(update={"matchers": resolve_matchers(matchers)})
-    return replace(study, profile=profile, _lineage=Lineage(number, sign, sign()))
+        if "matchers" in defaults:
+            chosen["matchers"] = matchers
+    lineage = Lineage(number, Inputs(study), chosen, place)
+    if "real_scenes" in variables:
+        lineage.use_file(RHONE)
+    return replace(study, profile=profile, _lineage=lineage)
+
+
+def _check_memory() -> None:
+    if (free := free_memory()) < NEEDED_MEMORY:
+        warnings.warn(
+            f"only {max(free, 0) / 1e9:.1f} GB of memory are free, so this kernel may be killed; "
+            "shut down the kernels of other notebooks first (menu Kernel)",
+            stacklevel=3,
+        )
+
+
+def _avoid_other_glacier(request: Request) -> Request:
+    """Give another glacier its own run, if a reader names it in an executed notebook."""
+    folder = request.folder.resolve()
+    owner = read_executed_parameters(folder).get("glacier", request.glacier)
+    downloaded = read_record(folder / DESCRIPTION).get("request", {})
+    is_key = request.glacier in load_catalog().glaciers
+    if owner == request.glacier or (not is_key and is_same_glacier(request.glacier, downloaded)):
+        return request
+    if request.workspace != OWN_RUN:
+        print(f"note: {folder} has the run of {owner}, whose results will move to its {REPLACED}/")
+        return request
+    own = folder.with_name(request._replace(workspace="").folder.name)
+    print(f"note: this notebook belongs to the run of {owner}, so {request.glacier} runs in {own}")
+    return request._replace(workspace=str(own))
 
 
 def _matchers_of_run(study: Study) -> str:

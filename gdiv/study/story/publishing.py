@@ -1,10 +1,13 @@
 """The product of the joint network."""
 
+import os
 from pathlib import Path
 
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
+from gdiv.study.bases.products import OF_YEARS
 from gdiv.study.published import JOINT
 from gdiv.study.stored.replaced import Replaced
+from gdiv.study.stored.workspace import JOURNAL
 from gdiv.study.study import Study
 from gdiv.velocity.export import PRODUCT_FILES, write_geotiffs, write_product, write_zarr
 from gdiv.velocity.periods import with_own_period
@@ -39,15 +42,15 @@ def publish_joint(study: Study, packed: bool = False) -> Path:
     }
     annual = annual_velocity(product)
     folder = study.folder / ("products/joint" if study.profile.matchers else "products")
-    _set_aside_others(study, folder, annual.year.values.tolist())
+    if JOURNAL not in os.environ:  # `gdiv run` does that once the notebook has succeeded
+        _set_aside_others(study, folder, annual.year.values.tolist())
     folder.mkdir(parents=True, exist_ok=True)
-    written = write_product(product, folder, f"{study._identifier}-{JOINT[1]}", packed)
-    written.append(write_zarr(annual, folder / "annual.zarr", packed))
-    for year in annual.year.values.tolist():
-        own = with_own_period(annual.sel(year=year))
-        written += write_geotiffs(own, folder / "annual" / str(year))
-    for path in written:
-        study._note_written(path.relative_to(study.folder).as_posix())
+    with study._publishing(folder, *PRODUCT_FILES, *OF_YEARS) as written:
+        written += write_product(product, folder, f"{study._identifier}-{JOINT[1]}", packed)
+        written.append(write_zarr(annual, folder / "annual.zarr", packed))
+        for year in annual.year.values.tolist():
+            own = with_own_period(annual.sel(year=year))
+            written += write_geotiffs(own, folder / "annual" / str(year))
     names = sorted({path.relative_to(folder).parts[0] for path in written})
     print(f"published in {folder.relative_to(study.folder).as_posix()}: {', '.join(names)}")
     return folder
@@ -55,9 +58,9 @@ def publish_joint(study: Study, packed: bool = False) -> Path:
 
 def _set_aside_others(study: Study, folder: Path, years: list[int]) -> None:
     """Move the files of other years, and of a matcher's product, out of the way."""
-    others = [path for path in folder.glob("annual/*") if path.name not in map(str, years)]
+    others = [path for path in folder.glob("annual/[12]???") if path.name not in map(str, years)]
     if (folder / OF_PAIRS[0]).exists():
         others = [folder / name for name in (*PRODUCT_FILES, *OF_PAIRS, "annual", "annual.zarr")]
-    replaced = Replaced(study.folder)
+    replaced = Replaced(study.folder, name=study._lineage.place)
     if replaced.set_aside(path.relative_to(study.folder).as_posix() for path in others):
         print(f"earlier products are kept in {replaced.name}")

@@ -8,7 +8,6 @@ import shutil
 import pytest
 import rasterio
 
-from gdiv.old_names import retired_study
 from gdiv.study.opening import open_study
 from gdiv.study.runner import freshness
 
@@ -60,6 +59,7 @@ def test_changing_a_companion_file_changes_its_signature(name, kind, source, tmp
 
 def test_changing_a_part_of_an_outline_or_a_scene_changes_its_signature(source, tmp_path):
     """As a shapefile has its CRS, and some images their position, in a file of their own."""
+    (source / "outline.geojson").rename(tmp_path / "ice.shp")
     study = open_copy(source, tmp_path)
     glacier = study.glacier.model_copy(update={"outline": str(tmp_path / "ice.shp")})
     study = dataclasses.replace(study, glacier=glacier)
@@ -102,9 +102,7 @@ def test_an_unchanged_table_does_not_change_the_fingerprint(source, tmp_path):
     state = {"02": {"fingerprint": "a"}}
 
     def fingerprint(reads):
-        return retired_study.fingerprint(
-            study, state, "recipe", reads, freshness.signatures(study), "05"
-        )
+        return freshness.sign_reads(study, state, reads, freshness.signatures(study), "05")
 
     of_table, of_cube = fingerprint(["data/pairs.csv"]), fingerprint(["data/cube.zarr"])
     state["02"]["fingerprint"] = "b"  # recomputed from other inputs
@@ -115,7 +113,8 @@ def test_an_unchanged_table_does_not_change_the_fingerprint(source, tmp_path):
     assert fingerprint(["data/pairs.csv"]) != of_table
 
 
-def test_an_invalid_collection_has_no_image_states(tmp_path):
+def test_an_invalid_collection_is_signed_all_the_same(tmp_path):
+    signed = set()
     for text in (
         "not json",
         json.dumps([1]),
@@ -124,18 +123,17 @@ def test_an_invalid_collection_has_no_image_states(tmp_path):
     ):
         path = tmp_path / "items.json"
         path.write_text(text, encoding="utf-8")
-        assert freshness._image_states(path) == []
+        signed.add(freshness.signatures(open_copy(tmp_path, tmp_path))["scenes"])
+    assert len(signed) == 4
 
 
 def test_scenes_of_a_service_do_not_depend_on_the_notebook_itself(tmp_path):
     """The notebook that reads the scenes of a service has a stable fingerprint."""
     study = open_study("mer-de-glace", "smoke", "earth-search", str(tmp_path / "run"))
     signed = freshness.signatures(study)
-    before = retired_study.fingerprint(study, {}, "recipe", ["scenes"], signed, "01")
+    before = freshness.sign_reads(study, {}, ["scenes"], signed, "01")
     assert (
-        retired_study.fingerprint(
-            study, {"01": {"fingerprint": before}}, "recipe", ["scenes"], signed, "01"
-        )
+        freshness.sign_reads(study, {"01": {"fingerprint": before}}, ["scenes"], signed, "01")
         == before
     )
 
@@ -149,7 +147,7 @@ def test_only_claims_of_earlier_notebooks_affect_the_fingerprint(source, tmp_pat
     }
 
     def fingerprint():
-        return retired_study.fingerprint(study, state, "recipe", ["claims/pairs"], {}, "06")
+        return freshness.sign_reads(study, state, ["claims/pairs"], {}, "06")
 
     study.record("pairs.train", 1.0)
     before = fingerprint()
@@ -167,9 +165,7 @@ def test_published_results_are_identified_by_their_content(source, tmp_path, mon
     fingerprints = []
     for text in ("{}", "{}", "[]"):
         (tmp_path / "published" / "claims.json").write_text(text, encoding="utf-8")
-        fingerprints.append(
-            retired_study.fingerprint(study, {}, "recipe", ["published/claims"], {}, "00")
-        )
+        fingerprints.append(freshness.sign_reads(study, {}, ["published/claims"], {}, "00"))
     assert fingerprints[0] == fingerprints[1] != fingerprints[2]
 
 

@@ -39,10 +39,6 @@ class Training:
         content = json.loads(path.read_text(encoding="utf-8"))
         for cell in content["cells"]:
             cell["outputs"] = [{"output_type": "stream", "name": "stdout", "text": cell["id"]}]
-        injected = {"cell_type": "code", "id": "values", "metadata": {}, "source": "a = 1"}
-        tagged = [c for c in content["cells"] if "parameters" in c["metadata"].get("tags", [])]
-        content["cells"].insert(content["cells"].index(tagged[0]) + 1, injected)
-        write_json(folder / "notebooks" / path.name, content)
         journal = folder.with_name("journal")
         journal.write_text("")
         with environment(**{JOURNAL: str(journal)}):
@@ -54,6 +50,7 @@ class Training:
         self.study.checkpoint("raft").parent.mkdir(exist_ok=True)
         if not self.study.checkpoint("raft").exists():
             self.study.checkpoint("raft").write_text(f"run {self.runs}")
+        write_json(folder / "notebooks" / path.name, content)
         return 1.0, [], read_journal(journal, "wrote")
 
     def notebook(self, overwrite=False):
@@ -105,7 +102,7 @@ def test_changed_text_and_comments_reach_the_executed_notebook_without_a_run(tra
     cells = json.loads((training.folder / "notebooks" / training.path.name).read_text())["cells"]
     assert training.runs == 1 and not any(check_run(training.folder).values())
     assert "A new sentence" in str(cells) and "A new comment" in str(cells)
-    ran = [cell for cell in cells if cell["cell_type"] == "code" and cell["id"] != "values"]
+    ran = [cell for cell in cells if cell["cell_type"] == "code"]
     assert [cell["outputs"][0]["text"] for cell in ran] == [cell["id"] for cell in ran]
 
 

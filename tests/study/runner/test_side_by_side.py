@@ -15,6 +15,7 @@ from gdiv.study.runner.execution import RunError
 from gdiv.study.runner.notebook import Notebook
 from gdiv.study.runner.plan import TimeLeft
 from gdiv.study.stored.cluster import ADDRESS
+from gdiv.study.stored.results import check_run
 from gdiv.study.stored.run_record import UNFINISHED, read_run
 
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="it has no groups of processes")
@@ -54,6 +55,7 @@ def run(notebooks):
 
 @pytest.mark.run
 @pytest.mark.timeout(300)
+@pytest.mark.push
 def test_a_notebook_waits_for_results_and_claims_and_keeps_its_own(make_notebooks):
     """Each waits for a file of the other, so they cannot have run one after the other."""
     maker = f"wait_for('begun'); {SAVE}; wait_for('read'); {CLAIM}"
@@ -74,6 +76,7 @@ assert len(study.tabulate_claims('stakes.').data) == 1"""
 
 @pytest.mark.run
 @pytest.mark.timeout(300)
+@pytest.mark.push
 def test_a_failure_ends_later_notebooks_which_then_resume(make_notebooks):
     codes = {
         "05": "study.record('pairs.train', 1)",
@@ -187,8 +190,8 @@ atexit.register(pathlib.Path('at-exit').write_text, 'kept')"""
 
 @pytest.mark.run
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("is_forked", [True, False], ids=["forked", "usual"])
-def test_the_end_of_a_kernel_waits_for_threads_and_writes_logs(make_notebooks, is_forked):
+@pytest.mark.parametrize("is_ahead", [True, False], ids=["ahead", "alone"])
+def test_the_end_of_a_kernel_waits_for_threads_and_writes_logs(make_notebooks, is_ahead):
     code = """import logging.handlers, threading
 log = logging.getLogger('own')
 log.addHandler(logging.handlers.MemoryHandler(10, target=logging.FileHandler('log')))
@@ -197,15 +200,15 @@ def write_late():
     log.warning('kept')
 threading.Thread(target=write_late).start()"""
     (notebook,) = make_notebooks({"03": code})
-    with module.running_ahead([notebook] if is_forked else []):
+    with module.running_ahead([notebook] if is_ahead else []):
         notebook.bring_up_to_date(forced=False)
     assert (notebook.folder / "notebooks" / "log").read_text() == "kept\n"
 
 
 @pytest.mark.run
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("is_forked", [True, False], ids=["forked", "usual"])
-def test_a_kernel_keeps_its_output_open_for_its_last_answer(make_notebooks, is_forked):
+@pytest.mark.parametrize("is_ahead", [True, False], ids=["ahead", "alone"])
+def test_a_kernel_keeps_its_output_open_for_its_last_answer(make_notebooks, is_ahead):
     """The thread that answers is held back, as on a busy machine; without output, it can hang."""
     code = """kernel = get_ipython().kernel
 async def answer_late(*request, kernel=kernel, file=pathlib.Path('is-open')):
@@ -215,6 +218,20 @@ async def answer_late(*request, kernel=kernel, file=pathlib.Path('is-open')):
     file.write_text(f'{output.is_alive()}')
 kernel.control_handlers['shutdown_request'] = answer_late"""
     (notebook,) = make_notebooks({"03": code})
-    with module.running_ahead([notebook] if is_forked else []):
+    with module.running_ahead([notebook] if is_ahead else []):
         notebook.bring_up_to_date(forced=False)
     assert (notebook.folder / "notebooks" / "is-open").read_text() == "True"
+
+
+@pytest.mark.run
+@pytest.mark.push
+@pytest.mark.timeout(300)
+def test_a_killed_kernel_leaves_the_results_claims_and_copy_of_the_last_run(make_notebooks):
+    (notebook,) = make_notebooks({"06": f"{SAVE}; {CLAIM}"})
+    notebook.bring_up_to_date(forced=False)
+    (edited,) = make_notebooks({"06": "study.record('pairs.train', 1); os.kill(os.getpid(), 9)"})
+    with pytest.raises(RunError, match="killed"):
+        edited.bring_up_to_date(forced=False)
+    assert set(check_run(notebook.folder).values()) == {""}
+    assert list(read_claims(notebook.folder)) == ["stakes.raft.compared"]
+    assert notebook.study.open("blocks").side[0] == 7

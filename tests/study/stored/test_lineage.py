@@ -1,5 +1,8 @@
 """A notebook uses a result only with the inputs that made it, whoever runs it."""
 
+from pathlib import Path
+from types import SimpleNamespace
+
 import pandas as pd
 import pytest
 
@@ -7,18 +10,18 @@ from gdiv.base.errors import StudyError
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.study.runner.parameters import convert_parameter
 from gdiv.study.stored.failed_reads import find_unread
-from gdiv.study.stored.lineage import CATALOG, Lineage
+from gdiv.study.stored.lineage import Lineage
 
-STEPS = {"01": ("", "scenes"), "02": ("scenes", "cube"), "03": ("cube", "joint-labels")}
+STEPS = {"01": ("", "scenes"), "02": ("scenes", "cube"), "03": ("cube", "joint-frames")}
 
 
 def notebook(number, catalog="first"):
-    return Lineage(number, signed={CATALOG: catalog})
+    return Lineage(number, SimpleNamespace(sign_settings=lambda _: {"glacier.years": catalog}))
 
 
 def run(folder, number, stamp="first"):
     lineage, (read, written) = notebook(number), STEPS[number]
-    lineage.use(folder, read)
+    lineage.use(folder, Path(read))
     lineage.record(folder, written, stamp)
 
 
@@ -34,36 +37,36 @@ def test_the_first_notebook_to_repeat_is_named_until_none_is_left(folder):
     run(folder, "01", "other")
     for number in ("02", "03"):
         with pytest.raises(StudyError, match=f"run notebook {number} again"):
-            notebook("04").use(folder, "joint-labels")
+            notebook("04").use(folder, Path("joint-frames"))
         run(folder, number, "other")
-    notebook("04").use(folder, "joint-labels")
+    notebook("04").use(folder, Path("joint-frames"))
 
 
 def test_a_change_that_is_undone_outdates_nothing(folder):
     run(folder, "01", "other")
     run(folder, "01")
     reader = notebook("04")
-    reader.use(folder, "joint-labels")
-    assert reader.stamps == {"joint-labels": "first"}
+    reader.use(folder, Path("joint-frames"))
+    assert reader.stamps == {"joint-frames": "first"}
 
 
 def test_an_open_notebook_cannot_write_after_its_input_was_replaced(folder):
     left_open = notebook("03")
-    left_open.use(folder, "cube")
+    left_open.use(folder, Path("cube"))
     run(folder, "02", "other")
     with pytest.raises(StudyError, match="again from its first cell"):
-        left_open.note_change(folder)
+        left_open.note_output(folder)
 
 
 def test_an_edited_catalog_stops_a_notebook(folder):
-    with pytest.raises(StudyError, match="the catalog changed; run notebook 01"):
-        notebook("04", "edited").use(folder, "joint-labels")
+    with pytest.raises(StudyError, match="years changed; run notebook 01"):
+        notebook("04", "edited").use(folder, Path("joint-frames"))
 
 
 def test_a_program_still_opens_a_stale_result_with_a_warning(folder):
     run(folder, "02", "other")
     with pytest.warns(UserWarning, match="run notebook 03"):
-        Lineage().use(folder, "joint-labels")
+        Lineage().use(folder, Path("joint-frames"))
 
 
 def test_a_failed_read_is_kept_for_the_next_run_and_many_stop_it():

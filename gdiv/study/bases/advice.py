@@ -1,0 +1,101 @@
+"""What identifies a study, and the command that repeats it."""
+
+import re
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from gdiv.base.errors import StudyError
+from gdiv.base.files import read_record
+from gdiv.base.installation import checkout
+from gdiv.catalog import (
+    Glacier,
+    Profile,
+    Source,
+    load_catalog,
+    own_catalog,
+)
+from gdiv.flow.registry import list_matchers
+from gdiv.study.stored.results import (
+    find_result,
+)
+from gdiv.study.stored.run_record import DESCRIPTION, REQUEST, read_run
+from gdiv.study.stored.workspace import (
+    default_workspace,
+    split_source,
+)
+
+
+@dataclass(frozen=True, repr=False)
+class StudyAdvice:
+    """The entries of the catalog, and advice on how to make a result."""
+
+    key: str
+    profile_key: str
+    source_name: str
+    folder: Path
+    glacier: Glacier
+    profile: Profile
+    source: Source
+
+    def _how_to_repair(self, name: str) -> str:
+        try:
+            return f"recompute it: {self._command(find_result(name).maker)}"
+        except StudyError:
+            return "save it again"
+
+    def _how_to_make(self, name: str) -> str:
+        result = find_result(name)
+        matcher = name.removeprefix(result.name.rstrip("*"))
+        compared = self.profile.matchers
+        if matcher in set(list_matchers()) - {*compared, "zero"}:
+            return f"add {matcher} to the study: {self._command(matchers=[*compared, matcher])}"
+        state = read_run(self.folder)
+        if all(f"{number:02d}" in state for number in range(1, int(result.maker))):
+            return f"run notebook {result.maker} first: {self._command(result.maker)}"
+        return f"run the study first: {self._command()}"
+
+    def _command(self, notebook: str = "", matchers: Sequence[str] = ()) -> str:
+        """Command that runs this study, or one notebook of it, from any folder."""
+        is_listed = self.key in load_catalog().glaciers
+        named = {} if is_listed else read_record(self.folder / DESCRIPTION).get("request", {})
+        glacier = _in_full(self.key) if named.get("outline") else self.key
+        words = ["gdiv", "run", glacier, "--profile", self.profile_key]
+        key, location = split_source(named.get("source", self.source_name))
+        if is_listed and self.source.kind == "file" and self.source.path:
+            location = self.source.path
+        if location:
+            location = _in_full(location) if Path(location).suffix else location
+            words += ["--source", f"{key}@{location}" if key else location]
+        if years := re.findall(r"\d{4}", named.get("years", "")):
+            words += ["--years", years[0], years[-1]]
+        if days := re.findall(r"\d+-\d+", named.get("season", "")):
+            words += ["--season", *days]
+        folder = self.folder.resolve()
+        usual_folder = default_workspace(self.key, self.profile_key, self.source_name)
+        if not (is_listed and checkout()) or folder != usual_folder.resolve():
+            words += ["--workspace", str(folder)]
+        words += self._list_options(notebook, matchers)
+        if catalog := own_catalog():
+            words += ["--catalog", str(catalog)]
+        return shlex.join([*words, "--only", notebook] if notebook else words)
+
+    def _list_options(self, notebook: str, matchers: Sequence[str]) -> list[str]:
+        """Options with the matchers and the parameters with which the notebooks last ran."""
+        catalog, request = load_catalog(), read_run(self.folder).get(REQUEST, {})
+        usual = catalog.profiles[self.profile_key].matchers if self.key in catalog.glaciers else []
+        compared, words = "", []
+        for number in sorted(filter(str.isdigit, request)):
+            for name, value in request[number].items():
+                if name == "matchers":
+                    compared = value
+                elif notebook in ("", number):
+                    words += ["-p", f"{name}={value}"]
+        if matchers or set(self.profile.matchers) != set(usual):
+            compared = ",".join(matchers or self.profile.matchers) or "none"
+        return ["--matchers", compared, *words] if compared else words
+
+
+def _in_full(name: str) -> str:
+    return str(Path(name).resolve()) if Path(name).exists() else name

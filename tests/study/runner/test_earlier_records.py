@@ -1,0 +1,45 @@
+"""Single notebooks run in a copy of the study that the last release has stored."""
+
+import shutil
+import tarfile
+
+import pytest
+import rasterio
+from real_sets import need_set
+
+import gdiv
+from gdiv.base.errors import StudyError
+from gdiv.study import story
+from gdiv.study.claims import read_claims
+
+pytestmark = [pytest.mark.slow, pytest.mark.push]
+LAST_RELEASE = "d31caabc"
+
+
+@pytest.fixture
+def stored(tmp_path, monkeypatch):
+    """Parameters of the study."""
+    with tarfile.open(need_set(f"releases/stored-{LAST_RELEASE}.tar.gz")) as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)
+        archive.extractall(tmp_path)
+    folder = tmp_path / f"stored-{LAST_RELEASE}"
+    shutil.copytree(folder / "joint", tmp_path / "run", copy_function=shutil.copy)
+    monkeypatch.setenv("GDIV_CATALOG", str(folder / "archive.yaml"))
+    return {"glacier": "Straight", "profile": "smoke", "workspace": str(tmp_path / "run")}
+
+
+def test_its_results_are_fresh_and_stay_so_when_notebooks_are_repeated(stored, tmp_path):
+    before = story.begin_notebook("07", dict(stored)).open("mosaic-joint-raft").load()
+    claims = read_claims(tmp_path / "run")
+    for number in ("02", "01"):
+        gdiv.run_study(**stored, only=number, parameters={"years": "2019 2021"})
+        assert story.begin_notebook("07", dict(stored)).open("mosaic-joint-raft").equals(before)
+    assert read_claims(tmp_path / "run").keys() == claims.keys()
+
+
+def test_pixels_that_were_edited_before_the_upgrade_are_noticed(stored, tmp_path):
+    for path in tmp_path.glob("run/scenes/*2020*nir*.tif"):
+        with rasterio.open(path, "r+") as file:
+            file.write(file.read() // 2)
+    with pytest.raises(StudyError, match="scenes changed; run notebook 01"):
+        story.begin_notebook("07", stored).open("mosaic-joint-raft")
