@@ -60,11 +60,12 @@ lint: $(ENV)/test.ready  ## run linters and type checks
 	@$(MAKE) --no-print-directory -j 2 lint-types lint-style lint-text
 
 # Windows lacks some calls. Checking the files that could use them takes seconds instead of minutes.
+# advice.py has the base class of one of them.
 SYSTEM_CALLS = $$(grep -rlE '^ *(import|from) (os|signal|fcntl|resource|ctypes)\b|sys\.platform' gdiv --include='*.py')
 lint-types:
 	$(RUN)/mypy
 	$(RUN)/mypy --config-file= --platform win32 --warn-unreachable --cache-dir .mypy_cache/windows --follow-imports skip \
-		--ignore-missing-imports --no-site-packages $(SYSTEM_CALLS)
+		--ignore-missing-imports --no-site-packages $(SYSTEM_CALLS) gdiv/study/bases/advice.py
 
 lint-style: $(ENV)/test.ready
 	$(RUN)/ruff check .

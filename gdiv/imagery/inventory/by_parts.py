@@ -135,7 +135,7 @@ def _read(
 
 
 def advise_on_pyarrow() -> str:
-    """Name the cure for a PyArrow without the geometry type of GeoParquet 2, as that of Colab."""
+    """Name the remedy for a PyArrow without the geometry type of GeoParquet 2, as that of Colab."""
     installed = version("pyarrow")
     if int(installed.partition(".")[0]) >= MIN_PYARROW:
         return ""

@@ -130,9 +130,9 @@ class Inputs:
             self._settings[key] = {name: recipe_hash(each) for name, each in values.items()}
         return self._settings[key] | {METHOD.format(n): each for n, each in VERSIONS.items()}
 
-    def sign_file(self, name: str, anew: bool = False) -> str:
+    def sign_file(self, name: str, again: bool = False) -> str:
         """Sign one of `FILES` by its content, wherever it lies; empty for another name."""
-        if name in FILES and (anew or name not in self._files):
+        if name in FILES and (again or name not in self._files):
             self._files[name] = BY_CONTENT + recipe_hash(_identify(self._study, name))
         return self._files.get(name, "")
 

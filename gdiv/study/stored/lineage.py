@@ -49,7 +49,7 @@ class Signer(Protocol):
     def sign_settings(self, parameters: dict[str, Any]) -> dict[str, str]:
         """Sign the settings of the catalog, as the parameters of a notebook change them."""
 
-    def sign_file(self, name: str, anew: bool = False) -> str:
+    def sign_file(self, name: str, again: bool = False) -> str:
         """Sign the scenes, or a file beside them."""
 
 
@@ -163,7 +163,7 @@ class Lineage:
         """Note that the scenes, or a file beside them, are read."""
         log_access("read", name)
         if self.signer:
-            self.files[name] = self.signer.sign_file(name, anew=True)
+            self.files[name] = self.signer.sign_file(name, again=True)
 
     def use(self, folder: Path, path: Location, is_strict: bool = False) -> None:
         """Note that a result is read, and object unless it belongs to the present inputs."""

@@ -95,7 +95,7 @@ def select_results(name: str, stamps: dict[str, str]) -> dict[str, str]:
     if uses := _find_uses(name):
         matcher = name.partition("-")[2]
         plain = matcher.removesuffix("-mean").removesuffix("-median")
-        used = f"{uses.results.format(matcher)} {uses.results.format(plain)}".split()
+        used = [each.format(own) for each in uses.results.split() for own in (matcher, plain)]
     else:
         earlier = RESULTS[: RESULTS.index(find_result(name))]
         used = [each for each in stamps if find_result(each) in earlier]

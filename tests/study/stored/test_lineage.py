@@ -11,6 +11,7 @@ from gdiv.imagery.stac.archive import SceneError
 from gdiv.study.runner.parameters import convert_parameter
 from gdiv.study.stored.failed_reads import find_unread
 from gdiv.study.stored.lineage import Lineage
+from gdiv.study.stored.uses import select_results
 
 STEPS = {"01": ("", "scenes"), "02": ("scenes", "cube"), "03": ("cube", "joint-frames")}
 
@@ -83,3 +84,9 @@ def test_the_parameters_of_papermill_get_their_types():
     assert convert_parameter("years", [2019, 2023], "") == "2019 2023"
     with pytest.raises(StudyError, match="non-negative integer"):
         convert_parameter("steps", "many", 0)
+
+
+@pytest.mark.parametrize("name", ["mosaic-dis", "mosaic-dis-mean", "series-dis"])
+def test_the_result_of_a_matcher_uses_no_other_matcher_and_no_weights(name):
+    read = dict.fromkeys(["displacement-dis", "displacement-raft", "weights", "masks"], "a")
+    assert set(select_results(name, read)) == {"displacement-dis", "masks"}
