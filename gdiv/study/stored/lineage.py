@@ -26,7 +26,7 @@ from gdiv.base.files import (
 from gdiv.base.formats import FORMAT_KEY, STATED_CHAIN
 from gdiv.study.stored.results import FOREIGN, METADATA, find_result
 from gdiv.study.stored.run_record import note_request, read_run, write_run
-from gdiv.study.stored.uses import select_inputs, select_results
+from gdiv.study.stored.uses import METHOD, select_inputs, select_results
 from gdiv.study.stored.workspace import JOURNAL, log_access
 
 FOLDER = "data/inputs"
@@ -149,6 +149,7 @@ class Lineage:
     place: str = ""
     stamps: dict[str, str] = field(default_factory=dict)
     files: dict[str, str] = field(default_factory=dict)
+    _noted: set[str] = field(default_factory=set)
 
     @property
     def is_by_hand(self) -> bool:
@@ -192,12 +193,24 @@ class Lineage:
         for each in sorted(_results_of(folder, name), key=maker_of):
             if each not in checked and (fault := self._find_fault(folder, each, checked)):
                 return fault
-        if not (changed := list_changes(folder, name, self.signer)):
+        changed = list_changes(folder, name, self.signer)
+        if (method := METHOD.format(maker_of(name))) in changed:
+            changed.remove(method)  # an upgrade must not stop a notebook in a stored study
+            self._note_method(maker_of(name))
+        if not changed:
             return ""
         return (
             f"{name!r} is out of date, because {', '.join(changed)} changed; run notebook "
             f"{maker_of(name)} again, and then the following ones"
         )
+
+    def _note_method(self, maker: str) -> None:
+        if maker not in self._noted:
+            self._noted.add(maker)
+            print(
+                f"note: gdiv has corrected the method of notebook {maker} since it ran here (see "
+                "the changelog); to gain from that, run it again, and then the following ones"
+            )
 
     def writing(self, folder: Path) -> AbstractContextManager[None]:
         """Let the notebooks outside `gdiv run` write to a folder one at a time."""

@@ -164,3 +164,10 @@ def test_a_notebook_warns_if_other_kernels_hold_the_memory(tiny, monkeypatch):
     monkeypatch.setattr("gdiv.study.story.beginning.free_memory", lambda: 0.3e9)
     with pytest.warns(UserWarning, match="shut down the kernels"):
         tiny.begin("04")
+
+
+def test_a_new_method_stops_no_single_notebook_but_the_run_repeats_it(tiny, monkeypatch, capsys):
+    monkeypatch.setitem(VERSIONS, "03", "later")
+    tiny.by_hand("04")
+    assert capsys.readouterr().out.count("corrected the method of notebook 03") == 1
+    assert tiny.run() == ["03"]
