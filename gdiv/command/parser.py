@@ -118,6 +118,7 @@ def make_parser() -> argparse.ArgumentParser:
     run.add_argument(
         "glacier",
         nargs="*",
+        default="",
         action=_JoinWords,
         metavar="GLACIER",
         help="a key of `gdiv glaciers`, or any glacier as for `gdiv glacier`",

@@ -39,8 +39,9 @@ from gdiv.command.entry import COMMANDS
     ],
 )
 def test_an_unknown_argument_is_reported_with_the_valid_ones(
-    arguments, words, capsys, tmp_path, monkeypatch
+    arguments, words, capsys, tmp_path, monkeypatch, use_catalog
 ):
+    use_catalog("services: {inventory: null}")  # a mistyped key is first sought there
     monkeypatch.chdir(tmp_path)
     assert main([*arguments, *(["--workspace", "w"] if arguments[0] == "run" else [])]) == 1
     message = capsys.readouterr().err
