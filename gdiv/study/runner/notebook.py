@@ -206,8 +206,8 @@ class Notebook:
         # The records of its results decide too, as they do for a notebook that opens them.
         names = past.get("recorded", [])
         measures = {record_of(name): past["measures"][record_of(name)] for name in names}
-        damage = find_damage(self.folder, measures)
-        names = [name for name in names if record_of(name) not in damage]
+        if find_damage(self.folder, measures):
+            names = []  # that needs only a repair
         if not changed:
             changed = [each for name in names for each in list_changes(self.folder, name, inputs)]
         if changed:
