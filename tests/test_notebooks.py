@@ -333,10 +333,10 @@ IDLE = """window.jupyterapp?.shell.currentWidget?.context?.isReady
     && window.jupyterapp.shell.currentWidget.sessionContext?.session?.kernel?.status == 'idle'"""
 
 
-def open_in_lab(page, lab, name):
+def open_in_lab(page, lab, name, folder="notebooks"):
     """Open a notebook in JupyterLab and wait for its kernel."""
     # In a workspace of its own, so that the default one remains that of Binder.
-    page.goto(f"{lab}/lab/workspaces/test/tree/notebooks/{name}.ipynb?reset")
+    page.goto(f"{lab}/lab/workspaces/test/tree/{folder}/{name}.ipynb?reset")
     page.wait_for_function(IDLE, timeout=90_000)
     if (question := page.get_by_role("button", name="No", exact=True)).count():
         question.first.click()
@@ -362,6 +362,23 @@ def test_the_executed_notebook_shows_its_map_without_being_run(lab, browser):
     page, _, _ = watch_page(browser, width=1300, height=1000)
     open_in_lab(page, lab, "executed")
     hover_over_map(page)
+    page.close()
+
+
+@needs_chromium
+@pytest.mark.timeout(3600)
+def test_a_parameter_that_is_edited_in_an_executed_notebook_takes_effect(lab, browser, smoke):
+    page, _, _ = watch_page(browser, width=1300, height=1000)
+    open_in_lab(page, lab, "00_the_study_on_one_page", "run/notebooks")
+    page.evaluate("""Array.from(window.jupyterapp.shell.currentWidget.content.model.cells)
+        .filter(cell => cell.getMetadata("tags")?.includes("parameters"))
+        .forEach(({sharedModel: s}) => s.setSource(s.source.replace("mer-de-glace", "tasman")))""")
+    page.get_by_role("menuitem", name="Run", exact=True).click()
+    page.get_by_text("Run All Cells", exact=True).click()
+    shown = f"JSON.stringify(({CELLS}).at(-1).outputs)"
+    page.wait_for_function(f"{shown}.includes('synthetic Tasman')", timeout=120_000)
+    assert "tasman-smoke" in str(page.evaluate(CELLS)), "it has a run of its own"
+    page.screenshot(path=smoke.parent / "edited.png")
     page.close()
 
 

@@ -45,6 +45,8 @@ def merge_parameters(notebook: dict[str, Any]) -> None:
     That cell comes second, so it would undo whatever a reader edits in the first.
     """
     values = dict(notebook["metadata"].get("papermill", {}).get("parameters", {}))
+    if not values:
+        return
     tagged = {tag: cell for cell in notebook["cells"] for tag in cell["metadata"].get("tags", [])}
     if "parameters" not in tagged:
         return
