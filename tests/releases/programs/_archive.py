@@ -18,6 +18,7 @@ import shapely
 import yaml
 
 NAME, IDENTIFIER = "Straight", "RGI2000-v7.0-G-11-99999"  # both invented
+CLASS = 11  # of every pixel: snow and ice
 
 
 def write_archive(scenes="scenes", outline="glacier.gpkg", folder="www"):
@@ -27,7 +28,7 @@ def write_archive(scenes="scenes", outline="glacier.gpkg", folder="www"):
     for path in sorted(Path(scenes).glob("scene_*.tif")):
         with rasterio.open(path) as file:
             image, profile, bounds = file.read(), file.profile | {"nodata": 0}, file.bounds
-        for band, numbers in {"nir": image, "scl": np.full_like(image, 11)}.items():
+        for band, numbers in {"nir": image, "scl": np.full_like(image, CLASS)}.items():
             with rasterio.open(folder / f"{path.stem}_{band}.tif", "w", **profile) as file:
                 file.write(numbers)
         shape = gpd.GeoSeries([shapely.box(*bounds)], crs=profile["crs"]).to_crs(4326)[0]

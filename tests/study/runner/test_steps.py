@@ -17,7 +17,7 @@ from gdiv.base.files import read_record, write_json
 from gdiv.base.installation import versions
 from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
-from gdiv.study.runner.freshness import VERSIONS
+from gdiv.study.runner.freshness import VERSIONS, recipe_hash
 from gdiv.study.runner.run import notebooks
 from gdiv.study.stored.run_record import read_run
 
@@ -25,7 +25,8 @@ RECORDED = Path(__file__).with_name("step_numbers.json")
 #: Relative tolerances with the recorded arithmetic, and with other processors or packages.
 SAME, OTHER = 1e-3, 0.05
 #: Inputs whose change makes a stored step run again.
-DECLARED = ("the method", "the notebook", "the catalog")
+DECLARED = ("the method", "the notebook")
+SETTINGS = ("glacier.", "profile.", "chain.", "source", "twin")
 
 
 def arithmetic():
@@ -59,6 +60,9 @@ def measure_steps(folder):
             if name.startswith("data/") and name.endswith((".zarr", ".csv")):
                 numbers[name] = summarise(study.open(Path(name).stem))
         own = [value for name, value in entry["inputs"].items() if name.startswith(DECLARED)]
+        own.append(
+            recipe_hash({k: v for k, v in entry["inputs"].items() if k.startswith(SETTINGS)})
+        )
         makers = [n for n, other in entries.items() if set(other["outputs"]) & set(entry["reads"])]
         steps[number] = {"version": " ".join(own), "after": sorted(makers), "numbers": numbers}
     return steps

@@ -5,12 +5,15 @@ import os
 import tempfile
 from pathlib import Path
 
+import _archive
 import papermill
 from _archive import NAME, Archive, write_archive
 from _command import command
 from _synthetic import write_scenes
 
 import gdiv
+
+_archive.CLASS = 5  # bare ground
 
 
 def run(number, **parameters):
