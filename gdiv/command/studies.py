@@ -53,7 +53,7 @@ from gdiv.study.stored.run_record import (
     remove_datasets,
 )
 from gdiv.study.stored.workspace import default_workspace, relative
-from gdiv.study.summary import summarise_run
+from gdiv.study.summary import list_warnings, summarise_run
 from gdiv.velocity.stack import STACK
 
 #: Files and folders of a run that a reader opens, and their content.
@@ -158,6 +158,8 @@ def _report(folder: Path, glacier: str) -> None:
     claims = read_claims(folder)
     if summary := summarise_run(claims):
         print(f"\n{summary}")
+    for warning in list_warnings(folder):
+        print(warning)
     results = _relative_if_below(folder, Path.cwd())
     print(f"\nresults: {results}")
     if "joint.error" in claims and "product.pairs" not in claims:

@@ -1,13 +1,18 @@
 """Summarise a run in words from its claims, and state whether the stakes contradict its map."""
 
+import json
 from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
 
 import pandas as pd
 from scipy.special import bdtr
 
 from gdiv.base.errors import counted
+from gdiv.base.files import ZARR_ROOT
 from gdiv.flow.registry import matcher_label
 from gdiv.study.claims import Claims
+from gdiv.study.stored.results import result_path
 from gdiv.velocity.flags import DOUBTS, describe_doubts
 
 #: Scores of a mosaic by the last part of their key: both lines of the heading, and the format.
@@ -68,6 +73,18 @@ def summarise_run(claims: Claims) -> str:
         fits = lines and len(lines[-1]) + len(sentence) < WIDTH
         lines.append(f"{lines.pop()} {sentence}" if fits else sentence)
     return "\n\n".join(filter(None, ["\n".join(lines), *tables]))
+
+
+def list_warnings(folder: Path) -> list[str]:
+    """List the verdicts and the notes of the two final maps of a run, each once."""
+    maps_of: dict[str, list[str]] = {}
+    for name, label in {"mosaic-joint-raft": "the joint RAFT", "stack": "the stack"}.items():
+        with suppress(OSError, ValueError):  # the run may lack that map
+            metadata = json.loads((result_path(folder, name) / ZARR_ROOT).read_bytes())
+            for key in ("verdict", "notes"):
+                for text in metadata["attributes"].get(key, "").splitlines():
+                    maps_of.setdefault(text, []).append(label)
+    return [f"note on {' and '.join(maps)}: {text}" for text, maps in maps_of.items()]
 
 
 def _summarise_recipes(values: dict[str, float]) -> str:

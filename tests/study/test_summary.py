@@ -1,10 +1,11 @@
 """The summary at the end of a run, with the verdict of the stakes."""
 
 import pytest
+import xarray as xr
 
 import gdiv
 from gdiv.old_names.study import load_retired
-from gdiv.study.summary import summarise_run
+from gdiv.study.summary import list_warnings, summarise_run
 
 
 def test_the_summary_of_the_demo_fits_one_screen_and_states_the_error():
@@ -69,3 +70,14 @@ def test_only_stakes_that_refute_the_stated_errors_give_a_warning(compared, with
 
 def test_a_map_without_a_vector_at_any_stake_is_not_passed_over():
     assert "no stake confirms this map" in summarise(0, 0)
+
+
+def test_every_warning_of_the_final_maps_is_listed_once(tmp_path):
+    assert list_warnings(tmp_path) == []
+    for name, verdict in {"mosaic-joint-raft": "no motion", "stack": ""}.items():
+        velocity = xr.Dataset(attrs={"verdict": verdict, "notes": "few summers"})
+        velocity.to_zarr(tmp_path / "data" / f"{name}.zarr", consolidated=False)
+    assert list_warnings(tmp_path) == [
+        "note on the joint RAFT: no motion",
+        "note on the joint RAFT and the stack: few summers",
+    ]
