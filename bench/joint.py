@@ -22,7 +22,7 @@ from gdiv.flow.raft.joint import JointRaft
 from gdiv.twin.truth import read_truth, true_velocity
 from gdiv.validation.real_data import sets
 from gdiv.velocity import joint
-from gdiv.velocity.joint.chunks import default_side, solve_chunks
+from gdiv.velocity.joint.chunks import solve_chunks
 from gdiv.velocity.joint.ladder import peak_of_costs
 
 __all__ = ["Case", "main", "map_with_network", "open_real", "score_labels", "score_network"]
@@ -106,11 +106,15 @@ def score_labels(case: Case) -> dict[str, Any]:
     """Score the ladder, the labels, the peak of the costs, and the labels of shuffled dates."""
     frames = joint.prepare_frames(case.cube).compute()
     labels = joint.label_frames(frames).compute()
-    motions = {"zero": 0 * labels, **joint.climb_ladder(frames), "labels": labels}
+    motions = {
+        "zero": (0 * labels).assign_attrs(solver="zero"),
+        **joint.climb_ladder(frames),
+        "labels": labels,
+    }
     maps = {name: joint.assess_motion(frames, each) for name, each in motions.items()}
     rows: dict[str, Any] = {name: _score(case, each) for name, each in maps.items()}
     solvers = (partial(peak_of_costs, window=window) for window in WINDOWS)
-    peaks = (solve_chunks(each, frames, default_side(frames), "peak") for each in solvers)
+    peaks = (solve_chunks(each, frames, None, "peak") for each in solvers)
     scores = [_score(case, joint.assess_motion(frames, each)) for each in peaks]
     rows["peak"] = min(scores, key=lambda score: score["rms"])
 

@@ -36,7 +36,7 @@ labels.motion: ["px", "median displacement on the glacier, over pairs"]
 labels.*.error: ["px", "mean error against the truth, every fourth pair: {row}"]
 matchers.compared: ["1", "matchers of pairs that the study compares beside its two recipes"]
 joint.frames: ["1", "frames of the joint recipe"]
-joint.reach: ["px", "motion that the joint recipe searches in one interval"]
+joint.reach: ["px", "motion in one interval up to which the joint RAFT learns"]
 joint.labels: ["m/yr", "median speed of the joint labels"]
 
 # 04, training RAFT

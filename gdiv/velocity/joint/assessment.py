@@ -1,13 +1,16 @@
 """Errors and flags of a joint motion, in pixels per interval."""
 
 from dataclasses import dataclass
+from typing import NamedTuple
 
 import numpy as np
 import xarray as xr
+from scipy import ndimage
 
 from gdiv.images.arrays import Flow, Image, Mask
-from gdiv.velocity.joint.chunks import to_flow
+from gdiv.velocity.joint.dataset import Timing, to_flow
 from gdiv.velocity.joint.frames import DISTINCT, SHORT
+from gdiv.velocity.joint.levels import SHORTER
 from gdiv.velocity.joint.support import CONFIRMED
 from gdiv.velocity.stack.inputs.cells import WINDOW, distance_from, local_mean
 from gdiv.velocity.stack.maps.surface import Motion
@@ -26,6 +29,14 @@ class Doubts:
     apart: float = 1.5  # distance at which network and labels have found different peaks
     edge: float = 0.9  # share of the reach beyond which the true peak may lie outside it
     usable: float = 0.2  # share of the ice that chance and parallax can confirm
+    strong: float = 8.0  # support of a patch that is trusted even if less of the ice is confirmed
+    patch: int = 400  # pixels of that patch with such a support
+    summer: float = 0.05  # further relative error of a speed from pairs within summers
+    sliding: float = 0.2  # error at the outline over the speed inside; it need not be a wall
+    fast: float = 16.0  # motion that a patch needs if only those pairs confirm it, which shift by
+    # 2.5 pixels then; a badly registered scene of the Rhone Glacier imitates 12
+    still: float = 0.5  # correlation without motion from which slow ice is measured as still
+    strain: float = 0.3  # per year; an icefall gains 1 m/yr per metre, which is three sigma
 
 
 DOUBTS = Doubts()
@@ -33,39 +44,104 @@ DOUBTS = Doubts()
 BRIDGED = 2 * WINDOW
 
 
-def judge(motion: xr.Dataset, frames: xr.Dataset, other: xr.Dataset | None = None) -> Motion:
-    """Give a motion in memory its errors and flags; an `other` estimate of it widens them."""
+class Estimate(NamedTuple):
+    """A motion with what is known of its errors; masks are (H, W)."""
+
+    flow: Flow
+    variance: Flow  # as if it were confirmed
+    noise: Image  # its part that differs between years, as a sigma
+    support: Image
+    pairs: Image
+    mapped: Mask
+    trusted: Mask
+    still: Mask
+    measured: Mask  # this or another estimate bounds the motion
+    of_summer: Mask  # only pairs within summers confirm it
+
+
+def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
+    """Find the errors of a motion in memory, and where the frames confirm it."""
     ice = find_mapped(motion)
     flow = np.nan_to_num(to_flow(motion, frames))
     speed, support = np.hypot(*flow), motion.support.fillna(0).values
-    shared = DOUBTS.on_ground if frames.attrs["has_ground"] else DOUBTS.on_ice
-    noise = np.hypot(shared, DOUBTS.peak / support.clip(CONFIRMED))
-    variation = (_smooth(flow**2, ice) - _smooth(flow, ice) ** 2).clip(0)
-    variance = noise**2 + (DOUBTS.relative * speed) ** 2 + DOUBTS.smoothed**2 * variation
+    # A motion of release 0.6.0 has one level, and no measure of stillness.
+    ones = xr.ones_like(motion.support)
+    level, stillness = (motion.get(name, ones).fillna(1).values for name in ("level", "stillness"))
+    level = np.where(level > 0, level, 1)
+    of_summer = level < SHORTER**-0.5
 
-    still = speed < DOUBTS.moving * noise
-    doubted = still | (support < CONFIRMED) | ~(motion.pairs.values > 0)
-    doubted |= abs(flow).max(0) > DOUBTS.edge * frames.attrs["reach"]
+    noise = np.hypot(registration_error(frames), DOUBTS.peak / support.clip(CONFIRMED)) / level
+    variation = (smooth(flow**2, ice) - smooth(flow, ice) ** 2).clip(0)
+    relative = DOUBTS.relative**2 + of_summer * DOUBTS.summer**2
+    variance = noise**2 + relative * speed**2 + DOUBTS.smoothed**2 * variation
+    at_edge = np.exp(-distance_from(~ice) / WINDOW)
+    variance += (DOUBTS.sliding * at_edge * ndimage.maximum_filter(speed, int(3 * WINDOW))) ** 2
+
+    is_slow, is_confirmed = speed < DOUBTS.moving * noise, support >= CONFIRMED
+    still = ice & is_slow & (is_confirmed | (stillness > DOUBTS.still))
+    trusted = ice & ~is_slow & is_confirmed & (motion.pairs.values > 0)
+    trusted &= abs(flow).max(0) <= DOUBTS.edge * Timing.of(frames).searched
     if frames.attrs["interval"] < SHORT:
-        doubted |= speed < DISTINCT
-    if other is not None:
-        difference = np.nan_to_num(flow - to_flow(other, frames))
-        variance += _smooth(difference**2, ice)
-        doubted |= np.hypot(*difference) > DOUBTS.apart
-    is_usable = (ice & ~doubted).sum() >= DOUBTS.usable * max(ice.sum(), 1)
-    if not is_usable or not frames.attrs["is_sound"]:
-        doubted = np.ones_like(ice)
+        trusted &= speed >= DISTINCT
+    is_plainly_fast = speed > DOUBTS.fast
+    trusted &= ~of_summer | select_patches(trusted & (speed > DOUBTS.fast / 2), is_plainly_fast)
+    if trusted.sum() < DOUBTS.usable * ice.sum():
+        trusted = select_patches(trusted, (support > DOUBTS.strong) & (speed * level > DISTINCT))
+    trusted &= bool(frames.attrs["is_sound"])
+    pairs = np.ceil(motion.pairs.values)
+    return Estimate(
+        flow, variance, noise, support, pairs, ice, trusted, still, trusted | still, of_summer
+    )
 
-    typical = np.median(speed[ice & ~doubted]) if (ice & ~doubted).any() else DISTINCT
-    variance += doubted * (np.maximum(speed, typical) / 2) ** 2
+
+def registration_error(frames: xr.Dataset) -> float:
+    """Error that all vectors of a pair share, pixels."""
+    return DOUBTS.on_ground if frames.attrs["has_ground"] else DOUBTS.on_ice
+
+
+def select_patches(mask: Mask, is_strong: Mask) -> Mask:
+    """Keep the connected parts of a mask that have enough strong pixels."""
+    numbers, count = ndimage.label(mask)
+    strong = np.bincount(numbers[mask & is_strong], minlength=count + 1)
+    return (strong >= DOUBTS.patch)[numbers]
+
+
+def compare(own: Estimate, other: Estimate) -> Estimate:
+    """Widen the errors of an estimate by its distance from another, and doubt a large one."""
+    difference = own.flow - other.flow
+    distance = np.hypot(*difference)
+    limit = np.maximum(DOUBTS.apart, DOUBTS.moving * np.sqrt(other.variance.mean(0)))
+    # Slow ice is never far from anything, so the distance also counts against its speed.
+    of_slow = np.maximum(np.hypot(*other.flow) / 2, DOUBTS.moving * other.noise)
+    agrees = distance <= np.minimum(limit, of_slow)
+    return own._replace(
+        variance=own.variance + smooth(difference**2, own.mapped),
+        trusted=own.trusted & agrees,
+        still=own.still & agrees,
+        measured=own.measured | other.measured,
+    )
+
+
+def unknown_variance(estimate: Estimate, frames: xr.Dataset) -> Image:
+    """Find the further variance of doubted ice, which grows with its distance from measured ice."""
+    speed = np.hypot(*estimate.flow)
+    typical = np.median(speed[estimate.trusted]) if estimate.trusted.any() else DISTINCT
+    possible = DOUBTS.strain * frames.attrs["interval"] * distance_from(estimate.measured)
+    possible = possible.clip(max=Timing.of(frames).searched / 3)  # three sigma span the search
+    return ~estimate.trusted * ((np.maximum(speed, typical) / 2) ** 2 + possible**2)
+
+
+def to_motion(estimate: Estimate, frames: xr.Dataset) -> Motion:
+    """Give an estimate its final errors and flags, in pixels per year."""
     interval = np.float32(frames.attrs["interval"])
+    variance = estimate.variance + unknown_variance(estimate, frames)
     return Motion(
-        velocity=flow / interval,
-        sigma=np.sqrt(variance, dtype=np.float32) / interval,
-        pairs=np.ceil(motion.pairs.values),
-        filled=ice & doubted & ~still,
-        stationary=ice & still,
-        missing=~ice,
+        velocity=estimate.flow.astype(np.float32) / interval,
+        sigma=np.sqrt(variance).astype(np.float32) / interval,
+        pairs=estimate.pairs,
+        filled=estimate.mapped & ~estimate.trusted & ~estimate.still,
+        stationary=estimate.mapped & estimate.still,
+        missing=~estimate.mapped,
     )
 
 
@@ -74,5 +150,6 @@ def find_mapped(motion: xr.Dataset) -> Mask:
     return motion.pairs.notnull().values & (distance_from(motion.pairs.values > 0) <= BRIDGED)
 
 
-def _smooth(flow: Flow, ice: Mask) -> Image:
+def smooth(flow: Flow, ice: Mask) -> Image:
+    """Average each layer over the ice nearby."""
     return np.stack([local_mean(each, ice, WINDOW / 2) for each in flow])

@@ -1,31 +1,39 @@
 """Solve a dataset of frames chunk by chunk, as a lazy Dask graph."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
+from typing import Any
 
 import dask.array as da
 import numpy as np
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.images.arrays import Flow, Image, Mask, Series
-from gdiv.velocity.joint.frames import Frames
+from gdiv.images.arrays import Flow, Image
+from gdiv.velocity.joint.dataset import (
+    Timing,
+    list_images,
+    on_grid_of,
+    standardise_frames,
+    unit_speed,
+)
 from gdiv.velocity.joint.labels import solve_labels
-from gdiv.velocity.joint.reach import LEAST
-from gdiv.velocity.joint.support import CHECKS, measure_support
+from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.joint.support import CHECKS, check_motion
 from gdiv.velocity.products import layer_attributes
 from gdiv.velocity.stack.inputs.cells import PATCH
-from gdiv.velocity.stack.inputs.scenes import Integers
+from gdiv.velocity.stack.product import with_crs_of
 
-#: Pixels around a chunk, beside the reach, beyond which votes and smoothing have faded.
-HALO = 128
-#: Side of a chunk at the least reach, and at any; pixels. The costs then take some 100 MB.
-SIDE, LEAST_SIDE = 1280, 256
+#: Pixels around a chunk beyond which the reach has ended, and votes and smoothing have faded.
+HALO = 144
+#: Side of a chunk, pixels. The widest costs of one that is all ice take 0.3 GB.
+CHUNK = 1024
 #: Rock that is kept around the ice of a chunk, pixels.
 RIM = 32
-Solver = Callable[[Frames, int], Flow]
+#: Attribute of a motion with the name of its solver, and the two of the recipe.
+SOLVER, LABELS, NETWORK = "solver", "horn-schunck", "raft"
+Solver = Callable[[list[Level]], Flow]
 
 
 def label_frames(frames: xr.Dataset, chunks: int | None = None) -> xr.Dataset:
@@ -36,8 +44,8 @@ def label_frames(frames: xr.Dataset, chunks: int | None = None) -> xr.Dataset:
     frames : xarray.Dataset
         From `prepare_frames`, or some of its frames.
     chunks : int, optional
-        Largest side of a chunk in pixels; by default it follows the reach. Each chunk is solved
-        with a halo, so this changes the memory and the number of tasks, but not the result.
+        Largest side of a chunk in pixels. Each chunk is solved with a halo, so this
+        changes the memory and the number of tasks, but not the result.
 
     Returns
     -------
@@ -45,51 +53,57 @@ def label_frames(frames: xr.Dataset, chunks: int | None = None) -> xr.Dataset:
         ``vx``, ``vy`` and ``v`` of the ice in m/yr, and their ``support`` by the frames in standard
         deviations. `assess_motion` adds errors and flags.
     """
-    return solve_chunks(solve_labels, frames, chunks or default_side(frames), "horn-schunck")
+    return solve_chunks(solve_labels, frames, chunks, LABELS)
 
 
-def default_side(frames: xr.Dataset, copies: int = 1) -> int:
-    """Choose the side of a chunk for work that holds so many times the costs of the labels."""
-    return max(int(SIDE * LEAST / frames.attrs["reach"] / copies**0.5), LEAST_SIDE)
+def solve_chunks(solver: Solver, frames: xr.Dataset, side: int | None, name: str) -> xr.Dataset:
+    """Apply a solver to each chunk, and check its motion."""
+    given, frames = frames, standardise_frames(frames)
+    layers = map_levels(partial(_solve_and_check, solver), frames, 2 + len(CHECKS), name, side)
+    motion = to_dataset(layers, frames).assign_attrs({SOLVER: name})
+    if any(frames[axis][0] != given[axis][0] for axis in ("y", "x")):
+        motion = on_grid_of(motion, given)
+    return with_crs_of(motion, frames)
 
 
-def in_intervals(frames: xr.Dataset) -> Series:
-    """Count the time of each frame from that of the first."""
-    days = (frames.time.values - frames.time.values[0]) / np.timedelta64(1, "D")
-    return np.asarray(days / DAYS_PER_YEAR / frames.attrs["interval"])
+def _solve_and_check(solver: Solver, levels: list[Level]) -> Image:
+    flow = solver(levels)
+    return np.concatenate([flow, check_motion(levels, flow)])
 
 
-def unit_speed(frames: xr.Dataset) -> float:
-    """Convert one pixel per interval to m/yr on the map."""
-    return float(frames.attrs["spacing"] / frames.attrs["interval"])
+def map_levels(
+    work: Callable[..., Image],
+    frames: xr.Dataset,
+    count: int,
+    name: str,
+    side: int | None = None,
+    maps: Sequence[Image] = (),
+) -> Any:
+    """Compute `count` layers lazily from the levels and further `maps` (n, H, W) of each chunk.
 
-
-def to_flow(motion: xr.Dataset, frames: xr.Dataset) -> Flow:
-    """Convert a velocity back to pixels per interval, to the right and down."""
-    return np.stack([motion.vx.values, -motion.vy.values]) / np.float32(unit_speed(frames))
-
-
-def solve_chunks(solver: Solver, frames: xr.Dataset, side: int, name: str) -> xr.Dataset:
-    """Apply a solver to chunks that all have the same cells, and check its motion."""
+    All chunks have the same cells. The layers are NaN off the ice.
+    """
     height, width = frames.glacier.shape
     padding = (0, 0), (0, -height % PATCH), (0, -width % PATCH)
-    halo = _in_cells(HALO + frames.attrs["reach"])
-    sides = [_in_cells(n / math.ceil(n / max(side, 2 * halo))) for n in (height, width)]
-    depth = {0: 0, 1: halo * (sides[0] < height), 2: halo * (sides[1] < width)}
-    inputs = frames.contrast.data, frames.stationary.data, frames.glacier.values[None]
+    sides = [_in_cells(n / math.ceil(n / max(side or CHUNK, 2 * HALO))) for n in (height, width)]
+    depth = {0: 0, 1: HALO * (sides[0] < height), 2: HALO * (sides[1] < width)}
+    inputs = [*maps, *list_images(frames)]
     chunked = (da.pad(da.asarray(each), padding).rechunk((-1, *sides)) for each in inputs)
     wide = [da.overlap.overlap(each, depth, "none") for each in chunked]
 
-    facts = in_intervals(frames), frames["geometry"].values, int(frames.attrs["reach"])
-    shape = (2 + len(CHECKS), *wide[0].chunks[1:])
-    work, meta = partial(_solve_chunk, solver, *facts), np.empty((0, 0, 0), np.float32)
-    layers = da.map_blocks(work, *wide, chunks=shape, meta=meta, token=name)
+    task = partial(_map_chunk, work, Timing.of(frames), count, len(maps))
+    shape, meta = (count, *wide[0].chunks[1:]), np.empty((0, 0, 0), np.float32)
+    layers = da.map_blocks(task, *wide, chunks=shape, meta=meta, token=name)
     layers = da.overlap.trim_internal(layers, depth, "none")[:, :height, :width]
-    right, down, *checks = layers.rechunk((-1, *sides))
+    return layers.rechunk((-1, *sides))
 
+
+def to_dataset(layers: Any, frames: xr.Dataset) -> xr.Dataset:
+    """Name the layers of a motion and its checks."""
+    right, down, *checks = layers
     vx, vy = right * unit_speed(frames), -down * unit_speed(frames)
     motion = xr.Dataset(coords={"y": frames.y.variable, "x": frames.x.variable})
-    for key, layer in {"vx": vx, "vy": vy, "v": da.hypot(vx, vy)}.items():
+    for key, layer in {"vx": vx, "vy": vy, "v": np.hypot(vx, vy)}.items():
         motion[key] = ("y", "x"), layer, layer_attributes(key)
     for key, layer in zip(CHECKS, checks, strict=True):
         motion[key] = ("y", "x"), layer, {"units": "1", "long_name": CHECKS[key]}
@@ -100,20 +114,14 @@ def _in_cells(pixels: float) -> int:
     return PATCH * math.ceil(pixels / PATCH)
 
 
-def _solve_chunk(
-    solver: Solver,
-    time: Series,
-    geometry: Integers,
-    reach: int,
-    contrast: Image,
-    stationary: Image,
-    ice: Mask,
+def _map_chunk(
+    work: Callable[..., Image], timing: Timing, count: int, maps: int, *inputs: Any
 ) -> Image:
-    layers = np.full((2 + len(CHECKS), *ice.shape[1:]), np.nan, np.float32)
-    for box in ndimage.find_objects(ice[0].astype(np.uint8)):  # none without ice
+    ice = next(each for each in inputs if each.dtype == bool)[0]
+    layers = np.full((count, *ice.shape), np.nan, np.float32)
+    for box in ndimage.find_objects(ice.astype(np.uint8)):  # none without ice
         y, x = (slice(max(_in_cells(n.start) - RIM, 0), _in_cells(n.stop) + RIM) for n in box)
-        images = (np.ascontiguousarray(each[:, y, x]) for each in (contrast, stationary))
-        frames = Frames._make([*images, time, geometry, ice[0, y, x]])
-        flow = solver(frames, reach)
-        layers[:, y, x] = np.where(frames.ice, [*flow, *measure_support(frames, flow)], np.nan)
+        cropped = [np.ascontiguousarray(each[:, y, x]) for each in inputs]
+        found = work(timing.build(*cropped[maps:]), *cropped[:maps])
+        layers[:, y, x] = np.where(ice[y, x], found, np.nan)
     return layers

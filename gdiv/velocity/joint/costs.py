@@ -33,15 +33,20 @@ def sum_costs(images: Image, pairs: Sequence[Pair], cells: Mask, motions: Series
     costs = np.zeros((len(corners), len(motions), len(motions)), np.float32)
     for i, j, time in pairs:
         reach = int(np.abs(motions * time).max()) + LOBES - 1
-        distance = motions[:, None] * time - np.arange(-reach, reach + 1)
-        lanczos = np.sinc(distance) * np.sinc(distance / LOBES) * (abs(distance) < LOBES)
-        weights = lanczos.astype(np.float32)
+        weights = lanczos_weights(motions * time, reach)
         padded = np.pad(images[j], reach)
         for first in range(0, len(corners), BATCH):
             batch = slice(first, first + BATCH)
             products = _correlate(images[i], padded, corners[batch], 2 * reach + 1)
             costs[batch] += weights @ products @ weights.T.copy()
     return costs
+
+
+def lanczos_weights(shifts: Series | Image, reach: int) -> Image:
+    """Make the matrix that interpolates from the whole shifts within a reach to any `shifts`."""
+    distance = shifts[:, None] - np.arange(-reach, reach + 1)
+    lanczos = np.sinc(distance) * np.sinc(distance / LOBES) * (abs(distance) < LOBES)
+    return lanczos.astype(np.float32)
 
 
 def window_of_cells(cells: Mask, sigma: float) -> sparse.csr_array:

@@ -24,6 +24,8 @@ SHORT, MAIN, LONG = 0.5, 1.5, 2.5
 REMOVED = 0.7
 #: Motion that differs from the wandering of shadows within a summer, pixels.
 DISTINCT = 2.5
+#: Keeps divisions finite where there are no data.
+TINY = 1e-5
 
 
 class Pair(NamedTuple):

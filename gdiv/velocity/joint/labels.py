@@ -1,4 +1,4 @@
-"""One Horn-Schunck for all pairs, started by a search instead of a pyramid.
+"""One Horn-Schunck for all pairs, started by a search instead of a pyramid in space.
 
 It finds the one motion w, in cells of 4 x 4 pixels, that minimises
 
@@ -15,32 +15,19 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 from scipy import ndimage
-from scipy.special import softmax
 
 from gdiv.images.arrays import Flow, Image, Mask
-from gdiv.velocity.joint.costs import sum_costs, window_of_cells
-from gdiv.velocity.joint.frames import MAIN, Frames, Pair
+from gdiv.velocity.joint.fields import enlarge, follow_ice, median_of_ice
+from gdiv.velocity.joint.frames import MAIN, TINY, Pair
+from gdiv.velocity.joint.levels import MAX_REACH, Level
+from gdiv.velocity.joint.search import SEARCH, search_levels
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, WINDOW, blur, local_mean, pool
 from gdiv.velocity.stack.inputs.splines import displace
 
 
 @dataclass(frozen=True)
-class Search:
-    """Settings of the start; chosen on whole maps of Swiss and synthetic glaciers."""
-
-    own: float = 0.7  # sigma of a cell's own window, cells; a wider one blurs the margins
-    around: float = 3.0  # sigma of the neighbours that vote, cells
-    tolerance: float = 2.0  # difference of motion within which a vote counts, pixels
-    sharpness: float = 2.0  # logarithm of the odds per standard deviation of the costs
-    certain: float = 6.0  # standard deviations beyond which a peak gains nothing
-    votes: float = 4.0  # power of the votes; fast ice has no clear peak in a single cell
-    unvoted: float = 1e-3  # votes of any motion, so that a clear peak can stand alone
-    rounds: int = 2
-
-
-@dataclass(frozen=True)
 class Energy:
-    """Settings of Horn-Schunck; chosen likewise."""
+    """Settings of Horn-Schunck; chosen on whole maps of Swiss and synthetic glaciers."""
 
     smoothness: float = 0.7  # alpha times the speed nearby, since fast ice shears more
     slow: float = 0.5  # added to that speed, pixels
@@ -54,62 +41,58 @@ class Energy:
     noise: float = 0.1  # least share of that variance which no fit explains
     long: float = 0.5  # weight of pairs that skip a summer, whose texture is strained
     damping: float = 1.3  # central differences flatten fine texture, so steps would overshoot
+    sheared: float = 5.0  # motion from which the smoothing weakens, pixels
+    short: float = 18.0  # weight of the pairs of shorter levels on fast ice
+    margin: int = 17  # side of the square around fast ice in which they count, cells
     warps: int = 5
     sweeps: int = 20  # Jacobi steps of each warp
     median: int = 5  # side of the filter after each warp, cells
 
 
-SEARCH, ENERGY = Search(), Energy()
+ENERGY = Energy()
 NEIGHBOURS = np.array([[0, 1, 0], [1, 0, 1], [0, 1, 0]], np.float32) / 4
-#: Keeps divisions finite where there are no data.
-TINY = 1e-5
 
 
-def solve_labels(frames: Frames, reach: int) -> Flow:
+def solve_labels(levels: list[Level]) -> Flow:
     """Find the motion (2, H, W) of frames whose sides are divisible by eight."""
-    return refine(frames, search_start(frames, reach))
+    return refine(levels, enlarge(search_levels(levels).motion, PATCH))
 
 
-def search_start(frames: Frames, reach: int) -> Flow:
-    """Choose the whole motion within `reach` that the costs of a cell and its neighbours favour."""
-    cells = pool(frames.ice, PATCH) > 0
-    motions = np.arange(-reach, reach + 1.0)
-    costs = sum_costs(frames.weakened(), frames.pairs(0, MAIN), cells, motions)
-    shape = costs.shape
-    costs = window_of_cells(cells, SEARCH.own) @ costs.reshape(len(costs), -1)
-    costs /= costs.std(1, keepdims=True) + TINY
-    belief = costs = SEARCH.sharpness * costs.clip(max=SEARCH.certain)
-
-    around = window_of_cells(cells, SEARCH.around)
-    alike = np.exp(-(((motions[:, None] - motions) / SEARCH.tolerance) ** 2) / 2)
-    alike = np.where(alike > TINY, alike, 0).astype(np.float32)
-    for _ in range(SEARCH.rounds):
-        votes = alike @ (around @ (softmax(belief, 1) + TINY**2)).reshape(shape) @ alike
-        belief = costs + SEARCH.votes * np.log(votes.reshape(costs.shape) + SEARCH.unvoted)
-
-    down, right = np.divmod(belief.argmax(1), len(motions))
-    start = np.zeros((2, *cells.shape), np.float32)
-    start[:, cells] = np.where(around @ costs.any(1) > 0, [motions[right], motions[down]], 0)
-    return enlarge(_median(start, cells, 3), PATCH)
-
-
-def refine(frames: Frames, start: Flow) -> Flow:
+def refine(levels: list[Level], start: Flow) -> Flow:
     """Minimise the energy: warp, linearise, solve, and filter, a few times."""
+    top = levels[0].frames
     is_fast = 1 - np.exp(-((np.hypot(*start) / ENERGY.mixed) ** 4).clip(max=20))
-    images = frames.weakened(ENERGY.removed * is_fast)
-    ice = pool(frames.ice, CELL) > 0
-    coverage = _window(frames.ice) + TINY
-    variances: list[Image] = [_window(image**2) / coverage + ENERGY.blank for image in images]
-    pairs = frames.pairs()
+    ice, coverage = pool(top.ice, CELL) > 0, _window(top.ice) + TINY
+    inputs: list[tuple[Image, list[Image]]] = []
+    for level in levels[:2]:  # the shorter levels share their scenes
+        images = level.frames.weakened(ENERGY.removed * is_fast)
+        inputs.append((images, [_window(image**2) / coverage + ENERGY.blank for image in images]))
+
     motion = np.stack([pool(each, CELL) for each in start])
     for _ in range(ENERGY.warps):
+        speed = local_mean(np.hypot(*motion), ice, ENERGY.nearby)
         terms: Image = np.zeros((5, *ice.shape), np.float32)
-        for pair in pairs:
-            terms += _linearise(images, variances, coverage, pair, motion)
+        for level in levels:
+            weight = ice * _weigh_level(level, speed)
+            pairs, data = (top.pairs(), inputs[0]) if level.scale == 1 else (level.pairs, inputs[1])
+            for pair in pairs if weight.any() else ():
+                pair = pair._replace(time=pair.time * level.scale)
+                terms += np.multiply(weight, _linearise(*data, coverage, pair, motion))
         # Pairs share their frames, so their information grows more slowly than their number.
-        motion = _solve(terms * ice / max(len(pairs), 1) ** 0.5, motion, ice)
-        motion = _median(motion, ice, ENERGY.median)
+        motion = _solve(terms / max(len(top.pairs()), 1) ** 0.5, motion, ice)
+        motion = median_of_ice(motion, ice, ENERGY.median)
     return enlarge(motion, CELL)
+
+
+def _weigh_level(level: Level, speed: Image) -> Image:
+    """Weigh the pairs of a level; not at all where the ice moves too far or too little in them."""
+    weight = (speed / ENERGY.sheared).clip(1) * (2 - speed * level.scale / MAX_REACH).clip(0, 1)
+    if level.scale == 1:
+        return weight
+    # Beside fast ice too, whose margins the search has often left too slow.
+    fastest = ndimage.maximum_filter(speed, ENERGY.margin)
+    is_fast = (2 * fastest / SEARCH.fast - 2).clip(0, 1)
+    return ENERGY.short * weight * is_fast * (4 * fastest * level.span - 1).clip(0, 1)
 
 
 def _linearise(
@@ -117,7 +100,7 @@ def _linearise(
 ) -> Image:
     """Compute the data term of a pair in each cell: Ix Ix, Ix Iy, Iy Iy, Ix It and Iy It."""
     reference, still = images[pair.reference], images[pair.secondary]
-    moved = displace(still, np.dstack(list(pair.time * motion)))
+    moved = displace(still, follow_ice(motion, pair.time))
 
     # Least squares of the reference on the moved and the still secondary give m and s.
     total, variance = variances[pair.reference], variances[pair.secondary]
@@ -172,14 +155,3 @@ def _wall_drag(motion: Flow, ice: Mask) -> Image:
 
 def _window(image: Image | Mask) -> Image:
     return blur(pool(image, CELL), WINDOW / CELL)
-
-
-def _median(motion: Flow, ice: Mask, side: int) -> Flow:
-    """Filter a motion that is continued beyond the ice by its nearest cell."""
-    nearest = ndimage.distance_transform_edt(~ice, return_distances=False, return_indices=True)
-    return np.array([cv2.medianBlur(each[*nearest], side) for each in motion], np.float32)
-
-
-def enlarge(layers: Image, factor: int) -> Image:
-    """Interpolate layers from cells to pixels."""
-    return np.array([cv2.resize(each, None, fx=factor, fy=factor) for each in layers], np.float32)

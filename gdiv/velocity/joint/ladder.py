@@ -6,10 +6,14 @@ import xarray as xr
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.images.arrays import Flow
 from gdiv.velocity.chain import SOLVERS
-from gdiv.velocity.joint.chunks import default_side, label_frames, solve_chunks
+from gdiv.velocity.joint.chunks import solve_chunks
 from gdiv.velocity.joint.costs import sum_costs, window_of_cells
-from gdiv.velocity.joint.frames import MAIN, SHORT, Frames
-from gdiv.velocity.joint.labels import enlarge, refine
+from gdiv.velocity.joint.dataset import SCENE
+from gdiv.velocity.joint.fields import enlarge
+from gdiv.velocity.joint.frames import MAIN, SHORT
+from gdiv.velocity.joint.labels import refine
+from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.joint.search import search_start
 from gdiv.velocity.stack.inputs.cells import PATCH, pool
 from gdiv.velocity.stack.solver.numerics.correlation import find_peaks
 
@@ -30,19 +34,25 @@ def climb_ladder(frames: xr.Dataset) -> dict[str, xr.Dataset]:
     dict
         Maps as from `label_frames`. "frames" has the mean of the paper's solver on up to six pairs
         of them. "one energy" refines that for all pairs at once, and "search" starts from the costs
-        instead. The joint labels also weaken the stationary layer. "peak" reads the costs of the
-        network without it.
+        instead. The joint labels also weaken the stationary layer, and add shorter pairs. "peak"
+        reads the costs of the network without it.
     """
-    plain, side = frames.assign(stationary=0 * frames.stationary), default_side(frames)
+    frames = frames.drop_dims(SCENE, errors="ignore")
+    plain = frames.assign(stationary=0 * frames.stationary)
     return {
-        "frames": solve_chunks(_average_pairs, plain, side, "pairs"),
-        "one energy": solve_chunks(_refine_pairs, plain, side, "energy"),
-        "search": label_frames(plain),
-        "peak": solve_chunks(peak_of_costs, frames, side, "peak"),
+        "frames": solve_chunks(_average_pairs, plain, None, "pairs"),
+        "one energy": solve_chunks(_refine_pairs, plain, None, "energy"),
+        "search": solve_chunks(_search, plain, None, "search"),
+        "peak": solve_chunks(peak_of_costs, frames, None, "peak"),
     }
 
 
-def _average_pairs(frames: Frames, reach: int) -> Flow:
+def _search(levels: list[Level]) -> Flow:
+    return refine(levels, search_start(levels[0].frames, levels[0].first_reach))
+
+
+def _average_pairs(levels: list[Level]) -> Flow:
+    frames = levels[0].frames
     images = np.where(frames.contrast != 0, frames.contrast, np.float32("nan"))
     pairs = sorted(frames.pairs(SHORT, MAIN), key=lambda pair: abs(abs(pair.time) - 1))[:PAIRS]
     mean = np.zeros((2, *frames.ice.shape), np.float32)
@@ -53,12 +63,13 @@ def _average_pairs(frames: Frames, reach: int) -> Flow:
     return mean
 
 
-def _refine_pairs(frames: Frames, reach: int) -> Flow:
-    return refine(frames, _average_pairs(frames, reach))
+def _refine_pairs(levels: list[Level]) -> Flow:
+    return refine(levels, _average_pairs(levels))
 
 
-def peak_of_costs(frames: Frames, reach: int, window: float = 1.5) -> Flow:
+def peak_of_costs(levels: list[Level], window: float = 1.5) -> Flow:
     """Read the network's costs without a network: their peak within a `window` of cells."""
+    frames, reach = levels[0].frames, levels[0].first_reach
     cells = pool(frames.ice, PATCH) > 0
     motions = np.arange(-reach, reach + 1.0)
     costs = sum_costs(frames.weakened(), frames.pairs(0, MAIN), cells, motions)

@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 import torch
 import xarray as xr
+from dask.base import compute
 from scipy import ndimage
 
 from gdiv.base.files import hash_parts
@@ -18,10 +19,14 @@ from gdiv.flow.training.controls import SHIFT
 from gdiv.flow.training.device import on_fastest_device, one_thread_on_mps
 from gdiv.flow.training.loop import TrainConfig, Training, sequence_loss
 from gdiv.imagery.local.own_data import StackError
-from gdiv.images.arrays import Flow, Image
+from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.velocity.joint.assessment import find_mapped
-from gdiv.velocity.joint.chunks import default_side, in_intervals, solve_chunks, to_flow
-from gdiv.velocity.joint.frames import Frames
+from gdiv.velocity.joint.chunks import NETWORK, solve_chunks
+from gdiv.velocity.joint.dataset import Timing, list_images, on_grid_of, standardise_frames, to_flow
+from gdiv.velocity.joint.fields import enlarge
+from gdiv.velocity.joint.frames import DISTINCT
+from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.joint.search import SLOW, search_levels
 from gdiv.velocity.joint.tiles import Tiles, Volume
 from gdiv.velocity.stack.inputs.cells import PATCH, local_mean, pool
 
@@ -34,8 +39,12 @@ VALIDATIONS, MONITORED = 10, 8
 AREA, AROUND = 320, 48
 #: Costs of one selection of frames that are kept for the training; 200 MB with all selections.
 VALUES = 1.2e7
-#: Copies of the costs in the network, relative to the labels.
-COPIES = 2
+#: Side of a chunk, pixels; the network holds several copies of the costs.
+CHUNK = 896
+#: Cells by which a faster level extends into unconfirmed ice, and further ones that it reads.
+MARGIN, CONTEXT = 3, 4
+#: Least motion that a shorter level learns, pixels.
+LEARNED = 1.0
 #: Sigma that removes the pattern of the cells from a prediction, pixels.
 SMOOTHING = 2.0
 
@@ -78,7 +87,11 @@ class JointTraining(Training):
         with torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(seed)
             self.network = JointRaft()
-        self._tiles = Tiles(_cut_areas(frames, labels), frames.attrs["reach"], seed)
+        reach = frames.attrs["reach"]
+        parts = (
+            part for area in _cut_areas(frames, labels) for part in _label_levels(*area, reach)
+        )
+        self._tiles = Tiles(parts, reach, seed)
         every = max(steps // VALIDATIONS, 1)
         config = TrainConfig(steps, BATCH, RATE, seed=seed, validate_every=every, muon=True)
         samples: tuple[Any, Any] = self._tiles.draw, self._tiles.spread(MONITORED)
@@ -118,8 +131,10 @@ class JointTraining(Training):
         return {"data": hash_parts(*(each.numpy().tobytes() for each in tensors))}
 
 
-def _cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[Frames, Flow]]:
+def _cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[list[Level], Flow]]:
     """Load squares of frames and labels; of a large map, an even sample."""
+    frames = standardise_frames(frames)
+    labels = on_grid_of(labels, frames)
     if not (known := find_mapped(labels)).any():
         raise StackError("no pair of frames shows the same ice, so there is no label; add scenes")
     corners = AREA * np.argwhere(pool(known, AREA) > 0)
@@ -127,14 +142,25 @@ def _cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[Frames,
     count = int(np.clip(len(corners) * VALUES / values, 1, len(corners)))
     for corner in corners[np.linspace(0, len(corners), 2 * count + 1, dtype=int)[1::2]]:
         rows, columns = (slice(max(n - AROUND, 0), n + AREA + AROUND) for n in corner)
-        part = frames[["contrast", "stationary", "glacier"]].isel(y=rows, x=columns).compute()
+        images = map(_pad, compute(*list_images(frames.isel(y=rows, x=columns))))
         flow = _pad(to_flow(labels.isel(y=rows, x=columns), frames))
-        contrast, stationary, ice = (_pad(each.values) for each in part.values())
-        own = np.zeros_like(ice)
+        own = np.zeros(flow.shape[1:], bool)
         own[*(slice(n, n + AREA) for n in np.minimum(corner, AROUND))] = True
         learned = np.where(own & _pad(known[rows, columns]), flow, np.float32("nan"))
-        facts = in_intervals(frames), frames["geometry"].values
-        yield Frames(contrast, stationary, *facts, ice), learned
+        yield Timing.of(frames).build(*images), learned
+
+
+def _label_levels(levels: list[Level], flow: Flow, reach: int) -> Iterator[tuple[Level, Flow]]:
+    """Give each level the labels that it can measure, in pixels of its own interval."""
+    for level in levels:
+        own = flow * np.float32(level.scale)
+        speed = np.nan_to_num(np.hypot(*own))
+        is_learned = abs(own).max(0) <= reach
+        if level.scale < 1:
+            fastest = ndimage.maximum_filter(speed, (2 * CONTEXT + 1) * PATCH)
+            is_learned &= (speed > LEARNED) & (fastest > DISTINCT)
+        if is_learned.any():
+            yield level, np.where(is_learned, own, np.float32("nan"))
 
 
 def _pad(layers: Any) -> Any:
@@ -159,12 +185,26 @@ def predict_frames(frames: xr.Dataset, network: JointRaft, chunks: int | None = 
     xarray.Dataset
         As from `label_frames`.
     """
-    side = chunks or default_side(frames, COPIES)
-    return solve_chunks(partial(_predict, network), frames, side, "raft")
+    return solve_chunks(partial(_predict, network), frames, chunks or CHUNK, NETWORK)
 
 
-def _predict(network: JointRaft, frames: Frames, reach: int) -> Flow:
-    costs = Volume(frames, reach).whole()
+def _predict(network: JointRaft, levels: list[Level]) -> Flow:
+    """Read every level from zero with the same weights. The search only says which counts where."""
+    ice, start = levels[0].frames.ice, search_levels(levels)
+    flow = _predict_level(network, levels[0], levels[0].first_reach, ice)
+    for number, level in enumerate(levels):
+        if (found := start.source == number).any():
+            is_free = start.is_open & (start.source == SLOW)
+            cells = ndimage.binary_dilation(found, iterations=MARGIN, mask=is_free)
+            around = ndimage.binary_dilation(cells, iterations=CONTEXT)
+            share, is_read = enlarge(np.array([cells, around], np.float32), PATCH)
+            own = _predict_level(network, level, level.reach, is_read > 0) / level.scale
+            flow += local_mean(share, ice, PATCH / 2) * (own - flow)
+    return flow
+
+
+def _predict_level(network: JointRaft, level: Level, reach: int, wanted: Mask) -> Flow:
+    frames, costs = level.frames, Volume(level, reach, wanted).whole()
     with one_thread_on_mps(), without_nested_threads(), torch.no_grad():
         network = on_fastest_device(network)
         flow = network(costs.to(network.trust.weight.device))[-1][0].cpu().numpy()
@@ -184,17 +224,10 @@ def control_network(frames: xr.Dataset, labels: xr.Dataset, network: JointRaft) 
     dict
         As from `gdiv.flow.training.controls.run_controls`.
     """
-    reach, parts = frames.attrs["reach"], []
-    for area, label in _cut_areas(frames, labels):
-        same = np.repeat(area.contrast[:1], len(area.time), 0)
-        further = SHIFT * (area.time - area.time.mean())
-        cases = (
-            area,
-            area._replace(contrast=same, stationary=same),
-            area._replace(time=-area.time),
-            Frames._make([*(area.ice * _shift(each, further) for each in area[:2]), *area[2:]]),
-        )
-        flows = np.stack([label, *(_predict(network, each, reach) for each in cases)])
+    parts = []
+    for levels, label in _cut_areas(frames, labels):
+        cases = [levels, *(list(map(each, levels)) for each in (_freeze, _reverse, _shift))]
+        flows = np.stack([label, *(_predict(network, each) for each in cases)])
         parts.append(flows[..., np.isfinite(label[0])])
     label, plain, identical, backwards, shifted = np.concatenate(parts, -1)
     scale = max(float((label**2).sum()), 1e-12)
@@ -203,5 +236,23 @@ def control_network(frames: xr.Dataset, labels: xr.Dataset, network: JointRaft) 
     return shares | {"shifted": float((shifted - plain)[0].mean() / SHIFT)}
 
 
-def _shift(images: Image, right: Any) -> Image:
-    return np.stack([ndimage.shift(each, (0, n)) for each, n in zip(images, right, strict=True)])
+def _freeze(level: Level) -> Level:
+    same = np.repeat(level.frames.contrast[:1], len(level.frames.time), 0)
+    return level._replace(frames=level.frames._replace(contrast=same, stationary=same))
+
+
+def _reverse(level: Level) -> Level:
+    pairs = [pair._replace(time=-pair.time) for pair in level.pairs]
+    return level._replace(frames=level.frames._replace(time=-level.frames.time), pairs=pairs)
+
+
+def _shift(level: Level) -> Level:
+    frames = level.frames
+    further = SHIFT * level.scale * (frames.time - frames.time.mean())
+
+    def move(images: Image) -> Image:
+        moved = [ndimage.shift(each, (0, n)) for each, n in zip(images, further, strict=True)]
+        return frames.ice * np.stack(moved)
+
+    shifted = frames._replace(contrast=move(frames.contrast), stationary=move(frames.stationary))
+    return level._replace(frames=shifted)

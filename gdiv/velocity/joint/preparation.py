@@ -11,6 +11,7 @@ import xarray as xr
 from gdiv.imagery.local.own_data import REVERSED, StackError, standardise_cube
 from gdiv.imagery.local.own_masks import Masks
 from gdiv.images.arrays import Image, Mask
+from gdiv.velocity.joint.dataset import SCENE
 from gdiv.velocity.joint.frames import (
     MAIN,
     SHORT,
@@ -49,7 +50,9 @@ MIXED = (
 )
 
 
-def prepare_frames(cube: xr.Dataset | xr.DataArray, masks: Masks | None = None) -> xr.Dataset:
+def prepare_frames(
+    cube: xr.Dataset | xr.DataArray, masks: Masks | None = None, max_speed: float | None = None
+) -> xr.Dataset:
     """Register the scenes of a cube, and merge those of a few weeks into frames.
 
     The registration and a sample of the motion are computed now; the frames are lazy.
@@ -58,19 +61,25 @@ def prepare_frames(cube: xr.Dataset | xr.DataArray, masks: Masks | None = None) 
     ----------
     cube, masks : xarray.Dataset
         As in `gdiv.velocity_from_stack`.
+    max_speed : float, optional
+        Speed up to which the ice is searched at least, m/yr. A limit saves time. By default the
+        search reaches as far as the shortest pairs allow.
 
     Returns
     -------
     xarray.Dataset
         The ``contrast`` of the ice and its ``stationary`` part, ``(frame, y, x)`` with zero for no
         data. The attribute ``interval`` is the time of the main pairs in years, and ``reach`` the
-        motion that is searched in it, in pixels.
+        motion of most ice in it, in pixels. ``scene_contrast`` has the single scenes, whose pairs
+        measure faster ice; a selection of frames uses only its own.
 
     Raises
     ------
     StackError
         If fewer than two scenes show the ice.
     """
+    if max_speed is not None and not 0 < max_speed < np.inf:
+        raise StackError(f"max_speed must be a positive speed in m/yr, got {max_speed}")
     cube = standardise_cube(cube, masks, MIN_SIDE)
     problem, ice = describe_problem(cube), cube.glacier.values
     work = partial(_register_block, problem)
@@ -92,13 +101,16 @@ def prepare_frames(cube: xr.Dataset | xr.DataArray, masks: Masks | None = None) 
     interval, reach = find_reach(sample, problem.years, geometry, usual)
     # On ice that needs pairs of days, no two scenes are alike.
     is_misdated = interval > SHORT and score_dates(sample, problem.years / usual) < DATED
-    faults = [MIXED] * (not is_sound) + [MISDATED] * is_misdated
+    faults = [] if is_sound else [MIXED]
+    if is_misdated:
+        faults.append(MISDATED)
     frames = _merge(cube, scenes, problem, geometry, interval)
     frames.attrs = describe_scenes(cube, "the joint recipe") | {
         **{name: cube.attrs[name] or "" for name in ("crs", REVERSED) if name in cube.attrs},
         "spacing": problem.spacing,
         "interval": interval,
         "reach": reach,
+        **({"max_speed": max_speed} if max_speed else {}),
         "has_ground": int(has_ground),
         "is_sound": int(not faults),
         "notes": "\n".join(faults + name_lacks(problem, has_ground)),
@@ -122,7 +134,9 @@ def _choose_geometry(problem: Problem, interval: float) -> tuple[Integers, bool]
     is_sound = has_pairs(problem.views)
     if is_sound and passes.mean() >= CROWDED:
         return problem.views, True
-    return problem.terrains * has_pairs(problem.terrains), is_sound
+    if has_pairs(problem.terrains):
+        return problem.terrains, is_sound
+    return np.zeros_like(problem.terrains), is_sound
 
 
 def _merge(
@@ -145,8 +159,17 @@ def _merge(
     frames["contrast"] = axes, contrast, {"units": "1", "long_name": "registered local contrast"}
     stays = {"units": "1", "long_name": "part of the contrast that stays in place"}
     frames["stationary"] = axes, stationary.rechunk(contrast.chunks), stays
+    single = {"units": "1", "long_name": "registered local contrast of each scene"}
+    frames["scene_contrast"] = (SCENE, "y", "x"), scenes.rechunk((-1, *contrast.chunks[1:])), single
+    middles = pd.DatetimeIndex([dates[group].mean().round("s") for group in groups])
+    owners = weights.argmax(0)
     return frames.assign_coords(
-        time=("frame", [dates[group].mean().round("s") for group in groups]),
+        scene_frame=(SCENE, owners),
+        scene_days=(SCENE, (dates - middles[owners]) / pd.Timedelta(days=1)),  # after its frame
+        scene_view=(SCENE, problem.views),
+        scene_orbit=(SCENE, cube.orbit.values),
+        number=("frame", np.arange(len(groups))),
+        time=("frame", middles),
         season=("frame", problem.seasons[firsts]),
         geometry=("frame", geometry[firsts]),
         scenes=("frame", [len(group) for group in groups]),

@@ -1,39 +1,46 @@
 """The velocity of the joint recipe on the ground, with errors, flags, notes and years."""
 
+import re
 from collections.abc import Mapping
 
 import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.base.errors import counted, listed
 from gdiv.imagery.local.own_data import REVERSED, restore_order
 from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.joint.assessment import judge
-from gdiv.velocity.joint.chunks import unit_speed
-from gdiv.velocity.joint.frames import SHORT
-from gdiv.velocity.joint.reach import MOST as WIDEST
+from gdiv.velocity.joint.assessment import Estimate, compare, judge, to_motion, unknown_variance
+from gdiv.velocity.joint.cautions import collect_notes
+from gdiv.velocity.joint.chunks import LABELS, NETWORK, SOLVER, label_frames
+from gdiv.velocity.joint.dataset import (
+    SCENE,
+    Timing,
+    date_scenes,
+    frame_of_scenes,
+    on_grid_of,
+    standardise_frames,
+)
+from gdiv.velocity.joint.frames import MAIN, SHORT, list_pairs
+from gdiv.velocity.joint.levels import SCALES
+from gdiv.velocity.joint.support import CONFIRMED
+from gdiv.velocity.joint.years import Year, average_years, judge_years
 from gdiv.velocity.periods import PERIODS
 from gdiv.velocity.products import layer_attributes
 from gdiv.velocity.stack.inputs.cells import WINDOW
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans, time_coordinates
 from gdiv.velocity.stack.large.layout import whole_of
 from gdiv.velocity.stack.maps.layers import with_years
-from gdiv.velocity.stack.maps.surface import YX, Motion, Surface
+from gdiv.velocity.stack.maps.surface import YX, Surface
 from gdiv.velocity.stack.notes import warn_of_notes
 from gdiv.velocity.stack.product import with_crs_of
-from gdiv.velocity.stack.verdict import give_verdict, shows_motion
+from gdiv.velocity.stack.verdict import give_verdict
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH
 
 #: Distance over which errors are alike, pixels: the width of the neighbourhood that votes.
 CORRELATED = 6 * WINDOW
-#: Scenes below which a map rests on few pairs, and the share of trusted ice that needs no note.
-FEW_SCENES, MOST = 8, 0.5
-UNTRAINED = (
-    "the network misses motion that its labels show; train it for more steps (in a study, the "
-    "parameter joint_steps)"
-)
+#: Longest path that a vector follows on all but the fastest of the ice, pixels; and that quantile.
+#: A year's path through an icefall would give its speed to the ice above.
+MAX_PATH, FASTEST = 12, 0.99
 #: Attributes of the frames that describe no product.
 INTERNAL = ("crs", "has_ground", "is_sound", "written", REVERSED)
 
@@ -76,95 +83,120 @@ def assess_motion(
     labels : xarray.Dataset, optional
         The labels of a network's motion. Where the two differ, the errors grow.
     years : dict, optional
-        The motion of the frames of each year, by the keys of `split_years`.
+        The motion of the frames of each year, by the keys of `split_years`. The map is then
+        the mean of the years. Without them, the years of the labels reveal a change of speed.
 
     Returns
     -------
     xarray.Dataset
         As from `gdiv.velocity_from_composites`, on the ice. Motion that the frames do not confirm
-        has the flag ``filled``, and ice that seems still has ``stationary``.
+        has the flag ``filled``, and ice that is measured as still has ``stationary``. A vector is
+        the mean over the path of ``travel_years``, which is short if some ice is fast.
 
     Warns
     -----
     UserWarning
         If an assumption fails. The attributes ``verdict`` and ``notes`` keep these texts.
     """
-    motion = motion.compute()
-    surface = Surface(frames, whole_of(frames.glacier.shape))
-    interval = frames.attrs["interval"]
+    frames = standardise_frames(frames)
+    motion = on_grid_of(motion, frames).compute()
+    common = judge(motion, frames)
+    taught = None if labels is None else judge(on_grid_of(labels, frames).compute(), frames)
+    if taught is not None:
+        common = compare(common, taught)
 
-    def to_velocity(judged: Motion) -> xr.Dataset:
-        return surface.to_velocity(judged, min(interval, 1), True)
+    parts = {year: standardise_frames(each) for year, each in split_years(frames).items()}
+    measured = [year for year, each in parts.items() if _has_main_pairs(each)]
+    solver = motion.attrs.get(SOLVER, LABELS)
+    motions = dict(years or {})
+    if len(measured) > 1 and solver in (LABELS, NETWORK):
+        motions |= {year: label_frames(parts[year]) for year in measured if year not in motions}
+    annual = _judge_years(common, parts, motions)
+    whole = common
+    if len(measured) > 1 and annual.keys() >= set(measured):
+        whole = average_years(common, [annual[year] for year in measured])
+        if solver != LABELS and not years:  # a network's map takes no number from the labels
+            whole = compare(common._replace(trusted=common.trusted & whole.trusted), whole)
 
-    whole = judge(motion, frames, labels)
-    velocity = to_velocity(whole)
-    if years:
-        spans = [span for span in _spans(frames) if span[1] in years]
-        own = (judge(years[last].compute(), frames, motion) for _, last in spans)
-        annual = [to_velocity(_within(each, whole)) for each in own]
-        velocity = with_years(
-            velocity, [each.assign(v_change_error=each.v_error) for each in annual]
-        )
-        dates, seasons = (np.repeat(frames[n].values, frames["scenes"]) for n in ("time", "season"))
-        velocity = velocity.assign_coords(time_coordinates(spans, pd.DatetimeIndex(dates), seasons))
-    axes = {axis: (axis, frames[axis].values, layer_attributes(axis)) for axis in YX}
-    velocity = velocity.assign_coords(axes)
-    described = {name: value for name, value in frames.attrs.items() if name not in INTERNAL}
-    notes = _collect_notes(frames, velocity)
-    taught = whole if labels is None else judge(labels.compute(), frames)
-    if _confirmed(whole) < MOST * _confirmed(taught):
-        notes.append(UNTRAINED)
-    velocity.attrs = described | {
+    travel = min(
+        _choose_travel(each, frames)
+        for each in (whole, *(year.estimate for year in annual.values()))
+    )
+    stated = {year: each for year, each in annual.items() if year in (years or {})}
+    velocity = _to_velocity(frames, whole, stated, travel)
+    unmeasured = [year for year in parts if year not in measured]
+    notes = collect_notes(frames, velocity, whole, taught, annual, unmeasured)
+    velocity.attrs = _describe(frames, measured) | {
         PERIODS: len(_spans(frames)),
         CORRELATION_LENGTH: CORRELATED * frames.attrs["spacing"],
-        "travel_years": min(interval, 1),
-        "verdict": give_verdict(velocity, None),
+        "travel_years": travel,
+        "verdict": "" if is_trusted(velocity["flags"]).any() else give_verdict(velocity, None),
         "notes": "\n".join(notes),
     }
     warn_of_notes(velocity)
     return with_crs_of(restore_order(velocity, frames), frames)
 
 
-def _confirmed(motion: Motion) -> int:
-    return int((~(motion.filled | motion.stationary | motion.missing)).sum())
+def _has_main_pairs(frames: xr.Dataset) -> bool:
+    timing = Timing.of(frames)
+    return bool(list_pairs(timing.time, timing.geometry, SHORT, MAIN))
 
 
-def _within(year: Motion, whole: Motion) -> Motion:
-    """Flag a year wherever all years together confirm no motion."""
-    doubted = (whole.filled | whole.stationary) & ~year.stationary & ~year.missing
-    return year._replace(filled=year.filled | doubted)
+def _judge_years(
+    common: Estimate, parts: Mapping[int, xr.Dataset], motions: Mapping[int, xr.Dataset]
+) -> dict[int, Year]:
+    years = [year for year in parts if year in motions]
+    loaded = [on_grid_of(motions[year], parts[year]).compute() for year in years]
+    judged = judge_years(common, [parts[year] for year in years], loaded)
+    return dict(zip(years, judged, strict=True))
 
 
-def _collect_notes(frames: xr.Dataset, velocity: xr.Dataset) -> list[str]:
-    notes = str(frames.attrs["notes"]).splitlines()
-    if (count := int(frames["scenes"].sum())) < FEW_SCENES:
-        notes.append(f"{counted(count, 'scene')} show only a strong texture; add scenes")
-    if frames.attrs["interval"] < SHORT:
-        notes.append(
-            f"the pairs span about {DAYS_PER_YEAR * frames.attrs['interval']:.0f} days, so the "
-            "speeds are those of the season, and slow ice is not measured"
-        )
-    if frames.attrs["reach"] == WIDEST:
-        notes.append(
-            f"the search ends at {WIDEST * unit_speed(frames):.0f} m/yr, and faster ice would "
-            "read too slow; compare with gdiv.velocity_from_stack"
-        )
-    if not shows_motion(velocity):
-        return notes
-    trusted = is_trusted(velocity["flags"])
-    if (share := trusted[frames.glacier.values].mean()) < MOST:
-        notes.append(
-            f"{100 * (1 - share):.0f} % of the ice is flagged: it is still, or shows no lasting "
-            "texture; add scenes, or use gdiv.velocity_from_stack"
-        )
-    if "annual_flags" in velocity:
-        if trusted.any() and np.median(velocity.v.values[trusted]) < unit_speed(frames):
-            notes.append("under a pixel per year, single years read too fast; quote their mean")
-        is_weak = is_trusted(velocity.annual_flags).sum((1, 2)) < MOST * trusted.sum()
-        if is_weak.any():
-            notes.append(
-                f"most ice is flagged in {listed(velocity.year.values[is_weak])}: clear pairs are "
-                "missing, or the speed differs from the mean, as in a surge; to measure change, "
-                "use gdiv.velocity_from_stack"
-            )
-    return notes
+def _choose_travel(whole: Estimate, frames: xr.Dataset) -> float:
+    """Choose the years for which a vector follows the ice."""
+    speeds = np.hypot(*whole.flow[:, whole.support >= CONFIRMED])
+    fastest = np.quantile(speeds, FASTEST) if speeds.size else 0
+    scale = next((each for each in (1, *SCALES) if fastest * each <= MAX_PATH), SCALES[-1])
+    return min(scale * frames.attrs["interval"], 1)
+
+
+def _to_velocity(
+    frames: xr.Dataset, whole: Estimate, years: Mapping[int, Year], travel: float
+) -> xr.Dataset:
+    surface = Surface(frames, whole_of(frames.glacier.shape))
+    velocity = surface.to_velocity(to_motion(whole, frames), travel, True)
+    if years:
+        annual = []
+        for estimate, *_ in years.values():
+            own = surface.to_velocity(to_motion(estimate, frames), travel, True)
+            change = np.sqrt(estimate.noise**2 + unknown_variance(estimate, frames))
+            metres = np.float32(surface.metres * change / frames.attrs["interval"])
+            error = own.v_error.copy(data=np.minimum(own.v_error.values, metres))
+            annual.append(own.assign(v_change_error=error))
+        spans = [span for span in _spans(frames) if span[1] in years]
+        dates, seasons = (np.repeat(frames[n].values, frames["scenes"]) for n in ("time", "season"))
+        times = time_coordinates(spans, pd.DatetimeIndex(dates), seasons)
+        velocity = with_years(velocity, annual).assign_coords(times)
+    meaning = {"units": "1", "long_name": "1 where the speed is that of the summers"}
+    of_summer = whole.mapped & (whole.of_summer | (frames.attrs["interval"] < SHORT))
+    velocity["of_summer"] = YX, of_summer.astype(np.int8), meaning
+    axes = {axis: (axis, frames[axis].values, layer_attributes(axis)) for axis in YX}
+    return velocity.assign_coords(axes)
+
+
+def _describe(frames: xr.Dataset, measured: list[int]) -> dict[str, object]:
+    """Take the attributes of the frames, with the dates of the years that they measure."""
+    described = {name: value for name, value in frames.attrs.items() if name not in INTERNAL}
+    seasons = [span for span in _spans(frames) if span[1] in measured] or frames.season.values
+    is_used = np.isin(frames.season.values[frame_of_scenes(frames)], seasons)
+    if is_used.sum() == len(described["scene_dates"].split()):
+        return described
+    days = list(date_scenes(frames)[is_used].strftime("%Y-%m-%d"))
+    orbits = frames.scene_orbit.values[is_used] if SCENE in frames.dims else [0] * len(days)
+    scenes = f"{len(days)} scenes, {min(days)} to {max(days)}"
+    return described | {
+        "title": re.sub(r"\d+ scenes, \S+ to \S+", scenes, described["title"]),
+        "date_start": min(days),
+        "date_end": max(days),
+        "scene_dates": " ".join(days),
+        "relative_orbits": " ".join(str(orbit or "unknown") for orbit in orbits),
+    }

@@ -1,4 +1,7 @@
-"""Learn from a sample of the ice how far it moves, and whether the dates of its scenes fit."""
+"""Learn from a sample of the ice the top interval, and whether the dates of its scenes fit.
+
+The top is a year unless all of the sample needs less. Faster places find their own level below it.
+"""
 
 from typing import Any, NamedTuple
 
@@ -6,26 +9,25 @@ import numpy as np
 from dask.base import compute
 
 from gdiv.images.arrays import Image, Mask, Series
+from gdiv.velocity.joint.fields import enlarge
 from gdiv.velocity.joint.frames import (
     DISTINCT,
     MAIN,
     MERGED,
     SHORT,
+    TINY,
     Frames,
     find_stationary,
     merging_weights,
 )
-from gdiv.velocity.joint.labels import TINY, search_start
+from gdiv.velocity.joint.levels import MAX_REACH, MIN_REACH, SHORTER, Level
+from gdiv.velocity.joint.search import search_start
 from gdiv.velocity.joint.support import CONFIRMED, compare_with_reverse, measure_support
-from gdiv.velocity.stack.inputs.cells import pool
+from gdiv.velocity.stack.inputs.cells import CELL, pool
 from gdiv.velocity.stack.inputs.scenes import Integers
 
-#: Range of the reach, pixels per interval. Time and memory grow with its square.
-LEAST, MOST = 12, 32
 #: Places of the sample, and their side in pixels.
 PLACES, SIDE = 8, 48
-#: Factor between the intervals that are tried; their ranges of motion overlap.
-SHORTER = 4
 #: Share of the sample in which an interval must confirm a motion.
 ENOUGH = 0.2
 #: Share of the evidence of short pairs that may favour the reverse. With wrong dates, a year's
@@ -51,13 +53,15 @@ def sample_places(scenes: Any, ice: Mask) -> Sample:
     coverage = pool(ice, SIDE)
     corners = SIDE * np.argwhere(coverage >= coverage.max() / 2)
     corners = corners[np.unique(np.linspace(0, len(corners), 2 * PLACES + 1, dtype=int)[1::2])]
-    starts, ends = (corners - MOST).clip(0), corners + SIDE + MOST
+    starts, ends = (corners - MAX_REACH).clip(0), corners + SIDE + MAX_REACH
     windows = [scenes[:, *map(slice, *each)] for each in zip(starts, ends, strict=True)]
-    parts = np.zeros((len(corners), len(scenes), *[SIDE + 2 * MOST] * 2), np.float32)
-    for out, window, (y, x) in zip(parts, compute(*windows), starts - corners + MOST, strict=True):
+    parts = np.zeros((len(corners), len(scenes), *[SIDE + 2 * MAX_REACH] * 2), np.float32)
+    for out, window, (y, x) in zip(
+        parts, compute(*windows), starts - corners + MAX_REACH, strict=True
+    ):
         out[:, y : y + window.shape[1], x : x + window.shape[2]] = window
     images = np.concatenate(list(parts), 1)
-    inner = np.tile(np.pad(np.ones((SIDE, SIDE), bool), MOST), (len(corners), 1))
+    inner = np.tile(np.pad(np.ones((SIDE, SIDE), bool), MAX_REACH), (len(corners), 1))
     return Sample(images, inner & images.any(0))
 
 
@@ -76,17 +80,19 @@ def find_reach(
 ) -> tuple[float, int]:
     """Choose the longest interval, in years, that shows the motion; and its reach, in pixels."""
     lags = (years - years[:, None])[geometry == geometry[:, None]]
-    intervals = [usual] * int(sample.ice.any())
-    chosen = usual, LEAST
-    for interval in intervals:
+    interval, chosen = usual, (usual, MIN_REACH)
+    while sample.ice.any():
         motion = _confirmed_motion(sample, years / interval, geometry, interval != usual)
         if len(motion) >= ENOUGH * sample.ice.sum():
             fast = np.quantile(motion, FAST)
-            chosen = interval, int(np.clip(SPARE * fast, LEAST, MOST))
-            if fast < FULL * MOST:
+            chosen = interval, int(np.clip(SPARE * fast, MIN_REACH, MAX_REACH))
+            has_slow_ice = np.quantile(motion, 1 - FAST) < MIN_REACH
+            if has_slow_ice or fast < FULL * MAX_REACH:
                 break
-        if (shorter := lags[(lags > 0) & (lags <= SHORT * interval)]).size:
-            intervals.append(float(shorter[abs(shorter - interval / SHORTER).argmin()]))
+        shorter = lags[(lags > 0) & (lags <= SHORT * interval)]
+        if not shorter.size:
+            break
+        interval = float(shorter[abs(shorter - interval / SHORTER).argmin()])
     return chosen
 
 
@@ -96,12 +102,13 @@ def _confirmed_motion(sample: Sample, time: Series, geometry: Integers, is_short
     contrast, time = np.tensordot(weights, sample.images, 1), weights @ time / weights.sum(1)
     stationary = find_stationary(contrast, time)
     frames = Frames(contrast, stationary, time, geometry[weights.argmax(1)], sample.ice)
-    flow = search_start(frames, MOST)
-    support, _ = measure_support(frames, flow)
+    flow = search_start(frames, MAX_REACH)
+    level = Level(1, MAX_REACH, frames, frames.pairs(SHORT, MAIN))
+    (support,) = enlarge(measure_support(level, flow)[None], CELL)
     motion, confirmed = np.hypot(*flow), sample.ice & (support > CONFIRMED)
     if is_short:
         confirmed &= motion > DISTINCT
-        gains = np.array([each[confirmed].sum() for each in compare_with_reverse(frames, flow)])
+        gains = np.array([each[confirmed].sum() for each in compare_with_reverse(level, flow)])
         confirmed &= -gains[gains < 0].sum() <= DISSENT * abs(gains).sum()
     return motion[confirmed]
 

@@ -6,8 +6,9 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.images.arrays import Flow, Image
-from gdiv.velocity.joint.frames import MAIN, SHORT, Frames
-from gdiv.velocity.joint.labels import TINY, enlarge
+from gdiv.velocity.joint.fields import continue_beyond, enlarge, follow_ice, to_cells
+from gdiv.velocity.joint.frames import TINY
+from gdiv.velocity.joint.levels import MAX_REACH, Level
 from gdiv.velocity.stack.inputs.cells import CELL, blur, local_mean, pool
 from gdiv.velocity.stack.inputs.splines import displace
 
@@ -15,32 +16,74 @@ from gdiv.velocity.stack.inputs.splines import displace
 SMOOTHING, WINDOW = 1.0, 3.5
 #: Support that the best of many false motions seldom reaches.
 CONFIRMED = 4.0
-#: Meaning of each map of `measure_support`.
+#: Motion from which a shorter level can confirm it, pixels; shadows wander by less.
+RESOLVED = 1.5
+#: Meaning of each map of `check_motion`.
 CHECKS = {
     "support": "standard score of the match along the motion, minus that of its reverse",
     "pairs": "main pairs of frames with data",
+    "level": "interval of the longest pairs that confirm the motion, over that of the frames",
+    "stillness": "correlation of the main pairs without any motion",
 }
 
 
-def compare_with_reverse(frames: Frames, flow: Flow) -> Iterator[Image]:
-    """Compute how much better each main pair matches along a motion (2, H, W) than against it."""
-    images, ice = frames.weakened(), pool(frames.ice, CELL) > 0
-    motion = np.dstack([local_mean(pool(each, CELL), ice, SMOOTHING) for each in flow])
-    for i, j, time in frames.pairs(SHORT, MAIN):
-        along, against = (displace(images[j], each * motion) for each in (time, -time))
-        yield images[i] * (along - against)
+def compare_with_reverse(level: Level, flow: Flow) -> Iterator[Image]:
+    """Compute how much better each pair matches along a motion (2, H, W) than against it."""
+    images, ice = level.frames.weakened(), pool(level.frames.ice, CELL) > 0
+    cells = to_cells(flow * np.float32(level.scale), level.frames.ice)
+    motion = continue_beyond(np.stack([local_mean(each, ice, SMOOTHING) for each in cells]), ice)
+    for i, j, time in level.pairs:
+        path = follow_ice(motion, time)
+        yield images[i] * (displace(images[j], path) - displace(images[j], -path))
 
 
-def measure_support(frames: Frames, flow: Flow) -> Image:
-    """Compute the maps of `CHECKS` for a motion (2, H, W)."""
-    main, ice = frames.pairs(SHORT, MAIN), pool(frames.ice, CELL) > 0
-    products = sum(compare_with_reverse(frames, flow), np.zeros_like(frames.contrast[0]))
-    signal = pool(products, CELL) * ice
+def measure_support(level: Level, flow: Flow) -> Image:
+    """Compute the standard score of that comparison around each cell, (h, w)."""
+    ice = pool(level.frames.ice, CELL) > 0
+    signal = _sum_comparisons(level, flow) * ice
     # The squared weights of a Gaussian are a narrower Gaussian, so this is the variance of the sum.
     scatter = (signal - local_mean(signal, ice, WINDOW)) * ice
     variance = blur(scatter**2, WINDOW / 2**0.5) / (4 * np.pi * WINDOW**2)
     support = blur(signal, WINDOW) / (np.sqrt(variance) + TINY)
+    if (
+        level.scale < 1
+    ):  # within two pixels, far slower ice also favours the motion over its reverse
+        support *= blur(signal - _sum_comparisons(level, flow / 2) * ice, WINDOW) > 0
+    return support
 
-    seen = [ndimage.binary_dilation(pool(each != 0, CELL) > 0) for each in frames.contrast]
-    pairs = sum((seen[i] & seen[j] for i, j, _ in main), np.zeros_like(signal))
-    return enlarge(np.stack([support, pairs]), CELL)
+
+def _sum_comparisons(level: Level, flow: Flow) -> Image:
+    return pool(sum(compare_with_reverse(level, flow), np.zeros_like(flow[0])), CELL)
+
+
+def check_motion(levels: list[Level], flow: Flow) -> Image:
+    """Compute the maps of `CHECKS` for a motion (2, H, W), each place at its own level."""
+    top, *shorter = levels
+    speed, ice = pool(np.hypot(*flow), CELL), pool(top.frames.ice, CELL) > 0
+    support = measure_support(top, flow) * (speed < 2 * MAX_REACH)
+    pairs, scale = _count_pairs(top), np.ones_like(speed)
+    for level in shorter:
+        shift = speed * level.span
+        is_open = ice & (shift > RESOLVED) & (shift < MAX_REACH)
+        if is_open.any():
+            own = measure_support(level, flow) * is_open
+            takes_over = is_open & (support < CONFIRMED) & (own > support)
+            support = np.where(is_open, np.maximum(support, own), support)
+            scale[takes_over] = level.scale
+            pairs = np.where(takes_over, _count_pairs(level), pairs)
+    return enlarge(np.stack([support, pairs, scale, _measure_stillness(top)]), CELL)
+
+
+def _count_pairs(level: Level) -> Image:
+    seen = [ndimage.binary_dilation(pool(each != 0, CELL) > 0) for each in level.frames.contrast]
+    return sum((seen[i] & seen[j] for i, j, _ in level.pairs), np.zeros_like(seen[0], np.float32))
+
+
+def _measure_stillness(level: Level) -> Image:
+    images = level.frames.contrast
+    shared, total = np.zeros((2, *images.shape[1:]), np.float32)
+    for i, j, _ in level.pairs:
+        product = images[i] * images[j]
+        shared += product
+        total += (product != 0) * (images[i] ** 2 + images[j] ** 2) / 2
+    return blur(pool(shared, CELL), WINDOW) / (blur(pool(total, CELL), WINDOW) + TINY)

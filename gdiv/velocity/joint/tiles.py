@@ -12,6 +12,7 @@ from gdiv.flow.raft.joint import FINE_STEP, Costs
 from gdiv.images.arrays import Flow, Mask
 from gdiv.velocity.joint.costs import sum_costs
 from gdiv.velocity.joint.frames import LONG, MAIN, SHORT, Frames
+from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.stack.inputs.cells import PATCH, number_cells, pool
 
 #: Motions of slow ice, for which the stationary layer cannot be removed, pixels.
@@ -29,16 +30,23 @@ SHIFTED, SHIFT = 0.15, 3
 class Volume:
     """The costs of the cells with ice."""
 
-    def __init__(self, frames: Frames, reach: int, wanted: Mask | bool = True) -> None:
+    def __init__(self, level: Level, reach: int, wanted: Mask | bool = True) -> None:
+        frames, is_top = level.frames, level.scale == 1
         cells = pool(frames.ice & wanted, PATCH) > 0
         inputs = (
-            (frames.weakened(), frames.pairs(0, MAIN), np.arange(-reach, reach + 1.0)),
-            (frames.contrast, frames.pairs(SHORT, MAIN), SLOW),
-            (frames.contrast, frames.pairs(MAIN, LONG), SLOW),
+            (
+                frames.weakened(),
+                frames.pairs(0, MAIN) if is_top else level.pairs,
+                np.arange(-reach, reach + 1.0),
+            ),
+            (frames.contrast, level.pairs, SLOW),
+            (frames.contrast, frames.pairs(MAIN, LONG) if is_top else [], SLOW),
         )
-        self.planes = []
+        self.planes: list[torch.Tensor] = []
         for images, pairs, motions in inputs:
             mean = sum_costs(images, pairs, cells, motions) / max(len(pairs), 1)
+            if not is_top and not self.planes:  # as in the search, without what stays in a summer
+                mean = mean - mean[:, ::-1, ::-1]
             # Cells without ice have the number -1, and so get the appended plane of zeros.
             self.planes.append(F.pad(torch.from_numpy(mean).half(), (0, 0, 0, 0, 0, 1)))
         self.numbers = torch.from_numpy(number_cells(cells))
@@ -65,14 +73,14 @@ class Area(NamedTuple):
 class Tiles:
     """Tiles of costs with their labels, turned, mirrored, reversed in time and shifted."""
 
-    def __init__(self, parts: Iterator[tuple[Frames, Flow]], reach: int, seed: int = 0) -> None:
+    def __init__(self, parts: Iterator[tuple[Level, Flow]], reach: int, seed: int = 0) -> None:
         self.seed = seed
         self.areas: list[Area] = []
         self.places: list[tuple[int, int, int]] = []
         rng = np.random.default_rng(seed)
-        for number, (frames, labels) in enumerate(parts):
+        for number, (level, labels) in enumerate(parts):
             known = np.isfinite(labels[0])
-            selections = [frames, *(_select(frames, rng) for _ in range(SELECTIONS))]
+            selections = [level, *(_select(level, rng) for _ in range(SELECTIONS))]
             volumes = [Volume(each, reach, known) for each in selections]
             self.areas.append(Area(volumes, torch.from_numpy(labels)))
             self.places += [(number, y, x) for y, x in np.argwhere(pool(known, PATCH)).tolist()]
@@ -98,7 +106,16 @@ class Tiles:
         return volumes[selection].tile(row, column), _cut(labels, row, column, PATCH, torch.nan)
 
 
-def _select(frames: Frames, rng: np.random.Generator) -> Frames:
+def _select(level: Level, rng: np.random.Generator) -> Level:
+    """Keep some of the pairs of a level, at random."""
+    if level.scale == 1:
+        frames = _select_frames(level.frames, rng)
+        return level._replace(frames=frames, pairs=frames.pairs(SHORT, MAIN))
+    chosen = rng.permutation(len(level.pairs))[: -(-len(level.pairs) // 2)]
+    return level._replace(pairs=[level.pairs[number] for number in chosen])
+
+
+def _select_frames(frames: Frames, rng: np.random.Generator) -> Frames:
     """Keep one main pair, and at random either its two summers or half of the other frames."""
     pairs = frames.pairs(SHORT, MAIN)
     ends = list(pairs[rng.integers(len(pairs))][:2])

@@ -1,0 +1,119 @@
+"""Read a dataset of frames by its coordinates; its attributes outlive a selection."""
+
+from typing import Any, NamedTuple
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.imagery.local.own_data import StackError
+from gdiv.images.arrays import Flow, Image, Mask, Series
+from gdiv.velocity.joint.frames import Frames
+from gdiv.velocity.joint.levels import Level, build_levels, choose_reaches, pair_scenes
+from gdiv.velocity.stack.inputs.scenes import Integers
+
+#: Dimension of the single scenes, which frames of release 0.6.0 lack.
+SCENE = "acquisition"
+#: Relative difference up to which two steps of a grid are equal; coordinates may be float32.
+EVEN = 0.06
+
+
+def standardise_frames(frames: xr.Dataset) -> xr.Dataset:
+    """Arrange frames north up with only their own scenes, and check their grid."""
+    if not {"frame", "y", "x"} <= set(frames.dims) or "interval" not in frames.attrs:
+        raise StackError("these are no frames; pass those of prepare_frames, or several of them")
+    frames = north_up(frames)
+    steps = np.concatenate([np.diff(frames.x), -np.diff(frames.y)])
+    if not steps.size or np.ptp(steps) > 2 * EVEN * steps.mean():
+        raise StackError("the frames need square pixels without gaps; select a window of them")
+    if abs(steps.mean() / frames.attrs["spacing"] - 1) > EVEN:
+        raise StackError("the frames were resampled; resample the cube, and prepare them again")
+    if SCENE in frames.dims:
+        frames = frames.isel({SCENE: np.isin(frames.scene_frame, frames.number)})
+    return frames
+
+
+def north_up(maps: xr.Dataset) -> xr.Dataset:
+    """Arrange maps as images: ``y`` falls, ``x`` rises, and both come last."""
+    is_reversed = {"y": maps.y[0] < maps.y[-1], "x": maps.x[0] > maps.x[-1]}
+    flips = {axis: slice(None, None, -1) for axis in is_reversed if is_reversed[axis]}
+    return maps.isel(flips).transpose(..., "y", "x")
+
+
+def on_grid_of(motion: xr.Dataset, frames: xr.Dataset) -> xr.Dataset:
+    """Select the pixels of some frames from a motion, in their order."""
+    try:
+        return motion.sel(y=frames.y.values, x=frames.x.values).transpose(..., "y", "x")
+    except KeyError:
+        raise StackError("the motion does not cover the frames; select the same window") from None
+
+
+def frame_of_scenes(frames: xr.Dataset) -> Integers:
+    """Find the position of the frame of each scene."""
+    if SCENE not in frames.dims:
+        return np.repeat(np.arange(frames.sizes["frame"]), frames["scenes"])
+    return (frames.scene_frame.values[:, None] == frames.number.values).argmax(1)
+
+
+def date_scenes(frames: xr.Dataset) -> pd.DatetimeIndex:
+    """List the dates of the scenes; without them, each has the date of its frame."""
+    days = frames.scene_days.values if SCENE in frames.dims else 0
+    dates = pd.DatetimeIndex(frames.time.values[frame_of_scenes(frames)])
+    return (dates + pd.to_timedelta(days, "D")).round("s")
+
+
+def list_images(frames: xr.Dataset) -> list[Any]:
+    """List the arrays (n, H, W) from which `Timing.build` makes the levels; they may be lazy."""
+    images = [frames.contrast.data, frames.stationary.data, frames.glacier.values[None] > 0]
+    return [*images, frames.scene_contrast.data] if SCENE in frames.dims else images
+
+
+class Timing(NamedTuple):
+    """All that the levels need beside their images. Times are in intervals."""
+
+    time: Series
+    geometry: Integers
+    scene_time: Series
+    scene_view: Integers  # short pairs stay within an orbit, whose parallax would pass for fast ice
+    limit: float  # of the search, pixels per interval
+    reach: int  # that suits most of the ice
+
+    @classmethod
+    def of(cls, frames: xr.Dataset) -> "Timing":
+        """Read the timing of standard frames."""
+        interval = pd.Timedelta(days=DAYS_PER_YEAR * frames.attrs["interval"])
+        first = frames.time.values[0]
+        time = np.asarray((pd.DatetimeIndex(frames.time.values) - first) / interval)
+        scene_time, views = time[:0], np.zeros(0, int)
+        if SCENE in frames.dims:
+            scene_time = np.asarray((date_scenes(frames) - first) / interval)
+            views = frames.scene_view.values
+        limit = frames.attrs.get("max_speed", np.inf) / unit_speed(frames)
+        return cls(
+            time, frames["geometry"].values, scene_time, views, limit, int(frames.attrs["reach"])
+        )
+
+    @property
+    def searched(self) -> float:
+        """Fastest motion that any level searches, pixels per interval."""
+        scales = list(pair_scenes(self.scene_time, self.scene_view))
+        reaches = choose_reaches(scales, self.limit)
+        return max(self.reach, *(reach / scale for scale, reach in reaches.items()))
+
+    def build(
+        self, contrast: Image, stationary: Image, ice: Mask, scenes: Any = None
+    ) -> list[Level]:
+        """Make the levels of a window."""
+        top = Frames(contrast, stationary, self.time, self.geometry, ice[0])
+        return build_levels(top, scenes, self.scene_time, self.scene_view, self.limit, self.reach)
+
+
+def unit_speed(frames: xr.Dataset) -> float:
+    """Convert one pixel per interval to m/yr on the map."""
+    return float(frames.attrs["spacing"] / frames.attrs["interval"])
+
+
+def to_flow(motion: xr.Dataset, frames: xr.Dataset) -> Flow:
+    """Convert a velocity back to pixels per interval, to the right and down."""
+    return np.stack([motion.vx.values, -motion.vy.values]) / np.float32(unit_speed(frames))

@@ -1,0 +1,46 @@
+"""Operations on a motion in cells."""
+
+import cv2
+import numpy as np
+from scipy import ndimage
+
+from gdiv.images.arrays import Flow, Image, Mask
+from gdiv.velocity.stack.inputs.cells import CELL, pool
+
+
+def follow_ice(motion: Flow, time: float) -> Image:
+    """Find the displacement (h, w, 2) of each cell along a motion (2, h, w), by midpoints."""
+    grid = np.dstack(list(np.indices(motion.shape[1:], np.float32)[::-1]))
+    field = np.dstack(list(motion)) * np.float32(time / 2)
+
+    def stride(path: Image) -> Image:
+        x, y = np.moveaxis(grid + path / CELL, -1, 0)
+        sampled = cv2.remap(field, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+        return np.asarray(sampled, np.float32)
+
+    half = stride(field / 2)
+    return half + stride(half + stride(half) / 2)
+
+
+def enlarge(layers: Image, factor: int) -> Image:
+    """Interpolate layers from cells to pixels."""
+    return np.array([cv2.resize(each, None, fx=factor, fy=factor) for each in layers], np.float32)
+
+
+def to_cells(flow: Flow, ice: Mask) -> Flow:
+    """Average the motion of the ice over each cell, and continue it beyond."""
+    share = pool(ice, CELL)
+    sums = np.stack([pool(each * ice, CELL) for each in flow])
+    return continue_beyond(sums / np.where(share > 0, share, 1), share > 0)
+
+
+def continue_beyond(motion: Flow, ice: Mask) -> Flow:
+    """Give each cell off the ice the motion of the nearest one on it."""
+    nearest = ndimage.distance_transform_edt(~ice, return_distances=False, return_indices=True)
+    return np.ascontiguousarray(motion[:, *nearest], np.float32)
+
+
+def median_of_ice(motion: Flow, ice: Mask, side: int) -> Flow:
+    """Filter a motion that is continued beyond the ice."""
+    filtered = [cv2.medianBlur(each, side) for each in continue_beyond(motion, ice)]
+    return np.array(filtered, np.float32)

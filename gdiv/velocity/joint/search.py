@@ -1,0 +1,169 @@
+"""The start of the labels: the whole motion that the costs of each cell and its neighbours favour.
+
+The top level is searched first, as far as most of the ice moves. A wider search, and then each
+shorter level, takes over only where a whole patch of faster ice clearly fits better.
+"""
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import numpy as np
+from scipy import ndimage
+from scipy.special import softmax
+
+from gdiv.images.arrays import Flow, Image, Mask, Series
+from gdiv.velocity.joint.costs import lanczos_weights, sum_costs, window_of_cells
+from gdiv.velocity.joint.fields import enlarge, median_of_ice
+from gdiv.velocity.joint.frames import MAIN, TINY, Frames
+from gdiv.velocity.joint.levels import SCALES, Level
+from gdiv.velocity.joint.support import CONFIRMED, measure_support
+from gdiv.velocity.stack.inputs.cells import CELL, PATCH, blur, local_mean, pool
+
+
+@dataclass(frozen=True)
+class Search:
+    """Settings of the start; chosen on whole maps of Swiss and synthetic glaciers."""
+
+    own: float = 0.7  # sigma of a cell's own window, cells; a wider one blurs the margins
+    around: float = 3.0  # sigma of the neighbours that vote, cells
+    tolerance: float = 2.0  # difference of motion within which a vote counts, pixels
+    sharpness: float = 2.0  # logarithm of the odds per standard deviation of the costs
+    certain: float = 6.0  # standard deviations beyond which a peak gains nothing
+    votes: float = 4.0  # power of the votes; fast ice has no clear peak in a single cell
+    unvoted: float = 1e-3  # votes of any motion, so that a clear peak can stand alone
+    rounds: int = 2
+    overlap: int = 3  # cells by which the search for faster ice overlaps confirmed slow ice
+    mirrored: float = 1.2  # noise of a difference with the reverse, over that without its troughs
+    short: float = 1.0  # as `own` on the shorter levels, in which ice shears less
+    evidence: float = 0.3  # logarithm of the odds per squared standard deviation, on all levels
+    fast: float = 8.0  # least motion that replaces the slow start, pixels per top interval
+    distinct: float = 1.25  # least shift in the pairs of a level at which they count, pixels
+    clear: float = 2.0  # the same for pairs of a few weeks, if no longer ones show fast ice
+    patch: float = 1.5  # sigma of the patch in which a faster motion must gain, cells
+    gain: float = 3.5  # mean evidence that it must gain there; chance reached 2.6 on real ice
+    lost: float = 3.0  # support below which the slow start yields to fast ice beside it
+    spread: int = 6  # cells that it then spreads, as long as it fits no worse
+
+
+SEARCH = Search()
+#: Source of a motion that is still the slow start.
+SLOW = -1
+
+
+class Start(NamedTuple):
+    """The result of the search, in cells of eight pixels."""
+
+    motion: Flow  # (2, h, w); pixels per top interval
+    source: Image  # (h, w); number of the level that has found it, or `SLOW`
+    is_open: Mask  # (h, w); the frames do not confirm the slow start
+
+
+def search_start(frames: Frames, reach: int) -> Flow:
+    """Search one level alone; the motion is (2, H, W)."""
+    return enlarge(_search_top(frames, reach), PATCH)
+
+
+def search_levels(levels: list[Level]) -> Start:
+    """Search all levels, from slow ice to fast ice."""
+    top = levels[0]
+    ice = pool(top.frames.ice, PATCH) > 0
+    motion = _search_top(top.frames, top.first_reach)
+    source = np.full(ice.shape, SLOW, np.float32)
+    support = pool(measure_support(top, enlarge(motion, PATCH)), PATCH // CELL)
+    # Streaks along the flow also confirm a motion that the end of the reach has cut short.
+    is_open = ice & ((support < CONFIRMED) | (abs(motion).max(0) >= top.first_reach - 1))
+    cells = ice & ndimage.binary_dilation(is_open, iterations=SEARCH.overlap)
+    if not cells.any():
+        return Start(motion, source, is_open)
+
+    scores = [_score_level(level, cells) for level in levels]
+    for number, level in enumerate(levels):
+        faster = _vote(_as_evidence(scores[number]), cells) / level.scale
+        speed, gain = np.hypot(*faster), np.zeros_like(source)
+        for other, its in zip(levels, scores, strict=True):
+            # A shift of a pixel may be one of the registration, or of a shadow.
+            is_resolved = speed * other.span >= SEARCH.distinct
+            gain += is_resolved * (
+                _fit(faster, other, its, cells) - _fit(motion, other, its, cells)
+            )
+        is_fast = cells & (speed >= max(SEARCH.fast, SEARCH.distinct / level.span))
+        if level.scale < SCALES[0]:
+            is_beside_fast = ndimage.binary_dilation(source != SLOW, iterations=SEARCH.overlap)
+            is_fast &= is_beside_fast | (speed * level.span >= SEARCH.clear)
+        wins = _find_winners(gain, is_fast, is_open)
+        motion = np.where(wins, faster, motion)
+        source[wins] = number
+
+    # Beside fast ice, a slow start that nothing supports is the worse guess.
+    is_fast = source != SLOW
+    is_lost = ice & ~is_fast & (support < SEARCH.lost)
+    is_lost &= ndimage.binary_dilation(is_fast, iterations=SEARCH.overlap, mask=is_lost)
+    beside = [local_mean(each, is_fast, SEARCH.patch) for each in motion]
+    motion = np.where(is_lost, beside, motion)
+    return Start(motion, source, is_open)
+
+
+def _score_level(level: Level, cells: Mask) -> Image:
+    """Compute the standard scores of the costs of a level, (cell, down, right)."""
+    costs = sum_costs(level.frames.weakened(), level.pairs, cells, _steps(level.reach))
+    if level.scale == 1:
+        return _standardise(costs, cells, SEARCH.own)
+    # What stays within a summer fits a motion and its reverse alike. Troughs are not subtracted,
+    # since their mirror image would pass for a peak.
+    scores = _standardise(costs, cells, SEARCH.short)
+    reverse = scores[:, ::-1, ::-1]
+    noise = (scores - reverse).std((1, 2), keepdims=True) / SEARCH.mirrored + TINY
+    return (scores - reverse.clip(0)) / noise
+
+
+def _steps(reach: int) -> Series:
+    return np.arange(-reach, reach + 1.0)
+
+
+def _standardise(costs: Image, cells: Mask, sigma: float) -> Image:
+    scores = window_of_cells(cells, sigma) @ costs.reshape(len(costs), -1)
+    return (scores / (scores.std(1, keepdims=True) + TINY)).reshape(costs.shape)
+
+
+def _as_evidence(scores: Image) -> Image:
+    """Square the scores, so that a level without a peak adds little to one that has it."""
+    return SEARCH.evidence * scores.clip(0, SEARCH.certain) ** 2
+
+
+def _search_top(frames: Frames, reach: int) -> Flow:
+    cells = pool(frames.ice, PATCH) > 0
+    costs = sum_costs(frames.weakened(), frames.pairs(0, MAIN), cells, _steps(reach))
+    scores = _standardise(costs, cells, SEARCH.own)
+    return _vote(SEARCH.sharpness * scores.clip(max=SEARCH.certain), cells)
+
+
+def _vote(evidence: Image, cells: Mask) -> Flow:
+    """Choose the motion (2, h, w) from the logarithms of its odds (cell, down, right)."""
+    shape, motions = evidence.shape, _steps(evidence.shape[-1] // 2)
+    belief = evidence = evidence.reshape(len(evidence), -1)
+    around = window_of_cells(cells, SEARCH.around)
+    alike = np.exp(-(((motions[:, None] - motions) / SEARCH.tolerance) ** 2) / 2)
+    alike = np.where(alike > TINY, alike, 0).astype(np.float32)
+    for _ in range(SEARCH.rounds):
+        votes = alike @ (around @ (softmax(belief, 1) + TINY**2)).reshape(shape) @ alike
+        belief = evidence + SEARCH.votes * np.log(votes.reshape(belief.shape) + SEARCH.unvoted)
+
+    down, right = np.divmod(belief.argmax(1), len(motions))
+    start = np.zeros((2, *cells.shape), np.float32)
+    start[:, cells] = np.where(around @ evidence.any(1) > 0, [motions[right], motions[down]], 0)
+    return median_of_ice(start, cells, 3)
+
+
+def _fit(motion: Flow, level: Level, scores: Image, cells: Mask) -> Image:
+    """Read the evidence of a level for a motion, (h, w)."""
+    right, down = (lanczos_weights(each[cells] * level.scale, level.reach) for each in motion)
+    evidence = np.zeros(cells.shape, np.float32)
+    evidence[cells] = _as_evidence((down[:, None] @ scores @ right[:, :, None]).ravel())
+    return evidence
+
+
+def _find_winners(gain: Image, is_fast: Mask, is_open: Mask) -> Mask:
+    """Select the patches that gain clearly. They spread only so far, whatever the chunks."""
+    seeds = is_fast & is_open & (blur(gain * is_fast, SEARCH.patch) > SEARCH.gain)
+    is_no_worse = is_fast & (blur(gain * is_fast, SEARCH.own) > 0)
+    return ndimage.binary_dilation(seeds, np.ones((3, 3)), SEARCH.spread, is_no_worse)

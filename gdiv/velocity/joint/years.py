@@ -1,0 +1,134 @@
+"""The years of a joint motion, and their mean.
+
+A year alone has few pairs. It therefore starts from the common motion of all years, times one
+factor, and takes its own motion only where its pairs clearly demand that.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import numpy as np
+import xarray as xr
+from scipy import ndimage
+
+from gdiv.images.arrays import Mask
+from gdiv.velocity.joint.assessment import DOUBTS, Estimate, judge, select_patches, smooth
+from gdiv.velocity.joint.chunks import map_levels
+from gdiv.velocity.joint.factors import PEAK, find_factors
+from gdiv.velocity.joint.support import CHECKS, CONFIRMED, check_motion
+from gdiv.velocity.stack.inputs.cells import WINDOW, distance_from
+
+
+@dataclass(frozen=True)
+class Change:
+    """Settings of the years; set on synthetic glaciers that are steady, slow down or surge."""
+
+    shown: float = 2.0  # support that confirms a motion which was not sought in these pairs
+    better: float = 4.0  # support by which a year's own motion must beat the common one
+    local: float = 0.05  # relative change of a place that a factor misses
+    unsteady: float = 0.15  # error of a summer's speed as that of its year, over the change
+    reach: float = 2 * WINDOW  # distance from a departure within which the flow is unsteady, pixels
+
+
+CHANGE = Change()
+
+
+class Year(NamedTuple):
+    """The estimate of one year, and where it departs from the common motion."""
+
+    estimate: Estimate
+    departs: Mask
+    is_unsteady: Mask  # near a departure of any year
+
+
+def judge_years(
+    common: Estimate, frames: Sequence[xr.Dataset], motions: Sequence[xr.Dataset]
+) -> list[Year]:
+    """Estimate each year, given its frames and the motion of these alone."""
+    if not motions:
+        return []
+    alone = [judge(*each) for each in zip(motions, frames, strict=True)]
+    factors = find_factors(common, alone, frames)
+    scaled = [_scale(common, *each) for each in zip(factors, alone, frames, strict=True)]
+    departures = [_find_departure(*each) for each in zip(scaled, alone, strict=True)]
+    # A departure may go on wherever its year does not show the common motion.
+    unshown = (each.mapped & (each.support < CHANGE.shown) for each in scaled)
+    extended = [
+        ndimage.binary_propagation(departs, mask=departs | mask)
+        for departs, mask in zip(departures, unshown, strict=True)
+    ]
+    is_unsteady = distance_from(np.any(extended, 0)) <= CHANGE.reach
+    years = [_choose(*each, is_unsteady) for each in zip(scaled, alone, strict=True)]
+    filled = (_fill_in_time(years, number, is_unsteady) for number in range(len(years)))
+    return [Year(*each, is_unsteady) for each in zip(filled, departures, strict=True)]
+
+
+def _scale(common: Estimate, factor: float, alone: Estimate, frames: xr.Dataset) -> Estimate:
+    """Multiply the common motion by the factor of a year, and check it with that year's pairs."""
+    flow = np.float32(factor) * common.flow
+    checks = map_levels(check_motion, frames, len(CHECKS), "year", maps=[flow])
+    support = np.nan_to_num(checks[0].compute())
+    # Where the year shows another motion but does not demand it, either may be right.
+    missed = smooth((alone.trusted * (alone.flow - flow) / 2) ** 2, alone.mapped)
+    missed += (CHANGE.local * flow) ** 2
+    return common._replace(
+        flow=flow,
+        variance=max(factor, 1) ** 2 * common.variance + missed,
+        noise=np.sqrt(common.noise**2 + missed.sum(0)),
+        support=support,
+        pairs=alone.pairs,
+        mapped=alone.mapped,
+        trusted=common.trusted & alone.mapped & (support > CHANGE.shown),
+    )
+
+
+def _find_departure(scaled: Estimate, alone: Estimate) -> Mask:
+    """Select the patches whose pairs demand another motion than the common one."""
+    limit = np.maximum(PEAK, DOUBTS.moving * np.sqrt(alone.variance.mean(0)))
+    differs = alone.trusted & (np.hypot(*(alone.flow - scaled.flow)) > limit)
+    demands = alone.support > np.maximum(scaled.support, CONFIRMED) + CHANGE.better
+    return select_patches(differs & (alone.support > scaled.support), demands)
+
+
+def _choose(scaled: Estimate, alone: Estimate, is_unsteady: Mask) -> Estimate:
+    """Take a year's own motion where any year departs, since no motion is common to them there."""
+    both = zip(alone, scaled, strict=True)
+    return Estimate._make(np.where(is_unsteady, *layers) for layers in both)
+
+
+def _fill_in_time(years: list[Estimate], number: int, is_unsteady: Mask) -> Estimate:
+    """Give unsteady ice that a year has not measured the motion of the years before and after."""
+    year, beside = years[number], years[max(number - 1, 0) : number + 2]
+    flows = np.array([each.flow for each in beside])
+    known = np.array([each.measured for each in beside])
+    mean = (known[:, None] * flows).sum(0) / known.sum(0).clip(1)
+    is_unknown = is_unsteady & ~year.measured
+    # The year in which a surge begins or ends lies between its neighbours.
+    is_between = is_unknown & (known.sum(0) == 2)
+    # Pairs within summers miss when the speed changed between them.
+    error = is_unknown / 2 + (is_unsteady & year.of_summer) * CHANGE.unsteady
+    return year._replace(
+        flow=np.where(is_between, mean, year.flow),
+        variance=year.variance + (error * np.ptp(flows, axis=0)) ** 2,
+    )
+
+
+def average_years(common: Estimate, years: Sequence[Year]) -> Estimate:
+    """Average the years. Near a departure, the mean is trusted only if every year is."""
+    estimates = [year.estimate for year in years]
+    is_unsteady = years[0].is_unsteady
+    flow = np.mean([each.flow for each in estimates], 0)
+    of_years = np.mean([np.sqrt(each.variance) for each in estimates], 0) ** 2
+    trusted = np.where(is_unsteady, np.all([each.trusted for each in estimates], 0), common.trusted)
+    of_summer = np.any([each.of_summer for each in estimates], 0)
+    return common._replace(
+        flow=flow,
+        variance=np.where(
+            is_unsteady | (np.hypot(*(flow - common.flow)) > PEAK), of_years, common.variance
+        ),
+        trusted=trusted,
+        still=common.still & ~is_unsteady,
+        measured=np.where(is_unsteady, trusted, common.measured),
+        of_summer=of_summer,
+    )

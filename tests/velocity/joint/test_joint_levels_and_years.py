@@ -1,0 +1,92 @@
+"""Fast and slow ice in one map, years that differ, and errors that cover them; all synthetic."""
+
+import numpy as np
+import pandas as pd
+import pytest
+import xarray as xr
+from two_layers import DATES, MIDDLE, make_cube
+
+from gdiv.imagery.local.own_data import StackError
+from gdiv.velocity import joint
+from gdiv.velocity.flags import has_flag, is_trusted
+
+pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
+#: Middle of the second of two streams.
+SECOND = MIDDLE | {"y": slice(96 + 36, 96 + 60)}
+
+
+def stream(speed, standing=0.7, **options):
+    return make_cube(speed, standing, masked=False, second=1, **options)
+
+
+def side_by_side(*streams):
+    cube = xr.concat(streams, "y")
+    return cube.assign_coords(y=cube.y.values[0] - 10.0 * np.arange(cube.sizes["y"]))
+
+
+def measure(cube, **options):
+    frames = joint.prepare_frames(cube, **options).compute()
+    years = {year: joint.label_frames(each) for year, each in joint.split_years(frames).items()}
+    return joint.assess_motion(frames, joint.label_frames(frames), years=years)
+
+
+@pytest.mark.parametrize("speed", [160, 700])
+def test_fast_ice_beside_slow_ice_is_mapped_within_its_errors(speed):
+    velocity = measure(side_by_side(stream(30), stream(speed)))
+    for window, true in ((MIDDLE, 30), (SECOND, speed)):
+        middle = velocity.isel(window)
+        assert is_trusted(middle["flags"]).mean() > 0.8
+        assert (abs(middle.vx - true) < 2 * middle.vx_error).mean() > 0.9
+        assert middle.vx_error.median() < 0.15 * true
+        assert middle.of_summer.median() == (true > 500)
+    assert velocity.travel_years < 1
+    assert ("that of the summers" in velocity.notes) == (speed > 500)
+
+
+def test_ice_beyond_the_search_is_neither_still_nor_precise():
+    middle = measure(side_by_side(stream(30), stream(500)), max_speed=100).isel(SECOND)
+    assert not is_trusted(middle["flags"]).any()
+    assert not has_flag(middle["flags"], "stationary").any()
+    assert middle.v_error.min() > 100 / 3
+
+
+def test_dead_ice_is_still_and_does_not_condemn_the_rest():
+    velocity = measure(side_by_side(stream(45), *[stream(0)] * 5))
+    assert is_trusted(velocity["flags"].isel(MIDDLE)).all()
+    assert has_flag(velocity["flags"].isel(SECOND), "stationary").all()
+
+
+def test_the_levels_do_not_depend_on_the_chunks():
+    frames = joint.prepare_frames(
+        side_by_side(*map(stream, [30, 30, 500, 30, 500, 160, 30]))
+    ).load()
+    parts = joint.label_frames(frames, chunks=300)
+    assert parts.vx.data.npartitions == 3
+    np.testing.assert_allclose(parts.vx, joint.label_frames(frames).vx, atol=0.5, rtol=0.01)
+
+
+@pytest.mark.parametrize("later", [1, 0.5, 1.5, 2])
+def test_the_map_is_the_mean_of_its_years_and_only_a_real_change_is_significant(later):
+    middle = measure(stream(40, later=later)).isel(MIDDLE).median(["y", "x"])
+    assert middle.annual_vx.values == pytest.approx([40, 40 * later], abs=4)
+    assert float(middle.vx) == pytest.approx(20 + 20 * later, abs=3)
+    sigmas = np.ptp(middle.annual_v.values) / np.hypot(*middle.annual_v_change_error.values)
+    assert sigmas < 1 if later == 1 else sigmas > 3
+
+
+def test_the_dates_are_those_of_the_measured_years():
+    velocity = measure(stream(40, dates=DATES[:6].append(DATES[6:] + pd.DateOffset(years=3))))
+    assert (velocity.date_start, velocity.date_end) == ("2020-07-20", "2021-09-10")
+    assert "no pair measures 2025" in velocity.notes
+
+
+def test_frames_are_read_by_their_coordinates():
+    frames = joint.split_years(joint.prepare_frames(stream(40)).compute())[2022]
+    labels = joint.label_frames(frames).compute()
+    assert labels.v.rio.crs == 32632
+    turned = frames.sortby("y").sortby("x", ascending=False).transpose("x", ...)
+    velocity = joint.assess_motion(turned, joint.label_frames(turned))
+    xr.testing.assert_allclose(velocity, joint.assess_motion(frames, labels))
+    assert velocity.date_start == "2021-07-20"
+    with pytest.raises(StackError, match="frames were resampled"):
+        joint.label_frames(frames.thin(x=2, y=2))
