@@ -15,6 +15,26 @@ BOOKKEEPING = (
     *("checkpoints/raft*.safetensors", "checkpoints/joint*.safetensors"),
     *(CLAIMS, DESCRIPTION, STORAGE, LOCK, SPARE, RECORD),
 )
+#: Folders that are measured as a whole, with what a user may have added; and gdiv's files in them.
+SHARED_FOLDERS = {
+    "twin": (
+        "synthetic-*",
+        "truth.*",
+        "items.json",
+        "recipe.json",
+        "outline.geojson",
+        "stakes.geojson",
+    ),
+    "checkpoints": (),
+}
+
+
+def _remove_output(folder: Path, name: str) -> None:
+    if name not in SHARED_FOLDERS:
+        remove(folder / name)
+    for pattern in SHARED_FOLDERS.get(name, ()):
+        for path in list(folder.glob(f"{name}/{pattern}")):
+            remove(path)
 
 
 def clean_run(folder: Path) -> list[str]:
@@ -23,14 +43,19 @@ def clean_run(folder: Path) -> list[str]:
         if (place / RECORD).exists():
             clean_run(place)
     makers = {result.maker for result in RESULTS}
-    unfinished = [name for maker in makers for name in stored_results(folder, maker)]
+    unfinished = [  # only the record of a notebook has its parameters
+        name
+        for maker in makers
+        for name in stored_results(folder, maker)
+        if "parameters" in lineage.read_inputs(folder, Path(name).stem)
+    ]
     for name, measure in ({name: [] for name in unfinished} | list_outputs(folder)).items():
         is_saved_by_user = name.startswith("data/") and not lineage.maker_of(
             Path(name).stem.removesuffix("-settings")
         )
         is_inside = (folder / name).resolve().is_relative_to(folder.resolve())
         if is_inside and not (is_saved_by_user or describe_damage(folder / name, measure)):
-            remove(folder / name)
+            _remove_output(folder, name)
     written = read_record(folder / DESCRIPTION).get(WRITTEN, {})
     for file in folder.glob(f"{SCENES}/*"):
         if file.name in written and hash_file(file) == written[file.name]:

@@ -131,11 +131,14 @@ def test_an_edited_figure_is_kept(tiny):
 
 def test_cleaning_leaves_the_files_of_the_user(tiny):
     (tiny.folder / "data" / "pairs.csv").write_text("edited")
+    (tiny.folder / "checkpoints").mkdir()
+    for name in ("checkpoints/mine.pt", "data/stakes.csv"):
+        (tiny.folder / name).touch()
     tiny.change("pixels", 2)
     tiny.run()
     assert main(["clean", str(tiny.folder)]) == 0
     left = {path.name for path in tiny.folder.rglob("*") if path.is_file()}
-    assert left == {"dem.tif", "pairs.csv"}
+    assert left == {"dem.tif", "pairs.csv", "mine.pt", "stakes.csv"}
 
 
 def test_an_executed_notebook_has_one_cell_of_parameters(tmp_path):
