@@ -99,11 +99,11 @@ def registration_error(frames: xr.Dataset) -> float:
     return DOUBTS.on_ground if frames.attrs["has_ground"] else DOUBTS.on_ice
 
 
-def select_patches(mask: Mask, is_strong: Mask) -> Mask:
+def select_patches(mask: Mask, is_strong: Mask, least: float = DOUBTS.patch) -> Mask:
     """Keep the connected parts of a mask that have enough strong pixels."""
     numbers, count = ndimage.label(mask)
     strong = np.bincount(numbers[mask & is_strong], minlength=count + 1)
-    return (strong >= DOUBTS.patch)[numbers]
+    return (strong >= least)[numbers]
 
 
 def compare(own: Estimate, other: Estimate) -> Estimate:

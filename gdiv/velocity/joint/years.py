@@ -26,6 +26,8 @@ class Change:
 
     shown: float = 2.0  # support that confirms a motion which was not sought in these pairs
     better: float = 4.0  # support by which a year's own motion must beat the common one
+    window: int = 1200  # pixels on which it must do so: the window of one independent support
+    share: float = 0.05  # or this share of a small glacier, which has fewer chances to err
     local: float = 0.05  # relative change of a place that a factor misses
     unsteady: float = 0.15  # error of a summer's speed as that of its year, over the change
     reach: float = 2 * WINDOW  # distance from a departure within which the flow is unsteady, pixels
@@ -88,7 +90,8 @@ def _find_departure(scaled: Estimate, alone: Estimate) -> Mask:
     limit = np.maximum(PEAK, DOUBTS.moving * np.sqrt(alone.variance.mean(0)))
     differs = alone.trusted & (np.hypot(*(alone.flow - scaled.flow)) > limit)
     demands = alone.support > np.maximum(scaled.support, CONFIRMED) + CHANGE.better
-    return select_patches(differs & (alone.support > scaled.support), demands)
+    least = np.clip(CHANGE.share * alone.mapped.sum(), DOUBTS.patch, CHANGE.window)
+    return select_patches(differs & (alone.support > scaled.support), demands, least)
 
 
 def _choose(scaled: Estimate, alone: Estimate, is_unsteady: Mask) -> Estimate:
