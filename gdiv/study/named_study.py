@@ -45,7 +45,7 @@ def plan_study(
         f"study:   the {SCENES} best scenes of each season; by default it trains the joint "
         f"RAFT for {own.steps_of_joint} steps, and the paper's for {own.train_steps}\n"
         "         time and memory above are the stack's; for 0.1 megapixels, the whole demo "
-        "takes 3 to 9 minutes of one core and about 2 GB, or 1.4 GB with --serial",
+        "takes 3 to 11 minutes of one core and about 2.5 GB, or 1.4 GB with --serial",
         flush=True,
     )
     return plan
