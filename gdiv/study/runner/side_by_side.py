@@ -52,7 +52,12 @@ def has_room(study: Study) -> bool:
 @contextmanager
 def running_ahead(notebooks: Sequence[Notebook]) -> Iterator[None]:
     """Execute new notebooks in the background; `Notebook.bring_up_to_date` then awaits each."""
+    from papermill.iorw import local_file_io_cwd
+
     with (
+        # Each call of papermill restores the folder that it found. Calls that overlap would leave
+        # one behind, and move a later study of this process there.
+        local_file_io_cwd(),
         kernel_settings(),
         ThreadPoolExecutor(AT_ONCE) as pool,
         ExitStack() as kernels,  # the last is stopped first, so that none starts in a freed place

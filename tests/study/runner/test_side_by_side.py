@@ -1,12 +1,14 @@
 """Notebooks that run side by side give the run that they would give one after the other."""
 
 import sys
+import threading
 from pathlib import Path
 
 import nbformat
 import pandas as pd
 import psutil
 import pytest
+from papermill import iorw
 
 from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
@@ -235,3 +237,25 @@ def test_a_killed_kernel_leaves_the_results_claims_and_copy_of_the_last_run(make
     assert set(check_run(notebook.folder).values()) == {""}
     assert list(read_claims(notebook.folder)) == ["stakes.raft.compared"]
     assert notebook.study.open("blocks").side[0] == 7
+
+
+def test_notebooks_that_overlap_leave_papermill_in_no_earlier_folder(
+    make_notebooks, monkeypatch, tmp_path
+):
+    """The first begins before the second, and also ends before it."""
+    first_began, second_began, first_ended = (threading.Event() for _ in range(3))
+
+    def execute(path, *_, **__):
+        is_first = path.name.startswith("02")
+        assert is_first or first_began.wait(60)
+        with iorw.local_file_io_cwd():  # as in papermill.execute_notebook
+            (first_began if is_first else second_began).set()
+            assert (second_began if is_first else first_ended).wait(60)
+        first_ended.set()
+
+    monkeypatch.setattr(module, "execute", execute)
+    monkeypatch.chdir(tmp_path / "run")
+    with module.running_ahead(make_notebooks({"02": "", "03": ""})):
+        assert first_ended.wait(60)
+    monkeypatch.chdir(tmp_path)
+    assert "./02_test.ipynb" in iorw.list_notebook_files("./")
