@@ -1,0 +1,84 @@
+"""Run the study by name on large synthetic ice, and print the time and memory of each notebook.
+
+``python bench/large/large_study.py 800 FOLDER`` resumes; further arguments go to ``gdiv run``.
+"""
+
+import argparse
+import json
+import os
+import re
+import subprocess
+import sys
+import threading
+import time
+from collections import defaultdict
+from contextlib import suppress
+from pathlib import Path
+
+import psutil
+import xarray as xr
+from valleys import FIRST, SUMMERS, Valleys
+
+#: Height, width and valleys, by km² of ice. Both have the same scenes and the same share of ice.
+SIZES = {80: (820, 2860, 1), 800: (4096, 5720, 5)}
+SCENES = 15
+#: Seconds between two readings of the memory.
+POLL = 0.5
+
+
+def read_peak(process: psutil.Process) -> float:
+    """Read the most memory that a process has had so far on Linux, GB."""
+    status = Path(f"/proc/{process.pid}/status").read_text()
+    return int(status.split("VmHWM:")[1].split()[0]) * 1024 / 1e9
+
+
+def run(command: list[str]) -> int:
+    """Run a study, and print the processor time and the peak memory of each of its processes."""
+    study = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+    parent, steps = psutil.Process(study.pid), ["command"]
+
+    def relay() -> None:
+        for line in study.stdout or ():
+            print(line, end="", flush=True)
+            steps.extend(re.findall(r"^(\d\d)_\w+ \.\.\.", line))
+
+    threading.Thread(target=relay).start()
+    names = {parent.pid: steps[0]}
+    costs: dict[str, tuple[float, float]] = defaultdict(lambda: (0.0, 0.0))
+    while study.poll() is None:
+        with suppress(psutil.Error, OSError, IndexError):  # it has just ended
+            for process in [parent, *parent.children()]:
+                name = names.setdefault(process.pid, steps[-1])
+                costs[name] = max(costs[name], (sum(process.cpu_times()[:2]), read_peak(process)))
+        time.sleep(POLL)
+    for name, (seconds, peak) in costs.items():
+        print(f"TOOK {name:8}{seconds:6.0f} s of CPU and {peak:.2f} GB")
+    return study.returncode
+
+
+def main() -> None:
+    """Run the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("area", type=int, choices=SIZES)
+    parser.add_argument("folder", type=Path)
+    arguments, options = parser.parse_known_args()
+    folder = arguments.folder.resolve()
+    folder.mkdir(exist_ok=True)
+    os.chdir(folder)
+    os.environ["XDG_CACHE_HOME"] = str(folder / "cache")
+    Path("offline.yaml").write_text("services: {inventory: null, elevation: null, itslive: null}")
+    if not Path("items.json").exists():
+        items = Valleys(*SIZES[arguments.area], SCENES).write(folder)
+        Path("items.json").write_text(json.dumps({"type": "FeatureCollection", "features": items}))
+
+    words = f"run ice.gpkg --years {FIRST} {FIRST + SUMMERS - 1} --season 06-15 10-15 --serial"
+    words += " -o run --source earth-search@items.json --catalog offline.yaml"
+    status = run([sys.executable, "-um", "gdiv", *words.split(), *options])
+    for store in sorted(Path("run/data").glob("mosaic-*.zarr")):
+        found = xr.open_zarr(store, consolidated=False)
+        print(f"{store.stem}: 90 % of vx are below {found.vx.compute().quantile(0.9):.1f} m/yr")
+    sys.exit(status)
+
+
+if __name__ == "__main__":
+    main()
