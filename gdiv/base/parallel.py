@@ -37,6 +37,8 @@ Result = TypeVar("Result")
 MAX_THREADS = 8
 #: The same for large results; in a stack, each thread holds the correlations of one pair.
 FEW_THREADS = 4
+#: Seconds after which a computation shows its progress.
+PATIENCE = 20
 #: Cause and fix by the name of Dask's error; the kernel of a notebook reports only the name.
 CLUSTER_FAILURES = {
     "KilledWorker": (
@@ -132,6 +134,16 @@ def in_parallel(
             waiting.append(pool.submit(function, item))
             yield waiting.pop(0).result()
         yield from (each.result() for each in waiting)
+
+
+def showing_progress(title: str) -> AbstractContextManager[Any]:
+    """Show a bar for each local computation of Dask that takes longer than `PATIENCE`."""
+    from tqdm import tqdm
+    from tqdm.dask import TqdmCallback
+
+    if threading.current_thread() is not threading.main_thread():  # Dask's callbacks are global
+        return nullcontext()
+    return TqdmCallback(tqdm_class=tqdm, desc=title, unit="task", delay=PATIENCE, leave=False)
 
 
 def has_cluster() -> bool:

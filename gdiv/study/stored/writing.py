@@ -51,6 +51,7 @@ from gdiv.base.parallel import (
     load_in_task,
     make_tasks,
     run_tasks,
+    showing_progress,
     single_blas_thread,
 )
 from gdiv.base.startup import return_freed_memory
@@ -221,7 +222,7 @@ def write_dataset(
     else:
         remove(partial)
         encoding = _checksum_encoding(dataset)
-        with single_blas_thread():
+        with single_blas_thread(), showing_progress(path.stem):
             dataset.to_zarr(**zarr_target(partial), mode="w", encoding=encoding, **_OPTIONS)
     return_freed_memory()
     if accept:

@@ -1,4 +1,7 @@
-"""Errors and flags of a joint motion, in pixels per interval."""
+"""Errors and flags of a joint motion, in pixels per interval.
+
+All maps here are in cells of four pixels, so those of a large glacier fit the memory together.
+"""
 
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -12,7 +15,7 @@ from gdiv.velocity.joint.dataset import Timing, to_flow
 from gdiv.velocity.joint.frames import DISTINCT, SHORT
 from gdiv.velocity.joint.levels import SHORTER
 from gdiv.velocity.joint.support import CONFIRMED
-from gdiv.velocity.stack.inputs.cells import WINDOW, distance_from, local_mean
+from gdiv.velocity.stack.inputs.cells import CELL, WINDOW, distance_from, local_mean
 from gdiv.velocity.stack.maps.surface import Motion
 
 
@@ -30,7 +33,7 @@ class Doubts:
     edge: float = 0.9  # share of the reach beyond which the true peak may lie outside it
     usable: float = 0.2  # share of the ice that chance and parallax can confirm
     strong: float = 8.0  # support of a patch that is trusted even if less of the ice is confirmed
-    patch: int = 400  # pixels of that patch with such a support
+    patch: int = 25  # cells of that patch with such a support
     summer: float = 0.05  # further relative error of a speed from pairs within summers
     sliding: float = 0.2  # error at the outline over the speed inside; it need not be a wall
     fast: float = 16.0  # motion that a patch needs if only those pairs confirm it, which shift by
@@ -42,10 +45,12 @@ class Doubts:
 DOUBTS = Doubts()
 #: Distance from data up to which the smoothness fills a gap, pixels.
 BRIDGED = 2 * WINDOW
+#: A mean of whole numbers can exceed them by this.
+ROUNDING = 1e-3
 
 
 class Estimate(NamedTuple):
-    """A motion with what is known of its errors; masks are (H, W)."""
+    """A motion with what is known of its errors; masks are (h, w)."""
 
     flow: Flow
     variance: Flow  # as if it were confirmed
@@ -60,8 +65,8 @@ class Estimate(NamedTuple):
 
 
 def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
-    """Find the errors of a motion in memory, and where the frames confirm it."""
-    ice = find_mapped(motion)
+    """Find the errors of a motion from `average_cells`, and where the frames confirm it."""
+    ice = find_mapped(motion.pairs.values, CELL)
     flow = np.nan_to_num(to_flow(motion, frames))
     speed, support = np.hypot(*flow), motion.support.fillna(0).values
     # A motion of release 0.6.0 has one level, and no measure of stillness.
@@ -74,8 +79,9 @@ def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
     variation = (smooth(flow**2, ice) - smooth(flow, ice) ** 2).clip(0)
     relative = DOUBTS.relative**2 + of_summer * DOUBTS.summer**2
     variance = noise**2 + relative * speed**2 + DOUBTS.smoothed**2 * variation
-    at_edge = np.exp(-distance_from(~ice) / WINDOW)
-    variance += (DOUBTS.sliding * at_edge * ndimage.maximum_filter(speed, int(3 * WINDOW))) ** 2
+    at_edge = np.exp(-CELL * (distance_from(~ice) - 1).clip(0) / WINDOW)
+    inside = ndimage.maximum_filter(speed, int(3 * WINDOW / CELL))
+    variance += (DOUBTS.sliding * at_edge * inside) ** 2
 
     is_slow, is_confirmed = speed < DOUBTS.moving * noise, support >= CONFIRMED
     still = ice & is_slow & (is_confirmed | (stillness > DOUBTS.still))
@@ -88,7 +94,7 @@ def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
     if trusted.sum() < DOUBTS.usable * ice.sum():
         trusted = select_patches(trusted, (support > DOUBTS.strong) & (speed * level > DISTINCT))
     trusted &= bool(frames.attrs["is_sound"])
-    pairs = np.ceil(motion.pairs.values)
+    pairs = np.ceil(motion.pairs.values - ROUNDING)
     return Estimate(
         flow, variance, noise, support, pairs, ice, trusted, still, trusted | still, of_summer
     )
@@ -100,7 +106,7 @@ def registration_error(frames: xr.Dataset) -> float:
 
 
 def select_patches(mask: Mask, is_strong: Mask, least: float = DOUBTS.patch) -> Mask:
-    """Keep the connected parts of a mask that have enough strong pixels."""
+    """Keep the connected parts of a mask that have enough strong cells."""
     numbers, count = ndimage.label(mask)
     strong = np.bincount(numbers[mask & is_strong], minlength=count + 1)
     return (strong >= least)[numbers]
@@ -126,7 +132,7 @@ def unknown_variance(estimate: Estimate, frames: xr.Dataset) -> Image:
     """Find the further variance of doubted ice, which grows with its distance from measured ice."""
     speed = np.hypot(*estimate.flow)
     typical = np.median(speed[estimate.trusted]) if estimate.trusted.any() else DISTINCT
-    possible = DOUBTS.strain * frames.attrs["interval"] * distance_from(estimate.measured)
+    possible = DOUBTS.strain * frames.attrs["interval"] * CELL * distance_from(estimate.measured)
     possible = possible.clip(max=Timing.of(frames).searched / 3)  # three sigma span the search
     return ~estimate.trusted * ((np.maximum(speed, typical) / 2) ** 2 + possible**2)
 
@@ -145,11 +151,11 @@ def to_motion(estimate: Estimate, frames: xr.Dataset) -> Motion:
     )
 
 
-def find_mapped(motion: xr.Dataset) -> Mask:
+def find_mapped(pairs: Image, cell: int = 1) -> Mask:
     """Select the ice with pairs, and its small gaps, such as debris that is taken for cloud."""
-    return motion.pairs.notnull().values & (distance_from(motion.pairs.values > 0) <= BRIDGED)
+    return np.isfinite(pairs) & (cell * distance_from(pairs > 0) <= BRIDGED)
 
 
 def smooth(flow: Flow, ice: Mask) -> Image:
     """Average each layer over the ice nearby."""
-    return np.stack([local_mean(each, ice, WINDOW / 2) for each in flow])
+    return np.stack([local_mean(each, ice, WINDOW / 2 / CELL) for each in flow])

@@ -7,7 +7,7 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import counted, listed
-from gdiv.velocity.flags import is_trusted
+from gdiv.velocity.flags import has_flag, is_trusted
 from gdiv.velocity.joint.assessment import DOUBTS, Estimate
 from gdiv.velocity.joint.dataset import Timing, unit_speed
 from gdiv.velocity.joint.frames import SHORT
@@ -33,7 +33,7 @@ def collect_notes(
     years: Mapping[int, Year],
     unmeasured: list[int],
 ) -> list[str]:
-    """List the notes of a map, given its estimates and the years without a pair."""
+    """List the notes of a map, given a sample of it, its estimates and the years without a pair."""
     notes = [*str(frames.attrs["notes"]).splitlines(), *_describe_pairs(frames, whole)]
     if unmeasured:
         notes.append(f"no pair measures {listed(unmeasured)}, so the mean leaves that time out")
@@ -75,7 +75,8 @@ def _describe_pairs(frames: xr.Dataset, whole: Estimate) -> Iterator[str]:
 
 def _describe_flags(frames: xr.Dataset, velocity: xr.Dataset) -> Iterator[str]:
     trusted = is_trusted(velocity["flags"])
-    if (share := trusted[frames.glacier.values].mean()) < MIN_TRUSTED_SHARE:
+    ice = ~has_flag(velocity["flags"], "outside_outline").values
+    if (share := trusted[ice].mean()) < MIN_TRUSTED_SHARE:
         yield (
             f"{100 * (1 - share):.0f} % of the ice is flagged: it is still, or shows no lasting "
             "texture; add scenes, or use gdiv.velocity_from_stack"

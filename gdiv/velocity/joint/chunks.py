@@ -10,7 +10,8 @@ import numpy as np
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.images.arrays import Flow, Image
+from gdiv.base.parallel import load_in_task, showing_progress
+from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.velocity.joint.dataset import (
     Timing,
     list_images,
@@ -18,17 +19,22 @@ from gdiv.velocity.joint.dataset import (
     standardise_frames,
     unit_speed,
 )
+from gdiv.velocity.joint.fields import enlarge, pad_to_patches, to_cells
 from gdiv.velocity.joint.labels import solve_labels
-from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.joint.levels import WIDE_REACH, Level
 from gdiv.velocity.joint.support import CHECKS, check_motion
+from gdiv.velocity.joint.windows import divide_evenly, map_windows
 from gdiv.velocity.products import layer_attributes
-from gdiv.velocity.stack.inputs.cells import PATCH
+from gdiv.velocity.stack.inputs.cells import CELL, PATCH, distance_from, pool
+from gdiv.velocity.stack.large.layout import BUDGET, Window, overlap, within
 from gdiv.velocity.stack.product import with_crs_of
 
 #: Pixels around a chunk beyond which the reach has ended, and votes and smoothing have faded.
 HALO = 144
-#: Side of a chunk, pixels. The widest costs of one that is all ice take 0.3 GB.
+#: Largest side of a chunk, pixels; a larger one would leave cores idle.
 CHUNK = 1024
+#: Peak bytes of a solver per pixel of each image, and the copies of the costs that it holds.
+IMAGE_BYTES, COPIES = 14, 5
 #: Rock that is kept around the ice of a chunk, pixels.
 RIM = 32
 #: Attribute of a motion with the name of its solver, and the two of the recipe.
@@ -45,7 +51,8 @@ def label_frames(frames: xr.Dataset, chunks: int | None = None) -> xr.Dataset:
         From `prepare_frames`, or some of its frames.
     chunks : int, optional
         Largest side of a chunk in pixels. Each chunk is solved with a halo, so this
-        changes the memory and the number of tasks, but not the result.
+        changes the memory and the number of tasks, but not the result. By default, a chunk
+        takes at most about 1.2 GB.
 
     Returns
     -------
@@ -68,7 +75,18 @@ def solve_chunks(solver: Solver, frames: xr.Dataset, side: int | None, name: str
 
 def _solve_and_check(solver: Solver, levels: list[Level]) -> Image:
     flow = solver(levels)
-    return np.concatenate([flow, check_motion(levels, flow)])
+    checks = check_motion(levels, to_cells(flow, levels[0].frames.ice))
+    return np.concatenate([flow, enlarge(checks, CELL)])
+
+
+def choose_side(frames: xr.Dataset, copies: int = COPIES) -> int:
+    """Find the largest side of a chunk whose images and `copies` of the costs fit the memory."""
+    images = sum(len(each) for each in list_images(frames))
+    motions = (2 * max(frames.attrs["reach"], WIDE_REACH) + 1) ** 2
+    pixels = BUDGET / (IMAGE_BYTES * images + copies * 4 * motions / PATCH**2)
+    if frames.glacier.size <= pixels:  # a single chunk needs no halo
+        return CHUNK
+    return min(int(math.sqrt(pixels)) - 2 * HALO, CHUNK)
 
 
 def map_levels(
@@ -79,23 +97,16 @@ def map_levels(
     side: int | None = None,
     maps: Sequence[Image] = (),
 ) -> Any:
-    """Compute `count` layers lazily from the levels and further `maps` (n, H, W) of each chunk.
+    """Compute `count` layers lazily from the levels of each chunk; they are NaN off the ice.
 
-    All chunks have the same cells. The layers are NaN off the ice.
+    Further `maps` (n, h, w) are in cells of four pixels, and the layers then are too.
     """
-    height, width = frames.glacier.shape
-    padding = (0, 0), (0, -height % PATCH), (0, -width % PATCH)
-    sides = [_in_cells(n / math.ceil(n / max(side or CHUNK, 2 * HALO))) for n in (height, width)]
-    depth = {0: 0, 1: HALO * (sides[0] < height), 2: HALO * (sides[1] < width)}
-    inputs = [*maps, *list_images(frames)]
-    chunked = (da.pad(da.asarray(each), padding).rechunk((-1, *sides)) for each in inputs)
-    wide = [da.overlap.overlap(each, depth, "none") for each in chunked]
-
-    task = partial(_map_chunk, work, Timing.of(frames), count, len(maps))
-    shape, meta = (count, *wide[0].chunks[1:]), np.empty((0, 0, 0), np.float32)
-    layers = da.map_blocks(task, *wide, chunks=shape, meta=meta, token=name)
-    layers = da.overlap.trim_internal(layers, depth, "none")[:, :height, :width]
-    return layers.rechunk((-1, *sides))
+    ice, cell = pad_to_patches(frames.glacier.values > 0), CELL if maps else 1
+    sides = divide_evenly(frames.glacier.shape, max(side or choose_side(frames), 2 * HALO), PATCH)
+    task = partial(_map_chunk, work, Timing.of(frames), list_images(frames), ice, maps, count)
+    shape = count, *(length // cell for length in ice.shape)
+    layers = map_windows(task, shape, [each // cell for each in sides], HALO // cell, name)
+    return layers if maps else layers[:, : frames.sizes["y"], : frames.sizes["x"]]
 
 
 def to_dataset(layers: Any, frames: xr.Dataset) -> xr.Dataset:
@@ -110,18 +121,64 @@ def to_dataset(layers: Any, frames: xr.Dataset) -> xr.Dataset:
     return motion
 
 
-def _in_cells(pixels: float) -> int:
-    return PATCH * math.ceil(pixels / PATCH)
+def average_cells(motion: xr.Dataset) -> xr.Dataset:
+    """Compute a motion chunk by chunk, and keep only the mean of its ice in each cell."""
+    names = [name for name in ("vx", "vy", *CHECKS) if name in motion]
+    layers = da.stack([da.asarray(motion[name].data) for name in names])
+    padding = [(0, 0), *((0, -side % PATCH) for side in layers.shape[1:])]
+    layers = da.pad(layers, padding, constant_values=np.nan).rechunk((-1, CHUNK, CHUNK))
+    chunks = len(names), *(tuple(side // CELL for side in each) for each in layers.chunks[1:])
+    with showing_progress("motion"):
+        cells = layers.map_blocks(_average_block, chunks=chunks, dtype=np.float32).compute()
+    return xr.Dataset({name: (("y", "x"), each) for name, each in zip(names, cells, strict=True)})
+
+
+def _average_block(layers: Image) -> Image:
+    sums = np.stack([pool(np.nan_to_num(each), CELL) for each in layers])
+    shares = np.stack([pool(np.isfinite(each), CELL) for each in layers])
+    return sums / np.where(shares > 0, shares, np.float32("nan"))
 
 
 def _map_chunk(
-    work: Callable[..., Image], timing: Timing, count: int, maps: int, *inputs: Any
+    work: Callable[..., Image],
+    timing: Timing,
+    images: list[Any],
+    ice: Mask,
+    maps: Sequence[Image],
+    count: int,
+    wide: Window,
+    own: Window,
 ) -> Image:
-    ice = next(each for each in inputs if each.dtype == bool)[0]
-    layers = np.full((count, *ice.shape), np.nan, np.float32)
-    for box in ndimage.find_objects(ice.astype(np.uint8)):  # none without ice
-        y, x = (slice(max(_in_cells(n.start) - RIM, 0), _in_cells(n.stop) + RIM) for n in box)
-        cropped = [np.ascontiguousarray(each[:, y, x]) for each in inputs]
-        found = work(timing.build(*cropped[maps:]), *cropped[:maps])
-        layers[:, y, x] = np.where(ice[y, x], found, np.nan)
+    cell = CELL if maps else 1
+    layers = np.full((count, *(span.stop - span.start for span in wide)), np.nan, np.float32)
+    box = _find_box(ice, _scale(wide, cell), _scale(own, cell))
+    if box is None:
+        return layers
+    loaded = [pad_to_patches(load_in_task(each[:, *box])) for each in images]
+    cells = _scale(box, 1 / cell)
+    cropped = [np.ascontiguousarray(each[:, *cells]) for each in maps]
+    found = work(timing.build(ice[box].copy(), *loaded), *cropped)
+    on_ice = pool(ice[box], cell) > 0
+    layers[:, *within(cells, wide)] = np.where(on_ice, found, np.nan)
     return layers
+
+
+def _scale(window: Window, factor: float) -> Window:
+    rows, columns = (slice(int(span.start * factor), int(span.stop * factor)) for span in window)
+    return rows, columns
+
+
+def _find_box(ice: Mask, wide: Window, own: Window) -> Window | None:
+    """Find the whole patches around the ice that can affect a chunk; None if the chunk has none."""
+    has_ice = pool(ice[wide], PATCH) > 0
+    is_own = np.zeros_like(has_ice)
+    is_own[_scale(own, 1 / PATCH)] = True
+    if not (has_ice & is_own).any():
+        return None
+    is_needed = has_ice & (distance_from(has_ice & is_own) <= HALO / PATCH)
+    (box,) = ndimage.find_objects(is_needed.astype(np.uint8))
+    rows, columns = (
+        slice(outer.start + PATCH * inner.start, outer.start + PATCH * inner.stop)
+        for inner, outer in zip(box, wide, strict=True)
+    )
+    return overlap((rows, columns), wide, RIM)

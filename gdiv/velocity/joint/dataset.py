@@ -65,7 +65,7 @@ def date_scenes(frames: xr.Dataset) -> pd.DatetimeIndex:
 
 def list_images(frames: xr.Dataset) -> list[Any]:
     """List the arrays (n, H, W) from which `Timing.build` makes the levels; they may be lazy."""
-    images = [frames.contrast.data, frames.stationary.data, frames.glacier.values[None] > 0]
+    images = [frames.contrast.data, frames.stationary.data]
     return [*images, frames.scene_contrast.data] if SCENE in frames.dims else images
 
 
@@ -102,10 +102,10 @@ class Timing(NamedTuple):
         return max(self.reach, *(reach / scale for scale, reach in reaches.items()))
 
     def build(
-        self, contrast: Image, stationary: Image, ice: Mask, scenes: Any = None
+        self, ice: Mask, contrast: Image, stationary: Image, scenes: Any = None
     ) -> list[Level]:
         """Make the levels of a window."""
-        top = Frames(contrast, stationary, self.time, self.geometry, ice[0])
+        top = Frames(contrast, stationary, self.time, self.geometry, ice)
         return build_levels(top, scenes, self.scene_time, self.scene_view, self.limit, self.reach)
 
 

@@ -10,9 +10,10 @@ from gdiv.images.arrays import Flow, Image, Series
 from gdiv.velocity.joint.assessment import DOUBTS, Estimate
 from gdiv.velocity.joint.chunks import map_levels
 from gdiv.velocity.joint.dataset import SCENE
-from gdiv.velocity.joint.fields import follow_ice, to_cells
+from gdiv.velocity.joint.fields import continue_beyond, follow_ice
 from gdiv.velocity.joint.labels import ENERGY
 from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.stack.inputs.cells import CELL, pool
 from gdiv.velocity.stack.inputs.splines import displace
 
 #: Width of a peak of the costs, pixels. The common motion averages the years within it.
@@ -40,7 +41,7 @@ def find_factors(
         matches = map_levels(
             partial(_match, trials), top, len(trials), "factor", maps=[common.flow]
         )
-        factors[number] = _find_peak(trials, np.nansum(matches * is_used, axis=(1, 2)).compute())
+        factors[number] = _find_peak(trials, np.nansum(matches.compute()[:, is_used], 1))
     known = factors[np.isfinite(factors)]
     if known.size and np.ptp(known) * usual < PEAK:
         factors /= known.mean()  # removes the bias that single years share on slow ice
@@ -58,14 +59,15 @@ def _compare_maps(common: Estimate, year: Estimate) -> float:
 
 
 def _match(trials: Series, levels: list[Level], flow: Flow) -> Image:
-    """Multiply the main pairs along a motion times each trial, (trials, H, W)."""
+    """Multiply the main pairs along a motion times each trial, (trials, h, w)."""
     frames = levels[0].frames
-    images, motion = frames.weakened(ENERGY.removed), to_cells(flow, frames.ice)
+    images = frames.weakened(ENERGY.removed)
+    motion = continue_beyond(flow, pool(frames.ice, CELL) > 0)
     products = np.zeros((len(trials), *frames.ice.shape), np.float32)
     for factor, total in zip(trials, products, strict=True):
         for i, j, time in levels[0].pairs:
             total += images[i] * displace(images[j], follow_ice(motion, factor * time))
-    return products
+    return np.stack([pool(each, CELL) for each in products])
 
 
 def _find_peak(trials: Series, matches: Series) -> float:

@@ -1,11 +1,13 @@
 """Operations on a motion in cells."""
 
+from typing import Any
+
 import cv2
 import numpy as np
 from scipy import ndimage
 
 from gdiv.images.arrays import Flow, Image, Mask
-from gdiv.velocity.stack.inputs.cells import CELL, pool
+from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
 
 
 def follow_ice(motion: Flow, time: float) -> Image:
@@ -25,6 +27,19 @@ def follow_ice(motion: Flow, time: float) -> Image:
 def enlarge(layers: Image, factor: int) -> Image:
     """Interpolate layers from cells to pixels."""
     return np.array([cv2.resize(each, None, fx=factor, fy=factor) for each in layers], np.float32)
+
+
+def pad_to_patches(layers: Any) -> Any:
+    """Add zeros below and to the right, up to whole patches of eight pixels."""
+    sides = [(0, -side % PATCH) for side in layers.shape[-2:]]
+    return np.pad(layers, [(0, 0)] * (layers.ndim - 2) + sides)
+
+
+def to_pixels(motion: Flow, ice: Mask) -> Flow:
+    """Interpolate a motion to the pixels, so that `to_cells` nearly restores it."""
+    motion = continue_beyond(motion, pool(ice, CELL) > 0)
+    blurred = to_cells(enlarge(motion, CELL), ice)
+    return enlarge(2 * motion - blurred, CELL)
 
 
 def to_cells(flow: Flow, ice: Mask) -> Flow:

@@ -47,7 +47,9 @@ class Frames(NamedTuple):
 
     def weakened(self, share: float | Image = REMOVED) -> Image:
         """Subtract a share of the stationary layer."""
-        return self.contrast - np.float32(share) * self.stationary
+        images = -np.float32(share) * self.stationary
+        images += self.contrast  # in place, since all scenes of a chunk take much memory
+        return images
 
     def pairs(self, shortest: float = 0, longest: float = LONG) -> list[Pair]:
         """List the pairs within a range of intervals."""

@@ -21,9 +21,9 @@ from gdiv.flow.training.loop import TrainConfig, Training, sequence_loss
 from gdiv.imagery.local.own_data import StackError
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.velocity.joint.assessment import find_mapped
-from gdiv.velocity.joint.chunks import NETWORK, solve_chunks
+from gdiv.velocity.joint.chunks import NETWORK, choose_side, solve_chunks
 from gdiv.velocity.joint.dataset import Timing, list_images, on_grid_of, standardise_frames, to_flow
-from gdiv.velocity.joint.fields import enlarge
+from gdiv.velocity.joint.fields import enlarge, pad_to_patches
 from gdiv.velocity.joint.frames import DISTINCT
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.search import SLOW, search_levels
@@ -39,8 +39,8 @@ VALIDATIONS, MONITORED = 10, 8
 AREA, AROUND = 320, 48
 #: Costs of one selection of frames that are kept for the training; 200 MB with all selections.
 VALUES = 1.2e7
-#: Side of a chunk, pixels; the network holds several copies of the costs.
-CHUNK = 896
+#: Copies of the costs that the network holds.
+COPIES = 8
 #: Cells by which a faster level extends into unconfirmed ice, and further ones that it reads.
 MARGIN, CONTEXT = 3, 4
 #: Least motion that a shorter level learns, pixels.
@@ -135,19 +135,20 @@ def _cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[list[Le
     """Load squares of frames and labels; of a large map, an even sample."""
     frames = standardise_frames(frames)
     labels = on_grid_of(labels, frames)
-    if not (known := find_mapped(labels)).any():
+    if not (known := find_mapped(labels.pairs.values)).any():
         raise StackError("no pair of frames shows the same ice, so there is no label; add scenes")
     corners = AREA * np.argwhere(pool(known, AREA) > 0)
     values = known.sum() * ((2 * frames.attrs["reach"] + 1) / PATCH) ** 2
     count = int(np.clip(len(corners) * VALUES / values, 1, len(corners)))
     for corner in corners[np.linspace(0, len(corners), 2 * count + 1, dtype=int)[1::2]]:
         rows, columns = (slice(max(n - AROUND, 0), n + AREA + AROUND) for n in corner)
-        images = map(_pad, compute(*list_images(frames.isel(y=rows, x=columns))))
-        flow = _pad(to_flow(labels.isel(y=rows, x=columns), frames))
+        images = map(pad_to_patches, compute(*list_images(frames.isel(y=rows, x=columns))))
+        flow = pad_to_patches(to_flow(labels.isel(y=rows, x=columns), frames))
         own = np.zeros(flow.shape[1:], bool)
         own[*(slice(n, n + AREA) for n in np.minimum(corner, AROUND))] = True
-        learned = np.where(own & _pad(known[rows, columns]), flow, np.float32("nan"))
-        yield Timing.of(frames).build(*images), learned
+        learned = np.where(own & pad_to_patches(known[rows, columns]), flow, np.float32("nan"))
+        ice = pad_to_patches(frames.glacier[rows, columns].values > 0)
+        yield Timing.of(frames).build(ice, *images), learned
 
 
 def _label_levels(levels: list[Level], flow: Flow, reach: int) -> Iterator[tuple[Level, Flow]]:
@@ -161,11 +162,6 @@ def _label_levels(levels: list[Level], flow: Flow, reach: int) -> Iterator[tuple
             is_learned &= (speed > LEARNED) & (fastest > DISTINCT)
         if is_learned.any():
             yield level, np.where(is_learned, own, np.float32("nan"))
-
-
-def _pad(layers: Any) -> Any:
-    sides = [(0, -side % PATCH) for side in layers.shape[-2:]]
-    return np.pad(layers, [(0, 0)] * (layers.ndim - 2) + sides)
 
 
 def predict_frames(frames: xr.Dataset, network: JointRaft, chunks: int | None = None) -> xr.Dataset:
@@ -185,7 +181,8 @@ def predict_frames(frames: xr.Dataset, network: JointRaft, chunks: int | None = 
     xarray.Dataset
         As from `label_frames`.
     """
-    return solve_chunks(partial(_predict, network), frames, chunks or CHUNK, NETWORK)
+    side = chunks or choose_side(standardise_frames(frames), COPIES)
+    return solve_chunks(partial(_predict, network), frames, side, NETWORK)
 
 
 def _predict(network: JointRaft, levels: list[Level]) -> Flow:

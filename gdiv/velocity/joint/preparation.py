@@ -8,9 +8,10 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.parallel import load_in_task
 from gdiv.imagery.local.own_data import REVERSED, StackError, standardise_cube
 from gdiv.imagery.local.own_masks import Masks
-from gdiv.images.arrays import Image, Mask
+from gdiv.images.arrays import Image, Series
 from gdiv.velocity.joint.dataset import SCENE
 from gdiv.velocity.joint.frames import (
     MAIN,
@@ -20,24 +21,23 @@ from gdiv.velocity.joint.frames import (
     merging_weights,
 )
 from gdiv.velocity.joint.reach import find_reach, sample_places, score_dates, usual_interval
-from gdiv.velocity.stack.composites.averaging import register_scenes
-from gdiv.velocity.stack.composites.summers import map_scene_blocks
+from gdiv.velocity.joint.registered import register_cube
+from gdiv.velocity.joint.windows import map_windows
 from gdiv.velocity.stack.inputs.cells import CELL, distance_from
 from gdiv.velocity.stack.inputs.scenes import Integers
+from gdiv.velocity.stack.large.layout import Window
 from gdiv.velocity.stack.notes import name_lacks
 from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
 from gdiv.velocity.stack.product import describe_problem, describe_scenes
 from gdiv.velocity.stack.solver.drift import DRIFT
 
-#: Registered scenes up to this size stay in memory; larger ones are computed twice. Bytes.
-KEPT = 5e8
 #: Scenes per orbit and summer from which pairs stay within their orbit. Registration leaves some
 #: parallax on thinned ice, but with fewer scenes the further pairs matter more.
 CROWDED = 3
 #: Pixels inside the outline that are left out. The edge of the ice stays, and would hold it back.
 EDGE = 2
-#: Side of a chunk, and the pixels around it that the stationary layer depends on.
-CHUNK, HALO = 1024, 48
+#: Pixels around a chunk on which the stationary layer depends.
+HALO = 48
 #: Score of the dates that about one shuffle in a hundred reaches.
 DATED = 2.5
 MISDATED = (
@@ -55,7 +55,8 @@ def prepare_frames(
 ) -> xr.Dataset:
     """Register the scenes of a cube, and merge those of a few weeks into frames.
 
-    The registration and a sample of the motion are computed now; the frames are lazy.
+    The registration and a sample of the motion are computed now; the frames are lazy. Registered
+    scenes of over 0.5 GB wait in a temporary folder, or in the memory of a cluster.
 
     Parameters
     ----------
@@ -82,10 +83,8 @@ def prepare_frames(
         raise StackError(f"max_speed must be a positive speed in m/yr, got {max_speed}")
     cube = standardise_cube(cube, masks, MIN_SIDE)
     problem, ice = describe_problem(cube), cube.glacier.values
-    work = partial(_register_block, problem)
-    scenes = map_scene_blocks(work, cube, (1, len(problem.years)))[0]
-    scenes = scenes.persist() if scenes.nbytes <= KEPT else scenes
     stable = cube.stable.values if "stable" in cube else np.zeros_like(ice)
+    scenes = register_cube(cube, problem, ice, stable)
     seen = scenes != 0
     shown, ground = da.compute((seen & ice).any((1, 2)), (seen.any(0) & stable).sum())
     if shown.sum() < 2:
@@ -93,7 +92,8 @@ def prepare_frames(
 
     has_ground = bool(ground >= DRIFT.min_ground * CELL**2)
     inner = distance_from(~ice) > EDGE
-    cube, scenes = cube.isel(scene=shown), (scenes * inner)[np.flatnonzero(shown)]
+    inner = da.from_array(inner, scenes.chunks[1:])
+    cube, scenes = cube.isel(scene=shown), scenes[np.flatnonzero(shown)] * inner
     problem = describe_problem(cube)
     usual = usual_interval(problem.years, problem.seasons)
     geometry, is_sound = _choose_geometry(problem, usual)
@@ -118,12 +118,6 @@ def prepare_frames(
     return frames
 
 
-def _register_block(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> Image:
-    if not (np.isfinite(bands) & ice).any():
-        return np.zeros((1, len(bands), *ice.shape[2:]), np.float32)
-    return register_scenes(problem, bands, ice[0, 0], stable[0, 0]).images[None]
-
-
 def _choose_geometry(problem: Problem, interval: float) -> tuple[Integers, bool]:
     """Label the scenes that may be paired; False if every pair joins two orbits or terrains."""
 
@@ -139,28 +133,30 @@ def _choose_geometry(problem: Problem, interval: float) -> tuple[Integers, bool]
     return np.zeros_like(problem.terrains), is_sound
 
 
+def _merge_window(scenes: Any, weights: Image, time: Series, window: Window, _: Window) -> Image:
+    contrast = np.tensordot(weights, load_in_task(scenes[:, *window]), 1)
+    return np.concatenate([contrast, find_stationary(contrast, time)])
+
+
 def _merge(
     cube: xr.Dataset, scenes: Any, problem: Problem, geometry: Integers, interval: float
 ) -> xr.Dataset:
     time = problem.years / interval
     weights = merging_weights(time, geometry)
     groups = [np.flatnonzero(row) for row in weights]
-    scenes = scenes.rechunk({0: -1})
-    chunks = (len(groups), *scenes.chunks[1:])
-    contrast = scenes.map_blocks(partial(np.tensordot, weights, axes=1), chunks=chunks, dtype="f4")
-    contrast = contrast.rechunk((-1, CHUNK, CHUNK))
-    depth = (0, *(HALO * (count > 1) for count in contrast.numblocks[1:]))
-    find = partial(find_stationary, time=weights @ time / weights.sum(1))
-    stationary = contrast.map_overlap(find, depth, "none", meta=contrast._meta)
+    merge = partial(_merge_window, scenes, weights, weights @ time / weights.sum(1))
+    shape = scenes.shape[1:]
+    layers = map_windows(merge, (2 * len(groups), *shape), scenes.chunksize[1:], HALO, "frames")
+    contrast, stationary = layers[: len(groups)], layers[len(groups) :]
 
     dates, firsts = pd.DatetimeIndex(cube.time.values), [group[0] for group in groups]
     axes = "frame", "y", "x"
     frames = cube.drop_dims(["scene", "band"]).compute()
     frames["contrast"] = axes, contrast, {"units": "1", "long_name": "registered local contrast"}
     stays = {"units": "1", "long_name": "part of the contrast that stays in place"}
-    frames["stationary"] = axes, stationary.rechunk(contrast.chunks), stays
+    frames["stationary"] = axes, stationary, stays
     single = {"units": "1", "long_name": "registered local contrast of each scene"}
-    frames["scene_contrast"] = (SCENE, "y", "x"), scenes.rechunk((-1, *contrast.chunks[1:])), single
+    frames["scene_contrast"] = (SCENE, "y", "x"), scenes.rechunk({0: -1}), single
     middles = pd.DatetimeIndex([dates[group].mean().round("s") for group in groups])
     owners = weights.argmax(0)
     return frames.assign_coords(

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping
+from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -9,9 +10,9 @@ import xarray as xr
 
 from gdiv.imagery.local.own_data import REVERSED, restore_order
 from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.joint.assessment import Estimate, compare, judge, to_motion, unknown_variance
+from gdiv.velocity.joint.assessment import Estimate, compare, judge
 from gdiv.velocity.joint.cautions import collect_notes
-from gdiv.velocity.joint.chunks import LABELS, NETWORK, SOLVER, label_frames
+from gdiv.velocity.joint.chunks import LABELS, NETWORK, SOLVER, average_cells, label_frames
 from gdiv.velocity.joint.dataset import (
     SCENE,
     Timing,
@@ -22,15 +23,12 @@ from gdiv.velocity.joint.dataset import (
 )
 from gdiv.velocity.joint.frames import MAIN, SHORT, list_pairs
 from gdiv.velocity.joint.levels import SCALES
+from gdiv.velocity.joint.maps import assemble_maps, sample_flags
 from gdiv.velocity.joint.support import CONFIRMED
 from gdiv.velocity.joint.years import Year, average_years, judge_years
 from gdiv.velocity.periods import PERIODS
-from gdiv.velocity.products import layer_attributes
 from gdiv.velocity.stack.inputs.cells import WINDOW
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans, time_coordinates
-from gdiv.velocity.stack.large.layout import whole_of
-from gdiv.velocity.stack.maps.layers import with_years
-from gdiv.velocity.stack.maps.surface import YX, Surface
 from gdiv.velocity.stack.notes import warn_of_notes
 from gdiv.velocity.stack.product import with_crs_of
 from gdiv.velocity.stack.verdict import give_verdict
@@ -71,6 +69,7 @@ def assess_motion(
     motion: xr.Dataset,
     labels: xr.Dataset | None = None,
     years: Mapping[int, xr.Dataset] | None = None,
+    chunks: int | None = None,
 ) -> xr.Dataset:
     """Compute a joint motion, and give it errors and flags.
 
@@ -85,6 +84,9 @@ def assess_motion(
     years : dict, optional
         The motion of the frames of each year, by the keys of `split_years`. The map is then
         the mean of the years. Without them, the years of the labels reveal a change of speed.
+    chunks : int, optional
+        Largest side of a chunk in pixels, for maps that exceed the memory. If the map is larger,
+        the result is lazy. Its values are the same.
 
     Returns
     -------
@@ -99,9 +101,9 @@ def assess_motion(
         If an assumption fails. The attributes ``verdict`` and ``notes`` keep these texts.
     """
     frames = standardise_frames(frames)
-    motion = on_grid_of(motion, frames).compute()
-    common = judge(motion, frames)
-    taught = None if labels is None else judge(on_grid_of(labels, frames).compute(), frames)
+    frames["glacier"] = frames.glacier.compute()
+    common = judge(_load_cells(motion, frames), frames)
+    taught = None if labels is None else judge(_load_cells(labels, frames), frames)
     if taught is not None:
         common = compare(common, taught)
 
@@ -122,19 +124,26 @@ def assess_motion(
         _choose_travel(each, frames)
         for each in (whole, *(year.estimate for year in annual.values()))
     )
-    stated = {year: each for year, each in annual.items() if year in (years or {})}
-    velocity = _to_velocity(frames, whole, stated, travel)
+    stated = {year: each.estimate for year, each in annual.items() if year in (years or {})}
+    velocity = assemble_maps(frames, whole, list(stated.values()), travel, chunks)
+    if stated:
+        velocity = velocity.assign_coords(_date_years(frames, list(stated)))
+    sample = sample_flags(velocity)
     unmeasured = [year for year in parts if year not in measured]
-    notes = collect_notes(frames, velocity, whole, taught, annual, unmeasured)
+    notes = collect_notes(frames, sample, whole, taught, annual, unmeasured)
     velocity.attrs = _describe(frames, measured) | {
         PERIODS: len(_spans(frames)),
         CORRELATION_LENGTH: CORRELATED * frames.attrs["spacing"],
         "travel_years": travel,
-        "verdict": "" if is_trusted(velocity["flags"]).any() else give_verdict(velocity, None),
+        "verdict": "" if is_trusted(sample["flags"]).any() else give_verdict(sample, None),
         "notes": "\n".join(notes),
     }
     warn_of_notes(velocity)
     return with_crs_of(restore_order(velocity, frames), frames)
+
+
+def _load_cells(motion: xr.Dataset, frames: xr.Dataset) -> xr.Dataset:
+    return average_cells(on_grid_of(motion, frames))
 
 
 def _has_main_pairs(frames: xr.Dataset) -> bool:
@@ -146,7 +155,7 @@ def _judge_years(
     common: Estimate, parts: Mapping[int, xr.Dataset], motions: Mapping[int, xr.Dataset]
 ) -> dict[int, Year]:
     years = [year for year in parts if year in motions]
-    loaded = [on_grid_of(motions[year], parts[year]).compute() for year in years]
+    loaded = [_load_cells(motions[year], parts[year]) for year in years]
     judged = judge_years(common, [parts[year] for year in years], loaded)
     return dict(zip(years, judged, strict=True))
 
@@ -159,28 +168,10 @@ def _choose_travel(whole: Estimate, frames: xr.Dataset) -> float:
     return min(scale * frames.attrs["interval"], 1)
 
 
-def _to_velocity(
-    frames: xr.Dataset, whole: Estimate, years: Mapping[int, Year], travel: float
-) -> xr.Dataset:
-    surface = Surface(frames, whole_of(frames.glacier.shape))
-    velocity = surface.to_velocity(to_motion(whole, frames), travel, True)
-    if years:
-        annual = []
-        for estimate, *_ in years.values():
-            own = surface.to_velocity(to_motion(estimate, frames), travel, True)
-            change = np.sqrt(estimate.noise**2 + unknown_variance(estimate, frames))
-            metres = np.float32(surface.metres * change / frames.attrs["interval"])
-            error = own.v_error.copy(data=np.minimum(own.v_error.values, metres))
-            annual.append(own.assign(v_change_error=error))
-        spans = [span for span in _spans(frames) if span[1] in years]
-        dates, seasons = (np.repeat(frames[n].values, frames["scenes"]) for n in ("time", "season"))
-        times = time_coordinates(spans, pd.DatetimeIndex(dates), seasons)
-        velocity = with_years(velocity, annual).assign_coords(times)
-    meaning = {"units": "1", "long_name": "1 where the speed is that of the summers"}
-    of_summer = whole.mapped & (whole.of_summer | (frames.attrs["interval"] < SHORT))
-    velocity["of_summer"] = YX, of_summer.astype(np.int8), meaning
-    axes = {axis: (axis, frames[axis].values, layer_attributes(axis)) for axis in YX}
-    return velocity.assign_coords(axes)
+def _date_years(frames: xr.Dataset, years: list[int]) -> Mapping[str, Any]:
+    spans = [span for span in _spans(frames) if span[1] in years]
+    dates, seasons = (np.repeat(frames[n].values, frames["scenes"]) for n in ("time", "season"))
+    return time_coordinates(spans, pd.DatetimeIndex(dates), seasons)
 
 
 def _describe(frames: xr.Dataset, measured: list[int]) -> dict[str, object]:

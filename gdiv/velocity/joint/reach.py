@@ -9,7 +9,7 @@ import numpy as np
 from dask.base import compute
 
 from gdiv.images.arrays import Image, Mask, Series
-from gdiv.velocity.joint.fields import enlarge
+from gdiv.velocity.joint.fields import enlarge, to_cells
 from gdiv.velocity.joint.frames import (
     DISTINCT,
     MAIN,
@@ -104,11 +104,12 @@ def _confirmed_motion(sample: Sample, time: Series, geometry: Integers, is_short
     frames = Frames(contrast, stationary, time, geometry[weights.argmax(1)], sample.ice)
     flow = search_start(frames, MAX_REACH)
     level = Level(1, MAX_REACH, frames, frames.pairs(SHORT, MAIN))
-    (support,) = enlarge(measure_support(level, flow)[None], CELL)
+    cells = to_cells(flow, sample.ice)
+    (support,) = enlarge(measure_support(level, cells)[None], CELL)
     motion, confirmed = np.hypot(*flow), sample.ice & (support > CONFIRMED)
     if is_short:
         confirmed &= motion > DISTINCT
-        gains = np.array([each[confirmed].sum() for each in compare_with_reverse(level, flow)])
+        gains = np.array([each[confirmed].sum() for each in compare_with_reverse(level, cells)])
         confirmed &= -gains[gains < 0].sum() <= DISSENT * abs(gains).sum()
     return motion[confirmed]
 

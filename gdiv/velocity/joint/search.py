@@ -13,7 +13,7 @@ from scipy.special import softmax
 
 from gdiv.images.arrays import Flow, Image, Mask, Series
 from gdiv.velocity.joint.costs import lanczos_weights, sum_costs, window_of_cells
-from gdiv.velocity.joint.fields import enlarge, median_of_ice
+from gdiv.velocity.joint.fields import enlarge, median_of_ice, to_cells
 from gdiv.velocity.joint.frames import MAIN, TINY, Frames
 from gdiv.velocity.joint.levels import SCALES, Level
 from gdiv.velocity.joint.support import CONFIRMED, measure_support
@@ -69,7 +69,8 @@ def search_levels(levels: list[Level]) -> Start:
     ice = pool(top.frames.ice, PATCH) > 0
     motion = _search_top(top.frames, top.first_reach)
     source = np.full(ice.shape, SLOW, np.float32)
-    support = pool(measure_support(top, enlarge(motion, PATCH)), PATCH // CELL)
+    in_cells = to_cells(enlarge(motion, PATCH), top.frames.ice)
+    support = pool(measure_support(top, in_cells), PATCH // CELL)
     # Streaks along the flow also confirm a motion that the end of the reach has cut short.
     is_open = ice & ((support < CONFIRMED) | (abs(motion).max(0) >= top.first_reach - 1))
     cells = ice & ndimage.binary_dilation(is_open, iterations=SEARCH.overlap)

@@ -1,4 +1,7 @@
-"""Check a motion against the frames. A pattern that stays fits its reverse just as well."""
+"""Check a motion against the frames. A pattern that stays fits its reverse just as well.
+
+Motions and checks are in cells of four pixels, (2, h, w) and (h, w).
+"""
 
 from collections.abc import Iterator
 
@@ -6,7 +9,7 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.images.arrays import Flow, Image
-from gdiv.velocity.joint.fields import continue_beyond, enlarge, follow_ice, to_cells
+from gdiv.velocity.joint.fields import continue_beyond, follow_ice
 from gdiv.velocity.joint.frames import TINY
 from gdiv.velocity.joint.levels import MAX_REACH, Level
 from gdiv.velocity.stack.inputs.cells import CELL, blur, local_mean, pool
@@ -28,9 +31,9 @@ CHECKS = {
 
 
 def compare_with_reverse(level: Level, flow: Flow) -> Iterator[Image]:
-    """Compute how much better each pair matches along a motion (2, H, W) than against it."""
+    """Compute how much better each pair matches along a motion than against it."""
     images, ice = level.frames.weakened(), pool(level.frames.ice, CELL) > 0
-    cells = to_cells(flow * np.float32(level.scale), level.frames.ice)
+    cells = flow * np.float32(level.scale)
     motion = continue_beyond(np.stack([local_mean(each, ice, SMOOTHING) for each in cells]), ice)
     for i, j, time in level.pairs:
         path = follow_ice(motion, time)
@@ -38,28 +41,28 @@ def compare_with_reverse(level: Level, flow: Flow) -> Iterator[Image]:
 
 
 def measure_support(level: Level, flow: Flow) -> Image:
-    """Compute the standard score of that comparison around each cell, (h, w)."""
+    """Compute the standard score of that comparison around each cell."""
     ice = pool(level.frames.ice, CELL) > 0
     signal = _sum_comparisons(level, flow) * ice
     # The squared weights of a Gaussian are a narrower Gaussian, so this is the variance of the sum.
     scatter = (signal - local_mean(signal, ice, WINDOW)) * ice
     variance = blur(scatter**2, WINDOW / 2**0.5) / (4 * np.pi * WINDOW**2)
     support = blur(signal, WINDOW) / (np.sqrt(variance) + TINY)
-    if (
-        level.scale < 1
-    ):  # within two pixels, far slower ice also favours the motion over its reverse
+    # Within two pixels, far slower ice also favours the motion over its reverse.
+    if level.scale < 1:
         support *= blur(signal - _sum_comparisons(level, flow / 2) * ice, WINDOW) > 0
     return support
 
 
 def _sum_comparisons(level: Level, flow: Flow) -> Image:
-    return pool(sum(compare_with_reverse(level, flow), np.zeros_like(flow[0])), CELL)
+    nothing = np.zeros(level.frames.ice.shape, np.float32)
+    return pool(sum(compare_with_reverse(level, flow), nothing), CELL)
 
 
 def check_motion(levels: list[Level], flow: Flow) -> Image:
-    """Compute the maps of `CHECKS` for a motion (2, H, W), each place at its own level."""
+    """Compute the maps of `CHECKS` for a motion, each place at its own level."""
     top, *shorter = levels
-    speed, ice = pool(np.hypot(*flow), CELL), pool(top.frames.ice, CELL) > 0
+    speed, ice = np.hypot(*flow), pool(top.frames.ice, CELL) > 0
     support = measure_support(top, flow) * (speed < 2 * MAX_REACH)
     pairs, scale = _count_pairs(top), np.ones_like(speed)
     for level in shorter:
@@ -71,7 +74,7 @@ def check_motion(levels: list[Level], flow: Flow) -> Image:
             support = np.where(is_open, np.maximum(support, own), support)
             scale[takes_over] = level.scale
             pairs = np.where(takes_over, _count_pairs(level), pairs)
-    return enlarge(np.stack([support, pairs, scale, _measure_stillness(top)]), CELL)
+    return np.stack([support, pairs, scale, _measure_stillness(top)])
 
 
 def _count_pairs(level: Level) -> Image:

@@ -17,7 +17,7 @@ from gdiv.velocity.joint.assessment import DOUBTS, Estimate, judge, select_patch
 from gdiv.velocity.joint.chunks import map_levels
 from gdiv.velocity.joint.factors import PEAK, find_factors
 from gdiv.velocity.joint.support import CHECKS, CONFIRMED, check_motion
-from gdiv.velocity.stack.inputs.cells import WINDOW, distance_from
+from gdiv.velocity.stack.inputs.cells import CELL, WINDOW, distance_from
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class Change:
 
     shown: float = 2.0  # support that confirms a motion which was not sought in these pairs
     better: float = 4.0  # support by which a year's own motion must beat the common one
-    window: int = 1200  # pixels on which it must do so: the window of one independent support
+    window: int = 75  # cells on which it must do so: the window of one independent support
     share: float = 0.05  # or this share of a small glacier, which has fewer chances to err
     local: float = 0.05  # relative change of a place that a factor misses
     unsteady: float = 0.15  # error of a summer's speed as that of its year, over the change
@@ -60,7 +60,7 @@ def judge_years(
         ndimage.binary_propagation(departs, mask=departs | mask)
         for departs, mask in zip(departures, unshown, strict=True)
     ]
-    is_unsteady = distance_from(np.any(extended, 0)) <= CHANGE.reach
+    is_unsteady = CELL * distance_from(np.any(extended, 0)) <= CHANGE.reach
     years = [_choose(*each, is_unsteady) for each in zip(scaled, alone, strict=True)]
     filled = (_fill_in_time(years, number, is_unsteady) for number in range(len(years)))
     return [Year(*each, is_unsteady) for each in zip(filled, departures, strict=True)]

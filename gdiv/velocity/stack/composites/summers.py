@@ -60,14 +60,19 @@ def seasonal_composites(cube: xr.Dataset | xr.DataArray, masks: Masks | None = N
     return with_crs_of(restore_order(compose(cube, describe_problem(cube)), cube), cube)
 
 
-def map_scene_blocks(
-    work: Callable[[Image, Mask, Mask], Image], cube: xr.Dataset, sizes: tuple[int, int]
-) -> Any:
-    """Turn the bands, ice and stable ground of each block into layers (*sizes, H, W), lazily."""
+def choose_blocks(cube: xr.Dataset) -> list[int]:
+    """Choose the height and the width of the blocks in which scenes are registered."""
     scenes, bands, *shape = cube.reflectance.shape
     pixels = BUDGET / (FLOAT_BYTES * scenes * (bands + COPIES))
     side = np.clip(math.sqrt(pixels) - 2 * HALO, *SIDES)
-    blocks = [math.ceil(length / math.ceil(length / side)) for length in shape]
+    return [math.ceil(length / math.ceil(length / side)) for length in shape]
+
+
+def _map_scene_blocks(
+    work: Callable[[Image, Mask, Mask], Image], cube: xr.Dataset, sizes: tuple[int, int]
+) -> Any:
+    """Turn the bands, ice and stable ground of each block into layers (*sizes, H, W), lazily."""
+    blocks, shape = choose_blocks(cube), cube.glacier.shape
     halos = [HALO * (block < length) for block, length in zip(blocks, shape, strict=True)]
 
     ice = cube.glacier.values
@@ -84,7 +89,7 @@ def map_scene_blocks(
 def compose(cube: xr.Dataset, problem: Problem) -> xr.Dataset:
     """Make the composites of a cube from `standardise_cube`."""
     dates = pd.Series(cube.time.values).groupby(problem.seasons).mean()
-    layers = map_scene_blocks(partial(_compose_block, problem), cube, (len(LAYERS), len(dates)))
+    layers = _map_scene_blocks(partial(_compose_block, problem), cube, (len(LAYERS), len(dates)))
     summers = cube.drop_dims(["scene", "band"])
     for name, layer in zip(Composite._fields, layers, strict=True):
         units, meaning = LAYERS[name]
