@@ -9,7 +9,7 @@ import xarray as xr
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.imagery.local.own_data import StackError
 from gdiv.images.arrays import Flow, Image, Mask, Series
-from gdiv.velocity.joint.frames import Frames
+from gdiv.velocity.joint.frames import MAIN, SHORT, Frames
 from gdiv.velocity.joint.levels import Level, build_levels, choose_reaches, pair_scenes
 from gdiv.velocity.stack.inputs.scenes import Integers
 
@@ -78,6 +78,7 @@ class Timing(NamedTuple):
     scene_view: Integers  # short pairs stay within an orbit, whose parallax would pass for fast ice
     limit: float  # of the search, pixels per interval
     reach: int  # that suits most of the ice
+    within_summer: bool  # even the main pairs are
 
     @classmethod
     def of(cls, frames: xr.Dataset) -> "Timing":
@@ -90,9 +91,8 @@ class Timing(NamedTuple):
             scene_time = np.asarray((date_scenes(frames) - first) / interval)
             views = frames.scene_view.values
         limit = frames.attrs.get("max_speed", np.inf) / unit_speed(frames)
-        return cls(
-            time, frames["geometry"].values, scene_time, views, limit, int(frames.attrs["reach"])
-        )
+        reach, is_short = int(frames.attrs["reach"]), frames.attrs["interval"] < SHORT
+        return cls(time, frames["geometry"].values, scene_time, views, limit, reach, is_short)
 
     @property
     def searched(self) -> float:
@@ -105,8 +105,10 @@ class Timing(NamedTuple):
         self, ice: Mask, contrast: Image, stationary: Image, scenes: Any = None
     ) -> list[Level]:
         """Make the levels of a window."""
-        top = Frames(contrast, stationary, self.time, self.geometry, ice)
-        return build_levels(top, scenes, self.scene_time, self.scene_view, self.limit, self.reach)
+        frames = Frames(contrast, stationary, self.time, self.geometry, ice)
+        pairs = frames.pairs(SHORT, MAIN)
+        top = Level(1, self.reach, frames, pairs, self.reach, self.within_summer)
+        return build_levels(top, scenes, self.scene_time, self.scene_view, self.limit)
 
 
 def unit_speed(frames: xr.Dataset) -> float:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.images.arrays import Image, Series
-from gdiv.velocity.joint.frames import MAIN, SHORT, Frames, Pair, find_stationary, list_pairs
+from gdiv.velocity.joint.frames import MAIN, Frames, Pair, find_stationary, list_pairs
 from gdiv.velocity.stack.inputs.scenes import Integers
 
 #: Factor between the intervals of two levels. The last of `SCALES` has Sentinel-2's five days.
@@ -33,6 +33,7 @@ class Level(NamedTuple):
     frames: Frames
     pairs: list[Pair]
     first_reach: int = MIN_REACH  # of the first search at the top, which suits most of the ice
+    within_summer: bool = False  # its pairs share the pattern of their summer
 
     @property
     def span(self) -> float:
@@ -71,15 +72,15 @@ def choose_reaches(scales: list[float], limit: float) -> dict[float, int]:
 
 
 def build_levels(
-    top: Frames, scenes: Image, time: Series, geometry: Integers, limit: float, reach: int
+    top: Level, scenes: Image, time: Series, geometry: Integers, limit: float
 ) -> list[Level]:
-    """Make the levels of some frames, given their single scenes and the `reach` of most ice."""
+    """Widen the reach of the top level, and add the levels of its single scenes."""
     pairs = pair_scenes(time, geometry)
     reaches = choose_reaches(list(pairs), limit)
-    levels = [Level(1, max(reaches.pop(1), reach), top, top.pairs(SHORT, MAIN), reach)]
+    levels = [top._replace(reach=max(reaches.pop(1), top.first_reach))]
     if reaches:
         stationary = find_stationary(scenes, time * SHORTER)
     for scale in reaches:
-        frames = Frames(scenes, stationary, time / scale, geometry, top.ice)
-        levels.append(Level(scale, reaches[scale], frames, pairs[scale]))
+        frames = Frames(scenes, stationary, time / scale, geometry, top.frames.ice)
+        levels.append(Level(scale, reaches[scale], frames, pairs[scale], within_summer=True))
     return levels

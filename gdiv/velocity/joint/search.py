@@ -67,7 +67,11 @@ def search_levels(levels: list[Level]) -> Start:
     """Search all levels, from slow ice to fast ice."""
     top = levels[0]
     ice = pool(top.frames.ice, PATCH) > 0
-    motion = _search_top(top.frames, top.first_reach)
+    if top.within_summer:
+        first = top._replace(reach=top.first_reach, pairs=top.frames.pairs(0, MAIN))
+        motion = _vote(_as_evidence(_score_level(first, ice)), ice)
+    else:
+        motion = _search_top(top.frames, top.first_reach)
     source = np.full(ice.shape, SLOW, np.float32)
     in_cells = to_cells(enlarge(motion, PATCH), top.frames.ice)
     support = pool(measure_support(top, in_cells), PATCH // CELL)
@@ -107,7 +111,7 @@ def search_levels(levels: list[Level]) -> Start:
 def _score_level(level: Level, cells: Mask) -> Image:
     """Compute the standard scores of the costs of a level, (cell, down, right)."""
     costs = sum_costs(level.frames.weakened(), level.pairs, cells, _steps(level.reach))
-    if level.scale == 1:
+    if not level.within_summer:
         return _standardise(costs, cells, SEARCH.own)
     # What stays within a summer fits a motion and its reverse alike. Troughs are not subtracted,
     # since their mirror image would pass for a peak.

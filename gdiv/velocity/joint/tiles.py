@@ -45,7 +45,7 @@ class Volume:
         self.planes: list[torch.Tensor] = []
         for images, pairs, motions in inputs:
             mean = sum_costs(images, pairs, cells, motions) / max(len(pairs), 1)
-            if not is_top and not self.planes:  # as in the search, without what stays in a summer
+            if level.within_summer and not self.planes:  # as in the search, without what stays
                 mean = mean - mean[:, ::-1, ::-1]
             # Cells without ice have the number -1, and so get the appended plane of zeros.
             self.planes.append(F.pad(torch.from_numpy(mean).half(), (0, 0, 0, 0, 0, 1)))
