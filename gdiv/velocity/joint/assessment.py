@@ -12,6 +12,7 @@ from scipy import ndimage
 
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.velocity.joint.dataset import Timing, to_flow
+from gdiv.velocity.joint.filling import fill_lost, mean_of_measured
 from gdiv.velocity.joint.frames import DISTINCT, SHORT
 from gdiv.velocity.joint.levels import SHORTER
 from gdiv.velocity.joint.support import CONFIRMED
@@ -40,6 +41,7 @@ class Doubts:
     # 2.5 pixels then; a badly registered scene of the Rhone Glacier imitates 12
     still: float = 0.5  # correlation without motion from which slow ice is measured as still
     strain: float = 0.3  # per year; an icefall gains 1 m/yr per metre, which is three sigma
+    doubling: float = 50.0  # distance over which the speed of an outlet can double, pixels
 
 
 DOUBTS = Doubts()
@@ -94,10 +96,13 @@ def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
     if trusted.sum() < DOUBTS.usable * ice.sum():
         trusted = select_patches(trusted, (support > DOUBTS.strong) & (speed * level > DISTINCT))
     trusted &= bool(frames.attrs["is_sound"])
+
+    measured = trusted | still
+    beside = mean_of_measured(flow, measured)
+    variance += ~measured * (np.hypot(*(beside - flow)) / 2) ** 2
+    flow = fill_lost(flow, beside * (1 - at_edge), support, measured)
     pairs = np.ceil(motion.pairs.values - ROUNDING)
-    return Estimate(
-        flow, variance, noise, support, pairs, ice, trusted, still, trusted | still, of_summer
-    )
+    return Estimate(flow, variance, noise, support, pairs, ice, trusted, still, measured, of_summer)
 
 
 def registration_error(frames: xr.Dataset) -> float:
@@ -132,7 +137,8 @@ def unknown_variance(estimate: Estimate, frames: xr.Dataset) -> Image:
     """Find the further variance of doubted ice, which grows with its distance from measured ice."""
     speed = np.hypot(*estimate.flow)
     typical = np.median(speed[estimate.trusted]) if estimate.trusted.any() else DISTINCT
-    possible = DOUBTS.strain * frames.attrs["interval"] * CELL * distance_from(estimate.measured)
+    growth = max(DOUBTS.strain * frames.attrs["interval"], typical / DOUBTS.doubling)
+    possible = growth * CELL * distance_from(estimate.measured)
     possible = possible.clip(max=Timing.of(frames).searched / 3)  # three sigma span the search
     return ~estimate.trusted * ((np.maximum(speed, typical) / 2) ** 2 + possible**2)
 

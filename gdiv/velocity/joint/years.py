@@ -16,8 +16,9 @@ from gdiv.images.arrays import Mask
 from gdiv.velocity.joint.assessment import DOUBTS, Estimate, judge, select_patches, smooth
 from gdiv.velocity.joint.chunks import map_levels
 from gdiv.velocity.joint.factors import PEAK, find_factors
-from gdiv.velocity.joint.support import CHECKS, CONFIRMED, check_motion
-from gdiv.velocity.stack.inputs.cells import CELL, WINDOW, distance_from
+from gdiv.velocity.joint.filling import FILLING
+from gdiv.velocity.joint.support import CHECKS, CONFIRMED, WINDOW as SUPPORT_WINDOW, check_motion
+from gdiv.velocity.stack.inputs.cells import CELL, WINDOW, distance_from, local_mean
 
 
 @dataclass(frozen=True)
@@ -40,6 +41,7 @@ class Year(NamedTuple):
     """The estimate of one year, and where it departs from the common motion."""
 
     estimate: Estimate
+    is_bounded: Mask  # not measured, but between a quiet and a surging year that are
     departs: Mask
     is_unsteady: Mask  # near a departure of any year
 
@@ -63,7 +65,7 @@ def judge_years(
     is_unsteady = CELL * distance_from(np.any(extended, 0)) <= CHANGE.reach
     years = [_choose(*each, is_unsteady) for each in zip(scaled, alone, strict=True)]
     filled = (_fill_in_time(years, number, is_unsteady) for number in range(len(years)))
-    return [Year(*each, is_unsteady) for each in zip(filled, departures, strict=True)]
+    return [Year(*own, each, is_unsteady) for own, each in zip(filled, departures, strict=True)]
 
 
 def _scale(common: Estimate, factor: float, alone: Estimate, frames: xr.Dataset) -> Estimate:
@@ -100,30 +102,39 @@ def _choose(scaled: Estimate, alone: Estimate, is_unsteady: Mask) -> Estimate:
     return Estimate._make(np.where(is_unsteady, *layers) for layers in both)
 
 
-def _fill_in_time(years: list[Estimate], number: int, is_unsteady: Mask) -> Estimate:
-    """Give unsteady ice that a year has not measured the motion of the years before and after."""
+def _fill_in_time(years: list[Estimate], number: int, is_unsteady: Mask) -> tuple[Estimate, Mask]:
+    """Give unsteady ice that a year has not measured the motion of the years before and after.
+
+    The mask is the ice on which those two are measured and differ.
+    """
     year, beside = years[number], years[max(number - 1, 0) : number + 2]
     flows = np.array([each.flow for each in beside])
-    known = np.array([each.measured for each in beside])
-    mean = (known[:, None] * flows).sum(0) / known.sum(0).clip(1)
     is_unknown = is_unsteady & ~year.measured
-    # The year in which a surge begins or ends lies between its neighbours.
-    is_between = is_unknown & (known.sum(0) == 2)
+    flow, is_bounded = year.flow, np.zeros_like(is_unknown)
+    if len(beside) == 3:
+        # The year in which a surge begins or ends lies between its neighbours.
+        before, _, after = beside
+        both = before.measured & after.measured
+        middle = (before.flow + after.flow) / 2
+        is_lost = (year.support < FILLING.kept) & (np.hypot(*middle) > np.hypot(*flow))
+        flow = np.where(is_unknown & (both | is_lost), middle, flow)
+        is_bounded = is_unknown & both & (np.hypot(*(after.flow - before.flow)) > FILLING.far)
+    # The window of the support reaches into ice that is not measured.
+    doubt = np.maximum(is_unknown, 2 * local_mean(is_unknown, year.mapped, SUPPORT_WINDOW))
     # Pairs within summers miss when the speed changed between them.
-    error = is_unknown / 2 + (is_unsteady & year.of_summer) * CHANGE.unsteady
-    return year._replace(
-        flow=np.where(is_between, mean, year.flow),
-        variance=year.variance + (error * np.ptp(flows, axis=0)) ** 2,
-    )
+    error = doubt.clip(max=1) / 2 + (is_unsteady & year.of_summer) * CHANGE.unsteady
+    variance = year.variance + (error * np.ptp(flows, axis=0)) ** 2
+    return year._replace(flow=flow, variance=variance.astype(np.float32)), is_bounded
 
 
 def average_years(common: Estimate, years: Sequence[Year]) -> Estimate:
-    """Average the years. Near a departure, the mean is trusted only if every year is."""
+    """Average the years. Near a departure, the mean is trusted only if every year is known."""
     estimates = [year.estimate for year in years]
     is_unsteady = years[0].is_unsteady
     flow = np.mean([each.flow for each in estimates], 0)
     of_years = np.mean([np.sqrt(each.variance) for each in estimates], 0) ** 2
-    trusted = np.where(is_unsteady, np.all([each.trusted for each in estimates], 0), common.trusted)
+    is_known = np.all([year.estimate.trusted | year.is_bounded for year in years], 0)
+    trusted = np.where(is_unsteady, is_known, common.trusted)
     of_summer = np.any([each.of_summer for each in estimates], 0)
     return common._replace(
         flow=flow,
