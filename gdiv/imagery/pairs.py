@@ -94,7 +94,7 @@ def choose_pairs(
     chosen = np.triu(np.reshape(fits, (len(fits), len(fits))), 1)
     check_limit("pairs", int(chosen.sum()), "the study")
     rows = [
-        _describe_pair(in_order[reference], in_order[secondary], glacier.pairing)
+        describe_pair(in_order[reference], in_order[secondary], glacier.pairing)
         for reference, secondary in np.argwhere(chosen)
     ]
     if not rows:
@@ -176,9 +176,10 @@ def can_pair(
     return fits & (reference["orbit"] == secondary["orbit"]) & ~sun_moved
 
 
-def _describe_pair(
+def describe_pair(
     reference: dict[Any, Any], secondary: dict[Any, Any], pairing: Pairing
 ) -> dict[str, Any]:
+    """Make the row of a pair from the rows of its scenes."""
     days = _days_between(reference, secondary)
     return {
         "reference": reference["id"],

@@ -49,7 +49,11 @@ FURTHER_SET = re.compile(r"\d{4}-\d{4}")
 
 
 def register_pairs(
-    cube: xr.Dataset, pairs: pd.DataFrame, masks: xr.Dataset, aligned: bool = False
+    cube: xr.Dataset,
+    pairs: pd.DataFrame,
+    masks: xr.Dataset,
+    aligned: bool = False,
+    keep_best: bool = False,
 ) -> pd.DataFrame:
     """Measure the shift of every pair and drop pairs that cannot be registered.
 
@@ -68,6 +72,9 @@ def register_pairs(
     aligned : bool, optional
         True if the scenes are already co-registered: pairs that cannot be registered are then used
         with zero shift instead of being dropped.
+    keep_best : bool, optional
+        If no pair of a set can be used, keep the one that shows the most ice, and report that. It
+        does not count as registered on stable ground, so its velocities are flagged.
 
     Returns
     -------
@@ -100,10 +107,14 @@ def register_pairs(
         if not (part.verdict == "use").any() and not FURTHER_SET.fullmatch(str(name)):
             reasons = "; ".join(dict.fromkeys(part.reason))
             kind = f"{name} pairs" if name else "pairs"
-            raise ValueError(
-                f"none of {len(part)} {kind} can be used: {reasons}; check the outline, or widen "
-                "the season for more scenes"
-            )
+            fault = f"none of {len(part)} {kind} can be used: {reasons}"
+            if not keep_best:
+                raise ValueError(f"{fault}; check the outline, or widen the season for more scenes")
+            print(f"{fault}. The best one is kept, and its velocities are flagged")
+            best = part.common.idxmax()
+            table.loc[best, "verdict"] = "use"
+            if part.registered_on[best] == "stable ground":
+                table.loc[best, "registered_on"] = "doubtful ground"
     return table
 
 

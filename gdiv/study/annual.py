@@ -1,25 +1,17 @@
 """The velocity of a study over all its years: from mosaics of pairs, and from the whole stack."""
 
-import warnings
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.base.errors import counted
 from gdiv.imagery.clouds import with_masks
-from gdiv.imagery.cube import scene_items
-from gdiv.imagery.fetching.archive_stack import ArchiveStack
-from gdiv.imagery.fetching.stack_cube import most_scenes_of
-from gdiv.imagery.files.locations import stored_file
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
-from gdiv.imagery.stac.items import parts_of
-from gdiv.images.arrays import Mask
 from gdiv.study.job import remove_checkpoints, solve_into
 from gdiv.study.published import CHAIN
 from gdiv.study.study import Study
+from gdiv.study.useful_scenes import fetch_useful
 from gdiv.twin.truth import read_truth
 from gdiv.validation.comparison import ERRORS, UNFILTERED, add_errors_to_all
 from gdiv.validation.mosaics import check_mosaic
@@ -57,7 +49,8 @@ def combine_years(study: Study, matcher: str) -> xr.Dataset:
         Velocity with errors and ``count`` on ``(year, y, x)``. ``year`` is that of the later
         season; ``start`` and ``end`` are the mean dates of the references and the secondaries.
     """
-    mosaics = {study.glacier.years.validation[-1]: study.open(f"mosaic-{matcher}")}
+    validation = study.open(f"mosaic-{matcher}")
+    mosaics = {_year_of(study, validation): validation}
     if further := _further_mosaics(study, matcher):
         masks = study.open("masks").load()
         ice, stable = masks.glacier.values, masks.stable.values
@@ -95,12 +88,18 @@ def compare_years_with_stakes(study: Study) -> pd.DataFrame:
         vectors = study.open(f"displacement-{name}").drop_vars(ERRORS, errors="ignore")
         validation = combine_displacements(vectors, **UNFILTERED)
         mosaics = _further_mosaics(study, name, **UNFILTERED)
-        mosaics[study.glacier.years.validation[-1]] = validation
+        mosaics[_year_of(study, validation)] = validation
         # Computed together, or each component would combine the pairs again.
         tables.append(compare(f"{name}, unfiltered", _join_years(mosaics)[["vx", "vy"]].compute()))
     # Without its empty columns, a table does not affect their type.
     joined = pd.concat([table.dropna(axis=1, how="all") for table in tables], ignore_index=True)
     return joined.reindex(columns=tables[0].columns)
+
+
+def _year_of(study: Study, mosaic: xr.Dataset) -> int:
+    """Find the year of the validation pairs, which may stand in for those of another."""
+    day = pd.Timestamp(mosaic.attrs["last_date"]).date()
+    return study.glacier.season.year_of(day) or study.glacier.years.validation[-1]
 
 
 def _further_mosaics(study: Study, matcher: str, **filters: Any) -> dict[int, xr.Dataset]:
@@ -147,7 +146,7 @@ def solve_stack(study: Study) -> xr.Dataset:
     masks = study.open("masks").load()
     if (elevation := study.elevation_on(study.grid)) is not None:
         masks["elevation"] = (("y", "x"), elevation)
-    scenes = _fetch_scenes(study, masks.glacier.values)
+    scenes = fetch_useful(study, masks.glacier.values, "the stack", colours=True)
     cube = (scenes.open() if scenes else study.open("cube")).assign_attrs(crs=study.glacier.crs)
     cube = with_masks(cube, masks)
     names = {"scenes": " ".join(cube.scene.values.tolist())}
@@ -156,31 +155,6 @@ def solve_stack(study: Study) -> xr.Dataset:
     if scenes and study.source.kind != "stac":  # the user has the files
         scenes.forget()
     return velocity
-
-
-def _fetch_scenes(study: Study, ice: Mask) -> ArchiveStack | None:
-    """Fetch the scenes that notebook 01 could read; None if their files are gone."""
-    readable = study.open("scenes").dropna(subset="offset").assign(verdict="use")
-    joined = scene_items(study.open("items"), readable).values()
-    items = [tile for item in joined for tile in parts_of(item)]
-    links = (item["assets"][study.source.image]["href"] for item in items)
-    if not any("://" in link or stored_file(Path(link)).exists() for link in links):
-        warnings.warn(
-            "the files of the scenes are gone, so the stack has only the clear scenes and the one "
-            "band of the stored cube; restore them for a better result",
-            stacklevel=3,
-        )
-        return None
-    source = study.source
-    if source.kind == "twin":  # links must stay within the folder of its scenes
-        source = source.model_copy(update={"path": str(study.companions / "items.json")})
-    scenes = ArchiveStack(items, source, study.glacier, study.grid, ice)
-    scenes.screen(most_scenes_of(study.source))
-    scenes.fetch()
-    print(
-        f"the stack has {counted(len(scenes.used), 'scene')} in {', '.join(scenes.bands.values())}"
-    )
-    return scenes
 
 
 def stack_product(study: Study) -> xr.Dataset:

@@ -16,7 +16,7 @@ from gdiv.imagery.inventory.finding import FoundGlacier
 from gdiv.imagery.judging.verdicts import judge_scenes
 from gdiv.imagery.local.polygons import UNSTABLE_FILE
 from gdiv.imagery.pairs import choose_pairs
-from gdiv.imagery.stac.archive import SceneError, find_items
+from gdiv.imagery.stac.archive import find_items
 from gdiv.imagery.stac.items import MARKS, is_synthetic
 from gdiv.study.by_name import mask_planned
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
@@ -27,6 +27,8 @@ from gdiv.velocity.export import write_shapes
 
 #: Scenes of a season. More add little to its frames, but take as long to download.
 SCENES = 12
+#: Pairs of scenes days apart that a season keeps among them; only these show the fastest ice.
+CLOSE_PAIRS = 2
 #: Least upper limit of the colours, m/yr; the labels raise it.
 SLOW = 10
 #: Pairs of the paper's recipe that a year should have.
@@ -55,7 +57,7 @@ def download_study(plan: GlacierPlan, folder: Path, outline: gpd.GeoDataFrame) -
     """Write the scenes, outlines and terrain to an empty folder, and return their description."""
     plan.require_disk(folder)
     scenes, masks, items = plan.scenes, mask_planned(plan), folder / ITEMS
-    scenes.screen(plan.max_scenes)
+    scenes.screen(plan.max_scenes, CLOSE_PAIRS)
     print(
         f"{counted(len(scenes.used), 'useful scene')}, {plan.estimate_bytes() / 1e6:.1f} MB to read"
     )
@@ -101,14 +103,7 @@ def _describe(plan: GlacierPlan, source: Source, masks: xr.Dataset) -> Glacier:
     table = judge_scenes(find_items(source, first, seasons), source, first, grid, *ground)
     worth = {years: _count_pairs(table, first, list(years)) for years in pairwise(seasons)}
     best = sorted((years for years in worth if any(worth[years])), key=worth.__getitem__)[-2:]
-    if not best:
-        reasons = table.reason[table.verdict != "use"].mode()
-        usual = f" (such as: {reasons[0]})" if len(reasons) else ""
-        raise SceneError(
-            f"no two successive summers of {plan.glacier.label} have clear scenes of one orbit"
-            f"{usual}; choose other years or another season, or use gdiv glacier, which needs no "
-            "clear scene"
-        )
+    best = best or [(seasons[-2], seasons[-1])]  # notebook 02 then takes the best pairs there are
     return with_years(best[-1], best[0])
 
 

@@ -41,7 +41,8 @@ class ArchiveStack:
     """Scenes over some ice. Each step drops scenes from `table`, that of `gdiv.judge_scenes`.
 
     Only squares near the ice are read, or those near the `wanted` pixels. A `preview` reads one
-    band from the overviews of the files, on a grid with pixels of twice their size.
+    band from the overviews of the files, on a grid with pixels of twice their size. Without
+    `colours`, the cube has only the band that pairs match.
     """
 
     def __init__(
@@ -53,6 +54,7 @@ class ArchiveStack:
         ice: Mask,
         wanted: Mask | None = None,
         preview: bool = False,
+        colours: bool = True,
     ) -> None:
         self.source = source
         self.grid = grid
@@ -68,7 +70,7 @@ class ArchiveStack:
         self._require_two_dates()
         self.items = scene_items(items, self.table)
         self.bands = choose_bands(list(self.items.values()), source)
-        if preview:
+        if preview or not colours:
             self.bands = {"image": source.image}
         self.assets = dict(self.bands)
         if source.mask and all(source.mask in each["assets"] for each in self.items.values()):
@@ -113,7 +115,7 @@ class ArchiveStack:
         # The cache compresses like the archive, but omits the squares of a block that are far away.
         return np.array([download, min(download, count * CHUNK**2 * BAND_BYTES)])
 
-    def screen(self, max_scenes: int) -> None:
+    def screen(self, max_scenes: int, close_pairs: int = 0) -> None:
         """Read the small classifications, and drop the useless scenes."""
         self.count_scenes(max_scenes)
         bare = pd.Series(1.0, self.table.index)
@@ -123,7 +125,8 @@ class ArchiveStack:
             for row, shares in self._each_scene(self._inspect, "clouds"):
                 self.table.loc[row, "clear"], bare[row] = shares
         scenes = self.used.assign(bare=bare)
-        for row, reason in find_useless(scenes, "mask" in self.assets, max_scenes).items():
+        useless = find_useless(scenes, "mask" in self.assets, max_scenes, close_pairs)
+        for row, reason in useless.items():
             self._drop(row, reason)
         self._require_two_dates()
 

@@ -32,6 +32,8 @@ SCREENED = 5
 #: Worth of a clear scene that is all snow or shade, and of a scene of a second orbit. Such scenes
 #: show some motion, and fill a season that has no better ones.
 COVERED, OTHER_ORBIT = 0.25, 0.7
+#: Days between the scenes of a pair that shows the fastest ice, and the clear part that each needs.
+CLOSE, HALF_CLEAR = (3, 8), 0.5
 
 
 def most_scenes_of(source: Source) -> int:
@@ -47,16 +49,22 @@ def find_cloudiest(scenes: pd.DataFrame, max_scenes: int) -> dict[int, str]:
     return dict.fromkeys(scenes.index[ranks > most], reason)
 
 
-def find_useless(scenes: pd.DataFrame, is_classified: bool, max_scenes: int) -> dict[int, str]:
+def find_useless(
+    scenes: pd.DataFrame, is_classified: bool, max_scenes: int, close_pairs: int = 0
+) -> dict[int, str]:
     """Give a reason, by row, for each scene that is overcast or beyond its season's best.
 
     The best scenes are clear, of one orbit, and ``bare``: free of snow and shade near the ice.
+    Those of the best `close_pairs` of each season come first.
     """
     # Without a classification, only the cloud cover of the whole scene is known before reading.
     clear = scenes.clear if is_classified else 1 - scenes.cloud_cover.fillna(0) / 100
     worth = clear * (COVERED + (1 - COVERED) * scenes.get("bare", 1))
     if "orbit" in scenes:
         worth *= np.where(_in_best_orbit(scenes, worth, max_scenes), 1, OTHER_ORBIT)
+    if close_pairs:
+        for _, season in scenes[clear >= HALF_CLEAR].groupby("season_year"):
+            worth[_find_close_pairs(season, worth, close_pairs)] += 1
     # A fixed shuffle, so that equal scenes are not all taken from the start of a season.
     shuffled = worth[scenes.id.map(hash_parts).sort_values().index]
     ranks = shuffled.groupby(scenes.season_year).rank(method="first", ascending=False)
@@ -67,6 +75,16 @@ def find_useless(scenes: pd.DataFrame, is_classified: bool, max_scenes: int) -> 
         elif rank > max_scenes:
             reasons[row] = f"not among the {max_scenes} clearest scenes of its season"
     return reasons
+
+
+def _find_close_pairs(scenes: pd.DataFrame, worth: pd.Series, count: int) -> list[int]:
+    """List the rows of the best pairs of one orbit that are `CLOSE`."""
+    days = scenes.date.to_numpy("datetime64[D]").astype(int)
+    orbits, _ = pd.factorize(scenes.orbit, use_na_sentinel=False)
+    lags, own = days - days[:, None], worth[scenes.index].to_numpy()
+    pairs = np.argwhere((CLOSE[0] <= lags) & (lags <= CLOSE[1]) & (orbits == orbits[:, None]))
+    best = pairs[np.argsort(-own[pairs].min(1), kind="stable")[:count]]
+    return list(scenes.index[np.unique(best)])
 
 
 def _in_best_orbit(scenes: pd.DataFrame, worth: pd.Series, max_scenes: int) -> Any:

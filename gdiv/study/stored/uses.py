@@ -48,7 +48,7 @@ OF_RESULT = {
     "pairs": Uses("scenes cube masks", PAIRING),
     "paper-labels": Uses("cube masks pairs", LABELLING),
     "labels": Uses("cube masks pairs"),
-    "joint-frames": Uses("scenes cube masks", "dem.tif"),
+    "joint-frames": Uses("items scenes cube masks", f"{SEARCH} dem.tif"),
     "joint-labels": Uses("joint-frames"),
     "tiles": Uses("cube masks paper-labels", TILING),
     **dict.fromkeys(("history", "training", "weights"), Uses("cube masks paper-labels", TRAINING)),

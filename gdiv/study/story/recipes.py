@@ -8,6 +8,7 @@ import xarray as xr
 from gdiv.imagery.clouds import with_masks
 from gdiv.study.published import CHAIN, JOINT
 from gdiv.study.study import Study
+from gdiv.study.useful_scenes import fetch_useful
 from gdiv.twin.truth import read_truth
 from gdiv.validation.comparison import add_errors_to_all, compare_all_with_stakes
 from gdiv.validation.mosaics import compare_with_truth, score_intervals, true_mosaic
@@ -21,22 +22,28 @@ from gdiv.velocity.mosaic import combine_displacements
 SCORES = ["rmse", "rmse_low", "rmse_high", "compared", "misfit", "vector_misfit", "unflagged"]
 
 
-def open_scenes(study: Study) -> xr.Dataset:
+def open_scenes(study: Study, every: bool = False) -> xr.Dataset:
     """Open the cube of a study with all that the joint recipe can use.
 
     Parameters
     ----------
     study : gdiv.study.study.Study
         Study that has the results of notebook 02.
+    every : bool, optional
+        Read every scene that shows some of the ice from the source, as the stack does. Otherwise
+        the cube has only the clear scenes that notebook 02 has stored.
 
     Returns
     -------
     xarray.Dataset
         The lazy cube with its masks, processing baselines and, if known, the ``elevation``.
     """
-    cube = with_masks(study.open("cube"), study.open("masks")[["glacier", "stable"]].load())
+    masks = study.open("masks")[["glacier", "stable"]].load()
     if (elevation := study.elevation_on(study.grid)) is not None:
-        cube["elevation"] = ("y", "x"), elevation
+        masks["elevation"] = ("y", "x"), elevation
+    if every and (scenes := fetch_useful(study, masks.glacier.values, "the joint recipe", False)):
+        return with_masks(scenes.open(), masks).assign_attrs(crs=study.glacier.crs)
+    cube = with_masks(study.open("cube"), masks)
     used = study.open("scenes").query("verdict == 'use'").set_index("id")
     baselines = pd.to_numeric(used.baseline[cube.scene.values.tolist()], errors="coerce")
     cube = cube.assign_coords(baseline=("scene", baselines.to_numpy(float)))
