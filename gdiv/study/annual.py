@@ -20,6 +20,7 @@ from gdiv.velocity.flags import PAIR_FLAGS
 from gdiv.velocity.mosaic import combine_displacements, speed
 from gdiv.velocity.stack import STACK
 from gdiv.velocity.stack.inputs.seasons import ENOUGH_SEASONS
+from gdiv.velocity.stack.large.tiled import TILE, fits_memory
 from gdiv.velocity.stack.product import annual_velocity
 
 if TYPE_CHECKING:
@@ -127,7 +128,7 @@ def _join_years(mosaics: dict[int, xr.Dataset]) -> xr.Dataset:
     return xr.concat(layers, "year", join="exact").chunk(year=1, y=1024, x=1024)
 
 
-def solve_stack(study: Study) -> xr.Dataset:
+def solve_stack(study: Study, lazy: bool = False) -> xr.Dataset:
     """Solve all scenes of a study at once; blocks run on its cluster, if it has one.
 
     The scenes are read from their source again: also those that pairs cannot use, and
@@ -137,6 +138,9 @@ def solve_stack(study: Study) -> xr.Dataset:
     ----------
     study : gdiv.study.study.Study
         Study whose notebook 02 has saved the masks.
+    lazy : bool, optional
+        Leave a map that exceeds the memory among the checkpoints, and open it lazily. Save it
+        before `Study.publish_stack`, which removes them.
 
     Returns
     -------
@@ -150,27 +154,35 @@ def solve_stack(study: Study) -> xr.Dataset:
     cube = (scenes.open() if scenes else study.open("cube")).assign_attrs(crs=study.glacier.crs)
     cube = with_masks(cube, masks)
     names = {"scenes": " ".join(cube.scene.values.tolist())}
-    velocity = solve_into(study.folder, cube, names).velocity.compute()
-    remove_checkpoints(study.folder)
+    solved = solve_into(study.folder, cube, names)
+    if lazy and solved.stored:
+        velocity = solved.velocity.chunk(y=2 * TILE, x=2 * TILE)
+    else:
+        velocity = solved.velocity.compute()
+        remove_checkpoints(study.folder)
     if scenes and study.source.kind != "stac":  # the user has the files
         scenes.forget()
     return velocity
 
 
-def stack_product(study: Study) -> xr.Dataset:
+def stack_product(study: Study, lazy: bool = False) -> xr.Dataset:
     """Add the provenance of a study to its saved stack.
 
     Parameters
     ----------
     study : gdiv.study.study.Study
         Study that has saved the result of `solve_stack`.
+    lazy : bool, optional
+        Do not load a map that exceeds the memory.
 
     Returns
     -------
     xarray.Dataset
-        The stack in memory, with its title, scenes and CRS.
+        The stack, with its title, scenes and CRS.
     """
-    stack = study.open(STACK).load()
+    stack = study.open(STACK)
+    if not lazy or fits_memory(stack):
+        stack = stack.load()
     # Up to release 0.2.0, the stack was solved from the cube of the pairs.
     scenes = stack.attrs.get("scenes") or " ".join(study.open("cube").scene.values.tolist())
     title = f"Surface velocity from the stack: {study.subject}"
@@ -198,7 +210,7 @@ def compare_with_mosaic(study: Study) -> pd.DataFrame:
         A study without other matchers has only the first row.
     """
     masks = study.open("masks").load()
-    stack = study.open(STACK).load()
+    stack = stack_product(study, lazy=True)
     truth, stakes = read_truth(study.companions, masks), study.stakes()
     # Both are scored on the ground that the stack covers.
     ice, stable = masks.glacier.values, masks.stable.values & stack.vx.notnull().values

@@ -36,6 +36,8 @@ MATCHER_BYTES = 55.0
 #: Memory of the libraries, and per pixel of the grid for its masks; bytes.
 LIBRARY_BYTES = 0.55e9
 MASK_BYTES = 6
+#: Pixels from which a study trains and draws on samples, and the side of such a window.
+LARGE, SAMPLE_SIDE = 2**21, 1024
 
 
 class Cost(NamedTuple):

@@ -18,6 +18,7 @@ import xarray as xr
 import gdiv
 from gdiv.base.files import remove
 from gdiv.base.parallel import load_in_task
+from gdiv.images.arrays import Mask
 from gdiv.study.stored.outputs import Context, Writer, save_velocity
 from gdiv.study.stored.replaced import Replaced
 from gdiv.velocity.derived.field import Field
@@ -51,6 +52,19 @@ class Solved(NamedTuple):
         """Summarise a stack that is in memory; `stable` is its stable ground."""
         return cls(velocity, summarise_stack(velocity, stable) | _headline(velocity))
 
+    @classmethod
+    def of_store(cls, stored: tiled.StoredMap, stable: Mask) -> "Solved":
+        """Summarise a stack that exceeds the memory, from samples."""
+        sample = stored.sample(SUMMARISED, stable=stable)
+        shown, step = stored.thin()
+        if step > 1:
+            warnings.warn(
+                f"the map is large, so the pictures, the profile and the report use one of {step} "
+                f"x {step} pixels; the GeoTIFFs and the stores have all of them",
+                stacklevel=2,
+            )
+        return cls(shown, summarise_stack(sample, sample.stable) | _headline(shown), stored, step)
+
     @property
     def velocity(self) -> xr.Dataset:
         """All pixels; select a part before reading them."""
@@ -81,15 +95,7 @@ def solve_into(
     gdiv.velocity_from_stack(cube, checkpoints=checkpoints, store=path, **options)
     stored = tiled.StoredMap(path)
     stored.update(xr.Dataset(attrs=attributes))
-    sample = stored.sample(SUMMARISED, stable=cube.stable.values)
-    shown, step = stored.thin()
-    if step > 1:
-        warnings.warn(
-            f"the map is large, so the pictures, the profile and the report use one of {step} x "
-            f"{step} pixels; the GeoTIFFs and the stores have all of them",
-            stacklevel=2,
-        )
-    return Solved(shown, summarise_stack(sample, sample.stable) | _headline(shown), stored, step)
+    return Solved.of_store(stored, cube.stable.values)
 
 
 def _headline(shown: xr.Dataset) -> dict[str, Any]:

@@ -11,7 +11,7 @@ from scipy.special import bdtr
 from gdiv.base.errors import counted
 from gdiv.base.files import ZARR_ROOT
 from gdiv.flow.registry import matcher_label
-from gdiv.study.claims import Claims
+from gdiv.study.claims import Claims, read_claims
 from gdiv.study.stored.results import result_path
 from gdiv.velocity.flags import DOUBTS, describe_doubts
 
@@ -46,6 +46,8 @@ LEADING = ("stack", "paper-raft")
 RECIPES = ("zero", "paper-horn-schunck", "paper-raft", "joint-labels", "joint-raft", "stack")
 #: Share of doubted vectors that needs no line where the table has the true errors.
 MINOR = 0.05
+#: Share of the ice on which two maps must disagree for a note: twice that of chance.
+DISPUTED = 0.01
 #: Sentences share a line up to this number of characters.
 WIDTH = 88
 #: Fraction of normal errors within one sigma.
@@ -76,7 +78,7 @@ def summarise_run(claims: Claims) -> str:
 
 
 def list_warnings(folder: Path) -> list[str]:
-    """List the verdicts and the notes of the two final maps of a run, each once."""
+    """List the verdicts and the notes of the two final maps of a run, and their dispute."""
     maps_of: dict[str, list[str]] = {}
     for name, label in {"mosaic-joint-raft": "the joint RAFT", "stack": "the stack"}.items():
         with suppress(OSError, ValueError):  # the run may lack that map
@@ -84,7 +86,26 @@ def list_warnings(folder: Path) -> list[str]:
             for key in ("verdict", "notes"):
                 for text in metadata["attributes"].get(key, "").splitlines():
                     maps_of.setdefault(text, []).append(label)
-    return [f"note on {' and '.join(maps)}: {text}" for text, maps in maps_of.items()]
+    notes = [f"note on {' and '.join(maps)}: {text}" for text, maps in maps_of.items()]
+    values = {key: claim["value"] for key, claim in read_claims(folder).items()}
+    if values.get("pairs.unsuited"):
+        notes.append(
+            "note on the paper's recipe: its seasons have no suitable pair, so it has the best "
+            "there are; notebook 02 names them"
+        )
+    if dispute := describe_dispute(values.get("stack.disputed", 0)):
+        notes.append(f"note on both maps: {dispute}; notebook 11 shows where")
+    return notes
+
+
+def describe_dispute(share: float) -> str:
+    """State the share of their trusted ice on which the final maps disagree, unless it is tiny."""
+    if not share >= DISPUTED:
+        return ""
+    return (
+        f"the stack and the joint RAFT differ by more than their errors on {100 * share:.0f} % of "
+        "the ice that both trust, so at least one of them is wrong there"
+    )
 
 
 def _summarise_recipes(values: dict[str, float]) -> str:
@@ -102,6 +123,8 @@ def _describe_data(values: dict[str, float]) -> Iterator[str]:
     if "scenes.used" in values:
         note = " They are synthetic, not satellite data." if "scenes.synthetic" in values else ""
         used, found = values["scenes.used"], values["scenes.found"]
+        if (joint := values.get("joint.scenes", used)) != used:
+            note = f" The joint recipe has {joint:.0f}.{note}"
         yield f"Scenes: {used:.0f} of {found:.0f} are usable.{note}"
     if "pairs.validation" in values:
         dropped = values.get("pairs.dropped")

@@ -23,6 +23,7 @@ from gdiv.validation.stakes import compare_with_stakes
 from gdiv.velocity import products
 from gdiv.velocity.export import (
     PRODUCT_FILES,
+    STORE,
     write_geotiffs,
     write_points,
     write_product,
@@ -240,17 +241,29 @@ class StudyProducts(StudyFigures):
         product : xarray.Dataset
             From `gdiv.study.annual.stack_product`.
         """
-        from gdiv.study.job import Solved, write_stack  # loads Numba
+        from gdiv.study.job import JOINED, Solved, remove_checkpoints, write_stack  # loads Numba
+        from gdiv.velocity.stack.checkpoints import CHECKPOINTS
+        from gdiv.velocity.stack.large.tiled import StoredMap
         from gdiv.velocity.stack.product import annual_velocity
 
         surveys = compare_with_stakes(annual_velocity(product), self.stakes(), crs=self.glacier.crs)
         stakes = None if surveys.empty else surveys
-        context = Context(self.subject, self.background(), stakes=stakes)
         folder = self.folder / "products" / "stack"
         folder.mkdir(parents=True, exist_ok=True)
-        solved = Solved.of(product, self.open("masks").stable.load())
+        stable = self.open("masks").stable.load()
+        if product.chunks:  # it exceeds the memory, so it is read tile by tile
+            store = self.folder / CHECKPOINTS / JOINED / STORE
+            store.parent.mkdir(parents=True, exist_ok=True)
+            write_zarr(product.drop_encoding(), store)
+            solved = Solved.of_store(StoredMap(store), stable.values)
+        else:
+            solved = Solved.of(product, stable)
+        image = self.background()[:: solved.step, :: solved.step]
+        context = Context(self.subject, image, stakes=stakes)
         with self._publishing(folder, "*") as written:  # which keeps what is overwritten
             replaced = Replaced(folder, overwrite=True)
             names = write_stack(solved, context, replaced, f"{self._identifier}-stack")
             written += [folder / name for name in (*names, CHECKSUMS)]
+        if solved.stored:
+            remove_checkpoints(self.folder)
         print(f"published products/stack/: velocity.zarr, GeoTIFFs, item.json and {REPORT}")

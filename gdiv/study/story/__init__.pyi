@@ -1,4 +1,5 @@
 from .beginning import another_run as another_run, begin_notebook as begin_notebook
+from .dispute import show_dispute as show_dispute
 from .live_map import open_layers as open_layers, show_map as show_map
 from .other_matchers import compare_matchers as compare_matchers
 from .pictures import show_speeds as show_speeds, show_verdicts as show_verdicts
@@ -8,4 +9,5 @@ from .recipes import (
     save_mosaics as save_mosaics,
     score_maps as score_maps,
 )
+from .samples import load_overview as load_overview, sample_window as sample_window
 from .tile_scores import score_tiles as score_tiles

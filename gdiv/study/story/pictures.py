@@ -15,6 +15,7 @@ from gdiv.catalog import Source
 from gdiv.figures.rows import plot_scene_row, plot_speed_row
 from gdiv.flow.registry import matcher_label
 from gdiv.imagery.stac.assets import load_asset
+from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
 
 #: Scores that a title can state, of which the first known one counts.
@@ -35,15 +36,16 @@ def show_speeds(
     name : str
         Name of the figure.
     maps : mapping of str to xarray.Dataset
-        Velocities by title, or by the name of their method.
+        Velocities by title, or by the name of their method; all of the grid, or of one window.
     scores : pandas.DataFrame, optional
         From `score_maps`. The figure then has the error of each map, and the stakes.
     """
-    ice = study.open("masks").glacier.load()
-    speeds = {
-        _title(key, scores): ice.copy(data=np.hypot(each.vx.values, each.vy.values)).where(ice)
-        for key, each in maps.items()
-    }
+    ice, speeds = study.open("masks").glacier.load(), {}
+    for key, each in maps.items():
+        shown = load_overview(each[["vx", "vy"]].reset_coords(drop=True))
+        own = ice.sel(y=shown.y.values, x=shown.x.values)
+        speed = np.hypot(shown.vx.values, shown.vy.values)
+        speeds[_title(key, scores)] = own.copy(data=speed).where(own)
     stakes = None if scores is None else list_surveyed(study)
     study.figure(name, plot_speed_row(speeds, study._joint_limit(), stakes))
 

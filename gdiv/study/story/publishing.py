@@ -5,6 +5,7 @@ from pathlib import Path
 
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
 from gdiv.study.bases.products import OF_YEARS
+from gdiv.study.costs import LARGE
 from gdiv.study.published import JOINT
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.workspace import JOURNAL
@@ -32,13 +33,17 @@ def publish_joint(study: Study, packed: bool = False) -> Path:
     pathlib.Path
         The folder: ``products``, or ``products/joint`` in a study that compares other matchers.
     """
-    product = study.open(f"mosaic-{JOINT[1]}").load().drop_encoding()
+    product = study.open(f"mosaic-{JOINT[1]}").drop_encoding()
+    if product.v.size <= LARGE:
+        product = product.load()
+    frames = study.open("joint-frames")
+    scenes = frames.scene_id if "scene_id" in frames.coords else study.open("cube").scene
     product = with_crs(product.drop_vars(GRID_MAPPING), study.glacier.crs)
     product.attrs.pop("written", None)
     product.attrs |= study.provenance() | {
         "title": f"Surface velocity from the joint RAFT: {study.subject}",
         "matcher": JOINT[1],
-        "scenes": " ".join(study.open("cube").scene.values.tolist()),
+        "scenes": " ".join(scenes.values.tolist()),
     }
     annual = annual_velocity(product)
     folder = study.folder / ("products/joint" if study.profile.matchers else "products")

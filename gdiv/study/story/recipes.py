@@ -73,10 +73,11 @@ def save_mosaics(study: Study) -> None:
     if study.profile.matchers and years.train != years.validation:
         seasons["horn-schunck"] = combine_displacements(study.open("labels"))
         seasons["dis"] = combine_displacements(study.open("displacement-second-season"))
-    labels = study.open(f"mosaic-{JOINT[0]}").load()
+    labels = study.open(f"mosaic-{JOINT[0]}")
     ground = masks.glacier.values, masks.stable.values
     for title, mosaic in add_errors_to_all(mosaics, seasons, *ground):
         study.save(f"mosaic-{title.replace(', ', '-')}", flag_contradicted(mosaic, labels))
+        del mosaic  # a large one takes a gigabyte, which the next one needs
 
 
 def list_mosaics(study: Study) -> list[str]:
@@ -97,7 +98,8 @@ def score_maps(study: Study, maps: Mapping[str, xr.Dataset]) -> pd.DataFrame:
     study : gdiv.study.study.Study
         The study.
     maps : mapping of str to xarray.Dataset
-        Velocities with flags; of one with years, the mean counts.
+        Velocities with flags; of one with years, the mean counts. Maps of one window of the
+        study are scored there.
 
     Returns
     -------
@@ -105,15 +107,19 @@ def score_maps(study: Study, maps: Mapping[str, xr.Dataset]) -> pd.DataFrame:
         For each map: its ``rmse`` with a 95 % interval if the truth is known, its ``misfit`` and
         ``vector_misfit`` at the ``compared`` stakes (m/yr), and the ``unflagged`` part of the ice.
     """
-    masks = study.open("masks").load()
-    ice, truth = masks.glacier.values, read_truth(study.companions, masks)
+    masks, first = study.open("masks").load(), next(iter(maps.values()))
+    truth = read_truth(study.companions, masks)
+    if first.vx.shape != masks.glacier.shape:
+        masks = masks.sel(y=first.y.values, x=first.x.values)
+        truth = truth and truth.sel(y=masks.y.values, x=masks.x.values)
+    ice = masks.glacier.values
     whole = {name: each[["vx", "vy"]].compute().fillna(0) for name, each in maps.items()}
     whole = {"zero": xr.zeros_like(next(iter(whole.values()))), **whole}
     year, crs = study.glacier.years.validation[-1], study.glacier.crs
     at_stakes = compare_all_with_stakes(whole, study.stakes(), year, crs)
     scores = score_matchers(at_stakes).reindex(index=list(whole), columns=SCORES).astype(float)
     for name, each in maps.items():
-        scores.loc[name, "unflagged"] = is_trusted(each["flags"])[ice].mean()
+        scores.loc[name, "unflagged"] = is_trusted(each["flags"].compute())[ice].mean()
     if truth is not None:
         for name, each in whole.items():
             inputs = each, true_mosaic(each, truth), ice

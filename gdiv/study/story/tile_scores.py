@@ -12,6 +12,7 @@ from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.controls import run_controls
 from gdiv.flow.training.samples import Samples
 from gdiv.flow.training.scores import rms_differences
+from gdiv.study.story.samples import sample_window
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
 from gdiv.validation.pairs import with_true_motion
@@ -31,7 +32,7 @@ def score_tiles(study: Study, network: Raft, sets: Mapping[str, Samples]) -> pd.
     network : torch.nn.Module
         The trained network, on the CPU.
     sets : mapping
-        From `gdiv.velocity.chain.cut_tiles`.
+        From `gdiv.velocity.chain.cut_tiles`, of the whole grid or of its `sample_window`.
 
     Returns
     -------
@@ -39,8 +40,11 @@ def score_tiles(study: Study, network: Raft, sets: Mapping[str, Samples]) -> pd.
         Mean distances from the labels and from any truth, in pixels.
     """
     labels, test = study.open("paper-labels"), sets["test"]
-    truth = read_truth(study.companions, study.open("cube"))
-    exact = None if truth is None else chain.true_tiles(test, with_true_motion(truth, labels))
+    exact = None
+    if (truth := read_truth(study.companions, study.open("cube"))) is not None:
+        is_whole = test.labels.shape[-2:] == labels.u.shape[-2:]
+        window = {} if is_whole else sample_window(study)
+        exact = chain.true_tiles(test, with_true_motion(truth, labels).isel(window))
     table = chain.score_held_out(network, test, exact)
     table = table.rename(index={"trained on labels": "on labels, from random weights"})
     study.save("training", table.reset_index(names="network"))

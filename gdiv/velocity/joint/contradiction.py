@@ -3,19 +3,28 @@
 import numpy as np
 import xarray as xr
 
+from gdiv.images.arrays import Mask
 from gdiv.velocity.flags import FLAGS, is_trusted
 
 #: Joint standard errors beyond which two components contradict each other. The errors of the labels
 #: are generous, and include the change of the speed between years.
 SIGMAS = 2.0
+#: Variables that such a comparison reads.
+COMPARED = ["vx", "vy", "vx_error", "vy_error", "flags"]
+
+
+def find_differing(one: xr.Dataset, other: xr.Dataset, sigmas: float) -> Mask:
+    """Find where a component of two maps on one grid differs by over `sigmas` joint errors."""
+    differs = np.zeros(one.vx.shape, bool)
+    for name in ("vx", "vy"):
+        sigma = np.hypot(one[f"{name}_error"].values, other[f"{name}_error"].values)
+        differs |= abs(one[name].values - other[name].values) > sigmas * sigma
+    return differs
 
 
 def flag_contradicted(mosaic: xr.Dataset, labels: xr.Dataset) -> xr.Dataset:
     """Add ``pairs_disagree`` to the flags of a mosaic where trusted joint labels differ from it."""
-    differs = np.zeros(mosaic.vx.shape, bool)
-    for name in ("vx", "vy"):
-        sigma = np.hypot(mosaic[f"{name}_error"].values, labels[f"{name}_error"].values)
-        differs |= abs(mosaic[name].values - labels[name].values) > SIGMAS * sigma
+    differs = find_differing(mosaic, labels, SIGMAS) & is_trusted(labels["flags"].compute())
     flags = mosaic["flags"].compute().copy()
-    flags.values[differs & is_trusted(labels["flags"])] |= FLAGS["pairs_disagree"]
+    flags.values[differs] |= FLAGS["pairs_disagree"]
     return mosaic.assign(flags=flags)

@@ -160,6 +160,7 @@ def _merge(
     middles = pd.DatetimeIndex([dates[group].mean().round("s") for group in groups])
     owners = weights.argmax(0)
     return frames.assign_coords(
+        scene_id=(SCENE, np.array(list(map(str, cube.scene.values)), object)),
         scene_frame=(SCENE, owners),
         scene_days=(SCENE, (dates - middles[owners]) / pd.Timedelta(days=1)),  # after its frame
         scene_view=(SCENE, problem.views),

@@ -45,6 +45,11 @@ def list_maps(velocity: xr.Dataset) -> list[str]:
     return [str(name) for name, layer in velocity.items() if "x" in layer.dims]
 
 
+def fits_memory(velocity: xr.Dataset) -> bool:
+    """Check whether all maps of a velocity may be loaded at once."""
+    return sum(velocity[name].size for name in list_maps(velocity)) <= MAX_VALUES
+
+
 def blank_of(layer: xr.DataArray) -> float:
     """Return the value of a map far from the ice."""
     if layer.dtype.kind == "f":
