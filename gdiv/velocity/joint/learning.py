@@ -1,6 +1,6 @@
 """Train the joint RAFT on the labels of a glacier, apply it, and check that it measures."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -8,7 +8,6 @@ from typing import Any
 import numpy as np
 import torch
 import xarray as xr
-from dask.base import compute
 from scipy import ndimage
 
 from gdiv.base.files import hash_parts
@@ -18,33 +17,27 @@ from gdiv.flow.raft.joint import JointRaft
 from gdiv.flow.training.controls import SHIFT
 from gdiv.flow.training.device import on_fastest_device, one_thread_on_mps
 from gdiv.flow.training.loop import TrainConfig, Training, sequence_loss
-from gdiv.imagery.local.own_data import StackError
 from gdiv.images.arrays import Flow, Image, Mask
-from gdiv.velocity.joint.assessment import find_mapped
+from gdiv.velocity.joint.areas import cut_areas, label_areas, load_levels
 from gdiv.velocity.joint.chunks import NETWORK, choose_side, solve_chunks
-from gdiv.velocity.joint.dataset import Timing, list_images, on_grid_of, standardise_frames, to_flow
-from gdiv.velocity.joint.fields import enlarge, pad_to_patches
-from gdiv.velocity.joint.frames import DISTINCT
+from gdiv.velocity.joint.dataset import standardise_frames
+from gdiv.velocity.joint.fields import enlarge
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.search import SLOW, search_levels
 from gdiv.velocity.joint.tiles import Tiles, Volume
-from gdiv.velocity.stack.inputs.cells import PATCH, local_mean, pool
+from gdiv.velocity.stack.inputs.cells import PATCH, local_mean
 
 #: Steps, tiles per step, learning rate, and weight of a refinement relative to the next. Chosen on
 #: whole maps; twice the steps gain less than another seed changes.
 STEPS, BATCH, RATE, GAMMA = 500, 2, 2e-3, 0.4
 #: Points of the learning curve, and the tiles of each.
 VALIDATIONS, MONITORED = 10, 8
-#: Side of the areas from which tiles are cut, and the pixels around one that its costs need.
-AREA, AROUND = 320, 48
-#: Costs of one selection of frames that are kept for the training; 200 MB with all selections.
-VALUES = 1.2e7
 #: Copies of the costs that the network holds.
 COPIES = 8
 #: Cells by which a faster level extends into unconfirmed ice, and further ones that it reads.
 MARGIN, CONTEXT = 3, 4
-#: Least motion that a shorter level learns, pixels.
-LEARNED = 1.0
+#: Share of a reach beyond which the next level counts, since the peak may be cut off.
+EDGE = 0.7
 #: Sigma that removes the pattern of the cells from a prediction, pixels.
 SMOOTHING = 2.0
 
@@ -87,11 +80,7 @@ class JointTraining(Training):
         with torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(seed)
             self.network = JointRaft()
-        reach = frames.attrs["reach"]
-        parts = (
-            part for area in _cut_areas(frames, labels) for part in _label_levels(*area, reach)
-        )
-        self._tiles = Tiles(parts, reach, seed)
+        self._tiles = Tiles(label_areas(frames, labels), frames.attrs["reach"], seed)
         every = max(steps // VALIDATIONS, 1)
         config = TrainConfig(steps, BATCH, RATE, seed=seed, validate_every=every, muon=True)
         samples: tuple[Any, Any] = self._tiles.draw, self._tiles.spread(MONITORED)
@@ -131,39 +120,6 @@ class JointTraining(Training):
         return {"data": hash_parts(*(each.numpy().tobytes() for each in tensors))}
 
 
-def _cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[list[Level], Flow]]:
-    """Load squares of frames and labels; of a large map, an even sample."""
-    frames = standardise_frames(frames)
-    labels = on_grid_of(labels, frames)
-    if not (known := find_mapped(labels.pairs.values)).any():
-        raise StackError("no pair of frames shows the same ice, so there is no label; add scenes")
-    corners = AREA * np.argwhere(pool(known, AREA) > 0)
-    values = known.sum() * ((2 * frames.attrs["reach"] + 1) / PATCH) ** 2
-    count = int(np.clip(len(corners) * VALUES / values, 1, len(corners)))
-    for corner in corners[np.linspace(0, len(corners), 2 * count + 1, dtype=int)[1::2]]:
-        rows, columns = (slice(max(n - AROUND, 0), n + AREA + AROUND) for n in corner)
-        images = map(pad_to_patches, compute(*list_images(frames.isel(y=rows, x=columns))))
-        flow = pad_to_patches(to_flow(labels.isel(y=rows, x=columns), frames))
-        own = np.zeros(flow.shape[1:], bool)
-        own[*(slice(n, n + AREA) for n in np.minimum(corner, AROUND))] = True
-        learned = np.where(own & pad_to_patches(known[rows, columns]), flow, np.float32("nan"))
-        ice = pad_to_patches(frames.glacier[rows, columns].values > 0)
-        yield Timing.of(frames).build(ice, *images), learned
-
-
-def _label_levels(levels: list[Level], flow: Flow, reach: int) -> Iterator[tuple[Level, Flow]]:
-    """Give each level the labels that it can measure, in pixels of its own interval."""
-    for level in levels:
-        own = flow * np.float32(level.scale)
-        speed = np.nan_to_num(np.hypot(*own))
-        is_learned = abs(own).max(0) <= reach
-        if level.scale < 1:
-            fastest = ndimage.maximum_filter(speed, (2 * CONTEXT + 1) * PATCH)
-            is_learned &= (speed > LEARNED) & (fastest > DISTINCT)
-        if is_learned.any():
-            yield level, np.where(is_learned, own, np.float32("nan"))
-
-
 def predict_frames(frames: xr.Dataset, network: JointRaft, chunks: int | None = None) -> xr.Dataset:
     """Map the motion of all pairs of frames with a joint RAFT, lazily.
 
@@ -189,8 +145,13 @@ def _predict(network: JointRaft, levels: list[Level]) -> Flow:
     """Read every level from zero with the same weights. The search only says which counts where."""
     ice, start = levels[0].frames.ice, search_levels(levels)
     flow = _predict_level(network, levels[0], levels[0].first_reach, ice)
+    source = start.source.copy()
     for number, level in enumerate(levels):
-        if (found := start.source == number).any():
+        found = source == number
+        if number + 1 < len(levels):
+            is_at_edge = found & (abs(start.motion).max(0) * level.scale > EDGE * level.reach)
+            source[is_at_edge] += 1
+        if found.any():
             is_free = start.is_open & (start.source == SLOW)
             cells = ndimage.binary_dilation(found, iterations=MARGIN, mask=is_free)
             around = ndimage.binary_dilation(cells, iterations=CONTEXT)
@@ -214,7 +175,7 @@ def control_network(frames: xr.Dataset, labels: xr.Dataset, network: JointRaft) 
     Parameters
     ----------
     frames, labels, network : xarray.Dataset, xarray.Dataset, torch.nn.Module
-        As in `JointTraining` and `predict_frames`. All ice counts; of a large map, an even sample.
+        As in `JointTraining` and `predict_frames`. All ice counts; of a large map, a sample.
 
     Returns
     -------
@@ -222,7 +183,8 @@ def control_network(frames: xr.Dataset, labels: xr.Dataset, network: JointRaft) 
         As from `gdiv.flow.training.controls.run_controls`.
     """
     parts = []
-    for levels, label in _cut_areas(frames, labels):
+    for area, label in cut_areas(frames, labels):
+        levels = load_levels(area)
         cases = [levels, *(list(map(each, levels)) for each in (_freeze, _reverse, _shift))]
         flows = np.stack([label, *(_predict(network, each) for each in cases)])
         parts.append(flows[..., np.isfinite(label[0])])

@@ -80,7 +80,8 @@ def assess_motion(
     motion : xarray.Dataset
         From `label_frames` or `predict_frames`.
     labels : xarray.Dataset, optional
-        The labels of a network's motion. Where the two differ, the errors grow.
+        The labels of a network's motion. Where the two differ, the errors grow. With `years`, the
+        labels of each year are solved too, and check those of the network.
     years : dict, optional
         The motion of the frames of each year, by the keys of `split_years`. The map is then
         the mean of the years. Without them, the years of the labels reveal a change of speed.
@@ -110,10 +111,13 @@ def assess_motion(
     parts = {year: standardise_frames(each) for year, each in split_years(frames).items()}
     measured = [year for year, each in parts.items() if _has_main_pairs(each)]
     solver = motion.attrs.get(SOLVER, LABELS)
-    motions = dict(years or {})
+    motions, of_labels = dict(years or {}), {}
     if len(measured) > 1 and solver in (LABELS, NETWORK):
         motions |= {year: label_frames(parts[year]) for year in measured if year not in motions}
-    annual = _judge_years(common, parts, motions)
+        if years and taught is not None:
+            solved = {year: label_frames(parts[year]) for year in parts if year in motions}
+            of_labels = _judge_years(taught, parts, solved, {})
+    annual = _judge_years(common, parts, motions, of_labels)
     whole = common
     if len(measured) > 1 and annual.keys() >= set(measured):
         whole = average_years(common, [annual[year] for year in measured])
@@ -152,11 +156,14 @@ def _has_main_pairs(frames: xr.Dataset) -> bool:
 
 
 def _judge_years(
-    common: Estimate, parts: Mapping[int, xr.Dataset], motions: Mapping[int, xr.Dataset]
+    common: Estimate,
+    parts: Mapping[int, xr.Dataset],
+    motions: Mapping[int, xr.Dataset],
+    labels: Mapping[int, Year],
 ) -> dict[int, Year]:
     years = [year for year in parts if year in motions]
     loaded = [_load_cells(motions[year], parts[year]) for year in years]
-    judged = judge_years(common, [parts[year] for year in years], loaded)
+    judged = judge_years(common, [parts[year] for year in years], loaded, list(labels.values()))
     return dict(zip(years, judged, strict=True))
 
 

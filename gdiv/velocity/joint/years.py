@@ -13,7 +13,7 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.images.arrays import Mask
-from gdiv.velocity.joint.assessment import DOUBTS, Estimate, judge, select_patches, smooth
+from gdiv.velocity.joint.assessment import DOUBTS, Estimate, compare, judge, select_patches, smooth
 from gdiv.velocity.joint.chunks import map_levels
 from gdiv.velocity.joint.factors import PEAK, find_factors
 from gdiv.velocity.joint.filling import FILLING
@@ -47,9 +47,15 @@ class Year(NamedTuple):
 
 
 def judge_years(
-    common: Estimate, frames: Sequence[xr.Dataset], motions: Sequence[xr.Dataset]
+    common: Estimate,
+    frames: Sequence[xr.Dataset],
+    motions: Sequence[xr.Dataset],
+    labels: Sequence[Year] = (),
 ) -> list[Year]:
-    """Estimate each year, given its frames and the motion of these alone."""
+    """Estimate each year, given its frames and the motion of these alone.
+
+    A network may miss a surge, so the years of its `labels` also say where the flow is unsteady.
+    """
     if not motions:
         return []
     alone = [judge(*each) for each in zip(motions, frames, strict=True)]
@@ -63,6 +69,10 @@ def judge_years(
         for departs, mask in zip(departures, unshown, strict=True)
     ]
     is_unsteady = CELL * distance_from(np.any(extended, 0)) <= CHANGE.reach
+    if labels:
+        is_unsteady |= labels[0].is_unsteady
+        alone = [compare(own, each.estimate) for own, each in zip(alone, labels, strict=True)]
+        departures = [own | each.departs for own, each in zip(departures, labels, strict=True)]
     years = [_choose(*each, is_unsteady) for each in zip(scaled, alone, strict=True)]
     filled = (_fill_in_time(years, number, is_unsteady) for number in range(len(years)))
     return [Year(*own, each, is_unsteady) for own, each in zip(filled, departures, strict=True)]

@@ -1,0 +1,98 @@
+"""The parts of a map from which the network learns, with the labels of each level."""
+
+from collections.abc import Iterator
+
+import numpy as np
+import xarray as xr
+from dask.base import compute
+from scipy import ndimage
+
+from gdiv.imagery.local.own_data import StackError
+from gdiv.images.arrays import Flow, Mask
+from gdiv.velocity.joint.assessment import find_mapped
+from gdiv.velocity.joint.dataset import Timing, list_images, on_grid_of, standardise_frames, to_flow
+from gdiv.velocity.joint.fields import enlarge, pad_to_patches, to_cells
+from gdiv.velocity.joint.filling import FILLING
+from gdiv.velocity.joint.frames import DISTINCT
+from gdiv.velocity.joint.labels import solve_labels
+from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.joint.product import split_years
+from gdiv.velocity.joint.support import CONFIRMED, check_motion
+from gdiv.velocity.joint.years import CHANGE
+from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
+
+#: Side of an area, and the pixels around it that its costs need.
+AREA, AROUND = 320, 48
+#: Costs of one selection of frames that are kept for the training; 200 MB with all selections.
+VALUES = 1.2e7
+#: Least motion that a shorter level learns, pixels; and the side of the square in which some ice
+#: must move distinctly.
+LEARNED, NEARBY = 1.0, 9 * PATCH
+
+
+def cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[xr.Dataset, Flow]]:
+    """Load squares of frames and labels; of a large map, a sample from slow to the fastest ice."""
+    frames = standardise_frames(frames)
+    labels = on_grid_of(labels, frames)
+    if not (known := find_mapped(labels.pairs.values)).any():
+        raise StackError("no pair of frames shows the same ice, so there is no label; add scenes")
+    shares = pool(known, AREA)
+    corners = AREA * np.argwhere(shares > 0)
+    values = known.sum() * ((2 * frames.attrs["reach"] + 1) / PATCH) ** 2
+    if values > VALUES:
+        speeds = pool(np.nan_to_num(np.hypot(*to_flow(labels, frames))), AREA)
+        fastest_first = np.argsort(-speeds[shares > 0] / shares[shares > 0], kind="stable")
+        count = max(int(len(corners) * VALUES / values), 1)
+        corners = corners[fastest_first[np.linspace(0, len(corners) - 1, count, dtype=int)]]
+    for corner in corners:
+        rows, columns = (slice(max(n - AROUND, 0), n + AREA + AROUND) for n in corner)
+        flow = pad_to_patches(to_flow(labels.isel(y=rows, x=columns), frames))
+        own = np.zeros(flow.shape[1:], bool)
+        own[*(slice(n, n + AREA) for n in np.minimum(corner, AROUND))] = True
+        own &= pad_to_patches(known[rows, columns])
+        yield compute(frames.isel(y=rows, x=columns))[0], _keep(flow, own)
+
+
+def load_levels(frames: xr.Dataset) -> list[Level]:
+    """Make the levels of frames that are in memory."""
+    ice = pad_to_patches(frames.glacier.values > 0)
+    return Timing.of(frames).build(ice, *map(pad_to_patches, list_images(frames)))
+
+
+def label_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[Level, Flow]]:
+    """List the levels of each area with their labels, also those of a year that surges."""
+    reach = frames.attrs["reach"]
+    for area, flow in cut_areas(frames, labels):
+        yield from _label_levels(load_levels(area), flow, reach)
+        years = split_years(area).values()
+        for year in years if len(years) > 1 else ():
+            levels = load_levels(standardise_frames(year))
+            yield from _label_levels(levels, _label_departure(levels, flow), reach)
+
+
+def _label_departure(levels: list[Level], common: Flow) -> Flow:
+    """Label the ice on which one year is clearly not the `common` motion; NaN elsewhere.
+
+    A network finds only speeds like those that it has learned, so it would miss a surge.
+    """
+    flow = solve_labels(levels)
+    checks = check_motion(levels, to_cells(flow, levels[0].frames.ice))
+    is_confirmed = enlarge(checks[:1], CELL)[0] >= CONFIRMED
+    departs = is_confirmed & (np.hypot(*(flow - common)) > FILLING.far)
+    return _keep(flow, departs & (departs.sum() >= CHANGE.window * CELL**2))
+
+
+def _label_levels(levels: list[Level], flow: Flow, reach: int) -> Iterator[tuple[Level, Flow]]:
+    """Give each level the labels that it can measure, in pixels of its own interval."""
+    for level in levels:
+        own = flow * np.float32(level.scale)
+        speed = np.nan_to_num(np.hypot(*own))
+        is_learned = abs(own).max(0) <= reach
+        if level.scale < 1:
+            is_learned &= (speed > LEARNED) & (ndimage.maximum_filter(speed, NEARBY) > DISTINCT)
+        if is_learned.any() and level.pairs:
+            yield level, _keep(own, is_learned)
+
+
+def _keep(flow: Flow, where: Mask) -> Flow:
+    return np.where(where, flow, np.float32("nan"))
