@@ -25,7 +25,7 @@ from gdiv.velocity.joint.frames import MAIN, SHORT, list_pairs
 from gdiv.velocity.joint.levels import SCALES
 from gdiv.velocity.joint.maps import assemble_maps, sample_flags
 from gdiv.velocity.joint.support import CONFIRMED
-from gdiv.velocity.joint.years import Year, average_years, judge_years
+from gdiv.velocity.joint.years import Year, average_years, compare_years, judge_years
 from gdiv.velocity.periods import PERIODS
 from gdiv.velocity.stack.inputs.cells import WINDOW
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans, time_coordinates
@@ -103,26 +103,9 @@ def assess_motion(
     """
     frames = standardise_frames(frames)
     frames["glacier"] = frames.glacier.compute()
-    common = judge(_load_cells(motion, frames), frames)
-    taught = None if labels is None else judge(_load_cells(labels, frames), frames)
-    if taught is not None:
-        common = compare(common, taught)
-
     parts = {year: standardise_frames(each) for year, each in split_years(frames).items()}
     measured = [year for year, each in parts.items() if _has_main_pairs(each)]
-    solver = motion.attrs.get(SOLVER, LABELS)
-    motions, of_labels = dict(years or {}), {}
-    if len(measured) > 1 and solver in (LABELS, NETWORK):
-        motions |= {year: label_frames(parts[year]) for year in measured if year not in motions}
-        if years and taught is not None:
-            solved = {year: label_frames(parts[year]) for year in parts if year in motions}
-            of_labels = _judge_years(taught, parts, solved, {})
-    annual = _judge_years(common, parts, motions, of_labels)
-    whole = common
-    if len(measured) > 1 and annual.keys() >= set(measured):
-        whole = average_years(common, [annual[year] for year in measured])
-        if solver != LABELS and not years:  # a network's map takes no number from the labels
-            whole = compare(common._replace(trusted=common.trusted & whole.trusted), whole)
+    whole, annual, taught = _estimate(frames, parts, measured, motion, labels, years or {})
 
     travel = min(
         _choose_travel(each, frames)
@@ -144,6 +127,39 @@ def assess_motion(
     }
     warn_of_notes(velocity)
     return with_crs_of(restore_order(velocity, frames), frames)
+
+
+def _estimate(
+    frames: xr.Dataset,
+    parts: Mapping[int, xr.Dataset],
+    measured: list[int],
+    motion: xr.Dataset,
+    labels: xr.Dataset | None,
+    years: Mapping[int, xr.Dataset],
+) -> tuple[Estimate, dict[int, Year], Estimate | None]:
+    """Estimate the mean, the years, and the labels if the motion has any."""
+    common = judge(_load_cells(motion, frames), frames)
+    taught = None if labels is None else judge(_load_cells(labels, frames), frames)
+    solver = motion.attrs.get(SOLVER, LABELS)
+    has_mean = len(measured) > 1 and (solver in (LABELS, NETWORK) or years.keys() >= set(measured))
+    solved = {year: label_frames(parts[year]) for year in parts if year in (*measured, *years)}
+
+    def average(start: Estimate, annual: Mapping[int, Year]) -> Estimate:
+        return average_years(start, [annual[year] for year in measured])
+
+    if has_mean and years and taught is not None:
+        of_labels = _judge_years(taught, parts, solved, {})
+        annual = _judge_years(common, parts, {**solved, **years}, of_labels)
+        whole = compare(average(common, annual), average(taught, of_labels))
+        return whole, compare_years(annual, of_labels), taught
+
+    if taught is not None:
+        common = compare(common, taught)
+    annual = _judge_years(common, parts, {**solved, **years} if has_mean else years, {})
+    whole = average(common, annual) if has_mean else common
+    if has_mean and solver != LABELS and not years:  # a network takes no number from the labels
+        whole = compare(common._replace(trusted=common.trusted & whole.trusted), whole)
+    return whole, annual, taught
 
 
 def _load_cells(motion: xr.Dataset, frames: xr.Dataset) -> xr.Dataset:

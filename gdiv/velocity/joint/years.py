@@ -4,7 +4,7 @@ A year alone has few pairs. It therefore starts from the common motion of all ye
 factor, and takes its own motion only where its pairs clearly demand that.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -71,11 +71,18 @@ def judge_years(
     is_unsteady = CELL * distance_from(np.any(extended, 0)) <= CHANGE.reach
     if labels:
         is_unsteady |= labels[0].is_unsteady
-        alone = [compare(own, each.estimate) for own, each in zip(alone, labels, strict=True)]
         departures = [own | each.departs for own, each in zip(departures, labels, strict=True)]
     years = [_choose(*each, is_unsteady) for each in zip(scaled, alone, strict=True)]
     filled = (_fill_in_time(years, number, is_unsteady) for number in range(len(years)))
     return [Year(*own, each, is_unsteady) for own, each in zip(filled, departures, strict=True)]
+
+
+def compare_years(own: Mapping[int, Year], labels: Mapping[int, Year]) -> dict[int, Year]:
+    """Widen the errors of each year by its distance from its labels, and doubt a large one."""
+    return {
+        year: each._replace(estimate=compare(each.estimate, labels[year].estimate))
+        for year, each in own.items()
+    }
 
 
 def _scale(common: Estimate, factor: float, alone: Estimate, frames: xr.Dataset) -> Estimate:

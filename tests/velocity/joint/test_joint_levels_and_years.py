@@ -74,6 +74,17 @@ def test_the_map_is_the_mean_of_its_years_and_only_a_real_change_is_significant(
     assert sigmas < 1 if later == 1 else sigmas > 3
 
 
+def test_ice_without_a_match_beside_fast_ice_does_not_fall_to_zero():
+    cube = stream(200, width=200)
+    lost = cube.x > cube.x[-40]
+    noise = np.random.default_rng(0).normal(0.4, 0.05, cube.reflectance.shape).astype("f4")
+    cube["reflectance"] = cube.reflectance.where(~lost | ~cube.glacier, noise)
+    front = measure(cube).isel(y=MIDDLE["y"], x=slice(-15, None))
+    assert not is_trusted(front["flags"]).any()
+    assert front.vx.median() > 100
+    assert (abs(front.vx - 200) < 3 * front.vx_error).all()
+
+
 def test_the_dates_are_those_of_the_measured_years():
     velocity = measure(stream(40, dates=DATES[:6].append(DATES[6:] + pd.DateOffset(years=3))))
     assert (velocity.date_start, velocity.date_end) == ("2020-07-20", "2021-09-10")

@@ -3,12 +3,14 @@
 from itertools import islice
 
 import numpy as np
+import pandas as pd
 import pytest
 import torch
-from two_layers import MIDDLE, make_cube
+from two_layers import DATES, MIDDLE, make_cube
 
 from gdiv.flow.raft.joint import JointRaft
 from gdiv.velocity import joint
+from gdiv.velocity.flags import is_trusted
 
 pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
@@ -39,6 +41,19 @@ def test_the_untrained_network_finds_nothing_and_says_so(taught):
     velocity = joint.assess_motion(frames, joint.predict_frames(frames, JointRaft().eval()), labels)
     assert velocity.v.max() < 1 and (velocity["flags"] != 0).all()
     assert "train it for more steps" in velocity.notes
+
+
+def test_a_network_that_misses_a_surge_does_not_vouch_for_the_mean():
+    dates = DATES.append(DATES[3:] + pd.DateOffset(years=2))
+    quiet, surging = (
+        make_cube(30, 1.0, dates, masked=False, second=1, later=later) for later in (1, 4)
+    )
+    frames, steady = (joint.prepare_frames(each).compute() for each in (surging, quiet))
+    slow = joint.label_frames(steady).compute().assign_attrs(solver="raft")
+    years = dict.fromkeys(joint.split_years(frames), slow)
+    middle = joint.assess_motion(frames, slow, slow, years).isel(MIDDLE)
+    assert not is_trusted(middle["flags"]).any()
+    assert (abs(middle.annual_vx[-1] - 120) < 3 * middle.annual_vx_error[-1]).all()
 
 
 def test_the_network_measures_a_speed_that_no_label_had(network):
