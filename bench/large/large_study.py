@@ -19,9 +19,8 @@ import psutil
 import xarray as xr
 from valleys import FIRST, SUMMERS, Valleys
 
-#: Height, width and valleys, by km² of ice. Both have the same scenes and the same share of ice.
-SIZES = {80: (820, 2860, 1), 800: (4096, 5720, 5)}
-SCENES = 15
+#: Height, width and valleys, by km² of ice. All have the same share of ice.
+SIZES = {30: (820, 1080, 1), 80: (820, 2860, 1), 800: (4096, 5720, 5)}
 #: Seconds between two readings of the memory.
 POLL = 0.5
 
@@ -61,6 +60,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("area", type=int, choices=SIZES)
     parser.add_argument("folder", type=Path)
+    parser.add_argument("--count", type=int, default=15, help="number of scenes")
     arguments, options = parser.parse_known_args()
     folder = arguments.folder.resolve()
     folder.mkdir(exist_ok=True)
@@ -68,7 +68,7 @@ def main() -> None:
     os.environ["XDG_CACHE_HOME"] = str(folder / "cache")
     Path("offline.yaml").write_text("services: {inventory: null, elevation: null, itslive: null}")
     if not Path("items.json").exists():
-        items = Valleys(*SIZES[arguments.area], SCENES).write(folder)
+        items = Valleys(*SIZES[arguments.area], arguments.count).write(folder)
         Path("items.json").write_text(json.dumps({"type": "FeatureCollection", "features": items}))
 
     words = f"run ice.gpkg --years {FIRST} {FIRST + SUMMERS - 1} --season 06-15 10-15 --serial"

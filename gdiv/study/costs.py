@@ -82,9 +82,9 @@ def estimate_matching(pixels: int, pairs: int, matchers: Iterable[str]) -> float
     return DIS_SECONDS * pixels * pairs * sum(get_matcher(name).cost for name in matchers)
 
 
-def on_this_machine(seconds: float) -> float:
+def on_this_machine(seconds: float, threads: int = FEW_THREADS) -> float:
     """Convert processor time to the time on idle cores, by Amdahl's law."""
-    return seconds * (1 - PARALLEL + PARALLEL / min(count_cores(), FEW_THREADS))
+    return seconds * (1 - PARALLEL + PARALLEL / min(count_cores(), threads, FEW_THREADS))
 
 
 def estimate_memory(ice: Mask, scenes: int, bands: int) -> float:

@@ -66,9 +66,12 @@ class GlacierPlan:
         cost = costs.estimate_stack(ice, self.scenes.count_scenes(self.max_scenes), seasons)
         return cost._replace(read=self.estimate_bytes())
 
-    def require_disk(self, folder: Path) -> None:
-        """Raise an error unless the cache and an existing output folder have room."""
-        results, free = self.estimate().stored, shutil.disk_usage(folder).free
+    def require_disk(self, folder: Path, results: float = 0) -> None:
+        """Raise an error unless the cache and an existing folder have room for the `results`.
+
+        By default, these are the bytes of the stack.
+        """
+        results, free = results or self.estimate().stored, shutil.disk_usage(folder).free
         if results > free:
             raise StudyError(
                 f"the results need {_format_size(results)}, but {folder} has {_format_size(free)}; "
@@ -84,6 +87,25 @@ def plan_glacier(
     season: Sequence[str] | None = None,
     source: str = "",
     max_scenes: int = MAX_SCENES,
+    quick: bool = False,
+) -> GlacierPlan:
+    """Find a glacier and its scenes as `choose_glacier` does, and print the costs of its stack."""
+    plan = choose_glacier(glacier, years, season, source, max_scenes, quick)
+    cost = plan.estimate()
+    memory = costs.estimate_memory(plan.scenes.ice, cost.scenes, len(plan.scenes.bands))
+    solving = costs.on_this_machine(cost.seconds)
+    print(format_costs(plan, cost, memory, solving), flush=True)
+    if cost.read / costs.DOWNLOAD_RATE + solving > LONG and not quick:
+        print("for a preview in about a tenth of that time, add --quick to gdiv glacier")
+    return plan
+
+
+def choose_glacier(
+    glacier: Place | FoundGlacier,
+    years: Sequence[int] | str | None,
+    season: Sequence[str] | None,
+    source: str,
+    max_scenes: int,
     quick: bool = False,
 ) -> GlacierPlan:
     """Find a glacier and its scenes, and print each choice; the arguments are `open_glacier`'s."""
@@ -102,9 +124,7 @@ def plan_glacier(
     print(f"seasons: {first} to {last}, from {days.start} to {days.end} ({reason})", flush=True)
     entry = _describe(glacier, days, first, last)
     max_scenes = min(max_scenes, PREVIEW_SCENES) if quick else max_scenes
-    plan = GlacierPlan(glacier, entry, _search(glacier, entry, sources, quick), max_scenes)
-    print(_format_costs(plan), flush=True)
-    return plan
+    return GlacierPlan(glacier, entry, _search(glacier, entry, sources, quick), max_scenes)
 
 
 def _parse_years(given: Any) -> list[int] | None:
@@ -204,19 +224,15 @@ def _search(
         return _search(glacier, entry, others, quick)
 
 
-def _format_costs(plan: GlacierPlan) -> str:
+def format_costs(plan: GlacierPlan, cost: costs.Cost, memory: float, solving: float) -> str:
+    """State the scenes of a plan, and a job's bytes and seconds of `solving` on this machine."""
     scenes = plan.scenes
     grid = scenes.grid
     counts = scenes.used.season_year.value_counts()
     by_year = ", ".join(f"{year}: {counts.get(year, 0)}" for year in plan.entry.years.spanned)
     kind = " synthetic, not satellite data," if is_synthetic(list(scenes.items.values())) else ""
-    cost = plan.estimate()
     _, cached = scenes.estimate_bytes(plan.max_scenes)
-    reading, solving = cost.read / costs.DOWNLOAD_RATE, costs.on_this_machine(cost.seconds)
-    memory = costs.estimate_memory(scenes.ice, cost.scenes, len(scenes.bands))
-    is_long = reading + solving > LONG and not scenes.preview
-    preview = "\nfor a preview in about a tenth of that time, add --quick to gdiv glacier"
-    advice = preview if is_long else ""
+    reading = cost.read / costs.DOWNLOAD_RATE
     return (
         f"scenes:  {len(scenes.used)}{kind} in {', '.join(scenes.bands.values())} ({by_year})\n"
         f"grid:    {grid.width} x {grid.height} pixels of {grid.affine.a:g} m in {grid.crs}\n"
@@ -226,7 +242,7 @@ def _format_costs(plan: GlacierPlan) -> str:
         f"and {_format_size(cost.stored)} of results\n"
         f"memory:  about {_format_size(memory)}\n"
         f"time:    about {_format_time(reading)} to read at {costs.DOWNLOAD_RATE / 1e6:g} MB/s, "
-        f"and {_format_time(solving)} to solve on idle cores; fast ice takes longer{advice}"
+        f"and {_format_time(solving)} to solve on idle cores; fast ice takes longer"
     )
 
 
@@ -235,4 +251,6 @@ def _format_size(size: float) -> str:
 
 
 def _format_time(seconds: float) -> str:
+    if seconds >= 3 * 3600:
+        return f"{seconds / 3600:.0f} h"
     return f"{seconds:.0f} s" if seconds < 100 else f"{seconds / 60:.0f} min"

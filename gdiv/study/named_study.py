@@ -18,8 +18,16 @@ from gdiv.imagery.local.polygons import UNSTABLE_FILE
 from gdiv.imagery.pairs import choose_pairs
 from gdiv.imagery.stac.archive import find_items
 from gdiv.imagery.stac.items import MARKS, is_synthetic
+from gdiv.study import glacier_plan
 from gdiv.study.by_name import mask_planned
-from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
+from gdiv.study.costs import Cost, on_this_machine
+from gdiv.study.footprint import (
+    count_study_threads,
+    estimate_notebook,
+    estimate_study,
+    require_memory,
+)
+from gdiv.study.glacier_plan import GlacierPlan, choose_glacier, format_costs
 from gdiv.study.opening import for_named_glacier
 from gdiv.study.stored.failed_reads import UNREAD, select_unread
 from gdiv.study.stored.run_record import ITEMS
@@ -41,21 +49,35 @@ def plan_study(
     glacier: str | FoundGlacier, years: str, season: str, source: str, profile: Profile
 ) -> GlacierPlan:
     """Find a glacier and its scenes as ``gdiv glacier`` does, and state the choices and costs."""
-    plan = plan_glacier(glacier, years, season, source, SCENES)
-    own = for_named_glacier(profile)
+    plan = choose_glacier(glacier, years, season, source, SCENES)
+    own, pixels = for_named_glacier(profile), plan.scenes.ice.size
+    cost, threads = _estimate(plan, own), count_study_threads(pixels)
+    memory = estimate_notebook(pixels, threads)
+    print(format_costs(plan, cost, memory, on_this_machine(cost.seconds, threads)))
     print(
         f"study:   the {SCENES} best scenes of each season; by default it trains the joint "
         f"RAFT for {own.steps_of_joint} steps, and the paper's for {own.train_steps}\n"
-        "         time and memory above are the stack's; for 0.1 megapixels, the whole demo "
-        "takes 3 to 11 minutes of one core and about 2.5 GB, or 1.4 GB with --serial",
+        "         the memory is that of one notebook; where it allows, three run side by side, "
+        "unless you pass --serial",
         flush=True,
     )
+    if cost.seconds > glacier_plan.LONG:
+        print("the velocity alone takes less time; for a preview, add --quick to gdiv glacier")
+    require_memory(pixels)
     return plan
 
 
-def download_study(plan: GlacierPlan, folder: Path, outline: gpd.GeoDataFrame) -> dict[str, Any]:
+def _estimate(plan: GlacierPlan, profile: Profile) -> Cost:
+    stack, seasons = plan.estimate(), plan.scenes.used.season_year.nunique()
+    cost = estimate_study(int(plan.scenes.ice.sum()), stack.scenes, seasons, profile)
+    return cost._replace(read=stack.read)
+
+
+def download_study(
+    plan: GlacierPlan, folder: Path, outline: gpd.GeoDataFrame, profile: Profile
+) -> dict[str, Any]:
     """Write the scenes, outlines and terrain to an empty folder, and return their description."""
-    plan.require_disk(folder)
+    plan.require_disk(folder, _estimate(plan, profile).stored)
     scenes, masks, items = plan.scenes, mask_planned(plan), folder / ITEMS
     scenes.screen(plan.max_scenes, CLOSE_PAIRS)
     print(

@@ -53,6 +53,8 @@ def test_unregistrable_or_cloudy_pairs_are_dropped_with_a_reason(twin, twin_cube
     ]
     assert len(rest) and rest.reason.str.contains("the shifts on stable ground have a spread").all()
     nothing = degraded.assign(reflectance=degraded.reflectance * np.nan)
+    kept = registration.register_pairs(nothing, table, twin["masks"], keep_best=True)
+    assert list(kept.registered_on[kept.verdict == "use"]) == ["nothing"]
     with pytest.raises(ValueError, match=r"none of .*only 0%.*check the outline"):
         registration.register_pairs(nothing, table, twin["masks"])
 

@@ -1,8 +1,10 @@
 """The notebooks run for a glacier that only an inventory knows."""
 
+import re
 import subprocess
 import sys
 
+import dask
 import pytest
 import xarray as xr
 from small_world import write_scenes
@@ -11,6 +13,7 @@ from gdiv.base.errors import StudyError
 from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.study import story
+from gdiv.study.footprint import count_study_threads
 from gdiv.study.named_study import plan_study
 
 pytestmark = [pytest.mark.push, pytest.mark.filterwarnings("ignore::UserWarning")]
@@ -51,8 +54,30 @@ def test_choices_and_costs_are_stated_before_any_image_is_read(small_world, caps
     plan_study("Zongo", "2019 2022", "05-01 09-30", "", load_catalog().profiles["demo"])
     stated = capsys.readouterr().out
     assert "2019 to 2022, from 05-01 to 09-30" in stated
-    assert "500 steps, and the paper's for 200" in stated and "GB with --serial" in stated
+    assert "500 steps, and the paper's for 200" in stated
+    assert re.search(r"memory: +about 1\.\d GB", stated)
+    assert re.search(r"and \d+ min to solve", stated), "the stack alone takes seconds"
     assert "--quick to gdiv glacier" in stated, "gdiv run has no such option"
+
+
+def test_a_study_beyond_the_memory_is_refused_before_its_download(
+    small_world, tmp_path, capsys, monkeypatch
+):
+    small_world.items += write_scenes(small_world.folder, "16-00001", DATES, mistaken=False)
+    small_world.broken = {"nir": 403}
+    monkeypatch.setattr("gdiv.study.costs.LARGE", 0)
+    monkeypatch.setattr("gdiv.study.footprint.memory_limit", lambda: 1e9)
+    assert main(["run", "Zongo", "--years", "2019", "2022", "-o", str(tmp_path / "run")]) == 1
+    assert re.search("has 1.0 GB; give the outline of a part", capsys.readouterr().err)
+    assert not (tmp_path / "run").exists()
+
+
+@pytest.mark.parametrize(("memory", "threads"), [(3e9, 1), (16e9, 2), (512e9, 16)])
+def test_the_threads_of_a_large_study_fit_the_memory(monkeypatch, memory, threads):
+    monkeypatch.setattr("gdiv.study.footprint.memory_limit", lambda: memory)
+    with dask.config.set(num_workers=16):
+        assert count_study_threads(23_000_000) == threads
+        assert count_study_threads(100_000) == 16
 
 
 def test_a_copy_of_the_notebooks_replaces_no_edited_one(tmp_path):

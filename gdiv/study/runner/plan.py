@@ -12,7 +12,6 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import StudyError, counted, requires
 from gdiv.base.parallel import count_cores
 from gdiv.catalog import CatalogError, Glacier, Profile, Source
-from gdiv.flow.raft.config import PRESETS
 from gdiv.imagery.cube import COLOURS, SEPARATOR
 from gdiv.imagery.fetching.stack_cube import further_assets
 from gdiv.imagery.files.locations import access_note
@@ -22,20 +21,12 @@ from gdiv.imagery.pairs import choose_pairs, terrain_note
 from gdiv.imagery.stac.archive import SceneError, find_items, suggest_sources
 from gdiv.imagery.stac.assets import asset_bytes
 from gdiv.study.costs import SCENE_BYTES, estimate_matching, estimate_size
+from gdiv.study.footprint import count_study_threads, estimate_notebook, estimate_training
 from gdiv.study.opening import resolve_study
 
 #: Fraction of the cloud-free scenes that pass the inspection of their pixels. If between 40 % and
 #: all of them pass, the bytes read differ from the estimate by at most about 20 %.
 PASSING = 0.7
-#: Seconds of one core per pixel of a sample, by preset; for tiles of 64 px on an AMD EPYC.
-SECONDS_PER_PIXEL = {"narrow": 9e-6, "small": 8e-6, "pixels": 8e-6, "gdiv": 11e-6, "paper": 160e-6}
-#: Time of the encoders and the optimiser, in refinements. In the preset ``paper``, it is eight
-#: for tiles of 128 px, and five for 256 px.
-ENCODING = 6
-#: Speed grows with this power of the number of cores: two are 1.6 times as fast as one
-#: (timed on x86-64). More cores were not measured, and are counted up to `MAX_CORES`.
-CORE_EXPONENT = 0.7
-MAX_CORES = 16
 #: Longest training that starts on a CPU without being asked for, seconds.
 MAX_CPU_SECONDS = 3600.0
 #: Seconds per notebook, from the demo on two cores; only their ratios are used.
@@ -193,21 +184,10 @@ def format_plan(plan: Plan) -> str:
         f"about {plan.bytes_read / 1e6:.0f} MB to read and {plan.bytes_stored / 1e6:.0f} MB to "
         f"store; about {plan.seconds / 60:.0f} min to match on one core"
     )
+    memory = estimate_notebook(plan.pixels, count_study_threads(plan.pixels))
+    lines.append(f"about {memory / 1e9:.1f} GB of memory per notebook, without other matchers")
     lines += [f"note: {note}" for note in plan.notes]
     return "\n".join(lines)
-
-
-def estimate_training(profile: Profile, cores: int | None = None) -> float:
-    """Estimate the seconds that notebook 04 trains on a CPU, by default on this process's cores.
-
-    A small glacier gets smaller tiles, and then takes less time.
-    """
-    pixels = profile.train_steps * profile.batch * profile.tile**2
-    speed: float = min(cores or count_cores(), MAX_CORES) ** CORE_EXPONENT
-    preset = profile.chain.network
-    usual = PRESETS[preset].iterations
-    depth = (ENCODING + (profile.chain.refinements or usual)) / (ENCODING + usual)
-    return pixels * SECONDS_PER_PIXEL[preset] * depth / speed
 
 
 def describe_training(profile: Profile) -> str:

@@ -170,12 +170,13 @@ def _download(request: Request, stored: dict[str, Any], place: str) -> None:
     asked = {name: getattr(request, name) for name in ("glacier", "source", "years", "season")}
     asked["outline"] = hash_outline(request.glacier)
     is_same = is_same_glacier(request.glacier, stored.get("request", {}))
+    profile = load_catalog().pick("profiles", request.profile)
     prepare(folder)
     with locked(folder):
         remove(folder / ASIDE)  # of a run that was killed; the cache has its scenes
         (folder / ASIDE).mkdir()
         try:
-            description = download_study(plan, folder / ASIDE, outline)
+            description = download_study(plan, folder / ASIDE, outline, profile)
         except BaseException:
             remove(folder / ASIDE)
             raise

@@ -18,6 +18,7 @@ from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
 from gdiv.flow.plugins import source_hash
 from gdiv.flow.registry import get_matcher, is_installed
 from gdiv.study.costs import estimate_size
+from gdiv.study.footprint import estimate_training, require_memory
 from gdiv.study.opening import NO_MATCHERS, open_study, resolve_matchers, resolve_study
 from gdiv.study.runner.earlier_records import translate_records
 from gdiv.study.runner.execution import RunError, compiling_ahead, usable_home
@@ -34,7 +35,6 @@ from gdiv.study.runner.plan import (
     MAX_CPU_SECONDS,
     TimeLeft,
     describe_training,
-    estimate_training,
     training_device,
 )
 from gdiv.study.runner.request import Request, describe_twin, prepare_request
@@ -237,6 +237,8 @@ def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, seri
                 print(f"up to {AT_ONCE} notebooks run side by side; their times are those waited")
                 stack.enter_context(running_ahead(later))
                 is_started = True
+            if notebook.number == PAIRING and study.path("items").exists():
+                require_memory(study.grid.width * study.grid.height)  # before the scenes are read
             return_freed_memory()  # of the download or the last notebook; kernels need it now
             notebook.bring_up_to_date(forced)
             if notebook.number == PAIRING:

@@ -21,9 +21,10 @@ from gdiv.base.files import read_record
 from gdiv.base.memory import memory_limit
 from gdiv.base.parallel import count_cores
 from gdiv.study.claims import OWN_CLAIMS, change_claims
+from gdiv.study.footprint import estimate_training
 from gdiv.study.runner.execution import Outcome, execute, kernel_settings, relay_progress
 from gdiv.study.runner.notebook import Notebook
-from gdiv.study.runner.plan import MAX_CPU_SECONDS, estimate_training
+from gdiv.study.runner.plan import MAX_CPU_SECONDS
 from gdiv.study.stored.cluster import ADDRESS
 from gdiv.study.stored.workspace import JOURNAL, SHARED_JOURNAL
 from gdiv.study.study import Study

@@ -8,12 +8,16 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
+import dask.config
+
 from gdiv.base.errors import StudyError
 from gdiv.base.files import read_record
 from gdiv.base.memory import free_memory
+from gdiv.base.parallel import count_cores
 from gdiv.catalog import load_catalog
 from gdiv.study.bases.storage import INTACT
 from gdiv.study.claims import OWN_CLAIMS, read_claims
+from gdiv.study.footprint import count_study_threads
 from gdiv.study.opening import NO_MATCHERS, is_same_glacier, open_study, resolve_matchers
 from gdiv.study.runner.earlier_records import translate_records
 from gdiv.study.runner.execution import read_executed_parameters
@@ -32,7 +36,7 @@ from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.run_record import DESCRIPTION, REPLACED
 from gdiv.study.stored.workspace import JOURNAL
 from gdiv.study.stored.writing import ATTEMPT
-from gdiv.study.story.joint_completion import complete_joint_recipe
+from gdiv.study.story.joint_completion import INDEPENDENT, complete_joint_recipe
 from gdiv.study.story.other_matchers import COMPARED
 from gdiv.study.study import Study
 
@@ -78,6 +82,7 @@ def begin_notebook(number: str, variables: dict[str, Any]) -> Study:
             translate_records(study)
         if number == CHOOSING:
             print(*filter(None, [describe_twin(study), *study._describe_files()]), sep="\n")
+    _limit_threads(study, number)
     complete_joint_recipe(study, number)
 
     chosen = select_chosen(path, {name: variables[name] for name in defaults})
@@ -99,6 +104,16 @@ def _check_memory() -> None:
             "shut down the kernels of other notebooks first (menu Kernel)",
             stacklevel=3,
         )
+
+
+def _limit_threads(study: Study, number: str) -> None:
+    """Give Dask no more threads than the chunks of a large glacier leave memory for."""
+    if number <= CHOOSING or number in INDEPENDENT or "DASK_NUM_WORKERS" in os.environ:
+        return
+    if study.path("items").exists():
+        threads = count_study_threads(study.grid.width * study.grid.height)
+        if threads < count_cores():
+            dask.config.set(num_workers=threads)
 
 
 def _avoid_other_glacier(request: Request) -> Request:
