@@ -105,7 +105,18 @@ def is_doubted(flags: npt.NDArray[Any]) -> Mask:
 
 
 def is_trusted(flags: xr.DataArray) -> Mask:
-    """Find the ice that has a vector without a doubt. Every stated result is of this ice."""
+    """Find the ice that has a vector without a doubt. Every stated result is of this ice.
+
+    Parameters
+    ----------
+    flags : xarray.DataArray
+        The ``flags`` of a velocity.
+
+    Returns
+    -------
+    ndarray of bool
+        True on that ice. Few pairs are no doubt, because the stated error includes them.
+    """
     absent = has_flag(flags, "outside_outline") | has_flag(flags, "no_vector") | flags.isnull()
     return ~absent.values & ~is_doubted(flags.values)
 
