@@ -32,6 +32,8 @@ from gdiv.images.arrays import Image
 
 #: Width of most figures, inches: a column of a notebook or page.
 FIGURE_WIDTH = 7.4
+#: Height over width below which maps are stacked; side by side, they would be too low to draw.
+WIDE = 0.45
 #: Number of speeds of a map that decide its colour scale.
 MAX_SAMPLE = 1_000_000
 #: If the median is below this fraction of the limit, most of the ice would have the same colour.
@@ -135,12 +137,15 @@ def make_panels(
     count: int, data: Gridded, bars: int = 1, columns: int = 0
 ) -> tuple[Figure, npt.NDArray[Any]]:
     """Make `count` panels with the aspect ratio of a grid, and room for `bars` colour bars."""
+    aspect = data.sizes["y"] / data.sizes["x"]
+    if not columns and aspect < WIDE:
+        columns, bars = 1, min(bars, 1)
     columns = columns or choose_columns(count)
     rows = -(-count // columns)
     if rows * columns > count:
         bars = 0  # a shared bar is drawn in an empty panel
     panel = (FIGURE_WIDTH - bars * BAR_WIDTH) / columns
-    height = panel * data.sizes["y"] / data.sizes["x"] + PANEL_HEIGHT_EXTRA
+    height = panel * aspect + PANEL_HEIGHT_EXTRA
     figure, axes = plt.subplots(
         rows,
         columns,

@@ -131,3 +131,10 @@ def test_large_images_are_thinned():
 def test_counts_have_about_six_ticks():
     assert count_ticks(4) == [1, 2, 3, 4]
     assert count_ticks(12) == [1, 3, 5, 7, 9, 11]
+
+
+def test_the_maps_of_a_wide_glacier_are_stacked():
+    wide = xr.Dataset(coords={"y": np.arange(20), "x": np.arange(100)})
+    figure, axes = make_panels(3, wide, bars=3)
+    assert axes[0].get_gridspec().get_geometry() == (3, 1)
+    plt.close(figure)
