@@ -33,8 +33,8 @@ def show_dispute(study: Study, stack: xr.Dataset) -> None:
     study.record("stack.disputed", share)
     if sentence := describe_dispute(share):
         print(f"Note: {sentence}")
-        there = xr.DataArray(disputed, dims=("y", "x"))
-        show_speeds(study, "disputed", {name: each.where(there) for name, each in both.items()})
+        there = both[JOINT[1]].where(xr.DataArray(disputed, dims=("y", "x")))
+        show_speeds(study, "disputed", both | {"where they disagree": there})
     elif shared.any():
         print("Where both maps are trusted, they agree within their errors.")
     else:
