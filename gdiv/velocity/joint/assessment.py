@@ -79,7 +79,7 @@ def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
 
     noise = np.hypot(registration_error(frames), DOUBTS.peak / support.clip(CONFIRMED)) / level
     variation = (smooth(flow**2, ice) - smooth(flow, ice) ** 2).clip(0)
-    relative = DOUBTS.relative**2 + of_summer * DOUBTS.summer**2
+    relative = DOUBTS.relative**2 + of_summer * np.float32(DOUBTS.summer**2)
     variance = noise**2 + relative * speed**2 + DOUBTS.smoothed**2 * variation
     at_edge = np.exp(-CELL * (distance_from(~ice) - 1).clip(0) / WINDOW)
     inside = ndimage.maximum_filter(speed, int(3 * WINDOW / CELL))

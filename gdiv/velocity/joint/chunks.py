@@ -5,12 +5,11 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-import dask.array as da
 import numpy as np
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.base.parallel import load_in_task, showing_progress
+from gdiv.base.parallel import load_in_task
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.velocity.joint.dataset import (
     Timing,
@@ -121,24 +120,6 @@ def to_dataset(layers: Any, frames: xr.Dataset) -> xr.Dataset:
     return motion
 
 
-def average_cells(motion: xr.Dataset) -> xr.Dataset:
-    """Compute a motion chunk by chunk, and keep only the mean of its ice in each cell."""
-    names = [name for name in ("vx", "vy", *CHECKS) if name in motion]
-    layers = da.stack([da.asarray(motion[name].data) for name in names])
-    padding = [(0, 0), *((0, -side % PATCH) for side in layers.shape[1:])]
-    layers = da.pad(layers, padding, constant_values=np.nan).rechunk((-1, CHUNK, CHUNK))
-    chunks = len(names), *(tuple(side // CELL for side in each) for each in layers.chunks[1:])
-    with showing_progress("motion"):
-        cells = layers.map_blocks(_average_block, chunks=chunks, dtype=np.float32).compute()
-    return xr.Dataset({name: (("y", "x"), each) for name, each in zip(names, cells, strict=True)})
-
-
-def _average_block(layers: Image) -> Image:
-    sums = np.stack([pool(np.nan_to_num(each), CELL) for each in layers])
-    shares = np.stack([pool(np.isfinite(each), CELL) for each in layers])
-    return sums / np.where(shares > 0, shares, np.float32("nan"))
-
-
 def _map_chunk(
     work: Callable[..., Image],
     timing: Timing,
@@ -154,7 +135,7 @@ def _map_chunk(
     box = _find_box(ice, _scale(wide, cell), _scale(own, cell))
     if box is None:
         return layers
-    loaded = [pad_to_patches(load_in_task(each[:, *box])) for each in images]
+    loaded = list(map(pad_to_patches, load_in_task([each[:, *box] for each in images])))
     cells = _scale(box, 1 / cell)
     cropped = [np.ascontiguousarray(each[:, *cells]) for each in maps]
     found = work(timing.build(ice[box].copy(), *loaded), *cropped)

@@ -12,7 +12,8 @@ from gdiv.imagery.local.own_data import REVERSED, restore_order
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint.assessment import Estimate, compare, judge
 from gdiv.velocity.joint.cautions import collect_notes
-from gdiv.velocity.joint.chunks import LABELS, NETWORK, SOLVER, average_cells, label_frames
+from gdiv.velocity.joint.chunks import LABELS, NETWORK, SOLVER, label_frames
+from gdiv.velocity.joint.coarsening import average_cells
 from gdiv.velocity.joint.dataset import (
     SCENE,
     Timing,

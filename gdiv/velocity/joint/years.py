@@ -95,7 +95,7 @@ def _scale(common: Estimate, factor: float, alone: Estimate, frames: xr.Dataset)
     missed += (CHANGE.local * flow) ** 2
     return common._replace(
         flow=flow,
-        variance=max(factor, 1) ** 2 * common.variance + missed,
+        variance=np.float32(max(factor, 1)) ** 2 * common.variance + missed,
         noise=np.sqrt(common.noise**2 + missed.sum(0)),
         support=support,
         pairs=alone.pairs,
