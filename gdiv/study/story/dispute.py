@@ -9,7 +9,7 @@ from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
 from gdiv.study.summary import describe_dispute
 from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.joint.contradiction import COMPARED, find_differing
+from gdiv.velocity.joint.contradiction import COMPARED, find_differing, lengthen_paths
 
 #: Joint standard errors beyond which the maps disagree; chance exceeds them at 0.5 % of the places.
 SIGMAS = 3.0
@@ -27,6 +27,9 @@ def show_dispute(study: Study, stack: xr.Dataset) -> None:
     """
     both = {"stack": stack, JOINT[1]: study.open(f"mosaic-{JOINT[1]}")}
     both = {name: load_overview(each[COMPARED]) for name, each in both.items()}
+    # On an outlet, the two state the mean over different paths.
+    travel = max(each.attrs.get("travel_years", 0) for each in both.values())
+    both = {name: lengthen_paths(each, travel) for name, each in both.items()}
     shared = np.all([is_trusted(each["flags"]) for each in both.values()], 0)
     disputed = shared & find_differing(*both.values(), SIGMAS)
     share = disputed.sum() / shared.sum() if shared.any() else np.nan
