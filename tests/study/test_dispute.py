@@ -20,7 +20,7 @@ def make_outlet(travel):
     """Each vector is the velocity halfway along its path."""
     speed = np.tile((100 + STRAIN * X) / (1 - STRAIN * travel / 2), (20, 1))
     layers = {"vx": speed, "vy": 0 * speed, "vx_error": 0.02 * speed, "vy_error": 0.02 * speed}
-    layers["flags"] = np.tile(np.where(X < X[-1], 0, FLAGS["outside_outline"]), (20, 1))
+    layers["flags"] = np.tile(np.where(X[-1] > X, 0, FLAGS["outside_outline"]), (20, 1))
     maps = {name: (("y", "x"), each) for name, each in layers.items()}
     return xr.Dataset(maps, {"y": -10.0 * np.arange(20), "x": X}, {"travel_years": travel})
 

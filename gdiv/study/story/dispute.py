@@ -31,7 +31,7 @@ def show_dispute(study: Study, stack: xr.Dataset) -> None:
     travel = max(each.attrs.get("travel_years", 0) for each in both.values())
     both = {name: lengthen_paths(each, travel) for name, each in both.items()}
     shared = np.all([is_trusted(each["flags"]) for each in both.values()], 0)
-    disputed = shared & find_differing(*both.values(), SIGMAS)
+    disputed = shared & find_differing(both["stack"], both[JOINT[1]], SIGMAS)
     share = disputed.sum() / shared.sum() if shared.any() else np.nan
     study.record("stack.disputed", share)
     if sentence := describe_dispute(share):

@@ -40,11 +40,10 @@ def score_tiles(study: Study, network: Raft, sets: Mapping[str, Samples]) -> pd.
         Mean distances from the labels and from any truth, in pixels.
     """
     labels, test = study.open("paper-labels"), sets["test"]
-    exact = None
-    if (truth := read_truth(study.companions, study.open("cube"))) is not None:
-        is_whole = test.labels.shape[-2:] == labels.u.shape[-2:]
-        window = {} if is_whole else sample_window(study)
-        exact = chain.true_tiles(test, with_true_motion(truth, labels).isel(window))
+    motion = with_true_motion(read_truth(study.companions, study.open("cube")), labels)
+    if motion is not None and test.labels.shape[-2:] != labels.u.shape[-2:]:
+        motion = motion.isel(sample_window(study))
+    exact = chain.true_tiles(test, motion)
     table = chain.score_held_out(network, test, exact)
     table = table.rename(index={"trained on labels": "on labels, from random weights"})
     study.save("training", table.reset_index(names="network"))

@@ -29,7 +29,8 @@ FILLING = Filling()
 def mean_of_measured(flow: Flow, measured: Mask) -> Flow:
     """Average the measured motion around each cell, the nearest most; zero far from any."""
     layers = np.dstack([*(flow * measured), measured]).astype(np.float32)
-    *sums, weight = np.moveaxis(sum(blur(layers, each) / each**2 for each in FILLING.sigmas), 2, 0)
+    blurred = np.sum([blur(layers, each) / each**2 for each in FILLING.sigmas], 0)
+    *sums, weight = np.moveaxis(blurred, 2, 0)
     return np.stack(sums) / np.where(weight > 0, weight, np.float32(np.inf))
 
 

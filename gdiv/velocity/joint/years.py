@@ -137,7 +137,8 @@ def _fill_in_time(years: list[Estimate], number: int, is_unsteady: Mask) -> tupl
         flow = np.where(is_unknown & (both | is_lost), middle, flow)
         is_bounded = is_unknown & both & (np.hypot(*(after.flow - before.flow)) > FILLING.far)
     # The window of the support reaches into ice that is not measured.
-    doubt = np.maximum(is_unknown, 2 * local_mean(is_unknown, year.mapped, SUPPORT_WINDOW))
+    nearby = local_mean(is_unknown.astype(np.float32), year.mapped, SUPPORT_WINDOW)
+    doubt = np.maximum(is_unknown, 2 * nearby)
     # Pairs within summers miss when the speed changed between them.
     error = doubt.clip(max=1) / 2 + (is_unsteady & year.of_summer) * CHANGE.unsteady
     variance = year.variance + (error * np.ptp(flows, axis=0)) ** 2
