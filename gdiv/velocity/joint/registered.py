@@ -58,10 +58,9 @@ class _TemporaryArray:
         self.shape, self.ndim, self.dtype = lazy.shape, lazy.ndim, lazy.dtype
         # Blocks share the files at their edges, so they write in turn.
         chunks = len(lazy), CHUNK, CHUNK
-        self._array: Any = zarr.create_array(
-            folder, shape=self.shape, dtype=self.dtype, chunks=chunks
-        )
-        da.store(lazy, self._array, lock=True)
+        array: Any = zarr.create_array(folder, shape=self.shape, dtype=self.dtype, chunks=chunks)
+        da.store(lazy, array, lock=True)
+        self._array = array
 
     def __getitem__(self, window: Any) -> Any:
         return self._array[window]
