@@ -262,7 +262,8 @@ def stream_tasks(
 def load_in_task(lazy: Result, threads: int = 1) -> Result:
     """Compute lazy data within a task; waiting for other tasks instead could block all workers."""
     distributed = sys.modules.get("distributed")
-    if distributed and is_dask_collection(lazy) and distributed.futures_of(lazy):
+    parts = lazy if isinstance(lazy, list) else [lazy]
+    if distributed and distributed.futures_of(list(filter(is_dask_collection, parts))):
         with distributed.worker_client() as client:  # the data are persisted on other workers
             return compute(lazy, scheduler=client)[0]
     with ThreadPoolExecutor(threads) if threads > 1 else SynchronousExecutor() as pool:

@@ -22,14 +22,14 @@ MAX_CORES = 16
 #: Processor time, seconds: of twelve kernels with their figures, and of one step of the joint RAFT.
 FIXED_SECONDS, STEP_SECONDS = 70.0, 0.08
 #: The same per pixel of ice: for the joint recipe, and in each of its scenes.
-ICE_SECONDS, SCENE_SECONDS = 150e-6, 12e-6
+ICE_SECONDS, SCENE_SECONDS = 340e-6, 6e-6
 #: The same per pixel of the samples on which the networks learn, and their most pixels of ice.
-SAMPLE_SECONDS, SAMPLED = 280e-6, 0.8e6
+SAMPLE_SECONDS, SAMPLED = 400e-6, 0.8e6
 #: Stored bytes per pixel of ice: in each season for maps and products, and in each scene.
 SEASON_BYTES, SCENE_BYTES = 170.0, 40.0
 #: Peak bytes of a notebook: of its libraries and a small glacier, of each further thread that
 #: solves a large one, and per pixel of the grid.
-NOTEBOOK_BYTES, THREAD_BYTES, PIXEL_BYTES = 1.4e9, 0.9e9, 60.0
+NOTEBOOK_BYTES, THREAD_BYTES, PIXEL_BYTES = 1.4e9, 1e9, 60.0
 #: Memory that a notebook may take on any laptop, and the share that it may take of a large machine.
 LAPTOP_BYTES, OWN_SHARE = 4e9, 0.125
 

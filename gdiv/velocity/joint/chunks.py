@@ -25,13 +25,15 @@ from gdiv.velocity.joint.support import CHECKS, check_motion
 from gdiv.velocity.joint.windows import divide_evenly, map_windows
 from gdiv.velocity.products import layer_attributes
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, distance_from, pool
-from gdiv.velocity.stack.large.layout import BUDGET, Window, overlap, within
+from gdiv.velocity.stack.large.layout import Window, overlap, within
 from gdiv.velocity.stack.product import with_crs_of
 
 #: Pixels around a chunk beyond which the reach has ended, and votes and smoothing have faded.
 HALO = 144
 #: Largest side of a chunk, pixels; a larger one would leave cores idle.
 CHUNK = 1024
+#: Bytes of a chunk. Two threads and the maps of 800 km² then stay below 4 GB.
+BUDGET = 1e9
 #: Peak bytes of a solver per pixel of each image, and the copies of the costs that it holds.
 IMAGE_BYTES, COPIES = 14, 5
 #: Rock that is kept around the ice of a chunk, pixels.
@@ -51,7 +53,7 @@ def label_frames(frames: xr.Dataset, chunks: int | None = None) -> xr.Dataset:
     chunks : int, optional
         Largest side of a chunk in pixels. Each chunk is solved with a halo, so this
         changes the memory and the number of tasks, but not the result. By default, a chunk
-        takes at most about 1.2 GB.
+        takes at most about 1 GB.
 
     Returns
     -------
