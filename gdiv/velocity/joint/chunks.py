@@ -64,10 +64,13 @@ def label_frames(frames: xr.Dataset, chunks: int | None = None) -> xr.Dataset:
     return solve_chunks(solve_labels, frames, chunks, LABELS)
 
 
-def solve_chunks(solver: Solver, frames: xr.Dataset, side: int | None, name: str) -> xr.Dataset:
-    """Apply a solver to each chunk, and check its motion."""
+def solve_chunks(
+    solver: Solver, frames: xr.Dataset, side: int | None, name: str, copies: float | None = None
+) -> xr.Dataset:
+    """Apply a solver to each chunk, and check its motion; `copies` are as in `choose_sides`."""
     given, frames = frames, standardise_frames(frames)
-    layers = map_levels(partial(_solve_and_check, solver), frames, 2 + len(CHECKS), name, side)
+    sides = [side, side] if side else choose_sides(frames, copies)
+    layers = map_levels(partial(_solve_and_check, solver), frames, 2 + len(CHECKS), name, sides)
     motion = to_dataset(layers, frames).assign_attrs({SOLVER: name})
     if any(frames[axis][0] != given[axis][0] for axis in ("y", "x")):
         motion = on_grid_of(motion, given)
@@ -80,14 +83,23 @@ def _solve_and_check(solver: Solver, levels: list[Level]) -> Image:
     return np.concatenate([flow, enlarge(checks, CELL)])
 
 
-def choose_side(frames: xr.Dataset, copies: int = COPIES) -> int:
-    """Find the largest side of a chunk whose images and `copies` of the costs fit the memory."""
+def choose_sides(frames: xr.Dataset, copies: float | None = None) -> list[int]:
+    """Find the largest height and width of a chunk whose images and costs fit the memory.
+
+    A solver holds `copies` of the costs of every cell. The labels hold only those of the ice.
+    """
+    shape = frames.glacier.shape
+    copies = copies or COPIES * float(pool(frames.glacier.values > 0, CHUNK // 2).max())
     images = sum(len(each) for each in list_images(frames))
     motions = (2 * max(frames.attrs["reach"], WIDE_REACH) + 1) ** 2
     pixels = BUDGET / (IMAGE_BYTES * images + copies * 4 * motions / PATCH**2)
     if frames.glacier.size <= pixels:  # a single chunk needs no halo
-        return CHUNK
-    return min(int(math.sqrt(pixels)) - 2 * HALO, CHUNK)
+        return [CHUNK, CHUNK]
+    # A strip across the whole map has halos on only two sides.
+    strip = min(int(pixels / min(shape)) - 2 * HALO, CHUNK)
+    if strip >= 2 * HALO:
+        return [shape[0], strip] if shape[0] < shape[1] else [strip, shape[1]]
+    return [min(int(math.sqrt(pixels)) - 2 * HALO, CHUNK)] * 2
 
 
 def map_levels(
@@ -95,7 +107,7 @@ def map_levels(
     frames: xr.Dataset,
     count: int,
     name: str,
-    side: int | None = None,
+    largest: Sequence[int] = (),
     maps: Sequence[Image] = (),
 ) -> Any:
     """Compute `count` layers lazily from the levels of each chunk; they are NaN off the ice.
@@ -103,7 +115,8 @@ def map_levels(
     Further `maps` (n, h, w) are in cells of four pixels, and the layers then are too.
     """
     ice, cell = pad_to_patches(frames.glacier.values > 0), CELL if maps else 1
-    sides = divide_evenly(frames.glacier.shape, max(side or choose_side(frames), 2 * HALO), PATCH)
+    largest = [max(side, 2 * HALO) for side in largest or choose_sides(frames)]
+    sides = divide_evenly(frames.glacier.shape, largest, PATCH)
     task = partial(_map_chunk, work, Timing.of(frames), list_images(frames), ice, maps, count)
     shape = count, *(length // cell for length in ice.shape)
     layers = map_windows(task, shape, [each // cell for each in sides], HALO // cell, name)

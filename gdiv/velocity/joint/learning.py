@@ -19,8 +19,7 @@ from gdiv.flow.training.device import on_fastest_device, one_thread_on_mps
 from gdiv.flow.training.loop import TrainConfig, Training, sequence_loss
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.velocity.joint.areas import cut_areas, label_areas, load_levels
-from gdiv.velocity.joint.chunks import NETWORK, choose_side, solve_chunks
-from gdiv.velocity.joint.dataset import standardise_frames
+from gdiv.velocity.joint.chunks import NETWORK, solve_chunks
 from gdiv.velocity.joint.fields import enlarge
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.search import SLOW, search_levels
@@ -137,8 +136,7 @@ def predict_frames(frames: xr.Dataset, network: JointRaft, chunks: int | None = 
     xarray.Dataset
         As from `label_frames`.
     """
-    side = chunks or choose_side(standardise_frames(frames), COPIES)
-    return solve_chunks(partial(_predict, network), frames, side, NETWORK)
+    return solve_chunks(partial(_predict, network), frames, chunks, NETWORK, COPIES)
 
 
 def _predict(network: JointRaft, levels: list[Level]) -> Flow:

@@ -60,7 +60,7 @@ def assemble_maps(
     assemble = partial(_assemble_chunk, ground, cells, travel, halo)
 
     shape = frames.glacier.shape
-    windows = list_windows(shape, divide_evenly(shape, chunks or max(shape), PATCH))
+    windows = list_windows(shape, divide_evenly(shape, [chunks or max(shape)] * 2, PATCH))
     velocity = assemble(windows[0]) if len(windows) == 1 else _assemble_lazily(assemble, windows)
     axes = {axis: (axis, frames[axis].values, layer_attributes(axis)) for axis in YX}
     return velocity.assign_coords(axes)

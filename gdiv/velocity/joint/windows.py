@@ -18,9 +18,9 @@ from gdiv.images.arrays import Image
 from gdiv.velocity.stack.large.layout import Window, overlap, shape_of, whole_of, within
 
 
-def divide_evenly(shape: Sequence[int], longest: float, step: int = 1) -> list[int]:
+def divide_evenly(shape: Sequence[int], largest: Sequence[int], step: int = 1) -> list[int]:
     """Choose the sides of about equal chunks, as multiples of `step`."""
-    sides = (length / math.ceil(length / longest) for length in shape)
+    sides = (whole / math.ceil(whole / side) for whole, side in zip(shape, largest, strict=True))
     return [step * math.ceil(side / step) for side in sides]
 
 

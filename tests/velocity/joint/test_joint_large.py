@@ -9,7 +9,7 @@ from two_layers import make_cube
 
 from gdiv.velocity import joint
 from gdiv.velocity.joint import registered
-from gdiv.velocity.joint.chunks import choose_side
+from gdiv.velocity.joint.chunks import choose_sides
 
 pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
@@ -65,4 +65,5 @@ def test_a_cluster_keeps_large_scenes_and_assesses_them(cube, frames, monkeypatc
 def test_chunks_shrink_as_scenes_are_added(frames):
     wide = frames.chunk().isel(x=np.zeros(3000, int), y=np.zeros(3000, int))
     many = wide.isel(acquisition=np.zeros(100, int))
-    assert choose_side(frames) >= choose_side(wide) > choose_side(many) > 0
+    assert choose_sides(wide, 5)[0] > choose_sides(many, 5)[0] > 0
+    assert choose_sides(wide.isel(y=slice(1100)), 5)[0] == 1100, "a strip needs fewer halos"
