@@ -7,6 +7,7 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import counted, listed
+from gdiv.images.arrays import Mask
 from gdiv.velocity.flags import has_flag, is_trusted
 from gdiv.velocity.joint.assessment import DOUBTS, Estimate
 from gdiv.velocity.joint.dataset import Timing, unit_speed
@@ -19,6 +20,14 @@ FEW_SCENES = 8
 MIN_TRUSTED_SHARE = 0.5
 #: Share of the ice from which a departure of a year is named.
 UNSTEADY = 0.05
+#: What each flag says about the ice; the first that applies counts.
+REASONS = {
+    "stationary": "is too slow to measure",
+    "filled": "shows no lasting texture",
+    "no_vector": "is hidden in every pair",
+    "uncertain": "has a large error",
+    "against_slope": "seems to flow uphill",
+}
 UNTRAINED = (
     "the network misses motion that its labels show; train it for more steps (in a study, the "
     "parameter joint_steps)"
@@ -57,7 +66,8 @@ def _describe_pairs(frames: xr.Dataset, whole: Estimate) -> Iterator[str]:
     if frames.attrs["interval"] < SHORT:
         yield (
             f"the pairs span about {DAYS_PER_YEAR * frames.attrs['interval']:.0f} days, so the "
-            "speeds are those of the season, and slow ice is not measured"
+            "speeds are those of the season, and slow ice is not measured; for a change within the "
+            "season, as in a surge, use gdiv.velocity_from_stack"
         )
     elif of_summer.sum() >= DOUBTS.patch:
         yield (
@@ -78,8 +88,8 @@ def _describe_flags(frames: xr.Dataset, velocity: xr.Dataset) -> Iterator[str]:
     ice = ~has_flag(velocity["flags"], "outside_outline").values
     if (share := trusted[ice].mean()) < MIN_TRUSTED_SHARE:
         yield (
-            f"{100 * (1 - share):.0f} % of the ice is flagged: it is still, or shows no lasting "
-            "texture; add scenes, or use gdiv.velocity_from_stack"
+            f"{100 * (1 - share):.0f} % of the ice is flagged: {_list_reasons(velocity, ice)}; "
+            "add scenes, or use gdiv.velocity_from_stack"
         )
     if "annual_flags" not in velocity:
         return
@@ -91,3 +101,13 @@ def _describe_flags(frames: xr.Dataset, velocity: xr.Dataset) -> Iterator[str]:
             f"most ice is flagged in {listed(velocity.year.values[is_weak])}, whose pairs do not "
             "show the motion; add clear scenes of those summers"
         )
+
+
+def _list_reasons(velocity: xr.Dataset, ice: Mask) -> str:
+    reasons, remaining = [], ice
+    for name, reason in REASONS.items():
+        flagged = remaining & has_flag(velocity["flags"], name).values
+        remaining = remaining & ~flagged
+        if percent := round(100 * flagged.sum() / ice.sum()):
+            reasons.append(f"{percent} % {reason}")
+    return ", ".join(reasons)
