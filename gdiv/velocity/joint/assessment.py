@@ -35,6 +35,8 @@ class Doubts:
     usable: float = 0.2  # share of the ice that chance and parallax can confirm
     strong: float = 8.0  # support of a patch that is trusted even if less of the ice is confirmed
     patch: int = 25  # cells of that patch with such a support
+    explained: float = 0.5  # share of measured ice from which a slow patch counts too
+    active: float = 1.0  # motion that such a patch needs; parallax on thinned ice reached 0.6
     summer: float = 0.05  # further relative error of a speed from pairs within summers
     sliding: float = 0.2  # error at the outline over the speed inside; it need not be a wall
     fast: float = 16.0  # motion that a patch needs if only those pairs confirm it, which shift by
@@ -94,7 +96,11 @@ def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
     is_plainly_fast = speed > DOUBTS.fast
     trusted &= ~of_summer | select_patches(trusted & (speed > DOUBTS.fast / 2), is_plainly_fast)
     if trusted.sum() < DOUBTS.usable * ice.sum():
-        trusted = select_patches(trusted, (support > DOUBTS.strong) & (speed * level > DISTINCT))
+        is_strong = support > DOUBTS.strong
+        active = select_patches(select_patches(trusted, is_strong), speed > DOUBTS.active)
+        # A dead tongue is measured as still, whereas wrong dates leave most ice unexplained.
+        active &= ~of_summer & ((trusted | still).sum() > DOUBTS.explained * ice.sum())
+        trusted = active | select_patches(trusted, is_strong & (speed * level > DISTINCT))
     trusted &= bool(frames.attrs["is_sound"])
 
     measured = trusted | still

@@ -50,10 +50,13 @@ def test_ice_beyond_the_search_is_neither_still_nor_precise():
     assert middle.v_error.min() > 100 / 3
 
 
-def test_dead_ice_is_still_and_does_not_condemn_the_rest():
-    velocity = measure(side_by_side(stream(45), *[stream(0)] * 5))
+@pytest.mark.parametrize("speed", [17, 45])
+def test_dead_ice_is_still_and_does_not_condemn_the_rest(speed):
+    velocity = measure(side_by_side(stream(speed), *[stream(0)] * 5))
     assert is_trusted(velocity["flags"].isel(MIDDLE)).all()
     assert has_flag(velocity["flags"].isel(SECOND), "stationary").all()
+    assert "% is too slow to measure" in velocity.notes
+    assert "texture" not in velocity.notes
 
 
 def test_the_levels_do_not_depend_on_the_chunks():
