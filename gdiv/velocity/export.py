@@ -49,10 +49,12 @@ DEFAULT_LAYERS = (
     "v_error", "vx_error", "vy_error", "v_east_error", "v_north_error", "flags",
     *CHANGE_LAYERS,
 )  # fmt: skip
+#: Layer of a joint map that is written too, if some ice has the speed of its summers.
+OF_SUMMER = "of_summer"
 #: Files of a product, and all that `write_product` may write.
 STORE = "velocity.zarr"
 ITEM = "item.json"
-PRODUCT_FILES = (*(f"{layer}.tif" for layer in DEFAULT_LAYERS), STORE, ITEM)
+PRODUCT_FILES = (*(f"{layer}.tif" for layer in (*DEFAULT_LAYERS, OF_SUMMER)), STORE, ITEM)
 #: Files of which every Zarr store has one.
 STORE_FILES = (".zgroup", ZARR_ROOT)
 #: Side of a tile of a GeoTIFF and of a chunk of netCDF, pixels.
@@ -121,6 +123,8 @@ def write_geotiffs(
         is_year = "year" in product.coords and own_periods(product) is not None
         usual = (*DEFAULT_LAYERS, "count") if is_year else DEFAULT_LAYERS
         names = [name for name in usual if name in product]
+        if OF_SUMMER in product and (product[OF_SUMMER] == 1).any():
+            names.append(OF_SUMMER)
     for name in names:
         path = folder / f"{name}.tif"
         layer = _with_dated_bands(product, name)
@@ -160,7 +164,7 @@ def _tiff_tags(product: xr.Dataset) -> dict[str, Any]:
     """Make the tags that all GeoTIFFs of a product have."""
     return {
         TIFF_TAGS.get(key, key.upper()): product.attrs[key]
-        for key in REPEATED_ATTRIBUTES
+        for key in (*REPEATED_ATTRIBUTES, "travel_years")
         if key in product.attrs
     } | {FORMAT_KEY.upper(): format_of(product.attrs)}
 

@@ -3,6 +3,7 @@
 import numpy as np
 import pandas as pd
 import pytest
+import rasterio
 import xarray as xr
 from two_layers import DATES, MIDDLE, make_cube
 
@@ -31,7 +32,7 @@ def measure(cube, **options):
 
 
 @pytest.mark.parametrize("speed", [160, 700])
-def test_fast_ice_beside_slow_ice_is_mapped_within_its_errors(speed):
+def test_fast_ice_beside_slow_ice_is_mapped_within_its_errors(speed, tmp_path):
     velocity = measure(side_by_side(stream(30), stream(speed)))
     for window, true in ((MIDDLE, 30), (SECOND, speed)):
         middle = velocity.isel(window)
@@ -41,6 +42,13 @@ def test_fast_ice_beside_slow_ice_is_mapped_within_its_errors(speed):
         assert middle.of_summer.median() == (true > 500)
     assert velocity.travel_years < 1
     assert ("that of the summers" in velocity.notes) == (speed > 500)
+
+    velocity.gdiv.to_geotiff(tmp_path)
+    with rasterio.open(tmp_path / "v.tif") as file:
+        assert float(file.tags()["TRAVEL_YEARS"]) == velocity.travel_years
+    if speed > 500:
+        with rasterio.open(tmp_path / "of_summer.tif") as file:
+            np.testing.assert_array_equal(file.read(1), velocity.of_summer)
 
 
 def test_ice_beyond_the_search_is_neither_still_nor_precise():
