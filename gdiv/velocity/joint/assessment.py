@@ -80,27 +80,20 @@ def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
     of_summer = level < SHORTER**-0.5
 
     noise = np.hypot(registration_error(frames), DOUBTS.peak / support.clip(CONFIRMED)) / level
-    variation = (smooth(flow**2, ice) - smooth(flow, ice) ** 2).clip(0)
-    relative = DOUBTS.relative**2 + of_summer * np.float32(DOUBTS.summer**2)
-    variance = noise**2 + relative * speed**2 + DOUBTS.smoothed**2 * variation
     at_edge = np.exp(-CELL * (distance_from(~ice) - 1).clip(0) / WINDOW)
-    inside = ndimage.maximum_filter(speed, int(3 * WINDOW / CELL))
-    variance += (DOUBTS.sliding * at_edge * inside) ** 2
+    variance = _confirmed_variance(flow, noise, ice, at_edge, of_summer)
 
     is_slow, is_confirmed = speed < DOUBTS.moving * noise, support >= CONFIRMED
     still = ice & is_slow & (is_confirmed | (stillness > DOUBTS.still))
     trusted = ice & ~is_slow & is_confirmed & (motion.pairs.values > 0)
-    trusted &= abs(flow).max(0) <= DOUBTS.edge * Timing.of(frames).searched
-    if frames.attrs["interval"] < SHORT:
-        trusted &= speed >= DISTINCT
-    is_plainly_fast = speed > DOUBTS.fast
-    trusted &= ~of_summer | select_patches(trusted & (speed > DOUBTS.fast / 2), is_plainly_fast)
+    trusted = _select_resolved(trusted, flow, of_summer, frames)
     if trusted.sum() < DOUBTS.usable * ice.sum():
-        is_strong = support > DOUBTS.strong
-        active = select_patches(select_patches(trusted, is_strong), speed > DOUBTS.active)
         # A dead tongue is measured as still, whereas wrong dates leave most ice unexplained.
-        active &= ~of_summer & ((trusted | still).sum() > DOUBTS.explained * ice.sum())
-        trusted = active | select_patches(trusted, is_strong & (speed * level > DISTINCT))
+        is_explained = (trusted | still).sum() > DOUBTS.explained * ice.sum()
+        is_strong = support > DOUBTS.strong
+        distinct = select_patches(trusted, is_strong & (speed * level > DISTINCT))
+        active = select_patches(select_patches(trusted, is_strong), speed > DOUBTS.active)
+        trusted = distinct | (active & ~of_summer & is_explained)
     trusted &= bool(frames.attrs["is_sound"])
 
     measured = trusted | still
@@ -109,6 +102,29 @@ def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
     flow = fill_lost(flow, beside * (1 - at_edge), support, measured)
     pairs = np.ceil(motion.pairs.values - ROUNDING)
     return Estimate(flow, variance, noise, support, pairs, ice, trusted, still, measured, of_summer)
+
+
+def _confirmed_variance(
+    flow: Flow, noise: Image, ice: Mask, at_edge: Image, of_summer: Mask
+) -> Flow:
+    """Add the errors of the match, of the mean over time, of the smoothing and of the outline."""
+    speed = np.hypot(*flow)
+    variation = (smooth(flow**2, ice) - smooth(flow, ice) ** 2).clip(0)
+    relative = DOUBTS.relative**2 + of_summer * np.float32(DOUBTS.summer**2)
+    variance = noise**2 + relative * speed**2 + DOUBTS.smoothed**2 * variation
+    inside = ndimage.maximum_filter(speed, int(3 * WINDOW / CELL))
+    variance += (DOUBTS.sliding * at_edge * inside) ** 2
+    return variance
+
+
+def _select_resolved(confirmed: Mask, flow: Flow, of_summer: Mask, frames: xr.Dataset) -> Mask:
+    """Keep the motion that lies within the search, and that short pairs can tell from shadows."""
+    speed = np.hypot(*flow)
+    kept = confirmed & (abs(flow).max(0) <= DOUBTS.edge * Timing.of(frames).searched)
+    if frames.attrs["interval"] < SHORT:
+        kept &= speed >= DISTINCT
+    is_plainly_fast = select_patches(kept & (speed > DOUBTS.fast / 2), speed > DOUBTS.fast)
+    return kept & (~of_summer | is_plainly_fast)
 
 
 def registration_error(frames: xr.Dataset) -> float:
