@@ -48,7 +48,7 @@ MATCHERS = {
     "tv-l1": Method("1", "flow/matchers/tv_l1.py flow/total_variation.py", "matching"),
 }
 METHODS = {
-    "joint": Method("3", "velocity/joint/* flow/raft/joint.py", "composites"),
+    "joint": Method("4", "velocity/joint/* flow/raft/joint.py", "composites"),
     "composites": Method("1", "*/composites/* */composites.safetensors", "registration matching"),
     "registration": Method(
         "", "*/stack/inputs/* */stack/solver/registration.py */stack/solver/drift.py */layout.py"
