@@ -13,6 +13,7 @@ from gdiv.base.errors import StudyError
 from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.study import story
+from gdiv.study.claims import read_claims
 from gdiv.study.footprint import count_study_threads
 from gdiv.study.named_study import plan_study
 
@@ -45,6 +46,22 @@ def test_a_name_is_enough_and_other_years_leave_no_stale_number(small_world, tmp
     subprocess.run([sys.executable, "-m", "papermill", first, "out.ipynb", *options], check=True)
     with pytest.raises(StudyError, match=r"out of date.*run notebook 02"):
         story.begin_notebook("05", given).open("joint-frames")
+
+
+@pytest.mark.run
+def test_snow_beside_the_ice_in_every_scene_does_not_end_the_study(
+    small_world, tmp_path, monkeypatch, capsys
+):
+    small_world.items += write_scenes(
+        small_world.folder, "16-00001", DATES, mistaken=False, ground=11
+    )
+    monkeypatch.chdir(tmp_path)
+    command = ["run", "Zongo", "--years", "2019", "2022", "--profile", "smoke", "-o", "run"]
+    assert main([*command, "--only", "01,02,03,04,05,06"]) == 0
+    claims = read_claims(tmp_path / "run")
+    assert claims["scenes.used"]["value"] < claims["joint.scenes"]["value"] == len(DATES)
+    assert claims["joint.labels"]["value"] == pytest.approx(40, rel=0.25)
+    assert "note on the paper's recipe" in capsys.readouterr().out
 
 
 def test_choices_and_costs_are_stated_before_any_image_is_read(small_world, capsys, monkeypatch):
