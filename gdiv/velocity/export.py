@@ -30,7 +30,7 @@ from gdiv.base.installation import __version__
 from gdiv.imagery.grid import box_polygon, require_crs
 from gdiv.imagery.stac.items import SYNTHETIC
 from gdiv.velocity.periods import format_period, own_periods, period_attributes, with_own_period
-from gdiv.velocity.products import CHANGE_LAYERS, FILL, encode_as_cf
+from gdiv.velocity.products import CHANGE_LAYERS, FILL, OF_SUMMER, encode_as_cf
 
 #: Attributes repeated in every file.
 REPEATED_ATTRIBUTES = (
@@ -49,8 +49,6 @@ DEFAULT_LAYERS = (
     "v_error", "vx_error", "vy_error", "v_east_error", "v_north_error", "flags",
     *CHANGE_LAYERS,
 )  # fmt: skip
-#: Layer of a joint map that is written too, if some ice has the speed of its summers.
-OF_SUMMER = "of_summer"
 #: Files of a product, and all that `write_product` may write.
 STORE = "velocity.zarr"
 ITEM = "item.json"

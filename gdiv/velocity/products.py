@@ -33,6 +33,8 @@ LAYERS = ("v", "vx", "vy", "v_error", "vx_error", "vy_error", "count")
 FLAGS_LAYER = "flags"
 #: Maps of a stack that describe the change of its speed.
 CHANGE_LAYERS = ("v_trend", "v_trend_error", "v_seasonal", "v_seasonal_error")
+#: Layer of a joint map that marks the ice whose speed is that of its summers.
+OF_SUMMER = "of_summer"
 #: Maps that do not depend on the axes, so that a new grid only averages them.
 SCALAR_LAYERS = ("count", "quality", "resolution", "v_change_error", *CHANGE_LAYERS)
 #: Minimum fraction of a new pixel that has velocities; other pixels stay empty.

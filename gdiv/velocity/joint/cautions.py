@@ -20,7 +20,7 @@ FEW_SCENES = 8
 MIN_TRUSTED_SHARE = 0.5
 #: Share of the ice from which a departure of a year is named.
 UNSTEADY = 0.05
-#: What each flag says about the ice; the first that applies counts.
+#: Reason for each flag, as worded in a note. Ice with several flags counts under the first.
 REASONS = {
     "stationary": "is too slow to measure",
     "filled": "shows no lasting texture",

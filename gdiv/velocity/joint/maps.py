@@ -16,7 +16,7 @@ from gdiv.velocity.joint.assessment import Estimate, to_motion, unknown_variance
 from gdiv.velocity.joint.fields import continue_beyond, enlarge, pad_to_patches, to_pixels
 from gdiv.velocity.joint.frames import SHORT
 from gdiv.velocity.joint.windows import divide_evenly, join_windows, list_windows
-from gdiv.velocity.products import layer_attributes
+from gdiv.velocity.products import OF_SUMMER, layer_attributes
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH
 from gdiv.velocity.stack.large.layout import Window, overlap, shape_of, whole_of, within
 from gdiv.velocity.stack.large.tiled import MAX_SHOWN
@@ -25,7 +25,7 @@ from gdiv.velocity.stack.maps.surface import YX, Motion, Surface
 
 #: Pixels around a chunk on which its interpolation depends, beside the paths of its vectors.
 HALO = 4 * PATCH
-OF_SUMMER = {"units": "1", "long_name": "1 where the speed is that of the summers"}
+SUMMER_ATTRIBUTES = {"units": "1", "long_name": "1 where the speed is that of the summers"}
 
 
 class Cells(NamedTuple):
@@ -108,7 +108,7 @@ def _assemble_chunk(
     if years:
         velocity = with_years(velocity, years)
     of_summer = _repeat(cells.of_summer, wide) & surface.ice
-    velocity["of_summer"] = YX, of_summer.astype(np.int8), OF_SUMMER
+    velocity[OF_SUMMER] = YX, of_summer.astype(np.int8), SUMMER_ATTRIBUTES
     return velocity.isel(dict(zip(YX, within(window, wide), strict=True)))
 
 
