@@ -22,6 +22,15 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from gdiv.flow.raft.config import RaftConfig
+from gdiv.flow.raft.planes import (
+    TINY,
+    Blur,
+    centred,
+    gaussian,
+    read_squares,
+    softmax,
+    standardise,
+)
 from gdiv.flow.raft.update import Update, Upsampling
 
 #: Step of the costs of slow motion, pixels.
@@ -40,8 +49,6 @@ LEVELS = (1.0, 3.0, 50.0)
 PROPOSALS = 2 * len(LEVELS) + 5
 #: Motion that the GRU sees as one, pixels.
 UNIT = 4.0
-#: Keeps divisions and logarithms finite where there are no data.
-TINY = 1e-6
 
 
 @dataclass(frozen=True)
@@ -85,6 +92,9 @@ class JointRaft(nn.Module):
         Sizes of its layers.
     """
 
+    #: It has no encoder, and so reads the costs of the pixels alone.
+    features = None
+
     def __init__(self, config: JointConfig | None = None):
         super().__init__()
         self.config = config = config or JointConfig()
@@ -127,17 +137,17 @@ class Lookup:
 
     def __init__(self, costs: Costs, config: JointConfig) -> None:
         self.ice = F.avg_pool2d(costs.ice[:, None], config.stride).movedim(1, -1)
-        self.blurs = {sigma: _Blur(self.ice, sigma) for sigma in (OWN, WIDE, AROUND)}
+        self.blurs = {sigma: Blur(self.ice, sigma) for sigma in (OWN, WIDE, AROUND)}
         self.areas = {sigma: blur(self.ice) + TINY for sigma, blur in self.blurs.items()}
-        self.offsets = _centred(2 * config.radius + 1, costs.ice)
-        places = _centred(costs.moving.shape[-1], costs.ice)
-        broad = F.normalize(_gaussian((places[:, None] - places) / BROAD), p=1)
+        self.side = 2 * config.radius + 1
+        places = centred(costs.moving.shape[-1], costs.ice)
+        broad = F.normalize(gaussian((places[:, None] - places) / BROAD), p=1)
         sharp = costs.moving - broad @ costs.moving @ broad.T
         self.scores, self.main, self.long = map(self._standardise, (sharp, costs.main, costs.long))
         # The square lets the motion that most neighbours share outweigh scattered peaks.
-        votes = self.blurs[AROUND](_softmax(self._standardise(costs.moving))).square()
+        votes = self.blurs[AROUND](_to_probabilities(self._standardise(costs.moving))).square()
         self.probabilities = (
-            _softmax(self.scores),
+            _to_probabilities(self.scores),
             votes / votes.sum((3, 4), keepdim=True),
         )
 
@@ -154,8 +164,9 @@ class Lookup:
         steps = torch.cat([*centres, local[..., :2] / 2, torch.stack([*means, flow], 3)], 3)
         lengths = steps.norm(dim=-1)
         seen = [
-            *self._squares([self.scores], flow),
-            *self._squares([self.main, self.long], flow / FINE_STEP),
+            self._read(self.scores, flow),
+            self._read(self.main, flow / FINE_STEP),
+            self._read(self.long, flow / FINE_STEP),
             (steps / (1 + lengths[..., None])).flatten(3),
             lengths.log1p(),
             local[..., 2],
@@ -163,38 +174,23 @@ class Lookup:
         ]
         return torch.cat(seen, 3).movedim(3, 1), steps.permute(0, 3, 4, 1, 2)
 
-    def _squares(self, volumes: Sequence[Tensor], centre: Tensor) -> list[Tensor]:
+    def _read(self, planes: Tensor, centre: Tensor) -> Tensor:
         """Interpolate a square of each plane; the results have about unit size."""
-        places = centre[..., None, None] + self.offsets[:, None]
-        weights = (1 - (places - _centred(volumes[0].shape[-1], centre)).abs()).clamp(min=0)
-        right, down = weights.unbind(3)
-        return [(down @ planes @ right.mT).flatten(3) / SHARPNESS for planes in volumes]
+        return read_squares(planes, centre, self.side).flatten(3) / SHARPNESS
 
     def _mean(self, values: Tensor, sigma: float) -> Tensor:
         return self.blurs[sigma](self.ice * values) / self.areas[sigma]
 
     def _standardise(self, planes: Tensor) -> Tensor:
-        return F.layer_norm(self.blurs[OWN](planes), planes.shape[-2:])
-
-
-class _Blur:
-    """Adds up the cells around each in ``(B, h, w, ...)``."""
-
-    def __init__(self, cells: Tensor, sigma: float) -> None:
-        places = (_centred(count, cells) for count in cells.shape[1:3])
-        self.down, self.right = (_gaussian((each[:, None] - each) / sigma) for each in places)
-
-    def __call__(self, values: Tensor) -> Tensor:
-        along_columns = (self.down @ values.flatten(2)).view(*values.shape[:3], -1)
-        return (self.right @ along_columns).view(values.shape)
+        return standardise(self.blurs[OWN](planes))
 
 
 def _moments(
     volumes: Sequence[Tensor], flow: Tensor, sigmas: Sequence[float]
 ) -> Iterator[tuple[Tensor, Tensor]]:
     """Sum the planes of each volume in Gaussian windows around a flow, with their first moments."""
-    distance = _centred(volumes[0].shape[-1], flow) - flow[..., None, None]
-    weights = _gaussian(distance / flow.new_tensor(sigmas)[:, None])
+    distance = centred(volumes[0].shape[-1], flow) - flow[..., None, None]
+    weights = gaussian(distance / flow.new_tensor(sigmas)[:, None])
     right, down = weights.unbind(3)
     lever_right, lever_down = (weights * distance).unbind(3)
     both_down = torch.cat([down, lever_down], 3)
@@ -204,16 +200,5 @@ def _moments(
         yield (rows * right).sum(-1), moments
 
 
-def _softmax(scores: Tensor) -> Tensor:
-    logits = SHARPNESS * scores.clamp(-CERTAIN, CERTAIN)
-    return logits.flatten(3).softmax(3).view_as(scores)
-
-
-def _gaussian(sigmas: Tensor) -> Tensor:
-    """A Gaussian that ends at three sigma; its tiny values would be slow on a CPU."""
-    squares = sigmas.square()
-    return torch.exp(-0.5 * squares.clamp(max=9)) * (squares < 9)
-
-
-def _centred(count: int, like: Tensor) -> Tensor:
-    return torch.arange(count, dtype=like.dtype, device=like.device) - count // 2
+def _to_probabilities(scores: Tensor) -> Tensor:
+    return softmax(SHARPNESS * scores.clamp(-CERTAIN, CERTAIN))
