@@ -20,11 +20,13 @@ from gdiv.base.files import free_name, hash_parts, replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.flow.precision import torch_in_float32
 from gdiv.flow.raft.config import RaftConfig
+from gdiv.flow.raft.feature_raft import FeatureConfig, FeatureRaft
 from gdiv.flow.raft.joint import JointConfig, JointRaft
 from gdiv.flow.raft.network import Raft
 
 #: The weights shipped with gdiv; those of the other presets are in the same folder.
 SHIPPED = Path(__file__).parent / "weights" / "gdiv.safetensors"
+SHIPPED_JOINT = SHIPPED.with_stem("joint")
 #: Hexadecimal digits of a fingerprint of weights or samples.
 FINGERPRINT_DIGITS = 16
 #: Part of the identity of a run that the checkpoints of earlier releases lack.
@@ -90,10 +92,7 @@ def load_weights(path: str | Path | None = None) -> tuple[Raft, dict[str, Any]]:
                 key: tuple(value) if isinstance(value, list) else value
                 for key, value in json.loads(metadata["config"]).items()
             }
-            is_joint = sizes.get("joint")
-            network: Any = (
-                JointRaft(JointConfig(**sizes)) if is_joint else Raft(RaftConfig(**sizes))
-            )
+            network: Any = _build_network(sizes)
             network.load_state_dict({key: file.get_tensor(key) for key in file.keys()})
     except FormatError:
         raise
@@ -102,6 +101,12 @@ def load_weights(path: str | Path | None = None) -> tuple[Raft, dict[str, Any]]:
             f"{path} holds no gdiv weights ({error}); write them with gdiv.save_weights"
         ) from error
     return network.eval(), json.loads(metadata.get("card", "{}"))
+
+
+def _build_network(sizes: dict[str, Any]) -> torch.nn.Module:
+    if "learned_features" in sizes:
+        return FeatureRaft(FeatureConfig(**sizes))
+    return JointRaft(JointConfig(**sizes)) if sizes.get("joint") else Raft(RaftConfig(**sizes))
 
 
 def transfer(source: Raft, target: Raft) -> None:

@@ -63,11 +63,11 @@ def label_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[Level,
     """List the levels of each area with their labels, also those of a year that surges."""
     reach = frames.attrs["reach"]
     for area, flow in cut_areas(frames, labels):
-        yield from _label_levels(load_levels(area), flow, reach)
+        yield from label_levels(load_levels(area), flow, reach)
         years = split_years(area).values()
         for year in years if len(years) > 1 else ():
             levels = load_levels(standardise_frames(year))
-            yield from _label_levels(levels, _label_departure(levels, flow), reach)
+            yield from label_levels(levels, _label_departure(levels, flow), reach)
 
 
 def _label_departure(levels: list[Level], common: Flow) -> Flow:
@@ -82,7 +82,7 @@ def _label_departure(levels: list[Level], common: Flow) -> Flow:
     return _keep(flow, departs & (departs.sum() >= CHANGE.window * CELL**2))
 
 
-def _label_levels(levels: list[Level], flow: Flow, reach: int) -> Iterator[tuple[Level, Flow]]:
+def label_levels(levels: list[Level], flow: Flow, reach: int) -> Iterator[tuple[Level, Flow]]:
     """Give each level the labels that it can measure, in pixels of its own interval."""
     for level in levels:
         own = flow * np.float32(level.scale)

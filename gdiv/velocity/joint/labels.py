@@ -58,7 +58,12 @@ def solve_labels(levels: list[Level]) -> Flow:
     return refine(levels, enlarge(search_levels(levels).motion, PATCH))
 
 
-def refine(levels: list[Level], start: Flow) -> Flow:
+def refine(
+    levels: list[Level],
+    start: Flow,
+    warps: int = ENERGY.warps,
+    smoothness: float = ENERGY.smoothness,
+) -> Flow:
     """Minimise the energy: warp, linearise, solve, and filter, a few times."""
     top = levels[0].frames
     is_fast = 1 - np.exp(-((np.hypot(*start) / ENERGY.mixed) ** 4).clip(max=20))
@@ -69,7 +74,7 @@ def refine(levels: list[Level], start: Flow) -> Flow:
         inputs.append((images, [_window(image**2) / coverage + ENERGY.blank for image in images]))
 
     motion = np.stack([pool(each, CELL) for each in start])
-    for _ in range(ENERGY.warps):
+    for _ in range(warps):
         speed = local_mean(np.hypot(*motion), ice, ENERGY.nearby)
         terms: Image = np.zeros((5, *ice.shape), np.float32)
         for level in levels:
@@ -79,7 +84,7 @@ def refine(levels: list[Level], start: Flow) -> Flow:
                 pair = pair._replace(time=pair.time * level.scale)
                 terms += np.multiply(weight, _linearise(*data, coverage, pair, motion))
         # Pairs share their frames, so their information grows more slowly than their number.
-        motion = _solve(terms / max(len(top.pairs()), 1) ** 0.5, motion, ice)
+        motion = _solve(terms / max(len(top.pairs()), 1) ** 0.5, motion, ice, smoothness)
         motion = median_of_ice(motion, ice, ENERGY.median)
     return enlarge(motion, CELL)
 
@@ -125,7 +130,7 @@ def _linearise(
     return weight * np.stack([*squares, cell_product(x, residual), cell_product(y, residual)])
 
 
-def _solve(terms: Image, motion: Flow, ice: Mask) -> Flow:
+def _solve(terms: Image, motion: Flow, ice: Mask, smoothness: float) -> Flow:
     """Iterate Horn and Schunck's equations, in which each cell follows its neighbours on ice."""
 
     def mean_beside(values: Image) -> Image:
@@ -134,7 +139,7 @@ def _solve(terms: Image, motion: Flow, ice: Mask) -> Flow:
     xx, xy, yy, xt, yt = terms
     u, v = motion
     data_u, data_v = xx * u + xy * v + xt, xy * u + yy * v + yt
-    alpha = ENERGY.smoothness / (ENERGY.slow + local_mean(np.hypot(u, v), ice, ENERGY.nearby))
+    alpha = smoothness / (ENERGY.slow + local_mean(np.hypot(u, v), ice, ENERGY.nearby))
     on_ice = mean_beside(np.ones_like(u))
     stiffness = alpha * (on_ice + (1 - on_ice) * _wall_drag(motion, ice)) + TINY
     xx, yy = xx + stiffness, yy + stiffness

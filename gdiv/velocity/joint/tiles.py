@@ -8,10 +8,11 @@ import torch
 import torch.nn.functional as F
 from torch.utils.data import default_collate
 
+from gdiv.flow.raft.features import Features
 from gdiv.flow.raft.joint import FINE_STEP, Costs
-from gdiv.images.arrays import Flow, Mask
+from gdiv.images.arrays import Flow, Image, Mask, Series
 from gdiv.velocity.joint.costs import sum_costs
-from gdiv.velocity.joint.frames import LONG, MAIN, SHORT, Frames
+from gdiv.velocity.joint.frames import LONG, MAIN, SHORT, Frames, Pair
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.stack.inputs.cells import PATCH, number_cells, pool
 
@@ -28,27 +29,36 @@ SHIFTED, SHIFT = 0.15, 3
 
 
 class Volume:
-    """The costs of the cells with ice."""
+    """The costs of the cells with ice; those of the top level also compare any `features`."""
 
-    def __init__(self, level: Level, reach: int, wanted: Mask | bool = True) -> None:
+    def __init__(
+        self,
+        level: Level,
+        reach: int,
+        wanted: Mask | bool = True,
+        features: Features | None = None,
+    ) -> None:
         frames, is_top = level.frames, level.scale == 1
         cells = pool(frames.ice & wanted, PATCH) > 0
-        inputs = (
-            (
-                frames.weakened(),
-                frames.pairs(0, MAIN) if is_top else level.pairs,
-                np.arange(-reach, reach + 1.0),
-            ),
-            (frames.contrast, level.pairs, SLOW),
-            (frames.contrast, frames.pairs(MAIN, LONG) if is_top else [], SLOW),
-        )
-        self.planes: list[torch.Tensor] = []
-        for images, pairs, motions in inputs:
-            mean = sum_costs(images, pairs, cells, motions) / max(len(pairs), 1)
-            if level.within_summer and not self.planes:  # as in the search, without what stays
-                mean = mean - mean[:, ::-1, ::-1]
-            # Cells without ice have the number -1, and so get the appended plane of zeros.
-            self.planes.append(F.pad(torch.from_numpy(mean).half(), (0, 0, 0, 0, 0, 1)))
+
+        def average(images: Image, pairs: list[Pair], motions: Series) -> Image:
+            return sum_costs(images, pairs, cells, motions) / max(len(pairs), 1)
+
+        weakened, motions = frames.weakened(), np.arange(-reach, reach + 1.0)
+        moving = average(weakened, frames.pairs(0, MAIN) if is_top else level.pairs, motions)
+        if is_top and features is not None:
+            for images in features.encode(weakened):
+                moving += average(images, level.pairs, motions)
+        if level.within_summer:  # as in the search, without what stays
+            moving = moving - moving[:, ::-1, ::-1]
+        main = average(frames.contrast, level.pairs, SLOW)
+        long = average(frames.contrast, frames.pairs(MAIN, LONG) if is_top else [], SLOW)
+
+        # Cells without ice have the number -1, and so get the appended plane of zeros.
+        self.planes = [
+            F.pad(torch.from_numpy(each).half(), (0, 0, 0, 0, 0, 1))
+            for each in (moving, main, long)
+        ]
         self.numbers = torch.from_numpy(number_cells(cells))
         self.ice = torch.from_numpy(frames.ice.copy())
 
@@ -56,11 +66,20 @@ class Volume:
         """Arrange all cells as a batch of one."""
         return Costs._make([*(each[self.numbers[None]] for each in self.planes), self.ice[None]])
 
-    def tile(self, row: int, column: int) -> Costs:
-        """Cut the tile around a cell."""
-        numbers = _cut(self.numbers, row, column, 1, -1)
-        ice = _cut(self.ice, row, column, PATCH, 0)
-        return Costs._make([*(each[numbers] for each in self.planes), ice])
+    def tile(
+        self, labels: torch.Tensor, row: int, column: int, side: int = TILE
+    ) -> tuple[Costs, torch.Tensor]:
+        """Cut the costs and the labels of a square around a cell."""
+        top, left = row - side // 2, column - side // 2
+
+        def cut(layers: torch.Tensor, scale: int, void: float) -> torch.Tensor:
+            height, width = layers.shape[-2:]
+            right, bottom = scale * (left + side) - width, scale * (top + side) - height
+            return F.pad(layers, (-scale * left, right, -scale * top, bottom), value=void)
+
+        numbers = cut(self.numbers, 1, -1)
+        moving, main, long = (each[numbers] for each in self.planes)
+        return Costs(moving, main, long, cut(self.ice, PATCH, 0)), cut(labels, PATCH, torch.nan)
 
 
 class Area(NamedTuple):
@@ -73,7 +92,13 @@ class Area(NamedTuple):
 class Tiles:
     """Tiles of costs with their labels, turned, mirrored, reversed in time and shifted."""
 
-    def __init__(self, parts: Iterator[tuple[Level, Flow]], reach: int, seed: int = 0) -> None:
+    def __init__(
+        self,
+        parts: Iterator[tuple[Level, Flow]],
+        reach: int,
+        seed: int = 0,
+        features: Features | None = None,
+    ) -> None:
         self.seed = seed
         self.areas: list[Area] = []
         self.places: list[tuple[int, int, int]] = []
@@ -81,7 +106,7 @@ class Tiles:
         for number, (level, labels) in enumerate(parts):
             known = np.isfinite(labels[0])
             selections = [level, *(_select(level, rng) for _ in range(SELECTIONS))]
-            volumes = [Volume(each, reach, known) for each in selections]
+            volumes = [Volume(each, reach, known, features) for each in selections]
             self.areas.append(Area(volumes, torch.from_numpy(labels)))
             self.places += [(number, y, x) for y, x in np.argwhere(pool(known, PATCH)).tolist()]
 
@@ -97,13 +122,13 @@ class Tiles:
             rng = np.random.default_rng([self.seed, number])
             selection = 0 if rng.random() < COMPLETE else 1 + rng.integers(SELECTIONS)
             tile = self._tile(int(rng.integers(len(self.places))), int(selection))
-            samples.append(_vary(*tile, rng))
+            samples.append(vary_tile(*tile, rng))
         return tuple(default_collate(samples))
 
     def _tile(self, place: int, selection: int) -> tuple[Costs, torch.Tensor]:
         number, row, column = self.places[place]
         volumes, labels = self.areas[number]
-        return volumes[selection].tile(row, column), _cut(labels, row, column, PATCH, torch.nan)
+        return volumes[selection].tile(labels, row, column)
 
 
 def _select(level: Level, rng: np.random.Generator) -> Level:
@@ -126,14 +151,10 @@ def _select_frames(frames: Frames, rng: np.random.Generator) -> Frames:
     return frames.select(chosen)
 
 
-def _cut(layers: torch.Tensor, row: int, column: int, scale: int, void: float) -> torch.Tensor:
-    top, left = scale * (row - TILE // 2), scale * (column - TILE // 2)
-    height, width = layers.shape[-2:]
-    side = scale * TILE
-    return F.pad(layers, (-left, left + side - width, -top, top + side - height), value=void)
-
-
-def _vary(costs: Costs, flow: torch.Tensor, rng: np.random.Generator) -> tuple[Costs, torch.Tensor]:
+def vary_tile(
+    costs: Costs, flow: torch.Tensor, rng: np.random.Generator
+) -> tuple[Costs, torch.Tensor]:
+    """Mirror a tile, reverse its time and add a motion, each at random."""
     *planes, ice = costs
     for axis in (0, 1):
         if rng.random() < 0.5:

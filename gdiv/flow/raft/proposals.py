@@ -1,0 +1,157 @@
+"""The lookup of the pretrained joint RAFT: steps that the costs and the neighbours propose.
+
+The recurrent unit sees only their lengths and their angles with the flow, never a direction on the
+map. It therefore cannot remember a glacier. Shapes are those of `gdiv.flow.raft.planes`.
+"""
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor
+
+from gdiv.flow.raft.beliefs import Beliefs
+from gdiv.flow.raft.joint import FINE_STEP, OWN, Costs
+from gdiv.flow.raft.planes import (
+    TINY,
+    Blur,
+    centred,
+    first_moment,
+    gaussian,
+    read_squares,
+    softmax,
+    standardise,
+)
+
+#: Sigmas of the neighbourhoods of a cell, cells.
+NEAR, MIDDLE, FAR = 1.2, 2.5, 5.0
+#: Side of the square of scores around the flow, and the sigma of the beliefs around it; pixels.
+SQUARE, WINDOW = 5, 1.5
+#: Steps: three peaks, three slopes, the beliefs, four means, two margins and the flow itself.
+PROPOSALS = 14
+#: Values of a cell: three for each step, the heights of the costs, the context, and the speed.
+INPUTS = 3 * PROPOSALS + 10 + 8 + 2
+#: Variance of a motion that is known exactly, square pixels; and a length that counts as none.
+LEAST_VARIANCE, SHORTEST = 0.3, 0.1
+#: Standard score that the unit sees as one.
+SCORE = 4.0
+
+
+class Proposals:
+    """The costs of a batch, prepared for lookups around any flow ``(B, h, w, 2)``."""
+
+    @torch.no_grad()
+    def __init__(self, costs: Costs, beliefs: Beliefs) -> None:
+        self.ice = ice = share_of_ice(costs)
+        self.blurs = {sigma: Blur(ice, sigma) for sigma in (OWN, NEAR, MIDDLE, FAR)}
+        self.areas = {sigma: blur(ice) + TINY for sigma, blur in self.blurs.items()}
+        self.scores, odds = beliefs(costs.moving, ice)
+        self.probabilities = softmax(odds)
+        self.motions = centred(odds.shape[-1], odds)
+
+        self.start = first_moment(self.probabilities)
+        marginals = self.probabilities.sum(-1) + self.probabilities.sum(-2)
+        variance = marginals @ self.motions.square() - self.start.square().sum(-1)
+        self.variance = variance.clamp(min=0)[..., None] + LEAST_VARIANCE
+
+        main, long = (standardise(self.blurs[OWN](each)) for each in (costs.main, costs.long))
+        # What stays in place fits a motion and its reverse alike, so it cancels in the second.
+        self.slow = torch.stack([main, main - main.flip(3, 4), long])
+        self.margins = [self._measure_margin(sigma) for sigma in (NEAR, FAR)]
+        self.context = self._describe(costs, main)
+
+    def mean(self, values: Tensor, sigma: float) -> Tensor:
+        """Average ``(B, h, w, C)`` over the ice nearby."""
+        return self.blurs[sigma](self.ice * values) / self.areas[sigma]
+
+    def around(self, flow: Tensor, confidence: Tensor) -> tuple[Tensor, Tensor, Tensor]:
+        """Return the inputs ``(B, h, w, INPUTS)``, and the steps with their parts along the flow.
+
+        Both are ``(B, h, w, PROPOSALS, 2)``. The `confidence` of a cell weighs it in the means.
+        """
+        local = self.mean(flow, NEAR)
+        matches = [*self._find_peaks(flow), *self._find_slopes(flow), self._find_belief(flow)]
+        steps = [step for step, _ in matches]
+        weight = self.ice * confidence / self.variance
+        for sigma in (NEAR, MIDDLE, FAR):
+            sums = self.blurs[sigma](torch.cat([weight * flow, weight], -1))
+            steps.append(sums[..., :2] / (sums[..., 2:] + TINY) - flow)
+        steps += [local - flow, flow]
+        steps += [(margin * flow[..., None, :]).sum(-1) for margin in self.margins]
+        vectors = torch.stack(steps, 3)
+
+        speed = local.norm(dim=-1, keepdim=True)
+        direction = (local / (speed + SHORTEST))[..., None, :]
+        along = (vectors * direction).sum(-1)
+        length = (vectors.square().sum(-1) + TINY).sqrt()
+        sizes = torch.cat([along, length, length - along.abs()], -1)
+        inputs = [
+            sizes * (1 + sizes.abs()).rsqrt(),
+            *(heights for _, heights in matches),
+            self.context,
+            speed.log1p(),
+            (speed / SCORE).tanh(),
+        ]
+        return torch.cat(inputs, -1), vectors, along[..., None] * direction
+
+    def _find_peaks(self, flow: Tensor) -> list[tuple[Tensor, Tensor]]:
+        """Add the neighbours' scores, each around its own flow, so that shear blurs no peak."""
+        squares = read_squares(self.scores, flow, SQUARE) * self.ice[..., None]
+        offsets = centred(SQUARE, flow)
+        nearness = -(offsets[:, None].square() + offsets.square()) / (2 * WINDOW**2)
+        peaks = []
+        for sigma in (OWN, NEAR, MIDDLE):
+            scores = self.blurs[sigma](squares) * (self.areas[sigma][..., None] + 1).rsqrt()
+            scores = scores - scores.mean((3, 4), keepdim=True)
+            heights = torch.stack([scores[..., SQUARE // 2, SQUARE // 2], scores.amax((3, 4))], -1)
+            peaks.append((first_moment(softmax(scores + nearness)), heights / SCORE))
+        return peaks
+
+    def _find_slopes(self, flow: Tensor) -> list[tuple[Tensor, Tensor]]:
+        """Climb the fine costs of slow motion."""
+        slopes = []
+        for square in read_squares(self.slow, flow / FINE_STEP, 3):
+            right = square[..., 1, 2] - square[..., 1, 0]
+            down = square[..., 2, 1] - square[..., 0, 1]
+            slope = self.mean(torch.stack([right, down], -1), NEAR) / 2
+            slopes.append((slope, square[..., 1, 1, None] / SCORE))
+        return slopes
+
+    def _find_belief(self, flow: Tensor) -> tuple[Tensor, Tensor]:
+        """Find the centre and the mass of the probabilities near the flow."""
+        distance = self.motions - flow[..., None]
+        window = gaussian(distance / WINDOW)
+        right, down = torch.stack([window, window * distance], -2).unbind(3)
+        sums = down @ self.probabilities @ right.mT
+        mass = sums[..., 0, 0, None]
+        moment = torch.stack([sums[..., 0, 1], sums[..., 1, 0]], -1)
+        return moment / (mass + SHORTEST**2), mass
+
+    def _measure_margin(self, sigma: float) -> Tensor:
+        """Make the matrices ``(B, h, w, 2, 2)`` that give the part of a flow across the outline."""
+        padded = F.pad(self._cover(OWN).movedim(-1, 1), (1, 1, 1, 1), mode="replicate")[:, 0]
+        right = padded[:, 1:-1, 2:] - padded[:, 1:-1, :-2]
+        down = padded[:, 2:, 1:-1] - padded[:, :-2, 1:-1]
+        normal = torch.stack([right, down], -1)
+        products = self.blurs[sigma](normal[..., None] * normal[..., None, :])
+        return products / (products[..., :1, :1] + products[..., 1:, 1:] + SHORTEST)
+
+    def _cover(self, sigma: float) -> Tensor:
+        """Measure the share of ice nearby; the border of the map is no outline."""
+        return self.areas[sigma] / self.blurs[sigma](torch.ones_like(self.ice))
+
+    def _describe(self, costs: Costs, main: Tensor) -> Tensor:
+        """Describe the outline, the doubt of the beliefs, and the strength of the costs."""
+        still = main.shape[-1] // 2
+        context = [
+            self.ice,
+            *map(self._cover, (NEAR, MIDDLE, FAR)),
+            self.variance.log() / 2,
+            main[..., still, still, None] / SCORE,
+            costs.main[..., still, still, None].asinh() / SCORE,
+            (costs.moving.flatten(3).norm(dim=3, keepdim=True) / len(self.motions)).log1p(),
+        ]
+        return torch.cat(context, -1)
+
+
+def share_of_ice(costs: Costs) -> Tensor:
+    """Average the outline over each cell, ``(B, h, w, 1)``."""
+    return F.adaptive_avg_pool2d(costs.ice, costs.moving.shape[1:3])[..., None]

@@ -1,0 +1,64 @@
+"""Apply a joint network to the levels of a chunk."""
+
+from typing import TypeAlias
+
+import numpy as np
+import torch
+from scipy import ndimage
+
+from gdiv.base.parallel import without_nested_threads
+from gdiv.flow.raft.feature_raft import FeatureRaft
+from gdiv.flow.raft.joint import JointRaft
+from gdiv.flow.training.device import on_fastest_device, one_thread_on_mps
+from gdiv.images.arrays import Flow, Mask
+from gdiv.velocity.joint.fields import enlarge
+from gdiv.velocity.joint.labels import refine
+from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.joint.search import SLOW, search_levels
+from gdiv.velocity.joint.tiles import Volume
+from gdiv.velocity.stack.inputs.cells import PATCH, local_mean
+
+JointNetwork: TypeAlias = JointRaft | FeatureRaft
+#: Cells by which a faster level extends into unconfirmed ice, and further ones that it reads.
+MARGIN, CONTEXT = 3, 4
+#: Share of a reach beyond which the next level counts, since the peak may be cut off.
+EDGE = 0.7
+#: Sigma that removes the pattern of the cells from a prediction, pixels.
+SMOOTHING = 2.0
+#: Warps of Horn-Schunck after the pretrained network. They sharpen the motion where the texture is
+#: clear; the five of the labels would also follow the noise elsewhere.
+WARPS = 3
+
+
+def predict_levels(network: JointNetwork, levels: list[Level]) -> Flow:
+    """Find the motion (2, H, W) of frames whose sides are divisible by eight."""
+    flow = read_levels(network, levels)
+    return refine(levels, flow, WARPS) if isinstance(network, FeatureRaft) else flow
+
+
+def read_levels(network: JointNetwork, levels: list[Level]) -> Flow:
+    """Read every level with the same weights. The search only says which level counts where."""
+    ice, start = levels[0].frames.ice, search_levels(levels)
+    flow = _read_level(network, levels[0], levels[0].first_reach, ice)
+    source = start.source.copy()
+    for number, level in enumerate(levels):
+        found = source == number
+        if number + 1 < len(levels):
+            is_at_edge = found & (abs(start.motion).max(0) * level.scale > EDGE * level.reach)
+            source[is_at_edge] += 1
+        if found.any():
+            is_free = start.is_open & (start.source == SLOW)
+            cells = ndimage.binary_dilation(found, iterations=MARGIN, mask=is_free)
+            around = ndimage.binary_dilation(cells, iterations=CONTEXT)
+            share, is_read = enlarge(np.array([cells, around], np.float32), PATCH)
+            own = _read_level(network, level, level.reach, is_read > 0) / level.scale
+            flow += local_mean(share, ice, PATCH / 2) * (own - flow)
+    return flow
+
+
+def _read_level(network: JointNetwork, level: Level, reach: int, wanted: Mask) -> Flow:
+    with one_thread_on_mps(), without_nested_threads(), torch.no_grad():
+        network = on_fastest_device(network)
+        costs = Volume(level, reach, wanted, network.features).whole()
+        flow = network(costs.to(network.trust.weight.device))[-1][0].cpu().numpy()
+    return np.stack([local_mean(each, level.frames.ice, SMOOTHING) for each in flow])
