@@ -25,7 +25,16 @@ from gdiv.velocity import joint
 from gdiv.velocity.joint.chunks import solve_chunks
 from gdiv.velocity.joint.ladder import peak_of_costs
 
-__all__ = ["Case", "main", "map_with_network", "open_real", "score_labels", "score_network"]
+__all__ = [
+    "Case",
+    "load_real",
+    "load_twin",
+    "main",
+    "map_with_network",
+    "open_real",
+    "score_labels",
+    "score_network",
+]
 
 TARGET = ROOT / "results" / "published" / "bench-joint.json"
 METHODS = "joint stack twin loading"
@@ -50,7 +59,8 @@ def open_real(name: str) -> xr.Dataset:
 
 
 @cache
-def _real(name: str) -> Case:
+def load_real(name: str) -> Case:
+    """Load the near infrared of a Swiss glacier, with its stack as the reference."""
     cube = open_real(name)
     stack = kept_map("stack", gdiv.velocity_from_stack, cube)
     reference = stack[["vx", "vy"]].where((stack["flags"] == 0) & (stack.v > MOVING))
@@ -62,7 +72,8 @@ def _real(name: str) -> Case:
 
 
 @cache
-def _twin() -> Case:
+def load_twin() -> Case:
+    """Render the twin of the Mer de Glace, with its truth as the reference."""
     study = gdiv.open_study("mer-de-glace", workspace=kept_folder("joint", "twin"))
     source = study.scene_source()
     items = gdiv.find_items(source, study.glacier, study.seasons)
@@ -77,9 +88,9 @@ def _twin() -> Case:
 
 
 CASES: dict[str, Callable[[], Case]] = {
-    "rhone": partial(_real, "rhone"),
-    "ischmeer": partial(_real, "ischmeer"),
-    "twin": _twin,
+    "rhone": partial(load_real, "rhone"),
+    "ischmeer": partial(load_real, "ischmeer"),
+    "twin": load_twin,
 }
 
 

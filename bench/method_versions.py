@@ -48,7 +48,10 @@ MATCHERS = {
     "tv-l1": Method("1", "flow/matchers/tv_l1.py flow/total_variation.py", "matching"),
 }
 METHODS = {
-    "joint": Method("4", "velocity/joint/* flow/raft/joint.py", "composites"),
+    "pretrained": Method(
+        "1", "*/raft/feature*.py */raft/beliefs.py */raft/proposals.py */joint.safetensors", "joint"
+    ),
+    "joint": Method("4", "velocity/joint/* flow/raft/joint.py flow/raft/planes.py", "composites"),
     "composites": Method("1", "*/composites/* */composites.safetensors", "registration matching"),
     "registration": Method(
         "", "*/stack/inputs/* */stack/solver/registration.py */stack/solver/drift.py */layout.py"
@@ -68,7 +71,7 @@ METHODS = {
         " ".join(VERSIONS.values()),
         """imagery/fetching/* imagery/stac/* imagery/inventory/* validation/* study/annual.py
         study/job.py study/bases/* study/story/* velocity/derived/* velocity/ex*""",
-        f"{' '.join(MATCHERS)} composites stack paper joint series twin stakes loading",
+        f"{' '.join(MATCHERS)} composites stack paper pretrained series twin stakes loading",
     ),
     "pairs": Method("1", "velocity/* imagery/registration.py imagery/shifts.py", "matching"),
     "images": Method("", "images/* base/conventions.py imagery/ground_agreement.py", ""),

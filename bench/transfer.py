@@ -1,0 +1,167 @@
+"""Compare the pretrained joint RAFT with Horn-Schunck on the cases of `transfer_cases.py`.
+
+Horn-Schunck gets the best of its settings for each figure. Further weights, such as those of a
+second seed, are arguments. `make results ONLY=transfer` trains that seed, and runs this.
+"""
+
+import argparse
+import warnings
+from collections.abc import Callable
+from functools import lru_cache
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import torch
+import xarray as xr
+from kept_results import kept_folder, stored
+from method_versions import ROOT
+from threads import set_threads
+from tqdm import tqdm
+from transfer_cases import GROUPS, ROWS, Selection, list_selections, open_case, score_squares
+
+from gdiv.base.files import read_record, write_json
+from gdiv.flow.raft.checkpoints import SHIPPED_JOINT, fingerprint, load_weights
+from gdiv.flow.raft.feature_raft import FeatureRaft
+from gdiv.flow.raft.joint import JointRaft
+from gdiv.images.arrays import Flow
+from gdiv.velocity import joint
+from gdiv.velocity.joint.areas import load_levels
+from gdiv.velocity.joint.chunks import to_dataset
+from gdiv.velocity.joint.fields import enlarge
+from gdiv.velocity.joint.labels import refine
+from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.joint.prediction import WARPS, read_levels
+from gdiv.velocity.joint.search import search_levels
+from gdiv.velocity.joint.support import CHECKS
+from gdiv.velocity.stack.inputs.cells import PATCH
+
+__all__ = ["TARGET", "main", "map_selection", "set_by_hand"]
+
+TARGET = ROOT / "results" / "published" / "bench-transfer.json"
+#: Warps and smoothness of Horn-Schunck; the first are those of the labels. On the training
+#: glaciers, more smoothness was worse in every row.
+SETTINGS = ((5, 0.7), (10, 0.35), (10, 0.7), (20, 0.7))
+RIVAL = "tuned Horn-Schunck"
+#: Trust of an untrained joint RAFT in each of its steps; the best of three guesses on Rhone.
+BY_HAND = (0.2, 0, 0, 0, 0.3, 0.3, 0, 0.3, 0.5, 0, 0)
+RESAMPLES = 2000
+
+
+def set_by_hand() -> JointRaft:
+    """Make the joint RAFT that has learned nothing, and follows five of its steps."""
+    torch.manual_seed(0)
+    network = JointRaft().eval()
+    with torch.no_grad():
+        network.trust.get_parameter("bias").copy_(torch.tensor(BY_HAND).atanh())
+    return network
+
+
+@lru_cache(1)
+def _prepare(selection: Selection) -> tuple[xr.Dataset, list[Level]]:
+    cube = open_case(selection.glacier).cube.isel(scene=list(selection.scenes))
+    frames = joint.prepare_frames(cube).compute()
+    return frames, load_levels(frames)
+
+
+@lru_cache(1)
+def _search(selection: Selection) -> Flow:
+    return enlarge(search_levels(_prepare(selection)[1]).motion, PATCH)
+
+
+@lru_cache(1)
+def _read(selection: Selection, network: Any) -> Flow:
+    return read_levels(network, _prepare(selection)[1])
+
+
+def map_selection(selection: Selection, network: Any, *settings: Any) -> xr.Dataset:
+    """Start with a network, or with the search if it is None; then refine with any `settings`."""
+
+    def solve() -> xr.Dataset:
+        frames, levels = _prepare(selection)
+        flow = _search(selection) if network is None else _read(selection, network)
+        flow = refine(levels, flow, *settings) if settings else flow
+        flow = flow[:, : frames.sizes["y"], : frames.sizes["x"]]
+        layers = [*flow, *[flow[0]] * len(CHECKS)]  # no check is needed
+        return to_dataset(layers, frames)[["vx", "vy"]].where(frames.glacier.values > 0)
+
+    weights = network and fingerprint(network)
+    methods = "pretrained" if isinstance(network, FeatureRaft) else "joint"
+    folder = kept_folder("transfer", f"{methods} twin loading", selection, weights, settings)
+    return stored(folder / "map.zarr", solve)
+
+
+def _list_methods(weights: list[Path]) -> dict[str, tuple[Any, ...]]:
+    networks = [load_weights(path)[0] for path in weights]
+    blind: Any = load_weights(weights[0])[0]
+    blind.features = None
+    hand = set_by_hand()
+    return {
+        **{f"Horn-Schunck {number}": (None, *each) for number, each in enumerate(SETTINGS)},
+        "set by hand": (hand,),
+        "set by hand, refined": (hand, WARPS),
+        "without features": (blind, WARPS),
+        "without refinement": (networks[0],),
+        **{f"seed {number}": (each, WARPS) for number, each in enumerate(networks)},
+    }
+
+
+def _resample(glaciers: list[list[dict[str, np.ndarray]]], name: str) -> np.ndarray:
+    """Average a score over the glaciers, ``(resample, method)``; the first is the sample itself.
+
+    Both the selections and the squares of each glacier are drawn anew, alike for all methods.
+    """
+    rng, means = np.random.default_rng(0), []
+    for selections in glaciers:
+        sums = np.array([each[name] for each in selections])  # (selection, method, square)
+        counts = [
+            np.vstack([np.ones(size), rng.multinomial(size, np.full(size, 1 / size), RESAMPLES)])
+            for size in sums.shape[::2]
+        ]
+        totals = np.einsum("rs,rq,smq->rm", *counts, sums, optimize=True)
+        unit = totals[:, -1:]
+        if unit.any():  # some selections leave no annual pair
+            means.append(totals[:, :-1] / np.where(unit > 0, unit, np.nan))
+    return np.nanmean(means, 0) if means else np.empty((0, 0))
+
+
+def _tabulate(scores: np.ndarray, methods: list[str], best: Callable[..., Any]) -> dict[str, Any]:
+    """State each score, and the 95 % interval of its difference from that of the rival."""
+    rival = scores[:, best(scores[0, : len(SETTINGS)])]
+    columns = dict(zip(methods[len(SETTINGS) :], scores.T[len(SETTINGS) :], strict=True))
+    return {
+        name: [float(each[0]), *np.nanquantile((each - rival)[1:], [0.025, 0.975]).tolist()]
+        for name, each in {"labels": scores[:, 0], RIVAL: rival, **columns}.items()
+    }
+
+
+def compare(methods: dict[str, tuple[Any, ...]]) -> dict[str, Any]:
+    """Tabulate both scores for each group of glaciers, and for each real one."""
+    selections = [each for names in GROUPS.values() for n in names for each in list_selections(n)]
+    squares = {
+        each: score_squares(each, [map_selection(each, *method) for method in methods.values()])
+        for each in tqdm(selections, "selections")
+    }
+    table: dict[str, Any] = {}
+    for group, names in (GROUPS | {name: (name,) for name in GROUPS["real"]}).items():
+        for row in ROWS:
+            glaciers = [[squares[s] for s in squares if s[:2] == (name, row)] for name in names]
+            for score, best in {"error": np.argmin, "correlation": np.argmax}.items():
+                if (scores := _resample(list(filter(None, glaciers)), score)).size:
+                    rows = table.setdefault(group, {}).setdefault(score, {})
+                    rows[row] = _tabulate(scores, list(methods), best)
+    return table
+
+
+def main() -> None:
+    """Run the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("weights", type=Path, nargs="*", help="of further seeds")
+    weights = [SHIPPED_JOINT, *parser.parse_args().weights]
+    set_threads(1)
+    warnings.simplefilter("ignore", UserWarning)  # the scenes have no stable ground
+    write_json(TARGET, read_record(TARGET) | {"scores": compare(_list_methods(weights))})
+
+
+if __name__ == "__main__":
+    main()
