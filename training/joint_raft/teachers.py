@@ -1,0 +1,61 @@
+"""Real glaciers as teachers: their labels come from all years, but the network gets few scenes."""
+
+import warnings
+from pathlib import Path
+
+import numpy as np
+from numpy.random import Generator
+
+from gdiv.imagery.local.stack import open_stack
+from gdiv.velocity.joint.areas import load_levels
+from gdiv.velocity.joint.chunks import label_frames
+from gdiv.velocity.joint.dataset import Timing, to_flow
+from gdiv.velocity.joint.fields import pad_to_patches
+from gdiv.velocity.joint.preparation import prepare_frames
+from gdiv.velocity.joint.support import CONFIRMED
+from training.joint_raft.series import Lesson
+from training.real_ice import BANDS, RealIce
+
+#: Swiss glaciers on which the joint labels confirm some motion. Rhone, Zmutt and Ischmeer are kept
+#: for the test.
+TEACHERS = ("oberer-grindelwald", "ferpecle", "ried", "lang", "brenay", "forno")
+#: Shares of the selections with most scenes, with those of one year, and with four.
+KINDS = (0.25, 0.3, 0.45)
+#: Share of the scenes that the first kind keeps.
+MOST = 0.85
+
+
+def open_teacher(folder: Path) -> tuple[Lesson, RealIce]:
+    """Register and label the scenes of a glacier; also return them as a source of textures."""
+    cube = open_stack(folder).load()
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # the scenes have no stable ground
+        frames = [prepare_frames(cube.sel(band=[band])).load() for band in BANDS]
+    labels = label_frames(frames[0]).load()
+    is_confirmed = pad_to_patches(labels.support.values >= CONFIRMED)
+    flow = np.where(is_confirmed, pad_to_patches(to_flow(labels, frames[0])), np.float32("nan"))
+    timing, ice = Timing.of(frames[0]), load_levels(frames[0])[0].frames.ice
+    scenes = pad_to_patches(np.stack([each.scene_contrast.values for each in frames]))
+    lesson = Lesson(scenes, timing.scene_time, timing.scene_view, ice, flow)
+    images = cube.reflectance.sel(band=list(BANDS)).transpose("scene", "band", ...).values
+    return lesson, RealIce(images, lesson.years, lesson.orbits, flow, is_confirmed)
+
+
+def select_scenes(teacher: Lesson, rng: Generator) -> Lesson:
+    """Choose most scenes, those of two successive summers, or two of each of these summers."""
+    gaps = np.diff(teacher.years, prepend=teacher.years[0])
+    summers = np.cumsum(gaps > 0.5)
+    first = rng.integers(summers.max())
+    both = [rng.permutation(np.flatnonzero(summers == each)) for each in (first, first + 1)]
+    choices = (
+        np.union1d(np.flatnonzero(rng.random(len(gaps)) < MOST), [each[0] for each in both]),
+        np.concatenate(both),
+        np.concatenate([each[:2] for each in both]),
+    )
+    return teacher.select(np.sort(choices[rng.choice(len(KINDS), p=KINDS)]))
+
+
+def choose_teacher(teachers: list[Lesson], rng: Generator) -> Lesson:
+    """Choose a glacier in proportion to its labelled area."""
+    areas = np.array([np.isfinite(each.flow[0]).sum() for each in teachers])
+    return teachers[rng.choice(len(teachers), p=areas / areas.sum())]
