@@ -4,6 +4,7 @@ import ctypes
 import os
 import sys
 import threading
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
@@ -138,8 +139,11 @@ def in_parallel(
 
 def showing_progress(title: str) -> AbstractContextManager[Any]:
     """Show a bar for each local computation of Dask that takes longer than `PATIENCE`."""
-    from tqdm import tqdm
-    from tqdm.dask import TqdmCallback
+    from tqdm import TqdmWarning, tqdm
+
+    # In a notebook, this import asks for ipywidgets, which a plain bar does not need.
+    with warnings.catch_warnings(action="ignore", category=TqdmWarning):
+        from tqdm.dask import TqdmCallback
 
     if threading.current_thread() is not threading.main_thread():  # Dask's callbacks are global
         return nullcontext()
