@@ -26,7 +26,6 @@ from gdiv.flow.raft.network import Raft
 
 #: The weights shipped with gdiv; those of the other presets are in the same folder.
 SHIPPED = Path(__file__).parent / "weights" / "gdiv.safetensors"
-SHIPPED_JOINT = SHIPPED.with_stem("joint")
 #: Hexadecimal digits of a fingerprint of weights or samples.
 FINGERPRINT_DIGITS = 16
 #: Part of the identity of a run that the checkpoints of earlier releases lack.

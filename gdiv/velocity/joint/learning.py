@@ -11,20 +11,16 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.base.files import hash_parts
-from gdiv.base.parallel import without_nested_threads
 from gdiv.flow.precision import torch_in_float32
 from gdiv.flow.raft.joint import JointRaft
 from gdiv.flow.training.controls import SHIFT
-from gdiv.flow.training.device import on_fastest_device, one_thread_on_mps
 from gdiv.flow.training.loop import TrainConfig, Training, sequence_loss
-from gdiv.images.arrays import Flow, Image, Mask
+from gdiv.images.arrays import Image
 from gdiv.velocity.joint.areas import cut_areas, label_areas, load_levels
 from gdiv.velocity.joint.chunks import NETWORK, solve_chunks
-from gdiv.velocity.joint.fields import enlarge
 from gdiv.velocity.joint.levels import Level
-from gdiv.velocity.joint.search import SLOW, search_levels
-from gdiv.velocity.joint.tiles import Tiles, Volume
-from gdiv.velocity.stack.inputs.cells import PATCH, local_mean
+from gdiv.velocity.joint.prediction import JointNetwork, predict_levels
+from gdiv.velocity.joint.tiles import Tiles
 
 #: Steps, tiles per step, learning rate, and weight of a refinement relative to the next. Chosen on
 #: whole maps; twice the steps gain less than another seed changes.
@@ -33,16 +29,10 @@ STEPS, BATCH, RATE, GAMMA = 500, 2, 2e-3, 0.4
 VALIDATIONS, MONITORED = 10, 8
 #: Copies of the costs that the network holds.
 COPIES = 8
-#: Cells by which a faster level extends into unconfirmed ice, and further ones that it reads.
-MARGIN, CONTEXT = 3, 4
-#: Share of a reach beyond which the next level counts, since the peak may be cut off.
-EDGE = 0.7
-#: Sigma that removes the pattern of the cells from a prediction, pixels.
-SMOOTHING = 2.0
 
 
 class JointTraining(Training):
-    """The training of a new joint RAFT, as a loop over batches of costs and labels.
+    """The training of a joint RAFT on one glacier, as a loop over batches of costs and labels.
 
     Parameters
     ----------
@@ -60,7 +50,7 @@ class JointTraining(Training):
     Attributes
     ----------
     network : torch.nn.Module
-        The network; before the first step, it finds no motion.
+        The network. With random weights, it finds no motion before the first step.
     history : list of dict
         As of `gdiv.train_network`. Its validation tiles lie all over the ice, and are learned too.
     """
@@ -79,7 +69,8 @@ class JointTraining(Training):
         with torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(seed)
             self.network = JointRaft()
-        self._tiles = Tiles(label_areas(frames, labels), frames.attrs["reach"], seed)
+        areas = label_areas(frames, labels)
+        self._tiles = Tiles(areas, frames.attrs["reach"], seed)
         every = max(steps // VALIDATIONS, 1)
         config = TrainConfig(steps, BATCH, RATE, seed=seed, validate_every=every, muon=True)
         samples: tuple[Any, Any] = self._tiles.draw, self._tiles.spread(MONITORED)
@@ -119,7 +110,9 @@ class JointTraining(Training):
         return {"data": hash_parts(*(each.numpy().tobytes() for each in tensors))}
 
 
-def predict_frames(frames: xr.Dataset, network: JointRaft, chunks: int | None = None) -> xr.Dataset:
+def predict_frames(
+    frames: xr.Dataset, network: JointNetwork, chunks: int | None = None
+) -> xr.Dataset:
     """Map the motion of all pairs of frames with a joint RAFT, lazily.
 
     Parameters
@@ -136,38 +129,13 @@ def predict_frames(frames: xr.Dataset, network: JointRaft, chunks: int | None = 
     xarray.Dataset
         As from `label_frames`.
     """
-    return solve_chunks(partial(_predict, network), frames, chunks, NETWORK, COPIES)
+    solver = partial(predict_levels, network)
+    return solve_chunks(solver, frames, chunks, NETWORK, COPIES)
 
 
-def _predict(network: JointRaft, levels: list[Level]) -> Flow:
-    """Read every level from zero with the same weights. The search only says which counts where."""
-    ice, start = levels[0].frames.ice, search_levels(levels)
-    flow = _predict_level(network, levels[0], levels[0].first_reach, ice)
-    source = start.source.copy()
-    for number, level in enumerate(levels):
-        found = source == number
-        if number + 1 < len(levels):
-            is_at_edge = found & (abs(start.motion).max(0) * level.scale > EDGE * level.reach)
-            source[is_at_edge] += 1
-        if found.any():
-            is_free = start.is_open & (start.source == SLOW)
-            cells = ndimage.binary_dilation(found, iterations=MARGIN, mask=is_free)
-            around = ndimage.binary_dilation(cells, iterations=CONTEXT)
-            share, is_read = enlarge(np.array([cells, around], np.float32), PATCH)
-            own = _predict_level(network, level, level.reach, is_read > 0) / level.scale
-            flow += local_mean(share, ice, PATCH / 2) * (own - flow)
-    return flow
-
-
-def _predict_level(network: JointRaft, level: Level, reach: int, wanted: Mask) -> Flow:
-    frames, costs = level.frames, Volume(level, reach, wanted).whole()
-    with one_thread_on_mps(), without_nested_threads(), torch.no_grad():
-        network = on_fastest_device(network)
-        flow = network(costs.to(network.trust.weight.device))[-1][0].cpu().numpy()
-    return np.stack([local_mean(each, frames.ice, SMOOTHING) for each in flow])
-
-
-def control_network(frames: xr.Dataset, labels: xr.Dataset, network: JointRaft) -> dict[str, float]:
+def control_network(
+    frames: xr.Dataset, labels: xr.Dataset, network: JointNetwork
+) -> dict[str, float]:
     """Find the share of the labels' motion in the frames as they are, and in changed ones.
 
     Parameters
@@ -184,7 +152,7 @@ def control_network(frames: xr.Dataset, labels: xr.Dataset, network: JointRaft) 
     for area, label in cut_areas(frames, labels):
         levels = load_levels(area)
         cases = [levels, *(list(map(each, levels)) for each in (_freeze, _reverse, _shift))]
-        flows = np.stack([label, *(_predict(network, each) for each in cases)])
+        flows = np.stack([label, *(predict_levels(network, each) for each in cases)])
         parts.append(flows[..., np.isfinite(label[0])])
     label, plain, identical, backwards, shifted = np.concatenate(parts, -1)
     scale = max(float((label**2).sum()), 1e-12)

@@ -92,13 +92,7 @@ class Area(NamedTuple):
 class Tiles:
     """Tiles of costs with their labels, turned, mirrored, reversed in time and shifted."""
 
-    def __init__(
-        self,
-        parts: Iterator[tuple[Level, Flow]],
-        reach: int,
-        seed: int = 0,
-        features: Features | None = None,
-    ) -> None:
+    def __init__(self, parts: Iterator[tuple[Level, Flow]], reach: int, seed: int = 0) -> None:
         self.seed = seed
         self.areas: list[Area] = []
         self.places: list[tuple[int, int, int]] = []
@@ -106,7 +100,7 @@ class Tiles:
         for number, (level, labels) in enumerate(parts):
             known = np.isfinite(labels[0])
             selections = [level, *(_select(level, rng) for _ in range(SELECTIONS))]
-            volumes = [Volume(each, reach, known, features) for each in selections]
+            volumes = [Volume(each, reach, known) for each in selections]
             self.areas.append(Area(volumes, torch.from_numpy(labels)))
             self.places += [(number, y, x) for y, x in np.argwhere(pool(known, PATCH)).tolist()]
 

@@ -1,0 +1,53 @@
+"""The parts of the joint RAFT with learned features, before any training."""
+
+import numpy as np
+import pytest
+import torch
+
+import gdiv
+from gdiv.flow.raft.checkpoints import fingerprint
+from gdiv.flow.raft.feature_raft import FeatureRaft
+from gdiv.flow.raft.joint import Costs
+
+
+@pytest.fixture
+def network():
+    torch.manual_seed(0)
+    return FeatureRaft().eval()
+
+
+@pytest.fixture
+def costs():
+    """Noise, with a faint peak at five pixels to the right and three up in every cell."""
+    generator = torch.Generator().manual_seed(0)
+    moving, main, long = (torch.randn(1, 16, 16, n, n, generator=generator) for n in (25, 15, 15))
+    moving[..., 8:11, 16:19] += 2 * torch.outer(*[torch.tensor([0.5, 1, 0.5])] * 2)
+    return Costs(moving, main, long, torch.ones(1, 128, 128))
+
+
+def test_the_beliefs_find_a_peak_that_single_cells_miss(network, costs):
+    assert (costs.moving.flatten(3).argmax(3) == 9 * 25 + 17).float().mean() < 0.2
+    right, down = network(costs)[-1][0]
+    assert torch.hypot(right - 5, down + 3).median() < 1
+
+
+def test_features_are_zero_without_data_and_have_no_mean(network):
+    images = np.random.default_rng(0).normal(size=(1, 32, 48)).astype("f4")
+    images[..., 24:] = 0
+    features = network.features.encode(images)
+    assert not features[..., 24:].any()
+    assert abs(features[..., :24].mean((1, 2, 3))).max() < 0.1 * features[..., :24].std()
+
+
+def test_the_flow_survives_autocast_and_follows_the_device(network, costs):
+    torch.nn.init.normal_(network.trust.weight, std=0.1)
+    flow = network(costs)[-1]
+    with torch.autocast("cpu", torch.bfloat16):
+        torch.testing.assert_close(network(costs)[-1], flow)
+    with torch.device("meta"):  # a tensor that is made without a device would be there
+        torch.testing.assert_close(network(costs)[-1], flow)
+
+
+def test_its_weights_load_again(network, tmp_path):
+    gdiv.save_weights(network, tmp_path / "weights")
+    assert fingerprint(gdiv.load_weights(tmp_path / "weights")[0]) == fingerprint(network)
