@@ -1,7 +1,7 @@
 """Compare the pretrained joint RAFT with Horn-Schunck on the cases of `transfer_cases.py`.
 
-Horn-Schunck gets the best of its settings for each figure. Further weights, such as those of a
-second seed, are arguments. `make results ONLY=transfer` trains that seed, and runs this.
+Horn-Schunck gets the best of its settings for each figure. The arguments are weights from
+`python -m training.joint_raft`, one file per seed.
 """
 
 import argparse
@@ -20,8 +20,8 @@ from threads import set_threads
 from tqdm import tqdm
 from transfer_cases import GROUPS, ROWS, Selection, list_selections, open_case, score_squares
 
-from gdiv.base.files import read_record, write_json
-from gdiv.flow.raft.checkpoints import SHIPPED_JOINT, fingerprint, load_weights
+from gdiv.base.files import write_json
+from gdiv.flow.raft.checkpoints import fingerprint, load_weights
 from gdiv.flow.raft.feature_raft import FeatureRaft
 from gdiv.flow.raft.joint import JointRaft
 from gdiv.images.arrays import Flow
@@ -38,7 +38,7 @@ from gdiv.velocity.stack.inputs.cells import PATCH
 
 __all__ = ["TARGET", "main", "map_selection", "set_by_hand"]
 
-TARGET = ROOT / "results" / "published" / "bench-transfer.json"
+TARGET = ROOT / "runs" / "joint" / "transfer.json"
 #: Warps and smoothness of Horn-Schunck; the first are those of the labels. On the training
 #: glaciers, more smoothness was worse in every row.
 SETTINGS = ((5, 0.7), (10, 0.35), (10, 0.7), (20, 0.7))
@@ -156,11 +156,13 @@ def compare(methods: dict[str, tuple[Any, ...]]) -> dict[str, Any]:
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("weights", type=Path, nargs="*", help="of further seeds")
-    weights = [SHIPPED_JOINT, *parser.parse_args().weights]
+    parser.add_argument("weights", type=Path, nargs="+", help="one file per seed")
+    weights = parser.parse_args().weights
     set_threads(1)
     warnings.simplefilter("ignore", UserWarning)  # the scenes have no stable ground
-    write_json(TARGET, read_record(TARGET) | {"scores": compare(_list_methods(weights))})
+    TARGET.parent.mkdir(parents=True, exist_ok=True)
+    write_json(TARGET, {"scores": compare(_list_methods(weights))})
+    print(f"the scores are in {TARGET}")
 
 
 if __name__ == "__main__":

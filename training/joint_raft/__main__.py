@@ -1,11 +1,10 @@
 """Train the joint RAFT for all glaciers: ``python -m training.joint_raft``.
 
 It learns from the Swiss glaciers of `make data` and from synthetic ones, on a GPU where there is
-one, and resumes. docs/joint_card.md describes the result.
+one, and resumes. `bench/transfer.py` scores its weights. None are shipped.
 """
 
 import argparse
-import shutil
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +12,7 @@ import cv2
 import torch
 from tqdm import tqdm
 
-from gdiv.flow.raft.checkpoints import SHIPPED_JOINT, save_weights
+from gdiv.flow.raft.checkpoints import save_weights
 from gdiv.flow.raft.feature_raft import FeatureRaft
 from gdiv.flow.training.device import choose_device, device_name
 from gdiv.validation.real_data.sets import fetch_stack
@@ -53,7 +52,6 @@ def main() -> None:
     parser.add_argument(
         "--unseen", nargs="+", default=[], choices=TEACHERS, help="glaciers that are only scored"
     )
-    parser.add_argument("--ship", action="store_true", help="replace the shipped weights")
     arguments = parser.parse_args()
     torch.set_flush_denormal(True)  # a sharp softmax gives tiny numbers, which slow a CPU
     cv2.setNumThreads(1)  # the images are small
@@ -61,8 +59,6 @@ def main() -> None:
     school = open_school(folder, arguments.seed, arguments.unseen, arguments.share)
     weights = train_joint_raft(school, [name for name in TEACHERS if name not in arguments.unseen])
     print(f"the weights are in {weights}")
-    if arguments.ship:
-        shutil.copyfile(weights, SHIPPED_JOINT)
 
 
 if __name__ == "__main__":
