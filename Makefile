@@ -16,7 +16,7 @@ STORY := --matchers none -p steps=300 -p joint_steps=200
 study: $(ENV)/study.ready  ## run the study on the synthetic Mer de Glace; MATCHERS=all adds the other matchers, and trains longer
 	$(RUN)/gdiv run mer-de-glace $(if $(MATCHERS),$(addprefix --matchers ,$(filter-out all,$(MATCHERS))),$(STORY)) $(OPTIONS)
 
-real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys (36 MB), and run the study on it
+real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys, and Zmutt (73 MB), and run the study
 	$(RUN)/python archive/real.py $(OPTIONS)
 
 data: $(ENV)/study.ready  ## download all real data of the tests, benches and trainings (175 MB)

@@ -47,8 +47,8 @@ def main(options: list[str]) -> int:
         print("without the surveys, the study uses the speeds of the six sites in the catalog")
     words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "--matchers", "none"]
     words += ["--workspace", str(WORKSPACE), *options]
-    if not any(each.startswith("--only") for each in options):  # only notebook 09 accepts it
-        words += ["-p", "other=argentiere"]
+    if not any(each.startswith("--only") for each in options):  # only notebook 09 accepts them
+        words += ["-p", "second=zmutt", "-p", "other=argentiere"]
     print("gdiv", *words, flush=True)
     return command.main(words)
 

@@ -166,7 +166,8 @@ def test_the_rerun_within_a_notebook_shows_its_figure_and_leaves_the_run_alone(t
     cell = next(c for c, code in zip(content["cells"], text, strict=True) if "another_run" in code)
     assert ["image/png" in each.get("data", {}) for each in cell["outputs"]] == [True]
     assert "scenes" not in str(read_record(tmp_path / "run.json")["09"]["outputs"])
-    assert not read_claims(tmp_path)
+    assert {key.partition(".")[0] for key in read_claims(tmp_path)} == {"second"}
+    assert "data/joint-weights.safetensors" in read_record(tmp_path / "run.json")["09"]["reads"]
 
 
 @needs_chromium

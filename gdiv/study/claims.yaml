@@ -156,6 +156,10 @@ choices.registration: ["m/yr", "reduction of the RMSE by registration"]
 choices.registration_low: ["m/yr", "lower end of its 95 % interval"]
 choices.registration_high: ["m/yr", "upper end of its 95 % interval"]
 
+# 09, other glaciers
+second.*.error: ["m/yr", "{row}: mean distance from the reference of a second glacier"]
+second.*.error_of_year: ["m/yr", "{row}: the same with the scenes of one year"]
+
 # 11, the whole stack
 stack.rmse: ["m/yr", "stack: root mean square error against truth, on all ice"]
 stack.rmse_low: ["m/yr", "stack: lower end of its 95 % interval"]

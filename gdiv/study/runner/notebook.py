@@ -376,7 +376,7 @@ def announce(output: Path, study: Study, claims: Claims) -> None:
     if output.name.startswith(PUBLISHED):
         parts.append(f"**{SYNTHETIC_NOTICE}**")
     elif study.synthetic and output.name.startswith(REAL_GLACIERS):
-        parts.append("**The scenes of this run are synthetic, but the glaciers below are real.**")
+        parts.append("**The scenes of this run are synthetic; the Swiss glaciers are real.**")
     elif study.synthetic:
         parts.append("**The scenes of this run are synthetic images, rendered by gdiv.**")
     if output.name.startswith(OVERVIEW) and not is_described(study.key, study.synthetic):

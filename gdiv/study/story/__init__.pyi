@@ -10,4 +10,8 @@ from .recipes import (
     score_maps as score_maps,
 )
 from .samples import load_overview as load_overview, sample_window as sample_window
+from .second_glacier import (
+    open_networks as open_networks,
+    open_second_glacier as open_second_glacier,
+)
 from .tile_scores import score_tiles as score_tiles

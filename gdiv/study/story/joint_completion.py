@@ -12,7 +12,7 @@ from gdiv.study.story.recipes import open_scenes
 from gdiv.study.study import Study
 from gdiv.velocity import joint
 
-#: Notebooks that read no result.
+#: Notebooks that need no result.
 INDEPENDENT = ("09", "10")
 
 

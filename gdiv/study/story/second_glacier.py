@@ -1,0 +1,81 @@
+"""A second glacier for the networks of a study, with a reference that they have not seen."""
+
+import warnings
+from typing import Any
+
+import xarray as xr
+
+from gdiv.base.errors import StudyError
+from gdiv.imagery.local.stack import open_stack
+from gdiv.study.stored.workspace import log_access
+from gdiv.study.study import Study
+from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.validation.real_data.sets import fetch_stack
+from gdiv.velocity.flags import is_trusted
+from gdiv.velocity.stack.product import velocity_from_stack
+
+#: Swiss glaciers whose stacks have enough trusted ice for a score.
+SCORED = ("zmutt", "ischmeer", "rhone")
+#: Speed from which the ice of a stack is scored, m/yr; its errors are a large part of slower ice.
+MOVING = 10
+#: The synthetic glacier; it has few scenes, and flows to the west.
+TONGUE = Tongue(seed=9, speed=5.0, half_width=36.0, angle=2.8, scenes=3)
+
+
+def open_second_glacier(name: str = "") -> tuple[xr.Dataset, xr.Dataset]:
+    """Open the scenes of a glacier for the networks of a study to map.
+
+    Parameters
+    ----------
+    name : str, optional
+        ``"zmutt"``, ``"ischmeer"`` or ``"rhone"``, whose Sentinel-2 scenes are downloaded once.
+        By default the glacier is a synthetic tongue.
+
+    Returns
+    -------
+    cube : xarray.Dataset
+        The near infrared of its scenes, and a ``title``.
+    reference : xarray.Dataset
+        ``vx`` and ``vy`` of the ice that is scored, and a ``title``. It is the true motion of the
+        tongue, and the stack of a real glacier where that is trusted and exceeds 10 m/yr.
+    """
+    if not name:
+        cube = TONGUE.render()
+        vx, vy = (cube.glacier.copy(data=part) for part in TONGUE.truth(1))
+        truth = xr.Dataset({"vx": vx, "vy": vy}).where(cube.glacier)
+        title = "Synthetic tongue, not satellite data."
+        return cube.assign_attrs(title=title), truth.assign_attrs(title="the true motion")
+    if name not in SCORED:
+        raise StudyError(
+            f"second must be one of {', '.join(SCORED)}, or empty for a synthetic tongue; "
+            f"got {name!r}"
+        )
+    cube = open_stack(fetch_stack(name)).load()
+    with warnings.catch_warnings(action="ignore"):  # the flags select the reference
+        stack = velocity_from_stack(cube)
+    reference = stack[["vx", "vy"]].where(is_trusted(stack["flags"]) & (stack.v > MOVING))
+    title = f"{name.title()} Glacier. Contains modified Copernicus Sentinel data."
+    cube = cube.sel(band=["B08"]).assign_attrs(title=title)
+    return cube, reference.drop_attrs().assign_attrs(title="the stack")
+
+
+def open_networks(study: Study) -> dict[str, Any]:
+    """Open the joint networks that can map another glacier.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that may have the results of notebook 04.
+
+    Returns
+    -------
+    dict
+        The argument ``network`` of `gdiv.velocity.joint.predict_frames` by the name of its method.
+        It lacks the network of notebook 04 until that has run.
+    """
+    try:
+        return {"joint-raft": study.open("joint-weights")}
+    except StudyError as error:
+        log_access("read", "data/joint-weights.safetensors")  # so that this is repeated with it
+        print(f"note: the network of notebook 04 is left out, because {error}")
+        return {}

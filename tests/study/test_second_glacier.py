@@ -1,0 +1,21 @@
+"""The second glacier of notebook 09."""
+
+import numpy as np
+import pytest
+
+from gdiv.base.errors import StudyError
+from gdiv.study import story
+from gdiv.velocity import joint
+
+
+def test_the_reference_of_the_synthetic_glacier_is_its_motion():
+    cube, reference = story.open_second_glacier()
+    labels = joint.label_frames(joint.prepare_frames(cube))
+    assert "Synthetic" in cube.title
+    assert np.hypot(reference.vx, reference.vy).mean() > 25
+    assert np.hypot(labels.vx - reference.vx, labels.vy - reference.vy).mean() < 5
+
+
+def test_an_unknown_glacier_is_refused_with_the_choices():
+    with pytest.raises(StudyError, match="zmutt, ischmeer, rhone"):
+        story.open_second_glacier("matterhorn")
