@@ -13,5 +13,6 @@ from .samples import load_overview as load_overview, sample_window as sample_win
 from .second_glacier import (
     open_networks as open_networks,
     open_second_glacier as open_second_glacier,
+    show_second_glacier as show_second_glacier,
 )
 from .tile_scores import score_tiles as score_tiles

@@ -1,11 +1,15 @@
 """A second glacier for the networks of a study, with a reference that they have not seen."""
 
 import warnings
+from collections.abc import Mapping
 from typing import Any
 
+import numpy as np
 import xarray as xr
 
 from gdiv.base.errors import StudyError
+from gdiv.figures.rows import plot_speed_row
+from gdiv.flow.registry import matcher_label
 from gdiv.imagery.local.stack import open_stack
 from gdiv.study.stored.workspace import log_access
 from gdiv.study.study import Study
@@ -18,6 +22,8 @@ from gdiv.velocity.stack.product import velocity_from_stack
 SCORED = ("zmutt", "ischmeer", "rhone")
 #: Speed from which the ice of a stack is scored, m/yr; its errors are a large part of slower ice.
 MOVING = 10
+#: Quantile of the speeds at which the colours end.
+FASTEST = 0.99
 #: The synthetic glacier; it has few scenes, and flows to the west.
 TONGUE = Tongue(seed=9, speed=5.0, half_width=36.0, angle=2.8, scenes=3)
 
@@ -79,3 +85,24 @@ def open_networks(study: Study) -> dict[str, Any]:
         log_access("read", "data/joint-weights.safetensors")  # so that this is repeated with it
         print(f"note: the network of notebook 04 is left out, because {error}")
         return {}
+
+
+def show_second_glacier(study: Study, title: str, maps: Mapping[str, xr.Dataset]) -> None:
+    """Show and save the speed of some maps of the second glacier in a row.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that keeps the figure.
+    title : str
+        Title of the figure.
+    maps : mapping of str to xarray.Dataset
+        Velocities by title, or by the name of their method. The last sets the range of colours.
+    """
+    speeds: dict[str, Any] = {
+        matcher_label(name): np.hypot(each.vx, each.vy) for name, each in maps.items()
+    }
+    *_, last = speeds.values()
+    figure = plot_speed_row(speeds, float(last.quantile(FASTEST)))
+    figure.suptitle(title, fontsize=9)
+    study.figure("second-glacier", figure)
