@@ -109,7 +109,7 @@ def _list_methods(weights: list[Path]) -> dict[str, tuple[Any, ...]]:
 def _resample(glaciers: list[list[dict[str, np.ndarray]]], name: str) -> np.ndarray:
     """Average a score over the glaciers, ``(resample, method)``; the first is the sample itself.
 
-    Both the selections and the squares of each glacier are drawn anew, alike for all methods.
+    Both the selections and the squares of each glacier are drawn again, alike for all methods.
     """
     rng, means = np.random.default_rng(0), []
     for selections in glaciers:

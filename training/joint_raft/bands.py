@@ -11,7 +11,7 @@ from pathlib import Path
 import numpy as np
 import torch
 
-from gdiv.flow.raft.feature_raft import FeatureRaft
+from gdiv.flow.raft.feature_raft import FeatureConfig, FeatureRaft
 from gdiv.flow.raft.features import Features
 from gdiv.validation.real_data.sets import fetch_stack
 from training.joint_raft.drawn_scenes import DrawnScenes
@@ -40,8 +40,7 @@ def compare_bands(school: School) -> dict[str, float]:
     scores = {"pixels": score(None, 1)}
     for bands in (1, 2):
         torch.manual_seed(school.seed)
-        network = FeatureRaft()
-        network.features = Features(network.config.learned_features, bands)
+        network = FeatureRaft(FeatureConfig(channels=bands))
         samples = PairSamples([lessons], school.seed, bands)
         loss = partial(peak_loss, network.features)
         school.train(f"bands-{bands}", network, loss, samples, samples, FEATURES)

@@ -38,7 +38,7 @@ class DrawnScenes:
         self._seed = seed
         images = (patchwork(glaciers, TEXTURE, False, rng) for _ in range(textures))
         self._textures = [_even_out(image) for image in images]
-        outlines = [np.isfinite(each.images).any((0, 1)) for each in glaciers]
+        outlines = [np.isfinite(each.images).sum((0, 1)) > 0 for each in glaciers]
         self._basins = [drain(outline, rng) for outline in BASINS * outlines]
 
     def __getitem__(self, number: int) -> Lesson:

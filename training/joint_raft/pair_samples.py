@@ -105,7 +105,8 @@ def peak_loss(features: Features | None, images: Tensor, flow: Tensor) -> Tensor
     """Compute the information about the true motion in the costs of a window, as negative nats."""
     images = torch.cat(images.chunk(2, 1))
     layers = images[:, :1] if features is None else torch.cat([images[:, :1], features(images)], 1)
-    probabilities = softmax(SHARPNESS * _correlate_around(*layers.chunk(2), flow[:, :2]))
+    reference, secondary = layers.chunk(2)
+    probabilities = softmax(SHARPNESS * _correlate_around(reference, secondary, flow[:, :2]))
 
     offsets = centred(2 * RADIUS + 1, flow)
     near = softmax(-(offsets[:, None].square() + offsets.square()) / (2 * LABEL_ERROR**2))

@@ -38,7 +38,7 @@ def open_teacher(folder: Path) -> tuple[Lesson, RealIce]:
     scenes = pad_to_patches(np.stack([each.scene_contrast.values for each in frames]))
     lesson = Lesson(scenes, timing.scene_time, timing.scene_view, ice, flow)
     images = cube.reflectance.sel(band=list(BANDS)).transpose("scene", "band", ...).values
-    return lesson, RealIce(images, lesson.years, lesson.orbits, flow, is_confirmed)
+    return lesson, RealIce(images, lesson.years.astype(float), lesson.orbits, flow, is_confirmed)
 
 
 def select_scenes(teacher: Lesson, rng: Generator) -> Lesson:

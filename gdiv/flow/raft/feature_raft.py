@@ -26,6 +26,7 @@ MAX_CONFIDENCE = 6.0
 class FeatureConfig:
     """Sizes of the network."""
 
+    channels: int = 1  # bands of a frame
     learned_features: int = 3  # each takes as long to correlate as the pixels do
     hidden: int = 32
     iterations: int = 5
@@ -44,7 +45,7 @@ class FeatureRaft(nn.Module):
         super().__init__()
         self.config = config = config or FeatureConfig()
         hidden = config.hidden
-        self.features = Features(config.learned_features)
+        self.features = Features(config.learned_features, config.channels)
         self.beliefs = Beliefs()
         self.reading = nn.Sequential(
             nn.Conv2d(INPUTS + hidden, 2 * hidden, 1), nn.GELU(), nn.Conv2d(2 * hidden, hidden, 1)

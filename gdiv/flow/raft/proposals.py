@@ -154,4 +154,4 @@ class Proposals:
 
 def share_of_ice(costs: Costs) -> Tensor:
     """Average the outline over each cell, ``(B, h, w, 1)``."""
-    return F.adaptive_avg_pool2d(costs.ice, costs.moving.shape[1:3])[..., None]
+    return F.avg_pool2d(costs.ice, costs.ice.shape[1] // costs.moving.shape[1])[..., None]

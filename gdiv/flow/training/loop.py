@@ -22,7 +22,6 @@ from torch.nn.parallel import DistributedDataParallel
 from tqdm import tqdm
 
 from gdiv.base.files import hash_parts
-from gdiv.flow.learned.network import SolverConfig
 from gdiv.flow.raft.checkpoints import (
     FINGERPRINT_DIGITS,
     LATER,
@@ -33,7 +32,6 @@ from gdiv.flow.raft.checkpoints import (
     round_moments,
     save_state,
 )
-from gdiv.flow.raft.config import RaftConfig
 from gdiv.flow.raft.network import Raft
 from gdiv.flow.training.device import supports_bfloat16
 from gdiv.flow.training.scores import Network, Sample, score_network
@@ -395,7 +393,7 @@ def _run_identity(network: Network, samples: dict[str, str], config: TrainConfig
     return json.dumps(parts)
 
 
-def _settings(config: TrainConfig | RaftConfig | SolverConfig, *newer: str) -> dict[str, object]:
+def _settings(config: Any, *newer: str) -> dict[str, object]:
     """Settings without newer ones that are off, so that checkpoints of earlier versions resume."""
     return {name: value for name, value in asdict(config).items() if name not in newer or value}
 

@@ -26,9 +26,10 @@ def costs():
 
 
 def test_the_beliefs_find_a_peak_that_single_cells_miss(network, costs):
-    assert (costs.moving.flatten(3).argmax(3) == 9 * 25 + 17).float().mean() < 0.2
-    right, down = network(costs)[-1][0]
-    assert torch.hypot(right - 5, down + 3).median() < 1
+    _, odds = network.beliefs(costs.moving, torch.ones(1, 16, 16, 1))
+    alone, together = (each.flatten(3).argmax(3) == 9 * 25 + 17 for each in (costs.moving, odds))
+    assert alone.float().mean() < 0.2
+    assert together.float().mean() > 0.7
 
 
 def test_features_are_zero_without_data_and_have_no_mean(network):
