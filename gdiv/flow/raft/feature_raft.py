@@ -1,4 +1,4 @@
-"""The pretrained joint RAFT, which has learned once what to match, and maps any glacier.
+"""A joint RAFT that learns what to match; `training.joint_raft` trains it, and none is shipped.
 
 It has the three parts of RAFT. An encoder gives each frame `features`, whose costs are added to
 those of the pixels. The `beliefs` of these costs give a first flow. A recurrent unit then looks up

@@ -1,8 +1,8 @@
 """The encoder of the pretrained joint RAFT: features of a frame that last for a year.
 
 Unlike the encoder of RAFT, it keeps the full resolution, because the moving texture is fine. Its
-input is the contrast without most of the stationary layer. Given that layer too, an encoder learns
-to restore it, and matches less well on other glaciers.
+input is the contrast without most of the stationary layer. Given that layer too, an encoder matched
+less well on one of two unseen glaciers, and no better on the other.
 """
 
 import numpy as np
@@ -13,7 +13,7 @@ from torch import Tensor, nn
 from gdiv.flow.raft.planes import TINY
 from gdiv.images.arrays import Image
 
-#: Channels of the hidden layers. Wider ones learn the few real glaciers by heart.
+#: Channels of the hidden layers. They are few, since few real glaciers have labels.
 WIDTH = 16
 #: Side of the squares in which the gates and the means are computed, pixels.
 SQUARE = 4

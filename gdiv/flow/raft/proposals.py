@@ -1,7 +1,7 @@
 """The lookup of the pretrained joint RAFT: steps that the costs and the neighbours propose.
 
 The recurrent unit sees only their lengths and their angles with the flow, never a direction on the
-map. It therefore cannot remember a glacier. Shapes are those of `gdiv.flow.raft.planes`.
+map. That makes a glacier hard to remember. Shapes are those of `gdiv.flow.raft.planes`.
 """
 
 import torch

@@ -26,7 +26,7 @@ EDGE = 0.7
 #: Sigma that removes the pattern of the cells from a prediction, pixels.
 SMOOTHING = 2.0
 #: Warps of Horn-Schunck after the pretrained network. They sharpen the motion where the texture is
-#: clear; more would also follow the noise elsewhere. Chosen on Ried, with a network without it.
+#: clear. On Ried, which the network had not seen, two suited few scenes and five suited all.
 WARPS = 3
 
 
