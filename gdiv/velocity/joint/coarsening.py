@@ -8,12 +8,14 @@ from gdiv.base.parallel import showing_progress
 from gdiv.base.startup import return_freed_memory
 from gdiv.images.arrays import Image
 from gdiv.velocity.joint.chunks import CHUNK
+from gdiv.velocity.joint.dataset import on_grid_of
 from gdiv.velocity.joint.support import CHECKS
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
 
 
-def average_cells(motion: xr.Dataset) -> xr.Dataset:
-    """Compute a motion chunk by chunk, and keep only the mean of its ice in each cell."""
+def average_cells(motion: xr.Dataset, frames: xr.Dataset) -> xr.Dataset:
+    """Compute the motion of frames chunk by chunk, and keep only the mean of each cell's ice."""
+    motion = on_grid_of(motion, frames)
     names = [name for name in ("vx", "vy", *CHECKS) if name in motion]
     layers = da.stack([da.asarray(motion[name].data) for name in names])
     padding = [(0, 0), *((0, -side % PATCH) for side in layers.shape[1:])]

@@ -1,7 +1,8 @@
 """The velocity of the joint recipe on the ground, with errors, flags, notes and years."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -12,20 +13,20 @@ from gdiv.imagery.local.own_data import REVERSED, restore_order
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint.assessment import Estimate, compare, judge
 from gdiv.velocity.joint.cautions import collect_notes
-from gdiv.velocity.joint.chunks import LABELS, NETWORK, SOLVER, label_frames
+from gdiv.velocity.joint.chunks import LABELS, NETWORK, SOLVER
 from gdiv.velocity.joint.coarsening import average_cells
 from gdiv.velocity.joint.dataset import (
     SCENE,
     Timing,
     date_scenes,
     frame_of_scenes,
-    on_grid_of,
     standardise_frames,
 )
 from gdiv.velocity.joint.frames import MAIN, SHORT, list_pairs
 from gdiv.velocity.joint.levels import SCALES
 from gdiv.velocity.joint.maps import assemble_maps, sample_flags
 from gdiv.velocity.joint.support import CONFIRMED
+from gdiv.velocity.joint.year_labels import label_year
 from gdiv.velocity.joint.years import Year, average_years, compare_years, judge_years
 from gdiv.velocity.periods import PERIODS
 from gdiv.velocity.stack.inputs.cells import WINDOW
@@ -102,11 +103,12 @@ def assess_motion(
     UserWarning
         If an assumption fails. The attributes ``verdict`` and ``notes`` keep these texts.
     """
+    solve = partial(label_year, frames)
     frames = standardise_frames(frames)
     frames["glacier"] = frames.glacier.compute()
     parts = {year: standardise_frames(each) for year, each in split_years(frames).items()}
     measured = [year for year, each in parts.items() if _has_main_pairs(each)]
-    whole, annual, taught = _estimate(frames, parts, measured, motion, labels, years or {})
+    whole, annual, taught = _estimate(frames, parts, measured, motion, labels, years or {}, solve)
 
     travel = min(
         _choose_travel(each, frames)
@@ -137,51 +139,46 @@ def _estimate(
     motion: xr.Dataset,
     labels: xr.Dataset | None,
     years: Mapping[int, xr.Dataset],
+    solve: Callable[[xr.Dataset], xr.Dataset],
 ) -> tuple[Estimate, dict[int, Year], Estimate | None]:
-    """Estimate the mean, the years, and the labels if the motion has any."""
-    common = judge(_load_cells(motion, frames), frames)
-    taught = None if labels is None else judge(_load_cells(labels, frames), frames)
+    """Estimate the mean, the years, and the labels if the motion has any; `solve` labels a year."""
+    common = judge(average_cells(motion, frames), frames)
+    taught = None if labels is None else judge(average_cells(labels, frames), frames)
     solver = motion.attrs.get(SOLVER, LABELS)
     has_mean = len(measured) > 1 and (solver in (LABELS, NETWORK) or years.keys() >= set(measured))
-    solved = {year: label_frames(parts[year]) for year in parts if year in (*measured, *years)}
+    parts = {n: each for n, each in parts.items() if n in years or (has_mean and n in measured)}
+
+    def judge_all(
+        start: Estimate, given: Mapping[int, xr.Dataset], checks: Mapping[int, Year]
+    ) -> dict[int, Year]:
+        cells = [
+            average_cells(given[year], each) if year in given else solve(each)
+            for year, each in parts.items()
+        ]
+        judged = judge_years(start, list(parts.values()), cells, list(checks.values()))
+        return dict(zip(parts, judged, strict=True))
 
     def average(start: Estimate, annual: Mapping[int, Year]) -> Estimate:
         return average_years(start, [annual[year] for year in measured])
 
     if has_mean and years and taught is not None:
-        of_labels = _judge_years(taught, parts, solved, {})
-        annual = _judge_years(common, parts, {**solved, **years}, of_labels)
+        of_labels = judge_all(taught, {}, {})
+        annual = judge_all(common, years, of_labels)
         whole = compare(average(common, annual), average(taught, of_labels))
         return whole, compare_years(annual, of_labels), taught
 
     if taught is not None:
         common = compare(common, taught)
-    annual = _judge_years(common, parts, {**solved, **years} if has_mean else years, {})
+    annual = judge_all(common, years, {})
     whole = average(common, annual) if has_mean else common
     if has_mean and solver != LABELS and not years:  # a network takes no number from the labels
         whole = compare(common._replace(trusted=common.trusted & whole.trusted), whole)
     return whole, annual, taught
 
 
-def _load_cells(motion: xr.Dataset, frames: xr.Dataset) -> xr.Dataset:
-    return average_cells(on_grid_of(motion, frames))
-
-
 def _has_main_pairs(frames: xr.Dataset) -> bool:
     timing = Timing.of(frames)
     return bool(list_pairs(timing.time, timing.geometry, SHORT, MAIN))
-
-
-def _judge_years(
-    common: Estimate,
-    parts: Mapping[int, xr.Dataset],
-    motions: Mapping[int, xr.Dataset],
-    labels: Mapping[int, Year],
-) -> dict[int, Year]:
-    years = [year for year in parts if year in motions]
-    loaded = [_load_cells(motions[year], parts[year]) for year in years]
-    judged = judge_years(common, [parts[year] for year in years], loaded, list(labels.values()))
-    return dict(zip(years, judged, strict=True))
 
 
 def _choose_travel(whole: Estimate, frames: xr.Dataset) -> float:

@@ -1,5 +1,7 @@
 """Fast and slow ice in one map, years that differ, and errors that cover them; all synthetic."""
 
+from unittest.mock import Mock
+
 import numpy as np
 import pandas as pd
 import pytest
@@ -10,6 +12,7 @@ from two_layers import DATES, MIDDLE, make_cube
 from gdiv.imagery.local.own_data import StackError
 from gdiv.velocity import joint
 from gdiv.velocity.flags import has_flag, is_trusted
+from gdiv.velocity.joint import year_labels
 
 pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 #: Middle of the second of two streams.
@@ -83,6 +86,21 @@ def test_the_map_is_the_mean_of_its_years_and_only_a_real_change_is_significant(
     assert float(middle.vx) == pytest.approx(20 + 20 * later, abs=3)
     sigmas = np.ptp(middle.annual_v.values) / np.hypot(*middle.annual_v_change_error.values)
     assert sigmas < 1 if later == 1 else sigmas > 3
+
+
+def test_two_assessments_share_the_years_only_while_the_frames_stay_the_same(monkeypatch):
+    solve = Mock(side_effect=joint.label_frames)
+    monkeypatch.setattr(year_labels, "label_frames", solve)
+    frames = joint.prepare_frames(stream(40, later=2)).compute()
+    labels = joint.label_frames(frames).compute()
+    first = joint.assess_motion(frames, labels)
+    xr.testing.assert_identical(joint.assess_motion(frames, labels), first)
+    assert solve.call_count == 2
+
+    joint.assess_motion(frames, labels)
+    frames.contrast.values[...] *= 0.5
+    joint.assess_motion(frames, labels)
+    assert solve.call_count == 6
 
 
 def test_ice_without_a_match_beside_fast_ice_does_not_fall_to_zero():
