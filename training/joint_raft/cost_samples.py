@@ -13,7 +13,6 @@ from gdiv.flow.raft.feature_raft import FeatureRaft
 from gdiv.flow.raft.features import Features
 from gdiv.flow.raft.joint import Costs
 from gdiv.flow.raft.planes import centred, first_moment, gaussian, softmax
-from gdiv.flow.raft.proposals import share_of_ice
 from gdiv.velocity.joint.areas import label_levels
 from gdiv.velocity.joint.levels import MIN_REACH, WIDE_REACH
 from gdiv.velocity.joint.tiles import Volume, vary_tile
@@ -82,7 +81,7 @@ def belief_loss(network: FeatureRaft, costs: Costs, labels: Tensor) -> Tensor:
     weight = F.avg_pool2d(labels[:, 0].isfinite().float(), PATCH)
     sums = F.avg_pool2d(labels.nan_to_num(), PATCH).movedim(1, -1)
     target = sums / weight[..., None].clamp(min=1e-3)
-    _, odds = network.beliefs(costs.moving, share_of_ice(costs))
+    _, odds = network.beliefs(costs.moving, costs.share_of_ice())
     probabilities = softmax(odds)
 
     near = gaussian((centred(odds.shape[-1], odds) - target[..., None]) / LABEL_ERROR)

@@ -10,7 +10,16 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from gdiv.flow.raft.planes import TINY, Blur, centred, gaussian, mix_cells, softmax, standardise
+from gdiv.flow.raft.planes import (
+    TINY,
+    Blur,
+    centred,
+    gaussian,
+    mix_cells,
+    smooth_planes,
+    softmax,
+    standardise,
+)
 
 #: Sizes of the squares: 1, 2, 4 and 8 cells.
 SIZES = 4
@@ -45,12 +54,10 @@ class Beliefs(nn.Module):
 
     def forward(self, costs: Tensor, ice: Tensor) -> tuple[Tensor, Tensor]:
         """Convert costs ``(B, h, w, S, S)``; `ice` is the share of each cell, ``(B, h, w, 1)``."""
-        motions = centred(costs.shape[-1], costs)
-        broad = F.normalize(gaussian((motions[:, None] - motions) / BROAD), p=1)
         own = Blur(ice, OWN)(costs)
-        scores = standardise(own - self.broad_share * (broad @ own @ broad.T))
+        scores = standardise(own - self.broad_share * smooth_planes(own, BROAD))
 
-        knots = _weigh_knots(motions)
+        knots = _weigh_knots(centred(costs.shape[-1], costs))
         weighted = (scores * (knots @ self.weight_by_speed).exp()).clamp(*SCORES)
         evidence = [weighted * (self.gain[0].exp() * ice.sqrt()[..., None])]
         for size in range(1, SIZES):

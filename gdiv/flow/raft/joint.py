@@ -13,7 +13,6 @@ a convex combination of cells gives the pixels. It differs in four ways:
 Shapes: B batch, H x W pixels, h x w cells. Flows are (right, down), in pixels per interval.
 """
 
-from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -24,12 +23,12 @@ from torch import Tensor, nn
 from gdiv.flow.raft.config import RaftConfig
 from gdiv.flow.raft.planes import (
     TINY,
-    Blur,
-    centred,
-    gaussian,
+    Neighbourhoods,
     read_squares,
+    smooth_planes,
     softmax,
     standardise,
+    sum_windows,
 )
 from gdiv.flow.raft.update import Update, Upsampling
 
@@ -82,6 +81,10 @@ class Costs(NamedTuple):
         """Move to a device, in float32."""
         return Costs(*(each.to(device, torch.float32) for each in self))
 
+    def share_of_ice(self) -> Tensor:
+        """Average the outline over each cell, ``(B, h, w, 1)``."""
+        return F.avg_pool2d(self.ice, self.ice.shape[1] // self.moving.shape[1])[..., None]
+
 
 class JointRaft(nn.Module):
     """Network that predicts one flow from the costs of many pairs.
@@ -132,17 +135,13 @@ class JointRaft(nn.Module):
         return [*flows, self.upsampling(flow, state)]
 
 
-class Lookup:
+class Lookup(Neighbourhoods):
     """The costs as standard scores and probabilities, and their values around a flow."""
 
     def __init__(self, costs: Costs, config: JointConfig) -> None:
-        self.ice = F.avg_pool2d(costs.ice[:, None], config.stride).movedim(1, -1)
-        self.blurs = {sigma: Blur(self.ice, sigma) for sigma in (OWN, WIDE, AROUND)}
-        self.areas = {sigma: blur(self.ice) + TINY for sigma, blur in self.blurs.items()}
+        super().__init__(costs.share_of_ice(), (OWN, WIDE, AROUND))
         self.side = 2 * config.radius + 1
-        places = centred(costs.moving.shape[-1], costs.ice)
-        broad = F.normalize(gaussian((places[:, None] - places) / BROAD), p=1)
-        sharp = costs.moving - broad @ costs.moving @ broad.T
+        sharp = costs.moving - smooth_planes(costs.moving, BROAD)
         self.scores, self.main, self.long = map(self._standardise, (sharp, costs.main, costs.long))
         # The square lets the motion that most neighbours share outweigh scattered peaks.
         votes = self.blurs[AROUND](_to_probabilities(self._standardise(costs.moving))).square()
@@ -154,13 +153,13 @@ class Lookup:
     def around(self, flow: Tensor) -> tuple[Tensor, Tensor]:
         """Return the inputs of the GRU ``(B, C, h, w)``, and steps ``(B, PROPOSALS, 2, h, w)``."""
         flow = flow.movedim(1, -1)
-        moments = list(_moments(self.probabilities, flow, LEVELS))
+        moments = list(sum_windows(self.probabilities, flow, LEVELS))
         centres = [moment / (mass[..., None] + TINY) for mass, moment in moments]
-        means = [self._mean(flow, sigma) - flow for sigma in (OWN, AROUND)]
-        height, slope = next(_moments([self.scores], flow, [PEAK]))
+        means = [self.mean(flow, sigma) - flow for sigma in (OWN, AROUND)]
+        height, slope = next(sum_windows([self.scores], flow, [PEAK]))
         own = torch.cat([slope[..., 0, :], height / CERTAIN], 3)
         # Each neighbour adds the slope at its own flow, so shear does not blur this window.
-        local = torch.stack([own, self._mean(own, WIDE)], 3)
+        local = torch.stack([own, self.mean(own, WIDE)], 3)
         steps = torch.cat([*centres, local[..., :2] / 2, torch.stack([*means, flow], 3)], 3)
         lengths = steps.norm(dim=-1)
         seen = [
@@ -178,26 +177,8 @@ class Lookup:
         """Interpolate a square of each plane; the results have about unit size."""
         return read_squares(planes, centre, self.side).flatten(3) / SHARPNESS
 
-    def _mean(self, values: Tensor, sigma: float) -> Tensor:
-        return self.blurs[sigma](self.ice * values) / self.areas[sigma]
-
     def _standardise(self, planes: Tensor) -> Tensor:
         return standardise(self.blurs[OWN](planes))
-
-
-def _moments(
-    volumes: Sequence[Tensor], flow: Tensor, sigmas: Sequence[float]
-) -> Iterator[tuple[Tensor, Tensor]]:
-    """Sum the planes of each volume in Gaussian windows around a flow, with their first moments."""
-    distance = centred(volumes[0].shape[-1], flow) - flow[..., None, None]
-    weights = gaussian(distance / flow.new_tensor(sigmas)[:, None])
-    right, down = weights.unbind(3)
-    lever_right, lever_down = (weights * distance).unbind(3)
-    both_down = torch.cat([down, lever_down], 3)
-    for planes in volumes:
-        rows, levered = (both_down @ planes).chunk(2, 3)
-        moments = torch.stack([(rows * lever_right).sum(-1), (levered * right).sum(-1)], -1)
-        yield (rows * right).sum(-1), moments
 
 
 def _to_probabilities(scores: Tensor) -> Tensor:

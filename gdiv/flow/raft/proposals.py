@@ -12,13 +12,13 @@ from gdiv.flow.raft.beliefs import Beliefs
 from gdiv.flow.raft.joint import FINE_STEP, OWN, Costs
 from gdiv.flow.raft.planes import (
     TINY,
-    Blur,
+    Neighbourhoods,
     centred,
     first_moment,
-    gaussian,
     read_squares,
     softmax,
     standardise,
+    sum_windows,
 )
 
 #: Sigmas of the neighbourhoods of a cell, cells.
@@ -35,15 +35,13 @@ LEAST_VARIANCE, SHORTEST = 0.3, 0.1
 SCORE = 4.0
 
 
-class Proposals:
+class Proposals(Neighbourhoods):
     """The costs of a batch, prepared for lookups around any flow ``(B, h, w, 2)``."""
 
     @torch.no_grad()
     def __init__(self, costs: Costs, beliefs: Beliefs) -> None:
-        self.ice = ice = share_of_ice(costs)
-        self.blurs = {sigma: Blur(ice, sigma) for sigma in (OWN, NEAR, MIDDLE, FAR)}
-        self.areas = {sigma: blur(ice) + TINY for sigma, blur in self.blurs.items()}
-        self.scores, odds = beliefs(costs.moving, ice)
+        super().__init__(costs.share_of_ice(), (OWN, NEAR, MIDDLE, FAR))
+        self.scores, odds = beliefs(costs.moving, self.ice)
         self.probabilities = softmax(odds)
         self.motions = centred(odds.shape[-1], odds)
 
@@ -57,10 +55,6 @@ class Proposals:
         self.slow = torch.stack([main, main - main.flip(3, 4), long])
         self.margins = [self._measure_margin(sigma) for sigma in (NEAR, FAR)]
         self.context = self._describe(costs, main)
-
-    def mean(self, values: Tensor, sigma: float) -> Tensor:
-        """Average ``(B, h, w, C)`` over the ice nearby."""
-        return self.blurs[sigma](self.ice * values) / self.areas[sigma]
 
     def around(self, flow: Tensor, confidence: Tensor) -> tuple[Tensor, Tensor, Tensor]:
         """Return the inputs ``(B, h, w, INPUTS)``, and the steps with their parts along the flow.
@@ -117,13 +111,8 @@ class Proposals:
 
     def _find_belief(self, flow: Tensor) -> tuple[Tensor, Tensor]:
         """Find the centre and the mass of the probabilities near the flow."""
-        distance = self.motions - flow[..., None]
-        window = gaussian(distance / WINDOW)
-        right, down = torch.stack([window, window * distance], -2).unbind(3)
-        sums = down @ self.probabilities @ right.mT
-        mass = sums[..., 0, 0, None]
-        moment = torch.stack([sums[..., 0, 1], sums[..., 1, 0]], -1)
-        return moment / (mass + SHORTEST**2), mass
+        mass, moment = next(sum_windows([self.probabilities], flow, [WINDOW]))
+        return moment[..., 0, :] / (mass + SHORTEST**2), mass
 
     def _measure_margin(self, sigma: float) -> Tensor:
         """Make the matrices ``(B, h, w, 2, 2)`` that give the part of a flow across the outline."""
@@ -150,8 +139,3 @@ class Proposals:
             (costs.moving.flatten(3).norm(dim=3, keepdim=True) / len(self.motions)).log1p(),
         ]
         return torch.cat(context, -1)
-
-
-def share_of_ice(costs: Costs) -> Tensor:
-    """Average the outline over each cell, ``(B, h, w, 1)``."""
-    return F.avg_pool2d(costs.ice, costs.ice.shape[1] // costs.moving.shape[1])[..., None]
