@@ -5,7 +5,7 @@ from typing import NamedTuple, Self
 import numpy as np
 
 from gdiv.images.arrays import Flow, Image, Mask, Series
-from gdiv.velocity.joint.frames import MAIN, SHORT, Frames, find_stationary, merging_weights
+from gdiv.velocity.joint.frames import MAIN, SHORT, merge_scenes
 from gdiv.velocity.joint.levels import MIN_REACH, Level, build_levels
 from gdiv.velocity.stack.inputs.scenes import Integers
 
@@ -30,15 +30,10 @@ class Lesson(NamedTuple):
 
     def top_level(self, band: int = 0) -> Level:
         """Merge the scenes of a band into frames, as `prepare_frames` does."""
-        weights = merging_weights(self.years, np.zeros_like(self.orbits))
-        contrast = np.tensordot(weights, self.scenes[band], 1)
-        time = weights @ self.years / weights.sum(1)
-        stationary = find_stationary(contrast, time)
-        frames = Frames(contrast, stationary, time, np.zeros(len(time), int), self.ice)
+        frames = merge_scenes(self.scenes[band], self.years, np.zeros_like(self.orbits), self.ice)
         return Level(1, MIN_REACH, frames, frames.pairs(SHORT, MAIN))
 
-    def levels(self, band: int = 0) -> list[Level]:
-        """Build the levels of the pyramid in time that the fastest ice needs."""
+    def levels(self) -> list[Level]:
+        """Build the first band's pyramid in time, as far as the fastest ice needs it."""
         limit = float(np.nan_to_num(np.hypot(*self.flow)).max())
-        top = self.top_level(band)
-        return build_levels(top, self.scenes[band], self.years, self.orbits, limit)
+        return build_levels(self.top_level(), self.scenes[0], self.years, self.orbits, limit)

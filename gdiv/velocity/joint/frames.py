@@ -86,6 +86,13 @@ def merging_weights(time: Series, geometry: Integers) -> Image:
     return np.asarray(members / members.sum(1, keepdims=True) ** MERGING, np.float32)
 
 
+def merge_scenes(scenes: Image, time: Series, geometry: Integers, ice: Mask) -> Frames:
+    """Merge scenes that are in memory into frames."""
+    weights = merging_weights(time, geometry)
+    contrast, time = np.tensordot(weights, scenes, 1), weights @ time / weights.sum(1)
+    return Frames(contrast, find_stationary(contrast, time), time, geometry[weights.argmax(1)], ice)
+
+
 def find_stationary(contrast: Image, time: Series) -> Image:
     """Predict each frame by the mean of those in which the ice has moved on."""
     stationary = np.zeros_like(contrast)

@@ -10,16 +10,7 @@ from dask.base import compute
 
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.velocity.joint.fields import enlarge, to_cells
-from gdiv.velocity.joint.frames import (
-    DISTINCT,
-    MAIN,
-    MERGED,
-    SHORT,
-    TINY,
-    Frames,
-    find_stationary,
-    merging_weights,
-)
+from gdiv.velocity.joint.frames import DISTINCT, MAIN, MERGED, SHORT, TINY, merge_scenes
 from gdiv.velocity.joint.levels import MAX_REACH, MIN_REACH, SHORTER, Level
 from gdiv.velocity.joint.search import search_start
 from gdiv.velocity.joint.support import CONFIRMED, compare_with_reverse, measure_support
@@ -98,10 +89,7 @@ def find_reach(
 
 def _confirmed_motion(sample: Sample, time: Series, geometry: Integers, is_short: bool) -> Image:
     """Search with the widest reach, and list the motion of the pixels that the frames confirm."""
-    weights = merging_weights(time, geometry)
-    contrast, time = np.tensordot(weights, sample.images, 1), weights @ time / weights.sum(1)
-    stationary = find_stationary(contrast, time)
-    frames = Frames(contrast, stationary, time, geometry[weights.argmax(1)], sample.ice)
+    frames = merge_scenes(sample.images, time, geometry, sample.ice)
     flow = search_start(frames, MAX_REACH)
     level = Level(1, MAX_REACH, frames, frames.pairs(SHORT, MAIN))
     cells = to_cells(flow, sample.ice)
