@@ -11,13 +11,13 @@ from gdiv.imagery.local.own_data import StackError
 from gdiv.images.arrays import Flow, Mask
 from gdiv.velocity.joint.assessment import find_mapped
 from gdiv.velocity.joint.dataset import Timing, list_images, on_grid_of, standardise_frames, to_flow
-from gdiv.velocity.joint.fields import enlarge, pad_to_patches, to_cells
+from gdiv.velocity.joint.fields import pad_to_patches
 from gdiv.velocity.joint.filling import FILLING
 from gdiv.velocity.joint.frames import DISTINCT
 from gdiv.velocity.joint.labels import solve_labels
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.product import split_years
-from gdiv.velocity.joint.support import CONFIRMED, check_motion
+from gdiv.velocity.joint.support import CONFIRMED, append_checks
 from gdiv.velocity.joint.years import CHANGE
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
 
@@ -75,10 +75,9 @@ def _label_departure(levels: list[Level], common: Flow) -> Flow:
 
     A network finds only speeds like those that it has learned, so it would miss a surge.
     """
-    flow = solve_labels(levels)
-    checks = check_motion(levels, to_cells(flow, levels[0].frames.ice))
-    is_confirmed = enlarge(checks[:1], CELL)[0] >= CONFIRMED
-    departs = is_confirmed & (np.hypot(*(flow - common)) > FILLING.far)
+    layers = append_checks(levels, solve_labels(levels))
+    flow, support = layers[:2], layers[2]
+    departs = (support >= CONFIRMED) & (np.hypot(*(flow - common)) > FILLING.far)
     return _keep(flow, departs & (departs.sum() >= CHANGE.window * CELL**2))
 
 

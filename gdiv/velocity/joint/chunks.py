@@ -18,10 +18,10 @@ from gdiv.velocity.joint.dataset import (
     standardise_frames,
     unit_speed,
 )
-from gdiv.velocity.joint.fields import enlarge, pad_to_patches, to_cells
+from gdiv.velocity.joint.fields import pad_to_patches
 from gdiv.velocity.joint.labels import solve_labels
 from gdiv.velocity.joint.levels import WIDE_REACH, Level
-from gdiv.velocity.joint.support import CHECKS, check_motion
+from gdiv.velocity.joint.support import CHECKS, append_checks
 from gdiv.velocity.joint.windows import divide_evenly, map_windows
 from gdiv.velocity.products import layer_attributes
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, distance_from, pool
@@ -78,9 +78,7 @@ def solve_chunks(
 
 
 def _solve_and_check(solver: Solver, levels: list[Level]) -> Image:
-    flow = solver(levels)
-    checks = check_motion(levels, to_cells(flow, levels[0].frames.ice))
-    return np.concatenate([flow, enlarge(checks, CELL)])
+    return append_checks(levels, solver(levels))
 
 
 def choose_sides(frames: xr.Dataset, copies: float | None = None) -> list[int]:

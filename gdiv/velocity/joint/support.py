@@ -9,7 +9,7 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.images.arrays import Flow, Image
-from gdiv.velocity.joint.fields import continue_beyond, follow_ice
+from gdiv.velocity.joint.fields import continue_beyond, enlarge, follow_ice, to_cells
 from gdiv.velocity.joint.frames import TINY
 from gdiv.velocity.joint.levels import MAX_REACH, Level
 from gdiv.velocity.stack.inputs.cells import CELL, blur, local_mean, pool
@@ -75,6 +75,12 @@ def check_motion(levels: list[Level], flow: Flow) -> Image:
             scale[takes_over] = level.scale
             pairs = np.where(takes_over, _count_pairs(level), pairs)
     return np.stack([support, pairs, scale, _measure_stillness(top)])
+
+
+def append_checks(levels: list[Level], flow: Flow) -> Image:
+    """Stack a motion in pixels, (2, H, W), and its `CHECKS`."""
+    checks = check_motion(levels, to_cells(flow, levels[0].frames.ice))
+    return np.concatenate([flow, enlarge(checks, CELL)])
 
 
 def _count_pairs(level: Level) -> Image:
