@@ -19,6 +19,7 @@ from threads import set_threads
 
 import gdiv
 from gdiv.flow.raft.joint import JointRaft
+from gdiv.study.story.second_glacier import MOVING
 from gdiv.twin.truth import read_truth, true_velocity
 from gdiv.validation.real_data import sets
 from gdiv.velocity import joint
@@ -41,8 +42,6 @@ METHODS = "joint stack twin loading"
 SEEDS = (0, 1)
 #: Windows of the peak of the costs, cells; each case counts its best.
 WINDOWS = (0.7, 1.5, 2.5)
-#: Speed from which the stack's ice counts, m/yr.
-MOVING = 10
 
 
 class Case(NamedTuple):
