@@ -8,10 +8,11 @@ from gdiv.flow.raft.checkpoints import fingerprint, load_weights
 from gdiv.images.textures import fractal_texture
 from gdiv.velocity.joint.labels import solve_labels
 from training.joint_raft.__main__ import train_joint_raft
+from training.joint_raft.cost_samples import CostSamples, list_examples
 from training.joint_raft.drawn_scenes import DrawnScenes
 from training.joint_raft.pair_samples import PairSamples, peak_loss
 from training.joint_raft.stages import School
-from training.joint_raft.teachers import TEACHERS, select_scenes
+from training.joint_raft.teachers import TEACHERS, select_scenes, vary_scenes
 from training.real_ice import RealIce
 
 pytestmark = pytest.mark.slow
@@ -69,6 +70,34 @@ def test_every_selection_has_two_successive_summers(clear):
     selections = [select_scenes(clear[0], rng) for _ in range(20)]
     assert all(each.top_level().pairs for each in selections)
     assert min(len(each.years) for each in selections) <= 4
+
+
+def test_a_varied_lesson_keeps_the_distance_that_its_ice_travels(clear):
+    teacher = max(clear, key=lambda lesson: lesson.years[-1])
+    teacher = teacher._replace(scenes=teacher.scenes.repeat(2, 0), orbits=teacher.years)
+    rng = np.random.default_rng(0)
+    lessons = [vary_scenes(teacher, rng) for _ in range(20)]
+    factors = [np.nanmax(abs(each.flow)) / np.nanmax(abs(teacher.flow)) for each in lessons]
+    assert max(factors) == 2
+    for lesson, factor in zip(lessons, factors, strict=True):
+        np.testing.assert_allclose(factor * lesson.years, lesson.orbits, rtol=1e-5)
+
+
+def test_only_motion_that_the_scenes_show_is_learned(clear):
+    def count_fast(lessons):
+        return sum((np.hypot(*each.keep_shown().flow) > 2).sum() for each in lessons)
+
+    backwards = [each._replace(flow=-each.flow) for each in clear]
+    assert count_fast(backwards) == 0 < count_fast(clear)
+
+
+def test_the_guide_of_a_tile_turns_with_its_labels(clear):
+    (example,) = list_examples(clear[:1], None)
+    example.layers[2:4], example.layers[4] = example.layers[:2], example.volume.ice
+    (costs, guide), labels = CostSamples([[example]], seed=0)(range(30))
+    torch.testing.assert_close(guide[:, :2], labels, equal_nan=True)
+    torch.testing.assert_close(guide[:, 2], costs.ice)
+    assert (labels[:, 0].isfinite() == costs.ice.bool()).all()
 
 
 def test_a_training_changes_every_stage_and_resumes(drawn, clear, tmp_path):

@@ -10,7 +10,7 @@ from numpy.random import Generator
 from scipy.special import expit
 
 from gdiv.images.arrays import Flow, Image, Series
-from gdiv.images.contrast import SPREAD_FLOOR, gaussian_blur
+from gdiv.images.contrast import gaussian_blur, local_contrast
 from gdiv.images.sampling import pixel_grid
 from gdiv.velocity.joint.preparation import EDGE
 from gdiv.velocity.stack.inputs.cells import distance_from
@@ -83,7 +83,8 @@ class DrawnScenes:
             shading = np.cos(sun) * east + np.sin(sun) * south + 0.6 * summers[int(year)]
             surface = bare * (moving + streaks) + stays * shading
             error = misplaced * (rng.normal(size=2) + 0.6 * np.dstack([noise(64), noise(64)]))
-            scenes.append(_contrast(_read(surface, error, cv2.INTER_CUBIC) + weather * texture()))
+            image = _read(surface, error, cv2.INTER_CUBIC) + weather * texture()
+            scenes.append(local_contrast(image, DETAIL))
         return np.array(scenes, np.float32)
 
     def _cut_texture(self, rng: Generator) -> Image:
@@ -120,11 +121,3 @@ def _even_out(image: Image) -> Image:
     """Keep the detail of an image, with a variance of about one in each neighbourhood."""
     detail = image - gaussian_blur(image, 2)
     return np.asarray(detail / np.sqrt(gaussian_blur(detail**2, 10) + 1e-6), np.float32)
-
-
-def _contrast(image: Image) -> Image:
-    """Compute the local contrast, as of real scenes."""
-    image = image.astype(np.float32)
-    mean = gaussian_blur(image, DETAIL)
-    spread = np.sqrt(abs(gaussian_blur(image**2, DETAIL) - mean**2))
-    return np.asarray((image - mean) / (spread + SPREAD_FLOOR * np.median(spread)), np.float32)

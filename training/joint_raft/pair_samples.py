@@ -41,11 +41,19 @@ class _Pair(NamedTuple):
 
 
 class PairSamples:
-    """Windows of annual pairs. Each of the `groups` of lessons has an equal share of them."""
+    """Windows of annual pairs. The `groups` of lessons take turns, each for its `shares`."""
 
-    def __init__(self, groups: Sequence[Iterable[Lesson]], seed: int, bands: int = 1) -> None:
+    def __init__(
+        self,
+        groups: Sequence[Iterable[Lesson]],
+        seed: int,
+        bands: int = 1,
+        shares: Sequence[int] = (1,),
+    ) -> None:
         self._seed, self._bands = seed, bands
-        self._groups = [[pair for each in group for pair in _list_pairs(each)] for group in groups]
+        self._groups: list[list[_Pair]] = []
+        for group, share in zip(groups, shares, strict=True):
+            self._groups += share * [[pair for each in group for pair in _list_pairs(each)]]
 
     def __call__(self, numbers: Sequence[int]) -> tuple[Tensor, Tensor]:
         """Draw images ``(B, 2 bands, H, W)`` and flows ``(B, 3, H, W)``."""

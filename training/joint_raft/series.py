@@ -7,7 +7,14 @@ import numpy as np
 from gdiv.images.arrays import Flow, Image, Mask, Series
 from gdiv.velocity.joint.frames import MAIN, SHORT, merge_scenes
 from gdiv.velocity.joint.levels import MIN_REACH, Level, build_levels
+from gdiv.velocity.joint.support import append_checks
 from gdiv.velocity.stack.inputs.scenes import Integers
+
+#: Support from which the scenes show a motion; and the speed below which any is learned, pixels.
+SHOWN, SLOW = 2.0, 1.5
+#: Least share of the faster ice that they must show. Over all drawn lessons, Horn-Schunck errs by
+#: 0.8 of the speed in the median, and over the real ones by 0.5.
+FAIR = 0.45
 
 
 class Lesson(NamedTuple):
@@ -27,6 +34,14 @@ class Lesson(NamedTuple):
     def hasten(self, factor: float) -> Self:
         """Shorten the time between the scenes, which makes the ice faster."""
         return self._replace(years=self.years / factor, flow=self.flow * np.float32(factor))
+
+    def keep_shown(self) -> Self:
+        """Drop the labels that the scenes do not show, which would teach to read too slow."""
+        support = append_checks(self.levels(), np.nan_to_num(self.flow))[2]
+        is_fast = np.hypot(*self.flow) > SLOW
+        is_hidden = is_fast & (support < SHOWN)
+        is_unfair = is_hidden.sum() > (1 - FAIR) * is_fast.sum()
+        return self._replace(flow=np.where(is_hidden | is_unfair, np.float32("nan"), self.flow))
 
     def top_level(self, band: int = 0) -> Level:
         """Merge the scenes of a band into frames, as `prepare_frames` does."""

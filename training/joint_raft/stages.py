@@ -11,25 +11,24 @@ from typing import Any
 
 import numpy as np
 import torch
+from numpy.random import Generator
 from torch import Tensor
 from tqdm import tqdm
 
 from gdiv.base.files import hash_parts
 from gdiv.flow.raft.feature_raft import FeatureRaft
-from gdiv.flow.training.loop import TrainConfig, Training
+from gdiv.flow.training.loop import CHECKED_BATCHES, TrainConfig, Training
 from training.joint_raft.cost_samples import CostSamples, belief_loss, flow_loss, list_examples
 from training.joint_raft.drawn_scenes import DrawnScenes
 from training.joint_raft.pair_samples import PairSamples, peak_loss
 from training.joint_raft.series import Lesson
-from training.joint_raft.teachers import choose_teacher, select_scenes
+from training.joint_raft.teachers import choose_teacher, select_scenes, vary_scenes
 
 FEATURES = TrainConfig(steps=2000, batch=4, rate=6e-3, decay=0.1, muon=True)
 BELIEFS = TrainConfig(steps=400, batch=4, rate=4e-2, decay=0)
 REFINEMENT = TrainConfig(steps=6000, batch=4, rate=4e-3, decay=0.02, muon=True)
-#: Real and drawn lessons of the encoder, and of the later stages; and those with the wide reach.
-REAL_PAIRS, DRAWN_PAIRS, REAL_COSTS, DRAWN_COSTS, WIDE_COSTS = 60, 200, 140, 900, 90
-#: Range of the factor by which a real glacier is made faster.
-HASTENED = (0.75, 1.6)
+#: Real and drawn lessons of the encoder, and of the later stages.
+REAL_PAIRS, DRAWN_PAIRS, REAL_COSTS, DRAWN_COSTS = 60, 200, 200, 900
 #: Points of a learning curve, and the batches of each.
 VALIDATIONS, MONITORED = 10, 24
 #: First number of the drawn lessons that are scored, and never learned.
@@ -53,20 +52,19 @@ class School:
 
     def train_features(self, network: FeatureRaft) -> History:
         """Teach the encoder, on three real samples for each drawn one."""
-        real = list(self.select(self.teachers, REAL_PAIRS))
-        samples = PairSamples([real, real, real, self._draw(0, DRAWN_PAIRS)], self.seed)
+        groups = self.select(self.teachers, REAL_PAIRS), self._draw(0, DRAWN_PAIRS)
+        samples = PairSamples(groups, self.seed, shares=(3, 1))
         monitored = PairSamples([self._hold_out()], self.seed)
         loss = partial(peak_loss, network.features)
         return self.train("features", network, loss, samples, monitored, FEATURES)
 
     def train_lookup(self, network: FeatureRaft) -> dict[str, History]:
         """Teach the beliefs and then the recurrent unit, on as many real as drawn samples."""
-        costs = partial(list_examples, features=network.features, wide=False)
-        real = costs(self._vary(self.select(self.teachers, REAL_COSTS)))
-        drawn = costs(self._draw(DRAWN_PAIRS, DRAWN_COSTS))
-        wide = costs(self._draw(DRAWN_PAIRS + DRAWN_COSTS, WIDE_COSTS), wide=True)
-        samples = CostSamples([real, drawn], wide, self.seed)
-        monitored = CostSamples([costs(self._hold_out())], [], self.seed)
+        costs = partial(list_examples, features=network.features)
+        real = costs(self.select(self.teachers, REAL_COSTS, vary_scenes))
+        drawn = costs(map(Lesson.keep_shown, self._draw(DRAWN_PAIRS, DRAWN_COSTS)))
+        samples = CostSamples([real, drawn], self.seed)
+        monitored = CostSamples([costs(self._hold_out())], self.seed)
         stages = {"beliefs": (belief_loss, BELIEFS), "refinement": (flow_loss, REFINEMENT)}
         return {
             name: self.train(name, network, partial(loss, network), samples, monitored, config)
@@ -94,18 +92,16 @@ class School:
             stage.update(loss(inputs, target))
         return stage.history
 
-    def select(self, teachers: list[Lesson], count: int) -> Iterator[Lesson]:
+    def select(
+        self,
+        teachers: list[Lesson],
+        count: int,
+        choose: Callable[[Lesson, Generator], Lesson] = select_scenes,
+    ) -> Iterator[Lesson]:
         """Draw selections of the scenes of real glaciers."""
         rng = np.random.default_rng([self.seed, count])
         for _ in tqdm(range(self._scale(count)), "real lessons"):
-            yield select_scenes(choose_teacher(teachers, rng), rng)
-
-    def _vary(self, lessons: Iterator[Lesson]) -> Iterator[Lesson]:
-        """Change the speed of each lesson, and give a third of them the blue band."""
-        rng = np.random.default_rng(self.seed)
-        for number, lesson in enumerate(lessons):
-            lesson = lesson.hasten(np.exp(rng.uniform(*np.log(HASTENED))))
-            yield lesson if number % 3 else lesson._replace(scenes=lesson.scenes[1:])
+            yield choose(choose_teacher(teachers, rng), rng)
 
     def _draw(self, first: int, count: int) -> Iterator[Lesson]:
         for number in tqdm(range(first, first + self._scale(count)), "drawn lessons"):
@@ -114,7 +110,7 @@ class School:
     def _hold_out(self) -> Iterator[Lesson]:
         if self.unseen:
             return self.select(self.unseen, MONITORED)
-        return self._draw(HELD_OUT, 4 * MONITORED)
+        return map(Lesson.keep_shown, self._draw(HELD_OUT, 4 * MONITORED))
 
     def _scale(self, count: int) -> int:
         return max(round(self.share * count), 4)  # so that even a trial has a batch of each kind
@@ -137,5 +133,5 @@ class _Stage(Training):
         return score
 
     def _hash_samples(self) -> dict[str, str]:
-        _, target = self._redraw(0)
-        return {"data": hash_parts(target.numpy().tobytes())}
+        targets = (self._redraw(step)[1] for step in range(CHECKED_BATCHES))
+        return {"data": hash_parts(*(each.numpy().tobytes() for each in targets))}

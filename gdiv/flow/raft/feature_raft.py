@@ -1,8 +1,11 @@
 """A joint RAFT that learns what to match; `training.joint_raft` trains it, and none is shipped.
 
 It has the three parts of RAFT. An encoder gives each frame `features`, whose costs are added to
-those of the pixels. The `beliefs` of these costs give a first flow. A recurrent unit then looks up
-`proposals` around the flow, and chooses how far to follow each.
+those of the pixels. The `beliefs` say how probable these costs make each motion. A recurrent unit
+then looks up `proposals` around the flow, and chooses how far to follow each.
+
+As in RAFT's warm start, the flow does not begin at zero. It begins at a *guide*, which may be far
+faster than the costs reach (`gdiv.velocity.joint.guide`).
 
 Shapes: B batch, H x W pixels, h x w cells. Flows are (right, down), in pixels per interval.
 """
@@ -54,21 +57,26 @@ class FeatureRaft(nn.Module):
         self.surroundings = nn.Conv2d(3 * hidden, 2 * hidden, 1)
         self.gates = nn.Conv2d(2 * hidden, 2 * hidden, 1)
         self.trust = nn.Conv2d(hidden, 2 * PROPOSALS + 1, 1)
-        for parameter in self.trust.parameters():  # the untrained unit keeps the first flow
+        for parameter in self.trust.parameters():  # the untrained unit keeps the guide
             nn.init.zeros_(parameter)
 
-    def forward(self, costs: Costs) -> list[Tensor]:
-        """Predict flows ``(B, 2, H, W)``: one per refinement in training, else only the last."""
+    def forward(self, costs: Costs, guide: Tensor) -> list[Tensor]:
+        """Predict flows ``(B, 2, H, W)``: one per refinement in training, else only the last.
+
+        The `guide` ``(B, 3, H, W)`` holds the first flow, and its support in standard deviations.
+        """
         # Autocast would round the products of matrices, and so the flow, to 8 bits.
         with torch.autocast(costs.ice.device.type, enabled=False):
-            flows = self._refine(Proposals(costs, self.beliefs))
+            proposals = Proposals(costs, guide, self.beliefs)
+            flows = self._refine(proposals)
+        changes = (flow - proposals.guide for flow in (flows if self.training else flows[-1:]))
         return [
-            F.interpolate(flow.movedim(-1, 1), costs.ice.shape[1:], mode="bilinear")
-            for flow in (flows if self.training else flows[-1:])
+            guide[:, :2] + F.interpolate(each.movedim(-1, 1), guide.shape[2:], mode="bilinear")
+            for each in changes
         ]
 
     def _refine(self, proposals: Proposals) -> list[Tensor]:
-        flow = proposals.start  # (B, h, w, 2)
+        flow = proposals.guide  # (B, h, w, 2)
         confidence = torch.ones_like(proposals.ice)
         state = flow.new_zeros(*flow.shape[:3], self.config.hidden).movedim(-1, 1)
         flows = []

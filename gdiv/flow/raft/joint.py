@@ -95,9 +95,6 @@ class JointRaft(nn.Module):
         Sizes of its layers.
     """
 
-    #: It has no encoder, and so reads the costs of the pixels alone.
-    features = None
-
     def __init__(self, config: JointConfig | None = None):
         super().__init__()
         self.config = config = config or JointConfig()

@@ -1,4 +1,4 @@
-"""The lookup of the pretrained joint RAFT: steps that the costs and the neighbours propose.
+"""The lookup of the pretrained joint RAFT: steps that costs, guide and neighbours propose.
 
 The recurrent unit sees only their lengths and their angles with the flow, never a direction on the
 map. That makes a glacier hard to remember. Shapes are those of `gdiv.flow.raft.planes`.
@@ -25,10 +25,11 @@ from gdiv.flow.raft.planes import (
 NEAR, MIDDLE, FAR = 1.2, 2.5, 5.0
 #: Side of the square of scores around the flow, and the sigma of the beliefs around it; pixels.
 SQUARE, WINDOW = 5, 1.5
-#: Steps: three peaks, three slopes, the beliefs, four means, two margins and the flow itself.
-PROPOSALS = 14
+#: Steps: three peaks, three slopes, the beliefs near the flow and overall, the guide, four means,
+#: two margins and the flow itself.
+PROPOSALS = 16
 #: Values of a cell: three for each step, the heights of the costs, the context, and the speed.
-INPUTS = 3 * PROPOSALS + 10 + 8 + 2
+INPUTS = 3 * PROPOSALS + 10 + 10 + 2
 #: Variance of a motion that is known exactly, square pixels; and a length that counts as none.
 LEAST_VARIANCE, SHORTEST = 0.3, 0.1
 #: Standard score that the unit sees as one.
@@ -39,22 +40,25 @@ class Proposals(Neighbourhoods):
     """The costs of a batch, prepared for lookups around any flow ``(B, h, w, 2)``."""
 
     @torch.no_grad()
-    def __init__(self, costs: Costs, beliefs: Beliefs) -> None:
+    def __init__(self, costs: Costs, guide: Tensor, beliefs: Beliefs) -> None:
         super().__init__(costs.share_of_ice(), (OWN, NEAR, MIDDLE, FAR))
         self.scores, odds = beliefs(costs.moving, self.ice)
         self.probabilities = softmax(odds)
         self.motions = centred(odds.shape[-1], odds)
 
-        self.start = first_moment(self.probabilities)
+        cells = F.adaptive_avg_pool2d(guide, odds.shape[1:3]).movedim(1, -1)
+        self.guide, support = cells.split(2, -1)
+
+        self.expected = first_moment(self.probabilities)
         marginals = self.probabilities.sum(-1) + self.probabilities.sum(-2)
-        variance = marginals @ self.motions.square() - self.start.square().sum(-1)
+        variance = marginals @ self.motions.square() - self.expected.square().sum(-1)
         self.variance = variance.clamp(min=0)[..., None] + LEAST_VARIANCE
 
         main, long = (standardise(self.blurs[OWN](each)) for each in (costs.main, costs.long))
         # What stays in place fits a motion and its reverse alike, so it cancels in the second.
         self.slow = torch.stack([main, main - main.flip(3, 4), long])
         self.margins = [self._measure_margin(sigma) for sigma in (NEAR, FAR)]
-        self.context = self._describe(costs, main)
+        self.context = self._describe(costs, main, support)
 
     def around(self, flow: Tensor, confidence: Tensor) -> tuple[Tensor, Tensor, Tensor]:
         """Return the inputs ``(B, h, w, INPUTS)``, and the steps with their parts along the flow.
@@ -68,7 +72,7 @@ class Proposals(Neighbourhoods):
         for sigma in (NEAR, MIDDLE, FAR):
             sums = self.blurs[sigma](torch.cat([weight * flow, weight], -1))
             steps.append(sums[..., :2] / (sums[..., 2:] + TINY) - flow)
-        steps += [local - flow, flow]
+        steps += [self.expected - flow, self.guide - flow, local - flow, flow]
         steps += [(margin * flow[..., None, :]).sum(-1) for margin in self.margins]
         vectors = torch.stack(steps, 3)
 
@@ -127,12 +131,14 @@ class Proposals(Neighbourhoods):
         """Measure the share of ice nearby; the border of the map is no outline."""
         return self.areas[sigma] / self.blurs[sigma](torch.ones_like(self.ice))
 
-    def _describe(self, costs: Costs, main: Tensor) -> Tensor:
-        """Describe the outline, the doubt of the beliefs, and the strength of the costs."""
+    def _describe(self, costs: Costs, main: Tensor, support: Tensor) -> Tensor:
+        """Describe the outline, the doubt of the guide and the beliefs, and the costs' strength."""
         still = main.shape[-1] // 2
         context = [
             self.ice,
             *map(self._cover, (NEAR, MIDDLE, FAR)),
+            (support / SCORE).asinh(),
+            (self.mean(support, MIDDLE) / SCORE).asinh(),
             self.variance.log() / 2,
             main[..., still, still, None] / SCORE,
             costs.main[..., still, still, None].asinh() / SCORE,

@@ -1,6 +1,8 @@
 """Apply a joint network to the levels of a chunk."""
 
-from typing import TypeAlias
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, TypeAlias
 
 import numpy as np
 import torch
@@ -12,7 +14,7 @@ from gdiv.flow.raft.joint import JointRaft
 from gdiv.flow.training.device import on_fastest_device, one_thread_on_mps
 from gdiv.images.arrays import Flow, Mask
 from gdiv.velocity.joint.fields import enlarge
-from gdiv.velocity.joint.labels import refine
+from gdiv.velocity.joint.guide import compare_features, find_guide
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.search import SLOW, search_levels
 from gdiv.velocity.joint.tiles import Volume
@@ -25,18 +27,31 @@ MARGIN, CONTEXT = 3, 4
 EDGE = 0.7
 #: Sigma that removes the pattern of the cells from a prediction, pixels.
 SMOOTHING = 2.0
-#: Warps of Horn-Schunck after the pretrained network. They sharpen the motion where the texture is
-#: clear. On Ried, which the network had not seen, two suited few scenes and five suited all.
-WARPS = 3
 
 
 def predict_levels(network: JointNetwork, levels: list[Level]) -> Flow:
     """Find the motion (2, H, W) of frames whose sides are divisible by eight."""
-    flow = read_levels(network, levels)
-    return refine(levels, flow, WARPS) if isinstance(network, FeatureRaft) else flow
+    if isinstance(network, FeatureRaft):
+        return _correct_guide(network, levels)
+    return _read_levels(network, levels)
 
 
-def read_levels(network: JointNetwork, levels: list[Level]) -> Flow:
+@contextmanager
+def _running(network: JointNetwork) -> Iterator[tuple[Any, torch.device]]:
+    """Lend a network on the fastest device, for a prediction within a Dask task."""
+    with one_thread_on_mps(), without_nested_threads(), torch.no_grad():
+        network = on_fastest_device(network)
+        yield network, network.trust.weight.device
+
+
+def _correct_guide(network: FeatureRaft, levels: list[Level]) -> Flow:
+    guide = find_guide(levels)[None]
+    with _running(network) as (lent, device):
+        costs = compare_features(levels, lent.features).whole()
+        return np.asarray(lent(costs.to(device), guide.to(device))[-1][0].cpu())
+
+
+def _read_levels(network: JointRaft, levels: list[Level]) -> Flow:
     """Read every level with the same weights. The search only says which level counts where."""
     ice, start = levels[0].frames.ice, search_levels(levels)
     flow = _read_level(network, levels[0], levels[0].first_reach, ice)
@@ -56,9 +71,8 @@ def read_levels(network: JointNetwork, levels: list[Level]) -> Flow:
     return flow
 
 
-def _read_level(network: JointNetwork, level: Level, reach: int, wanted: Mask) -> Flow:
-    with one_thread_on_mps(), without_nested_threads(), torch.no_grad():
-        network = on_fastest_device(network)
-        costs = Volume(level, reach, wanted, network.features).whole()
-        flow = network(costs.to(network.trust.weight.device))[-1][0].cpu().numpy()
+def _read_level(network: JointRaft, level: Level, reach: int, wanted: Mask) -> Flow:
+    with _running(network) as (lent, device):
+        costs = Volume(level, reach, wanted).whole()
+        flow = lent(costs.to(device))[-1][0].cpu().numpy()
     return np.stack([local_mean(each, level.frames.ice, SMOOTHING) for each in flow])

@@ -29,7 +29,7 @@ SHIFTED, SHIFT = 0.15, 3
 
 
 class Volume:
-    """The costs of the cells with ice; those of the top level also compare any `features`."""
+    """The costs of the cells with ice; those of the main pairs also compare any `features`."""
 
     def __init__(
         self,
@@ -46,9 +46,9 @@ class Volume:
 
         weakened, motions = frames.weakened(), np.arange(-reach, reach + 1.0)
         moving = average(weakened, frames.pairs(0, MAIN) if is_top else level.pairs, motions)
-        if is_top and features is not None:
-            for images in features.encode(weakened):
-                moving += average(images, level.pairs, motions)
+        if features is not None:
+            moving += sum(average(each, level.pairs, motions) for each in features.encode(weakened))
+        del weakened  # as large as all frames of a chunk
         if level.within_summer:  # as in the search, without what stays
             moving = moving - moving[:, ::-1, ::-1]
         main = average(frames.contrast, level.pairs, SLOW)
@@ -148,16 +148,19 @@ def _select_frames(frames: Frames, rng: np.random.Generator) -> Frames:
 def vary_tile(
     costs: Costs, flow: torch.Tensor, rng: np.random.Generator
 ) -> tuple[Costs, torch.Tensor]:
-    """Mirror a tile, reverse its time and add a motion, each at random."""
+    """Mirror a tile, reverse its time and add a motion, each at random.
+
+    The `flow` is ``(..., 2, H, W)``, and the outline may have further layers ``(..., H, W)``.
+    """
     *planes, ice = costs
     for axis in (0, 1):
         if rng.random() < 0.5:
             planes = [each.flip(axis, axis + 2) for each in planes]
-            ice, flow = ice.flip(axis), flow.flip(axis + 1)
-            flow[1 - axis] *= -1
+            ice, flow = ice.flip(axis - 2), flow.flip(axis - 2)
+            flow[..., 1 - axis, :, :] *= -1
     if rng.random() < 0.5:
         planes = [each.permute(1, 0, 3, 2) for each in planes]
-        ice, flow = ice.T, flow.mT.flip(0)
+        ice, flow = ice.mT, flow.mT.flip(-3)
     if rng.random() < 0.5:  # time runs backwards
         planes, flow = [each.flip(2, 3) for each in planes], -flow
     if rng.random() < SHIFTED:

@@ -25,6 +25,15 @@ def costs():
     return Costs(moving, main, long, torch.ones(1, 128, 128))
 
 
+@pytest.fixture
+def guide():
+    return 30 * torch.randn(1, 3, 128, 128, generator=torch.Generator().manual_seed(1))
+
+
+def test_the_untrained_network_keeps_its_guide(network, costs, guide):
+    torch.testing.assert_close(network(costs, guide)[-1], guide[:, :2])
+
+
 def test_the_beliefs_find_a_peak_that_single_cells_miss(network, costs):
     _, odds = network.beliefs(costs.moving, torch.ones(1, 16, 16, 1))
     alone, together = (each.flatten(3).argmax(3) == 9 * 25 + 17 for each in (costs.moving, odds))
@@ -40,13 +49,13 @@ def test_features_are_zero_without_data_and_have_no_mean(network):
     assert abs(features[..., :24].mean((1, 2, 3))).max() < 0.1 * features[..., :24].std()
 
 
-def test_the_flow_survives_autocast_and_follows_the_device(network, costs):
+def test_the_flow_survives_autocast_and_follows_the_device(network, costs, guide):
     torch.nn.init.normal_(network.trust.weight, std=0.1)
-    flow = network(costs)[-1]
+    flow = network(costs, guide)[-1]
     with torch.autocast("cpu", torch.bfloat16):
-        torch.testing.assert_close(network(costs)[-1], flow)
+        torch.testing.assert_close(network(costs, guide)[-1], flow)
     with torch.device("meta"):  # a tensor that is made without a device would be there
-        torch.testing.assert_close(network(costs)[-1], flow)
+        torch.testing.assert_close(network(costs, guide)[-1], flow)
 
 
 def test_its_weights_load_again(network, tmp_path):

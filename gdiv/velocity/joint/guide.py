@@ -1,0 +1,23 @@
+"""The input of the pretrained joint RAFT: a guide, and the costs of the top level.
+
+The guide is the map of Horn-Schunck, which has searched all levels. The network corrects it. One
+that started from its own costs alone read too slow on fast ice with few scenes.
+"""
+
+import torch
+
+from gdiv.flow.raft.features import Features
+from gdiv.velocity.joint.labels import solve_labels
+from gdiv.velocity.joint.levels import MIN_REACH, Level
+from gdiv.velocity.joint.support import append_checks
+from gdiv.velocity.joint.tiles import Volume
+
+
+def find_guide(levels: list[Level]) -> torch.Tensor:
+    """Solve Horn-Schunck; the layers (3, H, W) are its motion and its support."""
+    return torch.from_numpy(append_checks(levels, solve_labels(levels))[:3].copy())
+
+
+def compare_features(levels: list[Level], features: Features | None) -> Volume:
+    """Compute the costs. Beyond their reach, the network has only the guide and the outline."""
+    return Volume(levels[0], MIN_REACH, features=features)
