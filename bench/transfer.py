@@ -6,7 +6,6 @@ Horn-Schunck gets the best of its settings for each figure. The arguments are we
 
 import argparse
 import warnings
-from collections.abc import Callable
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -27,13 +26,13 @@ from gdiv.flow.raft.joint import JointRaft
 from gdiv.images.arrays import Flow
 from gdiv.velocity import joint
 from gdiv.velocity.joint.areas import load_levels
-from gdiv.velocity.joint.chunks import to_dataset
+from gdiv.velocity.joint.chunks import SOLVER, to_dataset
 from gdiv.velocity.joint.fields import enlarge
 from gdiv.velocity.joint.labels import refine
 from gdiv.velocity.joint.levels import Level
-from gdiv.velocity.joint.prediction import WARPS, read_levels
+from gdiv.velocity.joint.prediction import predict_levels
 from gdiv.velocity.joint.search import search_levels
-from gdiv.velocity.joint.support import CHECKS
+from gdiv.velocity.joint.support import append_checks
 from gdiv.velocity.stack.inputs.cells import PATCH
 
 __all__ = ["TARGET", "main", "map_selection", "set_by_hand"]
@@ -45,6 +44,8 @@ SETTINGS = ((5, 0.7), (10, 0.35), (10, 0.7), (20, 0.7))
 RIVAL = "tuned Horn-Schunck"
 #: Trust of an untrained joint RAFT in each of its steps; the best of three guesses on Rhone.
 BY_HAND = (0.2, 0, 0, 0, 0.3, 0.3, 0, 0.3, 0.5, 0, 0)
+#: Warps of Horn-Schunck after that network, which reads only whole cells.
+WARPS = 3
 RESAMPLES = 2000
 
 
@@ -71,7 +72,7 @@ def _search(selection: Selection) -> Flow:
 
 @lru_cache(1)
 def _read(selection: Selection, network: Any) -> Flow:
-    return read_levels(network, _prepare(selection)[1])
+    return predict_levels(network, _prepare(selection)[1])
 
 
 def map_selection(selection: Selection, network: Any, *settings: Any) -> xr.Dataset:
@@ -81,9 +82,13 @@ def map_selection(selection: Selection, network: Any, *settings: Any) -> xr.Data
         frames, levels = _prepare(selection)
         flow = _search(selection) if network is None else _read(selection, network)
         flow = refine(levels, flow, *settings) if settings else flow
-        flow = flow[:, : frames.sizes["y"], : frames.sizes["x"]]
-        layers = [*flow, *[flow[0]] * len(CHECKS)]  # no check is needed
-        return to_dataset(layers, frames)[["vx", "vy"]].where(frames.glacier.values > 0)
+        layers = append_checks(levels, flow)[:, : frames.sizes["y"], : frames.sizes["x"]]
+        motion = to_dataset(layers, frames).where(frames.glacier.values > 0)
+        # Under another name than the recipe's, a motion is assessed without the labels' years.
+        assessed = joint.assess_motion(frames, motion.assign_attrs({SOLVER: "compared"}))
+        names = {"vx": "assessed_vx", "vy": "assessed_vy"}
+        doubts = assessed[[*names, "vx_error", "vy_error", "flags"]].rename(names)
+        return doubts.drop_attrs().assign({name: motion[name].variable for name in names})
 
     weights = network and fingerprint(network)
     methods = "pretrained" if isinstance(network, FeatureRaft) else "joint"
@@ -100,9 +105,8 @@ def _list_methods(weights: list[Path]) -> dict[str, tuple[Any, ...]]:
         **{f"Horn-Schunck {number}": (None, *each) for number, each in enumerate(SETTINGS)},
         "set by hand": (hand,),
         "set by hand, refined": (hand, WARPS),
-        "without features": (blind, WARPS),
-        "without refinement": (networks[0],),
-        **{f"seed {number}": (each, WARPS) for number, each in enumerate(networks)},
+        "without features": (blind,),
+        **{f"seed {number}": (each,) for number, each in enumerate(networks)},
     }
 
 
@@ -125,9 +129,9 @@ def _resample(glaciers: list[list[dict[str, np.ndarray]]], name: str) -> np.ndar
     return np.nanmean(means, 0) if means else np.empty((0, 0))
 
 
-def _tabulate(scores: np.ndarray, methods: list[str], best: Callable[..., Any]) -> dict[str, Any]:
+def _tabulate(scores: np.ndarray, methods: list[str], best: int) -> dict[str, Any]:
     """State each score, and the 95 % interval of its difference from that of the rival."""
-    rival = scores[:, best(scores[0, : len(SETTINGS)])]
+    rival = scores[:, best]
     columns = dict(zip(methods[len(SETTINGS) :], scores.T[len(SETTINGS) :], strict=True))
     return {
         name: [float(each[0]), *np.nanquantile((each - rival)[1:], [0.025, 0.975]).tolist()]
@@ -135,21 +139,34 @@ def _tabulate(scores: np.ndarray, methods: list[str], best: Callable[..., Any]) 
     }
 
 
-def compare(methods: dict[str, tuple[Any, ...]]) -> dict[str, Any]:
-    """Tabulate both scores for each group of glaciers, and for each real one."""
-    selections = [each for names in GROUPS.values() for n in names for each in list_selections(n)]
+def _tabulate_row(
+    glaciers: list[list[dict[str, np.ndarray]]], methods: list[str]
+) -> dict[str, Any]:
+    """Tabulate each score. The flags of the rival are those of its setting with the least error."""
+    scores = {name: _resample(glaciers, name) for name in glaciers[0][0]}
+    best = dict.fromkeys(scores, int(scores["error"][0, : len(SETTINGS)].argmin()))
+    if scores["correlation"].size:
+        best["correlation"] = int(scores["correlation"][0, : len(SETTINGS)].argmax())
+    return {
+        name: _tabulate(each, methods, best[name]) for name, each in scores.items() if each.size
+    }
+
+
+def compare(
+    methods: dict[str, tuple[Any, ...]], groups: dict[str, tuple[str, ...]]
+) -> dict[str, Any]:
+    """Tabulate the rows of each group of glaciers, and of each real one."""
+    selections = [each for names in groups.values() for n in names for each in list_selections(n)]
     squares = {
         each: score_squares(each, [map_selection(each, *method) for method in methods.values()])
         for each in tqdm(selections, "selections")
     }
     table: dict[str, Any] = {}
-    for group, names in (GROUPS | {name: (name,) for name in GROUPS["real"]}).items():
+    for group, names in (groups | {name: (name,) for name in groups["real"]}).items():
         for row in ROWS:
             glaciers = [[squares[s] for s in squares if s[:2] == (name, row)] for name in names]
-            for score, best in {"error": np.argmin, "correlation": np.argmax}.items():
-                if (scores := _resample(list(filter(None, glaciers)), score)).size:
-                    rows = table.setdefault(group, {}).setdefault(score, {})
-                    rows[row] = _tabulate(scores, list(methods), best)
+            if glaciers := list(filter(None, glaciers)):
+                table.setdefault(group, {})[row] = _tabulate_row(glaciers, list(methods))
     return table
 
 
@@ -157,11 +174,13 @@ def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("weights", type=Path, nargs="+", help="one file per seed")
-    weights = parser.parse_args().weights
+    parser.add_argument("--glaciers", nargs="+", help="others than the test's, to choose a design")
+    arguments = parser.parse_args()
+    groups = {"real": tuple(arguments.glaciers)} if arguments.glaciers else GROUPS
     set_threads(1)
     warnings.simplefilter("ignore", UserWarning)  # the scenes have no stable ground
     TARGET.parent.mkdir(parents=True, exist_ok=True)
-    write_json(TARGET, {"scores": compare(_list_methods(weights))})
+    write_json(TARGET, {"scores": compare(_list_methods(arguments.weights), groups)})
     print(f"the scores are in {TARGET}")
 
 

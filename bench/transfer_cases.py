@@ -6,6 +6,9 @@ Each selection of scenes is registered on its own, as a user's would be. Maps ha
   the truth of the synthetic twin;
 - the correlation of annual pairs of the other scenes along the motion, minus that against it, on
   all ice. It needs no reference, and shares no pixels with the map.
+
+Flagged vectors count in both. Beside them stand the shares of the reference's ice that is flagged,
+and that is silently wrong: trusted, but over three sigma from the reference.
 """
 
 from collections.abc import Iterator
@@ -17,11 +20,11 @@ import xarray as xr
 from joint import Case, load_real, load_twin
 
 from gdiv.velocity import joint
-from gdiv.velocity.joint.areas import load_levels
+from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint.dataset import Timing, to_flow
 from gdiv.velocity.joint.fields import pad_to_patches, to_cells
 from gdiv.velocity.joint.frames import MAIN, SHORT, Frames, find_stationary
-from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.joint.levels import MIN_REACH, Level
 from gdiv.velocity.joint.support import compare_with_reverse
 from gdiv.velocity.stack.inputs.cells import pool
 
@@ -68,15 +71,20 @@ def _all_frames(glacier: str) -> xr.Dataset:
     return joint.prepare_frames(open_case(glacier).cube).compute()
 
 
+@cache
+def _single_scenes(glacier: str) -> Frames:
+    frames = _all_frames(glacier)
+    time, scenes = Timing.of(frames).scene_time, pad_to_patches(frames.scene_contrast.values)
+    ice = pad_to_patches(frames.glacier.values > 0)
+    return Frames(scenes, find_stationary(scenes, time), time, np.zeros(len(time)), ice)
+
+
 def _hold_out(selection: Selection) -> Level:
     """Pair the single scenes that a selection lacks."""
-    frames = _all_frames(selection.glacier)
     used = open_case(selection.glacier).cube.scene.values[list(selection.scenes)]
-    timing, scenes = Timing.of(frames), pad_to_patches(frames.scene_contrast.values)
-    time, top = timing.scene_time, load_levels(frames)[0]
-    every = Frames(scenes, find_stationary(scenes, time), time, np.zeros(len(time)), top.frames.ice)
-    others = every.select(~np.isin(frames.scene_id, used.astype(str)))
-    return top._replace(frames=others, pairs=others.pairs(SHORT, MAIN))
+    is_used = np.isin(_all_frames(selection.glacier).scene_id, used.astype(str))
+    others = _single_scenes(selection.glacier).select(~is_used)
+    return Level(1, MIN_REACH, others, others.pairs(SHORT, MAIN))
 
 
 @cache
@@ -85,7 +93,7 @@ def _all_labels(glacier: str) -> xr.Dataset:
 
 
 def score_squares(selection: Selection, motions: list[xr.Dataset]) -> dict[str, np.ndarray]:
-    """Add up both scores, ``(motion, square)``; a further last motion gives the unit of each.
+    """Add up each score, ``(motion, square)``; a further last motion gives the unit of each.
 
     The error is relative to that of no motion, and the correlation to that of the labels of all
     scenes, which have seen the held-out ones.
@@ -104,6 +112,16 @@ def score_squares(selection: Selection, motions: list[xr.Dataset]) -> dict[str, 
         gain = sum(compare_with_reverse(others, cells), np.zeros(ice.shape))
         return pool(gain / max(len(others.pairs), 1), SQUARE)[has_ice]
 
+    def count_doubts(motion: xr.Dataset) -> list[np.ndarray]:
+        trusted = is_trusted(motion["flags"].values)
+        errors = [abs(motion[f"assessed_{n}"].values - reference[n].values) for n in ("vx", "vy")]
+        is_beyond = np.any(errors > 3 * np.array([motion.vx_error, motion.vy_error]), 0)
+        return [pool(each & is_scored, SQUARE)[has_ice] for each in (~trusted, trusted & is_beyond)]
+
+    is_scored = reference.vx.notnull().values
+    area = pool(is_scored, SQUARE)[has_ice]
+    flagged, silent = zip(*map(count_doubts, motions), strict=True)
+
     # A gap counts as no motion.
     *maps, labels = (
         each[["vx", "vy"]].fillna(0) for each in (*motions, _all_labels(selection.glacier))
@@ -111,4 +129,6 @@ def score_squares(selection: Selection, motions: list[xr.Dataset]) -> dict[str, 
     return {
         "error": np.array([measure_error(each) for each in (*maps, 0 * labels)]),
         "correlation": np.array([measure_correlation(each) for each in (*maps, labels)]),
+        "flagged": np.array([*flagged, area]),
+        "silent": np.array([*silent, area]),
     }
