@@ -4,7 +4,7 @@ import json
 import re
 from typing import Any
 
-from gdiv.study.runner.execution import PUBLISHED_ROW
+from gdiv.study.runner.links import PUBLISHED_ROW
 
 __all__ = ["arrange_cells", "state_parameters"]
 

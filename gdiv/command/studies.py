@@ -1,16 +1,16 @@
 """Commands that plan, run, check or remove the study of a glacier or of a region."""
 
 import argparse
+import json
 import re
 import shlex
-import shutil
 from pathlib import Path
 from textwrap import shorten
 
 import pandas as pd
 import yaml
 
-from gdiv.base.errors import StudyError, counted, listed
+from gdiv.base.errors import MissingPackageError, StudyError, counted, listed, require_installed
 from gdiv.base.escaping import write_csv
 from gdiv.base.files import hash_parts, locked, read_text, remove_parts, replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY
@@ -35,6 +35,7 @@ from gdiv.study.region.plan import (
     summarise_plan,
 )
 from gdiv.study.runner.freshness import hash_content
+from gdiv.study.runner.links import adapt_links
 from gdiv.study.runner.notebook import is_described
 from gdiv.study.runner.plan import format_plan, plan_run
 from gdiv.study.runner.request import Request, plan_request
@@ -200,12 +201,20 @@ def copy_notebooks(arguments: argparse.Namespace) -> None:
     folder = Path(arguments.folder)
     for source in sorted([*NOTEBOOKS.glob("*.ipynb"), *NOTEBOOKS.glob("tutorials/*.ipynb")]):
         target = folder / source.relative_to(NOTEBOOKS)
+        notebook = json.loads(source.read_bytes())
+        adapt_links(notebook, target.parent)
+        copy = json.dumps(notebook, indent=1).encode()
         if not target.exists():
             target.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copyfile(source, target)
-        elif target.read_bytes() != source.read_bytes():
+            target.write_bytes(copy)
+        elif target.read_bytes() not in (copy, source.read_bytes()):
             print(f"kept your {target}, which differs; remove it to get the original")
-    print(f"the notebooks are in {folder}; open them with: jupyter lab {shlex.quote(str(folder))}")
+    print(f"the notebooks are in {folder}")
+    try:
+        require_installed("study", "opening them", "jupyterlab", "papermill", "hvplot", "torch")
+    except MissingPackageError as error:
+        print(f"note: {error}")
+    print(f"open them with: jupyter lab {shlex.quote(str(folder))}")
 
 
 def search_scenes(arguments: argparse.Namespace) -> None:

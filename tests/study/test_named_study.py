@@ -105,6 +105,25 @@ def test_a_copy_of_the_notebooks_replaces_no_edited_one(tmp_path):
     assert len(others) == 11 and first.read_text() == "mine"
 
 
+def test_every_link_of_a_copied_notebook_has_a_target(tmp_path, capsys):
+    main(["notebooks", str(tmp_path)])
+    links = [
+        path.parent / link
+        for path in tmp_path.rglob("*.ipynb")
+        for link in re.findall(r"\]\((?!http|#)([^)#]+)", path.read_text("utf-8"))
+    ]
+    assert len(links) > 20
+    assert [link for link in links if not link.exists()] == []
+    main(["notebooks", str(tmp_path)])
+    assert "differs" not in capsys.readouterr().out
+
+
+def test_a_copy_names_the_extra_that_opens_it(tmp_path, capsys, monkeypatch):
+    monkeypatch.setitem(sys.modules, "jupyterlab", None)
+    assert main(["notebooks", str(tmp_path)]) == 0
+    assert 'pip install "gdiv[study]"' in capsys.readouterr().out
+
+
 def test_an_unknown_name_is_reported_with_the_keys(small_world, tmp_path, capsys):
     (small_world.folder / "photon").write_text('{"type": "FeatureCollection", "features": []}')
     assert main(["run", "mont-blanc", "-o", str(tmp_path / "run")]) == 1

@@ -21,9 +21,10 @@ from gdiv.base.errors import FixableError
 from gdiv.base.files import redacted, rename, write_json
 from gdiv.base.installation import PACKAGE, checkout
 from gdiv.base.parallel import CLUSTER_FAILURES, count_cores
+from gdiv.study.runner.links import adapt_links
 from gdiv.study.runner.parameters import merge_parameters
 from gdiv.study.stored.cluster import environment
-from gdiv.study.stored.workspace import EMBEDDED_PAGE, JOURNAL, is_full, read_journal, relative
+from gdiv.study.stored.workspace import EMBEDDED_PAGE, JOURNAL, is_full, read_journal
 
 #: Kernel that every notebook runs in.
 KERNEL = "python3"
@@ -57,10 +58,6 @@ REASON_LENGTH = 200
 BAR = re.compile(r"([^\r\n|]*\d%)\|[^|\r\n]*\|( [^\r\n]*\])")
 #: Seconds between the lines of progress in a log.
 LOG_SECONDS = 60.0
-#: Link from a stored notebook to a page of the repository.
-PAGE_LINK = re.compile(r"\[(?P<text>[^\]]+)\]\(\.\./(?P<page>[^)]+\.md(#[\w-]+)?)\)")
-#: Row of a stored notebook that links to its published copy, whose outputs are of another run.
-PUBLISHED_ROW = re.compile(r"^\| with outputs \|.*\n", re.MULTILINE)
 #: Seconds that a notebook took, and the names that it read and wrote through the study.
 Outcome: TypeAlias = tuple[float, list[str], list[str]]
 
@@ -366,11 +363,7 @@ def prepare_for_jupyter(path: Path) -> None:
     this, so the notebook is signed here, as by ``jupyter trust``.
     """
     notebook = read_notebook(path)
-    link = _link_template(path.parent.resolve())
-    for cell in notebook["cells"]:
-        if cell["cell_type"] == "markdown":
-            text = PUBLISHED_ROW.sub("", "".join(cell["source"]))
-            cell["source"] = PAGE_LINK.sub(link, text)
+    adapt_links(notebook, path.parent)
     write_json(path, notebook)
     # The home directory may be full, or Python may lack SQLite. The results are still complete.
     with suppress(Exception):
@@ -382,11 +375,3 @@ def prepare_for_jupyter(path: Path) -> None:
         notary = NotebookNotary(data_dir=jupyter_data_dir())
         with closing(notary.store):
             notary.sign(nbformat.read(path, as_version=4))
-
-
-def _link_template(folder: Path) -> str:
-    """Replacement for `PAGE_LINK` in a folder; outside the checkout it only names the page."""
-    root = checkout()
-    if root is None or not folder.is_relative_to(root.resolve()):
-        return r"\g<text> (`\g<page>` in the repository of gdiv)"
-    return rf"[\g<text>]({Path(relative(root.resolve(), folder)).as_posix()}/\g<page>)"

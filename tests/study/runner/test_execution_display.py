@@ -8,7 +8,7 @@ import nbformat
 import pytest
 from nbformat.sign import NotebookNotary
 
-from gdiv.study.runner import execution
+from gdiv.study.runner import execution, links
 from gdiv.study.runner.execution import run_notebook
 
 BAR = "\rnetwork 1 of 3:  40%|████      | 2/5 [00:02<00:03,  1.00step/s]"
@@ -59,7 +59,7 @@ def executed(tmp_path, monkeypatch):
 
 
 def test_links_lead_to_the_pages_of_the_checkout(executed, tmp_path, monkeypatch):
-    monkeypatch.setattr(execution, "checkout", lambda: tmp_path / "clone")
+    monkeypatch.setattr(links, "checkout", lambda: tmp_path / "clone")
     execution.prepare_for_jupyter(executed)
     page, notebook = re.findall(r"\]\((.+?)\)", nbformat.read(executed, 4).cells[0].source)
     assert (executed.parent / page).resolve() == tmp_path / "clone" / "results" / "leaderboard.md"
