@@ -2,6 +2,7 @@
 
 import re
 import textwrap
+from collections.abc import Iterable
 
 import pandas as pd
 
@@ -19,6 +20,15 @@ MIN_COLUMN = 8
 MIN_MEANING = 20
 #: Spaces before a claim or the label of a row.
 INDENT = "  "
+#: Seconds per notebook, from the demo on two cores; only their ratios are used.
+USUAL_SECONDS = {
+    "00": 5, "01": 60, "02": 22, "03": 109, "04": 150, "05": 325, "06": 155, "07": 30, "08": 20,
+    "09": 9, "10": 13, "11": 45,
+}  # fmt: skip
+#: Seconds assumed for any other notebook.
+OTHER_SECONDS = 10
+#: Usual seconds of finished notebooks below which no time is estimated: most of it is imports.
+MIN_SECONDS = 30
 
 
 def fingerprint(
@@ -78,3 +88,29 @@ def _format_table(claims: Claims) -> str:
 def _unit(claim: Claim) -> str:
     """Unit as printed: none for fractions and counts."""
     return "" if claim["unit"] == "1" else claim["unit"]
+
+
+class TimeLeft:
+    """Time spent on the finished notebooks of a run, and left for the others, by their numbers."""
+
+    def __init__(self, numbers: Iterable[str]) -> None:
+        self._waiting = set(numbers)
+        self._spent: dict[str, float] = {}
+
+    def skip(self, number: str) -> None:
+        """Count a notebook that is up to date as finished."""
+        self._waiting.discard(number)
+
+    def finish(self, number: str, seconds: float) -> str:
+        """Count a notebook as finished, and state the time left at the pace so far, if known."""
+        self.skip(number)
+        self._spent[number] = seconds
+        if not self._waiting or self._usual(self._spent) < MIN_SECONDS:
+            return ""
+        left = sum(self._spent.values()) / self._usual(self._spent) * self._usual(self._waiting)
+        if left >= 3 * 3600:
+            return f"about {left / 3600:.0f} h left"
+        return "under a minute left" if left < 60 else f"about {left / 60:.0f} min left"
+
+    def _usual(self, numbers: Iterable[str]) -> int:
+        return sum(USUAL_SECONDS.get(number, OTHER_SECONDS) for number in numbers)

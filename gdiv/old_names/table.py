@@ -510,6 +510,7 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "claims_frame": Adapted("gdiv.study.study.Study.tabulate_claims", "study.claims_frame"),
         "read_published": Adapted("xarray.open_zarr", "study.read_published"),
     },
+    "gdiv.study.time_left": {"TimeLeft": Adapted("", "retired_study.TimeLeft")},
     "gdiv.study.workspace": {
         "LOCK": "gdiv.base.files.LOCK",
         "LOCKED_BYTE": "gdiv.base.files.LOCKED_BYTE",

@@ -1,7 +1,7 @@
 """Bring one notebook of a run up to date: decide whether it runs, and record its success."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -24,7 +24,6 @@ from gdiv.study.runner.execution import (
 )
 from gdiv.study.runner.freshness import VERSIONS, outline_code
 from gdiv.study.runner.parameters import select_chosen
-from gdiv.study.runner.plan import TimeLeft
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.failed_reads import UNREAD
 from gdiv.study.stored.lineage import ALTERED, list_changes, read_inputs, record_of
@@ -76,6 +75,23 @@ class _Ahead(NamedTuple):
     signed: dict[str, str]
 
 
+class Progress:
+    """Counts the notebooks that are done. Their times vary too much to predict those of others."""
+
+    def __init__(self, numbers: Iterable[str]) -> None:
+        self._is_done = dict.fromkeys(numbers, False)
+
+    def skip(self, number: str) -> None:
+        """Count a notebook that is up to date."""
+        self._is_done[number] = True
+
+    def finish(self, number: str, seconds: float) -> str:
+        """Count a notebook that has run, and state the progress while others remain."""
+        self.skip(number)
+        done, total = sum(self._is_done.values()), len(self._is_done)
+        return f"done: {done} of {total} notebooks" if done < total else ""
+
+
 @dataclass
 class Notebook:
     """One notebook of a run: its parameters, and the record of its last success in ``run.json``."""
@@ -89,7 +105,8 @@ class Notebook:
     own: dict[str, Any]
     #: Hash of the sources of matchers outside gdiv, if the notebook compares matchers.
     matchers_hash: str
-    time_left: TimeLeft
+    #: Named as in release a2a72c4, whose `TimeLeft` it also takes.
+    time_left: Progress
     #: Receives the results that the notebook replaces; by default a new folder.
     replaced: Replaced | None = None
     _ahead: _Ahead | None = field(default=None, init=False)
@@ -115,7 +132,6 @@ class Notebook:
     def begin_ahead(self, wait: Callable[[], Outcome]) -> dict[str, str]:
         """Record that a new notebook starts before earlier ones end; return its environment."""
         self._ahead = _Ahead(wait, freshness.signatures(self.study))
-        self.time_left.overlap(self.number)
         replaced = self._find_place()
         self._clear_failed_copies(replaced)
         return self._begin({}, replaced)
@@ -151,8 +167,8 @@ class Notebook:
             signed = freshness.signatures(self.study)
         is_repair = is_current and not forced
         self._finish(past["seconds"] if is_repair else seconds, reads, outputs, signed)
-        left = self.time_left.finish(self.number, seconds)
-        ending = f"; {left}" if left else ""
+        progress = self.time_left.finish(self.number, seconds)
+        ending = f"; {progress}" if progress else ""
         print(f"{self.path.stem}: {seconds:.0f} s{ending}", flush=True)
 
     def _replace_results(

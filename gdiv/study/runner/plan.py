@@ -1,9 +1,8 @@
-"""Estimate the cost of a run: its scenes, pairs and bytes, its training, and the time left.
+"""Estimate the cost of a run: its scenes, pairs and bytes, and its training.
 
 A plan reads no pixels and writes no files. Only `training_device` imports PyTorch.
 """
 
-from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 import pandas as pd
@@ -29,17 +28,6 @@ from gdiv.study.opening import resolve_study
 PASSING = 0.7
 #: Longest training that starts on a CPU without being asked for, seconds.
 MAX_CPU_SECONDS = 3600.0
-#: Seconds per notebook, from the demo on two cores; only their ratios are used.
-USUAL_SECONDS = {
-    "00": 5, "01": 60, "02": 22, "03": 109, "04": 150, "05": 325, "06": 155, "07": 30, "08": 20,
-    "09": 9, "10": 13, "11": 45,
-}  # fmt: skip
-#: The same for notebooks that run side by side: the time that each is waited for, if any.
-WAITED_SECONDS = {"02": 25, "03": 120, "04": 95, "05": 120, "06": 130, "07": 25}
-#: Seconds assumed for any other notebook.
-OTHER_SECONDS = 10
-#: Usual seconds of finished notebooks below which no time is estimated: most of it is imports.
-MIN_SECONDS = 30
 
 
 class Plan(NamedTuple):
@@ -226,45 +214,3 @@ def training_device(profile: Profile, train_on_cpu: bool = False) -> str:
             "fewer train_steps"
         )
     return device
-
-
-class TimeLeft:
-    """Time spent on the finished notebooks of a run, and left for the others, by their numbers."""
-
-    def __init__(self, numbers: Iterable[str]) -> None:
-        self._waiting = dict.fromkeys(numbers)
-        self._spent: dict[str, float] = {}
-        self._apart: dict[str, float | None] = {}
-        self._seconds = dict(USUAL_SECONDS)
-
-    def overlap(self, number: str) -> None:
-        """Expect a notebook to run beside others, so that less of its time is waited for."""
-        self._seconds[number] = WAITED_SECONDS.get(number, 0)
-
-    def set_apart(self, number: str, seconds: float | None) -> None:
-        """Give a notebook a time of its own, which does not follow the pace of the others.
-
-        With None, no time left is stated until it has finished.
-        """
-        self._apart[number] = seconds
-
-    def skip(self, number: str) -> None:
-        """Count a notebook that is up to date as finished."""
-        self._waiting.pop(number, None)
-
-    def finish(self, number: str, seconds: float) -> str:
-        """Count a notebook as finished, and state the time left at the pace so far, if known."""
-        self.skip(number)
-        if number not in self._apart:
-            self._spent[number] = seconds
-        own = [time for other, time in self._apart.items() if other in self._waiting]
-        if not self._waiting or None in own or self._usual(self._spent) < MIN_SECONDS:
-            return ""
-        pace = sum(self._spent.values()) / self._usual(self._spent)
-        left = pace * self._usual(self._waiting.keys() - self._apart) + sum(filter(None, own))
-        if left >= 3 * 3600:
-            return f"about {left / 3600:.0f} h left"
-        return "under a minute left" if left < 60 else f"about {left / 60:.0f} min left"
-
-    def _usual(self, numbers: Iterable[str]) -> int:
-        return sum(self._seconds.get(number, OTHER_SECONDS) for number in numbers)

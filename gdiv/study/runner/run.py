@@ -22,7 +22,7 @@ from gdiv.study.footprint import estimate_training, require_memory
 from gdiv.study.opening import NO_MATCHERS, open_study, resolve_matchers, resolve_study
 from gdiv.study.runner.earlier_records import translate_records
 from gdiv.study.runner.execution import RunError, compiling_ahead, usable_home
-from gdiv.study.runner.notebook import Notebook
+from gdiv.study.runner.notebook import Notebook, Progress
 from gdiv.study.runner.parameters import (
     COMMON,
     ON_CPU,
@@ -31,12 +31,7 @@ from gdiv.study.runner.parameters import (
     convert_parameter,
     select_chosen,
 )
-from gdiv.study.runner.plan import (
-    MAX_CPU_SECONDS,
-    TimeLeft,
-    describe_training,
-    training_device,
-)
+from gdiv.study.runner.plan import MAX_CPU_SECONDS, describe_training, training_device
 from gdiv.study.runner.request import Request, describe_twin, prepare_request
 from gdiv.study.runner.side_by_side import AT_ONCE, has_room, running_ahead
 from gdiv.study.settings import NAMES, change_settings
@@ -187,7 +182,7 @@ def run_study(
             "workspace": OWN_RUN,
         }
         (folder / "notebooks").mkdir(exist_ok=True)
-        time_left = TimeLeft(path.name[:2] for path in chosen)
+        progress = Progress(path.name[:2] for path in chosen)
 
         def prepared(path: Path) -> Notebook:
             names = notebook_parameters(path)
@@ -199,7 +194,7 @@ def run_study(
                 own.pop(MATCHERS, None)
                 hashed = ""
             unhashed = (common | consent) if ON_CPU in names else common
-            return Notebook(path, study, folder, unhashed, own, hashed, time_left, replaced)
+            return Notebook(path, study, folder, unhashed, own, hashed, progress, replaced)
 
         with locked(folder), nullcontext() if only or not compared else compiling_ahead():
             repair_record(replaced)
@@ -234,7 +229,7 @@ def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, seri
             later = chosen[index:]
             may_start = is_shared and len(later) > 1 and not (is_started or forced or serial)
             if may_start and all(each.is_new() for each in later):
-                print(f"up to {AT_ONCE} notebooks run side by side; their times are those waited")
+                print(f"up to {AT_ONCE} notebooks run side by side, so their times overlap")
                 stack.enter_context(running_ahead(later))
                 is_started = True
             if notebook.number == PAIRING and study.path("items").exists():
@@ -247,15 +242,13 @@ def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, seri
 
 def _plan_training(notebook: Notebook, profile: Profile, forced: bool) -> None:
     """Announce a long training that has yet to run, or refuse it before any other work."""
-    seconds = estimate_training(profile)
-    if seconds <= MAX_CPU_SECONDS:
+    if estimate_training(profile) <= MAX_CPU_SECONDS:
         return
     if not forced and TRAINING in read_run(notebook.folder) and not notebook.is_stale():
         return
     device = training_device(profile, bool(notebook.common.get(ON_CPU)))
     on_cpu = device == "cpu"
     print(f"training: {describe_training(profile) if on_cpu else f'on the GPU ({device})'}")
-    notebook.time_left.set_apart(TRAINING, seconds if on_cpu else None)
 
 
 def _describe_space(study: Study, matchers: Sequence[str]) -> str:

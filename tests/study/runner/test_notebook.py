@@ -11,8 +11,7 @@ from gdiv.base.files import write_json
 from gdiv.study.opening import open_study
 from gdiv.study.runner import notebook as module
 from gdiv.study.runner.execution import RunError
-from gdiv.study.runner.notebook import Notebook
-from gdiv.study.runner.plan import TimeLeft
+from gdiv.study.runner.notebook import Notebook, Progress
 from gdiv.study.runner.run import _warn_of_stale, notebooks
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.replaced import Replaced, repair_record
@@ -54,7 +53,7 @@ class Training:
         return 1.0, [], read_journal(journal, "wrote")
 
     def notebook(self, overwrite=False):
-        others = self.parameters, "", TimeLeft(["04"]), Replaced(self.folder, overwrite)
+        others = self.parameters, "", Progress(["04"]), Replaced(self.folder, overwrite)
         return Notebook(self.path, self.study, self.folder, {}, *others)
 
     def run(self, forced=False, overwrite=False):

@@ -1,9 +1,10 @@
-"""The estimated time of a study's training, and the time left of a run."""
+"""The estimated time of a study's training, and the progress of a run."""
 
 import json
 import shutil
 import subprocess
 import sys
+from importlib import import_module
 
 import pytest
 
@@ -12,7 +13,8 @@ from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.study.runner import plan
 from gdiv.study.runner.execution import RunError, run_notebook
-from gdiv.study.runner.plan import TimeLeft, describe_training, estimate_training, training_device
+from gdiv.study.runner.notebook import Progress
+from gdiv.study.runner.plan import describe_training, estimate_training, training_device
 from gdiv.study.runner.run import notebooks
 
 FULL = load_catalog().profiles["full"]
@@ -86,7 +88,9 @@ def test_a_run_stops_before_any_notebook_and_its_advice_works(command, executed,
     assert main([*command, "--train-on-cpu"]) == 0
     assert [number for number in executed if executed[number].get("train_on_cpu")] == ["04"]
     printed = capsys.readouterr().out
-    assert "training: 1,000,000 steps" in printed and " h left" in printed
+    assert "training: 1,000,000 steps" in printed
+    assert " h on the CPU" in printed
+    assert "done: 5 of 12 notebooks" in printed
 
 
 def test_a_finished_training_is_neither_refused_nor_repeated(command, executed):
@@ -104,31 +108,15 @@ def test_the_notebook_alone_stops_before_it_reads_anything(command, tmp_path):
         run_notebook(notebooks("04")[0], tmp_path, parameters)
 
 
-def test_the_estimate_follows_the_pace_of_the_machine():
-    fast, slow = TimeLeft(["01", "04", "05"]), TimeLeft(["01", "04", "05"])
-    assert fast.finish("01", 4) == "under a minute left"
-    assert slow.finish("01", 1000) == "about 132 min left"
+def test_the_progress_counts_notebooks_that_are_up_to_date_and_ends_with_the_last():
+    progress = Progress(["01", "04", "05"])
+    progress.skip("01")
+    assert progress.finish("04", 35) == "done: 2 of 3 notebooks"
+    assert progress.finish("05", 35) == ""
 
 
-def test_notebooks_that_are_up_to_date_take_no_time():
-    time_left = TimeLeft(["01", "04", "05"])
-    time_left.skip("04")
-    time_left.skip("05")
-    assert time_left.finish("01", 35) == ""
-
-
-def test_a_user_notebook_counts_as_short():
-    assert TimeLeft(["01", "99"]).finish("01", 35) == "under a minute left"
-
-
-def test_the_first_short_notebook_gives_no_estimate():
-    time_left = TimeLeft(["00", "01", "04"])
-    assert time_left.finish("00", 16) == ""
-    assert time_left.finish("01", 60) == "about 3 min left"
-
-
-def test_no_time_is_left_after_the_last_notebook():
-    time_left = TimeLeft(["01", "02", "03"])
-    assert time_left.finish("01", 70.0) == "about 3 min left"
-    assert time_left.finish("02", 20.0) == "about 2 min left"
-    assert time_left.finish("03", 90.0) == ""
+@pytest.mark.filterwarnings("ignore:.*deprecated")
+def test_the_released_estimate_still_follows_the_pace_of_the_machine():
+    estimate = import_module("gdiv.study.time_left").TimeLeft(["01", "04", "05", "06"])
+    estimate.skip("06")
+    assert estimate.finish("01", 1000) == "about 132 min left"

@@ -14,8 +14,7 @@ from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
 from gdiv.study.runner import side_by_side as module
 from gdiv.study.runner.execution import RunError
-from gdiv.study.runner.notebook import Notebook
-from gdiv.study.runner.plan import TimeLeft
+from gdiv.study.runner.notebook import Notebook, Progress
 from gdiv.study.stored.cluster import ADDRESS
 from gdiv.study.stored.results import check_run
 from gdiv.study.stored.run_record import UNFINISHED, read_run
@@ -44,7 +43,7 @@ def make_notebooks(tmp_path):
             content = nbformat.v4.new_notebook(cells=cells, metadata=kernel)
             nbformat.write(content, tmp_path / f"{number}_test.ipynb")
         paths = sorted(tmp_path.glob("*.ipynb"))
-        return [Notebook(path, study, study.folder, {}, {}, "", TimeLeft(codes)) for path in paths]
+        return [Notebook(path, study, study.folder, {}, {}, "", Progress(codes)) for path in paths]
 
     return make
 
@@ -158,16 +157,6 @@ pathlib.Path('sockets').write_text(connection['ip'])"""
     alone.bring_up_to_date(forced=False)
     sockets = Path((ahead.folder / "notebooks" / "sockets").read_text())
     assert not beats and not list(sockets.parent.glob(f"{sockets.name}*"))
-
-
-def test_less_time_is_left_if_notebooks_overlap():
-    def minutes(overlapping):
-        left = TimeLeft(["01", "05", "11"])
-        for number in overlapping:
-            left.overlap(number)
-        return int(left.finish("01", 60).split()[1])
-
-    assert minutes(["05", "11"]) < minutes([])
 
 
 @pytest.mark.run
