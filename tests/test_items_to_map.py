@@ -1,12 +1,18 @@
 """The study's chain in one process: STAC items, a lazy cube, labels, a network, scored maps."""
 
+import re
+
+import geopandas as gpd
 import numpy as np
 import pytest
+from places import ROOT
+from stac_server import StacServer
 
 import gdiv
 from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.twin.truth import read_truth
 from gdiv.velocity import chain
+from gdiv.velocity.flags import is_trusted
 
 pytestmark = [pytest.mark.slow, pytest.mark.core]
 DEMO = gdiv.load_catalog().profiles["demo"]
@@ -61,3 +67,27 @@ def test_labels_map_the_twin_and_a_network_learns_from_them(cube, pairs, twin, s
     samples = tiles["train"].draw, tiles["validation"].spread(2)
     gdiv.train_network(network, *samples, config, tmp_path / "network.safetensors")
     assert score_network() < 0.9 * min(untrained, 1)
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_the_script_of_the_manual_maps_the_twin(
+    archive_folder, twin_folder, twin, tmp_path, monkeypatch
+):
+    page = (ROOT / "docs" / "howto" / "method_alone.md").read_text(encoding="utf-8")
+    (script,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    monkeypatch.chdir(tmp_path)
+    outline = gpd.read_file(twin_folder / "outline.geojson").to_crs(twin["grid"].crs)
+    outline.clip(twin["grid"].boundingbox.bbox).to_file("glacier.gpkg")
+    names = {}
+    with StacServer(archive_folder("earth-search")) as server:
+        for name, value in {"ARCHIVE": server.url, "STEPS": STEPS}.items():
+            script, count = re.subn(rf"(?m)^{name} = .*", f"{name} = {value!r}", script)
+            assert count == 1
+        exec(script, names)
+
+    truth, ice = read_truth(twin_folder, twin["masks"]), twin["masks"].glacier.values
+    velocity = names["velocity"].sel(y=truth.y, x=truth.x)
+    true, found = (each[["vx", "vy"]].to_array().values[:, ice] for each in (truth, velocity))
+    assert np.linalg.norm(np.nan_to_num(found) - true) < 0.2 * np.linalg.norm(true)
+    assert is_trusted(velocity["flags"])[ice].mean() > 0.8
+    assert (tmp_path / "velocity" / "v.tif").exists()
