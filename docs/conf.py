@@ -6,6 +6,7 @@ map and a second set of notebooks come from the run ``-D study=FOLDER``.
 
 import inspect
 import json
+import os
 import pkgutil
 import re
 import shutil
@@ -32,6 +33,9 @@ PROGRESS = re.compile(r"^(saved |published |.*%\|).*\n?", re.MULTILINE)
 RESULTS_LINK = re.compile(r"\]\((\.\./)+results/")
 #: The same for a page of the manual.
 DOCS_LINK = re.compile(r"\]\((\.\./)+docs/")
+#: Target of a link to a Markdown file, and of a directive that includes one.
+PAGE_LINK = re.compile(r"(?<=\]\()[\w./-]+\.md")
+INCLUDED = re.compile(r"^```\{include\} (\S+)", re.MULTILINE)
 #: Call that records results. The site folds a cell with one, unless it shows data.
 BOOKKEEPING = re.compile(r"study\.record\w*\(")
 SHOWS_DATA = re.compile(r"(study\.figure|tabulate)\(")
@@ -89,6 +93,7 @@ def setup(app):
     app.connect("config-inited", copy_study)
     app.connect("config-inited", write_module_pages)
     app.connect("source-read", link_notebooks)
+    app.connect("source-read", link_included_pages)
     app.connect("source-read", list_old_names)
     app.connect("autodoc-process-signature", drop_empty_signature)
     app.connect("autodoc-skip-member", skip_members)
@@ -184,6 +189,27 @@ def link_notebooks(app, name, source):
     if "/" not in name:
         source[0] = source[0].replace("](../notebooks/", "](notebooks/")
     source[0] = source[0].replace("](../../results/published/notebooks/", "](../notebooks/")
+
+
+@cache
+def find_including_pages(folder):
+    """Find the page of the site for each file of the repository that one includes."""
+    return {
+        (page.parent / included).resolve(): page
+        for page in folder.rglob("*.md")
+        for included in INCLUDED.findall(page.read_text(encoding="utf-8"))
+    }
+
+
+def link_included_pages(app, name, source):
+    """Link to the page that includes a file. The manual links to the file, which GitHub shows."""
+    folder = Path(app.srcdir, name).parent
+
+    def redirect(link):
+        page = find_including_pages(Path(app.srcdir)).get((folder / link[0]).resolve())
+        return Path(os.path.relpath(page, folder)).as_posix() if page else link[0]
+
+    source[0] = PAGE_LINK.sub(redirect, source[0])
 
 
 def list_old_names(app, name, source):

@@ -133,14 +133,21 @@ def test_idioms_can_be_checked_in_a_downloaded_archive(tmp_path):
     assert (done.returncode, done.stderr) == (0, "") and "not a clone" in done.stdout
 
 
-def test_links_in_documents_have_a_target():
-    for path in list_tracked_files():
-        # test_site.py tests the links of the site.
-        if path.suffix == ".md" and path.parent.name != "docs":
-            for target in re.findall(r"\]\(([^)#]+)\)", path.read_text(encoding="utf-8")):
-                assert target.startswith("http") or (path.parent / target).exists(), (
-                    f"{path.name}: {target}"
-                )
+def list_anchors(text):
+    headings = re.findall(r"^#+ (.*)", text, re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", each).lower().replace(" ", "-") for each in headings}
+
+
+def test_links_in_documents_have_a_target_that_github_shows():
+    for path in (each for each in list_tracked_files() if each.suffix == ".md"):
+        links = re.findall(r"\]\((?!http)([^)#]*)#?([^)]*)\)", path.read_text(encoding="utf-8"))
+        for name, anchor in links:
+            target = path.parent / name if name else path
+            assert target.exists(), f"{path.name}: {name}"
+            if target.suffix == ".md" and "{include}" not in path.read_text(encoding="utf-8"):
+                text = target.read_text(encoding="utf-8")
+                assert "```{include}" not in text, f"{path.name}: {name} only includes its text"
+                assert not anchor or anchor in list_anchors(text), f"{path.name}: {name}#{anchor}"
 
 
 @pytest.mark.core
