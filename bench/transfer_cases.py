@@ -113,7 +113,7 @@ def score_squares(selection: Selection, motions: list[xr.Dataset]) -> dict[str, 
         return pool(gain / max(len(others.pairs), 1), SQUARE)[has_ice]
 
     def count_doubts(motion: xr.Dataset) -> list[np.ndarray]:
-        trusted = is_trusted(motion["flags"].values)
+        trusted = is_trusted(motion["flags"])
         errors = [abs(motion[f"assessed_{n}"].values - reference[n].values) for n in ("vx", "vy")]
         is_beyond = np.any(errors > 3 * np.array([motion.vx_error, motion.vy_error]), 0)
         return [pool(each & is_scored, SQUARE)[has_ice] for each in (~trusted, trusted & is_beyond)]
