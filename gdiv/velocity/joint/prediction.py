@@ -38,7 +38,7 @@ def predict_levels(network: JointNetwork, levels: list[Level]) -> Flow:
 
 @contextmanager
 def _running(network: JointNetwork) -> Iterator[tuple[Any, torch.device]]:
-    """Lend a network on the fastest device, for a prediction within a Dask task."""
+    """Give a network on the fastest device, for a prediction within a Dask task."""
     with one_thread_on_mps(), without_nested_threads(), torch.no_grad():
         network = on_fastest_device(network)
         yield network, network.trust.weight.device
@@ -46,9 +46,9 @@ def _running(network: JointNetwork) -> Iterator[tuple[Any, torch.device]]:
 
 def _correct_guide(network: FeatureRaft, levels: list[Level]) -> Flow:
     guide = find_guide(levels)[None]
-    with _running(network) as (lent, device):
-        costs = compare_features(levels, lent.features).whole()
-        return np.asarray(lent(costs.to(device), guide.to(device))[-1][0].cpu())
+    with _running(network) as (placed, device):
+        costs = compare_features(levels, placed.features).whole()
+        return np.asarray(placed(costs.to(device), guide.to(device))[-1][0].cpu())
 
 
 def _read_levels(network: JointRaft, levels: list[Level]) -> Flow:
@@ -72,7 +72,7 @@ def _read_levels(network: JointRaft, levels: list[Level]) -> Flow:
 
 
 def _read_level(network: JointRaft, level: Level, reach: int, wanted: Mask) -> Flow:
-    with _running(network) as (lent, device):
+    with _running(network) as (placed, device):
         costs = Volume(level, reach, wanted).whole()
-        flow = lent(costs.to(device))[-1][0].cpu().numpy()
+        flow = placed(costs.to(device))[-1][0].cpu().numpy()
     return np.stack([local_mean(each, level.frames.ice, SMOOTHING) for each in flow])
