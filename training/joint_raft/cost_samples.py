@@ -15,7 +15,8 @@ from gdiv.flow.raft.joint import Costs
 from gdiv.flow.raft.planes import centred, first_moment, gaussian, softmax
 from gdiv.velocity.joint.guide import compare_features, find_guide
 from gdiv.velocity.joint.levels import MIN_REACH
-from gdiv.velocity.joint.tiles import Volume, vary_tile
+from gdiv.velocity.joint.tiles import Volume
+from gdiv.velocity.joint.variation import draw_variation
 from gdiv.velocity.stack.inputs.cells import PATCH, pool
 from training.joint_raft.drawn_flow import SIDE
 from training.joint_raft.series import Lesson
@@ -82,11 +83,10 @@ class CostSamples:
         row, column = rng.choice(places).tolist()
         costs, layers = volume.tile(layers, row, column, TILE)
 
-        # The support has no direction, so it is mirrored with the outline.
-        costs = costs._replace(ice=torch.stack([costs.ice, layers[4]]))
-        costs, (labels, first) = vary_tile(costs, layers[:4].unflatten(0, (2, 2)), rng)
-        ice, support = costs.ice
-        return Inputs(costs._replace(ice=ice), torch.cat([first, support[None]])), labels
+        labels, first, support = layers.split(2)
+        variation = draw_variation(rng)
+        guide = torch.cat([variation.of_flow(first), variation.of_map(support)])
+        return Inputs(variation.of_costs(costs), guide), variation.of_flow(labels)
 
 
 def belief_loss(network: FeatureRaft, inputs: Inputs, labels: Tensor) -> Tensor:

@@ -14,6 +14,7 @@ from gdiv.images.arrays import Flow, Image, Mask, Series
 from gdiv.velocity.joint.costs import sum_costs
 from gdiv.velocity.joint.frames import LONG, MAIN, SHORT, Frames, Pair
 from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.joint.variation import draw_variation
 from gdiv.velocity.stack.inputs.cells import PATCH, number_cells, pool
 
 #: Motions of slow ice, for which the stationary layer cannot be removed, pixels.
@@ -24,8 +25,6 @@ TILE = 16
 SELECTIONS = 5
 #: Share of the tiles that have all pairs, as the map will.
 COMPLETE = 0.5
-#: Share of the tiles with a further motion, so that no place has a fixed one; its limit in pixels.
-SHIFTED, SHIFT = 0.15, 3
 
 
 class Volume:
@@ -115,8 +114,9 @@ class Tiles:
         for number in numbers:
             rng = np.random.default_rng([self.seed, number])
             selection = 0 if rng.random() < COMPLETE else 1 + rng.integers(SELECTIONS)
-            tile = self._tile(int(rng.integers(len(self.places))), int(selection))
-            samples.append(vary_tile(*tile, rng))
+            costs, labels = self._tile(int(rng.integers(len(self.places))), int(selection))
+            variation = draw_variation(rng)
+            samples.append((variation.of_costs(costs), variation.of_flow(labels)))
         return tuple(default_collate(samples))
 
     def _tile(self, place: int, selection: int) -> tuple[Costs, torch.Tensor]:
@@ -143,30 +143,3 @@ def _select_frames(frames: Frames, rng: np.random.Generator) -> Frames:
     chosen = rng.random(len(frames.time)) < 0.5
     chosen[ends] = True
     return frames.select(chosen)
-
-
-def vary_tile(
-    costs: Costs, flow: torch.Tensor, rng: np.random.Generator
-) -> tuple[Costs, torch.Tensor]:
-    """Mirror a tile, reverse its time and add a motion, each at random.
-
-    The `flow` is ``(..., 2, H, W)``, and the outline may have further layers ``(..., H, W)``.
-    """
-    *planes, ice = costs
-    for axis in (0, 1):
-        if rng.random() < 0.5:
-            planes = [each.flip(axis, axis + 2) for each in planes]
-            ice, flow = ice.flip(axis - 2), flow.flip(axis - 2)
-            flow[..., 1 - axis, :, :] *= -1
-    if rng.random() < 0.5:
-        planes = [each.permute(1, 0, 3, 2) for each in planes]
-        ice, flow = ice.mT, flow.mT.flip(-3)
-    if rng.random() < 0.5:  # time runs backwards
-        planes, flow = [each.flip(2, 3) for each in planes], -flow
-    if rng.random() < SHIFTED:
-        shift = rng.integers(-SHIFT, SHIFT + 1, 2)
-        for number, step in enumerate((1, FINE_STEP, FINE_STEP)):
-            right, down = (round(each / step) for each in shift)
-            planes[number] = F.pad(planes[number], (right, -right, down, -down))
-        flow = flow + flow.new_tensor(shift).view(2, 1, 1)
-    return Costs._make([*planes, ice]), flow
