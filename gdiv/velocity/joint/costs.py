@@ -51,7 +51,8 @@ def lanczos_weights(shifts: Series | Image, reach: int) -> Image:
 
 def window_of_cells(cells: Mask, sigma: float) -> sparse.csr_array:
     """Make the matrix that adds the chosen cells around each, with a Gaussian of `sigma` cells."""
-    tree = spatial.KDTree(np.argwhere(cells))
+    # SciPy crashes on a split at zero if the process flushes tiny numbers, as a training may.
+    tree = spatial.KDTree(np.argwhere(cells) + 1)
     near = tree.sparse_distance_matrix(tree, TRUNCATION * sigma, output_type="ndarray")
     weights = np.exp(-((near["v"] / sigma) ** 2) / 2, dtype=np.float32)
     return sparse.csr_array((weights, (near["i"], near["j"])))

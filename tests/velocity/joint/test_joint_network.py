@@ -11,6 +11,7 @@ from two_layers import DATES, MIDDLE, make_cube
 from gdiv.flow.raft.joint import JointRaft
 from gdiv.velocity import joint
 from gdiv.velocity.flags import is_trusted
+from gdiv.velocity.joint.costs import window_of_cells
 
 pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
@@ -81,3 +82,13 @@ def test_the_flow_survives_autocast_and_follows_the_device(taught, network, tmp_
     assert (rounded - network(costs)[-1]).abs().mean() < 0.05
     with torch.device("meta"):  # a tensor that is made without a device would be there
         assert network(costs)[-1].isfinite().all()
+
+
+def test_windows_of_cells_survive_a_training_that_flushes_tiny_numbers():
+    cells = np.zeros((20, 20), bool)
+    cells[0, :12] = cells[19, 0] = True
+    torch.set_flush_denormal(True)
+    try:
+        assert (window_of_cells(cells, 1).diagonal() == 1).all()
+    finally:
+        torch.set_flush_denormal(False)
