@@ -1,4 +1,4 @@
-"""A joint RAFT that learns what to match; `training.joint_raft` trains it, and none is shipped.
+"""A joint RAFT that learns what to match; `training.joint_raft` trains the one that gdiv ships.
 
 It has the three parts of RAFT. An encoder gives each frame `features`, whose costs are added to
 those of the pixels. The `beliefs` say how probable these costs make each motion. A recurrent unit
@@ -86,7 +86,7 @@ class FeatureRaft(nn.Module):
             state = self._recur(state, inputs.movedim(-1, 1), proposals)
             outputs = self.trust(state).movedim(1, -1)
             trust = outputs[..., 1:, None].tanh()  # (B, h, w, 2 PROPOSALS, 1)
-            flow = flow + (trust * torch.cat([steps, along], 3)).sum(3)
+            flow = flow + proposals.within_reach * (trust * torch.cat([steps, along], 3)).sum(3)
             confidence = (2 * outputs[..., :1]).clamp(-MAX_CONFIDENCE, MAX_CONFIDENCE).exp()
             flows.append(flow)
         return flows

@@ -34,6 +34,8 @@ INPUTS = 3 * PROPOSALS + 10 + 10 + 2
 LEAST_VARIANCE, SHORTEST = 0.3, 0.1
 #: Standard score that the unit sees as one.
 SCORE = 4.0
+#: Motion beyond the reach of the costs at which all corrections have ended, pixels.
+BEYOND = 3.0
 
 
 class Proposals(Neighbourhoods):
@@ -48,6 +50,9 @@ class Proposals(Neighbourhoods):
 
         cells = F.adaptive_avg_pool2d(guide, odds.shape[1:3]).movedim(1, -1)
         self.guide, support = cells.split(2, -1)
+        # The costs say nothing of faster ice, so any correction of it would be a guess.
+        fastest = torch.cat([self.guide, self.mean(self.guide, NEAR)], -1).abs().amax(-1, True)
+        self.within_reach = (1 - (fastest - self.motions[-1]) / BEYOND).clamp(0, 1)
 
         self.expected = first_moment(self.probabilities)
         marginals = self.probabilities.sum(-1) + self.probabilities.sum(-2)

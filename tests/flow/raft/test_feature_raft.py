@@ -61,3 +61,10 @@ def test_the_flow_survives_autocast_and_follows_the_device(network, costs, guide
 def test_its_weights_load_again(network, tmp_path):
     gdiv.save_weights(network, tmp_path / "weights")
     assert fingerprint(gdiv.load_weights(tmp_path / "weights")[0]) == fingerprint(network)
+
+
+@pytest.mark.parametrize(("speed", "is_corrected"), [(8, True), (16, False)])
+def test_only_ice_within_the_reach_of_the_costs_is_corrected(network, costs, speed, is_corrected):
+    torch.nn.init.normal_(network.trust.weight, std=0.1)
+    guide = torch.full((1, 3, 128, 128), float(speed))
+    assert (network(costs, guide)[-1] != speed).any() == is_corrected
