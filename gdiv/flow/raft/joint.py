@@ -35,11 +35,11 @@ from gdiv.flow.raft.update import Update, Upsampling
 #: Step of the costs of slow motion, pixels.
 FINE_STEP = 0.5
 #: Sigmas of a cell's own window, of one for faint texture, and of its neighbourhood; cells.
-OWN, WIDE, AROUND = 0.7, 1.6, 2.5
+OWN, WIDE, NEIGHBOURHOOD = 0.7, 1.6, 2.5
 #: Sigma of a broad peak, pixels. Pairs of weeks make one, which is certain to exist but imprecise.
 BROAD = 2.0
 #: Sigma of the sharp peak of annual pairs, pixels.
-PEAK = 0.7
+SHARP = 0.7
 #: Logarithm of the odds per standard deviation of the costs, and the most deviations that count.
 SHARPNESS, CERTAIN = 2.0, 6.0
 #: Sigmas of the lookup, pixels. The last spans any reach.
@@ -48,6 +48,8 @@ LEVELS = (1.0, 3.0, 50.0)
 PROPOSALS = 2 * len(LEVELS) + 5
 #: Motion that the GRU sees as one, pixels.
 UNIT = 4.0
+#: Trust of a control network in each proposed step; the best of three guesses on the Rhone Glacier.
+BY_HAND = (0.2, 0, 0, 0, 0.3, 0.3, 0, 0.3, 0.5, 0, 0)
 
 
 @dataclass(frozen=True)
@@ -132,16 +134,28 @@ class JointRaft(nn.Module):
         return [*flows, self.upsampling(flow, state)]
 
 
+@torch.no_grad()
+def set_by_hand() -> JointRaft:
+    """Make the control that has learned nothing, and follows five of its steps by fixed shares."""
+    with torch.random.fork_rng(devices=[]):
+        torch.default_generator.manual_seed(0)
+        network = JointRaft().eval()
+    network.trust.get_parameter("bias").copy_(torch.tensor(BY_HAND).atanh())
+    return network
+
+
 class Lookup(Neighbourhoods):
     """The costs as standard scores and probabilities, and their values around a flow."""
 
     def __init__(self, costs: Costs, config: JointConfig) -> None:
-        super().__init__(costs.share_of_ice(), (OWN, WIDE, AROUND))
+        super().__init__(costs.share_of_ice(), (OWN, WIDE, NEIGHBOURHOOD))
         self.side = 2 * config.radius + 1
         sharp = costs.moving - smooth_planes(costs.moving, BROAD)
         self.scores, self.main, self.long = map(self._standardise, (sharp, costs.main, costs.long))
         # The square lets the motion that most neighbours share outweigh scattered peaks.
-        votes = self.blurs[AROUND](_to_probabilities(self._standardise(costs.moving))).square()
+        votes = self.blurs[NEIGHBOURHOOD](
+            _to_probabilities(self._standardise(costs.moving))
+        ).square()
         self.probabilities = (
             _to_probabilities(self.scores),
             votes / votes.sum((3, 4), keepdim=True),
@@ -149,15 +163,24 @@ class Lookup(Neighbourhoods):
 
     def around(self, flow: Tensor) -> tuple[Tensor, Tensor]:
         """Return the inputs of the GRU ``(B, C, h, w)``, and steps ``(B, PROPOSALS, 2, h, w)``."""
-        flow = flow.movedim(1, -1)
+        flow = flow.movedim(1, -1)  # (B, h, w, 2)
+
+        # Each window of each pyramid proposes a step to its centre of mass, (B, h, w, LEVELS, 2).
         moments = list(sum_windows(self.probabilities, flow, LEVELS))
         centres = [moment / (mass[..., None] + TINY) for mass, moment in moments]
-        means = [self.mean(flow, sigma) - flow for sigma in (OWN, AROUND)]
-        height, slope = next(sum_windows([self.scores], flow, [PEAK]))
+
+        # The slope and the height of the costs at the flow, (B, h, w, 3).
+        height, slope = next(sum_windows([self.scores], flow, [SHARP]))
         own = torch.cat([slope[..., 0, :], height / CERTAIN], 3)
         # Each neighbour adds the slope at its own flow, so shear does not blur this window.
         local = torch.stack([own, self.mean(own, WIDE)], 3)
-        steps = torch.cat([*centres, local[..., :2] / 2, torch.stack([*means, flow], 3)], 3)
+        slopes = local[..., :2] / 2  # (B, h, w, 2, 2)
+
+        # The neighbours propose their mean flow, and the flow proposes to scale itself.
+        means = [self.mean(flow, sigma) - flow for sigma in (OWN, NEIGHBOURHOOD)]
+        others = torch.stack([*means, flow], 3)  # (B, h, w, 3, 2)
+
+        steps = torch.cat([*centres, slopes, others], 3)  # (B, h, w, PROPOSALS, 2)
         lengths = steps.norm(dim=-1)
         seen = [
             self._read(self.scores, flow),

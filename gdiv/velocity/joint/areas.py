@@ -22,7 +22,7 @@ from gdiv.velocity.joint.years import CHANGE
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
 
 #: Side of an area, and the pixels around it that its costs need.
-AREA, AROUND = 320, 48
+AREA, AREA_RIM = 320, 48
 #: Costs of one selection of frames that are kept for the training; 200 MB with all selections.
 VALUES = 1.2e7
 #: Least motion that a shorter level learns, pixels; and the side of the square in which some ice
@@ -45,10 +45,10 @@ def cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[xr.Datas
         count = max(int(len(corners) * VALUES / values), 1)
         corners = corners[fastest_first[np.linspace(0, len(corners) - 1, count, dtype=int)]]
     for corner in corners:
-        rows, columns = (slice(max(n - AROUND, 0), n + AREA + AROUND) for n in corner)
+        rows, columns = (slice(max(n - AREA_RIM, 0), n + AREA + AREA_RIM) for n in corner)
         flow = pad_to_patches(to_flow(labels.isel(y=rows, x=columns), frames))
         own = np.zeros(flow.shape[1:], bool)
-        own[*(slice(n, n + AREA) for n in np.minimum(corner, AROUND))] = True
+        own[*(slice(n, n + AREA) for n in np.minimum(corner, AREA_RIM))] = True
         own &= pad_to_patches(known[rows, columns])
         yield compute(frames.isel(y=rows, x=columns))[0], _keep(flow, own)
 

@@ -22,7 +22,7 @@ from gdiv.velocity.stack.inputs.cells import PATCH, Numbers
 #: Half-width of the Lanczos kernel that interpolates between whole shifts, pixels.
 LOBES = 3
 #: Cells that are correlated at once; their tables stay in the processor's cache.
-BATCH = 128
+CELLS_AT_ONCE = 128
 #: Sigmas at which a window of cells ends.
 TRUNCATION = 2.3
 
@@ -35,8 +35,8 @@ def sum_costs(images: Image, pairs: Sequence[Pair], cells: Mask, motions: Series
         reach = int(np.abs(motions * time).max()) + LOBES - 1
         weights = lanczos_weights(motions * time, reach)
         padded = np.pad(images[j], reach)
-        for first in range(0, len(corners), BATCH):
-            batch = slice(first, first + BATCH)
+        for first in range(0, len(corners), CELLS_AT_ONCE):
+            batch = slice(first, first + CELLS_AT_ONCE)
             products = _correlate(images[i], padded, corners[batch], 2 * reach + 1)
             costs[batch] += weights @ products @ weights.T.copy()
     return costs

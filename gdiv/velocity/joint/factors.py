@@ -21,7 +21,7 @@ PEAK = 1.0
 #: Changes of the usual motion that are tried, pixels.
 TRIALS = np.linspace(-PEAK, PEAK, 7)
 #: Relative range of the middle half of the ratios between two maps, if one factor fits them.
-EVEN = 0.5
+MAX_SPREAD = 0.5
 
 
 def find_factors(
@@ -55,7 +55,7 @@ def _compare_maps(common: Estimate, year: Estimate) -> float:
         return np.nan
     usual, own = common.flow[:, both], year.flow[:, both]
     lower, middle, upper = np.quantile((usual * own).sum(0) / (usual**2).sum(0), [0.25, 0.5, 0.75])
-    return float(middle) if upper - lower < EVEN * middle else np.nan
+    return float(middle) if upper - lower < MAX_SPREAD * middle else np.nan
 
 
 def _match(trials: Series, levels: list[Level], flow: Flow) -> Image:

@@ -79,10 +79,13 @@ def refine(
         terms: Image = np.zeros((5, *ice.shape), np.float32)
         for level in levels:
             weight = ice * _weigh_level(level, speed)
-            pairs, data = (top.pairs(), inputs[0]) if level.scale == 1 else (level.pairs, inputs[1])
-            for pair in pairs if weight.any() else ():
+            if not weight.any():
+                continue
+            is_top = level.scale == 1
+            images, variances = inputs[0 if is_top else 1]
+            for pair in top.pairs() if is_top else level.pairs:
                 pair = pair._replace(time=pair.time * level.scale)
-                terms += np.multiply(weight, _linearise(*data, coverage, pair, motion))
+                terms += np.multiply(weight, _linearise(images, variances, coverage, pair, motion))
         # Pairs share their frames, so their information grows more slowly than their number.
         motion = _solve(terms / max(len(top.pairs()), 1) ** 0.5, motion, ice, smoothness)
         motion = median_of_ice(motion, ice, ENERGY.median)
@@ -121,9 +124,13 @@ def _linearise(
     def cell_product(first: Image, second: Image) -> Image:
         return pool(first * second, CELL)
 
-    x, y = (np.asarray(cv2.Sobel(moved, -1, n, 1 - n, ksize=1, scale=0.5), "f4") for n in (1, 0))
+    # The gradients of the moved secondary, and what both layers leave of the reference.
+    x = np.asarray(cv2.Sobel(moved, -1, dx=1, dy=0, ksize=1, scale=0.5), np.float32)
+    y = np.asarray(cv2.Sobel(moved, -1, dx=0, dy=1, ksize=1, scale=0.5), np.float32)
     moving, staying = (cv2.resize(each, None, fx=CELL, fy=CELL) for each in (m, s))
     residual = reference - moving * moved - staying * still
+
+    # A change of the motion alters that residual by `slope` times the gradient.
     slope = m * pair.time
     squares = [ENERGY.damping * slope * cell_product(*both) for both in ((x, x), (x, y), (y, y))]
     weight = slope / noise * (ENERGY.long if abs(pair.time) > MAIN else 1)

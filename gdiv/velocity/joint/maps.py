@@ -24,7 +24,7 @@ from gdiv.velocity.stack.maps.layers import with_years
 from gdiv.velocity.stack.maps.surface import YX, Motion, Surface
 
 #: Pixels around a chunk on which its interpolation depends, beside the paths of its vectors.
-HALO = 4 * PATCH
+SAMPLING_HALO = 4 * PATCH
 SUMMER_ATTRIBUTES = {"units": "1", "long_name": "1 where the speed is that of the summers"}
 
 
@@ -56,7 +56,7 @@ def assemble_maps(
     )
     ground = frames[[name for name in ("glacier", "elevation") if name in frames]]
     fastest = max(abs(each.velocity).max() for each in (cells.mean, *cells.years))
-    halo = HALO + PATCH * math.ceil(fastest * travel / 2 / PATCH)
+    halo = SAMPLING_HALO + PATCH * math.ceil(fastest * travel / 2 / PATCH)
     assemble = partial(_assemble_chunk, ground, cells, travel, halo)
 
     shape = frames.glacier.shape

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from copy import deepcopy
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -16,7 +17,7 @@ from gdiv.images.arrays import Flow, Mask
 from gdiv.velocity.joint.fields import enlarge
 from gdiv.velocity.joint.guide import compare_features, find_guide
 from gdiv.velocity.joint.levels import Level
-from gdiv.velocity.joint.search import SLOW, search_levels
+from gdiv.velocity.joint.search import SLOW_START, search_levels
 from gdiv.velocity.joint.tiles import Volume
 from gdiv.velocity.stack.inputs.cells import PATCH, local_mean
 
@@ -24,9 +25,9 @@ JointNetwork: TypeAlias = JointRaft | FeatureRaft
 #: Cells by which a faster level extends into unconfirmed ice, and further ones that it reads.
 MARGIN, CONTEXT = 3, 4
 #: Share of a reach beyond which the next level counts, since the peak may be cut off.
-EDGE = 0.7
+USABLE_REACH = 0.7
 #: Sigma that removes the pattern of the cells from a prediction, pixels.
-SMOOTHING = 2.0
+CELL_BLUR = 2.0
 
 
 def predict_levels(network: JointNetwork, levels: list[Level]) -> Flow:
@@ -34,6 +35,18 @@ def predict_levels(network: JointNetwork, levels: list[Level]) -> Flow:
     if isinstance(network, FeatureRaft):
         return _correct_guide(network, levels)
     return _read_levels(network, levels)
+
+
+@torch.no_grad()
+def list_refinements(network: JointNetwork, levels: list[Level]) -> list[Flow]:
+    """Read the top level on the CPU, and return the flow (2, H, W) after each refinement."""
+    network = deepcopy(network).cpu().train()  # in evaluation, it returns only the last
+    if isinstance(network, FeatureRaft):
+        costs = compare_features(levels, network.features).whole()
+        flows = network(costs.to("cpu"), find_guide(levels)[None])
+    else:
+        flows = network(Volume(levels[0], levels[0].first_reach).whole().to("cpu"))
+    return [each[0].numpy() for each in flows]
 
 
 @contextmanager
@@ -59,10 +72,12 @@ def _read_levels(network: JointRaft, levels: list[Level]) -> Flow:
     for number, level in enumerate(levels):
         found = source == number
         if number + 1 < len(levels):
-            is_at_edge = found & (abs(start.motion).max(0) * level.scale > EDGE * level.reach)
+            is_at_edge = found & (
+                abs(start.motion).max(0) * level.scale > USABLE_REACH * level.reach
+            )
             source[is_at_edge] += 1
         if found.any():
-            is_free = start.is_open & (start.source == SLOW)
+            is_free = start.is_open & (start.source == SLOW_START)
             cells = ndimage.binary_dilation(found, iterations=MARGIN, mask=is_free)
             around = ndimage.binary_dilation(cells, iterations=CONTEXT)
             share, is_read = enlarge(np.array([cells, around], np.float32), PATCH)
@@ -75,4 +90,4 @@ def _read_level(network: JointRaft, level: Level, reach: int, wanted: Mask) -> F
     with _running(network) as (placed, device):
         costs = Volume(level, reach, wanted).whole()
         flow = placed(costs.to(device))[-1][0].cpu().numpy()
-    return np.stack([local_mean(each, level.frames.ice, SMOOTHING) for each in flow])
+    return np.stack([local_mean(each, level.frames.ice, CELL_BLUR) for each in flow])

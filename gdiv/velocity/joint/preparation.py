@@ -37,7 +37,7 @@ CROWDED = 3
 #: Pixels inside the outline that are left out. The edge of the ice stays, and would hold it back.
 EDGE = 2
 #: Pixels around a chunk on which the stationary layer depends.
-HALO = 48
+STATIONARY_HALO = 48
 #: Score of the dates that about one shuffle in a hundred reaches.
 DATED = 2.5
 MISDATED = (
@@ -146,7 +146,9 @@ def _merge(
     groups = [np.flatnonzero(row) for row in weights]
     merge = partial(_merge_window, scenes, weights, weights @ time / weights.sum(1))
     shape = scenes.shape[1:]
-    layers = map_windows(merge, (2 * len(groups), *shape), scenes.chunksize[1:], HALO, "frames")
+    layers = map_windows(
+        merge, (2 * len(groups), *shape), scenes.chunksize[1:], STATIONARY_HALO, "frames"
+    )
     contrast, stationary = layers[: len(groups)], layers[len(groups) :]
 
     dates, firsts = pd.DatetimeIndex(cube.time.values), [group[0] for group in groups]

@@ -22,7 +22,7 @@ from gdiv.velocity.stack.one_block import Problem
 #: Registered scenes up to this size stay in memory, bytes.
 KEPT = 5e8
 #: Side of a chunk of the result, pixels. A window reads whole chunks, so they are small.
-CHUNK = 512
+SCENE_CHUNK = 512
 
 
 def register_cube(cube: xr.Dataset, problem: Problem, ice: Mask, stable: Mask) -> Any:
@@ -32,11 +32,13 @@ def register_cube(cube: xr.Dataset, problem: Problem, ice: Mask, stable: Mask) -
     scenes = map_windows(work, shape, choose_blocks(cube), HALO, "register")
     with showing_progress("registering"):
         if scenes.nbytes <= KEPT:
-            return da.from_array(scenes.compute(), (-1, 2 * CHUNK, 2 * CHUNK), name=False)
+            return da.from_array(
+                scenes.compute(), (-1, 2 * SCENE_CHUNK, 2 * SCENE_CHUNK), name=False
+            )
         if has_cluster():  # its workers may lack this disk
-            return scenes.rechunk((-1, CHUNK, CHUNK)).persist()
+            return scenes.rechunk((-1, SCENE_CHUNK, SCENE_CHUNK)).persist()
         store = _TemporaryArray(scenes)
-    return da.from_array(store, (-1, CHUNK, CHUNK), name=False, meta=scenes._meta)
+    return da.from_array(store, (-1, SCENE_CHUNK, SCENE_CHUNK), name=False, meta=scenes._meta)
 
 
 def _register_window(
@@ -57,7 +59,7 @@ class _TemporaryArray:
         weakref.finalize(self, shutil.rmtree, folder, ignore_errors=True)
         self.shape, self.ndim, self.dtype = lazy.shape, lazy.ndim, lazy.dtype
         # Blocks share the files at their edges, so they write in turn.
-        chunks = len(lazy), CHUNK, CHUNK
+        chunks = len(lazy), SCENE_CHUNK, SCENE_CHUNK
         array: Any = zarr.create_array(folder, shape=self.shape, dtype=self.dtype, chunks=chunks)
         da.store(lazy, array, lock=True)
         self._array = array

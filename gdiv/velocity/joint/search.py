@@ -47,14 +47,14 @@ class Search:
 
 SEARCH = Search()
 #: Source of a motion that is still the slow start.
-SLOW = -1
+SLOW_START = -1
 
 
 class Start(NamedTuple):
     """The result of the search, in cells of eight pixels."""
 
     motion: Flow  # (2, h, w); pixels per top interval
-    source: Image  # (h, w); number of the level that has found it, or `SLOW`
+    source: Image  # (h, w); number of the level that has found it, or `SLOW_START`
     is_open: Mask  # (h, w); the frames do not confirm the slow start
 
 
@@ -72,7 +72,7 @@ def search_levels(levels: list[Level]) -> Start:
         motion = _vote(_as_evidence(_score_level(first, ice)), ice)
     else:
         motion = _search_top(top.frames, top.first_reach)
-    source = np.full(ice.shape, SLOW, np.float32)
+    source = np.full(ice.shape, SLOW_START, np.float32)
     in_cells = to_cells(enlarge(motion, PATCH), top.frames.ice)
     support = pool(measure_support(top, in_cells), PATCH // CELL)
     # Streaks along the flow also confirm a motion that the end of the reach has cut short.
@@ -84,28 +84,40 @@ def search_levels(levels: list[Level]) -> Start:
     scores = [_score_level(level, cells) for level in levels]
     for number, level in enumerate(levels):
         faster = _vote(_as_evidence(scores[number]), cells) / level.scale
-        speed, gain = np.hypot(*faster), np.zeros_like(source)
-        for other, its in zip(levels, scores, strict=True):
-            # A shift of a pixel may be one of the registration, or of a shadow.
-            is_resolved = speed * other.span >= SEARCH.distinct
-            gain += is_resolved * (
-                _fit(faster, other, its, cells) - _fit(motion, other, its, cells)
-            )
+        gain = _measure_gain(faster, motion, levels, scores, cells)
+        speed = np.hypot(*faster)
         is_fast = cells & (speed >= max(SEARCH.fast, SEARCH.distinct / level.span))
         if level.scale < SCALES[0]:
-            is_beside_fast = ndimage.binary_dilation(source != SLOW, iterations=SEARCH.overlap)
+            is_beside_fast = ndimage.binary_dilation(
+                source != SLOW_START, iterations=SEARCH.overlap
+            )
             is_fast &= is_beside_fast | (speed * level.span >= SEARCH.clear)
         wins = _find_winners(gain, is_fast, is_open)
         motion = np.where(wins, faster, motion)
         source[wins] = number
 
-    # Beside fast ice, a slow start that nothing supports is the worse guess.
-    is_fast = source != SLOW
-    is_lost = ice & ~is_fast & (support < SEARCH.lost)
+    is_unsupported = ice & (support < SEARCH.lost)
+    return Start(_extend_fast(motion, source != SLOW_START, is_unsupported), source, is_open)
+
+
+def _measure_gain(
+    faster: Flow, motion: Flow, levels: list[Level], scores: list[Image], cells: Mask
+) -> Image:
+    """Add up by how much all levels favour a faster motion over the present one, (h, w)."""
+    gain = np.zeros(cells.shape, np.float32)
+    for level, own in zip(levels, scores, strict=True):
+        # A shift of a pixel may be one of the registration, or of a shadow.
+        is_resolved = np.hypot(*faster) * level.span >= SEARCH.distinct
+        gain += is_resolved * (_fit(faster, level, own, cells) - _fit(motion, level, own, cells))
+    return gain
+
+
+def _extend_fast(motion: Flow, is_fast: Mask, is_unsupported: Mask) -> Flow:
+    """Continue fast ice by a few cells, where a slow start without support is the worse guess."""
+    is_lost = is_unsupported & ~is_fast
     is_lost &= ndimage.binary_dilation(is_fast, iterations=SEARCH.overlap, mask=is_lost)
     beside = [local_mean(each, is_fast, SEARCH.patch) for each in motion]
-    motion = np.where(is_lost, beside, motion)
-    return Start(motion, source, is_open)
+    return np.where(is_lost, beside, motion)
 
 
 def _score_level(level: Level, cells: Mask) -> Image:

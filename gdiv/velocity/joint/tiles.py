@@ -18,7 +18,7 @@ from gdiv.velocity.joint.variation import draw_variation
 from gdiv.velocity.stack.inputs.cells import PATCH, number_cells, pool
 
 #: Motions of slow ice, for which the stationary layer cannot be removed, pixels.
-SLOW = FINE_STEP * np.arange(-7, 8)
+SLOW_MOTIONS = FINE_STEP * np.arange(-7, 8)
 #: Side of a tile, cells; it holds the neighbourhood of its middle.
 TILE = 16
 #: Selections of frames beside all of them. From fewer pairs, the network learns to bear noise.
@@ -50,8 +50,8 @@ class Volume:
         del weakened  # as large as all frames of a chunk
         if level.within_summer:  # as in the search, without what stays
             moving = moving - moving[:, ::-1, ::-1]
-        main = average(frames.contrast, level.pairs, SLOW)
-        long = average(frames.contrast, frames.pairs(MAIN, LONG) if is_top else [], SLOW)
+        main = average(frames.contrast, level.pairs, SLOW_MOTIONS)
+        long = average(frames.contrast, frames.pairs(MAIN, LONG) if is_top else [], SLOW_MOTIONS)
 
         # Cells without ice have the number -1, and so get the appended plane of zeros.
         self.planes = [
@@ -98,7 +98,7 @@ class Tiles:
         rng = np.random.default_rng(seed)
         for number, (level, labels) in enumerate(parts):
             known = np.isfinite(labels[0])
-            selections = [level, *(_select(level, rng) for _ in range(SELECTIONS))]
+            selections = [level, *(select_pairs(level, rng) for _ in range(SELECTIONS))]
             volumes = [Volume(each, reach, known) for each in selections]
             self.areas.append(Area(volumes, torch.from_numpy(labels)))
             self.places += [(number, y, x) for y, x in np.argwhere(pool(known, PATCH)).tolist()]
@@ -125,7 +125,7 @@ class Tiles:
         return volumes[selection].tile(labels, row, column)
 
 
-def _select(level: Level, rng: np.random.Generator) -> Level:
+def select_pairs(level: Level, rng: np.random.Generator) -> Level:
     """Keep some of the pairs of a level, at random."""
     if level.scale == 1:
         frames = _select_frames(level.frames, rng)

@@ -43,7 +43,7 @@ def test_large_scenes_wait_on_disk_only_as_long_as_their_frames(
     cube, frames, monkeypatch, tmp_path
 ):
     monkeypatch.setattr(registered, "KEPT", 0)
-    monkeypatch.setattr(registered, "CHUNK", 128)
+    monkeypatch.setattr(registered, "SCENE_CHUNK", 128)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     lazy = joint.prepare_frames(cube)
     assert list(tmp_path.iterdir())
