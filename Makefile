@@ -6,7 +6,7 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study real data test test-push test-further test-all archive live results comparison change gps stack quick lint lint-types lint-style lint-text constraints weights summers solver bench gate publish site links lab clean help
+.PHONY: study real data test test-push test-further test-all archive live results comparison change gps stack quick lint lint-types lint-style lint-text constraints weights summers pretrained solver bench gate publish site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
@@ -91,6 +91,9 @@ weights: $(ENV)/study.ready  ## train both shipped networks (2.5 hours on two co
 
 summers: $(ENV)/study.ready  ## train the RAFT for composites on the Swiss scenes, and ship it (one core-hour, resumable)
 	$(RUN)/python -m training.composite_raft $(SWISS) --ship
+
+pretrained: $(ENV)/study.ready  ## train the joint RAFT for all glaciers on the Swiss scenes, and ship it (resumable)
+	$(RUN)/python -m training.joint_raft --ship
 
 solver: $(ENV)/weights.ready  ## train the learned solver on the Swiss scenes, and ship it (two core-hours, resumable)
 	OMP_NUM_THREADS=1 $(RUN)/python -m training.solver $(SWISS) --ship last

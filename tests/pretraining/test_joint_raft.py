@@ -6,9 +6,10 @@ import torch
 
 from gdiv.flow.raft.checkpoints import fingerprint, load_weights
 from gdiv.images.textures import fractal_texture
+from gdiv.velocity.joint.guided_tiles import GuidedTiles
 from gdiv.velocity.joint.labels import solve_labels
 from training.joint_raft.__main__ import train_joint_raft
-from training.joint_raft.cost_samples import CostSamples, list_examples
+from training.joint_raft.cost_samples import flow_loss, list_examples
 from training.joint_raft.drawn_scenes import DrawnScenes
 from training.joint_raft.pair_samples import PairSamples, peak_loss
 from training.joint_raft.stages import School
@@ -94,9 +95,9 @@ def test_only_motion_that_the_scenes_show_is_learned(clear):
 def test_the_guide_of_a_tile_turns_with_its_labels(clear):
     (example,) = list_examples(clear[:1], None)
     example.layers[2:4], example.layers[4] = example.layers[:2], example.volume.ice
-    (costs, guide), labels = CostSamples([[example]], seed=0)(range(30))
-    torch.testing.assert_close(guide[:, :2], labels, equal_nan=True)
-    torch.testing.assert_close(guide[:, 2], costs.ice)
+    (costs, guide), labels = GuidedTiles([[example]], seed=0)(range(30))
+    torch.testing.assert_close(guide[:, :2], labels.nan_to_num())
+    torch.testing.assert_close(guide[:, 2], costs.ice.float())
     assert (labels[:, 0].isfinite() == costs.ice.bool()).all()
 
 
@@ -112,3 +113,11 @@ def test_a_training_changes_every_stage_and_resumes(drawn, clear, tmp_path):
     resumed, again = load_weights(train_joint_raft(school, ["drawn"]))
     assert fingerprint(resumed) == fingerprint(network)
     assert again["history"] == card["history"]
+
+
+def test_without_labels_the_network_learns_to_keep_its_guide(clear):
+    inputs, labels = GuidedTiles([list_examples(clear[:1], None)], seed=0)(range(2))
+    unlabelled = inputs.to("cpu"), labels * torch.nan
+    kept = flow_loss(lambda _, guide: [guide[:, :2]], *unlabelled)
+    amplified = flow_loss(lambda _, guide: [2 * guide[:, :2]], *unlabelled)
+    assert kept < 0.05 < 0.5 < amplified

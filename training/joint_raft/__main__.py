@@ -1,10 +1,11 @@
 """Train the joint RAFT for all glaciers: ``python -m training.joint_raft``.
 
 It learns from the Swiss glaciers of `make data` and from synthetic ones, on a GPU where there is
-one, and resumes. `bench/transfer.py` scores its weights. None are shipped.
+one, and resumes. `bench/transfer.py` scores its weights.
 """
 
 import argparse
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from gdiv.flow.raft.checkpoints import save_weights
 from gdiv.flow.raft.feature_raft import FeatureRaft
 from gdiv.flow.training.device import choose_device, device_name
 from gdiv.validation.real_data.sets import fetch_stack
+from gdiv.velocity.joint.guide import PRETRAINED
 from training.joint_raft.drawn_scenes import DrawnScenes
 from training.joint_raft.stages import School
 from training.joint_raft.teachers import TEACHERS, open_teacher
@@ -52,12 +54,15 @@ def main() -> None:
     parser.add_argument(
         "--unseen", nargs="+", default=[], choices=TEACHERS, help="glaciers that are only scored"
     )
+    parser.add_argument("--ship", action="store_true", help="replace the weights of the package")
     arguments = parser.parse_args()
     torch.set_flush_denormal(True)  # a sharp softmax gives tiny numbers, which slow a CPU
     cv2.setNumThreads(1)  # the images are small
     folder = arguments.folder / f"seed-{arguments.seed}"
     school = open_school(folder, arguments.seed, arguments.unseen, arguments.share)
     weights = train_joint_raft(school, [name for name in TEACHERS if name not in arguments.unseen])
+    if arguments.ship:
+        weights = shutil.copyfile(weights, PRETRAINED)
     print(f"the weights are in {weights}")
 
 

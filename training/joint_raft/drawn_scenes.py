@@ -22,7 +22,7 @@ from training.real_ice import TEXTURE, RealIce, log_uniform, patchwork, smooth_n
 #: Textures, and drained copies of each outline.
 TEXTURES, BASINS = 150, 10
 #: Shares of the glaciers that are still, that annual pairs can follow, and that need shorter ones.
-KINDS = (0.05, 0.7, 0.25)
+KINDS = (0.12, 0.73, 0.15)
 #: Speed that separates the last two, and the largest; pixels per year.
 FAST, FASTEST = 14.0, 150.0
 #: Length of a summer, and the time between two passes of the satellite; years.

@@ -12,9 +12,6 @@ from gdiv.velocity.stack.inputs.scenes import Integers
 
 #: Support from which the scenes show a motion; and the speed below which any is learned, pixels.
 SHOWN, SLOW = 2.0, 1.5
-#: Least share of the faster ice that they must show. Over all drawn lessons, Horn-Schunck errs by
-#: 0.8 of the speed in the median, and over the real ones by 0.5.
-FAIR = 0.45
 
 
 class Lesson(NamedTuple):
@@ -38,10 +35,8 @@ class Lesson(NamedTuple):
     def keep_shown(self) -> Self:
         """Drop the labels that the scenes do not show, which would teach to read too slow."""
         support = append_checks(self.levels(), np.nan_to_num(self.flow))[2]
-        is_fast = np.hypot(*self.flow) > SLOW
-        is_hidden = is_fast & (support < SHOWN)
-        is_unfair = is_hidden.sum() > (1 - FAIR) * is_fast.sum()
-        return self._replace(flow=np.where(is_hidden | is_unfair, np.float32("nan"), self.flow))
+        is_hidden = (np.hypot(*self.flow) > SLOW) & (support < SHOWN)
+        return self._replace(flow=np.where(is_hidden, np.float32("nan"), self.flow))
 
     def top_level(self, band: int = 0) -> Level:
         """Merge the scenes of a band into frames, as `prepare_frames` does."""

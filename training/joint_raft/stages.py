@@ -18,15 +18,17 @@ from tqdm import tqdm
 from gdiv.base.files import hash_parts
 from gdiv.flow.raft.feature_raft import FeatureRaft
 from gdiv.flow.training.loop import CHECKED_BATCHES, TrainConfig, Training
-from training.joint_raft.cost_samples import CostSamples, belief_loss, flow_loss, list_examples
+from gdiv.velocity.joint.guided_tiles import GuidedTiles
+from training.joint_raft.cost_samples import belief_loss, flow_loss, list_examples
 from training.joint_raft.drawn_scenes import DrawnScenes
 from training.joint_raft.pair_samples import PairSamples, peak_loss
 from training.joint_raft.series import Lesson
 from training.joint_raft.teachers import choose_teacher, select_scenes, vary_scenes
 
+#: Three times the steps of the encoder gained nothing on an unseen glacier.
 FEATURES = TrainConfig(steps=2000, batch=4, rate=6e-3, decay=0.1, muon=True)
 BELIEFS = TrainConfig(steps=400, batch=4, rate=4e-2, decay=0)
-REFINEMENT = TrainConfig(steps=6000, batch=4, rate=4e-3, decay=0.02, muon=True)
+REFINEMENT = TrainConfig(steps=8000, batch=4, rate=4e-3, decay=0.02, muon=True)
 #: Real and drawn lessons of the encoder, and of the later stages.
 REAL_PAIRS, DRAWN_PAIRS, REAL_COSTS, DRAWN_COSTS = 60, 200, 200, 900
 #: Points of a learning curve, and the batches of each.
@@ -63,8 +65,8 @@ class School:
         costs = partial(list_examples, features=network.features)
         real = costs(self.select(self.teachers, REAL_COSTS, vary_scenes))
         drawn = costs(map(Lesson.keep_shown, self._draw(DRAWN_PAIRS, DRAWN_COSTS)))
-        samples = CostSamples([real, drawn], self.seed)
-        monitored = CostSamples([costs(self._hold_out())], self.seed)
+        samples = GuidedTiles([real, drawn], self.seed)
+        monitored = GuidedTiles([costs(self._hold_out())], self.seed)
         stages = {"beliefs": (belief_loss, BELIEFS), "refinement": (flow_loss, REFINEMENT)}
         return {
             name: self.train(name, network, partial(loss, network), samples, monitored, config)

@@ -1,16 +1,29 @@
-"""The input of the pretrained joint RAFT: a guide, and the costs of the top level.
+"""The pretrained joint RAFT, and its input: a guide, and the costs of the top level.
 
 The guide is the map of Horn-Schunck, which has searched all levels. The network corrects it. One
 that started from its own costs alone read too slow on fast ice with few scenes.
 """
 
+from typing import cast
+
 import torch
 
+from gdiv.flow.raft.checkpoints import SHIPPED, load_weights
+from gdiv.flow.raft.feature_raft import FeatureRaft
 from gdiv.flow.raft.features import Features
 from gdiv.velocity.joint.labels import solve_labels
 from gdiv.velocity.joint.levels import MIN_REACH, Level
 from gdiv.velocity.joint.support import append_checks
 from gdiv.velocity.joint.tiles import Volume
+
+#: Its weights; docs/pretrained.md is their model card.
+PRETRAINED = SHIPPED.with_name("joint.safetensors")
+
+
+def load_pretrained() -> FeatureRaft:
+    """Load the shipped network, without drawing from the user's random numbers."""
+    with torch.random.fork_rng(devices=[]):
+        return cast(FeatureRaft, load_weights(PRETRAINED)[0])
 
 
 def find_guide(levels: list[Level]) -> torch.Tensor:
