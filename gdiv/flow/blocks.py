@@ -76,6 +76,39 @@ def join_blocks(
     return whole
 
 
+def blend_blocks(
+    predict: Callable[[Image, Image], Layers],
+    reference: Image,
+    secondary: Image,
+    block: int,
+    halo: int,
+) -> Layers:
+    """Predict as `predict_in_blocks` does, but fade from block to block across their halos.
+
+    A network that compares or normalises its whole input gives each block another answer, however
+    deep the halo is. Blocks that were only cut would leave seams.
+    """
+    weights = np.zeros(reference.shape[-2:], np.float32)
+    total: Layers | None = None
+    for window in block_windows(weights.shape, block, halo):
+        rows, columns = window.outer
+        layers = predict(reference[..., rows, columns], secondary[..., rows, columns])
+        weight = np.outer(*(_fade(length, 2 * halo) for length in layers.shape[1:]))
+        if total is None:
+            total = np.zeros((len(layers), *weights.shape), np.float32)
+        total[:, rows, columns] += weight * layers
+        weights[rows, columns] += weight
+    assert total is not None, "an image has at least one block"
+    return total / weights
+
+
+def _fade(length: int, overlap: int) -> Image:
+    """Make weights that rise smoothly from both ends; two that overlap add up to one."""
+    positions = np.arange(length, dtype=np.float32) + 0.5
+    from_end = np.minimum(positions, length - positions).clip(max=overlap)
+    return np.sin(np.pi / 2 * from_end / overlap) ** 2
+
+
 def predict_in_blocks(
     predict: Callable[[Image, Image], Layers],
     reference: Image,

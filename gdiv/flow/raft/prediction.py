@@ -8,7 +8,7 @@ import torch
 
 from gdiv.base.conventions import MAX_BRIGHTNESS
 from gdiv.base.parallel import without_nested_threads
-from gdiv.flow.blocks import predict_in_blocks
+from gdiv.flow.blocks import blend_blocks, predict_in_blocks
 from gdiv.flow.precision import torch_in_float32
 from gdiv.flow.raft.network import Raft
 
@@ -42,7 +42,7 @@ def predict_flow(
     reference, secondary : ndarray, shape (H, W) or (C, H, W)
         Brightness on any scale. NaN and values of 1e15 or more are no data.
     tile : int, optional
-        Predict overlapping tiles of about this side, in pixels, and keep their centres. Give the
+        Predict overlapping tiles of about this side, in pixels, and blend them. Give the
         side of the training tiles for a network with instance normalisation.
 
     Returns
@@ -88,9 +88,10 @@ def predict_flow(
     if tile is not None:
         halo = TILE_HALO * max(tile // (8 * TILE_HALO), 1)
         block = max(tile - 2 * halo, TILE_HALO) // 8 * 8
+    join = blend_blocks if network.config.cosines or tile is not None else predict_in_blocks
     torch.get_num_threads()  # the first call of PyTorch in a thread would undo the limit
     with without_nested_threads():
-        flow = predict_in_blocks(predict, images[0], images[1], block, halo)
+        flow = join(predict, images[0], images[1], block, halo)
     network.train(training)
     return flow
 

@@ -23,7 +23,7 @@ def test_tiles_join_without_seams_and_those_without_data_have_no_motion():
     reference[:, 80:] = np.nan
     u, v = MATCHER.match(reference, secondary, tile=64)
     assert np.hypot(u - 3, v + 2)[16:-16, 16:64].max() < 0.5
-    assert not u[:, 96:].any()
+    assert not u[:, 96 + 16 :].any()  # beyond the halo of the last tile with data
 
 
 def test_a_network_is_loaded_and_run_whatever_the_default_type_of_torch():
