@@ -19,11 +19,14 @@ class AllPairsCosts:
         self.radius = radius
         batch, features, rows, columns = first.shape
         self.shape = (batch, rows, columns)
-        products = torch.einsum("bchw,bcij->bhwij", first, second).reshape(-1, 1, rows, columns)
+        first = first / features**0.5
         # From fine to coarse, each ``(B h w, 1, h / 2^level, w / 2^level)``.
-        self.planes = [products.float() / features**0.5]
-        for _ in range(levels - 1):
-            self.planes.append(F.avg_pool2d(self.planes[-1], 2))
+        self.planes: list[torch.Tensor] = []
+        for level in range(levels):
+            # The mean of products is the product with the mean, which is far faster to compute.
+            coarse = F.avg_pool2d(second, 2**level)
+            products = torch.einsum("bchw,bcij->bhwij", first, coarse)
+            self.planes.append(products.reshape(-1, 1, *coarse.shape[2:]).float())
 
     def _origin(self) -> torch.Tensor:
         """Position of zero displacement on the plane of each cell, ``(B, 2, h, w)``."""
@@ -60,6 +63,8 @@ def unit_features(features: torch.Tensor) -> torch.Tensor:
 def local_unit_features(features: torch.Tensor) -> torch.Tensor:
     """The same with the mean of the nearby cells, so that the size of the image has no effect."""
     # With channels last, CUDA's gradient ignores the padding up to PyTorch 2.13 (its issue 188344).
-    ordered = features.float().contiguous()
+    # Without a gradient, that order is several times as fast.
+    order = torch.contiguous_format if features.requires_grad else torch.channels_last
+    ordered = features.float().contiguous(memory_format=order)
     mean = F.avg_pool2d(ordered, NEARBY, 1, NEARBY // 2, count_include_pad=False)
     return F.normalize(features.float() - mean, dim=1)
