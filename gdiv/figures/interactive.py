@@ -65,6 +65,7 @@ class _Thinned(NamedTuple):
 
     speed: npt.NDArray[np.float32]  # (N, interval), m/yr
     error: npt.NDArray[np.float32]
+    flagged: npt.NDArray[np.uint8]  # one where an interval is in doubt
     x: npt.NDArray[np.floating]  # (N,), m
     y: npt.NDArray[np.floating]
     start: npt.NDArray[np.float64]  # (interval,), milliseconds
@@ -308,13 +309,13 @@ def draw_series(series: xr.Dataset, max_speed: float) -> tuple["BokehFigure", "C
 
     thinned = _thin_series(series, MAX_VALUES)
     speed, error = np.full((2, len(thinned.start)), np.nan)
-    position = (0.0, 0.0)
+    position, flagged = (0.0, 0.0), np.zeros(len(speed), np.uint8)
     if len(thinned.speed):
         order = np.argsort(np.nanmean(thinned.speed, axis=-1))
         fast = order[int(FAST * len(order))]
-        speed, error = thinned.speed[fast], thinned.error[fast]
+        speed, error, flagged = thinned.speed[fast], thinned.error[fast], thinned.flagged[fast]
         position = (float(thinned.x[fast]), float(thinned.y[fast]))
-    band = {"low": speed - error, "high": speed + error}
+    band = {"low": speed - error, "high": speed + error, "flagged": flagged}
     lines = ColumnDataSource({"start": thinned.start, "end": thinned.end, "speed": speed, **band})
     top = max(max_speed, HEADROOM * float(np.nanmax(band["high"], initial=0)))
     plot = figure(
@@ -337,6 +338,8 @@ def draw_series(series: xr.Dataset, max_speed: float) -> tuple["BokehFigure", "C
         fill_color=VERMILION, fill_alpha=0.2, line_color=None,
     )  # fmt: skip
     plot.segment("start", "speed", "end", "speed", source=lines, line_width=3, line_color=VERMILION)
+    note: dict[str, Any] = {"text_alpha": "flagged", "text_font_size": "11px", "source": lines}
+    plot.text("start", "speed", {"value": "flagged"}, x_offset=3, y_offset=-3, **note)
     return plot, lines
 
 
@@ -365,6 +368,7 @@ def connect_series(
             "labels": [matcher_label(name) for name in names],
             "speeds": [each.speed.ravel() for each in thinned],
             "errors": [each.error.ravel() for each in thinned],
+            "flags": [each.flagged.ravel() for each in thinned],
             "x": [each.x for each in thinned],
             "y": [each.y for each in thinned],
             "start": [each.start for each in thinned],
@@ -389,9 +393,11 @@ def _thin_series(series: xr.Dataset, max_values: int) -> _Thinned:
     step = int(np.ceil(np.sqrt(values / max_values))) or 1
     every = slice(None, None, step)
     # Of a lazy series of a large scene, only the sampled pixels stay in memory.
-    sampled = series[["vx", "vy", "error"]].isel(y=every, x=every)
+    names = [name for name in ("vx", "vy", "error", "doubted") if name in series]
+    sampled = series[names].isel(y=every, x=every)
     sampled = sampled.transpose("y", "x", "interval").load()
     speed = np.hypot(sampled.vx.values, sampled.vy.values)
+    doubted = sampled.doubted.values > 0 if "doubted" in sampled else np.zeros(speed.shape)
     with_speed = np.nonzero(np.isfinite(speed).any(-1))
     start, end = (
         series[bound].values.astype("datetime64[ms]").astype(float) for bound in ("start", "end")
@@ -399,6 +405,7 @@ def _thin_series(series: xr.Dataset, max_values: int) -> _Thinned:
     return _Thinned(
         np.round(speed[with_speed], 1).astype(np.float32),
         np.round(sampled.error.values[with_speed], 1).astype(np.float32),
+        doubted[with_speed].astype(np.uint8),
         sampled.x.values[with_speed[1]],
         sampled.y.values[with_speed[0]],
         start,

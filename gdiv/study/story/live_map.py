@@ -83,7 +83,9 @@ def _as_layer(velocity: xr.Dataset) -> xr.Dataset:
     maps = {"speed": np.hypot(vx, vy), "error": velocity.v_error.values, "east": vx, "north": vy}
     maps["flagged"] = ~is_trusted(velocity["flags"])
     rounded = {name: (("y", "x"), each.astype("f4").round(1)) for name, each in maps.items()}
-    years = _as_series(velocity)[["vx", "vy", "v_error"]]
+    series = _as_series(velocity)
+    years = series[["vx", "vy", "v_error"]]
+    years["doubted"] = series["flags"].dims, ~is_trusted(series["flags"])
     return years.drop_vars(set(years.coords) - {"x", "y", "start", "end"}).assign(rounded)
 
 
