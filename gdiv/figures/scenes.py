@@ -31,6 +31,7 @@ from gdiv.figures.panels import (
     draw_image,
     draw_outline_patch,
     draw_scale_bar,
+    has_room_on_right,
     make_panels,
     styled,
     thin_image,
@@ -112,7 +113,7 @@ def plot_site(
     axis.set(xlim=(left, right), ylim=(bottom, top))
     axis.set(xlabel="easting (km)", ylabel="northing (km)")
     axis.set_title(escape_figure(title), loc="left", color=INK)
-    draw_scale_bar(axis)
+    draw_scale_bar(axis, has_room_on_right(np.atleast_3d(picture)[..., 0]))
     # Across 180 degrees, the mean longitude is that of the other side of the Earth.
     middle = gpd.GeoSeries([shapely.box(*outline.total_bounds).centroid], crs=outline.crs)
     _draw_globe(axis, *middle.to_crs(4326)[0].coords[0])

@@ -115,7 +115,7 @@ def plot_velocity(
         picture = draw_image(axes[2], quality, velocity, title, QUANTITY, (0, 1), image)
         draw_colour_bar(figure, picture, axes[2])
     draw_flags(figure, axes[0], velocity)
-    draw_scale_bar(axes[0])
+    draw_scale_bar(axes[0], has_room_on_right(speed))
     return figure
 
 
@@ -316,7 +316,7 @@ def plot_mosaics(
             axis.scatter(x, y, s=26, facecolor="none", edgecolor=VERMILION, lw=1.5)
         axis.set(xlim=(left, right), ylim=(bottom, top))
     draw_colour_bar(figure, picture, axes, "speed (m/yr); hatched: no vector kept", "max")
-    draw_scale_bar(axes[0])
+    draw_scale_bar(axes[0], has_room_on_right(grid.values))
     return figure
 
 
