@@ -30,7 +30,7 @@ REASONS = {
 }
 UNTRAINED = (
     "the network misses motion that its labels show; train it for more steps (in a study, the "
-    "parameter joint_steps)"
+    "parameter joint_steps, which the profile smoke keeps very low)"
 )
 
 

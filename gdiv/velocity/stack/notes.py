@@ -26,7 +26,8 @@ NO_ORBITS = (
 CYCLE = f"unknown orbits were inferred from the repeat cycle, and are numbered from {INFERRED}"
 NO_GROUND = (
     "too little stable ground is visible, so the scenes are registered on the ice, and all "
-    "vectors may share an error; use scenes that show the rock around it, or a smaller --margin"
+    "vectors may share an error; use scenes that show the rock around it (gdiv stack also takes a "
+    "smaller --margin)"
 )
 
 

@@ -106,7 +106,7 @@ def _describe_trend(trend: float, error: float, years: Any, speed: float) -> str
     if abs(trend) <= SIGNIFICANT * error:
         limit = span * (abs(trend) + SIGNIFICANT * error)
         return (
-            f"no trend is detected {period}: any steady change is less than "
+            f"no trend is detected {period}: any steady change of the glacier's mean is less than "
             f"{format_value(limit * speed)} m/yr, or {_percent(limit)} % of the mean speed"
         )
     # A line that falls below zero would describe no ice.
