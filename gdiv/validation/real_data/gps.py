@@ -19,6 +19,14 @@ SURVEYED = {"rhone": "Rhonegletscher", "silvretta": "Silvrettagletscher"}
 #: no method or setting may be chosen on it.
 DEVELOPMENT_SITES = ("S01", "S03", "S05", "S07", "S09", "S23")
 TEST_SITES = ("S02", "S04", "S06", "S08", "S10", "S12")
+#: Sites that a study also scores separately. Those on firn lie above 2,700 m.
+GROUPS = {
+    "rhone": {
+        "tongue": ("S05", "S06", "S07", "S08", "S09", "S10", "S23"),
+        "firn": ("S01", "S02", "S03", "S04", "S12"),
+        "test": TEST_SITES,
+    }
+}
 #: First and last year in which a survey within the period of the scenes ends.
 YEARS = (2016, 2018)
 #: System along whose axes GLAMOS states displacements.
