@@ -15,6 +15,8 @@ from gdiv.study.claims import Claims, read_claims
 from gdiv.study.stored.results import result_path
 from gdiv.velocity.flags import DOUBTS, describe_doubts
 
+#: The page with which a study ends.
+FRONT_PAGE = "index.html"
 #: Scores of a mosaic by the last part of their key: both lines of the heading, and the format.
 SCORES = {
     "valid": ("valid", "ice", "{:.0%}"),
@@ -32,6 +34,15 @@ STAKE_SCORES = {
     "speed_bias": ("bias", "(%)", "{:+z.0f}"),
     "within": ("within", "1 sigma", "{:.0f}"),
 }
+MEAN_SCORES = {
+    "rmse": ("RMSE", "(m/yr)", "{:.1f}"),
+    "at_stakes": ("error at stakes", "(m/yr)", "{:.1f}"),
+    "tongue": ("on the", "tongue", "{:.1f}"),
+    "firn": ("on", "firn", "{:.1f}"),
+    "test": ("at test", "sites", "{:.1f}"),
+    "unflagged": ("ice without", "a flag", "{:.0%}"),
+}
+#: Those of the validation year, which are all that a study of release 0.6.0 has.
 RECIPE_SCORES = {
     "rmse": ("RMSE", "(m/yr)", "{:.1f}"),
     "misfit": ("speed error at", "stakes (m/yr)", "{:.1f}"),
@@ -115,7 +126,8 @@ def _summarise_recipes(values: dict[str, float]) -> str:
         lines.append(f"The joint RAFT finds a median speed of {values['joint.speed']:.1f} m/yr.")
     else:
         lines.append("WARNING: the joint RAFT confirms no motion; notebook 05 gives the reason.")
-    table = _format_scores(values, "recipes", RECIPE_SCORES, RECIPES, ())
+    table = _format_scores(values, "means", MEAN_SCORES, RECIPES, ())
+    table = table or _format_scores(values, "recipes", RECIPE_SCORES, RECIPES, ())
     return "\n".join([*lines, "", table]).strip()
 
 

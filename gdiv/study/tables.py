@@ -67,9 +67,13 @@ HEADINGS = {
     "rmse": "RMSE (m/yr)",
     "rmse_low": "RMSE, at least (m/yr)",
     "rmse_high": "RMSE, at most (m/yr)",
+    "at_stakes": "error at the stakes (m/yr)",
+    "tongue": "on the tongue (m/yr)",
+    "firn": "on firn (m/yr)",
+    "test": "at the test sites (m/yr)",
     "unflagged": "ice without a flag (%)",
     "rmse_all": "RMSE on all ice, unfiltered (m/yr)",
-    "compared": "with a velocity",
+    "compared": "surveys compared",
     "within": "within one sigma",
     "misfit": "mean difference of speeds (m/yr)",
     "vector_misfit": "mean difference of vectors (m/yr)",
@@ -121,6 +125,8 @@ def tabulate(table: pd.DataFrame, quantity: str = "") -> "Styler":
     pandas.io.formats.style.Styler
         The table with readable names and rounded numbers, without empty rows and columns.
     """
+    if "at_stakes_low" in table:  # the scores of a study, which would be too wide for a page
+        table = join_intervals(table)
     filled = table.replace("", None).dropna(how="all").dropna(axis=1, how="all")
     shown = filled.rename(index=_label, columns=lambda name: HEADINGS.get(name, _label(name)))
     if shown.index.nlevels == 1:  # pandas would show the name of the rows in a line of its own
@@ -155,6 +161,21 @@ def tabulate(table: pd.DataFrame, quantity: str = "") -> "Styler":
         style = style.set_caption(quantity)
     numbered = pd.api.types.is_integer_dtype(table.index) and table.index.name is None
     return style.hide() if numbered else style
+
+
+def join_intervals(scores: pd.DataFrame) -> pd.DataFrame:
+    """Write the interval of each error in brackets after it, instead of in two columns."""
+    for name in ("rmse", "at_stakes"):
+        ends = [f"{name}_low", f"{name}_high"]
+        rows = scores[[name, *ends]].itertuples(index=False)
+        scores = scores.drop(columns=ends).assign(**{name: [_with_interval(*row) for row in rows]})
+    return scores
+
+
+def _with_interval(value: float, low: float, high: float) -> str | None:
+    if pd.isna(value):
+        return None
+    return f"{value:.1f}" if pd.isna(low) else f"{value:.1f} ({low:.1f} to {high:.1f})"
 
 
 def _label(name: Any) -> Any:

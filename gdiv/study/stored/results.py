@@ -106,6 +106,7 @@ RESULTS = (
     Result("mosaic-joint-raft", "dataset", "05", (*_MOSAIC, "flags")),
     Result("displacement-*", "dataset", "05", _DISPLACEMENT),
     Result("further-*", "dataset", "05", _DISPLACEMENT),
+    Result("year-*-paper-*", "dataset", "05", _DISPLACEMENT),
     Result("scores", "table", "05", ("matcher", "error", "along", "bias", "nmad", "closure")),
     Result("mosaic-*", "dataset", "06", _MOSAIC),
     Result("stakes", "table", "06", ("name", "measured", "estimated", "difference", "matcher")),

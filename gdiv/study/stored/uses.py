@@ -58,6 +58,8 @@ OF_RESULT = {
     "mosaic-joint-raft": Uses("joint-frames joint-labels joint-weights"),
     "displacement-paper-raft": Uses("cube masks pairs paper-labels weights"),
     "displacement-paper-horn-schunck": Uses("cube masks pairs paper-labels"),
+    "year-*-paper-raft": Uses("cube masks pairs paper-labels weights"),
+    "year-*-paper-horn-schunck": Uses("cube masks pairs paper-labels"),
     "displacement-*": Uses("cube masks pairs"),
     "further-*": Uses("cube masks pairs"),
     "mosaic-paper-*": Uses(

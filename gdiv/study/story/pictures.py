@@ -17,9 +17,10 @@ from gdiv.flow.registry import matcher_label
 from gdiv.imagery.stac.assets import load_asset
 from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
+from gdiv.validation.sites import average_surveys
 
 #: Scores that a title can state, of which the first known one counts.
-ERRORS = {"rmse": "RMSE", "vector_misfit": "error", "misfit": "error"}
+ERRORS = {"rmse": "RMSE", "at_stakes": "error", "vector_misfit": "error", "misfit": "error"}
 #: Thumbnails of each verdict, and the pixels along their longer side.
 EXAMPLES, THUMBNAIL = 3, 400
 
@@ -38,7 +39,7 @@ def show_speeds(
     maps : mapping of str to xarray.Dataset
         Velocities by title, or by the name of their method; all of the grid, or of one window.
     scores : pandas.DataFrame, optional
-        From `score_maps`. The figure then has the error of each map, and the stakes.
+        From `score_means`. The figure then has the error of each map, and the stakes.
     """
     ice, speeds = study.open("masks").glacier.load(), {}
     for key, each in maps.items():
@@ -46,7 +47,9 @@ def show_speeds(
         own = ice.sel(y=shown.y.values, x=shown.x.values)
         speed = np.hypot(shown.vx.values, shown.vy.values)
         speeds[_title(key, scores)] = own.copy(data=speed).where(own)
-    stakes = None if scores is None else list_surveyed(study)
+    stakes = None
+    if scores is not None:
+        stakes = _list_sites(study) if "at_stakes" in scores else list_surveyed(study)
     study.figure(name, plot_speed_row(speeds, study._joint_limit(), stakes))
 
 
@@ -54,6 +57,11 @@ def list_surveyed(study: Study) -> gpd.GeoDataFrame:
     """List the stakes with a speed in the validation year, in the projection of the study."""
     stakes = study.stakes(study.glacier.years.validation[-1])
     return stakes.dropna(subset="speed").drop_duplicates("name").to_crs(study.glacier.crs)
+
+
+def _list_sites(study: Study) -> gpd.GeoDataFrame:
+    sites = average_surveys(study.stakes(), study.glacier)
+    return gpd.GeoDataFrame(sites, geometry=gpd.points_from_xy(sites.x, sites.y))
 
 
 def _title(key: str, scores: pd.DataFrame | None) -> str:

@@ -107,22 +107,38 @@ def score_maps(study: Study, maps: Mapping[str, xr.Dataset]) -> pd.DataFrame:
         For each map: its ``rmse`` with a 95 % interval if the truth is known, its ``misfit`` and
         ``vector_misfit`` at the ``compared`` stakes (m/yr), and the ``unflagged`` part of the ice.
     """
+    whole = with_zero_motion(maps)
+    vectors = {name: each[["vx", "vy"]] for name, each in whole.items()}
+    year, crs = study.glacier.years.validation[-1], study.glacier.crs
+    at_stakes = compare_all_with_stakes(vectors, study.stakes(), year, crs)
+    scores = score_matchers(at_stakes).reindex(index=list(whole), columns=SCORES).astype(float)
+    scores.update(score_ice(study, whole))
+    return scores
+
+
+def with_zero_motion(maps: Mapping[str, xr.Dataset]) -> dict[str, xr.Dataset]:
+    """Load the vectors of some maps with zero in their gaps, after a map of no motion at all."""
+    whole = {
+        name: each.assign(each[["vx", "vy"]].compute().fillna(0)) for name, each in maps.items()
+    }
+    return {"zero": xr.zeros_like(next(iter(whole.values()))[["vx", "vy"]]), **whole}
+
+
+def score_ice(study: Study, maps: Mapping[str, xr.Dataset]) -> pd.DataFrame:
+    """Score maps of one window against any truth, and find the ``unflagged`` part of their ice."""
     masks, first = study.open("masks").load(), next(iter(maps.values()))
     truth = read_truth(study.companions, masks)
     if first.vx.shape != masks.glacier.shape:
         masks = masks.sel(y=first.y.values, x=first.x.values)
         truth = truth and truth.sel(y=masks.y.values, x=masks.x.values)
     ice = masks.glacier.values
-    whole = {name: each[["vx", "vy"]].compute().fillna(0) for name, each in maps.items()}
-    whole = {"zero": xr.zeros_like(next(iter(whole.values()))), **whole}
-    year, crs = study.glacier.years.validation[-1], study.glacier.crs
-    at_stakes = compare_all_with_stakes(whole, study.stakes(), year, crs)
-    scores = score_matchers(at_stakes).reindex(index=list(whole), columns=SCORES).astype(float)
-    for name, each in maps.items():
-        scores.loc[name, "unflagged"] = is_trusted(each["flags"].compute())[ice].mean()
-    if truth is not None:
-        for name, each in whole.items():
-            inputs = each, true_mosaic(each, truth), ice
-            found = compare_with_truth(*inputs) | score_intervals(*inputs)
-            scores.update(pd.DataFrame(found, [name]))
-    return scores
+    rows: list[dict[str, float]] = []
+    for each in maps.values():
+        row = {}
+        if "flags" in each:
+            row["unflagged"] = float(is_trusted(each["flags"].compute())[ice].mean())
+        if truth is not None:
+            inputs = each[["vx", "vy"]], true_mosaic(each, truth), ice
+            row |= compare_with_truth(*inputs) | score_intervals(*inputs)
+        rows.append(row)
+    return pd.DataFrame(rows, list(maps), dtype=float)

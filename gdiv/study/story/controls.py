@@ -1,0 +1,68 @@
+"""Two controls of the joint recipe: without the joining of pairs, and without any training."""
+
+from contextlib import suppress
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.flow.raft.joint import set_by_hand
+from gdiv.imagery.local.own_data import StackError
+from gdiv.study.story.paper_years import SOLVER, list_years, open_years
+from gdiv.study.story.recipes import open_scenes
+from gdiv.study.story.samples import sample_window
+from gdiv.study.study import Study
+from gdiv.velocity import joint
+
+#: Most pairs of a year; each takes about a third of the time of the joint labels.
+MAX_PAIRS = 4
+
+
+def map_controls(study: Study) -> dict[str, xr.Dataset]:
+    """Map the `sample_window` of a study with the joint recipe, each time without one ingredient.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that has the results of notebook 05.
+
+    Returns
+    -------
+    dict of str to xarray.Dataset
+        In "single pairs", the joint Horn-Schunck registers and solves each pair of the paper's
+        recipe alone, up to four per year, and these maps are averaged. In "untrained", a joint RAFT
+        with five constants that were set by hand reads all pairs.
+    """
+    window = sample_window(study)
+    frames, cube = study.open("joint-frames").isel(window), open_scenes(study).isel(window)
+    tables = list_years(study)
+    years = [
+        _solve_alone(cube, _select_matched(tables[year], matched))
+        for year, matched in open_years(study, SOLVER).items()
+    ]
+    maps = {
+        "single pairs": xr.concat(years, "year").mean("year"),
+        "untrained": joint.predict_frames(frames, set_by_hand()).compute(),
+    }
+    period = study.open("mosaic-joint-labels").attrs
+    return {name: each.assign_attrs(period) for name, each in maps.items()}
+
+
+def _select_matched(pairs: pd.DataFrame, matched: xr.Dataset) -> pd.DataFrame:
+    """Select the pairs that the paper's recipe has kept; with composites, it has none of them."""
+    kept = zip(matched.reference.values.tolist(), matched.secondary.values.tolist(), strict=True)
+    is_kept = pairs.set_index(["reference", "secondary"]).index.isin(list(kept))
+    pairs = pairs[is_kept] if is_kept.any() else pairs
+    return pairs.iloc[np.unique(np.linspace(0, len(pairs) - 1, MAX_PAIRS, dtype=int))]
+
+
+def _solve_alone(cube: xr.Dataset, pairs: pd.DataFrame) -> xr.Dataset:
+    """Average the labels of single pairs, each where both of its scenes show the ice."""
+    gap = xr.full_like(cube.glacier, np.nan, np.float32).reset_coords(drop=True)
+    maps = [xr.Dataset({"vx": gap, "vy": gap})]
+    for scenes in pairs[["reference", "secondary"]].to_numpy().tolist():
+        with suppress(StackError):  # a cloud may hide the whole window
+            frames = joint.prepare_frames(cube.sel(scene=scenes)).compute()
+            labels = joint.label_frames(frames).compute().reset_coords(drop=True)
+            maps.append(labels[["vx", "vy"]].where(labels.pairs > 0))
+    return xr.concat(maps, "pair").mean("pair")

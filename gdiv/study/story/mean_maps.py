@@ -1,0 +1,86 @@
+"""The mean maps of all years, and the one score that notebooks, terminal and README state."""
+
+from collections.abc import Mapping
+
+import pandas as pd
+import xarray as xr
+
+from gdiv.figures.stakes import plot_stakes
+from gdiv.study.costs import LARGE
+from gdiv.study.published import CHAIN, JOINT, paper_stakes
+from gdiv.study.story.paper_years import average_years, open_years
+from gdiv.study.story.recipes import score_ice, with_zero_motion
+from gdiv.study.study import Study
+from gdiv.validation.real_data.gps import GROUPS
+from gdiv.validation.sites import average_residuals, average_surveys, compare_with_sites
+from gdiv.velocity.chain import average_pairs
+
+#: Columns of `score_means`, in order.
+SCORES = [
+    *("rmse", "rmse_low", "rmse_high"),
+    *("at_stakes", "at_stakes_low", "at_stakes_high"),
+    *("tongue", "firn", "test", "unflagged"),
+]
+
+
+def open_means(study: Study, by_year: bool = False) -> dict[str, xr.Dataset]:
+    """Open the mean velocity of all years, from the solver and the network of both recipes.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that has the results of notebook 05.
+    by_year : bool, optional
+        Open the single years of the paper's recipe instead, such as ``"paper-raft, 2017"``.
+
+    Returns
+    -------
+    dict of str to xarray.Dataset
+        Maps by the name of their method. Those of the paper's recipe have no flags.
+    """
+    maps: dict[str, xr.Dataset] = {}
+    for method in CHAIN:
+        years = open_years(study, method).items()
+        mosaics = {year: average_pairs(pairs, study.profile.chain) for year, pairs in years}
+        if by_year:
+            maps |= {f"{method}, {year}": average_years([each]) for year, each in mosaics.items()}
+        else:
+            mean = average_years(list(mosaics.values()))
+            maps[method] = mean.load() if mean.v.size <= LARGE else mean
+    return maps if by_year else maps | {name: study.open(f"mosaic-{name}") for name in JOINT}
+
+
+def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") -> pd.DataFrame:
+    """Score some maps and zero motion on all ice, and against the mean survey of each stake.
+
+    Flagged vectors count, and a gap counts as no motion.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        The study.
+    maps : mapping of str to xarray.Dataset
+        Velocities of the whole grid, or all of one window.
+    figure : str, optional
+        Name under which a figure of the errors at each stake is shown and saved.
+
+    Returns
+    -------
+    pandas.DataFrame
+        For each map: the ``rmse`` if the truth is known, and the mean error ``at_stakes``, in
+        m/yr with 95 % intervals; and the ``unflagged`` part of the ice. The error is that of the
+        vectors where the surveys have a direction. The Rhone Glacier also has the errors on its
+        ``tongue``, on its ``firn``, and at its ``test`` sites.
+    """
+    whole = with_zero_motion(maps)
+    scores = score_ice(study, whole).reindex(columns=SCORES)
+    sites = average_surveys(study.stakes(), study.glacier)
+    compared = {name: compare_with_sites(each, sites) for name, each in whole.items()}
+    for name, table in compared.items():
+        errors = average_residuals(table.residual, GROUPS.get(study.key, {}))
+        scores.update(pd.DataFrame(errors, [name]))
+    if figure and len(compared.pop("zero")):
+        table = pd.concat(compared, names=["matcher", "name"]).reset_index()
+        study.figure(figure, plot_stakes(table, paper_stakes()))
+    # As in claims.json, so that every table rounds a score to the same digit.
+    return scores.map(lambda score: float(f"{score:.4g}"))

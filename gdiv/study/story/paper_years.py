@@ -1,0 +1,101 @@
+"""The paper's recipe in every year of a study, so that it has the same period as the joint one."""
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.study.costs import LARGE
+from gdiv.study.published import CHAIN
+from gdiv.study.stored.results import await_result
+from gdiv.study.stored.workspace import log_access
+from gdiv.study.study import Study
+from gdiv.velocity import chain
+
+SOLVER, NETWORK = CHAIN
+HALF_YEAR = np.timedelta64(183, "D")
+
+
+def list_years(study: Study) -> dict[int, pd.DataFrame]:
+    """List the pairs of each year, by its later season. A pair of several sets counts once."""
+    pairs, sets = study.open("pairs"), study.glacier.years.sets
+    if _is_large(study):
+        pairs = pairs[pairs.set == "validation"]
+    validation_first = pairs.sort_values(
+        "set", key=lambda name: name != "validation", kind="stable"
+    )
+    distinct = validation_first.drop_duplicates(["reference", "secondary"])
+    years: dict[int, pd.DataFrame] = {}
+    for name, own in distinct.groupby("set", sort=False):
+        years.setdefault(sets[name][-1], own.reset_index(drop=True))
+    return dict(sorted(years.items()))
+
+
+def _is_large(study: Study) -> bool:
+    """Check whether further years would take hours, for a map that is only a comparison."""
+    return study.grid.width * study.grid.height > LARGE
+
+
+def name_result(method: str, year: int, pairs: pd.DataFrame) -> str:
+    """Name the displacement of a year; two sets have already been matched under other names."""
+    if pairs.set[0] == "validation":
+        return f"displacement-{method}"
+    if pairs.set[0] == "train" and method == SOLVER:
+        return "paper-labels"
+    return f"year-{year}-{method}"
+
+
+def match_other_years(study: Study) -> None:
+    """Apply the paper's solver and network to the pairs of all years but that of the validation.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study with the settings of its ``weights``.
+    """
+    if _is_large(study):
+        print("note: on a glacier of this size, the paper's recipe maps only the validation year")
+        return
+    masks, steps = study.open("masks").load(), study.profile.chain
+    cube = study.open("cube").assign(stable=masks.stable)
+    ice, stable = masks.glacier.values, masks.stable.values
+    images = chain.prepare_images(cube, ice, steps)
+    for year, pairs in list_years(study).items():
+        if pairs.set[0] == "validation":
+            continue
+        inputs = images, chain.screen_pairs(cube, ice, pairs, steps), stable, steps
+        predicted = chain.predict_pairs(*inputs, study.open("weights"), study.profile.tile)
+        study.save(name_result(NETWORK, year, pairs), predicted)
+        if pairs.set[0] != "train":
+            study.save(name_result(SOLVER, year, pairs), chain.label_pairs(*inputs))
+
+
+def open_years(study: Study, method: str) -> dict[int, xr.Dataset]:
+    """Open the displacement of each year. A study of an earlier release lacks some."""
+    years = {}
+    for year, pairs in list_years(study).items():
+        name = name_result(method, year, pairs)
+        await_result(name)
+        if name.startswith("year-") and not study.path(name).exists():
+            log_access("read", f"data/{name}.zarr")  # so that this is repeated with it
+            print(f"note: {method} lacks the year {year}; run notebook 05 again to add it")
+        else:
+            matched = study.open(name)
+            years[year] = _select_year(matched, pairs) if name == "paper-labels" else matched
+    return years
+
+
+def _select_year(labels: xr.Dataset, pairs: pd.DataFrame) -> xr.Dataset:
+    """Select the labels of the year of some pairs, in case the network learns from all years."""
+    distances = abs(labels.secondary_date.values[:, None] - pairs.secondary_date.to_numpy()).min(1)
+    return labels.isel(pair=distances < distances.min() + HALF_YEAR)
+
+
+def average_years(mosaics: list[xr.Dataset]) -> xr.Dataset:
+    """Average the ``vx`` and ``vy`` of some years with equal weights, lazily."""
+    components = [each[["vx", "vy"]].reset_coords(drop=True) for each in mosaics]
+    mean = xr.concat(components, "year").mean("year")
+    return mean.assign(v=np.hypot(mean.vx, mean.vy)).assign_attrs(
+        first_date=min(each.attrs["first_date"] for each in mosaics),
+        last_date=max(each.attrs["last_date"] for each in mosaics),
+        longest_years=max(each.attrs["longest_years"] for each in mosaics),
+    )
