@@ -16,6 +16,7 @@ from .learning import (
     plot_schedule as plot_schedule,
     plot_tiles as plot_tiles,
 )
+from .method import plot_raft as plot_raft
 from .pairs import (
     colour_limit as colour_limit,
     plot_pair as plot_pair,

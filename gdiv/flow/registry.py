@@ -249,7 +249,18 @@ def matchers_with_option(option: str) -> list[str]:
 
 
 def matcher_label(name: str) -> str:
-    """Label for figures and tables; a remark after a comma is kept, as is an unknown name."""
+    """Find the label of a method for figures and tables.
+
+    Parameters
+    ----------
+    name : str
+        Name of a matcher, or of a map of the study such as ``"joint-raft"``.
+
+    Returns
+    -------
+    str
+        The label. A remark after a comma is kept, as is an unknown name.
+    """
     known, comma, remark = name.partition(",")
     if known in CHAIN_RESULTS:
         return CHAIN_RESULTS[known][0] + comma + remark
@@ -258,7 +269,18 @@ def matcher_label(name: str) -> str:
 
 
 def matcher_colour(name: str) -> str:
-    """Colour for figures, as ``"#RRGGBB"``; grey for an unknown name."""
+    """Find the colour of a method for figures.
+
+    Parameters
+    ----------
+    name : str
+        Name of a matcher, or of a map of the study such as ``"joint-raft"``.
+
+    Returns
+    -------
+    str
+        ``"#RRGGBB"``; grey for an unknown name.
+    """
     if name in CHAIN_RESULTS:
         return CHAIN_RESULTS[name][1]
     matcher = _matchers().get(name)

@@ -8,6 +8,9 @@ from gdiv.imagery.masks import ice_window
 from gdiv.study.costs import LARGE, SAMPLE_SIDE
 from gdiv.study.study import Study
 
+#: Side of a close-up in pixels, and the darkest share of the ice that is taken for bare.
+CLOSE_UP, BARE = 100, 0.3
+
 
 def sample_window(study: Study) -> dict[str, slice]:
     """Choose the part of a study for experiments that would take too long on a large glacier.
@@ -25,6 +28,24 @@ def sample_window(study: Study) -> dict[str, slice]:
     """
     ice = study.open("masks").glacier.values
     return ice_window(ice, SAMPLE_SIDE if ice.size > LARGE else max(ice.shape))
+
+
+def find_bare_ice(study: Study) -> dict[str, slice]:
+    """Choose a close-up of ice that is dark in most scenes, since snow hides the motion.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that has its ``cube`` and ``masks``.
+
+    Returns
+    -------
+    dict of str to slice
+        A hundred rows ``y`` and columns ``x``, for `xarray.Dataset.isel`.
+    """
+    ice = study.open("masks").glacier.load()
+    brightness = study.open("cube").reflectance.mean("scene").load().where(ice)
+    return ice_window((brightness <= brightness.quantile(BARE)).values, CLOSE_UP)
 
 
 def load_overview(maps: xr.Dataset) -> xr.Dataset:

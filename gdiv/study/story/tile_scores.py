@@ -23,7 +23,7 @@ CONTROLLED, SHOWN = 12, 3
 
 
 def score_tiles(study: Study, network: Raft, sets: Mapping[str, Samples]) -> pd.DataFrame:
-    """Score the paper's network on its test tiles; record that, and save the paper's Figure 2.
+    """Score the paper's network on its test tiles; record that, and show the paper's Figure 2.
 
     Parameters
     ----------
@@ -66,6 +66,6 @@ def _save_figure_2(
     cropped = [(pair[inner], label[inner]) for pair, label in tiles]
     factor = float(labels.attrs["spacing"] / labels.years.mean())
     figure = figures.plot_tiles(cropped[:SHOWN], flows[:SHOWN], factor, study.speed_limit())
-    study.figure("tiles", figure, show=False)
+    study.figure("tiles", figure)
     differences = rms_differences(flows[2:], cropped[2:], factor)
     study.record("training.figure_2", float(np.nanmean(differences)))

@@ -1,0 +1,97 @@
+"""Figures that explain the method: planes of costs, and the parts of RAFT."""
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+import matplotlib.pyplot as plt
+import numpy as np
+from matplotlib.figure import Figure
+
+from gdiv.figures.panels import BLUE, FIGURE_WIDTH, INK, QUANTITY, styled
+from gdiv.images.arrays import Image
+
+#: Range of the colours of costs, standard deviations; chance seldom exceeds four.
+SCORES = (0, 7)
+#: Colour of a mark on them.
+MARK = "#56E9E9"
+#: Text and position of each part of RAFT.
+PARTS = {
+    "reference": ("reference\nimage", 0, 1),
+    "secondary": ("secondary\nimage", 0, 2),
+    "features": ("feature\nencoder", 1, 2),
+    "context": ("context\nencoder", 1, 0),
+    "costs": ("cost volume:\nsimilarity of all\npairs of places", 2.15, 2),
+    "lookup": ("lookup:\nthe costs around\nthe current flow", 3.5, 2),
+    "unit": ("recurrent unit:\npredicts a step", 3.5, 0),
+    "flow": ("flow:\nstarts at zero,\nadds each step", 4.8, 1),
+}
+LEARNED = ("features", "context", "unit")
+ARROWS = (
+    ("reference", "features"),
+    ("secondary", "features"),
+    ("reference", "context"),
+    ("features", "costs"),
+    ("costs", "lookup"),
+    ("context", "unit"),
+    ("lookup", "unit"),
+    ("unit", "flow"),
+    ("flow", "lookup"),
+)
+
+
+class Plane(NamedTuple):
+    """The costs of one place."""
+
+    title: str
+    costs: Image  # (down, right), with no motion in the middle
+    step: float  # between two motions, m/yr
+    velocity: tuple[float, float]  # that is marked, east and north in m/yr
+
+
+@styled()
+def plot_costs(rows: Sequence[Sequence[Plane]], marked: str) -> Figure:
+    """Plot planes of costs in their own standard deviations; `marked` names their velocity."""
+    shape, size = (len(rows), len(rows[0])), (FIGURE_WIDTH, 2.3 * len(rows) + 0.6)
+    figure, axes = plt.subplots(*shape, figsize=size, squeeze=False, layout="compressed")
+    planes = (plane for row in rows for plane in row)
+    for axis, (title, costs, step, velocity) in zip(axes.flat, planes, strict=True):
+        edge = step * len(costs) / 2
+        scores = (costs - costs.mean()) / (costs.std() or 1)
+        picture = axis.imshow(scores, QUANTITY, clim=SCORES, extent=(-edge, edge, -edge, edge))
+        axis.autoscale(False)
+        ring = axis.scatter(*velocity, 260, facecolor="none", edgecolor=MARK, linewidth=1.3)
+        if np.abs(velocity).max() > edge:
+            axis.text(0, 0.8 * edge, "motion beyond the reach", color=MARK, ha="center", size=8)
+        axis.set_title(title, fontsize=9)
+        axis.tick_params(labelsize=7)
+    plt.setp(axes[-1], xlabel="east (m/yr)")
+    plt.setp(axes[:, 0], ylabel="north (m/yr)")
+    figure.colorbar(picture, ax=axes, label="correlation (standard deviations)", extend="both")
+    figure.legend([ring], [marked], loc="outside lower center", markerscale=0.6)
+    return figure
+
+
+@styled()
+def plot_raft() -> Figure:
+    """Draw the parts of RAFT, and the loop in which it refines the flow.
+
+    Returns
+    -------
+    matplotlib.figure.Figure
+        The diagram; the parts with weights are blue.
+    """
+    figure, axis = plt.subplots(figsize=(FIGURE_WIDTH, 2.6))
+    boxes = {}
+    for name, (text, x, y) in PARTS.items():
+        fill, ink = (BLUE, "white") if name in LEARNED else ("white", INK)
+        box = {"boxstyle": "round,pad=0.5", "facecolor": fill, "edgecolor": INK}
+        boxes[name] = axis.text(x, y, text, color=ink, size=9, ha="center", va="center", bbox=box)
+    for start, end in ARROWS:
+        style: dict[str, Any] = {"arrowstyle": "-|>", "color": INK}
+        style |= {"patchA": boxes[start].get_bbox_patch(), "patchB": boxes[end].get_bbox_patch()}
+        axis.annotate("", PARTS[end][1:], PARTS[start][1:], arrowprops=style)
+    axis.text(3.9, 1, "repeat", ha="center", va="center", style="italic")
+    axis.set(xlim=(-0.45, 5.35), ylim=(-0.4, 2.5))
+    axis.set_axis_off()
+    figure.suptitle("RAFT. Only the blue parts have weights to learn.", fontsize=10)
+    return figure
