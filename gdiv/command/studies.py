@@ -20,7 +20,7 @@ from gdiv.catalog.glacier import MONTH_DAY
 from gdiv.imagery.files.locations import find_companion
 from gdiv.imagery.local.folder import read_folder
 from gdiv.imagery.local.folder_items import format_fates, format_files, write_items
-from gdiv.study.claims import read_claims
+from gdiv.study.claims import Claims, read_claims
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
 from gdiv.study.region.plan import (
     MIN_AREA,
@@ -34,6 +34,7 @@ from gdiv.study.region.plan import (
     select_glaciers,
     summarise_plan,
 )
+from gdiv.study.runner.execution import read_notebook
 from gdiv.study.runner.freshness import hash_content
 from gdiv.study.runner.links import adapt_links
 from gdiv.study.runner.notebook import is_described
@@ -54,7 +55,7 @@ from gdiv.study.stored.run_record import (
     remove_datasets,
 )
 from gdiv.study.stored.workspace import default_workspace, relative
-from gdiv.study.summary import list_warnings, summarise_run
+from gdiv.study.summary import FRONT_PAGE, list_warnings, summarise_run
 from gdiv.velocity.stack import STACK
 
 #: Files and folders of a run that a reader opens, and their content.
@@ -163,6 +164,19 @@ def _report(folder: Path, glacier: str) -> None:
         print(warning)
     results = _relative_if_below(folder, Path.cwd())
     print(f"\nresults: {results}")
+    if (folder / FRONT_PAGE).exists():
+        print(f"start with: {results / FRONT_PAGE}")
+    else:  # the last notebook has not run
+        _list_contents(results, glacier, claims)
+    if root := checkout():
+        study = _relative_if_below(folder, root)
+        where = "" if root == Path.cwd() else f" (in {root})"
+        print(f"open the notebooks: make lab STUDY={shlex.quote(study.as_posix())}{where}")
+    else:
+        print(f"open the notebooks: jupyter lab {shlex.quote(str(results))}")
+
+
+def _list_contents(results: Path, glacier: str, claims: Claims) -> None:
     if "joint.error" in claims and "product.pairs" not in claims:
         print(f"start with: {results / 'products' / 'map.html'}")
         return
@@ -174,12 +188,7 @@ def _report(folder: Path, glacier: str) -> None:
     number = "00" if is_described(glacier, "scenes.synthetic" in claims) else own
     executed = sorted((results / "notebooks").glob("*.ipynb"))
     by_number = {path.name[:2]: path for path in executed}
-    first = by_number.get(number) or by_number.get("06", executed[-1])
-    print(f"start with: {first}")
-    if root := checkout():
-        study = _relative_if_below(folder, root)
-        where = "" if root == Path.cwd() else f" (in {root})"
-        print(f"open the notebooks: make lab STUDY={shlex.quote(study.as_posix())}{where}")
+    print(f"start with: {by_number.get(number) or by_number.get('06', executed[-1])}")
 
 
 def _split_parameters(texts: list[str]) -> dict[str, str]:
@@ -201,7 +210,7 @@ def copy_notebooks(arguments: argparse.Namespace) -> None:
     folder = Path(arguments.folder)
     for source in sorted([*NOTEBOOKS.glob("*.ipynb"), *NOTEBOOKS.glob("tutorials/*.ipynb")]):
         target = folder / source.relative_to(NOTEBOOKS)
-        notebook = json.loads(source.read_bytes())
+        notebook = read_notebook(source)
         adapt_links(notebook, target.parent)
         copy = json.dumps(notebook, indent=1).encode()
         if not target.exists():

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from io import BytesIO
 
 import geopandas as gpd
@@ -44,9 +44,12 @@ class Contents:
             self.profile = sample_profile(self.velocity, self.line)
         except ProductError as error:
             self.no_line = str(error)
-        #: Contents of PNG files by name.
+
+    @cached_property
+    def pictures(self) -> dict[str, bytes]:
+        """Contents of PNG files by name."""
         plots = self._choose_plots().items()
-        self.pictures = {name: as_png(plot(), self.velocity) for name, plot in plots}
+        return {name: as_png(plot(), self.velocity) for name, plot in plots}
 
     def _choose_plots(self) -> dict[str, Callable[[], Figure]]:
         every = slice(None, None, -(-max(self.field.ice.shape) // MAX_SIDE))

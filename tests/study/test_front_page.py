@@ -1,0 +1,71 @@
+"""The page with which a study ends, and the maps of all years that it scores."""
+
+from types import SimpleNamespace
+
+import numpy as np
+import pandas as pd
+import pytest
+import xarray as xr
+from browsing import needs_chromium, watch_page
+
+from gdiv import load_catalog, open_study
+from gdiv.command import main, studies
+from gdiv.study import story
+from gdiv.study.claims import read_claims
+from gdiv.study.story.front_page import choose_map
+from gdiv.study.story.paper_years import list_years
+from gdiv.velocity.flags import FLAGS
+
+
+@pytest.mark.parametrize(
+    ("stack", "network", "quoted"),
+    [(6, 9, "stack"), (2, 9, "joint-raft"), (0, 1, "joint-raft"), (1, 0, "stack"), (0, 0, None)],
+)
+def test_the_stack_is_quoted_unless_it_confirms_far_less(stack, network, quoted):
+    def trusting(pixels):
+        flags = np.where(np.arange(10) < pixels, 0, FLAGS["filled"])
+        return xr.Dataset({"flags": ("x", flags)}, attrs={"verdict": "" if pixels else "no motion"})
+
+    assert choose_map({"stack": trusting(stack), "joint-raft": trusting(network)}) == quoted
+
+
+def test_pairs_that_stand_in_for_another_set_count_once():
+    sets = ["train", "validation", "2016-2017"]
+    pairs = pd.DataFrame({"set": sets, "reference": ["b", "b", "a"], "secondary": ["c", "c", "b"]})
+    study = SimpleNamespace(open={"pairs": pairs}.get, glacier=load_catalog().glaciers["rhone"])
+    assert {year: len(own) for year, own in list_years(study).items()} == {2017: 1, 2018: 1}
+
+
+def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, capsys):
+    (tmp_path / "index.html").touch()
+    monkeypatch.setattr(studies, "run_study", lambda *_: tmp_path)
+    assert main(["run", "argentiere"]) == 0
+    *_, page, notebooks = capsys.readouterr().out.splitlines()
+    assert page == f"start with: {tmp_path / 'index.html'}"
+    assert "make lab" in notebooks
+
+
+def test_the_mean_of_the_papers_recipe_has_every_year(smoke):
+    study = open_study("mer-de-glace", "smoke", workspace=smoke)
+    years = story.open_means(study, by_year=True)
+    first, second = (years[f"paper-horn-schunck, {year}"].vy.load() for year in (2021, 2022))
+    assert abs(first - second).mean() > 1
+    assert abs(story.open_means(study)["paper-horn-schunck"].vy - (first + second) / 2).max() < 1e-3
+
+
+@needs_chromium
+def test_the_page_works_offline_and_states_the_scores_of_the_run(smoke, browser):
+    page, requests, errors = watch_page(browser, width=1300, height=1000)
+    page.goto((smoke / "index.html").as_uri())
+    page.locator("#point table").wait_for()
+    text = page.inner_text("body")
+    assert "Quote the stack" in text
+    assert "The images are synthetic" in text
+    rmse = read_claims(smoke)["means.stack.rmse"]["value"]
+    assert f"Stack\t{rmse:.1f}" in text
+    links = [each.get_attribute("href") for each in page.locator("main a").all()]
+    assert len(links) >= 18
+    assert [link for link in links if not (smoke / link).exists()] == []
+    assert [each for each in requests if each.startswith("http")] == []
+    assert not errors
+    page.close()
