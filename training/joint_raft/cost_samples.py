@@ -59,7 +59,8 @@ def flow_loss(network: FeatureRaft, inputs: Inputs, labels: Tensor) -> Tensor:
 
     Unlike the loss of RAFT, it is the length of the error, which does not depend on the axes.
     """
-    is_known = labels[:, 0].isfinite()
+    # Only shorter pairs show faster ice. Its labels would teach that ice without a peak is fast.
+    is_known = (labels.abs() <= MIN_REACH).all(1)
     target = labels.where(is_known[:, None], inputs.guide[:, :2])
     weight = inputs.costs.ice * torch.where(is_known, 1, UNLABELLED)
     areas = weight.sum((1, 2)).clamp(min=1)

@@ -69,7 +69,8 @@ class FeatureRaft(nn.Module):
         with torch.autocast(costs.ice.device.type, enabled=False):
             proposals = Proposals(costs, guide, self.beliefs)
             flows = self._refine(proposals)
-        changes = (flow - proposals.guide for flow in (flows if self.training else flows[-1:]))
+        returned = flows if self.training else flows[-1:]
+        changes = (proposals.within_reach * (flow - proposals.guide) for flow in returned)
         return [
             guide[:, :2] + F.interpolate(each.movedim(-1, 1), guide.shape[2:], mode="bilinear")
             for each in changes
@@ -86,7 +87,7 @@ class FeatureRaft(nn.Module):
             state = self._recur(state, inputs.movedim(-1, 1), proposals)
             outputs = self.trust(state).movedim(1, -1)
             trust = outputs[..., 1:, None].tanh()  # (B, h, w, 2 PROPOSALS, 1)
-            flow = flow + proposals.within_reach * (trust * torch.cat([steps, along], 3)).sum(3)
+            flow = proposals.limit(flow + (trust * torch.cat([steps, along], 3)).sum(3))
             confidence = (2 * outputs[..., :1]).clamp(-MAX_CONFIDENCE, MAX_CONFIDENCE).exp()
             flows.append(flow)
         return flows

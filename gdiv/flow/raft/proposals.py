@@ -49,9 +49,10 @@ class Proposals(Neighbourhoods):
         self.motions = centred(odds.shape[-1], odds)
 
         cells = F.adaptive_avg_pool2d(guide, odds.shape[1:3]).movedim(1, -1)
-        self.guide, support = cells.split(2, -1)
+        first, support = cells.split(2, -1)
+        self.guide = self.limit(first)
         # The costs say nothing of faster ice, so any correction of it would be a guess.
-        fastest = torch.cat([self.guide, self.mean(self.guide, NEAR)], -1).abs().amax(-1, True)
+        fastest = torch.cat([first, self.mean(first, NEAR)], -1).abs().amax(-1, keepdim=True)
         self.within_reach = (1 - (fastest - self.motions[-1]) / BEYOND).clamp(0, 1)
 
         self.expected = first_moment(self.probabilities)
@@ -64,6 +65,10 @@ class Proposals(Neighbourhoods):
         self.slow = torch.stack([main, main - main.flip(3, 4), long])
         self.margins = [self._measure_margin(sigma) for sigma in (NEAR, FAR)]
         self.context = self._describe(costs, main, support)
+
+    def limit(self, flow: Tensor) -> Tensor:
+        """Shorten a flow to the reach, so that an icefall cannot sweep its neighbours along."""
+        return flow / (flow.abs().amax(-1, keepdim=True) / self.motions[-1]).clamp(min=1)
 
     def around(self, flow: Tensor, confidence: Tensor) -> tuple[Tensor, Tensor, Tensor]:
         """Return the inputs ``(B, h, w, INPUTS)``, and the steps with their parts along the flow.

@@ -68,3 +68,14 @@ def test_only_ice_within_the_reach_of_the_costs_is_corrected(network, costs, spe
     torch.nn.init.normal_(network.trust.weight, std=0.1)
     guide = torch.full((1, 3, 128, 128), float(speed))
     assert (network(costs, guide)[-1] != speed).any() == is_corrected
+
+
+def test_slow_ice_is_corrected_alike_beside_any_ice_beyond_the_reach(network, costs):
+    torch.nn.init.normal_(network.trust.weight, std=0.1)
+
+    def correct_beside(speed):
+        guide = torch.full((1, 3, 128, 128), 2.0)
+        guide[:, 0, :, 96:], guide[:, 1] = speed, 0
+        return network(costs, guide)[-1][..., :48]
+
+    torch.testing.assert_close(correct_beside(20), correct_beside(80))
