@@ -28,7 +28,8 @@ from training.joint_raft.teachers import choose_teacher, select_scenes, vary_sce
 #: Three times the steps of the encoder gained nothing on an unseen glacier.
 FEATURES = TrainConfig(steps=2000, batch=4, rate=6e-3, decay=0.1, muon=True)
 BELIEFS = TrainConfig(steps=400, batch=4, rate=4e-2, decay=0)
-REFINEMENT = TrainConfig(steps=8000, batch=4, rate=4e-3, decay=0.02, muon=True)
+#: In a training of 8,000 steps, the loss on unseen synthetic ice stopped falling after half.
+REFINEMENT = TrainConfig(steps=5000, batch=4, rate=4e-3, decay=0.02, muon=True)
 #: Real and drawn lessons of the encoder, and of the later stages.
 REAL_PAIRS, DRAWN_PAIRS, REAL_COSTS, DRAWN_COSTS = 60, 200, 200, 900
 #: Points of a learning curve, and the batches of each.
