@@ -40,7 +40,7 @@ from gdiv.study.runner.links import adapt_links
 from gdiv.study.runner.notebook import is_described
 from gdiv.study.runner.plan import format_plan, plan_run
 from gdiv.study.runner.request import Request, plan_request
-from gdiv.study.runner.run import NOTEBOOKS, run_study
+from gdiv.study.runner.run import NOTEBOOKS, notebooks, run_study
 from gdiv.study.stored.cleaning import clean_run
 from gdiv.study.stored.cluster import connect, environment, use_cluster
 from gdiv.study.stored.outputs import CHECKSUMS, check_outputs, holding, is_unfinished
@@ -96,7 +96,7 @@ def run_named(arguments: argparse.Namespace) -> None:
         )
     else:
         folder = _run(arguments)
-    _report(folder, arguments.glacier)
+    _report(folder, arguments.glacier, arguments.only)
 
 
 def _run(arguments: argparse.Namespace) -> Path:
@@ -156,7 +156,7 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
     return catalog
 
 
-def _report(folder: Path, glacier: str) -> None:
+def _report(folder: Path, glacier: str, only: str) -> None:
     claims = read_claims(folder)
     if summary := summarise_run(claims):
         print(f"\n{summary}")
@@ -164,9 +164,9 @@ def _report(folder: Path, glacier: str) -> None:
         print(warning)
     results = _relative_if_below(folder, Path.cwd())
     print(f"\nresults: {results}")
-    if (folder / FRONT_PAGE).exists():
+    if (folder / FRONT_PAGE).exists() and notebooks()[-1] in notebooks(only):
         print(f"start with: {results / FRONT_PAGE}")
-    else:  # the last notebook has not run
+    else:  # the last notebook writes that page, so it is absent or may be out of date
         _list_contents(results, glacier, claims)
     if root := checkout():
         study = _relative_if_below(folder, root)

@@ -44,6 +44,11 @@ def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, ca
     assert page == f"start with: {tmp_path / 'index.html'}"
     assert "make lab" in notebooks
 
+    (tmp_path / "notebooks").mkdir()
+    (tmp_path / "notebooks" / "05_a.ipynb").touch()
+    assert main(["run", "argentiere", "--only", "05"]) == 0
+    assert "index.html" not in capsys.readouterr().out
+
 
 def test_the_mean_of_the_papers_recipe_has_every_year(smoke):
     study = open_study("mer-de-glace", "smoke", workspace=smoke)

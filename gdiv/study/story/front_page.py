@@ -74,7 +74,7 @@ def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
         "Scores": _show_scores(study, scores),
         "Further warnings": bullets(map(as_sentence, others), class_="notes"),
         "Products": _link_products(study),
-        "Notebooks": _link_notebooks(),
+        "Notebooks": _link_notebooks() if any(study.folder.glob("notebooks/*.ipynb")) else Html(),
         "Data": _credit(study),
     }
     below = (tag("section", tag("h2", title), body) for title, body in bodies.items() if body)
