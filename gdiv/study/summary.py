@@ -184,12 +184,14 @@ def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
 
 
 def _describe_chain(values: dict[str, float]) -> Iterator[str]:
-    misfit = values.get("mosaic.paper-raft.stakes")
+    misfit = values.get("means.paper-raft.at_stakes", values.get("mosaic.paper-raft.stakes"))
     if misfit and "mosaic.paper-raft.rmse" not in values:
         yield f"The paper's RAFT differs from the stakes by {misfit:.1f} m/yr."
     if rmse := values.get("recipes.joint-raft.rmse"):
         yield f"The joint RAFT has RMSE {rmse:.1f} m/yr."
-    elif misfit := values.get("recipes.joint-raft.misfit"):
+    elif misfit := values.get(
+        "means.joint-raft.at_stakes", values.get("recipes.joint-raft.misfit")
+    ):
         yield f"The joint RAFT differs by {misfit:.1f} m/yr."
 
 
@@ -199,7 +201,7 @@ def _describe_stack(values: dict[str, float]) -> Iterator[str]:
     score = "is solved too"
     if rmse := values.get("stack.rmse"):
         score = f"has RMSE {rmse:.1f} m/yr"
-    elif misfit := values.get("stack.stakes"):
+    elif misfit := values.get("means.stack.at_stakes", values.get("stack.stakes")):
         score = f"differs from the stakes by {misfit:.1f} m/yr"
     advice = "; prefer products/stack" if values["stack.better"] else ""
     yield f"The stack {score}{advice}."
