@@ -4,6 +4,7 @@
 STAC items in a file, so they need no server. A repeated call resumes.
 """
 
+import argparse
 import shutil
 import sys
 from pathlib import Path
@@ -20,6 +21,8 @@ __all__ = ["describe_scenes", "main"]
 GLACIER = "rhone"
 #: Source of the catalog whose names of assets the items have.
 SOURCE = "earth-search-l1c"
+#: Parameters of the published study, by the notebook that accepts them.
+PARAMETERS = {"03": "-p all_years=true", "09": "-p second=zmutt -p other=argentiere"}
 RUNS = Path("runs")
 SCENES, WORKSPACE = RUNS / "real-scenes", RUNS / "real"
 
@@ -46,9 +49,14 @@ def main(options: list[str]) -> int:
     if not items.with_name(STAKES).exists():
         print("without the surveys, the study uses the speeds of the six sites in the catalog")
     words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "--matchers", "none"]
-    words += ["--workspace", str(WORKSPACE), *options]
-    if not any(each.startswith("--only") for each in options):  # only notebook 09 accepts them
-        words += ["-p", "second=zmutt", "-p", "other=argentiere"]
+    words += ["--workspace", str(WORKSPACE)]
+    parser = argparse.ArgumentParser(add_help=False)
+    parser.add_argument("--only", default="")
+    only = parser.parse_known_args(options)[0].only
+    chosen = [number.strip().zfill(2) for number in only.split(",")] if only else list(PARAMETERS)
+    for number in chosen:
+        words += PARAMETERS.get(number, "").split()
+    words += options
     print("gdiv", *words, flush=True)
     return command.main(words)
 
