@@ -35,6 +35,11 @@ RESULTS_LINK = re.compile(r"\]\((\.\./)+results/")
 DOCS_LINK = re.compile(r"\]\((\.\./)+docs/")
 #: Target of a link to a Markdown file, and of a directive that includes one.
 PAGE_LINK = re.compile(r"(?<=\]\()[\w./-]+\.md")
+FROM_RESULTS = {
+    "published/notebooks/": "../notebooks/",
+    "../docs/": "../",
+    "../gdiv/flow/raft/weights/README.md": "../model_card.md",
+}
 INCLUDED = re.compile(r"^```\{include\} (\S+)", re.MULTILINE)
 #: Call that records results. The site folds a cell with one, unless it shows data.
 BOOKKEEPING = re.compile(r"study\.record\w*\(")
@@ -94,6 +99,7 @@ def setup(app):
     app.connect("config-inited", write_module_pages)
     app.connect("source-read", link_notebooks)
     app.connect("source-read", link_included_pages)
+    app.connect("include-read", link_from_results)
     app.connect("source-read", list_old_names)
     app.connect("autodoc-process-signature", drop_empty_signature)
     app.connect("autodoc-skip-member", skip_members)
@@ -188,7 +194,14 @@ def link_notebooks(app, name, source):
     """Link to the executed notebooks, which are copied beside the pages, not to the stored ones."""
     if "/" not in name:
         source[0] = source[0].replace("](../notebooks/", "](notebooks/")
-    source[0] = source[0].replace("](../../results/published/notebooks/", "](../notebooks/")
+    source[0] = source[0].replace("../results/published/notebooks/", "notebooks/")
+
+
+def link_from_results(app, path, parent, source):
+    """Adapt the links of a page of ``results/``, which the site includes from ``docs/results/``."""
+    if path.parent.name == "results":
+        for link, on_site in FROM_RESULTS.items():
+            source[0] = source[0].replace(f"]({link}", f"]({on_site}")
 
 
 @cache
