@@ -18,13 +18,14 @@ from site_scores import read_sites, score_sites
 from threads import set_threads
 
 import gdiv
-from gdiv.flow.raft.joint import JointRaft
+from gdiv.flow.raft.joint import set_by_hand
 from gdiv.study.story.second_glacier import MOVING
 from gdiv.twin.truth import read_truth, true_velocity
 from gdiv.validation.real_data import sets
 from gdiv.velocity import joint
 from gdiv.velocity.joint.chunks import solve_chunks
 from gdiv.velocity.joint.ladder import peak_of_costs
+from gdiv.velocity.joint.prediction import JointNetwork
 
 __all__ = [
     "Case",
@@ -35,6 +36,7 @@ __all__ = [
     "open_real",
     "score_labels",
     "score_network",
+    "shuffle_dates",
 ]
 
 TARGET = ROOT / "results" / "published" / "bench-joint.json"
@@ -112,6 +114,13 @@ def _at_sites(case: Case, velocity: xr.Dataset) -> dict[str, Any]:
     return {name: score_sites([velocity], sites) for name, sites in case.sites.items()}
 
 
+def shuffle_dates(cube: xr.Dataset) -> xr.Dataset:
+    """Give each scene the date of another."""
+    return cube.assign_coords(
+        time=("scene", np.random.default_rng(0).permutation(cube.time.values))
+    )
+
+
 def score_labels(case: Case) -> dict[str, Any]:
     """Score the ladder, the labels, the peak of the costs, and the labels of shuffled dates."""
     frames = joint.prepare_frames(case.cube).compute()
@@ -121,6 +130,7 @@ def score_labels(case: Case) -> dict[str, Any]:
         **joint.climb_ladder(frames),
         "labels": labels,
     }
+    motions["untrained"] = joint.predict_frames(frames, set_by_hand())
     maps = {name: joint.assess_motion(frames, each) for name, each in motions.items()}
     rows: dict[str, Any] = {name: _score(case, each) for name, each in maps.items()}
     solvers = (partial(peak_of_costs, window=window) for window in WINDOWS)
@@ -128,13 +138,12 @@ def score_labels(case: Case) -> dict[str, Any]:
     scores = [_score(case, joint.assess_motion(frames, each)) for each in peaks]
     rows["peak"] = min(scores, key=lambda score: score["rms"])
 
-    dates = np.random.default_rng(0).permutation(case.cube.time.values)
-    shuffled = joint.prepare_frames(case.cube.assign_coords(time=("scene", dates)))
+    shuffled = joint.prepare_frames(shuffle_dates(case.cube))
     rows["shuffled"] = _score(case, joint.assess_motion(shuffled, joint.label_frames(shuffled)))
     return rows | _at_sites(case, maps["labels"])
 
 
-def _train(frames: xr.Dataset, seed: int) -> tuple[xr.Dataset, JointRaft]:
+def _train(frames: xr.Dataset, seed: int) -> tuple[xr.Dataset, JointNetwork]:
     labels = joint.label_frames(frames).compute()
     checkpoint = kept_folder("joint", "joint", labels, seed) / "raft.safetensors"
     training = joint.JointTraining(frames, labels, checkpoint, seed=seed)

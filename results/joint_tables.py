@@ -18,8 +18,9 @@ MAPS = {
     "frames": "the paper's solver on frames",
     "one energy": "+ one energy for all pairs",
     "search": "+ a search as its start",
-    "labels": "+ a weaker stationary layer: **the labels**",
+    "labels": "+ a weaker stationary layer, and shorter pairs: **the labels**",
     "peak": "peak of the network's costs, in its best window",
+    "untrained": "the untrained network, with five constants set by hand",
     "network": "**the network**",
     "held out": "the network on one year that gave no labels",
 }

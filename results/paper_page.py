@@ -3,10 +3,9 @@
 from typing import Any
 
 from published_values import Claims, format_claim, format_table, paper_stake_errors
-from real_tables import chain_table
 
 from gdiv.catalog import Profile, built_in_catalog
-from gdiv.study.published import STAKES
+from gdiv.study.published import STAKES, fill_in_claims
 
 __all__ = ["paper_page"]
 
@@ -70,41 +69,22 @@ INTRODUCTION = """\
 # Comparison with the paper
 
 The paper is Tlhomole, Piggott and Hughes (2023), *Deep Glacier Image Velocimetry*, which maps the
-real Mer de Glace. **With few pairs of two other glaciers, its network removes less than half of the
-error of assuming no motion. On Rhone it learns from three pairs that share one scene, and the paper
-had 170, so this does not refute the paper.** On composites, only the labels improve. The README
-scores it on the pairs of all three years.
+ablation zone of the real Mer de Glace. Every study runs its recipe beside gdiv's
+[joint recipe](../docs/joint.md), which keeps Horn-Schunck and RAFT, but searches at full resolution
+and uses all pairs at once.
 
 ## On real ice
 
-`python bench/real_chain.py` trains [the narrow RAFT](networks.md) on the Horn-Schunck labels of
-2017 to 2018. The network then maps the year before alone. Of the Zmutt Glacier, only the tongue
-is used. {experiment}
+{finding}
 
-![Speed of both glaciers by five methods](published/real-maps.png)
+[Notebook 06](published/notebooks/06_a_year_of_motion.ipynb) has each year and the network, and
+[notebook 08](published/notebooks/08_what_matters.ipynb) the steps to the joint recipe. The Rhone
+Glacier has twelve clear pairs and [a narrow RAFT](networks.md), whereas the paper had 170 pairs and
+the full size, so this does not refute the paper.
 
-*The paper's Figure 3 on real ice, 2016 to 2017. Dots are GPS speeds (GLAMOS 2025).
-Contains modified Copernicus Sentinel data.*
-
-{table}
-
-Cells are mean distances in m/yr, from the six development sites of GPS or from the stack's trusted
-ice above 10 m/yr. Horn-Schunck is scored on the mapped year, not on the labels of the training.
-A gap takes the nearest vector at a GPS site, and counts as zero motion against the stack. Brackets
-span two seeds. The scenes have no ground, so pairs share an orbit instead of being registered;
-Zmutt has one such clear pair. *One summer* is a control: scenes that are weeks apart are taken for
-a year, and should score nearly as zero motion does.
-
-- **The solver is not the limit.** From real scenes that are warped by known motion, it recovers
-  {recovered[zmutt]:.2f} on Zmutt and {recovered[rhone]:.2f} on Rhone.
-- **Little texture lasts on Rhone.** After a year, clear scenes of one orbit correlate by
-  {zmutt[moved]:.2f} along the flow on Zmutt, and by {rhone[moved]:.2f} on Rhone. In place, they
-  correlate by {zmutt[still]:.2f} and {rhone[still]:.2f}, which holds the match back.
-
-![Three tiles of Zmutt: change, label, network and difference](published/real-tiles.png)
-
-*The paper's Figure 2 on clear pairs of Zmutt. Test tiles are drawn at random, so training tiles
-show the same ice.*
+The limit is the texture, not our implementation: the solver recovers a known warp of real scenes to
+within 4 %. But after a year, clear scenes of the Rhone Glacier correlate by only 0.33 along the
+flow, and by 0.24 in place, which holds the match back (`bench/real_chain.py` of commit d31caabc).
 
 ## Method
 
@@ -116,6 +96,10 @@ takes its scenes from Google Earth Engine. gdiv takes them from a STAC archive, 
 [screens each](../notebooks/01_which_scenes_can_we_use.ipynb) for cloud and snow, so they may
 differ. Each further step is a setting of the profile in `data_catalog.yaml`.
 """
+FINDING = """**The paper's recipe maps the bare tongue of the Rhone Glacier in a clear year, but not
+its firn.** At the GPS sites of the tongue, its Horn-Schunck errs by {paper.best_tongue:.1f} m/yr in
+the best year. On firn, the mean of all years errs by {means.paper-horn-schunck.firn:.0f} m/yr,
+where the ice moves by {means.zero.firn:.0f}."""
 RESULTS = """\
 ## On the twin
 
@@ -128,7 +112,7 @@ FIGURE = """\
 """
 
 
-def paper_page(claims: Claims, real: dict[str, Any], experiment: str) -> str:
+def paper_page(claims: Claims, real: Claims) -> str:
     """Compare the paper with the profiles of the catalog and with the claims of the demo."""
     profiles = built_in_catalog().profiles
     rows = []
@@ -140,10 +124,7 @@ def paper_page(claims: Claims, real: dict[str, Any], experiment: str) -> str:
     heads = ("step", "paper", "profile `paper`", "our choice where the paper has no detail", "demo")
     steps = format_table(heads, rows)
     results = format_table(("result", "paper", "demo"), _result_rows(claims))
-    table = chain_table(real)
-    introduction = INTRODUCTION.format(
-        table=table, experiment=experiment, **real, **real["correlations"]
-    )
+    introduction = INTRODUCTION.format(finding=fill_in_claims(FINDING, real))
     return "\n".join([introduction, *steps, "", RESULTS, *results, "", FIGURE])
 
 

@@ -76,7 +76,7 @@ def test_every_row_has_a_value_and_a_successor_that_exists():
         ("from gdiv import write_zarr", "use gdiv.velocity.export.write_zarr"),
         ("from gdiv.imagery.grid import *; study_grid((6, 45, 7, 46), epsg=32632)", "is now crs"),
         ("import gdiv; gdiv.load_published()['mosaic.raft.coverage']", "use 'mosaic.raft.valid'"),
-        ("from gdiv.study.published import *; published_picture('zmutt').stat()", "published form"),
+        ("import gdiv.study.published as p; p.published_picture('zmutt').stat()", "published form"),
     ],
 )
 def test_an_old_name_warns_once_at_the_caller_with_its_successor(code, advice):

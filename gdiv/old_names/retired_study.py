@@ -4,9 +4,12 @@ import re
 import textwrap
 from collections.abc import Iterable
 
+import numpy as np
 import pandas as pd
 
+from gdiv.old_names.study import load_retired
 from gdiv.study.claims import Claim, Claims
+from gdiv.study.published import read_comparison
 from gdiv.study.runner.freshness import recipe_hash, sign_reads
 from gdiv.study.stored.run_record import State
 from gdiv.study.study import Study
@@ -114,3 +117,40 @@ class TimeLeft:
 
     def _usual(self, numbers: Iterable[str]) -> int:
         return sum(USUAL_SECONDS.get(number, OTHER_SECONDS) for number in numbers)
+
+
+def list_findings() -> list[str]:
+    """State one finding for each part of the study, from the published results.
+
+    Returns
+    -------
+    list of str
+        Items of a numbered Markdown list: on the paper, on pairs and on the stack.
+    """
+    rows = pd.DataFrame(load_retired("bench-real-chain")["rows"])
+    gps = rows.groupby(["name", "map"]).gps.mean()
+    scores = {key: row["rhone-all"] for key, row in read_comparison().items()}
+    errors = {key: f"{row['error'][0]:.1f}" for key, row in scores.items()}
+    _, low, high = scores["stack"]["error"]
+    stack, composites = (read_comparison()[key] for key in ("stack", "composites"))
+    peers = (row for key, row in scores.items() if key.startswith("composites-autorift"))
+    peer = min(peers, key=lambda row: row["error"][0])["sites"]["error"]
+    return [
+        "1. **Trained on three pairs, the network of *Deep Glacier Image Velocimetry* misses much "
+        "of the motion;** that paper had 170. At six GPS sites of the Rhone Glacier, a small "
+        f"version errs by {gps['clear pairs', 'network']:.0f} m/yr of {gps['any', 'zero']:.0f}, "
+        f"and Horn-Schunck, its teacher, by {gps['clear pairs', 'labels']:.0f} in the same year.",
+        f"2. **Clear pairs map the tongue, but fail on firn.** At all {len(peer)} sites, gdiv "
+        f"errs by {errors['clear-learned-solver']} m/yr from screened pairs, and NASA's program "
+        f"autoRIFT by {errors['clear-autorift-16']}. Unscreened pairs give "
+        f"{errors['learned-solver']} and {errors['autorift-16']}.",
+        "3. **One mean image per summer shows the ice.** On these *composites*, gdiv errs by "
+        f"{errors['composites']} m/yr, and a network that has learned on other glaciers by "
+        f"{errors['composites-raft']}. autoRIFT has {np.mean(peer):.1f}, but "
+        f"{np.mean(sorted(peer)[:-1]):.1f} without its worst site.",
+        f"4. **One model of all images, *the stack*, errs by {errors['stack']} m/yr** (95 % "
+        f"interval {low:.1f} to {high:.1f}): by {stack['rhone']['error'][0]:.1f} at the six sites "
+        f"that guided development, and by {stack['rhone-test']['error'][0]:.1f} at the six others, "
+        f"where composites have {composites['rhone-test']['error'][0]:.1f}. Twelve sites cannot "
+        "rank the two. All figures include the values that a method flags as doubtful.",
+    ]

@@ -502,6 +502,7 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "code_hash": "gdiv.base.installation.code_hash",
         "versions": "gdiv.base.installation.versions",
     },
+    "gdiv.study.published": {"list_findings": Adapted("", "retired_study.list_findings")},
     "gdiv.study.publishing": {"Publishing": "gdiv.study.study.Study"},
     "gdiv.study.saved_results": {"SavedResults": "gdiv.study.study.Study"},
     "gdiv.study.scrubbing": {"EMBEDDED_PAGE": "gdiv.study.stored.workspace.EMBEDDED_PAGE"},

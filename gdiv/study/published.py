@@ -10,7 +10,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 import pandas as pd
 import xarray as xr
 
@@ -18,6 +17,7 @@ from gdiv.base.files import read_record
 from gdiv.base.installation import shipped_path
 from gdiv.study.claims import find_claim
 from gdiv.study.stored.workspace import log_access
+from gdiv.validation.real_data.gps import GROUPS
 
 #: Class of pixels in the benchmark: ice narrower than 16 pixels.
 NARROW = "half-width < 8 px"
@@ -98,79 +98,58 @@ def published_picture(name: str) -> Path:
     return shipped_path("published") / f"{name}.png"
 
 
-def errors_at_gps() -> pd.DataFrame:
+def errors_at_gps(zones: bool = False) -> pd.DataFrame:
     """Tabulate the published errors of each method at the GPS sites of the Rhone Glacier.
+
+    Parameters
+    ----------
+    zones : bool, optional
+        Add the errors on the tongue and on firn, and the rows of two controls.
 
     Returns
     -------
     pandas.DataFrame
         Texts by method: its input, and its mean vector error in m/yr at all twelve sites, with a
-        95 % interval, and at the six test sites. A network has the mean of two seeds.
+        95 % interval, and at the six test sites. ``make real`` computes the rows of both recipes
+        and of the stack.
     """
-    recipes, others = load_published("bench-joint"), read_comparison()
+    claims, others = load_published("rhone-scores"), read_comparison()
 
-    def of_recipe(key: str, kind: str) -> list[Any]:
-        runs = [run for name, run in recipes[key].items() if name.startswith(kind)]
-        groups = "all sites", "test sites"
-        return [np.mean([run[group]["error"] for run in runs], 0) for group in groups]
+    def of_study(key: str) -> list[float]:
+        scores = "at_stakes", "at_stakes_low", "at_stakes_high", *GROUPS["rhone"]
+        return [claims[f"{key}.{score}"]["value"] for score in scores]
 
-    def of_other(key: str) -> list[Any]:
-        return [others[key][case]["error"] for case in ("rhone-all", "rhone-test")]
+    def of_other(key: str) -> list[float]:
+        row = others[key]["rhone-all"]
+        errors = pd.Series(row["sites"]["error"], sorted(row["doubts"]))
+        return [*row["error"], *(errors[list(names)].mean() for names in GROUPS["rhone"].values())]
 
-    rows = [
-        ("zero motion", "", of_other("zero")),
-        ("the paper's Horn-Schunck", "clear pairs, 1 band", of_recipe("paper", "labels")),
-        ("the paper's RAFT, small", "clear pairs, 1 band", of_recipe("paper", "seed")),
-        ("joint Horn-Schunck", "all scenes, 1 band", of_recipe("rhone", "labels")),
-        ("joint RAFT", "all scenes, 1 band", of_recipe("rhone", "seed")),
-        ("the stack", "all scenes, 2 bands", of_other("stack")),
+    controls = [
+        ("joint Horn-Schunck, each pair alone", "clear pairs, 1 band", "rungs.single-pairs"),
+        ("joint RAFT, untrained", "all scenes, 1 band", "rungs.untrained"),
+    ]
+    size = "narrow" if zones else "small"  # programs select that row by its earlier name
+    own = [
+        ("zero motion", "", "means.zero"),
+        ("the paper's Horn-Schunck", "clear pairs, 1 band", "means.paper-horn-schunck"),
+        (f"the paper's RAFT, {size}", "clear pairs, 1 band", "means.paper-raft"),
+        *(controls if zones else []),
+        ("joint Horn-Schunck", "all scenes, 1 band", "means.joint-labels"),
+        ("joint RAFT", "all scenes, 1 band", "means.joint-raft"),
+        ("the stack", "all scenes, 2 bands", "means.stack"),
+    ]
+    rows = [(method, given, of_study(key)) for method, given, key in own] + [
         ("learned solver", "clear pairs, 2 bands", of_other("clear-learned-solver")),
         ("learned solver", "composites, 2 bands", of_other("composites")),
         ("autoRIFT", "clear pairs, 2 bands", of_other("clear-autorift-16")),
         ("autoRIFT", "composites, 2 bands", of_other("composites-autorift-16")),
     ]
     texts = [
-        (method, given, "{:.1f} ({:.1f} to {:.1f})".format(*every), f"{test[0]:.1f}")
-        for method, given, (every, test) in rows
+        (method, given, f"{mean:.1f} ({low:.1f} to {high:.1f})", *(f"{n:.1f}" for n in groups))
+        for method, given, (mean, low, high, *groups) in rows
     ]
-    return pd.DataFrame(texts, columns=["method", "input", "all 12 sites", "6 test sites"])
-
-
-def list_findings() -> list[str]:
-    """State one finding for each part of the study, from the published results.
-
-    Returns
-    -------
-    list of str
-        Items of a numbered Markdown list: on the paper, on pairs and on the stack.
-    """
-    rows = pd.DataFrame(load_published("bench-real-chain")["rows"])
-    gps = rows.groupby(["name", "map"]).gps.mean()
-    scores = {key: row["rhone-all"] for key, row in read_comparison().items()}
-    errors = {key: f"{row['error'][0]:.1f}" for key, row in scores.items()}
-    _, low, high = scores["stack"]["error"]
-    stack, composites = (read_comparison()[key] for key in ("stack", "composites"))
-    peers = (row for key, row in scores.items() if key.startswith("composites-autorift"))
-    peer = min(peers, key=lambda row: row["error"][0])["sites"]["error"]
-    return [
-        "1. **Trained on three pairs, the network of *Deep Glacier Image Velocimetry* misses much "
-        "of the motion;** that paper had 170. At six GPS sites of the Rhone Glacier, a small "
-        f"version errs by {gps['clear pairs', 'network']:.0f} m/yr of {gps['any', 'zero']:.0f}, "
-        f"and Horn-Schunck, its teacher, by {gps['clear pairs', 'labels']:.0f} in the same year.",
-        f"2. **Clear pairs map the tongue, but fail on firn.** At all {len(peer)} sites, gdiv "
-        f"errs by {errors['clear-learned-solver']} m/yr from screened pairs, and NASA's program "
-        f"autoRIFT by {errors['clear-autorift-16']}. Unscreened pairs give "
-        f"{errors['learned-solver']} and {errors['autorift-16']}.",
-        "3. **One mean image per summer shows the ice.** On these *composites*, gdiv errs by "
-        f"{errors['composites']} m/yr, and a network that has learned on other glaciers by "
-        f"{errors['composites-raft']}. autoRIFT has {np.mean(peer):.1f}, but "
-        f"{np.mean(sorted(peer)[:-1]):.1f} without its worst site.",
-        f"4. **One model of all images, *the stack*, errs by {errors['stack']} m/yr** (95 % "
-        f"interval {low:.1f} to {high:.1f}): by {stack['rhone']['error'][0]:.1f} at the six sites "
-        f"that guided development, and by {stack['rhone-test']['error'][0]:.1f} at the six others, "
-        f"where composites have {composites['rhone-test']['error'][0]:.1f}. Twelve sites cannot "
-        "rank the two. All figures include the values that a method flags as doubtful.",
-    ]
+    columns = ["method", "input", "all 12 sites", "tongue", "firn", "6 test sites"]
+    return pd.DataFrame(texts, columns=columns).drop(columns=[] if zones else ["tongue", "firn"])
 
 
 def example_stack() -> xr.Dataset:
