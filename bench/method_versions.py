@@ -48,14 +48,16 @@ MATCHERS = {
     "tv-l1": Method("1", "flow/matchers/tv_l1.py flow/total_variation.py", "matching"),
 }
 METHODS = {
-    "pretrained": Method("", "*/raft/feature*.py */raft/beliefs.py */raft/proposals.py", "joint"),
+    "pretrained": Method(
+        "1", "*/raft/feature*.py */beliefs.py */proposals.py */joint.safetensors", "joint"
+    ),
     "joint": Method("4", "velocity/joint/* flow/raft/joint.py flow/raft/planes.py", "composites"),
     "composites": Method("1", "*/composites/* */composites.safetensors", "registration matching"),
     "registration": Method(
         "", "*/stack/inputs/* */stack/solver/registration.py */stack/solver/drift.py */layout.py"
     ),
     "stack": Method("2", "velocity/stack/* images/tracing.py images/vectors.py", "registration"),
-    "paper": Method("1", "velocity/chain.py flow/training/*", "pairs horn-schunck raft-alone dis"),
+    "paper": Method("2", "velocity/chain.py flow/training/*", "pairs horn-schunck raft-alone dis"),
     "search": Method("", "*/horn_schunck/search.py */horn_schunck/pyramid.py"),
     **MATCHERS,
     "matching": Method("", "flow/*"),
@@ -69,7 +71,7 @@ METHODS = {
         " ".join(VERSIONS.values()),
         """imagery/fetching/* imagery/stac/* imagery/inventory/* validation/* study/annual.py
         study/job.py study/bases/* study/story/* velocity/derived/* velocity/ex*""",
-        f"{' '.join(MATCHERS)} composites stack paper joint series twin stakes loading",
+        f"{' '.join(MATCHERS)} composites stack paper pretrained series twin stakes loading",
     ),
     "pairs": Method("1", "velocity/* imagery/registration.py imagery/shifts.py", "matching"),
     "images": Method("", "images/* base/conventions.py imagery/ground_agreement.py", ""),

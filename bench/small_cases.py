@@ -107,6 +107,11 @@ def _joint() -> Arrays:
     return _maps(joint.assess_motion(frames, labels)) | {"loss": training.history[-1]["validation"]}
 
 
+def _pretrained() -> Arrays:
+    motion = joint.predict_frames(joint.prepare_frames(_cube())).compute()
+    return {name: motion[name] for name in ("vx", "vy", "support")}
+
+
 def _benchmark() -> Arrays:
     pairs = [gdiv.load_case(gdiv.list_cases("dev", kind)[0]) for kind in ("smooth", "drawn")]
     scores = score_blocks(pairs[1], pairs[1].flow / 2, abs(pairs[1].flow) / 3 + 0.1)
@@ -159,6 +164,7 @@ CASES: dict[str, Callable[[], Arrays]] = {
     "series dis tongues": _series,
     "paper tongues": _paper,
     "joint tongues": _joint,
+    "pretrained tongues": _pretrained,
     "benchmark": _benchmark,
     "twin": _twin,
     "stakes tongues": _stakes,

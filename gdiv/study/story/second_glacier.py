@@ -77,14 +77,15 @@ def open_networks(study: Study) -> dict[str, Any]:
     -------
     dict
         The argument ``network`` of `gdiv.velocity.joint.predict_frames` by the name of its method.
-        It lacks the network of notebook 04 until that has run.
+        The shipped one is always there. It lacks the network of notebook 04 until that has run.
     """
+    shipped = {"joint-raft, pretrained": None}
     try:
-        return {"joint-raft": study.open("joint-weights")}
+        return {"joint-raft": study.open("joint-weights")} | shipped
     except StudyError as error:
         log_access("read", "data/joint-weights.safetensors")  # so that this is repeated with it
         print(f"note: the network of notebook 04 is left out, because {error}")
-        return {}
+        return shipped
 
 
 def show_second_glacier(study: Study, title: str, maps: Mapping[str, xr.Dataset]) -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,8 @@ from gdiv.flow.training.loop import TrainConfig, Training, sequence_loss
 from gdiv.images.arrays import Image
 from gdiv.velocity.joint.areas import cut_areas, label_areas, load_levels
 from gdiv.velocity.joint.chunks import NETWORK, solve_chunks
+from gdiv.velocity.joint.guide import load_pretrained
+from gdiv.velocity.joint.guided_tiles import GuidedTiles, Inputs, select_examples
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.prediction import JointNetwork, predict_levels
 from gdiv.velocity.joint.tiles import Tiles
@@ -25,10 +28,12 @@ from gdiv.velocity.joint.tiles import Tiles
 #: Steps, tiles per step, learning rate, and weight of a refinement relative to the next. Chosen on
 #: whole maps; twice the steps gain less than another seed changes.
 STEPS, BATCH, RATE, GAMMA = 500, 2, 2e-3, 0.4
+#: Learning rate of the pretrained network; one glacier must not overwrite what six have taught.
+TUNING_RATE = 2e-4
 #: Points of the learning curve, and the tiles of each.
 VALIDATIONS, MONITORED = 10, 8
 #: Copies of the costs that the network holds.
-COPIES = 8
+NETWORK_COPIES = 8
 
 
 class JointTraining(Training):
@@ -46,6 +51,8 @@ class JointTraining(Training):
         Seed of the weights and the tiles.
     device, title : str, optional
         As in `gdiv.train_network`.
+    pretrained : bool, optional
+        Start from the network that gdiv ships, instead of random weights. Its encoder stays fixed.
 
     Attributes
     ----------
@@ -65,16 +72,31 @@ class JointTraining(Training):
         seed: int = 0,
         device: str = "cpu",
         title: str = "",
+        pretrained: bool = False,
     ):
+        prepare = self._prepare_pretrained if pretrained else self._prepare_random
+        draw, validation = prepare(frames, labels, seed)
+        rate = TUNING_RATE if pretrained else RATE
+        every = max(steps // VALIDATIONS, 1)
+        config = TrainConfig(steps, BATCH, rate, seed=seed, validate_every=every, muon=True)
+        super().__init__(self.network, draw, validation, config, checkpoint, device, title)
+
+    def _prepare_random(self, frames: xr.Dataset, labels: xr.Dataset, seed: int) -> tuple[Any, Any]:
         with torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(seed)
-            self.network = JointRaft()
-        areas = label_areas(frames, labels)
-        self._tiles = Tiles(areas, frames.attrs["reach"], seed)
-        every = max(steps // VALIDATIONS, 1)
-        config = TrainConfig(steps, BATCH, RATE, seed=seed, validate_every=every, muon=True)
-        samples: tuple[Any, Any] = self._tiles.draw, self._tiles.spread(MONITORED)
-        super().__init__(self.network, *samples, config, checkpoint, device, title)
+            self.network: JointNetwork = JointRaft()
+        tiles = Tiles(label_areas(frames, labels), frames.attrs["reach"], seed)
+        self._learned = [(area.labels, *area.volumes[0].planes) for area in tiles.areas]
+        return tiles.draw, tiles.spread(MONITORED)
+
+    def _prepare_pretrained(
+        self, frames: xr.Dataset, labels: xr.Dataset, seed: int
+    ) -> tuple[Any, Any]:
+        self.network = network = load_pretrained()
+        examples = list(select_examples(frames, labels, network.features, seed))
+        self._learned = [(each.layers, *each.volume.planes) for each in examples]
+        tiles = GuidedTiles([examples], seed)
+        return tiles, tiles(range(MONITORED))
 
     def loss(self, refinements: list[torch.Tensor], label: torch.Tensor) -> torch.Tensor:
         """Compute RAFT's loss, the distance of every refinement from the label.
@@ -92,26 +114,25 @@ class JointTraining(Training):
         return sequence_loss(refinements, label, label[:, 0].isfinite(), GAMMA)
 
     def _arguments(self, pair: Any) -> Sequence[Any]:
-        return [pair]
+        return pair if isinstance(pair, Inputs) else [pair]
 
     def _scorer(self, validation: Any) -> Callable[[], float]:
         costs, labels = validation
 
         @torch.no_grad()
         def score() -> float:
-            flow = self.network(costs.to(self._device))[-1].cpu()
+            flow = self.network(*self._arguments(costs.to(self._device)))[-1].cpu()
             return float((flow - labels).norm(dim=1).nanmean())
 
         return score
 
     def _hash_samples(self) -> dict[str, str]:
-        areas = self._tiles.areas
-        tensors = [each for area in areas for each in (area.labels, *area.volumes[0].planes)]
+        tensors = chain.from_iterable(self._learned)
         return {"data": hash_parts(*(each.numpy().tobytes() for each in tensors))}
 
 
 def predict_frames(
-    frames: xr.Dataset, network: JointNetwork, chunks: int | None = None
+    frames: xr.Dataset, network: JointNetwork | None = None, chunks: int | None = None
 ) -> xr.Dataset:
     """Map the motion of all pairs of frames with a joint RAFT, lazily.
 
@@ -119,8 +140,9 @@ def predict_frames(
     ----------
     frames : xarray.Dataset
         From `prepare_frames`, or some of its frames.
-    network : torch.nn.Module
-        From `JointTraining`. It runs on a GPU where there is one.
+    network : torch.nn.Module, optional
+        From `JointTraining`. The default is the pretrained network that gdiv ships, which solves
+        Horn-Schunck and corrects that map. A network runs on a GPU where there is one.
     chunks : int, optional
         As in `label_frames`.
 
@@ -129,8 +151,8 @@ def predict_frames(
     xarray.Dataset
         As from `label_frames`.
     """
-    solver = partial(predict_levels, network)
-    return solve_chunks(solver, frames, chunks, NETWORK, COPIES)
+    solver = partial(predict_levels, load_pretrained() if network is None else network)
+    return solve_chunks(solver, frames, chunks, NETWORK, NETWORK_COPIES)
 
 
 def control_network(
