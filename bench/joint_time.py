@@ -1,6 +1,6 @@
 """Time the joint labels on one core: against OpenCV's DIS, and for ten times the area.
 
-With the weights of a pretrained joint RAFT, it times their map of 100 km² against the labels.
+With ``--pretrained``, it times the shipped network's map of 100 km² against the labels.
 """
 
 import argparse
@@ -10,8 +10,6 @@ import sys
 import time
 from collections.abc import Callable
 from itertools import combinations
-from pathlib import Path
-from typing import Any
 
 import cv2
 import dask
@@ -22,7 +20,6 @@ from threads import set_threads
 
 from gdiv.base.files import read_record, write_json
 from gdiv.flow.inverse_search import search_patches, to_bytes
-from gdiv.flow.raft.checkpoints import load_weights
 from gdiv.images.contrast import quick_contrast
 from gdiv.velocity.joint import label_frames, predict_frames, prepare_frames
 from gdiv.velocity.joint.frames import LONG
@@ -55,15 +52,15 @@ def _read_peak() -> float:
     return peak / (1e9 if sys.platform == "darwin" else 1e6)
 
 
-def time_network(cube: xr.Dataset, network: Any) -> dict[str, float]:
+def time_network(cube: xr.Dataset) -> dict[str, float]:
     """Time the network over the labels; the preparation, which they share, counts in neither."""
     frames = prepare_frames(cube).compute()
-    predict_frames(frames, network).compute()  # loads the kernels
+    predict_frames(frames).compute()  # loads the kernels
     area = float(frames.glacier.sum()) * cube.spacing**2
     copies = math.ceil(AREA / area)
     frames = prepare_frames(_repeat(cube, copies))
     labels = _seconds(label_frames(frames).compute)
-    ratio = _seconds(predict_frames(frames, network).compute) / labels
+    ratio = _seconds(predict_frames(frames).compute) / labels
     return {"km²": copies * area / 1e6, "over the labels": ratio, "GB": _read_peak()}
 
 
@@ -88,17 +85,15 @@ def time_labels(cube: xr.Dataset) -> dict[str, float]:
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("weights", type=Path, nargs="?", help="from python -m training.joint_raft")
-    weights = parser.parse_args().weights
+    parser.add_argument("--pretrained", action="store_true", help="time the network instead")
+    is_network = parser.parse_args().pretrained
     set_threads(1)
     dask.config.set(scheduler="synchronous")
     cube = open_real("rhone").sel(band=["B08"])
-    if weights:
-        print(time_network(cube, load_weights(weights)[0]))
-        return
-    times = time_labels(cube)
+    times = time_network(cube) if is_network else time_labels(cube)
     print(times)
-    write_json(TARGET, read_record(TARGET) | {"time": times})
+    target = TARGET.with_stem("bench-transfer") if is_network else TARGET
+    write_json(target, read_record(target) | {"time": times})
 
 
 if __name__ == "__main__":

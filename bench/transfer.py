@@ -1,7 +1,7 @@
 """Compare the pretrained joint RAFT with Horn-Schunck on the cases of `transfer_cases.py`.
 
-Horn-Schunck gets the best of its settings for each figure. The arguments are weights from
-`python -m training.joint_raft`, one file per seed.
+Horn-Schunck gets the best of its settings for each figure. Without arguments, it scores the shipped
+weights and their second seed, and publishes that; `make results ONLY=transfer` runs this.
 """
 
 import argparse
@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-import torch
 import xarray as xr
 from kept_results import kept_folder, stored
 from method_versions import ROOT
@@ -19,15 +18,16 @@ from threads import set_threads
 from tqdm import tqdm
 from transfer_cases import GROUPS, ROWS, Selection, list_selections, open_case, score_squares
 
-from gdiv.base.files import write_json
+from gdiv.base.files import read_record, write_json
 from gdiv.flow.raft.checkpoints import fingerprint, load_weights
 from gdiv.flow.raft.feature_raft import FeatureRaft
-from gdiv.flow.raft.joint import JointRaft
+from gdiv.flow.raft.joint import set_by_hand
 from gdiv.images.arrays import Flow
 from gdiv.velocity import joint
 from gdiv.velocity.joint.areas import load_levels
 from gdiv.velocity.joint.chunks import SOLVER, to_dataset
 from gdiv.velocity.joint.fields import enlarge
+from gdiv.velocity.joint.guide import PRETRAINED
 from gdiv.velocity.joint.labels import refine
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.prediction import predict_levels
@@ -35,27 +35,18 @@ from gdiv.velocity.joint.search import search_levels
 from gdiv.velocity.joint.support import append_checks
 from gdiv.velocity.stack.inputs.cells import PATCH
 
-__all__ = ["TARGET", "main", "map_selection", "set_by_hand"]
+__all__ = ["SEEDS", "SETTINGS", "TARGET", "main", "map_selection"]
 
-TARGET = ROOT / "runs" / "joint" / "transfer.json"
+TARGET = ROOT / "results" / "published" / "bench-transfer.json"
+#: Scores of other weights or glaciers.
+TRIAL = ROOT / "runs" / "joint" / "transfer.json"
+#: The second comes from ``python -m training.joint_raft --seed 1``.
+SEEDS = [PRETRAINED, ROOT / "bench" / "second-seed.safetensors"]
 #: Warps and smoothness of Horn-Schunck; the first are those of the labels. On the training
 #: glaciers, more smoothness was worse in every row.
 SETTINGS = ((5, 0.7), (10, 0.35), (10, 0.7), (20, 0.7))
 RIVAL = "tuned Horn-Schunck"
-#: Trust of an untrained joint RAFT in each of its steps; the best of three guesses on Rhone.
-BY_HAND = (0.2, 0, 0, 0, 0.3, 0.3, 0, 0.3, 0.5, 0, 0)
-#: Warps of Horn-Schunck after that network, which reads only whole cells.
-WARPS = 3
 RESAMPLES = 2000
-
-
-def set_by_hand() -> JointRaft:
-    """Make the joint RAFT that has learned nothing, and follows five of its steps."""
-    torch.manual_seed(0)
-    network = JointRaft().eval()
-    with torch.no_grad():
-        network.trust.get_parameter("bias").copy_(torch.tensor(BY_HAND).atanh())
-    return network
 
 
 @lru_cache(1)
@@ -70,17 +61,12 @@ def _search(selection: Selection) -> Flow:
     return enlarge(search_levels(_prepare(selection)[1]).motion, PATCH)
 
 
-@lru_cache(1)
-def _read(selection: Selection, network: Any) -> Flow:
-    return predict_levels(network, _prepare(selection)[1])
-
-
 def map_selection(selection: Selection, network: Any, *settings: Any) -> xr.Dataset:
     """Start with a network, or with the search if it is None; then refine with any `settings`."""
 
     def solve() -> xr.Dataset:
         frames, levels = _prepare(selection)
-        flow = _search(selection) if network is None else _read(selection, network)
+        flow = _search(selection) if network is None else predict_levels(network, levels)
         flow = refine(levels, flow, *settings) if settings else flow
         layers = append_checks(levels, flow)[:, : frames.sizes["y"], : frames.sizes["x"]]
         motion = to_dataset(layers, frames).where(frames.glacier.values > 0)
@@ -100,11 +86,9 @@ def _list_methods(weights: list[Path]) -> dict[str, tuple[Any, ...]]:
     networks = [load_weights(path)[0] for path in weights]
     blind: Any = load_weights(weights[0])[0]
     blind.features = None
-    hand = set_by_hand()
     return {
         **{f"Horn-Schunck {number}": (None, *each) for number, each in enumerate(SETTINGS)},
-        "set by hand": (hand,),
-        "set by hand, refined": (hand, WARPS),
+        "set by hand": (set_by_hand(),),
         "without features": (blind,),
         **{f"seed {number}": (each,) for number, each in enumerate(networks)},
     }
@@ -173,15 +157,17 @@ def compare(
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("weights", type=Path, nargs="+", help="one file per seed")
+    parser.add_argument("weights", type=Path, nargs="*", help="one file per seed")
     parser.add_argument("--glaciers", nargs="+", help="others than the test's, to choose a design")
     arguments = parser.parse_args()
     groups = {"real": tuple(arguments.glaciers)} if arguments.glaciers else GROUPS
     set_threads(1)
     warnings.simplefilter("ignore", UserWarning)  # the scenes have no stable ground
-    TARGET.parent.mkdir(parents=True, exist_ok=True)
-    write_json(TARGET, {"scores": compare(_list_methods(arguments.weights), groups)})
-    print(f"the scores are in {TARGET}")
+    scores = compare(_list_methods(arguments.weights or SEEDS), groups)
+    target = TRIAL if arguments.weights or arguments.glaciers else TARGET
+    target.parent.mkdir(parents=True, exist_ok=True)
+    write_json(target, read_record(target) | {"scores": scores})
+    print(f"the scores are in {target}")
 
 
 if __name__ == "__main__":

@@ -45,14 +45,6 @@ RECIPES = {
     "errors": Recipe(
         ["python bench/calibration.py"], "bench-errors.json", BENCHMARK, TEXTURES, "glaciers"
     ),
-    "paper": Recipe(
-        ["python bench/real_chain.py"],
-        "bench-real-chain.json real-*.png",
-        "paper composites stack loading",
-        f"{RHONE} swiss/zmutt",
-        catalog="profiles.demo",
-        is_experiment=True,
-    ),
     "learning": Recipe(
         ["python bench/learning.py"],
         "bench-learning.json learning-*.png",
@@ -61,11 +53,25 @@ RECIPES = {
         is_experiment=True,
     ),
     "joint": Recipe(
-        ["python bench/joint.py", "python bench/paper_sites.py", "python bench/joint_time.py"],
-        "bench-joint.json joint-rhone.png",
+        ["python bench/joint.py", "python bench/joint_time.py"],
+        "bench-joint.json",
         "joint paper stack twin loading",
         f"{RHONE} {sets.RHONE_TEST_GPS} more-ice/ischmeer",
         catalog="glaciers.mer-de-glace profiles.demo",
+        is_experiment=True,
+    ),
+    "transfer": Recipe(
+        [
+            "python bench/transfer.py",
+            "python bench/transfer_controls.py",
+            "python bench/joint_time.py --pretrained",
+            "python bench/transfer_figures.py",
+        ],
+        "bench-transfer.json transfer-*.png",
+        "pretrained stack twin loading",
+        f"{RHONE} {sets.RHONE_TEST_GPS} swiss/zmutt more-ice/ischmeer",
+        catalog="glaciers.mer-de-glace profiles.demo",
+        code="bench/second-seed.safetensors",
         is_experiment=True,
     ),
     "comparison": Recipe(
@@ -110,14 +116,14 @@ RECIPES = {
     ),
     "runs": Recipe(
         ["python results/real_runs.py"],
-        "",
+        "rhone-scores.json joint-rhone.png",
         "study",
-        f"{RHONE} {sets.RHONE_TEST_GPS}",
+        f"{RHONE} {sets.RHONE_TEST_GPS} swiss/zmutt",
         catalog="profiles.demo glaciers sources.earth-search-l1c",
         code=f"""gdiv/figures notebooks/*.ipynb notebooks/tutorials/glaciology.ipynb
-        gdiv/study/published.py {PUBLISHED}/bench-comparison.json {PUBLISHED}/bench-joint.json
+        gdiv/study/published.py {PUBLISHED}/bench-comparison.json
         archive/real.py archive/scenes.py {PUBLISHED}/rhone.png {PUBLISHED}/stack-*.png
-        {PUBLISHED}/moving-ice.* {PUBLISHED}/joint-rhone.png""",
+        {PUBLISHED}/moving-ice.*""",
     ),
     "notebooks": Recipe(
         ["python results/executed_notebooks.py"],
