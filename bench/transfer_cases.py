@@ -82,7 +82,7 @@ def _single_scenes(glacier: str) -> Frames:
 def _hold_out(selection: Selection) -> Level:
     """Pair the single scenes that a selection lacks."""
     used = open_case(selection.glacier).cube.scene.values[list(selection.scenes)]
-    is_used = np.isin(_all_frames(selection.glacier).scene_id, used.astype(str))
+    is_used = np.isin(_all_frames(selection.glacier).scene_id, list(map(str, used)))
     others = _single_scenes(selection.glacier).select(~is_used)
     return Level(1, MIN_REACH, others, others.pairs(SHORT, MAIN))
 
