@@ -32,8 +32,12 @@ def test_the_stack_is_quoted_unless_it_confirms_far_less(stack, network, quoted)
 def test_pairs_that_stand_in_for_another_set_count_once():
     sets = ["train", "validation", "2016-2017"]
     pairs = pd.DataFrame({"set": sets, "reference": ["b", "b", "a"], "secondary": ["c", "c", "b"]})
-    study = SimpleNamespace(open={"pairs": pairs}.get, glacier=load_catalog().glaciers["rhone"])
+    glacier, grid = load_catalog().glaciers["rhone"], SimpleNamespace(width=100, height=100)
+    study = SimpleNamespace(open={"pairs": pairs}.get, glacier=glacier, grid=grid)
     assert {year: len(own) for year, own in list_years(study).items()} == {2017: 1, 2018: 1}
+
+    grid.width = grid.height = 5000
+    assert list(list_years(study)) == [2018]
 
 
 def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, capsys):
