@@ -13,6 +13,7 @@ from transfer_cases import GROUPS, list_selections, open_case
 from gdiv.figures import panels
 from gdiv.flow.raft.checkpoints import load_weights
 from gdiv.velocity import joint
+from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint.areas import load_levels
 from gdiv.velocity.joint.guide import load_pretrained
 
@@ -54,8 +55,11 @@ def plot_features() -> Figure:
 
 def plot_maps() -> Figure:
     """Plot the last year of each glacier by both methods, beside the reference."""
-    size = panels.FIGURE_WIDTH, 7.5
-    figure, rows = plt.subplots(len(GROUPS["real"]), 3, figsize=size, layout="compressed")
+    shapes = [open_case(glacier).reference.vx.shape for glacier in GROUPS["real"]]
+    # The tall Rhone Glacier would otherwise take the whole page.
+    heights = [min(height / width, 1.6) for height, width in shapes]
+    size = panels.FIGURE_WIDTH, 2.2 * sum(heights) + 0.6
+    figure, rows = plt.subplots(len(heights), 3, figsize=size, height_ratios=heights)
     for glacier, axes in zip(GROUPS["real"], rows, strict=True):
         *_, year = (each for each in list_selections(glacier) if each.row == "one year")
         maps = {
@@ -65,14 +69,17 @@ def plot_maps() -> Figure:
         }
         speeds = [np.hypot(each.vx.values, each.vy.values) for each in maps.values()]
         limit = np.nanquantile(speeds[-1], 0.99)
-        for axis, speed in zip(axes, speeds, strict=True):
+        for axis, speed, each in zip(axes, speeds, maps.values(), strict=True):
             picture = axis.imshow(speed, panels.SPEED, vmin=0, vmax=limit)
+            if "flags" in each:
+                is_flagged = np.isfinite(speed) & ~is_trusted(each["flags"])
+                axis.contourf(is_flagged, [0.5, 1], colors="none", hatches=["////"])
             axis.set(xticks=[], yticks=[], facecolor=panels.NO_VALUE)
         axes[0].set_ylabel(glacier.title())
         figure.colorbar(picture, ax=axes, label="speed (m/yr)", extend="max")
     for axis, title in zip(rows[0], maps, strict=True):
-        axis.set_title(title, fontsize=9)
-    figure.supxlabel(CREDIT, fontsize=8)
+        axis.set_title(title)
+    figure.supxlabel(f"Hatched ice is flagged. The stack shows what is scored. {CREDIT}", size=8)
     return figure
 
 
