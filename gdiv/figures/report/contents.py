@@ -47,7 +47,7 @@ class Contents:
 
     @cached_property
     def pictures(self) -> dict[str, bytes]:
-        """Contents of PNG files by name."""
+        """PNG files by name; they are drawn on first use."""
         plots = self._choose_plots().items()
         return {name: as_png(plot(), self.velocity) for name, plot in plots}
 
