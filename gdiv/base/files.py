@@ -173,7 +173,8 @@ def publish(source: Location, target: Location) -> None:
 def free_name(path: Path) -> Path:
     """Return `path`, or if it is taken the first free one of ``NAME-2.SUFFIX``, ``NAME-3``, etc."""
     numbered = (path.with_stem(f"{path.stem}-{number}") for number in itertools.count(2))
-    return next(each for each in itertools.chain([path], numbered) if not each.exists())
+    # Unlike Path.exists, this leaves the error of a forbidden folder to whoever writes there.
+    return next(each for each in itertools.chain([path], numbered) if not os.path.lexists(each))
 
 
 def write_json(path: Path, content: Any, indent: int | None = 1) -> None:
