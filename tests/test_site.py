@@ -171,7 +171,7 @@ def test_the_first_screen_of_the_study_shows_the_map_and_the_findings(site, brow
     page, _, _ = watch_page(browser, width=1920, height=1000)
     page.goto((site / "notebooks" / "00_the_study_on_one_page.html").as_uri())
     findings = page.locator("article table").first
-    assert findings.get_by_text("joint RAFT").count() == 1
+    assert findings.get_by_text("joint RAFT", exact=True).count() == 1
     for element in (page.locator("article img").first, findings):
         box = element.bounding_box()
         assert box["y"] + box["height"] <= 1000
