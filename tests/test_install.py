@@ -136,10 +136,9 @@ def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
     shown = ("motion", "speed", "rhone", "stack-maps", "stack-rhone")
     shown += ("moving-ice", "joint-rhone")
-    retired = {
-        f"gdiv/old_names/published/{name}.png"
-        for name in ("perito-moreno", "yahtse", "zmutt", "hard-case-narrow")
-    }
+    earlier = ("perito-moreno", "yahtse", "zmutt", "hard-case-narrow")
+    earlier += ("real-learning", "real-maps", "real-tiles")
+    retired = {f"gdiv/old_names/published/{name}.png" for name in earlier}
     assert pictures == {f"gdiv/published/{name}.png" for name in shown} | retired
     addresses = "gdiv/validation/real_data/originals.csv"
     weights = "gdiv/flow/raft/weights/gdiv.safetensors"

@@ -38,6 +38,7 @@ def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
     synthetic = (*results, "figures/narrow", "figures/relative-errors")
     synthetic += ("figures/standing",)  # the example of notebook 11
     synthetic += ("figures/crevasses", "figures/composites", "figures/real-pair")  # that tongue
+    synthetic += ("figures/cost-volume", "figures/levels", "figures/second-glacier")  # lessons
     marked = [path for path in list_files(study.folder) if is_marked(path)]
     names = [path.relative_to(study.folder).as_posix() for path in marked]
     assert not [name for name in names if not name.startswith(synthetic)]

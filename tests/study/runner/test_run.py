@@ -174,7 +174,6 @@ def test_figures_are_shown_in_the_notebook_that_saves_them(smoke):
         record = state[path.name[:2]]
         files = [n for n in (*record["outputs"], *record["reads"]) if n.endswith(".png")]
         figures = [n for n in files if not n.startswith("products/")]  # those of a report
-        figures = [n for n in figures if n != "figures/tiles.png"]  # only for programs that read it
         assert shown == len(figures), f"{path.name} shows {shown} of {len(figures)} figures"
 
 
