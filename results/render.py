@@ -20,7 +20,8 @@ from learning_table import learning_table
 from limit_figures import limit_blocks
 from paper_page import paper_page
 from stack_tables import list_rules, stack_blocks
-from tables import demo_cost, demo_table, gps_table
+from tables import demo_cost, demo_table, gps_table, state_gains
+from transfer_tables import state_transfer, transfer_blocks
 
 from gdiv import load_published
 from gdiv.base.files import read_record
@@ -41,13 +42,19 @@ def _date_experiment(name: str) -> str:
 def _generated_blocks() -> dict[Path, dict[str, str]]:
     """Generated blocks by file and by the name in their markers."""
     claims = load_published("claims")
-    stack = load_published("bench-stack")
+    stack, transfer = load_published("bench-stack"), load_published("bench-transfer")
     return {
-        README: {"findings": gps_table(), "costs": demo_cost(load_published("costs"))},
+        README: {
+            "findings": gps_table(),
+            "gains": f"{state_gains(load_published('rhone-scores'))}\n- {state_transfer(transfer)}",
+            "costs": demo_cost(load_published("costs")),
+        },
         DOCS / "stack.md": stack_blocks(stack)
         | {"rules": list_rules(load_published("bench-rules"))},
         DOCS / "joint.md": joint_blocks(load_published("bench-joint"))
         | {"experiment": _date_experiment("joint")},
+        DOCS / "pretrained.md": transfer_blocks(transfer)
+        | {"experiment": _date_experiment("transfer")},
         DOCS / "change.md": stack_blocks(stack) | change_blocks(load_published("bench-change")),
         RESULTS_FOLDER / "leaderboard.md": {
             "ranks": leaderboard_table(load_published("benchmark"))
@@ -69,7 +76,7 @@ def _generated_files() -> dict[Path, str]:
     """Current text of every file that is generated completely or in part."""
     texts = {file: _replace_blocks(file, blocks) for file, blocks in _generated_blocks().items()}
     texts[RESULTS_FOLDER / "paper.md"] = paper_page(
-        load_published("claims"), load_published("bench-real-chain"), _date_experiment("paper")
+        load_published("claims"), load_published("rhone-scores")
     )
     return texts
 

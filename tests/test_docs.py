@@ -21,6 +21,7 @@ PAGES = [
     "README.md",
     "docs/benchmark.md",
     "docs/joint.md",
+    "docs/pretrained.md",
     "docs/stack.md",
     "docs/howto/add_a_matcher.md",
     "docs/howto/choose_a_matcher.md",
