@@ -79,8 +79,8 @@ and uses all pairs at once.
 
 [Notebook 06](published/notebooks/06_a_year_of_motion.ipynb) has each year and the network, and
 [notebook 08](published/notebooks/08_what_matters.ipynb) the steps to the joint recipe. The Rhone
-Glacier has a dozen clear pairs and [a narrow RAFT](networks.md), whereas the paper had 170 pairs and
-the full size, so this does not refute the paper.
+Glacier has a dozen clear pairs and [a narrow RAFT](networks.md), whereas the paper had 170 pairs
+and the full size, so this does not refute the paper.
 
 The limit is the texture, not our implementation: the solver recovers a known warp of real scenes to
 within 4 %. But after a year, clear scenes of the Rhone Glacier correlate by only 0.33 along the
