@@ -135,9 +135,9 @@ def _describe_data(values: dict[str, float]) -> Iterator[str]:
     if "scenes.used" in values:
         note = " They are synthetic, not satellite data." if "scenes.synthetic" in values else ""
         used, found = values["scenes.used"], values["scenes.found"]
-        if (joint := values.get("joint.scenes", used)) != used:
-            note = f" The joint recipe has {joint:.0f}.{note}"
-        yield f"Scenes: {used:.0f} of {found:.0f} are usable.{note}"
+        joint = values.get("joint.scenes", used)
+        more = f" (joint recipe: {joint:.0f})" if joint != used else ""
+        yield f"Scenes: {used:.0f} of {found:.0f} are usable{more}.{note}"
     if "pairs.validation" in values:
         dropped = values.get("pairs.dropped")
         note = f" Dropped pairs: {dropped:.0f}; notebook 02 gives the reasons." if dropped else ""
