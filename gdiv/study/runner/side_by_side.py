@@ -1,8 +1,8 @@
 """Run notebooks side by side, because one alone often leaves all cores but one idle.
 
-Notebooks start in their order, and each waits when it needs a result that an earlier one has yet to
-write (`gdiv.study.stored.workspace.wait_for_earlier`). They are also recorded in their order, so
-the run is the same as if they had run one after the other.
+Each notebook waits when it needs a result that an earlier one has yet to write
+(`gdiv.study.stored.workspace.wait_for_earlier`). They are recorded in their order, so the run is
+the same as if they had run one after the other.
 """
 
 import os
@@ -10,7 +10,7 @@ import signal
 import sys
 import time
 from collections.abc import Iterator, Sequence
-from concurrent.futures import Executor, ThreadPoolExecutor
+from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from subprocess import Popen
@@ -33,6 +33,9 @@ from gdiv.study.study import Study
 HAS_GROUPS = os.name == "posix"
 #: Notebooks at the same time, including those that wait.
 AT_ONCE = 3
+#: Notebooks whose long cells need no network. They start before `LATE`, on the cores that the
+#: training leaves idle. They must be fewer than `AT_ONCE`, so that those they wait for can run.
+EARLY, LATE = ("10", "11"), "06"
 #: Largest memory of a notebook, and its growth per pixel of a scene; bytes.
 MEMORY, MEMORY_PER_PIXEL = 1e9, 2000
 
@@ -61,35 +64,46 @@ def running_ahead(notebooks: Sequence[Notebook]) -> Iterator[None]:
         local_file_io_cwd(),
         kernel_settings(),
         ThreadPoolExecutor(AT_ONCE) as pool,
-        ExitStack() as kernels,  # the last is stopped first, so that none starts in a freed place
+        ExitStack() as stack,  # the last is closed first, so that none starts in a freed place
     ):
-        for notebook in notebooks:
-            kernels.callback(_Kernel(notebook, pool).stop)
+        # A notebook waits only for those that have a journal, so all get one before any starts.
+        ordered = sorted(notebooks, key=_order_of_start)
+        kernels = [stack.enter_context(closing(_Kernel(notebook))) for notebook in ordered]
+        for kernel in kernels:
+            kernel.start(pool)
         yield
+
+
+def _order_of_start(notebook: Notebook) -> tuple[bool, bool]:
+    return notebook.number >= LATE, notebook.number not in EARLY
 
 
 class _Kernel:
     """A notebook that a thread of a pool executes, with its own journal and file of claims."""
 
-    def __init__(self, notebook: Notebook, pool: Executor) -> None:
+    def __init__(self, notebook: Notebook) -> None:
         self._notebook = notebook
         folder = notebook.folder.resolve() / "notebooks"
         self._journal = folder / f"{notebook.number}{SHARED_JOURNAL}"
         self._relay = SimpleNamespace(write=len, flush=lambda: None)
         self._process: Popen[bytes] | None = None
         self._is_stopped = False
-        variables = notebook.begin_ahead(self.wait) | {JOURNAL: str(self._journal)}
-        self._claims = Path(variables[OWN_CLAIMS])
+        self._future: Future[Outcome] = Future()
+        self._variables = notebook.begin_ahead(self.wait) | {JOURNAL: str(self._journal)}
+        self._claims = Path(self._variables[OWN_CLAIMS])
         self._journal.write_text("", encoding="utf-8")
-        self._future = pool.submit(self._run, variables)
 
-    def _run(self, variables: dict[str, str]) -> Outcome:
+    def start(self, pool: Executor) -> None:
+        """Execute the notebook as soon as the pool has a free thread."""
+        self._future = pool.submit(self._run)
+
+    def _run(self) -> Outcome:
         from jupyter_core.utils import ensure_event_loop
 
         from gdiv.study.runner.kernel_sockets import PrivateManager
 
         async def start_kernel(manager: Any, **options: Any) -> None:
-            await PrivateManager.start_kernel(manager, env=os.environ | variables, **options)
+            await PrivateManager.start_kernel(manager, env=os.environ | self._variables, **options)
             self._process = manager.provisioner.process
             if self._is_stopped:
                 self._kill()
@@ -113,7 +127,7 @@ class _Kernel:
         self._journal.unlink()  # later notebooks wait for that, and then read the claims
         return time.perf_counter() - start, reads, outputs
 
-    def stop(self) -> None:
+    def close(self) -> None:
         """End the notebook if it runs, which loses only what an interruption would."""
         self._is_stopped = True
         if not self._future.cancel():
