@@ -13,7 +13,9 @@ from scenes import write_real_scenes
 
 import gdiv
 from gdiv import command
+from gdiv.base.errors import FixableError
 from gdiv.base.files import replacing, write_json
+from gdiv.study.runner.run import notebooks
 from gdiv.validation.real_data.real_sample import NOTE, STAKES
 
 __all__ = ["describe_scenes", "main"]
@@ -43,6 +45,12 @@ def describe_scenes(sample: Path, folder: Path) -> Path:
 
 def main(options: list[str]) -> int:
     """Run the command line."""
+    parser = argparse.ArgumentParser(add_help=False)
+    parser.add_argument("--only", default="")
+    try:
+        chosen = notebooks(parser.parse_known_args(options)[0].only)
+    except FixableError as error:
+        sys.exit(f"gdiv: {error}")
     if status := command.main(["sample", "--real", GLACIER, str(SCENES)]):
         return status
     items = describe_scenes(SCENES / GLACIER, SCENES / "sentinel-2-l1c")
@@ -50,12 +58,8 @@ def main(options: list[str]) -> int:
         print("without the surveys, the study uses the speeds of the six sites in the catalog")
     words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "--matchers", "none"]
     words += ["--workspace", str(WORKSPACE)]
-    parser = argparse.ArgumentParser(add_help=False)
-    parser.add_argument("--only", default="")
-    only = parser.parse_known_args(options)[0].only
-    chosen = [number.strip().zfill(2) for number in only.split(",")] if only else list(PARAMETERS)
-    for number in chosen:
-        words += PARAMETERS.get(number, "").split()
+    for notebook in chosen:
+        words += PARAMETERS.get(notebook.name[:2], "").split()
     words += options
     print("gdiv", *words, flush=True)
     return command.main(words)

@@ -144,6 +144,20 @@ def test_the_items_of_make_real_give_the_same_pixels_through_stackstac(host, tmp
     assert study.stakes().name.tolist() == ["S05"]
 
 
+def test_make_real_passes_the_parameters_of_the_chosen_notebooks(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(ROOT / "archive")
+    monkeypatch.chdir(tmp_path)
+    calls = []
+    monkeypatch.setattr("gdiv.command.main", calls.append)
+    real = runpy.run_path(ROOT / "archive" / "real.py")
+    with pytest.raises(SystemExit, match="no notebook '99'"):
+        real["main"](["--only", "99"])
+    assert not calls, "nothing is downloaded"
+    (real["SCENES"] / "sentinel-2-l1c").mkdir(parents=True)
+    real["main"](["--only", "3,4"])
+    assert "all_years=true" in calls[-1] and "second=zmutt" not in calls[-1]
+
+
 def test_make_live_names_an_original_that_has_changed(host, tmp_path):
     (tmp_path / "www/map.html").write_text("moved")
     rows = runpy.run_path(ROOT / "archive" / "live.py")["visit_originals"]()
