@@ -100,6 +100,20 @@ print(os.environ['GDIV_ATTEMPT'], file=open('attempts', 'a'), flush=True); wait_
     assert first == second, "stores of the interrupted attempt are kept"
 
 
+@pytest.mark.run
+@pytest.mark.timeout(300)
+@pytest.mark.push
+def test_the_stack_is_solved_during_the_training_and_still_waits_for_the_others(make_notebooks):
+    """In their order, notebooks 04 to 06 would take all places, and wait for ever."""
+    codes = dict.fromkeys(("04", "05"), "wait_for('solved')")
+    codes["06"] = f"wait_for('solved'); {SAVE}"
+    codes["10"] = "pass"
+    codes["11"] = "pathlib.Path('solved').touch(); assert study.open('blocks').side[0] == 7"
+    notebooks = make_notebooks(codes)
+    run(notebooks)
+    assert "data/blocks.csv" in read_run(notebooks[0].folder)["11"]["reads"]
+
+
 def test_a_notebook_with_results_of_the_user_is_not_started_ahead(make_notebooks):
     (notebook,) = make_notebooks({"06": SAVE})
     notebook.study.save("blocks", pd.DataFrame({"side": [7], "blocks": [1], "ratio": [1.0]}))
