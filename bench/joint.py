@@ -32,7 +32,6 @@ __all__ = [
     "load_real",
     "load_twin",
     "main",
-    "map_with_network",
     "open_real",
     "score_labels",
     "score_network",
@@ -152,17 +151,11 @@ def _train(frames: xr.Dataset, seed: int) -> tuple[xr.Dataset, JointNetwork]:
     return labels, training.network
 
 
-def map_with_network(case: Case, seed: int) -> tuple[xr.Dataset, xr.Dataset, xr.Dataset]:
-    """Train on all years; return the frames, the labels and the network's velocity."""
+def score_network(case: Case, seed: int) -> dict[str, Any]:
+    """Score a network of all years, and another on a year whose pairs gave it no labels."""
     frames = joint.prepare_frames(case.cube).compute()
     labels, network = _train(frames, seed)
     velocity = joint.assess_motion(frames, joint.predict_frames(frames, network), labels)
-    return frames, labels, velocity
-
-
-def score_network(case: Case, seed: int) -> dict[str, Any]:
-    """Score a network of all years, and another on a year whose pairs gave it no labels."""
-    frames, labels, velocity = map_with_network(case, seed)
     rows = {"network": _score(case, velocity), **_at_sites(case, velocity)}
 
     # Each seed holds out another year. No pair joins frames of two geometries.

@@ -14,18 +14,8 @@ from gdiv.imagery.judging.verdicts import COARSENING
 from gdiv.validation.real_data.sets import fetch_stack
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
 
-__all__ = [
-    "Ends",
-    "clear_scenes",
-    "moving_ice",
-    "open_glacier",
-    "stack_of",
-    "stack_pairs",
-    "years_of",
-]
+__all__ = ["Ends", "clear_scenes", "open_glacier", "stack_of", "stack_pairs", "years_of"]
 
-#: Speed of the stack from which ice is scored, m/yr: one pixel.
-MOVING = 10.0
 #: Positions of the earlier and the later scene of a pair.
 Ends = list[int]
 
@@ -59,8 +49,3 @@ def years_of(cube: xr.Dataset) -> np.ndarray:
 def stack_pairs(cube: xr.Dataset) -> list[Ends]:
     """List the pairs that the stack uses."""
     return [sorted([pair.first, pair.second]) for pair in choose_pairs(years_of(cube))]
-
-
-def moving_ice(stack: xr.Dataset) -> xr.DataArray:
-    """Select the ice on which a stack is the reference for other maps."""
-    return (stack["flags"] == 0) & (stack.v > MOVING)
