@@ -92,6 +92,7 @@ def main() -> None:
     cube = open_real("rhone").sel(band=["B08"])
     times = time_network(cube) if is_network else time_labels(cube)
     print(times)
+    # An import of the other bench would make it an input of this one's result.
     target = TARGET.with_stem("bench-transfer") if is_network else TARGET
     write_json(target, read_record(target) | {"time": times})
 

@@ -28,7 +28,15 @@ from gdiv.velocity.joint.levels import MIN_REACH, Level
 from gdiv.velocity.joint.support import compare_with_reverse
 from gdiv.velocity.stack.inputs.cells import pool
 
-__all__ = ["GROUPS", "ROWS", "Selection", "list_selections", "open_case", "score_squares"]
+__all__ = [
+    "GROUPS",
+    "ROWS",
+    "Selection",
+    "list_selections",
+    "open_case",
+    "score_squares",
+    "select_last_year",
+]
 
 GROUPS = {"real": ("rhone", "zmutt", "ischmeer"), "synthetic": ("twin",)}
 #: The second exists so that many scenes can be checked by others.
@@ -64,6 +72,11 @@ def list_selections(glacier: str) -> Iterator[Selection]:
             choices.append(("four scenes", np.ravel([rng.permutation(each)[:2] for each in both])))
     for row, scenes in choices:
         yield Selection(glacier, row, tuple(np.sort(scenes).tolist()))
+
+
+def select_last_year(glacier: str) -> Selection:
+    """Select the scenes of the last two summers."""
+    return [each for each in list_selections(glacier) if each.row == "one year"][-1]
 
 
 @cache

@@ -12,7 +12,7 @@ from joint import shuffle_dates
 from site_scores import score_sites
 from threads import set_threads
 from transfer import SEEDS, TARGET
-from transfer_cases import GROUPS, list_selections, open_case
+from transfer_cases import GROUPS, open_case, select_last_year
 
 from gdiv.base.files import read_record, write_json
 from gdiv.flow.raft.checkpoints import load_weights
@@ -26,7 +26,7 @@ __all__ = ["main"]
 def control_glacier(glacier: str, networks: dict[str, Any]) -> dict[str, dict[str, float]]:
     """Control the last year, whose few scenes leave a network most to change."""
     cube = open_case(glacier).cube
-    *_, year = (each for each in list_selections(glacier) if each.row == "one year")
+    year = select_last_year(glacier)
     frames = joint.prepare_frames(cube.isel(scene=list(year.scenes))).compute()
     labels = joint.label_frames(frames).compute()
     shuffled = joint.prepare_frames(shuffle_dates(cube)).compute()

@@ -8,7 +8,7 @@ import pandas as pd
 from matplotlib.figure import Figure
 from published_pictures import PUBLISHED, save_picture
 from transfer import SEEDS, SETTINGS, map_selection
-from transfer_cases import GROUPS, list_selections, open_case
+from transfer_cases import GROUPS, open_case, select_last_year
 
 from gdiv.figures import panels
 from gdiv.flow.raft.checkpoints import load_weights
@@ -61,7 +61,7 @@ def plot_maps() -> Figure:
     size = panels.FIGURE_WIDTH, 2.2 * sum(heights) + 0.6
     figure, rows = plt.subplots(len(heights), 3, figsize=size, height_ratios=heights)
     for glacier, axes in zip(GROUPS["real"], rows, strict=True):
-        *_, year = (each for each in list_selections(glacier) if each.row == "one year")
+        year = select_last_year(glacier)
         maps = {
             "Horn-Schunck, last year": map_selection(year, None, *SETTINGS[0]),
             "pretrained RAFT, last year": map_selection(year, load_pretrained()),
