@@ -57,8 +57,8 @@ def plan_study(
     print(
         f"study:   the {SCENES} best scenes of each season; by default it trains the joint "
         f"RAFT for {own.steps_of_joint} steps, and the paper's for {own.train_steps}\n"
-        "         the memory is that of one notebook; where it allows, three run side by side, "
-        "unless you pass --serial",
+        "         the memory is that of one notebook; where it allows, up to four run side by "
+        "side, unless you pass --serial",
         flush=True,
     )
     if cost.seconds > glacier_plan.LONG:

@@ -33,7 +33,7 @@ from gdiv.study.runner.parameters import (
 )
 from gdiv.study.runner.plan import MAX_CPU_SECONDS, describe_training, training_device
 from gdiv.study.runner.request import Request, describe_twin, prepare_request
-from gdiv.study.runner.side_by_side import AT_ONCE, has_room, running_ahead
+from gdiv.study.runner.side_by_side import count_places, has_room, running_ahead
 from gdiv.study.settings import NAMES, change_settings
 from gdiv.study.stored.cluster import environment, use_cluster
 from gdiv.study.stored.replaced import Replaced, repair_record
@@ -229,8 +229,9 @@ def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, seri
             later = chosen[index:]
             may_start = is_shared and len(later) > 1 and not (is_started or forced or serial)
             if may_start and all(each.is_new() for each in later):
-                print(f"up to {AT_ONCE} notebooks run side by side, so their times overlap")
-                stack.enter_context(running_ahead(later))
+                places = count_places(study)
+                print(f"up to {places} notebooks run side by side, so their times overlap")
+                stack.enter_context(running_ahead(later, places))
                 is_started = True
             if notebook.number == PAIRING and study.path("items").exists():
                 require_memory(study.grid.width * study.grid.height)  # before the scenes are read

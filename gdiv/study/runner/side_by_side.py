@@ -31,11 +31,11 @@ from gdiv.study.study import Study
 
 #: A kernel is stopped with its group of processes, which Windows lacks.
 HAS_GROUPS = os.name == "posix"
-#: Notebooks at the same time, including those that wait.
-AT_ONCE = 3
-#: Notebooks whose long cells need no network. They start before `LATE`, on the cores that the
-#: training leaves idle. They must be fewer than `AT_ONCE`, so that those they wait for can run.
-EARLY, LATE = ("10", "11"), "06"
+#: Least and most notebooks at the same time, including those that wait; the memory decides.
+AT_ONCE, MAX_AT_ONCE = 3, 4
+#: Notebooks with long cells that need no network, the longest first. They start before `LATE`, on
+#: the cores that the training leaves idle.
+EARLY, LATE = ("11", "10", "08"), "06"
 #: Largest memory of a notebook, and its growth per pixel of a scene; bytes.
 MEMORY, MEMORY_PER_PIXEL = 1e9, 2000
 
@@ -49,12 +49,17 @@ def has_room(study: Study) -> bool:
         return False
     if estimate_training(study.profile) > MAX_CPU_SECONDS or not study.path("items").exists():
         return False
+    return count_places(study) >= AT_ONCE
+
+
+def count_places(study: Study) -> int:
+    """Count the notebooks of a study that the memory holds together, up to `MAX_AT_ONCE`."""
     needed = MEMORY + MEMORY_PER_PIXEL * study.grid.width * study.grid.height
-    return bool(AT_ONCE * needed <= memory_limit())
+    return int(min(memory_limit() / needed, MAX_AT_ONCE))
 
 
 @contextmanager
-def running_ahead(notebooks: Sequence[Notebook]) -> Iterator[None]:
+def running_ahead(notebooks: Sequence[Notebook], places: int = AT_ONCE) -> Iterator[None]:
     """Execute new notebooks in the background; `Notebook.bring_up_to_date` then awaits each."""
     from papermill.iorw import local_file_io_cwd
 
@@ -63,19 +68,21 @@ def running_ahead(notebooks: Sequence[Notebook]) -> Iterator[None]:
         # one behind, and move a later study of this process there.
         local_file_io_cwd(),
         kernel_settings(),
-        ThreadPoolExecutor(AT_ONCE) as pool,
+        ThreadPoolExecutor(places) as pool,
         ExitStack() as stack,  # the last is closed first, so that none starts in a freed place
     ):
         # A notebook waits only for those that have a journal, so all get one before any starts.
-        ordered = sorted(notebooks, key=_order_of_start)
+        ordered = _order_starts(notebooks, places)
         kernels = [stack.enter_context(closing(_Kernel(notebook))) for notebook in ordered]
         for kernel in kernels:
             kernel.start(pool)
         yield
 
 
-def _order_of_start(notebook: Notebook) -> tuple[bool, bool]:
-    return notebook.number >= LATE, notebook.number not in EARLY
+def _order_starts(notebooks: Sequence[Notebook], places: int) -> list[Notebook]:
+    """Move early notebooks forward; one place stays free for those that they may wait for."""
+    early = EARLY[: places - 1]
+    return sorted(notebooks, key=lambda each: each.number >= LATE and each.number not in early)
 
 
 class _Kernel:

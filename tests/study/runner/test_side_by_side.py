@@ -48,8 +48,8 @@ def make_notebooks(tmp_path):
     return make
 
 
-def run(notebooks):
-    with module.running_ahead(notebooks):
+def run(notebooks, places=module.AT_ONCE):
+    with module.running_ahead(notebooks, places):
         for notebook in notebooks:
             notebook.bring_up_to_date(forced=False)
 
@@ -103,14 +103,15 @@ print(os.environ['GDIV_ATTEMPT'], file=open('attempts', 'a'), flush=True); wait_
 @pytest.mark.run
 @pytest.mark.timeout(300)
 @pytest.mark.push
-def test_the_stack_is_solved_during_the_training_and_still_waits_for_the_others(make_notebooks):
-    """In their order, notebooks 04 to 06 would take all places, and wait for ever."""
-    codes = dict.fromkeys(("04", "05"), "wait_for('solved')")
+@pytest.mark.parametrize("places", [module.AT_ONCE, module.MAX_AT_ONCE])
+def test_the_stack_starts_early_and_leaves_a_place_for_its_inputs(make_notebooks, places):
+    """In their own order, 06 would wait for ever; so would 08, 10 and 11 if they had all places."""
+    read = "assert study.open('blocks').side[0] == 7"
+    codes = dict.fromkeys(("07", "08", "10"), read)
     codes["06"] = f"wait_for('solved'); {SAVE}"
-    codes["10"] = "pass"
-    codes["11"] = "pathlib.Path('solved').touch(); assert study.open('blocks').side[0] == 7"
+    codes["11"] = f"pathlib.Path('solved').touch(); {read}"
     notebooks = make_notebooks(codes)
-    run(notebooks)
+    run(notebooks, places)
     assert "data/blocks.csv" in read_run(notebooks[0].folder)["11"]["reads"]
 
 
@@ -143,6 +144,14 @@ def test_only_short_studies_with_room_run_side_by_side(
     assert module.has_room(study) == expected
     monkeypatch.setattr(module, "HAS_GROUPS", False)
     assert not module.has_room(study)
+
+
+@pytest.mark.parametrize(("gigabytes", "places"), [(4, 3), (64, 4)])
+def test_the_memory_decides_how_many_notebooks_run(tmp_path, twin, monkeypatch, gigabytes, places):
+    study = open_study("mer-de-glace", "smoke", "twin", tmp_path)
+    study.save("items", twin["items"])
+    monkeypatch.setattr("distributed.system.MEMORY_LIMIT", gigabytes * 1e9)
+    assert module.count_places(study) == places
 
 
 @pytest.mark.run
