@@ -42,7 +42,8 @@ def hash_once(path: Path) -> str:
     state = path.stat()
     if state.st_size < LARGE or not (note := _locate_note(path)):
         return hash_file(path)
-    # Unlike the time of modification, that of the last change cannot be set back.
+    # Unlike the time of modification, that of the last change cannot be set back. Windows gives the
+    # time of creation instead, so an edit that keeps the size and the time passes there.
     seen = [state.st_size, state.st_mtime_ns, state.st_ctime_ns, state.st_ino]
     noted = read_record(note) if os.access(note, os.R_OK) else {}
     if noted.get("seen") == seen and "hash" in noted:
