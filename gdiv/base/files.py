@@ -112,20 +112,51 @@ def swap(source: Path, target: Path) -> None:
     try:
         rename(target, previous)
         rename(source, target)
-    finally:
-        if not target.exists():
+    except BaseException:
+        if previous.exists() and source.exists():
+            remove(target)  # the rest of a folder whose copy is complete
             rename(previous, target)
+        raise
     remove(previous)
 
 
 def rename(source: Path, target: Path) -> None:
-    """Rename with patience: Windows refuses it while a virus scanner or a viewer has the file."""
+    """Give a file or folder another name; a folder that cannot be renamed is copied."""
+    try:
+        _rename_patiently(source, target)
+    except OSError as error:
+        # OverlayFS, the file system of containers, refuses that for every folder of the image.
+        if error.errno != errno.EXDEV or source.is_symlink() or not source.is_dir():
+            raise
+        _move_by_copying(source, target)
+
+
+def _rename_patiently(source: Path, target: Path) -> None:
+    """Repeat a renaming, which Windows refuses while a virus scanner or a viewer has the file."""
     for pause in RENAME_PAUSES:
         with suppress(PermissionError):
             source.replace(target)
             return
         time.sleep(pause)
     source.replace(target)
+
+
+def _move_by_copying(source: Path, target: Path) -> None:
+    """Move a folder so that one of its two copies is always whole, and only a whole store opens."""
+
+    def skip_root(folder: str, _: list[str]) -> list[str]:
+        return [ZARR_ROOT] if Path(folder) == source else []
+
+    target.mkdir()
+    try:
+        shutil.copytree(source, target, symlinks=True, ignore=skip_root, dirs_exist_ok=True)
+        if (source / ZARR_ROOT).exists():
+            with replacing(target / ZARR_ROOT) as partial:
+                shutil.copy2(source / ZARR_ROOT, partial)
+    except BaseException:
+        remove(target)
+        raise
+    remove(source)
 
 
 def remove_parts(folder: Path, names: Iterable[str] | None = None) -> None:
@@ -142,13 +173,15 @@ def remove_parts(folder: Path, names: Iterable[str] | None = None) -> None:
 
 
 def remove(path: Location) -> None:
-    """Remove a file, folder or store if it exists."""
+    """Remove a file, folder or store if it exists; a partly removed store cannot be opened."""
     if not isinstance(path, Path):
-        if (path / ZARR_ROOT).exists():  # a partly removed store must not be opened
+        if (path / ZARR_ROOT).exists():
             path.fs.rm_file(f"{path.path}/{ZARR_ROOT}")
         if path.exists():
             path.fs.rm(path.path, recursive=True)
     elif path.is_dir() and not path.is_symlink():
+        with suppress(OSError):
+            (path / ZARR_ROOT).unlink()
         shutil.rmtree(path, ignore_errors=True)
     else:
         path.unlink(missing_ok=True)
