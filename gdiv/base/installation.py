@@ -8,7 +8,7 @@ from importlib.metadata import PackageNotFoundError, version
 from importlib.util import find_spec
 from pathlib import Path
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 #: Folder of the package.
 PACKAGE = Path(__file__).parents[1]
 #: Packages whose versions results may depend on.
