@@ -25,7 +25,7 @@ from gdiv.flow.raft.joint import set_by_hand
 from gdiv.images.arrays import Flow
 from gdiv.velocity import joint
 from gdiv.velocity.joint.areas import load_levels
-from gdiv.velocity.joint.chunks import SOLVER, to_dataset
+from gdiv.velocity.joint.chunks import to_dataset
 from gdiv.velocity.joint.fields import enlarge
 from gdiv.velocity.joint.guide import PRETRAINED
 from gdiv.velocity.joint.labels import refine
@@ -71,7 +71,7 @@ def map_selection(selection: Selection, network: Any, *settings: Any) -> xr.Data
         layers = append_checks(levels, flow)[:, : frames.sizes["y"], : frames.sizes["x"]]
         motion = to_dataset(layers, frames).where(frames.glacier.values > 0)
         # Under another name than the recipe's, a motion is assessed without the labels' years.
-        assessed = joint.assess_motion(frames, motion.assign_attrs({SOLVER: "compared"}))
+        assessed = joint.assess_motion(frames, motion, label_years={})
         names = {"vx": "assessed_vx", "vy": "assessed_vy"}
         doubts = assessed[[*names, "vx_error", "vy_error", "flags"]].rename(names)
         return doubts.drop_attrs().assign({name: motion[name].variable for name in names})

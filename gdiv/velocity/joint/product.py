@@ -1,19 +1,20 @@
 """The velocity of the joint recipe on the ground, with errors, flags, notes and years."""
 
 import re
-from collections.abc import Callable, Mapping
-from functools import partial
+import warnings
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.imagery.local.own_data import REVERSED, restore_order
+from gdiv.base.errors import listed
+from gdiv.imagery.local.own_data import REVERSED, StackError, restore_order
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint.assessment import Estimate, compare, judge
 from gdiv.velocity.joint.cautions import collect_notes
-from gdiv.velocity.joint.chunks import LABELS, NETWORK, SOLVER
+from gdiv.velocity.joint.chunks import label_frames
 from gdiv.velocity.joint.coarsening import average_cells
 from gdiv.velocity.joint.dataset import (
     SCENE,
@@ -21,12 +22,12 @@ from gdiv.velocity.joint.dataset import (
     date_scenes,
     frame_of_scenes,
     standardise_frames,
+    to_flow,
 )
 from gdiv.velocity.joint.frames import MAIN, SHORT, list_pairs
 from gdiv.velocity.joint.levels import SCALES
 from gdiv.velocity.joint.maps import assemble_maps, sample_flags
 from gdiv.velocity.joint.support import CONFIRMED
-from gdiv.velocity.joint.year_labels import label_year
 from gdiv.velocity.joint.years import Year, average_years, compare_years, judge_years
 from gdiv.velocity.periods import PERIODS
 from gdiv.velocity.stack.inputs.cells import WINDOW
@@ -43,6 +44,10 @@ CORRELATED = 6 * WINDOW
 MAX_PATH, FASTEST = 12, 0.99
 #: Attributes of the frames that describe no product.
 INTERNAL = ("crs", "has_ground", "is_sound", "written", REVERSED)
+#: Distance up to which two motions are the same, pixels. A trained network is 0.1 or more away.
+EQUAL = 0.03
+#: Motions or frames by their year.
+Maps = Mapping[int, xr.Dataset]
 
 
 def split_years(frames: xr.Dataset) -> dict[int, xr.Dataset]:
@@ -72,6 +77,7 @@ def assess_motion(
     labels: xr.Dataset | None = None,
     years: Mapping[int, xr.Dataset] | None = None,
     chunks: int | None = None,
+    label_years: Mapping[int, xr.Dataset] | None = None,
 ) -> xr.Dataset:
     """Compute a joint motion, and give it errors and flags.
 
@@ -80,16 +86,20 @@ def assess_motion(
     frames : xarray.Dataset
         From `prepare_frames`.
     motion : xarray.Dataset
-        From `label_frames` or `predict_frames`.
+        From `label_frames` or `predict_frames`. Only its values count, not its attributes.
     labels : xarray.Dataset, optional
         The labels of a network's motion. Where the two differ, the errors grow. With `years`, the
         labels of each year are solved too, and check those of the network.
     years : dict, optional
         The motion of the frames of each year, by the keys of `split_years`. The map is then
-        the mean of the years. Without them, the years of the labels reveal a change of speed.
+        the mean of the years. Without them, the years of the labels reveal a change of speed: a
+        motion that equals the labels becomes their mean, and any other is flagged where it differs.
     chunks : int, optional
         Largest side of a chunk in pixels, for maps that exceed the memory. If the map is larger,
         the result is lazy. Its values are the same.
+    label_years : dict, optional
+        The labels of each year, if they have been solved already. With an empty dict, no year is
+        solved or checked, so a change of speed goes unnoticed.
 
     Returns
     -------
@@ -98,23 +108,31 @@ def assess_motion(
         has the flag ``filled``, and ice that is measured as still has ``stationary``. A vector is
         the mean over the path of ``travel_years``, which is short if some ice is fast.
 
+    Raises
+    ------
+    StackError
+        If `years` has other keys in place of those of `split_years`.
+
     Warns
     -----
     UserWarning
         If an assumption fails. The attributes ``verdict`` and ``notes`` keep these texts.
     """
-    solve = partial(label_year, frames)
     frames = standardise_frames(frames)
     frames["glacier"] = frames.glacier.compute()
     parts = {year: standardise_frames(each) for year, each in split_years(frames).items()}
     measured = [year for year, each in parts.items() if _has_main_pairs(each)]
-    whole, annual, taught = _estimate(frames, parts, measured, motion, labels, years or {}, solve)
+    years = _select_known(years or {}, parts)
+    if label_years is None:
+        label_years = {year: label_frames(parts[year]) for year in measured}  # lazy
+    label_years = _select_known(label_years, parts)
+    whole, annual, taught = _estimate(frames, parts, measured, motion, labels, years, label_years)
 
     travel = min(
         _choose_travel(each, frames)
         for each in (whole, *(year.estimate for year in annual.values()))
     )
-    stated = {year: each.estimate for year, each in annual.items() if year in (years or {})}
+    stated = {year: each.estimate for year, each in annual.items() if year in years}
     velocity = assemble_maps(frames, whole, list(stated.values()), travel, chunks)
     if stated:
         velocity = velocity.assign_coords(_date_years(frames, list(stated)))
@@ -132,36 +150,42 @@ def assess_motion(
     return with_crs_of(restore_order(velocity, frames), frames)
 
 
+def _select_known(years: Maps, parts: Maps) -> Maps:
+    """Keep the years that the frames have; a selection of frames may lack some."""
+    if unknown := [year for year in years if year not in parts]:
+        fault = f"the frames have the years {listed(parts)}, but not {listed(map(repr, unknown))}"
+        if not years.keys() >= parts.keys():
+            raise StackError(f"{fault}; use the keys of split_years")
+        warnings.warn(f"{fault}, so those are left out", stacklevel=3)
+    return {year: years[year] for year in parts if year in years}
+
+
 def _estimate(
     frames: xr.Dataset,
-    parts: Mapping[int, xr.Dataset],
+    parts: Maps,
     measured: list[int],
     motion: xr.Dataset,
     labels: xr.Dataset | None,
-    years: Mapping[int, xr.Dataset],
-    solve: Callable[[xr.Dataset], xr.Dataset],
+    years: Maps,
+    label_years: Maps,
 ) -> tuple[Estimate, dict[int, Year], Estimate | None]:
-    """Estimate the mean, the years, and the labels if the motion has any; `solve` labels a year."""
-    common = judge(average_cells(motion, frames), frames)
+    """Estimate the mean, the years, and the labels if the motion has any."""
+    cells = average_cells(motion, frames)
+    common = judge(cells, frames)
     taught = None if labels is None else judge(average_cells(labels, frames), frames)
-    solver = motion.attrs.get(SOLVER, LABELS)
-    has_mean = len(measured) > 1 and (solver in (LABELS, NETWORK) or years.keys() >= set(measured))
+    has_mean = len(measured) > 1 and {*years, *label_years} >= set(measured)
     parts = {n: each for n, each in parts.items() if n in years or (has_mean and n in measured)}
 
-    def judge_all(
-        start: Estimate, given: Mapping[int, xr.Dataset], checks: Mapping[int, Year]
-    ) -> dict[int, Year]:
-        cells = [
-            average_cells(given[year], each) if year in given else solve(each)
-            for year, each in parts.items()
-        ]
+    def judge_all(start: Estimate, given: Maps, checks: Mapping[int, Year]) -> dict[int, Year]:
+        motions = {**years, **label_years, **given}
+        cells = [average_cells(motions[year], each) for year, each in parts.items()]
         judged = judge_years(start, list(parts.values()), cells, list(checks.values()))
         return dict(zip(parts, judged, strict=True))
 
     def average(start: Estimate, annual: Mapping[int, Year]) -> Estimate:
         return average_years(start, [annual[year] for year in measured])
 
-    if has_mean and years and taught is not None:
+    if has_mean and years and label_years and taught is not None:
         of_labels = judge_all(taught, {}, {})
         annual = judge_all(common, years, of_labels)
         whole = compare(average(common, annual), average(taught, of_labels))
@@ -170,10 +194,20 @@ def _estimate(
     if taught is not None:
         common = compare(common, taught)
     annual = judge_all(common, years, {})
-    whole = average(common, annual) if has_mean else common
-    if has_mean and solver != LABELS and not years:  # a network takes no number from the labels
-        whole = compare(common._replace(trusted=common.trusted & whole.trusted), whole)
-    return whole, annual, taught
+    if not has_mean:
+        return common, annual, taught
+    mean = average(common, annual)
+    is_steady = np.allclose(mean.flow, common.flow, atol=EQUAL)
+    if years or (not is_steady and _are_labels(cells, labels, frames)):
+        return mean, annual, taught
+    return compare(common._replace(trusted=common.trusted & mean.trusted), mean), annual, taught
+
+
+def _are_labels(cells: xr.Dataset, labels: xr.Dataset | None, frames: xr.Dataset) -> bool:
+    """Check whether a motion in cells equals the labels, whose years may then stand for its own."""
+    solved = average_cells(label_frames(frames) if labels is None else labels, frames)
+    difference = to_flow(cells, frames) - to_flow(solved, frames)
+    return bool(np.nanmean(np.hypot(*difference)) < EQUAL)
 
 
 def _has_main_pairs(frames: xr.Dataset) -> bool:

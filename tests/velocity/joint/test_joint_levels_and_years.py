@@ -12,7 +12,7 @@ from two_layers import DATES, MIDDLE, make_cube
 from gdiv.imagery.local.own_data import StackError
 from gdiv.velocity import joint
 from gdiv.velocity.flags import has_flag, is_trusted
-from gdiv.velocity.joint import year_labels
+from gdiv.velocity.joint import chunks
 
 pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 #: Middle of the second of two streams.
@@ -88,19 +88,48 @@ def test_the_map_is_the_mean_of_its_years_and_only_a_real_change_is_significant(
     assert sigmas < 1 if later == 1 else sigmas > 3
 
 
-def test_two_assessments_share_the_years_only_while_the_frames_stay_the_same(monkeypatch):
-    solve = Mock(side_effect=joint.label_frames)
-    monkeypatch.setattr(year_labels, "label_frames", solve)
+@pytest.fixture(scope="module")
+def doubling():
+    """Frames of 40 and then 80 m/yr, their labels, and those of each year."""
     frames = joint.prepare_frames(stream(40, later=2)).compute()
-    labels = joint.label_frames(frames).compute()
-    first = joint.assess_motion(frames, labels)
-    xr.testing.assert_identical(joint.assess_motion(frames, labels), first)
-    assert solve.call_count == 2
+    parts = joint.split_years(frames).items()
+    years = {year: joint.label_frames(each).compute() for year, each in parts}
+    return frames, joint.label_frames(frames).compute(), years
 
-    joint.assess_motion(frames, labels)
-    frames.contrast.values[...] *= 0.5
-    joint.assess_motion(frames, labels)
-    assert solve.call_count == 6
+
+def test_solved_years_give_the_same_map_and_are_not_solved_again(doubling, monkeypatch):
+    frames, labels, years = doubling
+    expected = joint.assess_motion(frames, labels)
+    monkeypatch.setattr(chunks, "solve_labels", Mock(side_effect=AssertionError))
+    found = joint.assess_motion(frames, labels, labels, label_years=years)
+    xr.testing.assert_identical(found, expected)
+
+
+def test_labels_become_the_mean_of_their_years_also_without_attributes(doubling):
+    frames, labels, years = doubling
+    middle = joint.assess_motion(frames, labels.drop_attrs(), label_years=years).isel(MIDDLE)
+    assert float(middle.vx.median()) == pytest.approx(60, abs=3)
+    assert is_trusted(middle["flags"]).mean() > 0.8
+
+
+@pytest.mark.parametrize("factor", [0, 0.5])
+@pytest.mark.parametrize("attributes", [{}, {"solver": "horn-schunck"}, {"solver": "raft"}])
+def test_any_other_motion_keeps_its_values_and_is_flagged(doubling, factor, attributes):
+    frames, labels, years = doubling
+    edited = xr.Dataset(labels.assign(factor * labels[["vx", "vy"]]).data_vars, attrs=attributes)
+    middle = joint.assess_motion(frames, edited, label_years=years).isel(MIDDLE)
+    np.testing.assert_allclose(middle.vx.median(), edited.vx.isel(MIDDLE).median(), atol=1)
+    assert not is_trusted(middle["flags"]).any()
+
+
+def test_years_under_other_keys_are_refused_and_further_ones_are_named(doubling):
+    frames, labels, years = doubling
+    for rename in (str, lambda year: year - 1):
+        with pytest.raises(StackError, match="use the keys of split_years"):
+            joint.assess_motion(frames, labels, years={rename(n): years[n] for n in years})
+    with pytest.warns(UserWarning, match="but not 2021, so those are left out"):
+        last = joint.assess_motion(joint.split_years(frames)[2022], years[2022], years=years)
+    assert last.year.values.tolist() == [2022]
 
 
 def test_ice_without_a_match_beside_fast_ice_does_not_fall_to_zero():

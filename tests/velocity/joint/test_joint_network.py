@@ -50,7 +50,7 @@ def test_a_network_that_misses_a_surge_does_not_vouch_for_the_mean():
         make_cube(30, 1.0, dates, masked=False, second=1, later=later) for later in (1, 4)
     )
     frames, steady = (joint.prepare_frames(each).compute() for each in (surging, quiet))
-    slow = joint.label_frames(steady).compute().assign_attrs(solver="raft")
+    slow = joint.label_frames(steady).compute()
     years = dict.fromkeys(joint.split_years(frames), slow)
     middle = joint.assess_motion(frames, slow, slow, years).isel(MIDDLE)
     assert not is_trusted(middle["flags"]).any()
