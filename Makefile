@@ -78,9 +78,10 @@ lint-text:
 	$(RUN)/nbstripout --verify notebooks/*.ipynb
 	$(RUN)/repo-review . --show err
 
-constraints:  ## regenerate constraints.txt; UPGRADE=--upgrade also upgrades existing pins
+constraints:  ## regenerate constraints.txt and binder/requirements.txt; UPGRADE=--upgrade also upgrades existing pins
 	uv pip compile pyproject.toml --all-extras --universal --python-version 3.11.0 --fork-strategy fewest \
 		--no-annotate --quiet --custom-compile-command "make constraints" $(UPGRADE) --output-file constraints.txt
+	sh binder/pin
 
 ALETSCH = --scenes "$$($(RUN)/python -m gdiv.validation.real_data real/aletsch-2020-07)"
 weights: $(ENV)/study.ready  ## train both shipped networks (2.5 hours on two cores, resumable)

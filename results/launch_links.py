@@ -24,7 +24,7 @@ def format_launch_links(origin: str) -> str:
     if not address:
         return NO_BADGES
     repository = "/".join(address.groups())
-    binder = f"https://mybinder.org/v2/gh/{repository}/HEAD?urlpath=lab/tree/{NOTEBOOK}"
+    binder = f"https://mybinder.org/v2/gh/{repository}/HEAD?urlpath=lab"
     colab = f"https://colab.research.google.com/github/{repository}/blob/HEAD/{NOTEBOOK}"
     codespaces = f"https://codespaces.new/{repository}"
     installation = f'`%pip install "gdiv[notebooks] @ git+https://github.com/{repository}"`'
