@@ -176,7 +176,7 @@ def resume(
     try:
         with safe_open(path, "pt") as file:
             metadata = file.metadata()
-            same_run = metadata["run"] in (run, re.sub(rf', "{LATER}": "\w+"', "", run))
+            same_run = _is_same_run(metadata["run"], run)
         history = json.loads(metadata["history"])
         read_progress(path)  # a damaged entry must not pass for a training without steps
     except Exception as error:  # a folder, other tensors, or no safetensors at all
@@ -208,6 +208,17 @@ def resume(
     network.load_state_dict(weights)
     optimiser.load_state_dict(state)
     return count_steps(path), history
+
+
+def is_state_of(path: Path, run: str) -> bool:
+    """Check whether a file holds the state of a run; False for any other file."""
+    with suppress(Exception), safe_open(path, "pt") as file:
+        return _is_same_run(file.metadata()["run"], run)
+    return False
+
+
+def _is_same_run(stored: str, run: str) -> bool:
+    return stored in (run, re.sub(rf', "{LATER}": "\w+"', "", run))
 
 
 def count_steps(path: Path) -> int:

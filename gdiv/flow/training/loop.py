@@ -27,6 +27,7 @@ from gdiv.flow.raft.checkpoints import (
     LATER,
     count_steps,
     fingerprint,
+    is_state_of,
     read_progress,
     resume,
     round_moments,
@@ -190,6 +191,10 @@ class Training:
     ----------
     network, draw, validation, config, checkpoint, device, title : various
         As in `train_network`.
+    inputs : sequence of arrays and str, optional
+        Data and settings from which the samples are made. They and `config` then identify the
+        checkpoint, so that it also resumes on a machine that rounds the samples and the random
+        weights differently.
 
     Attributes
     ----------
@@ -212,6 +217,7 @@ class Training:
         checkpoint: str | Path,
         device: str = "cpu",
         title: str = "",
+        inputs: Sequence[Any] = (),
     ):
         if config.batch % _process_count():
             raise ValueError(
@@ -231,6 +237,9 @@ class Training:
         self._run = _run_identity(network, self._hash_samples(), config)
         self._hashes: dict[int, str] = {}
         run = self._identify(count_steps(self._path))
+        if inputs and not is_state_of(self._path, run):  # as earlier releases identified it
+            named = {"from": "its seed", "data": hash_inputs(inputs)}
+            run = self._run = _run_identity(network, named, config)
         self.step, self.history = resume(network, self._optimiser, run, self._path, device)
         if self.step and self._rank == 0:  # the identity cannot include every sample
             print(
@@ -353,6 +362,15 @@ class Training:
         if self._rank == 0:
             state = (self._network, self._optimiser, self._identify(self.step), self.history)
             save_state(*state, self._path, compact, self._losses, self._seconds)
+
+
+def hash_inputs(inputs: Iterable[Any]) -> str:
+    """Hash texts and arrays of numbers; processors differ in the sign that they give to NaN."""
+    hashes = []
+    for each in inputs:
+        content = each if isinstance(each, str) else np.nan_to_num(each, nan=np.inf).tobytes()
+        hashes.append(hash_parts(content))
+    return hash_parts(*hashes)
 
 
 def _hash_tensors(tensors: Iterable[Any]) -> str:

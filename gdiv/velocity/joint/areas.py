@@ -28,9 +28,11 @@ VALUES = 1.2e7
 #: Least motion that a shorter level learns, pixels; and the side of the square in which some ice
 #: must move distinctly.
 LEARNED, NEARBY = 1.0, 9 * PATCH
+#: Frames in memory with their labels, which are NaN where nothing is learned.
+Areas = Iterator[tuple[xr.Dataset, Flow]]
 
 
-def cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[xr.Dataset, Flow]]:
+def cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Areas:
     """Load squares of frames and labels; of a large map, a sample from slow to the fastest ice."""
     frames = standardise_frames(frames)
     labels = on_grid_of(labels, frames)
@@ -59,10 +61,10 @@ def load_levels(frames: xr.Dataset) -> list[Level]:
     return Timing.of(frames).build(ice, *map(pad_to_patches, list_images(frames)))
 
 
-def label_areas(frames: xr.Dataset, labels: xr.Dataset) -> Iterator[tuple[Level, Flow]]:
+def label_areas(areas: Areas) -> Iterator[tuple[Level, Flow]]:
     """List the levels of each area with their labels, also those of a year that surges."""
-    reach = frames.attrs["reach"]
-    for area, flow in cut_areas(frames, labels):
+    for area, flow in areas:
+        reach = area.attrs["reach"]
         yield from label_levels(load_levels(area), flow, reach)
         years = split_years(area).values()
         for year in years if len(years) > 1 else ():

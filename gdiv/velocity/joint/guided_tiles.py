@@ -9,14 +9,13 @@ from typing import NamedTuple
 
 import numpy as np
 import torch
-import xarray as xr
 from torch import Tensor
 from torch.utils.data import default_collate
 
 from gdiv.flow.raft.features import Features
 from gdiv.flow.raft.joint import Costs
 from gdiv.images.arrays import Flow
-from gdiv.velocity.joint.areas import cut_areas, load_levels
+from gdiv.velocity.joint.areas import Areas, load_levels
 from gdiv.velocity.joint.guide import compare_features, find_guide
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.tiles import SELECTIONS, Volume, select_pairs
@@ -55,12 +54,10 @@ def make_example(levels: list[Level], labels: Flow, features: Features | None) -
     return Example(compare_features(levels, features), layers, places)
 
 
-def select_examples(
-    frames: xr.Dataset, labels: xr.Dataset, features: Features, seed: int
-) -> Iterator[Example]:
+def select_examples(areas: Areas, features: Features, seed: int) -> Iterator[Example]:
     """Draw selections of the pairs of one glacier, fewer where an area has little ice."""
     rng = np.random.default_rng(seed)
-    for area, flow in cut_areas(frames, labels):
+    for area, flow in areas:
         levels = load_levels(area)
         tiles = np.isfinite(flow[0]).sum() / (GUIDED_TILE * PATCH) ** 2
         for _ in range(int(np.ceil(SELECTIONS * min(tiles, 1)))):

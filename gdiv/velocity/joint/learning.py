@@ -13,12 +13,14 @@ from scipy import ndimage
 
 from gdiv.base.files import hash_parts
 from gdiv.flow.precision import torch_in_float32
+from gdiv.flow.raft.checkpoints import fingerprint
 from gdiv.flow.raft.joint import JointRaft
 from gdiv.flow.training.controls import SHIFT
-from gdiv.flow.training.loop import TrainConfig, Training, sequence_loss
+from gdiv.flow.training.loop import TrainConfig, Training, hash_inputs, sequence_loss
 from gdiv.images.arrays import Image
-from gdiv.velocity.joint.areas import cut_areas, label_areas, load_levels
+from gdiv.velocity.joint.areas import Areas, cut_areas, label_areas, load_levels
 from gdiv.velocity.joint.chunks import NETWORK, solve_chunks
+from gdiv.velocity.joint.dataset import date_scenes, list_images
 from gdiv.velocity.joint.guide import load_pretrained
 from gdiv.velocity.joint.guided_tiles import GuidedTiles, Inputs, select_examples
 from gdiv.velocity.joint.levels import Level
@@ -75,25 +77,27 @@ class JointTraining(Training):
         pretrained: bool = False,
     ):
         prepare = self._prepare_pretrained if pretrained else self._prepare_random
-        draw, validation = prepare(frames, labels, seed)
+        reach = int(frames.attrs["reach"])
+        inputs = [f"reach {reach}, up to {float(frames.attrs.get('max_speed', 0))} m/yr"]
+        draw, validation = prepare(_note_inputs(cut_areas(frames, labels), inputs), seed, reach)
+        if pretrained:
+            inputs.append(fingerprint(self.network))
         rate = TUNING_RATE if pretrained else RATE
         every = max(steps // VALIDATIONS, 1)
         config = TrainConfig(steps, BATCH, rate, seed=seed, validate_every=every, muon=True)
-        super().__init__(self.network, draw, validation, config, checkpoint, device, title)
+        super().__init__(self.network, draw, validation, config, checkpoint, device, title, inputs)
 
-    def _prepare_random(self, frames: xr.Dataset, labels: xr.Dataset, seed: int) -> tuple[Any, Any]:
+    def _prepare_random(self, areas: Areas, seed: int, reach: int) -> tuple[Any, Any]:
         with torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(seed)
             self.network: JointNetwork = JointRaft()
-        tiles = Tiles(label_areas(frames, labels), frames.attrs["reach"], seed)
+        tiles = Tiles(label_areas(areas), reach, seed)
         self._learned = [(area.labels, *area.volumes[0].planes) for area in tiles.areas]
         return tiles.draw, tiles.spread(MONITORED)
 
-    def _prepare_pretrained(
-        self, frames: xr.Dataset, labels: xr.Dataset, seed: int
-    ) -> tuple[Any, Any]:
+    def _prepare_pretrained(self, areas: Areas, seed: int, _: int) -> tuple[Any, Any]:
         self.network = network = load_pretrained()
-        examples = list(select_examples(frames, labels, network.features, seed))
+        examples = list(select_examples(areas, network.features, seed))
         self._learned = [(each.layers, *each.volume.planes) for each in examples]
         tiles = GuidedTiles([examples], seed)
         return tiles, tiles(range(MONITORED))
@@ -127,8 +131,17 @@ class JointTraining(Training):
         return score
 
     def _hash_samples(self) -> dict[str, str]:
+        """Hash the costs, by which releases up to 0.7.0 identified a checkpoint."""
         tensors = chain.from_iterable(self._learned)
         return {"data": hash_parts(*(each.numpy().tobytes() for each in tensors))}
+
+
+def _note_inputs(areas: Areas, inputs: list[str]) -> Areas:
+    """Add the hash of each area to a list while it is in memory."""
+    for area, flow in areas:
+        days = date_scenes(area).strftime("%Y-%m-%d")
+        inputs.append(hash_inputs([flow, *list_images(area), *days]))
+        yield area, flow
 
 
 def predict_frames(

@@ -1,5 +1,6 @@
 """The joint RAFT learns to measure, resumes, and is fit for a GPU."""
 
+import shutil
 from itertools import islice
 
 import numpy as np
@@ -11,7 +12,8 @@ from two_layers import DATES, MIDDLE, make_cube
 from gdiv.flow.raft.joint import JointRaft
 from gdiv.velocity import joint
 from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.joint.costs import window_of_cells
+from gdiv.velocity.joint import learning, tiles
+from gdiv.velocity.joint.costs import sum_costs, window_of_cells
 
 pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
@@ -72,6 +74,34 @@ def test_an_interrupted_training_ends_with_the_same_weights(taught, tmp_path):
     learn(joint.JointTraining(*taught, tmp_path / "parts", 6), 4)
     resumed = learn(joint.JointTraining(*taught, tmp_path / "parts", 6), 3)
     torch.testing.assert_close(resumed.state_dict(), whole.state_dict())
+
+
+def test_a_checkpoint_resumes_where_costs_and_weights_are_rounded_differently(
+    taught, tmp_path, monkeypatch
+):
+    frames, labels = taught
+    learn(joint.JointTraining(frames, labels, tmp_path / "state", 6), 4)
+
+    def initialise_differently():
+        network = JointRaft()
+        network.context[0].weight.data *= 1 + 1e-6
+        return network
+
+    monkeypatch.setattr(learning, "JointRaft", initialise_differently)
+    monkeypatch.setattr(tiles, "sum_costs", lambda *inputs: 1.001 * sum_costs(*inputs))
+    assert joint.JointTraining(frames, labels, tmp_path / "state", 6).step == 3
+
+    for changed in (frames, 1.1 * labels), (frames.isel(frame=slice(1, None)), labels):
+        copy = shutil.copy(tmp_path / "state", tmp_path / "copy")
+        with pytest.warns(UserWarning, match="from another run"):
+            assert joint.JointTraining(*changed, copy, 6).step == 0
+
+
+def test_a_checkpoint_that_is_identified_by_its_costs_still_resumes(taught, tmp_path, monkeypatch):
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr("gdiv.flow.training.loop.is_state_of", lambda *_: True)
+        learn(joint.JointTraining(*taught, tmp_path / "state", 6), 4)
+    assert joint.JointTraining(*taught, tmp_path / "state", 6).step == 3
 
 
 def test_the_flow_survives_autocast_and_follows_the_device(taught, network, tmp_path):
