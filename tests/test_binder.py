@@ -1,22 +1,38 @@
 """Files of Binder, as far as they can be tested without building the image."""
 
+import json
 import os
+import re
+import shutil
 import subprocess
 import sys
+import time
+import tomllib
+from contextlib import ExitStack, closing
+from pathlib import Path
 
+import nbformat
 import pytest
+import requests
 import yaml
+from jupyter_client import BlockingKernelClient
+from nbformat.sign import NotebookNotary
+from packaging.requirements import Requirement
 from places import ROOT
 
 on_linux = pytest.mark.skipif(
     sys.platform == "win32", reason="repo2docker and Binder's scripts are not for Windows"
 )
 
-# In this order: the repository is copied first, since the environment installs the package.
+BINDER = ROOT / "binder"
+FIRST = "notebooks/00_the_study_on_one_page.ipynb"
+DEMO = "runs/mer-de-glace-demo"
+
+# In this order: the packages are installed before the repository is copied, and thus cached.
 LINES = (
+    "COPY --chown=1000:1000 src/binder/requirements.txt ${REPO_DIR}/binder/requirements.txt",
+    'RUN ${KERNEL_PYTHON_PREFIX}/bin/pip install --no-cache-dir -r "binder/requirements.txt"',
     "COPY --chown=1000:1000 src/ ${REPO_DIR}/",
-    "bash -c 'time ${MAMBA_EXE} env update -p ${NB_PYTHON_PREFIX} "
-    '--file "binder/environment.yml" && \\',
     "RUN chmod +x binder/postBuild",
     "RUN ./binder/postBuild",
     'RUN chmod +x "${REPO_DIR}/binder/start"',
@@ -24,19 +40,40 @@ LINES = (
 )
 
 
-def test_the_environment_of_binder_is_a_copy_of_environment_yml():
-    """Binder has no GPU, and pip runs in the folder of the environment file."""
-    copy = ROOT / "binder" / "environment.yml"
-    original = (ROOT / "environment.yml").read_text()
-    assert original.count("-e .[study]") == 1
-    assert "pytorch-cpu" not in original
-    original = original.replace("- pytorch>", "- pytorch-cpu>")
-    assert not copy.is_symlink() and copy.read_text() == original.replace(
-        "-e .[study]", "-e ..[study]"
-    )
-    content = yaml.safe_load(copy.read_text())
-    assert "python=3.11" in content["dependencies"] and content["channels"] == ["conda-forge"]
-    assert (copy.parent / ".." / "pyproject.toml").is_file()
+def read_pins(path):
+    """Versions by name, of the requirements of a file that apply on Binder."""
+    lines = [line for line in path.read_text().splitlines() if "==" in line]
+    requirements = filter(applies_on_binder, map(Requirement, lines))
+    return {each.name: str(each.specifier).removeprefix("==") for each in requirements}
+
+
+def applies_on_binder(requirement):
+    python = (BINDER / "runtime.txt").read_text().strip().removeprefix("python-")
+    system = {"sys_platform": "linux", "os_name": "posix", "platform_machine": "x86_64"}
+    versions = {"python_version": python, "python_full_version": f"{python}.0"}
+    return not requirement.marker or requirement.marker.evaluate(system | versions)
+
+
+def test_binder_has_the_versions_of_the_constraints_and_no_cuda():
+    pins = read_pins(BINDER / "requirements.txt")
+    constraints = read_pins(ROOT / "constraints.txt")
+    constraints["torch"] += "+cpu"
+    assert pins == {name: constraints.get(name) for name in pins}, "run `make constraints`"
+    assert not [name for name in pins if name.startswith(("cuda", "nvidia", "triton"))]
+
+
+def test_binder_has_every_requirement_of_the_study():
+    """postBuild installs gdiv without its dependencies."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    pins = read_pins(BINDER / "requirements.txt")
+    pending = [*project["dependencies"], "gdiv[study]"]
+    while pending:
+        requirement = Requirement(pending.pop())
+        for extra in requirement.extras if requirement.name == "gdiv" else ():
+            pending += project["optional-dependencies"][extra]
+        if requirement.name != "gdiv" and applies_on_binder(requirement):
+            assert requirement.name in pins, "run `make constraints`"
+            assert pins[requirement.name] in requirement.specifier
 
 
 def test_jobs_that_use_the_conda_of_their_image_pin_that_image():
@@ -46,33 +83,155 @@ def test_jobs_that_use_the_conda_of_their_image_pin_that_image():
                 assert job["runs-on"] == "ubuntu-24.04"
 
 
-def test_post_build_installs_nothing():
-    assert "install" not in (ROOT / "binder" / "postBuild").read_text()
-
-
-@on_linux
-def test_the_image_is_built_even_if_the_demo_fails(tmp_path):
-    calls = tmp_path / "calls"
-    for name, status in (("jupyter", 0), ("gdiv", 1)):
-        command = tmp_path / name
+def run_post_build(folder, demo_status):
+    """Run postBuild with imitated commands, and list their calls."""
+    calls = folder / "calls"
+    for name, status in (("python", 0), ("jupyter", 0), ("gdiv", demo_status)):
+        command = folder / name
         command.write_text(f'#!/bin/sh\necho {name} "$@" >> {calls}\nexit {status}\n')
         command.chmod(0o755)
-    path = f"{tmp_path}{os.pathsep}{os.environ['PATH']}"
-    own = {"PATH": path, "NB_PYTHON_PREFIX": str(tmp_path)}
-    done = subprocess.run([ROOT / "binder" / "postBuild"], cwd=ROOT, env=os.environ | own)
-    assert done.returncode == 0
-    assert (tmp_path / "share" / "jupyter" / "lab" / "settings" / "overrides.json").is_file()
-    assert "cull_idle" in (tmp_path / "etc" / "jupyter" / "jupyter_server_config.json").read_text()
-    story = (ROOT / "Makefile").read_text().partition("STORY := ")[2].splitlines()[0]
-    assert calls.read_text().splitlines()[-1] == f"gdiv run mer-de-glace {story}"
+    path = f"{folder}{os.pathsep}{os.environ['PATH']}"
+    own = {"PATH": path, "NB_PYTHON_PREFIX": str(folder)}
+    subprocess.run([BINDER / "postBuild"], cwd=ROOT, env=os.environ | own, check=True)
+    return calls.read_text().splitlines()
 
 
 @on_linux
-def test_repo2docker_uses_environment_post_build_and_start(tmp_path):
+def test_the_image_opens_the_stored_notebooks_if_the_demo_fails(tmp_path):
+    story = (ROOT / "Makefile").read_text().partition("STORY := ")[2].splitlines()[0]
+    assert run_post_build(tmp_path, demo_status=1) == [
+        "python -m pip install --no-cache-dir --no-deps --editable .",
+        "jupyter lab workspaces import binder/workspace.json",
+        f"gdiv run mer-de-glace {story}",
+    ]
+    settings = tmp_path / "share" / "jupyter" / "lab" / "settings"
+    assert (settings / "overrides.json").is_file()
+    assert (settings / "overrides.d" / "container.json").is_file()
+    assert (tmp_path / "etc" / "ipython" / "startup" / "take_turns.py").is_file()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="postBuild needs the command timeout")
+def test_the_image_opens_the_finished_demo(tmp_path):
+    assert run_post_build(tmp_path, demo_status=0)[-1] == f"python binder/welcome.py {DEMO}"
+
+
+def test_no_link_to_binder_overrides_its_workspace():
+    for name in ("docs/launch.md", "docs/_templates/launch_links.html", "results/launch_links.py"):
+        text = (ROOT / name).read_text(encoding="utf-8")
+        assert re.findall(r"urlpath=([^`\"]*)", text) == ["lab"], name
+
+
+def test_make_lab_does_not_trust_html_files():
+    assert "trustByDefault" not in (BINDER / "overrides.json").read_text()
+
+
+@on_linux
+@pytest.mark.slow
+def test_the_first_screen_is_trusted_and_links_to_the_map(tmp_path):
+    copy = tmp_path / DEMO / FIRST
+    copy.parent.mkdir(parents=True)
+    shutil.copy(ROOT / FIRST, copy)
+    own = {
+        "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
+        "JUPYTER_DATA_DIR": str(tmp_path),
+        "JUPYTERLAB_WORKSPACES_DIR": str(tmp_path / "workspaces"),
+    }
+    command = [sys.executable, BINDER / "welcome.py", DEMO]
+    subprocess.run(command, cwd=tmp_path, env=os.environ | own, check=True)
+    notebook = nbformat.read(copy, as_version=4)
+    assert "(../products/map.html)" in notebook.cells[1].source
+    assert all(cell.metadata.jupyter.source_hidden for cell in notebook.cells[2:4])
+    notary = NotebookNotary(data_dir=str(tmp_path))
+    with closing(notary.store):
+        assert notary.check_signature(notebook)
+    (workspace,) = (tmp_path / "workspaces").iterdir()
+    layout = json.loads(workspace.read_text())["data"]["layout-restorer:data"]
+    assert layout["main"]["current"] == f"notebook:{DEMO}/{FIRST}"
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + 60
+    while not (result := condition()):
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+    return result
+
+
+@pytest.fixture
+def server(tmp_path):
+    """A Jupyter server with Binder's startup file: a call of its API, and a start of a kernel."""
+    startup = tmp_path / "profile_default" / "startup"
+    startup.mkdir(parents=True)
+    shutil.copy(BINDER / "take_turns.py", startup)
+    own = dict.fromkeys(("IPYTHONDIR", "JUPYTER_RUNTIME_DIR"), str(tmp_path))
+    command = [sys.executable, "-m", "jupyter_server", "--allow-root", "--ip=127.0.0.1"]
+    command += ["--port=0", "--ServerApp.base_url=/user/reader/"]
+    with ExitStack() as stack:
+        process = stack.enter_context(subprocess.Popen(command, cwd=tmp_path, env=os.environ | own))
+        stack.callback(process.terminate)
+        wait_until(lambda: list(tmp_path.glob("jpserver-*-open.html")))
+        info = json.loads((tmp_path / f"jpserver-{process.pid}.json").read_text())
+
+        def call(method, path=""):
+            address = f"{info['url']}api/kernels{path}"
+            return requests.request(method, address, params={"token": info["token"]}, timeout=60)
+
+        def start_kernel():
+            kernel_id = call("POST").json()["id"]
+            client = BlockingKernelClient()
+            client.load_connection_file(str(tmp_path / f"kernel-{kernel_id}.json"))
+            client.start_channels(hb=False)
+            stack.callback(client.stop_channels)
+            client.wait_for_ready(60)
+            return kernel_id, client
+
+        yield call, start_kernel
+
+
+@on_linux
+@pytest.mark.slow
+def test_kernels_take_turns(server, tmp_path):
+    call, start_kernel = server
+    _, first = start_kernel()
+    second_id, second = start_kernel()
+
+    def reply(client):
+        messages = iter(lambda: client.get_shell_msg(timeout=60), None)
+        return next(each["content"] for each in messages if each["msg_type"] == "execute_reply")
+
+    def queue_second():
+        second.execute("open('second', 'w').close()")
+        wait_until(lambda: "one notebook at a time" in str(second.get_iopub_msg(timeout=60)))
+
+    # The first kernel is busy until the file "go" exists. Its own child kernel does not wait.
+    first.execute("""
+import os, time
+from jupyter_client.manager import start_new_kernel
+open('first', 'w').close()
+manager, child = start_new_kernel()
+child.execute_interactive('1', timeout=50)
+manager.shutdown_kernel(now=True)
+while not os.path.exists('go'): time.sleep(0.1)
+""")
+    wait_until((tmp_path / "first").exists)
+    queue_second()
+    call("POST", f"/{second_id}/interrupt")
+    assert reply(second)["ename"] == "InputRejected"
+    queue_second()
+    time.sleep(4)
+    assert not (tmp_path / "second").exists()
+    (tmp_path / "go").touch()
+    assert reply(first)["status"] == reply(second)["status"] == "ok"
+    assert (tmp_path / "second").exists()
+    wait_until(lambda: [kernel["id"] for kernel in call("GET").json()] == [second_id])
+
+
+@on_linux
+def test_repo2docker_caches_the_packages_and_uses_post_build_and_start(tmp_path):
     """repo2docker writes its Dockerfile without Docker and reads only `binder/`."""
-    (tmp_path / "binder").mkdir()
-    for path in (ROOT / "binder").iterdir():
-        (tmp_path / "binder" / path.name).write_bytes(path.read_bytes())
+    shutil.copytree(BINDER, tmp_path / "binder")
+    for name in ("environment.yml", "pyproject.toml"):
+        shutil.copy(ROOT / name, tmp_path)
     command = [
         sys.executable,
         "-m",
