@@ -3,9 +3,9 @@ name: conda and Binder
 on:
   push:
     branches: [main]
-    paths: [pyproject.toml, environment.yml, "binder/**", .github/workflows/binder.yml]
+    paths: [pyproject.toml, constraints.txt, environment.yml, "binder/**", gdiv/base/files.py, .github/workflows/binder.yml]
   pull_request:
-    paths: [pyproject.toml, environment.yml, "binder/**", .github/workflows/binder.yml]
+    paths: [pyproject.toml, constraints.txt, environment.yml, "binder/**", gdiv/base/files.py, .github/workflows/binder.yml]
   schedule:
     - cron: "0 4 * * 1"
   workflow_dispatch:
@@ -42,8 +42,16 @@ jobs:
         with:
           python-version: "3.12"
       - run: python -m pip install --constraint constraints.txt jupyter-repo2docker
+      - name: refuse to rename a folder of an image, as OverlayFS does by default
+        run: echo N | sudo tee /sys/module/overlay/parameters/{metacopy,redirect_dir}
       - run: jupyter-repo2docker --no-run --image-name gdiv --user-id 1000 --user-name reader .
+      - run: docker run --rm gdiv python -m pip check
       - name: the image has the finished demo
         run: test "$(docker run --rm gdiv bash binder/demo | grep -c 'up to date')" = 12
       # Binder gives 2 GB of memory.
+      - name: notebooks replace stores that lie in the image
+        run: |
+          for name in 02_from_scenes_to_pairs 07_maps_and_products; do
+            docker run --rm --memory 2g gdiv papermill --cwd notebooks "notebooks/$name.ipynb" /tmp/executed.ipynb
+          done
       - run: docker run --rm --memory 2g gdiv gdiv run mer-de-glace --profile smoke

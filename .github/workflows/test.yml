@@ -126,3 +126,6 @@ jobs:
           ARGUMENTS: ${{ matrix.arguments }}
           UV_TORCH_BACKEND: cpu
       - run: python -m pytest -m "not run"
+      # Those tests execute no notebook, and `pip install ".[study]"` takes the newest versions.
+      - if: ${{ !cancelled() && matrix.versions == 'newest' }}
+        run: gdiv run mer-de-glace --profile smoke
