@@ -1,4 +1,4 @@
-"""Single notebooks run in a copy of the study that the last release has stored."""
+"""Single notebooks run in a copy of the studies that the last releases have stored."""
 
 import shutil
 import tarfile
@@ -13,17 +13,19 @@ from gdiv.study import story
 from gdiv.study.claims import read_claims
 
 pytestmark = [pytest.mark.slow, pytest.mark.push]
-LAST_RELEASE = "d31caabc"
+#: Folder of the study in the archive of each release.
+STUDIES = {"d31caabc": "joint", "402dc880": "study"}
 
 
-@pytest.fixture
-def stored(tmp_path, monkeypatch):
+@pytest.fixture(params=STUDIES)
+def stored(request, tmp_path, monkeypatch):
     """Parameters of the study."""
-    with tarfile.open(need_set(f"releases/stored-{LAST_RELEASE}.tar.gz")) as archive:
+    release = request.param
+    with tarfile.open(need_set(f"releases/stored-{release}.tar.gz")) as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(tmp_path)
-    folder = tmp_path / f"stored-{LAST_RELEASE}"
-    shutil.copytree(folder / "joint", tmp_path / "run", copy_function=shutil.copy)
+    folder = tmp_path / f"stored-{release}"
+    shutil.copytree(folder / STUDIES[release], tmp_path / "run", copy_function=shutil.copy)
     monkeypatch.setenv("GDIV_CATALOG", str(folder / "archive.yaml"))
     return {"glacier": "Straight", "profile": "smoke", "workspace": str(tmp_path / "run")}
 
