@@ -15,6 +15,7 @@ import shutil
 import socket
 import sys
 import tempfile
+import textwrap
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -285,9 +286,18 @@ def retry(
 
 
 def short_message(error: Exception) -> str:
-    """Shorten an error to one line without links, which may hold a signature or a name."""
-    text = re.sub(r"\S*/\S*", "its file", " ".join(str(error).split()))
-    return f"{type(error).__name__}: {text[:MESSAGE_LENGTH]}"
+    """Shorten an error to whole words without links, which may hold a signature or a name."""
+    text = re.sub(r"\S*/\S*", "its file", _find_network_fault(error) or str(error))
+    return f"{type(error).__name__}: {textwrap.shorten(text, MESSAGE_LENGTH, placeholder=' ...')}"
+
+
+def _find_network_fault(error: BaseException | None) -> str:
+    """Find the words of the system, which libraries of HTTP wrap in several lines of their own."""
+    while error:
+        if isinstance(error, socket.gaierror | ConnectionError) and error.strerror:
+            return f"no connection ({error.strerror})"
+        error = error.__cause__ or error.__context__
+    return ""
 
 
 def not_writable(folder: Path, error: OSError, option: str = "--workspace") -> StudyError:

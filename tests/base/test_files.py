@@ -2,8 +2,11 @@
 
 import json
 import os
+import re
+import socket
 
 import pytest
+import requests
 
 from gdiv.base import files
 from gdiv.base.files import file_sizes, read_text, replacing, retry, short_message, write_json
@@ -126,3 +129,14 @@ def test_sizes_are_summed_over_the_files_of_a_store(tmp_path):
     (tmp_path / "cube" / "c" / "0").write_bytes(b"4567")
     assert sum(file_sizes(tmp_path / "cube")) == 7
     assert sum(file_sizes(tmp_path / "cube" / "zarr.json")) == 3
+
+
+def test_a_failed_connection_is_stated_in_whole_words():
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        with pytest.raises(requests.ConnectionError) as caught:
+            requests.get(f"http://127.0.0.1:{closed.getsockname()[1]}/glaciers.parquet", timeout=5)
+    assert re.fullmatch(
+        r"ConnectionError: no connection \(.*refused.*\)", short_message(caught.value)
+    )
+    assert short_message(ValueError(30 * "glacier ")).endswith(" glacier ...")
