@@ -9,6 +9,7 @@ import xarray as xr
 
 from gdiv.base.escaping import escape_figure
 from gdiv.base.formats import FORMAT_KEY, check_format
+from gdiv.base.home import expanding_home
 
 if TYPE_CHECKING:
     import geopandas as gpd
@@ -41,6 +42,7 @@ class GdivAccessor:
 
         return as_selected(self._given)
 
+    @expanding_home
     def to_geotiff(self, folder: str | Path) -> list[Path]:
         """Write speed, its components and its error as cloud-optimised GeoTIFFs.
 
@@ -61,6 +63,7 @@ class GdivAccessor:
 
         return write_geotiffs(self._require(), Path(folder))
 
+    @expanding_home
     def to_zarr(self, path: str | Path, packed: bool = False) -> Path:
         """Write a Zarr store; an existing one is replaced only once the new one is complete.
 
@@ -80,6 +83,7 @@ class GdivAccessor:
 
         return write_zarr(self._dataset, Path(path), packed)
 
+    @expanding_home
     def to_netcdf(self, path: str | Path) -> Path:
         """Write a netCDF file that follows CF-1.8, with the CRS and the dates of the dataset.
 
@@ -97,6 +101,7 @@ class GdivAccessor:
 
         return write_netcdf(self._dataset, path)
 
+    @expanding_home
     def export(
         self,
         target: str,
@@ -144,6 +149,7 @@ class GdivAccessor:
         request = Request(year, grid, crs, resolution, dem, keep_flagged, overwrite)
         return export_velocity(self._require("vx", "vy"), target, Path(path), request)
 
+    @expanding_home
     def to_report(
         self,
         path: str | Path,
@@ -245,6 +251,7 @@ class GdivAccessor:
 
         return mean_speed(self._require_map("v", "v_error"), length)
 
+    @expanding_home
     def area_means(self, areas: Places | None = None, length: float | None = None) -> pd.DataFrame:
         """Average the velocity over the ice within polygons, with errors.
 
@@ -268,6 +275,7 @@ class GdivAccessor:
 
         return average_areas(self._require("vx", "vy"), areas, length)
 
+    @expanding_home
     def centreline(self, through: Places | None = None) -> gpd.GeoSeries:
         """Find the centreline from the outline and the flow.
 
@@ -287,6 +295,7 @@ class GdivAccessor:
 
         return find_centreline(fullest_field(self._require("vx", "vy")), through)
 
+    @expanding_home
     def profile(self, line: Places | None = None, step: float | None = None) -> xr.Dataset:
         """Sample the velocity, its errors, its flags and its years along a line.
 
@@ -329,6 +338,7 @@ class GdivAccessor:
 
         return compute_strain(Field(self._require("vx", "vy")), scale)
 
+    @expanding_home
     def flux(
         self,
         gates: Places,
@@ -368,6 +378,7 @@ class GdivAccessor:
         velocity = self._require("vx", "vy")
         return compute_flux(velocity, gates, thickness, thickness_error, depth_factor)
 
+    @expanding_home
     def paths(
         self,
         starts: Places,

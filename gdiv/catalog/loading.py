@@ -15,6 +15,7 @@ from pydantic_core import ErrorDetails
 
 from gdiv.base.files import read_text
 from gdiv.base.formats import FORMAT_KEY, check_format
+from gdiv.base.home import expand_home
 from gdiv.base.installation import shipped_path
 from gdiv.catalog.glacier import CatalogError
 from gdiv.catalog.models import Catalog, Services, Source
@@ -115,7 +116,8 @@ def _anchor_paths(entry: Any, keys: tuple[str, ...], folder: Path) -> None:
     def anchored(value: Any) -> Any:
         if isinstance(value, list):
             return [anchored(each) for each in value]
-        return str(folder / value) if isinstance(value, str) and "://" not in value else value
+        is_path = isinstance(value, str) and "://" not in value
+        return str(folder / expand_home(value)) if is_path else value
 
     if isinstance(entry, dict):
         entry.update({key: anchored(entry[key]) for key in keys if key in entry})

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from gdiv.base.errors import FixableError, counted
 from gdiv.base.files import write_json
+from gdiv.base.home import expand_home
 from gdiv.base.startup import prepare_process, save_addresses
 from gdiv.catalog import CATALOG_FILE, OWN_CATALOG, load_catalog, own_catalog
 from gdiv.command import export, scenes, studies
@@ -74,11 +75,12 @@ def show_benchmark(arguments: argparse.Namespace) -> None:
 def show_glaciers(arguments: argparse.Namespace) -> None:
     """List the glaciers."""
     for key, glacier in load_catalog().glaciers.items():
-        years = ", ".join(map(str, glacier.years.validation))
+        years = ", ".join(map(str, glacier.years.seasons))
         print(
             f"{key:<15}{glacier.label}, {glacier.country}: {glacier.pairing.rule} pairs, "
-            f"{glacier.speed[0]:g}-{glacier.speed[1]:g} m/yr, validated on {years}"
+            f"{glacier.speed[0]:g}-{glacier.speed[1]:g} m/yr, seasons {years}"
         )
+    print("These keys give synthetic scenes, unless a --source or the profile names real ones.")
 
 
 def show_matchers(arguments: argparse.Namespace) -> None:
@@ -140,7 +142,8 @@ def main(argv: list[str] | None = None) -> int:
     for stream in (sys.stdout, sys.stderr):
         if hasattr(stream, "reconfigure"):  # not every terminal can display accented names
             stream.reconfigure(errors="replace")
-    arguments = make_parser().parse_args(argv)
+    # A shell leaves the tilde in --output=~/velocity, and in quotes.
+    arguments = argparse.Namespace(**expand_home(vars(make_parser().parse_args(argv))))
     # A user of the command does not need the line of code that issued a warning.
     usual_format = warnings.formatwarning
     warnings.formatwarning = lambda message, *_: f"note: {message}\n"

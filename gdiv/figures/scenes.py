@@ -17,6 +17,7 @@ from matplotlib.figure import Figure
 
 from gdiv.base.errors import require_installed
 from gdiv.base.escaping import escape_figure
+from gdiv.base.home import expanding_home
 from gdiv.figures.panels import (
     BLUE,
     FIGURE_WIDTH,
@@ -250,6 +251,7 @@ class OutlineDrawing:
         return Path(path)
 
 
+@expanding_home
 def draw_outline(image: str | Path | xr.DataArray) -> OutlineDrawing:
     """Show an image in JupyterLab for drawing the outline of a glacier.
 

@@ -28,6 +28,7 @@ from tqdm import tqdm
 
 from gdiv.base.errors import LIMITS, FixableError, LimitError, check_limit, counted, listed
 from gdiv.base.files import hash_file, hash_parts, read_text, redacted, retry, short_message
+from gdiv.base.home import expanding_home
 from gdiv.catalog import Glacier, Services, built_in_catalog, load_catalog
 from gdiv.imagery.files.dates import DateError, parse_date
 from gdiv.imagery.files.locations import VECTOR_SUFFIXES, cache_folder
@@ -77,6 +78,7 @@ class VectorError(FixableError, ValueError):
     """A vector file cannot be used; the message names it and the fix."""
 
 
+@expanding_home
 def read_outline(path: str | Path | list[str], glacier: Glacier, grid: GeoBox) -> gpd.GeoDataFrame:
     """Read the outlines within a grid.
 

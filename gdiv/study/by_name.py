@@ -9,6 +9,7 @@ import xarray as xr
 
 from gdiv.base.errors import StudyError, counted
 from gdiv.base.files import hash_parts
+from gdiv.base.home import expanding_home
 from gdiv.catalog import services_of
 from gdiv.imagery.clouds import with_masks
 from gdiv.imagery.elevation import ElevationError, read_elevation
@@ -109,6 +110,7 @@ def open_glacier(
     return load_planned(plan_glacier(glacier, years, season, source, max_scenes), fetch)
 
 
+@expanding_home
 def save_glacier(velocity: xr.Dataset, cube: xr.Dataset, folder: str | Path = "") -> Path:
     """Write the velocity of a glacier with its report; earlier results are kept in ``replaced``.
 

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from gdiv.base.contents import hash_with_parts
 from gdiv.base.files import read_record, redacted
+from gdiv.base.home import expanding_home
 from gdiv.catalog import (
     REQUIRED_MATCHERS,
     CatalogError,
@@ -28,6 +29,7 @@ NO_MATCHERS = "none"
 BRIEF = {"train_steps": 200, "max_pairs": 4}
 
 
+@expanding_home
 def open_study(
     glacier: str,
     profile: str = "demo",

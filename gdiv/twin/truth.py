@@ -10,6 +10,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.home import expanding_home
 from gdiv.base.parallel import map_on_idle_cores
 from gdiv.imagery.stac.items import MARKS
 from gdiv.images.arrays import Component
@@ -74,6 +75,7 @@ def write_truth(folder: Path, world: World, distortions: dict[Acquisition, Disto
     truth.to_zarr(folder / TRUTH, mode="w", zarr_format=2, consolidated=False)
 
 
+@expanding_home
 def read_truth(
     folder: Path, like: xr.Dataset | None = None, variables: list[str] | None = None
 ) -> xr.Dataset | None:

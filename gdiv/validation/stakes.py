@@ -16,6 +16,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.home import expanding_home
 from gdiv.catalog import Glacier
 from gdiv.imagery.files.locations import find_companion
 from gdiv.imagery.grid import require_crs
@@ -85,6 +86,7 @@ def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:
     return gpd.GeoDataFrame(table, geometry=gpd.points_from_xy(table.lon, table.lat), crs=4326)
 
 
+@expanding_home
 def compare_with_stakes(
     velocity: xr.Dataset,
     stakes: gpd.GeoDataFrame | str | Path,

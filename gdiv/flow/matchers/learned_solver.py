@@ -3,6 +3,7 @@
 from functools import partial
 from pathlib import Path
 
+from gdiv.base.home import expand_home
 from gdiv.base.parallel import MAX_THREADS, in_parallel
 from gdiv.flow.blocks import join_blocks
 from gdiv.flow.learned.solver import SHIPPED, open_networks, predict
@@ -31,7 +32,7 @@ class LearnedSolverMatcher:
 
         `weights` is a folder that ``python -m training.solver`` has written.
         """
-        steps = open_networks(Path(weights))
+        steps = open_networks(Path(expand_home(weights)))
 
         def solve(window: tuple[slice, ...]) -> list[Image]:
             return predict(steps, reference[window], secondary[window])

@@ -18,6 +18,7 @@ from safetensors.torch import save
 
 from gdiv.base.files import free_name, hash_parts, replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
+from gdiv.base.home import expanding_home
 from gdiv.flow.precision import torch_in_float32
 from gdiv.flow.raft.config import RaftConfig
 from gdiv.flow.raft.feature_raft import FeatureConfig, FeatureRaft
@@ -34,6 +35,7 @@ LATER = "later"
 MOMENTS = ("exp_avg", "exp_avg_sq")
 
 
+@expanding_home
 def save_weights(network: Raft, path: str | Path, **card: Any) -> None:
     """Write the weights of a network as safetensors.
 
@@ -61,6 +63,7 @@ def save_weights(network: Raft, path: str | Path, **card: Any) -> None:
 
 
 @torch_in_float32()
+@expanding_home
 def load_weights(path: str | Path | None = None) -> tuple[Raft, dict[str, Any]]:
     """Load a network that `save_weights` wrote.
 

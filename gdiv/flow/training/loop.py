@@ -22,6 +22,7 @@ from torch.nn.parallel import DistributedDataParallel
 from tqdm import tqdm
 
 from gdiv.base.files import hash_parts
+from gdiv.base.home import expand_home
 from gdiv.flow.raft.checkpoints import (
     FINGERPRINT_DIGITS,
     LATER,
@@ -228,7 +229,7 @@ class Training:
         self._score = self._scorer(validation)
         self._draw = draw
         self._config = config
-        self._path = Path(checkpoint)
+        self._path = Path(expand_home(checkpoint))
         self._device = device
         self._rank = dist.get_rank() if dist.is_initialized() else 0
         self._title = title if self._rank == 0 else ""

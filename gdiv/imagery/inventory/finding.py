@@ -11,6 +11,7 @@ from typing import TypeAlias, TypeVar
 import geopandas as gpd
 
 from gdiv.base.files import redacted, short_message
+from gdiv.base.home import expanding_home
 from gdiv.catalog import Inventory, Services, load_catalog
 from gdiv.imagery.files.locations import VECTOR_SUFFIXES
 from gdiv.imagery.inventory.by_parts import ParquetReader, advise_on_pyarrow
@@ -76,6 +77,7 @@ class FoundGlacier:
         return ", ".join(filter(None, parts))
 
 
+@expanding_home
 def find_glacier(glacier: Place) -> FoundGlacier:
     """Find the outline of a glacier and of its neighbours in the Randolph Glacier Inventory.
 

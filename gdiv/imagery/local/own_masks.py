@@ -16,6 +16,7 @@ from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
 
 from gdiv.base.errors import listed
+from gdiv.base.home import expand_home
 from gdiv.imagery.elevation import read_elevation
 from gdiv.imagery.files.bands import open_band
 from gdiv.imagery.files.rasters import FILL_VALUES, OTHER_DRIVERS, PairError
@@ -130,6 +131,7 @@ def _name_sources(masks: Any) -> dict[str, Any]:
     """Layers of any form by their role; a single one is the ice, unless its name differs."""
     if masks is None:
         return {}
+    masks = expand_home(masks)
     if isinstance(masks, xr.DataArray):
         return {_role_of_array(masks): masks}
     if isinstance(masks, str | Path):

@@ -14,6 +14,7 @@ import shapely
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
+from gdiv.base.home import expanding_home
 from gdiv.imagery.clouds import with_masks
 from gdiv.imagery.files.bands import FIRST_BAND
 from gdiv.imagery.files.dates import (
@@ -49,6 +50,7 @@ Date: TypeAlias = str | datetime | np.datetime64
 SIMILAR = 1.25
 
 
+@expanding_home
 def open_pair(
     reference: Picture,
     secondary: Picture,

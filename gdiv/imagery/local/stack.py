@@ -20,6 +20,7 @@ from rasterio.errors import RasterioIOError
 
 from gdiv.base.errors import check_limit, counted
 from gdiv.base.files import short_message
+from gdiv.base.home import expanding_home
 from gdiv.base.parallel import in_parallel
 from gdiv.imagery.acquisitions import find_acquisitions
 from gdiv.imagery.clouds import UNKNOWN, View, to_view, with_masks
@@ -72,6 +73,7 @@ CHECK_CACHE = 64 * 2**20
 Bands: TypeAlias = dict[str, list[SceneFile]]
 
 
+@expanding_home
 def open_stack(
     folder: str | Path,
     *,

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from gdiv.base.errors import StudyError
+from gdiv.base.home import expand_home
 from gdiv.base.installation import shipped_path
 
 #: Parameters of every notebook; the command has an option for each.
@@ -83,7 +84,13 @@ def convert_parameter(name: str, value: Any, default: Any) -> Any:
     if isinstance(default, str):
         # papermill reads the word None as Python's.
         absent = "none" if name in ("filter", "matchers") else default
-        return absent if value is None else str(value)
+        text = absent if value is None else str(expand_home(value))
+        if name == "glacier" and (value is None or not text.strip()):
+            raise StudyError(
+                "the parameter glacier is empty; give a name, an outline, or a key such as "
+                "mer-de-glace"
+            )
+        return text
     try:
         if isinstance(default, bool):
             return {"true": True, "1": True, "false": False, "0": False}[str(value).lower()]

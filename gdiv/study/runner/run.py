@@ -11,6 +11,7 @@ from typing import Any
 
 from gdiv.base.errors import StudyError, require_installed
 from gdiv.base.files import locked, read_record
+from gdiv.base.home import expanding_home
 from gdiv.base.installation import shipped_path
 from gdiv.base.parallel import count_cores
 from gdiv.base.startup import return_freed_memory
@@ -64,6 +65,7 @@ MATCHERS = "matchers"
 FIXED_MATCHERS = ("03", "08")
 
 
+@expanding_home
 def run_study(
     glacier: str,
     profile: str = "demo",

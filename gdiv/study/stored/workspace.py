@@ -20,6 +20,7 @@ from dask.utils import format_bytes
 from gdiv.base.errors import StudyError
 from gdiv.base.escaping import escape_file_name
 from gdiv.base.files import Location, file_sizes, hash_parts, not_writable
+from gdiv.base.home import expand_home
 from gdiv.base.installation import checkout
 from gdiv.catalog import load_catalog
 
@@ -68,8 +69,8 @@ def split_source(name: str) -> tuple[str, str]:
     """Split KEY@FILE or KEY@URL; the key is empty unless it is that of a source in the catalog."""
     key, separator, location = name.partition("@")
     if separator and key in load_catalog().sources:
-        return key, location
-    return "", name
+        return key, expand_home(location)
+    return "", expand_home(name)
 
 
 def prepare(folder: Path) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 from dask.base import tokenize
 
 from gdiv.base.files import hash_parts
+from gdiv.base.home import expanding_home
 from gdiv.base.installation import code_hash
 from gdiv.flow import plugins
 from gdiv.flow.matching import match_images
@@ -76,6 +77,7 @@ def _try_matcher(entry: Contestant) -> str:
     return hash_arrays(array for match in matches for array in match if array is not None)
 
 
+@expanding_home
 def run_benchmark(
     matchers: MatcherLike | Sequence[MatcherLike],
     split: Split = "dev",

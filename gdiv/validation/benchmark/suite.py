@@ -16,6 +16,7 @@ import rasterio
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.files import locked
+from gdiv.base.home import expanding_home
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.imagery.grid import study_grid
 from gdiv.twin.acquisitions import plan_acquisitions
@@ -107,6 +108,7 @@ def list_cases(split: Split = "dev", names: str | Iterable[str] = ()) -> list[Ca
     return [case for case in cases if not wanted or any(matches(case, name) for name in wanted)]
 
 
+@expanding_home
 def load_case(
     case: Case | str, scenes: str | Path | None = None, cache: str | Path | None = None
 ) -> Pair:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from gdiv.base.files import hash_parts, replacing
+from gdiv.base.home import expand_home
 from gdiv.base.installation import checkout
 from gdiv.imagery.files.locations import cache_folder
 from gdiv.validation.real_data import gps, millan, single_bands, swiss
@@ -65,7 +66,7 @@ SETS = {
 def find_own(name: str) -> Path | None:
     """Find a set in the user's own folder, which may also hold data without a public original."""
     root = checkout()
-    folder = os.environ.get(FOLDER_VARIABLE) or (root and root.parent / "shared")
+    folder = expand_home(os.environ.get(FOLDER_VARIABLE)) or (root and root.parent / "shared")
     return Path(folder, name).absolute() if folder and Path(folder, name).exists() else None
 
 

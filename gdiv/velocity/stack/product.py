@@ -12,6 +12,7 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.files import replacing
+from gdiv.base.home import expand_home
 from gdiv.base.installation import __version__
 from gdiv.imagery.files.bands import find_band
 from gdiv.imagery.grid import with_crs
@@ -131,11 +132,11 @@ def velocity_from_stack(
         raise StackError(f"the largest speed must be above 0 m/yr, got {max_speed:g}")
     settings = Settings(stationary=stationary, physics=physics, unsteady=not steady)
     problem = describe_problem(cube, max_speed, settings)
-    folder = Path(checkpoints) if checkpoints else None
+    folder = Path(expand_home(checkpoints)) if checkpoints else None
     if store is None:
         velocity = _Solved(cube, problem, max_speed, fill, folder).load()
     else:
-        store = Path(store)
+        store = Path(expand_home(store))
         require_replaceable(store)
         store.parent.mkdir(parents=True, exist_ok=True)
         with TemporaryDirectory(dir=store.parent) as scratch, replacing(store) as partial:

@@ -111,3 +111,9 @@ def test_another_glacier_keeps_the_scenes_but_a_moved_outline_is_none(begin, sma
 @pytest.mark.parametrize("name", ["Mer de Glace", "Columbia, Canada", "-68.1 -16.2"])
 def test_every_command_takes_a_glacier_without_quotes(command, name):
     assert make_parser().parse_args([command, "--profile", "a", *name.split()]).glacier == name
+
+
+@pytest.mark.parametrize("glacier", ["", " ", None])
+def test_an_empty_glacier_is_not_taken_for_the_demo(glacier, tmp_path):
+    with pytest.raises(StudyError, match="glacier is empty"):
+        story.begin_notebook("01", {"glacier": glacier, "workspace": str(tmp_path)})
