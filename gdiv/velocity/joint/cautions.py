@@ -44,16 +44,21 @@ def collect_notes(
 ) -> list[str]:
     """List the notes of a map, given a sample of it, its estimates and the years without a pair."""
     notes = [*str(frames.attrs["notes"]).splitlines(), *_describe_pairs(frames, whole)]
+    least = UNSTEADY * whole.mapped.sum()
     if unmeasured:
         notes.append(f"no pair measures {listed(unmeasured)}, so the mean leaves that time out")
     if is_trusted(velocity["flags"]).any():
         notes += _describe_flags(frames, velocity)
-        least = UNSTEADY * whole.mapped.sum()
         if unsteady := [year for year, each in years.items() if each.departs.sum() > least]:
             notes.append(
                 f"the flow is not steady in {listed(unsteady)}, as in a surge; the map is the mean "
                 "of very different years, so use the years with their flags"
             )
+    if stopped := [year for year, each in years.items() if each.has_stopped.sum() > least]:
+        notes.append(
+            f"moving ice seems to stand still in {listed(stopped)}, so its mean is flagged; "
+            "gdiv.velocity_from_stack measures such a change"
+        )
     if labels is not None and whole.trusted.sum() < MIN_TRUSTED_SHARE * labels.trusted.sum():
         notes.append(UNTRAINED)
     return notes

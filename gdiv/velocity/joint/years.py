@@ -44,6 +44,7 @@ class Year(NamedTuple):
     is_bounded: Mask  # not measured, but between a quiet and a surging year that are
     departs: Mask
     is_unsteady: Mask  # near a departure of any year
+    has_stopped: Mask  # it is measured as still, where the common motion is not
 
 
 def judge_years(
@@ -73,8 +74,14 @@ def judge_years(
         is_unsteady |= labels[0].is_unsteady
         departures = [own | each.departs for own, each in zip(departures, labels, strict=True)]
     years = [_choose(*each, is_unsteady) for each in zip(scaled, alone, strict=True)]
-    filled = (_fill_in_time(years, number, is_unsteady) for number in range(len(years)))
-    return [Year(*own, each, is_unsteady) for own, each in zip(filled, departures, strict=True)]
+    judged = []
+    for number, departs in enumerate(departures):
+        estimate, is_bounded = _fill_in_time(years, number, is_unsteady)
+        has_stopped = _find_stop(scaled[number], alone[number], common)
+        if labels:
+            has_stopped |= labels[number].has_stopped
+        judged.append(Year(estimate, is_bounded, departs, is_unsteady, has_stopped))
+    return judged
 
 
 def compare_years(own: Mapping[int, Year], labels: Mapping[int, Year]) -> dict[int, Year]:
@@ -111,6 +118,12 @@ def _find_departure(scaled: Estimate, alone: Estimate) -> Mask:
     demands = alone.support > np.maximum(scaled.support, CONFIRMED) + CHANGE.better
     least = np.clip(CHANGE.share * alone.mapped.sum(), DOUBTS.patch, CHANGE.window)
     return select_patches(differs & (alone.support > scaled.support), demands, least)
+
+
+def _find_stop(scaled: Estimate, alone: Estimate, common: Estimate) -> Mask:
+    """Select the moving ice on which a year is still. Snow can imitate that, so it only flags."""
+    is_still = common.trusted & alone.still & (scaled.support <= CHANGE.shown)
+    return select_patches(is_still, is_still)
 
 
 def _choose(scaled: Estimate, alone: Estimate, is_unsteady: Mask) -> Estimate:
@@ -159,7 +172,7 @@ def average_years(common: Estimate, years: Sequence[Year]) -> Estimate:
         variance=np.where(
             is_unsteady | (np.hypot(*(flow - common.flow)) > PEAK), of_years, common.variance
         ),
-        trusted=trusted,
+        trusted=trusted & ~np.any([year.has_stopped for year in years], 0),
         still=common.still & ~is_unsteady,
         measured=np.where(is_unsteady, trusted, common.measured),
         of_summer=of_summer,
