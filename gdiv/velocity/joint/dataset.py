@@ -1,5 +1,6 @@
 """Read a dataset of frames by its coordinates; its attributes outlive a selection."""
 
+import warnings
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -9,7 +10,7 @@ import xarray as xr
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.imagery.local.own_data import StackError
 from gdiv.images.arrays import Flow, Image, Mask, Series
-from gdiv.velocity.joint.frames import MAIN, SHORT, Frames
+from gdiv.velocity.joint.frames import MAIN, SHORT, Frames, weigh_members
 from gdiv.velocity.joint.levels import Level, build_levels, choose_reaches, pair_scenes
 from gdiv.velocity.stack.inputs.scenes import Integers
 
@@ -17,6 +18,13 @@ from gdiv.velocity.stack.inputs.scenes import Integers
 SCENE = "acquisition"
 #: Relative difference up to which two steps of a grid are equal; coordinates may be float32.
 EVEN = 0.06
+#: Difference between a frame and the sum of its scenes that rounding cannot explain; the contrast
+#: has a standard deviation of about 0.6.
+EDITED = 0.02
+EDIT_NOTE = (
+    "contrast or scene_contrast was edited, so the single scenes are left out where the two "
+    "disagree, and fast ice may be flagged there; edit the cube instead, and prepare it again"
+)
 
 
 def standardise_frames(frames: xr.Dataset) -> xr.Dataset:
@@ -79,6 +87,7 @@ class Timing(NamedTuple):
     limit: float  # of the search, pixels per interval
     reach: int  # that suits most of the ice
     within_summer: bool  # even the main pairs are
+    merging: Image  # (frames, scenes); zero for a frame that lacks some of its scenes
 
     @classmethod
     def of(cls, frames: xr.Dataset) -> "Timing":
@@ -87,12 +96,17 @@ class Timing(NamedTuple):
         first = frames.time.values[0]
         time = np.asarray((pd.DatetimeIndex(frames.time.values) - first) / interval)
         scene_time, views = time[:0], np.zeros(0, int)
+        merging = np.zeros((len(time), 0), np.float32)
         if SCENE in frames.dims:
             scene_time = np.asarray((date_scenes(frames) - first) / interval)
             views = frames.scene_view.values
+            members = frames.number.values[:, None] == frames.scene_frame.values
+            is_whole = members.sum(1) == frames["scenes"].values
+            merging = weigh_members(members & is_whole[:, None])
         limit = frames.attrs.get("max_speed", np.inf) / unit_speed(frames)
         reach, is_short = int(frames.attrs["reach"]), frames.attrs["interval"] < SHORT
-        return cls(time, frames["geometry"].values, scene_time, views, limit, reach, is_short)
+        geometry = frames["geometry"].values
+        return cls(time, geometry, scene_time, views, limit, reach, is_short, merging)
 
     @property
     def searched(self) -> float:
@@ -108,7 +122,22 @@ class Timing(NamedTuple):
         frames = Frames(contrast, stationary, self.time, self.geometry, ice)
         pairs = frames.pairs(SHORT, MAIN)
         top = Level(1, self.reach, frames, pairs, self.reach, self.within_summer)
+        if scenes is not None:
+            scenes = self._follow_edits(contrast, scenes)
         return build_levels(top, scenes, self.scene_time, self.scene_view, self.limit)
+
+    def _follow_edits(self, contrast: Image, scenes: Image) -> Image:
+        """Leave out the scenes wherever their frame is no longer their sum."""
+        kept = scenes
+        for frame, weights in zip(contrast, self.merging, strict=True):
+            own = np.flatnonzero(weights)
+            is_edited = abs(frame - np.tensordot(weights[own], scenes[own], 1)) > EDITED
+            if own.size and is_edited.any():
+                kept = scenes.copy() if kept is scenes else kept
+                kept[own] *= ~is_edited
+        if kept is not scenes:
+            warnings.warn(EDIT_NOTE, stacklevel=2)
+        return kept
 
 
 def unit_speed(frames: xr.Dataset) -> float:

@@ -82,8 +82,13 @@ def merging_weights(time: Series, geometry: Integers) -> Image:
         if label not in starts or time[scene] - time[starts[label]] >= MERGED:
             starts[label] = scene
         firsts.append(starts[label])
-    members = np.unique(firsts)[:, None] == firsts
-    return np.asarray(members / members.sum(1, keepdims=True) ** MERGING, np.float32)
+    return weigh_members(np.unique(firsts)[:, None] == firsts)
+
+
+def weigh_members(members: Mask) -> Image:
+    """Turn the mask (frames, scenes) of each frame's scenes into their weights."""
+    counts = members.sum(1, keepdims=True).clip(1)
+    return np.asarray(members / counts**MERGING, np.float32)
 
 
 def merge_scenes(scenes: Image, time: Series, geometry: Integers, ice: Mask) -> Frames:

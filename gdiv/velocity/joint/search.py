@@ -67,11 +67,7 @@ def search_levels(levels: list[Level]) -> Start:
     """Search all levels, from slow ice to fast ice."""
     top = levels[0]
     ice = pool(top.frames.ice, PATCH) > 0
-    if top.within_summer:
-        first = top._replace(reach=top.first_reach, pairs=top.frames.pairs(0, MAIN))
-        motion = _vote(_as_evidence(_score_level(first, ice)), ice)
-    else:
-        motion = _search_top(top.frames, top.first_reach)
+    motion = _search_top(top.frames, top.first_reach)
     source = np.full(ice.shape, SLOW_START, np.float32)
     in_cells = to_cells(enlarge(motion, PATCH), top.frames.ice)
     support = pool(measure_support(top, in_cells), PATCH // CELL)

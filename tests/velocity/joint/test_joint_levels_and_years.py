@@ -88,6 +88,18 @@ def test_the_map_is_the_mean_of_its_years_and_only_a_real_change_is_significant(
     assert sigmas < 1 if later == 1 else sigmas > 3
 
 
+@pytest.mark.parametrize("has_years", [True, False])
+def test_ice_that_stops_does_not_keep_its_speed_without_a_flag(has_years):
+    frames = joint.prepare_frames(stream(40, standing=0.3, later=0)).compute()
+    parts = joint.split_years(frames).items() if has_years else ()
+    years = {year: joint.label_frames(each) for year, each in parts}
+    velocity = joint.assess_motion(frames, joint.label_frames(frames), years=years)
+    middle = velocity.isel(MIDDLE)
+    assert not is_trusted(middle["flags"]).any()
+    assert (abs(middle.vx - 20) < 2 * middle.vx_error).all()
+    assert "stand still in 2022" in velocity.notes
+
+
 @pytest.fixture(scope="module")
 def doubling():
     """Frames of 40 and then 80 m/yr, their labels, and those of each year."""
@@ -159,3 +171,22 @@ def test_frames_are_read_by_their_coordinates():
     assert velocity.date_start == "2021-07-20"
     with pytest.raises(StackError, match="frames were resampled"):
         joint.label_frames(frames.thin(x=2, y=2))
+
+
+def test_an_edit_of_the_contrast_also_holds_for_the_single_scenes():
+    frames = joint.prepare_frames(stream(700)).compute()
+    assert joint.label_frames(frames).vx.isel(MIDDLE).mean() == pytest.approx(700, rel=0.1)
+    first = np.repeat(frames.contrast.values[:1], frames.sizes["frame"], 0)
+    same = frames.assign(
+        contrast=frames.contrast.copy(data=first), stationary=0 * frames.stationary
+    )
+    with pytest.warns(UserWarning, match="contrast was edited"):
+        assert joint.label_frames(same).v.isel(MIDDLE).max() < 5
+
+
+@pytest.mark.filterwarnings("error:contrast or scene_contrast")
+def test_a_selection_of_frames_or_scenes_is_no_edit():
+    frames = joint.prepare_frames(stream(700)).compute()
+    for selection in ({"frame": slice(1, None)}, {"acquisition": slice(1, None)}):
+        labels = joint.label_frames(frames.isel(selection))
+        assert labels.vx.isel(MIDDLE).mean() == pytest.approx(700, rel=0.1)
