@@ -4,19 +4,57 @@ Every site then counts once, however often it was surveyed.
 """
 
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 import geopandas as gpd
 import numpy as np
 import pandas as pd
+import shapely
 import xarray as xr
+from odc.geo.geobox import GeoBox
 from scipy import stats
 
 from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.errors import listed
 from gdiv.catalog import Glacier
 from gdiv.validation.stake_files import has_vectors, surveyed_ends
 from gdiv.validation.stakes import MIN_OVERLAP, MIN_SITES, to_pixels
 
 YEAR = pd.Timedelta(days=DAYS_PER_YEAR)
+
+
+class Selection(NamedTuple):
+    """The stakes on which a study scores and draws every map."""
+
+    surveys: gpd.GeoDataFrame
+    sites: pd.DataFrame  # as from `average_surveys`
+    notes: list[str]  # they name what is left out
+
+
+def select_stakes(
+    stakes: gpd.GeoDataFrame, glacier: Glacier, ice: shapely.Geometry, grid: GeoBox
+) -> Selection:
+    """Select the surveys within the years of a study, at the stakes that lie on its outline.
+
+    Only some methods have vectors beyond the outline, so a stake there would favour those.
+    """
+    stakes, notes = stakes.dropna(subset="speed").reset_index(drop=True), []
+    surveys = _select_surveys(stakes, glacier)
+    if len(others := stakes.drop(surveys.index)):
+        notes.append(f"outside the years of the study: {listed(sorted(others.year))}")
+
+    # A map is read between the middle of a path and its start, in the pixel that is nearest.
+    sites = average_surveys(surveys, glacier)
+    is_on_ice = np.ones(len(sites), bool)
+    for years in (0, 0.5):
+        x, y = (sites[axis] - years * sites[f"v{axis}"].fillna(0) for axis in "xy")
+        column, row = np.floor(~grid.affine @ (x.to_numpy(), y.to_numpy()))
+        is_on_ice &= (column >= 0) & (column < grid.width) & (row >= 0) & (row < grid.height)
+        is_on_ice &= shapely.contains_xy(ice, *(grid.affine @ (column + 0.5, row + 0.5)))
+    if not is_on_ice.all():
+        notes.append(f"outside the outline, and in no score: {listed(sites.index[~is_on_ice])}")
+    sites = sites[is_on_ice]
+    return Selection(surveys[surveys["name"].isin(sites.index)], sites, notes)
 
 
 def average_surveys(stakes: gpd.GeoDataFrame, glacier: Glacier) -> pd.DataFrame:

@@ -4,11 +4,18 @@ import geopandas as gpd
 import numpy as np
 import pandas as pd
 import pytest
+import shapely
 import xarray as xr
 
 from gdiv import load_catalog
+from gdiv.imagery.grid import study_grid
 from gdiv.validation.real_data import gps
-from gdiv.validation.sites import average_residuals, average_surveys, compare_with_sites
+from gdiv.validation.sites import (
+    average_residuals,
+    average_surveys,
+    compare_with_sites,
+    select_stakes,
+)
 from gdiv.validation.stake_files import standardise_surveys
 
 RHONE = load_catalog().glaciers["rhone"]
@@ -70,3 +77,17 @@ def test_each_site_of_the_rhone_glacier_is_on_the_tongue_or_on_firn():
     assert sorted(groups["tongue"] + groups["firn"]) == sorted(residuals.index)
     assert (scores["tongue"], scores["firn"], scores["test"]) == (2, 3, 2)
     assert scores["at_stakes_low"] < scores["at_stakes"] < scores["at_stakes_high"]
+
+
+def test_a_stake_counts_only_if_its_path_is_on_the_outline():
+    grid = study_grid(RHONE.bbox, RHONE.crs)
+    west, south, *_ = grid.boundingbox
+    ice = shapely.box(west + 1000, south + 1000, west + 2000, south + 2000)
+    starts = {"on": 1500, "below": 2500, "entering": 980, "off the grid": -500}
+    x = west + np.array(list(starts.values()))
+    columns = {"name": list(starts), "start": "2016-09-01", "end": "2017-09-01", "vx": 60, "vy": 0}
+    places = gpd.points_from_xy(x, np.full(len(x), south + 1500), crs=RHONE.crs)
+    table = gpd.GeoDataFrame(columns, geometry=places)
+    surveys, sites, notes = select_stakes(standardise_surveys(table, RHONE.crs), RHONE, ice, grid)
+    assert list(surveys.name) == list(sites.index) == ["on"]
+    assert notes == ["outside the outline, and in no score: below, entering, off the grid"]

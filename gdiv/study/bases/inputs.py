@@ -4,6 +4,7 @@ import html
 import re
 import shutil
 import sys
+from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
 
@@ -13,7 +14,7 @@ import shapely
 from odc.geo.geobox import GeoBox
 from tqdm import tqdm
 
-from gdiv.base.errors import StudyError, counted, listed
+from gdiv.base.errors import StudyError, counted
 from gdiv.base.files import read_text, redacted, swap
 from gdiv.catalog import (
     Source,
@@ -22,7 +23,7 @@ from gdiv.catalog import (
 from gdiv.imagery import outlines
 from gdiv.imagery.elevation import TERRAIN_FILE, ElevationError, read_elevation
 from gdiv.imagery.files.locations import find_companions
-from gdiv.imagery.grid import box_polygon, study_grid
+from gdiv.imagery.grid import grid_of_items, study_grid
 from gdiv.imagery.local.polygons import UNSTABLE_FILE
 from gdiv.images.arrays import Image
 from gdiv.study.bases.storage import StoredStudy
@@ -31,7 +32,7 @@ from gdiv.study.stored.results import (
 )
 from gdiv.study.stored.uses import PIXELS
 from gdiv.study.stored.workspace import relative
-from gdiv.validation.stake_files import has_vectors
+from gdiv.validation.sites import Selection, select_stakes
 from gdiv.validation.stakes import read_stakes
 
 #: Start of the target of a Markdown link or of a link definition, unless it is a web or mail
@@ -291,25 +292,26 @@ class StudyInputs(StoredStudy):
         stakes = read_stakes(self.companion("stakes.geojson"), self.glacier)
         return stakes if year is None else stakes[stakes.year == year]
 
+    def _select_stakes(self) -> Selection:
+        """Choose the stakes for the count, for every score and for every map."""
+        stakes, is_searched = self.stakes(), self.path("items").exists()
+        grid = study_grid(self.glacier.bbox, self.glacier.crs)
+        if is_searched:
+            with suppress(OSError, ValueError):  # the items may be of another place
+                grid = grid_of_items(self._read_items(), self.source.image, self.glacier)
+        ice = shapely.box(*grid.boundingbox)  # until notebook 01 has got the outline
+        if len(stakes) and (is_searched or self._own_outline()):
+            ice = self.outline(grid).make_valid().union_all()
+        return select_stakes(stakes, self.glacier, ice, grid)
+
     def check_stakes(self) -> str:
         """Count the usable stakes in the user's file, if any; a fault in it ends a run early."""
         files = self._companions("stakes.geojson")
         if not files or files[0].parent == self.folder / "twin":
             return ""
-        stakes = self.stakes()
-        periods = self.glacier.years.periods
-        if has_vectors(stakes):
-            start = pd.Timestamp(self.glacier.season.dates(periods[0][0])[0])
-            end = pd.Timestamp(self.glacier.season.dates(periods[-1][-1])[1])
-            in_time = (stakes.end > start) & (stakes.start < end)
-        else:
-            in_time = stakes.year.isin([period[-1] for period in periods])
-        in_box = stakes.to_crs(4326).intersects(box_polygon(self.glacier.bbox))
-        usable = stakes[in_time & in_box & stakes.speed.notna()]
-        text = (
-            f"{files[0].name}: {len(usable)} of {counted(len(stakes), 'survey')} can be compared, "
-            f"at {usable.name.nunique()} of {counted(stakes.name.nunique(), 'stake')}"
+        stakes, (surveys, sites, notes) = self.stakes(), self._select_stakes()
+        count = (
+            f"{files[0].name}: {len(surveys)} of {counted(len(stakes), 'survey')} can be compared, "
+            f"at {len(sites)} of {counted(stakes.name.nunique(), 'stake')}"
         )
-        if not in_time.all():
-            text += f"; outside the years of the study: {listed(sorted(stakes.year[~in_time]))}"
-        return text + "".join(f"; {file.name} is not used" for file in files[1:])
+        return "; ".join([count, *notes, *(f"{file.name} is not used" for file in files[1:])])

@@ -28,7 +28,7 @@ ARROWS, DOTS = 36, 90
 HOVERED = ["error", "east", "north", "flagged"]
 LEGEND = (
     f'Arrows show the direction of flow. <span style="color: {VERMILION}">Dots</span> mark '
-    "flagged ice: do not rely on it. Circles are stakes, in the colour of their surveyed speed.<br>"
+    "flagged ice: do not rely on it. Circles are stakes, coloured by their mean surveyed speed.<br>"
     "Hover for values, hold Ctrl and scroll to zoom, and click for the years of a place (○), with "
     "one standard error."
 )

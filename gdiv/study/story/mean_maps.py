@@ -12,7 +12,7 @@ from gdiv.study.story.paper_years import average_years, open_years
 from gdiv.study.story.recipes import score_ice, with_zero_motion
 from gdiv.study.study import Study
 from gdiv.validation.real_data.gps import GROUPS
-from gdiv.validation.sites import average_residuals, average_surveys, compare_with_sites
+from gdiv.validation.sites import average_residuals, compare_with_sites
 from gdiv.velocity.chain import average_pairs
 
 #: Columns of `score_means`, in order.
@@ -74,11 +74,13 @@ def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") 
     """
     whole = with_zero_motion(maps)
     scores = score_ice(study, whole).reindex(columns=SCORES)
-    sites = average_surveys(study.stakes(), study.glacier)
+    _, sites, notes = study._select_stakes()
     compared = {name: compare_with_sites(each, sites) for name, each in whole.items()}
     for name, table in compared.items():
         errors = average_residuals(table.residual, GROUPS.get(study.key, {}))
         scores.update(pd.DataFrame(errors, [name]))
+    for note in notes if figure else ():
+        print(f"stakes {note}")
     if figure and len(compared.pop("zero")):
         table = pd.concat(compared, names=["matcher", "name"]).reset_index()
         study.figure(figure, plot_stakes(table, paper_stakes()))

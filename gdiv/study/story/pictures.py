@@ -17,7 +17,6 @@ from gdiv.flow.registry import matcher_label
 from gdiv.imagery.stac.assets import load_asset
 from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
-from gdiv.validation.sites import average_surveys
 
 #: Scores that a title can state, of which the first known one counts.
 ERRORS = {"rmse": "RMSE", "at_stakes": "error", "vector_misfit": "error", "misfit": "error"}
@@ -47,21 +46,15 @@ def show_speeds(
         own = ice.sel(y=shown.y.values, x=shown.x.values)
         speed = np.hypot(shown.vx.values, shown.vy.values)
         speeds[_title(key, scores)] = own.copy(data=speed).where(own)
-    stakes = None
-    if scores is not None:
-        stakes = _list_sites(study) if "at_stakes" in scores else list_surveyed(study)
+    stakes = None if scores is None else list_surveyed(study)
     study.figure(name, plot_speed_row(speeds, study._joint_limit(), stakes))
 
 
 def list_surveyed(study: Study) -> gpd.GeoDataFrame:
-    """List the stakes with a speed in the validation year, in the projection of the study."""
-    stakes = study.stakes(study.glacier.years.validation[-1])
-    return stakes.dropna(subset="speed").drop_duplicates("name").to_crs(study.glacier.crs)
-
-
-def _list_sites(study: Study) -> gpd.GeoDataFrame:
-    sites = average_surveys(study.stakes(), study.glacier)
-    return gpd.GeoDataFrame(sites, geometry=gpd.points_from_xy(sites.x, sites.y))
+    """List the stakes that are scored, with their mean speed, in the projection of the study."""
+    sites = study._select_stakes().sites.reset_index()
+    places = gpd.points_from_xy(sites.x, sites.y, crs=study.glacier.crs)
+    return gpd.GeoDataFrame(sites, geometry=places)
 
 
 def _title(key: str, scores: pd.DataFrame | None) -> str:

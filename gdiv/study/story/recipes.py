@@ -110,7 +110,7 @@ def score_maps(study: Study, maps: Mapping[str, xr.Dataset]) -> pd.DataFrame:
     whole = with_zero_motion(maps)
     vectors = {name: each[["vx", "vy"]] for name, each in whole.items()}
     year, crs = study.glacier.years.validation[-1], study.glacier.crs
-    at_stakes = compare_all_with_stakes(vectors, study.stakes(), year, crs)
+    at_stakes = compare_all_with_stakes(vectors, study._select_stakes().surveys, year, crs)
     scores = score_matchers(at_stakes).reindex(index=list(whole), columns=SCORES).astype(float)
     scores.update(score_ice(study, whole))
     return scores
