@@ -35,7 +35,7 @@ LAPTOP_BYTES, OWN_SHARE = 4e9, 0.125
 
 
 def estimate_training(profile: Profile, cores: int | None = None) -> float:
-    """Estimate the seconds that notebook 04 trains on a CPU, by default on this process's cores.
+    """Estimate the seconds that the paper's RAFT trains on a CPU, by default on all cores.
 
     A small glacier gets smaller tiles, and then takes less time.
     """
@@ -45,6 +45,11 @@ def estimate_training(profile: Profile, cores: int | None = None) -> float:
     usual = PRESETS[preset].iterations
     depth = (ENCODING + (profile.chain.refinements or usual)) / (ENCODING + usual)
     return pixels * SECONDS_PER_PIXEL[preset] * depth / speed
+
+
+def estimate_trainings(profile: Profile) -> float:
+    """Estimate the seconds that both networks train on the cores of this process."""
+    return estimate_training(profile) + STEP_SECONDS * profile.steps_of_joint
 
 
 def estimate_study(ice: int, scenes: int, seasons: int, profile: Profile) -> costs.Cost:

@@ -24,9 +24,15 @@ STAGES = {
     "weights": ("split", "rotations", "shifts", "network", "refinements", "tile", "steps"),
     "displacement-paper-raft": (),
 }
-NAMES = tuple(name for names in STAGES.values() for name in names)
+#: All settings. The steps of the joint RAFT concern no result of the paper's method.
+NAMES = (*(name for names in STAGES.values() for name in names), "joint_steps")
 #: Settings that are keys of the profile itself, not of its chain.
-OF_PROFILE = {"pairing": "pairing", "tile": "tile", "steps": "train_steps"}
+OF_PROFILE = {
+    "pairing": "pairing",
+    "tile": "tile",
+    "steps": "train_steps",
+    "joint_steps": "joint_steps",
+}
 
 
 class PairingError(CatalogError):
@@ -69,6 +75,8 @@ def change_settings(profile: Profile, changes: Mapping[str, Any]) -> Profile:
     for name, value in changes.items():
         if name not in NAMES:
             raise StudyError(f"the method has no setting {name!r}; choose from: {', '.join(NAMES)}")
+        if name == "joint_steps" and value == 0:  # the default of the notebook
+            continue
         entry = profile.model_dump()
         (entry if name in OF_PROFILE else entry["chain"])[OF_PROFILE.get(name, name)] = value
         try:

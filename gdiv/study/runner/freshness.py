@@ -156,7 +156,7 @@ def _list_settings(study: Study, parameters: dict[str, Any]) -> dict[str, Any]:
     rendered = glacier.model_dump(mode="json", exclude=NOT_RENDERED, exclude_defaults=True)
     unused = ABOUT_SOURCE | ({"collection"} if source.kind == "file" else set())
     return values | {
-        "profile.joint_steps": others.pop("joint_steps", 0) or profile.steps_of_joint,
+        "profile.joint_steps": profile.steps_of_joint,
         "profile.matchers": matchers,
         "has_matchers": bool(matchers),
         "source": source.model_dump(mode="json", exclude=unused, exclude_defaults=True),

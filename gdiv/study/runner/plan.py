@@ -20,7 +20,12 @@ from gdiv.imagery.pairs import choose_pairs, terrain_note
 from gdiv.imagery.stac.archive import SceneError, find_items, suggest_sources
 from gdiv.imagery.stac.assets import asset_bytes
 from gdiv.study.costs import SCENE_BYTES, estimate_matching, estimate_size
-from gdiv.study.footprint import count_study_threads, estimate_notebook, estimate_training
+from gdiv.study.footprint import (
+    count_study_threads,
+    estimate_notebook,
+    estimate_training,
+    estimate_trainings,
+)
 from gdiv.study.opening import resolve_study
 
 #: Fraction of the cloud-free scenes that pass the inspection of their pixels. If between 40 % and
@@ -180,11 +185,11 @@ def format_plan(plan: Plan) -> str:
 
 def describe_training(profile: Profile) -> str:
     """Describe the training, such as "20,000 steps, about 14 h on the CPU (2 cores)"."""
-    minutes = estimate_training(profile) / 60
-    time = f"{max(minutes, 1):.0f} min" if minutes < 120 else f"{minutes / 60:.0f} h"
-    return (
-        f"{profile.train_steps:,} steps, about {time} on the CPU ({counted(count_cores(), 'core')})"
-    )
+    seconds, steps = estimate_trainings(profile), f"{profile.train_steps:,} steps"
+    if seconds > 2 * estimate_training(profile):
+        steps = f"{profile.steps_of_joint:,} steps of the joint RAFT"
+    time = f"{max(seconds / 60, 1):.0f} min" if seconds < 7200 else f"{seconds / 3600:.0f} h"
+    return f"{steps}, about {time} on the CPU ({counted(count_cores(), 'core')})"
 
 
 def training_device(profile: Profile, train_on_cpu: bool = False) -> str:
@@ -206,11 +211,11 @@ def training_device(profile: Profile, train_on_cpu: bool = False) -> str:
     with requires("train", "training"):
         from gdiv.flow.training.device import choose_device
     device = choose_device()
-    if device == "cpu" and not train_on_cpu and estimate_training(profile) > MAX_CPU_SECONDS:
+    if device == "cpu" and not train_on_cpu and estimate_trainings(profile) > MAX_CPU_SECONDS:
         raise StudyError(
             f"PyTorch has no GPU to use, and this profile trains {describe_training(profile)}. "
             "To accept that, add --train-on-cpu (in notebook 04 or Python: train_on_cpu=True). "
             "Otherwise use a GPU with a build of PyTorch that supports it, or a profile with "
-            "fewer train_steps"
+            "fewer train_steps or joint_steps"
         )
     return device

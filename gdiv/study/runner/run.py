@@ -19,7 +19,7 @@ from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
 from gdiv.flow.plugins import source_hash
 from gdiv.flow.registry import get_matcher, is_installed
 from gdiv.study.costs import estimate_size
-from gdiv.study.footprint import estimate_training, require_memory
+from gdiv.study.footprint import estimate_trainings, require_memory
 from gdiv.study.opening import NO_MATCHERS, open_study, resolve_matchers, resolve_study
 from gdiv.study.runner.earlier_records import translate_records
 from gdiv.study.runner.execution import RunError, compiling_ahead, usable_home
@@ -245,7 +245,7 @@ def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, seri
 
 def _plan_training(notebook: Notebook, profile: Profile, forced: bool) -> None:
     """Announce a long training that has yet to run, or refuse it before any other work."""
-    if estimate_training(profile) <= MAX_CPU_SECONDS:
+    if estimate_trainings(profile) <= MAX_CPU_SECONDS:
         return
     if not forced and TRAINING in read_run(notebook.folder) and not notebook.is_stale():
         return

@@ -21,7 +21,7 @@ from gdiv.base.files import read_record
 from gdiv.base.memory import memory_limit
 from gdiv.base.parallel import count_cores
 from gdiv.study.claims import OWN_CLAIMS, change_claims
-from gdiv.study.footprint import estimate_training
+from gdiv.study.footprint import estimate_trainings
 from gdiv.study.runner.execution import Outcome, execute, kernel_settings, relay_progress
 from gdiv.study.runner.notebook import Notebook
 from gdiv.study.runner.plan import MAX_CPU_SECONDS
@@ -47,7 +47,7 @@ def has_room(study: Study) -> bool:
     """
     if not HAS_GROUPS or count_cores() < 2 or ADDRESS in os.environ:
         return False
-    if estimate_training(study.profile) > MAX_CPU_SECONDS or not study.path("items").exists():
+    if estimate_trainings(study.profile) > MAX_CPU_SECONDS or not study.path("items").exists():
         return False
     return count_places(study) >= AT_ONCE
 

@@ -15,7 +15,7 @@ from gdiv.study.runner import plan
 from gdiv.study.runner.execution import RunError, run_notebook
 from gdiv.study.runner.notebook import Progress
 from gdiv.study.runner.plan import describe_training, estimate_training, training_device
-from gdiv.study.runner.run import notebooks
+from gdiv.study.runner.run import notebooks, run_study
 
 FULL = load_catalog().profiles["full"]
 
@@ -120,3 +120,9 @@ def test_the_released_estimate_still_follows_the_pace_of_the_machine():
     estimate = import_module("gdiv.study.time_left").TimeLeft(["01", "04", "05", "06"])
     estimate.skip("06")
     assert estimate.finish("01", 1000) == "about 132 min left"
+
+
+def test_a_long_training_of_the_joint_network_needs_consent_too(tmp_path, monkeypatch):
+    monkeypatch.setenv("GDIV_DEVICE", "cpu")
+    with pytest.raises(StudyError, match=r"1,000,000 steps of the joint RAFT.*--train-on-cpu"):
+        run_study("argentiere", "smoke", workspace=tmp_path, parameters={"joint_steps": 10**6})
