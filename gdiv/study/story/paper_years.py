@@ -17,7 +17,7 @@ HALF_YEAR = np.timedelta64(183, "D")
 
 def list_years(study: Study) -> dict[int, pd.DataFrame]:
     """List the pairs of each year, by its later season. A pair of several sets counts once."""
-    pairs, sets = study.open("pairs"), study.glacier.years.sets
+    pairs = study.open("pairs")
     if _is_large(study):
         pairs = pairs[pairs.set == "validation"]
     validation_first = pairs.sort_values(
@@ -25,8 +25,10 @@ def list_years(study: Study) -> dict[int, pd.DataFrame]:
     )
     distinct = validation_first.drop_duplicates(["reference", "secondary"])
     years: dict[int, pd.DataFrame] = {}
-    for name, own in distinct.groupby("set", sort=False):
-        years.setdefault(sets[name][-1], own.reset_index(drop=True))
+    for _, own in distinct.groupby("set", sort=False):
+        last = own.secondary_date.max()  # substitutes are of other years than their set
+        year = study.glacier.season.year_of(last.date()) or last.year
+        years.setdefault(year, own.reset_index(drop=True))
     return dict(sorted(years.items()))
 
 
