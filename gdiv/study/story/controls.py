@@ -1,5 +1,6 @@
 """Two controls of the joint recipe: without the joining of pairs, and without any training."""
 
+import warnings
 from contextlib import suppress
 
 import numpy as np
@@ -31,7 +32,8 @@ def map_controls(study: Study) -> dict[str, xr.Dataset]:
     dict of str to xarray.Dataset
         In "single pairs", the joint Horn-Schunck registers and solves each pair of the paper's
         recipe alone, up to four per year, and these maps are averaged. In "untrained", a joint RAFT
-        with five constants that were set by hand reads all pairs.
+        with five constants that were set by hand reads all pairs. Both are assessed as the maps
+        of notebook 05 are.
     """
     window = sample_window(study)
     frames, cube = study.open("joint-frames").isel(window), open_scenes(study).isel(window)
@@ -40,12 +42,21 @@ def map_controls(study: Study) -> dict[str, xr.Dataset]:
         _solve_alone(cube, _select_matched(tables[year], matched))
         for year, matched in open_years(study, SOLVER).items()
     ]
-    maps = {
-        "single pairs": xr.concat(years, "year").mean("year"),
-        "untrained": joint.predict_frames(frames, set_by_hand()).compute(),
-    }
+    single = xr.concat(years, "year").mean("year")
     period = study.open("mosaic-joint-labels").attrs
-    return {name: each.assign_attrs(period) for name, each in maps.items()}
+    untrained = _map_untrained(frames, study.open("joint-labels").isel(window))
+    return {"single pairs": single.assign_attrs(period), "untrained": untrained}
+
+
+def _map_untrained(frames: xr.Dataset, labels: xr.Dataset) -> xr.Dataset:
+    """Treat the untrained network as notebook 05 treats the trained one; keep only its mean."""
+    network = set_by_hand()
+    motion = joint.predict_frames(frames, network).compute()
+    parts = joint.split_years(frames).items()
+    years = {year: joint.predict_frames(each, network) for year, each in parts}
+    with warnings.catch_warnings(action="ignore"):
+        velocity = joint.assess_motion(frames, motion, labels, years)
+    return motion.assign(velocity[["vx", "vy", "v", "flags"]]).assign_attrs(velocity.attrs)
 
 
 def _select_matched(pairs: pd.DataFrame, matched: xr.Dataset) -> pd.DataFrame:
@@ -64,5 +75,7 @@ def _solve_alone(cube: xr.Dataset, pairs: pd.DataFrame) -> xr.Dataset:
         with suppress(StackError):  # a cloud may hide the whole window
             frames = joint.prepare_frames(cube.sel(scene=scenes)).compute()
             labels = joint.label_frames(frames).compute().reset_coords(drop=True)
-            maps.append(labels[["vx", "vy"]].where(labels.pairs > 0))
+            with warnings.catch_warnings(action="ignore"):
+                velocity = joint.assess_motion(frames, labels).reset_coords(drop=True)
+            maps.append(velocity[["vx", "vy"]].where(labels.pairs > 0))
     return xr.concat(maps, "pair").mean("pair")
