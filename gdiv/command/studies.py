@@ -40,10 +40,11 @@ from gdiv.study.runner.links import adapt_links
 from gdiv.study.runner.notebook import is_described
 from gdiv.study.runner.plan import format_plan, plan_run
 from gdiv.study.runner.request import Request, plan_request
-from gdiv.study.runner.run import NOTEBOOKS, notebooks, run_study
+from gdiv.study.runner.run import NOTEBOOKS, run_study
 from gdiv.study.stored.cleaning import clean_run
 from gdiv.study.stored.cluster import connect, environment, use_cluster
 from gdiv.study.stored.outputs import CHECKSUMS, check_outputs, holding, is_unfinished
+from gdiv.study.stored.page import FRONT_PAGE
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import check_run
 from gdiv.study.stored.run_record import (
@@ -55,7 +56,7 @@ from gdiv.study.stored.run_record import (
     remove_datasets,
 )
 from gdiv.study.stored.workspace import default_workspace, relative
-from gdiv.study.summary import FRONT_PAGE, list_warnings, summarise_run
+from gdiv.study.summary import list_warnings, summarise_run
 from gdiv.velocity.stack import STACK
 
 #: Files and folders of a run that a reader opens, and their content.
@@ -96,7 +97,7 @@ def run_named(arguments: argparse.Namespace) -> None:
         )
     else:
         folder = _run(arguments)
-    _report(folder, arguments.glacier, arguments.only)
+    _report(folder, arguments.glacier)
 
 
 def _run(arguments: argparse.Namespace) -> Path:
@@ -156,7 +157,7 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
     return catalog
 
 
-def _report(folder: Path, glacier: str, only: str) -> None:
+def _report(folder: Path, glacier: str) -> None:
     claims = read_claims(folder)
     if summary := summarise_run(claims):
         print(f"\n{summary}")
@@ -164,9 +165,9 @@ def _report(folder: Path, glacier: str, only: str) -> None:
         print(warning)
     results = _relative_if_below(folder, Path.cwd())
     print(f"\nresults: {results}")
-    if (folder / FRONT_PAGE).exists() and notebooks()[-1] in notebooks(only):
+    if (folder / FRONT_PAGE).exists():
         print(f"start with: {results / FRONT_PAGE}")
-    else:  # the last notebook writes that page, so it is absent or may be out of date
+    else:
         _list_contents(results, glacier, claims)
     if root := checkout():
         study = _relative_if_below(folder, root)

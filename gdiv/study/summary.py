@@ -15,8 +15,6 @@ from gdiv.study.claims import Claims, read_claims
 from gdiv.study.stored.results import result_path
 from gdiv.velocity.flags import DOUBTS, describe_doubts
 
-#: The page with which a study ends.
-FRONT_PAGE = "index.html"
 #: Scores of a mosaic by the last part of their key: both lines of the heading, and the format.
 SCORES = {
     "valid": ("valid", "ice", "{:.0%}"),

@@ -32,12 +32,16 @@ def test_the_stack_is_quoted_unless_it_confirms_far_less(stack, network, quoted)
 def test_pairs_that_stand_in_for_another_set_count_once():
     sets = ["train", "validation", "2016-2017"]
     pairs = pd.DataFrame({"set": sets, "reference": ["b", "b", "a"], "secondary": ["c", "c", "b"]})
+    pairs["secondary_date"] = pd.to_datetime(["2018-08-15", "2018-08-15", "2017-08-15"])
     glacier, grid = load_catalog().glaciers["rhone"], SimpleNamespace(width=100, height=100)
     study = SimpleNamespace(open={"pairs": pairs}.get, glacier=glacier, grid=grid)
     assert {year: len(own) for year, own in list_years(study).items()} == {2017: 1, 2018: 1}
 
     grid.width = grid.height = 5000
     assert list(list_years(study)) == [2018]
+
+    pairs["secondary_date"] = pd.Timestamp("2016-08-15")
+    assert list(list_years(study)) == [2016], "a year is named after its scenes"
 
 
 def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, capsys):
@@ -48,6 +52,7 @@ def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, ca
     assert page == f"start with: {tmp_path / 'index.html'}"
     assert "make lab" in notebooks
 
+    (tmp_path / "index.html").unlink()  # as a run does once the page is out of date
     (tmp_path / "notebooks").mkdir()
     (tmp_path / "notebooks" / "05_a.ipynb").touch()
     assert main(["run", "argentiere", "--only", "05"]) == 0

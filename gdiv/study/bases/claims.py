@@ -54,6 +54,7 @@ class StudyClaims(StudyInputs):
         is_new = any(past.get(key) != claim for key, claim in recorded.items())
         self._lineage.note_output(self.folder, is_new and self._lineage.is_by_hand)
         change_claims(self.folder, recorded)
+        self._retire_page()
 
     def record_range(self, key: str, value: float, low: float, high: float) -> None:
         """Record a claim with the ends of its range, whose keys end in ``_low`` and ``_high``.

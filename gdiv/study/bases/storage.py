@@ -36,12 +36,14 @@ from gdiv.study.stored.lineage import (
     record_of,
     stamp_content,
 )
+from gdiv.study.stored.page import retire_page
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import (
     BRIEF,
     KINDS,
     await_result,
     describe_damage,
+    forget_size,
     kind_of,
     list_edited,
     recorded_sizes,
@@ -51,6 +53,7 @@ from gdiv.study.stored.results import (
 from gdiv.study.stored.run_record import migrate
 from gdiv.study.stored.uses import METHOD, PIXELS
 from gdiv.study.stored.workspace import (
+    JOURNAL,
     log_access,
     relative,
 )
@@ -224,6 +227,8 @@ class StoredStudy(StudyAdvice):
         Path
             File.
         """
+        if self._lineage.is_by_hand:  # the training that follows is no damage
+            forget_size(self.folder, "checkpoints")
         return self.folder / "checkpoints" / f"{name}.safetensors"
 
     def open(self, name: str) -> Any:
@@ -355,6 +360,7 @@ class StoredStudy(StudyAdvice):
         `gdiv run` keeps the others itself, and a program that saves has asked to replace them.
         """
         self._lineage.note_output(self.folder)
+        self._retire_page()
         kept = names if self._lineage.is_by_hand else list_edited(self.folder, names)
         return Replaced(self.folder, name=self._lineage.place).keeping(kept)
 
@@ -363,3 +369,8 @@ class StoredStudy(StudyAdvice):
         self._lineage.note_output(self.folder, is_product and self._lineage.is_by_hand)
         log_access("wrote", name)
         update_size(self.folder, name)
+        self._retire_page()
+
+    def _retire_page(self) -> None:
+        if JOURNAL not in os.environ:  # `gdiv run` does that after each notebook
+            retire_page(Replaced(self.folder, name=self._lineage.place), self._lineage.signer)

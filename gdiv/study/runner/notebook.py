@@ -27,6 +27,7 @@ from gdiv.study.runner.parameters import select_chosen
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.failed_reads import UNREAD
 from gdiv.study.stored.lineage import ALTERED, list_changes, read_inputs, record_of
+from gdiv.study.stored.page import retire_page
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import (
     OWN,
@@ -162,7 +163,10 @@ class Notebook:
             (seconds, reads, outputs), signed = self._ahead.wait(), self._ahead.signed
         else:
             signed = freshness.signatures(self.study)  # before the notebook reads them
-            seconds, reads, outputs = self._replace_results(past, change, list(damage), forced)
+            try:
+                seconds, reads, outputs = self._replace_results(past, change, list(damage), forced)
+            finally:
+                retire_page(self._find_place(), freshness.Inputs(self.study))
         if TWIN in outputs:  # it has rendered its own inputs
             signed = freshness.signatures(self.study)
         is_repair = is_current and not forced

@@ -1,40 +1,37 @@
 """Remove what gdiv has written to the folder of a run, and nothing else."""
 
+import re
 from contextlib import suppress
 from pathlib import Path
 
-from gdiv.base.files import LOCK, hash_file, list_files, read_record, remove
+from gdiv.base.files import LOCK, PART, list_files, remove
 from gdiv.study.stored import lineage
-from gdiv.study.stored.download import ASIDE, SCENES, WRITTEN
-from gdiv.study.stored.results import RESULTS, describe_damage, list_outputs, stored_results
+from gdiv.study.stored.download import ASIDE, list_downloaded
+from gdiv.study.stored.results import (
+    OWN_FILES,
+    RESULTS,
+    describe_damage,
+    list_outputs,
+    list_own_files,
+    stored_results,
+)
 from gdiv.study.stored.run_record import CLAIMS, DESCRIPTION, RECORD, REPLACED, SPARE, STORAGE
 
 #: Records and unfinished work, which have no measure. The record of the run goes last.
 BOOKKEEPING = (
     *(lineage.FOLDER, "data/*.part", "data/*.journal.json", "notebooks/*.part", "twin.part", ASIDE),
-    *("checkpoints/raft*.safetensors", "checkpoints/joint*.safetensors"),
     *(CLAIMS, DESCRIPTION, STORAGE, LOCK, SPARE, RECORD),
 )
-#: Folders that are measured as a whole, with what a user may have added; and gdiv's files in them.
-SHARED_FOLDERS = {
-    "twin": (
-        "synthetic-*",
-        "truth.*",
-        "items.json",
-        "recipe.json",
-        "outline.geojson",
-        "stakes.geojson",
-    ),
-    "checkpoints": (),
-}
+#: Checkpoints, also unfinished ones and those of other settings that a training has set aside.
+CHECKPOINT = re.compile(rf"(raft(-\d+)?|joint)(-replaced(-\d+)?\.safetensors|\.safetensors|{PART})")
 
 
-def _remove_output(folder: Path, name: str) -> None:
-    if name not in SHARED_FOLDERS:
-        remove(folder / name)
-    for pattern in SHARED_FOLDERS.get(name, ()):
-        for path in list(folder.glob(f"{name}/{pattern}")):
-            remove(path)
+def _remove_output(path: Path) -> None:
+    """Remove a result; of the twin's folder, into which a user may put files, only gdiv's."""
+    if path.name not in OWN_FILES:
+        remove(path)
+    for name in list_own_files(path):
+        remove(path / name)
 
 
 def clean_run(folder: Path) -> list[str]:
@@ -55,11 +52,10 @@ def clean_run(folder: Path) -> list[str]:
         )
         is_inside = (folder / name).resolve().is_relative_to(folder.resolve())
         if is_inside and not (is_saved_by_user or describe_damage(folder / name, measure)):
-            _remove_output(folder, name)
-    written = read_record(folder / DESCRIPTION).get(WRITTEN, {})
-    for file in folder.glob(f"{SCENES}/*"):
-        if file.name in written and hash_file(file) == written[file.name]:
-            file.unlink()
+            _remove_output(folder / name)
+    checkpoints = [path for path in folder.glob("checkpoints/*") if CHECKPOINT.fullmatch(path.name)]
+    for path in [*list_downloaded(folder), *checkpoints]:
+        remove(path)
     for path in [path for pattern in BOOKKEEPING for path in folder.glob(pattern)]:
         remove(path)
     for path in sorted([folder, *folder.rglob("*")], reverse=True):

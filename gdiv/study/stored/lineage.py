@@ -18,13 +18,12 @@ from gdiv.base.files import (
     Location,
     hash_file,
     hash_parts,
-    list_files,
     locked,
     read_record,
     write_json,
 )
 from gdiv.base.formats import FORMAT_KEY, STATED_CHAIN
-from gdiv.study.stored.results import FOREIGN, METADATA, find_result
+from gdiv.study.stored.results import METADATA, find_result, list_own_files
 from gdiv.study.stored.run_record import note_request, read_run, write_run
 from gdiv.study.stored.uses import METHOD, select_inputs, select_results
 from gdiv.study.stored.workspace import JOURNAL, log_access
@@ -77,11 +76,8 @@ def stamp_content(path: Location, dataset: Any, settings: object) -> str:
     """Hash a stored result without its times and paths; a store also needs its opened `dataset`."""
     parts: list[Any]
     if path.suffix == ".zarr":
-        sizes = {
-            name: size
-            for name, size in list_files(path).items()
-            if not (name.endswith(METADATA) or FOREIGN.search(name))
-        }
+        files = list_own_files(path).items()
+        sizes = {name: size for name, size in files if not name.endswith(METADATA)}
         # On an object store, the sizes of the compressed chunks stand for their content.
         parts = [hash_file(path / name) for name in sizes] if isinstance(path, Path) else []
         attributes = {key: each for key, each in dataset.attrs.items() if key not in PASSING}
@@ -126,6 +122,18 @@ def list_changes(folder: Path, name: str, signer: Signer | None) -> list[str]:
         if other.get("stamp", "") != then and not is_substitute:
             changed.append(repr(each))
     return changed
+
+
+def is_stale(folder: Path, name: str, signer: Signer | None) -> bool:
+    """Check whether an input of a result has changed, or one of the results that led to it."""
+    pending, seen = [name], {name}
+    while pending:
+        result = pending.pop()
+        if set(list_changes(folder, result, signer)) - {METHOD.format(maker_of(result))}:
+            return True
+        pending += _results_of(folder, result).keys() - seen
+        seen.update(pending)
+    return False
 
 
 def _results_of(folder: Path, name: str) -> dict[str, str]:

@@ -64,7 +64,17 @@ _CHECKS = ("rmse", "median", "p95", "along", "valid")
 OWN = "own"
 #: Files with the metadata of a store, in both formats of Zarr.
 METADATA = (ZARR_ROOT, ".zarray", ".zattrs", ".zgroup", ".zmetadata")
-#: Files that GDAL and file managers add to what they open.
+#: The metadata and the chunks of a store, in both formats of Zarr.
+STORE_FILES = r"([^/]+/)?(zarr\.json|\.z(array|attrs|group|metadata))|[^/]+/(c(/\d+)*|[\d.]+)"
+#: The files that gdiv writes into a folder that is one result, by its name or suffix. JupyterLab,
+#: file managers and the user may add others.
+OWN_FILES = {
+    ".zarr": STORE_FILES,
+    "checkpoints": r"(raft(-\d+)?|joint)\.safetensors",
+    "twin": rf"synthetic-[^/]+/\w+\.tif|truth\.zarr/({STORE_FILES})"
+    r"|(items|recipe)\.json|(outline|stakes)\.geojson",
+}
+#: Files that releases up to 0.7.0 did not measure; they counted all others.
 FOREIGN = re.compile(r"(\.aux\.xml|\.DS_Store|Thumbs\.db|desktop\.ini|\.directory)$|(^|/)\._", re.I)
 #: Length of a record that hashes every file of a store, and of one that hashes its metadata.
 WHOLE, BRIEF = 4, 3
@@ -122,6 +132,7 @@ RESULTS = (
     Result("fewer-pairs", "table", "08", ("pairs", "mosaic", "rmse")),
     Result("choices", "table", "08", ("variant", *_CHECKS)),
     Result("stack", "dataset", "11", (*_MOSAIC, "flags", "annual_vx", "annual_vy")),
+    Result("front-page", "json", "11"),
 )
 
 
@@ -210,7 +221,22 @@ def check_content(name: str, value: Any) -> None:
         raise StudyError(f"the result {name!r} lacks {', '.join(missing)}")
 
 
-def measure_size(path: Location, length: int = WHOLE, is_quick: bool = False) -> list[Any]:
+def list_own_files(path: Location) -> dict[str, int]:
+    """List the bytes of each file that gdiv has written into a folder or a store."""
+    pattern = OWN_FILES.get(path.name) or OWN_FILES.get(path.suffix, ".*")
+    return {name: size for name, size in list_files(path).items() if re.fullmatch(pattern, name)}
+
+
+def _list_as_earlier(path: Location) -> dict[str, int]:
+    return {name: size for name, size in list_files(path).items() if not FOREIGN.search(name)}
+
+
+def measure_size(
+    path: Location,
+    length: int = WHOLE,
+    is_quick: bool = False,
+    listing: Callable[[Location], dict[str, int]] = list_own_files,
+) -> list[Any]:
     """Measure a file as 1, bytes and a hash; a store as files, bytes and a hash of its metadata.
 
     A local store also gets a hash of all its files, unless `length` is less than `WHOLE`. If it
@@ -219,7 +245,7 @@ def measure_size(path: Location, length: int = WHOLE, is_quick: bool = False) ->
     digest: Callable[[Any], str] = hash_once if is_quick and isinstance(path, Path) else hash_file
     if isinstance(path, Path) and path.is_file():
         return [1, path.stat().st_size, digest(path)[:16]]
-    sizes = {name: size for name, size in list_files(path).items() if not FOREIGN.search(name)}
+    sizes = listing(path)
     hashed = [[name for name in sizes if name.endswith(METADATA)]]
     if length >= WHOLE and isinstance(path, Path):
         hashed.append(list(sizes))
@@ -237,6 +263,10 @@ def describe_damage(path: Location, recorded: list[Any], is_quick: bool = False)
     found = measure_size(path, len(recorded), is_quick)
     if found[: len(recorded)] == recorded:
         return ""
+    if found[0] < recorded[0]:  # an earlier release may have counted a file of the user
+        earlier = measure_size(path, len(recorded), is_quick, _list_as_earlier)
+        if earlier[: len(recorded)] == recorded:
+            return ""
     if isinstance(path, Path):
         forget_hashes(path)  # so that the run which repairs it finds the fault too
     if found[0] != recorded[0]:
@@ -299,6 +329,16 @@ def update_size(folder: Path, name: str) -> None:
     """Update the measure of a result, for example after a notebook was run by hand."""
     if name in recorded_sizes(folder) or JOURNAL not in os.environ:  # a run records at its end
         _replace_measure(folder, name, measure_size(locate(folder, name)))
+
+
+def forget_size(folder: Path, name: str) -> None:
+    """Drop the measure of an output that gdiv itself is about to change or to move."""
+    state = read_run(folder)
+    measures = [entry["measures"] for entry in _entries(state) if name in entry.get("measures", {})]
+    for each in measures:
+        del each[name]
+    if measures:
+        write_run(folder, state)
 
 
 def _replace_measure(folder: Path, name: str, measure: list[Any]) -> None:

@@ -16,10 +16,11 @@ from gdiv.flow.registry import matcher_label
 from gdiv.study.published import JOINT
 from gdiv.study.runner.execution import read_notebook
 from gdiv.study.runner.run import notebooks
+from gdiv.study.stored.page import FRONT_PAGE, PAGE_RESULT
 from gdiv.study.stored.workspace import wait_for_earlier
 from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
-from gdiv.study.summary import FRONT_PAGE, list_warnings
+from gdiv.study.summary import list_warnings
 from gdiv.study.tables import HEADINGS, join_intervals
 from gdiv.velocity.flags import is_trusted
 
@@ -43,6 +44,7 @@ SCORED = (
     "motion. Brackets are 95 % intervals. A few stakes cannot rank close methods."
 )
 UNSCORED = "This study has no stakes, so no field measurement confirms its maps."
+IN_JUPYTERLAB = "JupyterLab does not follow the links of this page. There, use its file browser."
 
 
 def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
@@ -87,6 +89,7 @@ def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
         "sections": join(*below),
     }
     data = collect_map(contents.field, contents.line, contents.context.image)
+    study.save(PAGE_RESULT, {"quoted": quoted})
     with study._publishing(study.folder, FRONT_PAGE) as written:
         written.append(write_page(texts, data, study.folder / FRONT_PAGE))
     print(f"published {FRONT_PAGE}")
@@ -118,6 +121,7 @@ def _show_scores(study: Study, scores: pd.DataFrame) -> Html:
     return join(
         tabulate(["method", *(HEADINGS[column] for column in table)], rows),
         tag("p", SCORED if {"rmse", "at_stakes"} & set(table) else UNSCORED),
+        join(*(tag("p", as_sentence(f"stakes {note}")) for note in study._select_stakes().notes)),
         show_picture(picture.read_bytes() if picture.exists() else None, "Speed by each method."),
     )
 
@@ -136,7 +140,9 @@ def _link_products(study: Study) -> Html:
     }
     present = [name for name in contents if (study.folder / name).exists()]
     rows = [(tag("a", name, href=name), contents[name]) for name in present]
-    return tabulate(["file or folder", "content"], rows)
+    return join(
+        tabulate(["file or folder", "content"], rows), tag("p", IN_JUPYTERLAB, class_="muted")
+    )
 
 
 def _link_notebooks() -> Html:
