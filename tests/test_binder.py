@@ -223,7 +223,9 @@ while not os.path.exists('go'): time.sleep(0.1)
     (tmp_path / "go").touch()
     assert reply(first)["status"] == reply(second)["status"] == "ok"
     assert (tmp_path / "second").exists()
-    wait_until(lambda: [kernel["id"] for kernel in call("GET").json()] == [second_id])
+    # The first kernel has been restarted, and gets its turn again.
+    first.execute("assert 'manager' not in globals()")
+    assert reply(first)["status"] == "ok"
 
 
 @on_linux
