@@ -16,7 +16,7 @@ from gdiv.velocity.joint.costs import lanczos_weights, sum_costs, window_of_cell
 from gdiv.velocity.joint.fields import enlarge, median_of_ice, to_cells
 from gdiv.velocity.joint.frames import MAIN, TINY, Frames
 from gdiv.velocity.joint.levels import SCALES, Level
-from gdiv.velocity.joint.support import CONFIRMED, measure_support
+from gdiv.velocity.joint.support import CONFIRMED, measure_stillness, measure_support
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, blur, local_mean, pool
 
 
@@ -33,6 +33,7 @@ class Search:
     unvoted: float = 1e-3  # votes of any motion, so that a clear peak can stand alone
     rounds: int = 2
     overlap: int = 3  # cells by which the search for faster ice overlaps confirmed slow ice
+    same: float = 0.95  # correlation without any motion that leaves no faster one to be found
     mirrored: float = 1.2  # noise of a difference with the reverse, over that without its troughs
     short: float = 1.0  # as `own` on the shorter levels, in which ice shears less
     evidence: float = 0.3  # logarithm of the odds per squared standard deviation, on all levels
@@ -73,6 +74,7 @@ def search_levels(levels: list[Level]) -> Start:
     support = pool(measure_support(top, in_cells), PATCH // CELL)
     # Streaks along the flow also confirm a motion that the end of the reach has cut short.
     is_open = ice & ((support < CONFIRMED) | (abs(motion).max(0) >= top.first_reach - 1))
+    is_open &= pool(measure_stillness(top), PATCH // CELL) < SEARCH.same
     cells = ice & ndimage.binary_dilation(is_open, iterations=SEARCH.overlap)
     if not cells.any():
         return Start(motion, source, is_open)

@@ -74,7 +74,7 @@ def check_motion(levels: list[Level], flow: Flow) -> Image:
             support = np.where(is_open, np.maximum(support, own), support)
             scale[takes_over] = level.scale
             pairs = np.where(takes_over, _count_pairs(level), pairs)
-    return np.stack([support, pairs, scale, _measure_stillness(top)])
+    return np.stack([support, pairs, scale, measure_stillness(top)])
 
 
 def append_checks(levels: list[Level], flow: Flow) -> Image:
@@ -88,7 +88,8 @@ def _count_pairs(level: Level) -> Image:
     return sum((seen[i] & seen[j] for i, j, _ in level.pairs), np.zeros_like(seen[0], np.float32))
 
 
-def _measure_stillness(level: Level) -> Image:
+def measure_stillness(level: Level) -> Image:
+    """Correlate the pairs around each cell without any motion."""
     images = level.frames.contrast
     shared, total = np.zeros((2, *images.shape[1:]), np.float32)
     for i, j, _ in level.pairs:
