@@ -26,7 +26,7 @@ from gdiv.velocity.joint.fields import pad_to_patches, to_cells
 from gdiv.velocity.joint.frames import MAIN, SHORT, Frames, find_stationary
 from gdiv.velocity.joint.levels import MIN_REACH, Level
 from gdiv.velocity.joint.support import compare_with_reverse
-from gdiv.velocity.stack.inputs.cells import pool
+from gdiv.velocity.stack.inputs.cells import CELL, pool
 
 __all__ = [
     "GROUPS",
@@ -122,8 +122,8 @@ def score_squares(selection: Selection, motions: list[xr.Dataset]) -> dict[str, 
 
     def measure_correlation(motion: xr.Dataset) -> np.ndarray:
         cells = to_cells(pad_to_patches(to_flow(motion, frames)), ice)
-        gain = sum(compare_with_reverse(others, cells), np.zeros(ice.shape))
-        return pool(gain / max(len(others.pairs), 1), SQUARE)[has_ice]
+        gain = sum(compare_with_reverse(others, cells), np.zeros(cells.shape[1:]))
+        return pool(gain / max(len(others.pairs), 1), SQUARE // CELL)[has_ice]
 
     def count_doubts(motion: xr.Dataset) -> list[np.ndarray]:
         trusted = is_trusted(motion["flags"])

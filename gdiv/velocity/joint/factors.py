@@ -7,14 +7,13 @@ import numpy as np
 import xarray as xr
 
 from gdiv.images.arrays import Flow, Image, Series
+from gdiv.velocity.joint.along import Along
 from gdiv.velocity.joint.assessment import DOUBTS, Estimate
 from gdiv.velocity.joint.chunks import map_levels
 from gdiv.velocity.joint.dataset import SCENE
-from gdiv.velocity.joint.fields import continue_beyond, follow_ice
+from gdiv.velocity.joint.fields import continue_beyond
 from gdiv.velocity.joint.labels import ENERGY
 from gdiv.velocity.joint.levels import Level
-from gdiv.velocity.stack.inputs.cells import CELL, pool
-from gdiv.velocity.stack.inputs.splines import displace
 
 #: Width of a peak of the costs, pixels. The common motion averages the years within it.
 PEAK = 1.0
@@ -60,14 +59,13 @@ def _compare_maps(common: Estimate, year: Estimate) -> float:
 
 def _match(trials: Series, levels: list[Level], flow: Flow) -> Image:
     """Multiply the main pairs along a motion times each trial, (trials, h, w)."""
-    frames = levels[0].frames
-    images = frames.weakened(ENERGY.removed)
-    motion = continue_beyond(flow, pool(frames.ice, CELL) > 0)
-    products = np.zeros((len(trials), *frames.ice.shape), np.float32)
-    for factor, total in zip(trials, products, strict=True):
-        for i, j, time in levels[0].pairs:
-            total += images[i] * displace(images[j], follow_ice(motion, factor * time))
-    return np.stack([pool(each, CELL) for each in products])
+    along = Along(levels[0].frames, ENERGY.removed)
+    motion = continue_beyond(flow, along.cells)
+    matches = np.zeros((len(trials), *along.cells.shape), np.float32)
+    for factor, total in zip(trials, matches, strict=True):
+        for pair in levels[0].pairs:
+            total[along.cells] += along.correlate(pair, along.follow(motion, factor * pair.time))
+    return matches
 
 
 def _find_peak(trials: Series, matches: Series) -> float:

@@ -10,20 +10,6 @@ from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
 
 
-def follow_ice(motion: Flow, time: float) -> Image:
-    """Find the displacement (h, w, 2) of each cell along a motion (2, h, w), by midpoints."""
-    grid = np.dstack(list(np.indices(motion.shape[1:], np.float32)[::-1]))
-    field = np.dstack(list(motion)) * np.float32(time / 2)
-
-    def stride(path: Image) -> Image:
-        x, y = np.moveaxis(grid + path / CELL, -1, 0)
-        sampled = cv2.remap(field, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
-        return np.asarray(sampled, np.float32)
-
-    half = stride(field / 2)
-    return half + stride(half + stride(half) / 2)
-
-
 def enlarge(layers: Image, factor: int) -> Image:
     """Interpolate layers from cells to pixels."""
     return np.array([cv2.resize(each, None, fx=factor, fy=factor) for each in layers], np.float32)

@@ -100,9 +100,10 @@ def merge_scenes(scenes: Image, time: Series, geometry: Integers, ice: Mask) -> 
 
 def find_stationary(contrast: Image, time: Series) -> Image:
     """Predict each frame by the mean of those in which the ice has moved on."""
-    stationary = np.zeros_like(contrast)
-    for image, moment, out in zip(contrast, time, stationary, strict=True):
-        if (distant := abs(time - moment) > SHORT).any() and image.any():
-            others = np.tensordot(np.float32(distant / distant.sum()), contrast, 1)
-            out[:] = stationary_part(image, others, image != 0)
+    distant = abs(time - time[:, None]) > SHORT
+    weights = distant / distant.sum(1, keepdims=True).clip(1)
+    stationary = np.tensordot(weights.astype(np.float32), contrast, 1)
+    for image, others in zip(contrast, stationary, strict=True):
+        if others.any():
+            others[:] = stationary_part(image, others, image != 0) if image.any() else 0
     return stationary

@@ -17,12 +17,12 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.images.arrays import Flow, Image, Mask
-from gdiv.velocity.joint.fields import enlarge, follow_ice, median_of_ice
-from gdiv.velocity.joint.frames import MAIN, TINY, Pair
+from gdiv.velocity.joint.along import Along
+from gdiv.velocity.joint.fields import enlarge, median_of_ice
+from gdiv.velocity.joint.frames import MAIN, TINY, Frames, Pair
 from gdiv.velocity.joint.levels import MAX_REACH, Level
 from gdiv.velocity.joint.search import SEARCH, search_levels
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, WINDOW, blur, local_mean, pool
-from gdiv.velocity.stack.inputs.splines import displace
 
 
 @dataclass(frozen=True)
@@ -67,28 +67,22 @@ def refine(
     """Minimise the energy: warp, linearise, solve, and filter, a few times."""
     top = levels[0].frames
     is_fast = 1 - np.exp(-((np.hypot(*start) / ENERGY.mixed) ** 4).clip(max=20))
-    ice, coverage = pool(top.ice, CELL) > 0, _window(top.ice) + TINY
-    inputs: list[tuple[Image, list[Image]]] = []
-    for level in levels[:2]:  # the shorter levels share their scenes
-        images = level.frames.weakened(ENERGY.removed * is_fast)
-        inputs.append((images, [_window(image**2) / coverage + ENERGY.blank for image in images]))
+    removed = ENERGY.removed * is_fast
+    ice = pool(top.ice, CELL) > 0
+    of_frames, of_scenes = DataTerm(top, removed), None
 
     motion = np.stack([pool(each, CELL) for each in start])
     for _ in range(warps):
         speed = local_mean(np.hypot(*motion), ice, ENERGY.nearby)
-        terms: Image = np.zeros((5, *ice.shape), np.float32)
-        for level in levels:
-            weight = ice * _weigh_level(level, speed)
-            if not weight.any():
-                continue
-            is_top = level.scale == 1
-            images, variances = inputs[0 if is_top else 1]
-            for pair in top.pairs() if is_top else level.pairs:
-                pair = pair._replace(time=pair.time * level.scale)
-                terms += np.multiply(weight, _linearise(images, variances, coverage, pair, motion))
+        terms = _weigh_level(levels[0], speed) * of_frames.linearise(top.pairs(), motion)
+        for level in levels[1:]:
+            if (weight := ice * _weigh_level(level, speed)).any():
+                of_scenes = of_scenes or DataTerm(level.frames, removed)  # all levels share them
+                pairs = [pair._replace(time=pair.time * level.scale) for pair in level.pairs]
+                terms += weight * of_scenes.linearise(pairs, motion)
         # Pairs share their frames, so their information grows more slowly than their number.
-        motion = _solve(terms / max(len(top.pairs()), 1) ** 0.5, motion, ice, smoothness)
-        motion = median_of_ice(motion, ice, ENERGY.median)
+        terms /= max(len(top.pairs()), 1) ** 0.5
+        motion = median_of_ice(_solve(terms, motion, ice, smoothness), ice, ENERGY.median)
     return enlarge(motion, CELL)
 
 
@@ -103,38 +97,47 @@ def _weigh_level(level: Level, speed: Image) -> Image:
     return ENERGY.short * weight * is_fast * (4 * fastest * level.span - 1).clip(0, 1)
 
 
-def _linearise(
-    images: Image, variances: list[Image], coverage: Image, pair: Pair, motion: Flow
-) -> Image:
-    """Compute the data term of a pair in each cell: Ix Ix, Ix Iy, Iy Iy, Ix It and Iy It."""
-    reference, still = images[pair.reference], images[pair.secondary]
-    moved = displace(still, follow_ice(motion, pair.time))
+class DataTerm:
+    """The first term of the energy, for some frames without a share of their stationary layer."""
 
-    # Least squares of the reference on the moved and the still secondary give m and s.
-    total, variance = variances[pair.reference], variances[pair.secondary]
-    with_moved = _window(reference * moved) / coverage
-    with_still = _window(reference * still) / coverage
-    overlap = (_window(moved * still) / coverage).clip(-variance, variance)
-    penalised = (1 + ENERGY.ridge) * variance
-    m = (with_moved * penalised - with_still * overlap) / (variance * penalised - overlap**2)
-    m = m.clip(ENERGY.faint, 1)
-    s = (with_still - m * overlap) / penalised
-    noise = np.maximum(total - m * with_moved - s * with_still, ENERGY.noise * total)
+    def __init__(self, frames: Frames, removed: Image) -> None:
+        self._along = Along(frames, removed)
+        self._coverage = blur(pool(frames.ice, CELL), WINDOW / CELL)[self._along.cells]
+        self._variances = [self._window(each) + ENERGY.blank for each in self._along.squares()]
 
-    def cell_product(first: Image, second: Image) -> Image:
-        return pool(first * second, CELL)
+    def linearise(self, pairs: list[Pair], motion: Flow) -> Image:
+        """Add up Ix Ix, Ix Iy, Iy Iy, Ix It and Iy It of some pairs, (5, h, w)."""
+        terms = np.zeros((5, len(self._coverage)), np.float32)
+        for pair in pairs:
+            weight = ENERGY.long if abs(pair.time) > MAIN else 1
+            terms += weight * self._linearise_pair(pair, motion)
+        return np.stack([self._along.to_grid(each) for each in terms])
 
-    # The gradients of the moved secondary, and what both layers leave of the reference.
-    x = np.asarray(cv2.Sobel(moved, -1, dx=1, dy=0, ksize=1, scale=0.5), np.float32)
-    y = np.asarray(cv2.Sobel(moved, -1, dx=0, dy=1, ksize=1, scale=0.5), np.float32)
-    moving, staying = (cv2.resize(each, None, fx=CELL, fy=CELL) for each in (m, s))
-    residual = reference - moving * moved - staying * still
+    def _linearise_pair(self, pair: Pair, motion: Flow) -> Image:
+        products = self._along.multiply(pair, self._along.follow(motion, pair.time))
 
-    # A change of the motion alters that residual by `slope` times the gradient.
-    slope = m * pair.time
-    squares = [ENERGY.damping * slope * cell_product(*both) for both in ((x, x), (x, y), (y, y))]
-    weight = slope / noise * (ENERGY.long if abs(pair.time) > MAIN else 1)
-    return weight * np.stack([*squares, cell_product(x, residual), cell_product(y, residual)])
+        # Least squares of the reference on the moved and the still secondary give m and s.
+        total, variance = self._variances[pair.reference], self._variances[pair.secondary]
+        with_moved, with_still = self._window(products.rm), self._window(products.rs)
+        overlap = self._window(products.ms).clip(-variance, variance)
+        penalised = (1 + ENERGY.ridge) * variance
+        m = (with_moved * penalised - with_still * overlap) / (variance * penalised - overlap**2)
+        m = m.clip(ENERGY.faint, 1)
+        s = (with_still - m * overlap) / penalised
+        noise = np.maximum(total - m * with_moved - s * with_still, ENERGY.noise * total)
+
+        # The gradients, times what both layers leave of the reference.
+        xt = products.xr - m * products.xm - s * products.xs
+        yt = products.yr - m * products.ym - s * products.ys
+
+        # A change of the motion alters that residual by `slope` times the gradient.
+        slope = m * pair.time
+        squares = ENERGY.damping * slope * np.stack([products.xx, products.xy, products.yy])
+        return slope / noise * np.stack([*squares, xt, yt])
+
+    def _window(self, values: Image) -> Image:
+        """Average the values of the cells around each."""
+        return blur(self._along.to_grid(values), WINDOW / CELL)[self._along.cells] / self._coverage
 
 
 def _solve(terms: Image, motion: Flow, ice: Mask, smoothness: float) -> Flow:
@@ -163,7 +166,3 @@ def _wall_drag(motion: Flow, ice: Mask) -> Image:
     down, right = np.gradient(blur(ice.astype(np.float32), ENERGY.wall))
     u, v = (blur(each * ice, ENERGY.wall) for each in motion)
     return 1 - (right * u + down * v) ** 2 / ((right**2 + down**2) * (u**2 + v**2) + TINY**2)
-
-
-def _window(image: Image | Mask) -> Image:
-    return blur(pool(image, CELL), WINDOW / CELL)

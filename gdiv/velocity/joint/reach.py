@@ -97,7 +97,8 @@ def _confirmed_motion(sample: Sample, time: Series, geometry: Integers, is_short
     motion, confirmed = np.hypot(*flow), sample.ice & (support > CONFIRMED)
     if is_short:
         confirmed &= motion > DISTINCT
-        gains = np.array([each[confirmed].sum() for each in compare_with_reverse(level, cells)])
+        share = pool(confirmed, CELL)
+        gains = np.array([(share * each).sum() for each in compare_with_reverse(level, cells)])
         confirmed &= -gains[gains < 0].sum() <= DISSENT * abs(gains).sum()
     return motion[confirmed]
 

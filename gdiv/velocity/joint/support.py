@@ -9,11 +9,11 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.images.arrays import Flow, Image
-from gdiv.velocity.joint.fields import continue_beyond, enlarge, follow_ice, to_cells
-from gdiv.velocity.joint.frames import TINY
+from gdiv.velocity.joint.along import Along
+from gdiv.velocity.joint.fields import continue_beyond, enlarge, to_cells
+from gdiv.velocity.joint.frames import REMOVED, TINY
 from gdiv.velocity.joint.levels import MAX_REACH, Level
 from gdiv.velocity.stack.inputs.cells import CELL, blur, local_mean, pool
-from gdiv.velocity.stack.inputs.splines import displace
 
 #: Sigma by which the motion is smoothed, so that it cannot follow noise, and of the check; cells.
 SMOOTHING, WINDOW = 1.0, 3.5
@@ -32,31 +32,30 @@ CHECKS = {
 
 def compare_with_reverse(level: Level, flow: Flow) -> Iterator[Image]:
     """Compute how much better each pair matches along a motion than against it."""
-    images, ice = level.frames.weakened(), pool(level.frames.ice, CELL) > 0
-    cells = flow * np.float32(level.scale)
-    motion = continue_beyond(np.stack([local_mean(each, ice, SMOOTHING) for each in cells]), ice)
-    for i, j, time in level.pairs:
-        path = follow_ice(motion, time)
-        yield images[i] * (displace(images[j], path) - displace(images[j], -path))
+    along = Along(level.frames, REMOVED)
+    smoothed = [local_mean(each, along.cells, SMOOTHING) for each in flow * np.float32(level.scale)]
+    motion = continue_beyond(np.stack(smoothed), along.cells)
+    for pair in level.pairs:
+        path = along.follow(motion, pair.time)
+        yield along.to_grid(along.correlate(pair, path) - along.correlate(pair, -path))
 
 
 def measure_support(level: Level, flow: Flow) -> Image:
     """Compute the standard score of that comparison around each cell."""
     ice = pool(level.frames.ice, CELL) > 0
-    signal = _sum_comparisons(level, flow) * ice
+    signal = _sum_comparisons(level, flow)
     # The squared weights of a Gaussian are a narrower Gaussian, so this is the variance of the sum.
     scatter = (signal - local_mean(signal, ice, WINDOW)) * ice
     variance = blur(scatter**2, WINDOW / 2**0.5) / (4 * np.pi * WINDOW**2)
     support = blur(signal, WINDOW) / (np.sqrt(variance) + TINY)
     # Within two pixels, far slower ice also favours the motion over its reverse.
     if level.scale < 1:
-        support *= blur(signal - _sum_comparisons(level, flow / 2) * ice, WINDOW) > 0
+        support *= blur(signal - _sum_comparisons(level, flow / 2), WINDOW) > 0
     return support
 
 
 def _sum_comparisons(level: Level, flow: Flow) -> Image:
-    nothing = np.zeros(level.frames.ice.shape, np.float32)
-    return pool(sum(compare_with_reverse(level, flow), nothing), CELL)
+    return sum(compare_with_reverse(level, flow), np.zeros(flow.shape[1:], np.float32))
 
 
 def check_motion(levels: list[Level], flow: Flow) -> Image:

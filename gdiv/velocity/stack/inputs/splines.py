@@ -95,10 +95,17 @@ def _displace(image: Array, spline: Array, field: Array, out: Array) -> None:
             u, v = field[row, column, 0], field[row, column, 1]
             fits_across = (u >= 1 - left) & (u < width - ROW - 1 - left)
             with when(fits_across & (v >= 1 - top) & (v < height - ROW - 1 - top)):
-                (right, u), (down, v) = split(u), split(v)
-                here = top * width + left
-                there = here + down * width + right
-                values = dot(spline_weights(u), interpolate_down(spline, there, spline_weights(v)))
-                nearest = there + (v >= 0.5) * width + (u >= 0.5)
-                known = load_square(image, here) * load_square(image, nearest)
-                store_square(out, ROW * (row * out.shape[1] + column), where(known == 0, 0, values))
+                moved = read_moved(image, spline, top * width + left, u, v)
+                store_square(out, ROW * (row * out.shape[1] + column), moved)
+
+
+def read_moved(
+    image: Array, spline: Array, here: Value, u: Value, v: Value, step: Any = 0
+) -> Value:
+    """Read the square at a position plus a `step`, displaced by (u, v); 0 is no data."""
+    (right, u), (down, v) = split(u), split(v)
+    here, width = here + step, image.shape[1]
+    there = here + down * width + right
+    values = dot(spline_weights(u), interpolate_down(spline, there, spline_weights(v)))
+    nearest = there + (v >= 0.5) * width + (u >= 0.5)
+    return where(load_square(image, here) * load_square(image, nearest) == 0, 0, values)
