@@ -215,11 +215,6 @@ def absolute(number: Value) -> Value:
     return _call("llvm.fabs", number)
 
 
-def square_root(number: Value) -> Value:
-    """Return the square root of one float."""
-    return _call("llvm.sqrt", number)
-
-
 def split(number: Value) -> tuple[Value, Value]:
     """Split one finite float into the integer below it and the remaining fraction."""
     whole = _call("llvm.floor", number)
