@@ -15,6 +15,7 @@ from matplotlib.image import AxesImage
 from matplotlib.patches import Patch
 from matplotlib.ticker import AutoLocator
 
+from gdiv.figures.change import largest_value
 from gdiv.figures.panels import (
     INK,
     METRES_PER_KM,
@@ -95,14 +96,14 @@ def plot_velocity(
     panels = 3 if {"count", "quality"} & set(velocity) else 2
     figure, axes = make_panels(panels, velocity, bars=panels)
     speed = velocity.v.values
-    limit = _colour_limit(speed, SPEED_PERCENTILE) if max_speed is None else max_speed
+    limit = largest_value(speed, SPEED_PERCENTILE) if max_speed is None else max_speed
     norm = speed_norm([speed], limit)
     picture = draw_image(axes[0], speed, velocity, "speed (m/yr)", SPEED, norm, image)
     draw_colour_bar(figure, picture, axes[0], extend="max")
     _draw_arrows(axes[0], velocity, MOVING_FRACTION * limit)
 
     sigma = velocity.v_error.values
-    sigma_limit = SIGMA_HEADROOM * _colour_limit(sigma, SIGMA_PERCENTILE)
+    sigma_limit = SIGMA_HEADROOM * largest_value(sigma, SIGMA_PERCENTILE)
     title = "1-sigma error (m/yr)"
     picture = draw_image(axes[1], sigma, velocity, title, QUANTITY, (0, sigma_limit), image)
     draw_colour_bar(figure, picture, axes[1], extend="max")
@@ -146,7 +147,7 @@ def plot_speed_map(
     speed = thin_image(shown.v.values)
     if max_speed is None:
         smooth = np.asarray(cv2.medianBlur(np.nan_to_num(speed).astype("f4"), MEDIAN_SIDE), "f4")
-        max_speed = _colour_limit(smooth[smooth > 0], MAP_PERCENTILE)
+        max_speed = largest_value(smooth[smooth > 0], MAP_PERCENTILE)
     sides = MAP_SIDE * np.array(speed.shape[::-1]) / max(speed.shape)
     width, height = np.maximum(sides, (MAP_SIDE / 2, MAP_SIDE / 4)) + MAP_MARGINS
     figure, axis = plt.subplots(figsize=(width, height), layout="compressed")
@@ -191,11 +192,6 @@ def draw_flags(figure: Figure, axis: Axes, velocity: xr.Dataset) -> None:
             fontsize="medium",
             title_fontsize="medium",
         )
-
-
-def _colour_limit(values: Image, percentile: float) -> float:
-    """Percentile of the values, or 1 if there are none."""
-    return float(np.nanpercentile(values, percentile)) if np.isfinite(values).any() else 1.0
 
 
 def _draw_counts(
