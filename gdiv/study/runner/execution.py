@@ -20,6 +20,7 @@ from tqdm import tqdm
 from gdiv.base.errors import FixableError
 from gdiv.base.files import redacted, rename, write_json
 from gdiv.base.installation import PACKAGE, checkout
+from gdiv.base.memory import memory_limit
 from gdiv.base.parallel import CLUSTER_FAILURES, count_cores
 from gdiv.study.runner.links import adapt_links
 from gdiv.study.runner.parameters import merge_parameters
@@ -163,8 +164,8 @@ def execute(
     except DeadKernelError:
         raise RunError(
             f"{path.name}: its kernel was killed{_describe_last_cell(output)}, most likely because "
-            f"it ran out of memory{_describe_memory()}; free memory, or run a smaller profile. "
-            f"The same command resumes"
+            f"it ran out of memory (this machine or job has {memory_limit() / 1e9:.1f} GB); free "
+            "memory, or run a smaller profile. The same command resumes"
         ) from None
     except (NoSuchKernel, RuntimeError, OSError) as error:
         raise _kernel_error(path, output, error) from None
@@ -270,15 +271,6 @@ def _describe_last_cell(output: Path) -> str:
         return ""
     first_line = "".join(cells[started[-1]]["source"]).strip().split("\n")[0]
     return f" in cell {started[-1]} ({first_line!r})"
-
-
-def _describe_memory() -> str:
-    """Size of the machine's memory; empty where it is unavailable, as on Windows."""
-    if sys.platform != "win32":
-        with suppress(ValueError, OSError):
-            size = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-            return f" (this machine has {size / 1e9:.0f} GB)"
-    return ""
 
 
 def read_notebook(path: Path) -> dict[str, Any]:
