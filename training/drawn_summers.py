@@ -110,7 +110,7 @@ def label_summers(cube: xr.Dataset, glacier: RealIce) -> Samples:
     """
     cube = standardise_cube(cube)
     masks = cube.glacier.values, cube.stable.values
-    scenes = register_scenes(describe_problem(cube), cube.reflectance.values, *masks)
+    scenes = register_scenes(describe_problem(cube), cube.reflectance.values, *masks).scenes
     velocity = np.where(glacier.reliable, glacier.velocity, np.float32("nan"))
     rng = np.random.default_rng(0)
     images: list[list[Image]] = []

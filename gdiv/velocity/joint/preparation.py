@@ -26,8 +26,8 @@ from gdiv.velocity.joint.windows import map_windows
 from gdiv.velocity.stack.inputs.cells import CELL, distance_from
 from gdiv.velocity.stack.inputs.scenes import Integers
 from gdiv.velocity.stack.large.layout import Window
-from gdiv.velocity.stack.notes import name_lacks
-from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
+from gdiv.velocity.stack.notes import name_lacks, name_moving_ground
+from gdiv.velocity.stack.preparation import MIN_SIDE, Problem
 from gdiv.velocity.stack.product import describe_problem, describe_scenes
 from gdiv.velocity.stack.solver.drift import DRIFT
 
@@ -43,6 +43,10 @@ DATED = 2.5
 MISDATED = (
     "scenes of nearby dates are no more alike than others, so all ice is flagged; unless the "
     "surface is still, check the dates of the scenes"
+)
+ENLARGED = (
+    "the images were enlarged from pixels of about {:.2g} m, so all ice is flagged; load them in "
+    "their own pixels, or use gdiv.velocity_from_stack, which matches them at that size"
 )
 MIXED = (
     "every pair joins two orbits or two terrain models, which displaces the ice, so all of it is "
@@ -84,13 +88,16 @@ def prepare_frames(
     cube = standardise_cube(cube, masks, MIN_SIDE)
     problem, ice = describe_problem(cube), cube.glacier.values
     stable = cube.stable.values if "stable" in cube else np.zeros_like(ice)
-    scenes = register_cube(cube, problem, ice, stable)
+    layers = register_cube(cube, problem, ice, stable)
+    scenes, true_pixel, is_moving = layers[:-2], layers[-2].max(), layers[-1] > 0
     seen = scenes != 0
-    shown, ground = da.compute((seen & ice).any((1, 2)), (seen.any(0) & stable).sum())
+    shown, ground, moving, true_pixel = da.compute(
+        (seen & ice).any((1, 2)), (seen.any(0) & stable).sum(), is_moving.sum(), true_pixel
+    )
     if shown.sum() < 2:
         raise StackError("fewer than two scenes show the ice; add scenes, or check the outline")
 
-    has_ground = bool(ground >= DRIFT.min_ground * CELL**2)
+    has_ground = bool(ground - moving >= DRIFT.min_ground * CELL**2)
     inner = distance_from(~ice) > EDGE
     inner = da.from_array(inner, scenes.chunks[1:])
     cube, scenes = cube.isel(scene=shown), scenes[np.flatnonzero(shown)] * inner
@@ -104,6 +111,13 @@ def prepare_frames(
     faults = [] if is_sound else [MIXED]
     if is_misdated:
         faults.append(MISDATED)
+    if true_pixel > 1:
+        faults.append(ENLARGED.format(true_pixel * problem.spacing))
+    notes = [
+        *faults,
+        *name_moving_ground(moving / max(ground, 1)),
+        *name_lacks(problem, has_ground),
+    ]
     frames = _merge(cube, scenes, problem, geometry, interval)
     frames.attrs = describe_scenes(cube, "the joint recipe") | {
         **{name: cube.attrs[name] or "" for name in ("crs", REVERSED) if name in cube.attrs},
@@ -113,7 +127,7 @@ def prepare_frames(
         **({"max_speed": max_speed} if max_speed else {}),
         "has_ground": int(has_ground),
         "is_sound": int(not faults),
-        "notes": "\n".join(faults + name_lacks(problem, has_ground)),
+        "notes": "\n".join(notes),
     }
     return frames
 

@@ -17,7 +17,7 @@ from gdiv.velocity.joint.windows import map_windows
 from gdiv.velocity.stack.composites.averaging import register_scenes
 from gdiv.velocity.stack.composites.summers import HALO, choose_blocks
 from gdiv.velocity.stack.large.layout import Window, shape_of
-from gdiv.velocity.stack.one_block import Problem
+from gdiv.velocity.stack.preparation import Problem
 
 #: Registered scenes up to this size stay in memory, bytes.
 KEPT = 5e8
@@ -26,9 +26,12 @@ SCENE_CHUNK = 512
 
 
 def register_cube(cube: xr.Dataset, problem: Problem, ice: Mask, stable: Mask) -> Any:
-    """Compute the registered contrast (scene, H, W), as a Dask array that is cheap to read."""
+    """Compute the registered contrast (scene, H, W), as a Dask array that is cheap to read.
+
+    Two further layers have the side of the scenes' own pixels, and the ground that is ice.
+    """
     work = partial(_register_window, problem, cube.reflectance.data, ice, stable)
-    shape = len(problem.years), *ice.shape
+    shape = len(problem.years) + 2, *ice.shape
     scenes = map_windows(work, shape, choose_blocks(cube), HALO, "register")
     with showing_progress("registering"):
         if scenes.nbytes <= KEPT:
@@ -44,11 +47,12 @@ def register_cube(cube: xr.Dataset, problem: Problem, ice: Mask, stable: Mask) -
 def _register_window(
     problem: Problem, reflectance: Any, ice: Mask, stable: Mask, window: Window, _: Window
 ) -> Image:
+    layers = np.zeros((len(problem.years) + 2, *shape_of(window)), np.float32)
     if ice[window].any():
-        bands = np.array(load_in_task(reflectance[..., *window]))
-        if (np.isfinite(bands) & ice[window]).any():
-            return register_scenes(problem, bands, ice[window].copy(), stable[window].copy()).images
-    return np.zeros((len(problem.years), *shape_of(window)), np.float32)
+        bands = np.asarray(load_in_task(reflectance[..., *window]))
+        if found := register_scenes(problem, bands, ice[window].copy(), stable[window].copy()):
+            layers[:-2], layers[-2], layers[-1] = found.scenes.images, *found[1:]
+    return layers
 
 
 class _TemporaryArray:

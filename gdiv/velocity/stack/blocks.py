@@ -16,7 +16,8 @@ from gdiv.imagery.local.own_data import StackError
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.checkpoints import list_blocks, name_block, read_block, write_block
 from gdiv.velocity.stack.large.layout import Place, Window, meet, place_blocks
-from gdiv.velocity.stack.one_block import Block, Problem, solve_block
+from gdiv.velocity.stack.one_block import Block, solve_block
+from gdiv.velocity.stack.preparation import Problem
 
 #: Scenes that are read at once. Their chunks may be much larger than the block.
 BATCH = 4

@@ -25,7 +25,8 @@ from gdiv.velocity.stack.change.periods import History, Period, Rate
 from gdiv.velocity.stack.change.spurts import Spurt
 from gdiv.velocity.stack.errors.assessment import Assessment
 from gdiv.velocity.stack.inputs.cells import ICE, Cells
-from gdiv.velocity.stack.one_block import Block, Findings, Problem
+from gdiv.velocity.stack.one_block import Block, Findings
+from gdiv.velocity.stack.preparation import Problem
 
 #: The named tuples that a file may hold.
 RECORDS = {

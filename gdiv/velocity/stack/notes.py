@@ -14,7 +14,8 @@ from gdiv.velocity.flags import has_flag, is_trusted, share_flagged
 from gdiv.velocity.pair import format_speed
 from gdiv.velocity.stack.errors.parts import ERRORS
 from gdiv.velocity.stack.inputs.seasons import ENOUGH_SEASONS
-from gdiv.velocity.stack.one_block import Findings, Problem
+from gdiv.velocity.stack.one_block import Findings
+from gdiv.velocity.stack.preparation import Problem
 from gdiv.velocity.stack.verdict import shows_motion
 
 #: Notes on what the scenes lack.
@@ -75,6 +76,15 @@ def name_lacks(problem: Problem, has_ground: bool) -> list[str]:
     return [note for note, applies in lacks.items() if applies]
 
 
+def name_moving_ground(share: float) -> list[str]:
+    """List the note on a share of the stable ground that moves, unless it is small."""
+    note = (
+        f"{100 * share:.0f} % of the stable ground does not agree with the rest, and was not "
+        "used for the registration; if it is a glacier, mark it in a file named unstable"
+    )
+    return [note] if share > NOTED.moving_ground else []
+
+
 def warn_of_notes(velocity: xr.Dataset) -> None:
     """Issue the verdict and every note of a result, which its report shows too."""
     for text in filter(None, [velocity.attrs["verdict"], *velocity.attrs["notes"].splitlines()]):
@@ -102,12 +112,7 @@ def collect_notes(
         )
     if (true_pixel := max(each.true_pixel for each in findings)) > 1:
         notes.append(describe_enlargement(true_pixel, spacing))
-    moving = np.nan_to_num([each.moving_ground for each in findings]).max()
-    if moving > NOTED.moving_ground:
-        notes.append(
-            f"{100 * moving:.0f} % of the stable ground does not agree with the rest, and was not "
-            "used for the registration; if it is a glacier, mark it in a file named unstable"
-        )
+    notes += name_moving_ground(np.nan_to_num([each.moving_ground for each in findings]).max())
     if any(each.suspect_drift for each in findings):
         notes.append(
             "the stable ground moves steadily against the geolocation of the scenes, so the errors "

@@ -8,30 +8,21 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.images.arrays import Image, Mask, Series
-from gdiv.images.contrast import merge_bands
-from gdiv.images.enlargement import measure_enlargement, whole_factor, without_blocks
 from gdiv.velocity.stack.change.events import find_events
 from gdiv.velocity.stack.change.months import measure_months
 from gdiv.velocity.stack.change.periods import History, trace_history
 from gdiv.velocity.stack.change.spurts import Spurt, find_spurts
 from gdiv.velocity.stack.errors.assessment import Assessment, assess
 from gdiv.velocity.stack.errors.parts import suspect_drift
-from gdiv.velocity.stack.inputs.bare_ice import find_clear, sample_places
 from gdiv.velocity.stack.inputs.cells import CELL, Cells, coarsen
-from gdiv.velocity.stack.inputs.edges import mask_passing_edges
-from gdiv.velocity.stack.inputs.lost_ice import NEVER, find_lost_ice
+from gdiv.velocity.stack.inputs.lost_ice import NEVER
 from gdiv.velocity.stack.inputs.pairs import (
-    Pairs,
     at_most,
-    choose_pairs,
-    is_crowded,
-    split_by_orbit,
-    split_by_terrain,
 )
-from gdiv.velocity.stack.inputs.scenes import Brightness, Integers, prepare_scenes
+from gdiv.velocity.stack.inputs.scenes import Integers
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans
 from gdiv.velocity.stack.inputs.timeline import Timeline
-from gdiv.velocity.stack.settings import Settings
+from gdiv.velocity.stack.preparation import Prepared, Problem, prepare_block
 from gdiv.velocity.stack.solver.cross_validation import Check, cross_validate
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.model import (
@@ -44,41 +35,18 @@ from gdiv.velocity.stack.solver.model import (
     take_step,
     with_margins,
 )
-from gdiv.velocity.stack.solver.search.neighbours import find_neighbours
 from gdiv.velocity.stack.solver.search.reach import (
     REACH,
     Plan,
     adapted,
     find_start,
-    plan_searches,
 )
 from gdiv.velocity.stack.solver.support import SUPPORT, Support
 
-#: Smallest side of a block that can be solved, pixels.
-MIN_SIDE = 16
 #: Part of the ice that must be too fast for the given pixels, if larger ones are to be kept.
 BEYOND = 0.05
 #: Tolerance of the first solution, pixels; it only has to register the scenes.
 ROUGH = 0.2
-
-
-class Problem(NamedTuple):
-    """What all blocks share."""
-
-    years: Series  # of each scene, since the first
-    seasons: Integers
-    orbits: Integers
-    spacing: float  # m per pixel
-    limit: float  # of the speed, pixels per year; perhaps infinite
-    settings: Settings
-    first: float  # part of its calendar year that had passed at the first scene
-    terrains: Integers  # model with which each scene was rectified
-    infrared: int | None  # position of the band that shows water
-
-    @property
-    def views(self) -> Integers:
-        """Number the viewing geometries: an orbit with another terrain model is a new one."""
-        return self.orbits * (self.terrains.max() + 1) + self.terrains
 
 
 class Findings(NamedTuple):
@@ -127,71 +95,25 @@ class _Stages(NamedTuple):
 
 def solve_block(problem: Problem, block: tuple[Image, Mask, Mask]) -> Block | None:
     """Solve images (scenes, bands, H, W) with ice and stable ground; None without a pair."""
-    settings = problem.settings
-    loaded, ice, stable = block
-    images, bands = merge_bands(loaded)
-    shown = np.isfinite(images[:, ice]).sum(1) > 0
-    if not choose_pairs(problem.years[shown]) or min(ice.shape) < MIN_SIDE:
+    prepared = prepare_block(problem, *block)
+    del block  # the bands take most of the memory
+    if prepared is None:
         return None
-    images = images[shown]
-    years = problem.years[shown]
-    seasons = problem.seasons[shown]
-    lost = np.full(ice.shape, NEVER)
-    if settings.lakes:
-        water = images if problem.infrared is None else loaded[shown, problem.infrared]
-        lost = find_lost_ice(water, ice, seasons)
-        del water
-    del loaded, block
-    true_pixel = _smooth_enlarged(images)
-    if settings.edges:
-        mask_passing_edges(images)
-    given = Brightness(images, years, seasons, problem.views[shown], ice, stable, problem.spacing)
-    pairs, ties = _pair_scenes(problem, shown, given)
-
-    plans = plan_searches(given.coarsened(true_pixel), pairs, problem.limit / true_pixel, settings)
-    plans = [plan._replace(factor=true_pixel * plan.factor) for plan in plans]
-    for plan in plans:
-        stages = _run_stages(problem, given.coarsened(plan.factor), pairs, ties, plan)
-        if _exceeds(stages, plan, plans[-1]):
+    for plan in prepared.plans:
+        stages = _run_stages(problem, prepared, plan)
+        if _exceeds(stages, plan, prepared.plans[-1]):
             break
-    return _describe(problem, given, stages, plan, bands, lost, true_pixel)
+    return _describe(problem, prepared, stages, plan)
 
 
-def _smooth_enlarged(images: Image) -> int:
-    """Smooth the scenes whose pixels are repeated, in place; return the usual true pixel."""
-    factors = [measure_enlargement(image) for image in images]
-    for image, factor in zip(images, factors, strict=True):
-        if factor > 1:
-            image[:] = without_blocks(image, factor)
-    return whole_factor(float(np.median(factors)))
-
-
-def _pair_scenes(problem: Problem, shown: Mask, given: Brightness) -> tuple[Pairs, Pairs]:
-    """Choose the pairs that measure motion, and those that only register the `shown` scenes."""
-    settings = problem.settings
-    clear = np.ones(len(given.years), bool)
-    if settings.clear_scenes:
-        clear = find_clear(sample_places(given.images, given.ice), given.seasons)
-    orbits = problem.orbits[shown] * (settings.one_orbit and is_crowded(given.seasons))
-    chosen = choose_pairs(given.years, settings.seed, orbits, clear)
-    pairs, of_terrains = split_by_terrain(chosen, problem.terrains[shown])
-    pairs, of_orbits = split_by_orbit(pairs, given.years, orbits, clear)
-    return pairs, [*of_terrains, *of_orbits]
-
-
-def _run_stages(
-    problem: Problem, given: Brightness, pairs: Pairs, ties: Pairs, plan: Plan
-) -> _Stages:
+def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     """Run the stages of the method on pixels of one size."""
-    settings = problem.settings
+    settings, pairs = problem.settings, prepared.pairs
     limit = problem.limit / plan.factor
 
     # 1. Ice beside the outline must be known before the rest serves as stable ground.
-    scenes = prepare_scenes(given)
-    if settings.neighbours:
-        neighbours = find_neighbours(scenes, pairs, plan, settings)
-        scenes = prepare_scenes(given, neighbours) if neighbours.any() else scenes
-    stack = Stack(scenes, pairs, settings, ties)
+    scenes = prepared.to_contrast(plan, settings)
+    stack = Stack(scenes, pairs, settings, prepared.ties)
 
     # 2. Registration and motion depend on each other, so a rough solution comes first. Long pairs
     # wait, since a rough velocity misses their motion.
@@ -221,6 +143,7 @@ def _run_stages(
     report("checking the solution with scenes that are held out")
     support = state.support(pairs)
     check = cross_validate(state, reach)
+    given = prepared.given.coarsened(plan.factor)
     return _Stages(state, support, check, *assess(given, state, support, check, found.disputed))
 
 
@@ -231,17 +154,10 @@ def _exceeds(stages: _Stages, plan: Plan, finest: Plan) -> bool:
     return bool(beyond[stages.state.stack.cells.ice].mean() >= BEYOND)
 
 
-def _describe(
-    problem: Problem,
-    given: Brightness,
-    stages: _Stages,
-    plan: Plan,
-    bands: Series,
-    lost: Integers,
-    true_pixel: int,
-) -> Block:
+def _describe(problem: Problem, prepared: Prepared, stages: _Stages, plan: Plan) -> Block:
     """Add the periods and the findings to a solution."""
     state, support, check, assessment, counts = stages
+    given, lost = prepared.given, prepared.lost
     settings, stack, factor = problem.settings, state.stack, plan.factor
     report("searching each summer and year")
     varies = settings.unsteady
@@ -256,10 +172,10 @@ def _describe(
     ground = moving + stable_cells(stack).sum() * state.had_ground
     speeds = np.hypot(*state.velocity[stack.cells.ice & assessment.trusted].T)
     findings = Findings(
-        bands=bands,
+        bands=prepared.bands,
         pairs=len(stack.pairs),
         factor=factor,
-        true_pixel=true_pixel,
+        true_pixel=prepared.true_pixel,
         searched=factor * max(plan.reach.values()),
         confirmation=check.whole,
         moving_ground=1 - state.at_rest.sum() / ground if ground else np.nan,

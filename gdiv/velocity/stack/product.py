@@ -40,7 +40,7 @@ from gdiv.velocity.stack.notes import (
     name_lacks,
     warn_of_notes,
 )
-from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
+from gdiv.velocity.stack.preparation import MIN_SIDE, Problem
 from gdiv.velocity.stack.settings import Settings
 from gdiv.velocity.stack.verdict import give_verdict, shows_motion, state_stillness, withhold_motion
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH, stated_length

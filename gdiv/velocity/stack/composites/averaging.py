@@ -4,17 +4,17 @@ Cloud, snow and noise differ between the scenes of a summer, so they fade in the
 and crevasse fields recur in every summer, so the other summers predict them.
 """
 
+from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask
-from gdiv.images.contrast import Neighbourhoods, merge_bands
+from gdiv.images.contrast import Neighbourhoods
 from gdiv.velocity.stack.inputs.cells import WINDOW, distance_from
-from gdiv.velocity.stack.inputs.edges import mask_passing_edges
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
-from gdiv.velocity.stack.inputs.scenes import SURROUNDINGS, Brightness, Scenes, prepare_scenes
-from gdiv.velocity.stack.one_block import Problem
+from gdiv.velocity.stack.inputs.scenes import SURROUNDINGS, Scenes
+from gdiv.velocity.stack.preparation import Problem, prepare_block
 from gdiv.velocity.stack.solver.drift import visible_ground
 from gdiv.velocity.stack.solver.registration import find_registration
 
@@ -36,17 +36,32 @@ class Composite(NamedTuple):
     scenes: Image  # number
 
 
-def register_scenes(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> Scenes:
-    """Turn images (scenes, bands, H, W) into registered contrast, as the stack does first."""
-    images = merge_bands(bands)[0].copy()
-    valid = np.isfinite(images)
-    mask_passing_edges(images)
-    dates = problem.years, problem.seasons
-    scenes = prepare_scenes(Brightness(images, *dates, problem.views, ice, stable, problem.spacing))
+class Registered(NamedTuple):
+    """The registered contrast of all scenes of a block, and what its preparation has found."""
+
+    scenes: Scenes
+    true_pixel: int  # side of the scenes' own pixels, in the given ones
+    moving_ground: Mask  # it was given as stable, but is ice
+
+
+def register_scenes(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> Registered | None:
+    """Prepare and register images (scenes, bands, H, W) in their pixels; None without a pair."""
+    if not (prepared := prepare_block(problem, bands, ice, stable)):
+        return None
+    finest = prepared.plans[-1]._replace(factor=1)
+    scenes = prepared.to_contrast(finest, problem.settings)
     near = distance_from(ice) <= SURROUNDINGS
-    scenes.images[valid & near & np.isnan(images)] = BLANK
-    pairs = choose_pairs(problem.years)
-    return find_registration(scenes, pairs, visible_ground(scenes)).apply(scenes)
+    shown = np.flatnonzero(prepared.shown)
+    for number, contrast, image in zip(shown, scenes.images, prepared.given.images, strict=True):
+        contrast[near & np.isnan(image) & np.isfinite(bands[number]).all(0)] = BLANK
+    registration = find_registration(scenes, choose_pairs(scenes.years), visible_ground(scenes))
+    scenes = registration.apply(scenes)
+
+    images = np.zeros((len(bands), *ice.shape), np.float32)
+    images[shown] = scenes.images
+    facts = {"years": problem.years, "seasons": problem.seasons, "orbits": problem.views}
+    every = replace(scenes, images=images, **facts)
+    return Registered(every, prepared.true_pixel, stable & scenes.ice & ~ice)
 
 
 def average_summer(scenes: Scenes, season: int) -> Composite:

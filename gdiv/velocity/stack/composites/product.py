@@ -23,7 +23,7 @@ from gdiv.velocity.stack.large.layout import whole_of
 from gdiv.velocity.stack.maps.layers import with_years
 from gdiv.velocity.stack.maps.surface import YX, Motion, Surface
 from gdiv.velocity.stack.notes import name_lacks, warn_of_notes
-from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
+from gdiv.velocity.stack.preparation import MIN_SIDE, Problem
 from gdiv.velocity.stack.product import describe_problem, describe_scenes, with_crs_of
 from gdiv.velocity.stack.verdict import USABLE, give_verdict, shows_motion, withhold_motion
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH

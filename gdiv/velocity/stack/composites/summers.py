@@ -15,7 +15,7 @@ from gdiv.imagery.local.own_masks import Masks
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.stack.composites.averaging import Composite, average_summer, register_scenes
 from gdiv.velocity.stack.large.layout import BUDGET, COPIES, FLOAT_BYTES
-from gdiv.velocity.stack.one_block import MIN_SIDE, Problem
+from gdiv.velocity.stack.preparation import MIN_SIDE, Problem
 from gdiv.velocity.stack.product import describe_problem, with_crs_of
 
 #: Range of the side of a block, pixels. Each is registered alone, which needs some kilometres.
@@ -100,7 +100,6 @@ def compose(cube: xr.Dataset, problem: Problem) -> xr.Dataset:
 def _compose_block(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> Image:
     """Compute all layers of all seasons in a block, (layers, seasons, H, W)."""
     seasons = np.unique(problem.seasons).tolist()
-    if not (np.isfinite(bands) & ice).any():
+    if not (ice.any() and (found := register_scenes(problem, bands, ice[0, 0], stable[0, 0]))):
         return np.full((len(LAYERS), len(seasons), *ice.shape[2:]), np.nan, np.float32)
-    scenes = register_scenes(problem, bands, ice[0, 0], stable[0, 0])
-    return np.stack([average_summer(scenes, season) for season in seasons], 1)
+    return np.stack([average_summer(found.scenes, season) for season in seasons], 1)

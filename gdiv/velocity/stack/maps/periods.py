@@ -14,7 +14,8 @@ from gdiv.velocity.stack.change.statement import Errors
 from gdiv.velocity.stack.inputs.pairs import ANNUAL
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans, time_coordinates
 from gdiv.velocity.stack.inputs.timeline import Timeline
-from gdiv.velocity.stack.one_block import Block, Findings, Problem
+from gdiv.velocity.stack.one_block import Block, Findings
+from gdiv.velocity.stack.preparation import Problem
 
 #: Speed up to which vectors and periods span a year, pixels per year; faster ice has no such pairs.
 ANNUAL_REACH = 60
