@@ -10,13 +10,19 @@ from scipy import ndimage
 from gdiv.imagery.local.own_data import StackError
 from gdiv.images.arrays import Flow, Mask
 from gdiv.velocity.joint.assessment import find_mapped
-from gdiv.velocity.joint.dataset import Timing, list_images, on_grid_of, standardise_frames, to_flow
+from gdiv.velocity.joint.dataset import (
+    Timing,
+    list_images,
+    on_grid_of,
+    split_years,
+    standardise_frames,
+    to_flow,
+)
 from gdiv.velocity.joint.fields import pad_to_patches
 from gdiv.velocity.joint.filling import FILLING
 from gdiv.velocity.joint.frames import DISTINCT
 from gdiv.velocity.joint.labels import solve_labels
 from gdiv.velocity.joint.levels import Level
-from gdiv.velocity.joint.product import split_years
 from gdiv.velocity.joint.support import CONFIRMED, append_checks
 from gdiv.velocity.joint.years import CHANGE
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool

@@ -10,17 +10,19 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task
-from gdiv.images.arrays import Flow, Image, Mask
+from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.joint.dataset import (
     Timing,
     list_images,
     on_grid_of,
+    split_years,
     standardise_frames,
     unit_speed,
 )
-from gdiv.velocity.joint.fields import pad_to_patches
-from gdiv.velocity.joint.labels import solve_labels
+from gdiv.velocity.joint.fields import enlarge, pad_to_patches
+from gdiv.velocity.joint.labels import refine
 from gdiv.velocity.joint.levels import WIDE_REACH, Level
+from gdiv.velocity.joint.search import search_levels
 from gdiv.velocity.joint.support import CHECKS, append_checks
 from gdiv.velocity.joint.windows import divide_evenly, map_windows
 from gdiv.velocity.products import layer_attributes
@@ -40,10 +42,13 @@ IMAGE_BYTES, COPIES = 14, 5
 RIM = 32
 #: Attribute of a motion with the name of its solver, and the two of the recipe.
 SOLVER, LABELS, NETWORK = "solver", "horn-schunck", "raft"
-Solver = Callable[[list[Level]], Flow]
+#: Further variable of the labels.
+SOURCE = "source", "start of the search: 0 slow, 1 unconfirmed, else 2 plus its level of time"
 
 
-def label_frames(frames: xr.Dataset, chunks: int | None = None) -> xr.Dataset:
+def label_frames(
+    frames: xr.Dataset, chunks: int | None = None, by_year: bool = False
+) -> xr.Dataset:
     """Solve one Horn-Schunck for all pairs of frames, lazily.
 
     Parameters
@@ -54,6 +59,8 @@ def label_frames(frames: xr.Dataset, chunks: int | None = None) -> xr.Dataset:
         Largest side of a chunk in pixels. Each chunk is solved with a halo, so this
         changes the memory and the number of tasks, but not the result. By default, a chunk
         takes at most about 1 GB.
+    by_year : bool, optional
+        Solve the frames of each year of `split_years` alone, along the dimension ``year``.
 
     Returns
     -------
@@ -61,24 +68,53 @@ def label_frames(frames: xr.Dataset, chunks: int | None = None) -> xr.Dataset:
         ``vx``, ``vy`` and ``v`` of the ice in m/yr, and their ``support`` by the frames in standard
         deviations. `assess_motion` adds errors and flags.
     """
-    return solve_chunks(solve_labels, frames, chunks, LABELS)
+    if by_year:
+        years = split_years(frames)
+        solved = [label_frames(each, chunks) for each in years.values()]
+        return xr.concat(solved, "year").assign_coords(year=list(years))
+    return solve_chunks(_label, frames, chunks, LABELS)
+
+
+def _label(levels: list[Level]) -> Image:
+    """Solve the motion, and add where its search has found it."""
+    start = search_levels(levels)
+    source = start.source.repeat(PATCH, 0).repeat(PATCH, 1)
+    return np.stack([*refine(levels, enlarge(start.motion, PATCH)), source])
 
 
 def solve_chunks(
-    solver: Solver, frames: xr.Dataset, side: int | None, name: str, copies: float | None = None
+    solver: Callable[..., Image],
+    frames: xr.Dataset,
+    side: int | None,
+    name: str,
+    copies: float | None = None,
+    labels: xr.Dataset | None = None,
 ) -> xr.Dataset:
-    """Apply a solver to each chunk, and check its motion; `copies` are as in `choose_sides`."""
+    """Apply a solver to the levels of each chunk, and check its motion.
+
+    `copies` are as in `choose_sides`. The solver also gets the flow, the support and the source of
+    any `labels`; those of releases up to 0.7.0 lack the source, and are not used.
+    """
     given, frames = frames, standardise_frames(frames)
     sides = [side, side] if side else choose_sides(frames, copies)
-    layers = map_levels(partial(_solve_and_check, solver), frames, 2 + len(CHECKS), name, sides)
+    passed = []
+    if labels is not None and "source" in labels:
+        labels = on_grid_of(labels, frames)
+        flow = labels.vx.data / unit_speed(frames), -labels.vy.data / unit_speed(frames)
+        passed.append(np.stack([*flow, labels.support.data, labels.source.data]))
+    count = 2 + len(CHECKS) + (name == LABELS)
+    layers = map_levels(
+        partial(_solve_and_check, solver), frames, count, name, sides, passed=passed
+    )
     motion = to_dataset(layers, frames).assign_attrs({SOLVER: name})
     if any(frames[axis][0] != given[axis][0] for axis in ("y", "x")):
         motion = on_grid_of(motion, given)
     return with_crs_of(motion, frames)
 
 
-def _solve_and_check(solver: Solver, levels: list[Level]) -> Image:
-    return append_checks(levels, solver(levels))
+def _solve_and_check(solver: Callable[..., Image], levels: list[Level], *passed: Image) -> Image:
+    layers = solver(levels, *passed)
+    return np.concatenate([append_checks(levels, layers[:2]), layers[2:]])
 
 
 def choose_sides(frames: xr.Dataset, copies: float | None = None) -> list[int]:
@@ -107,15 +143,19 @@ def map_levels(
     name: str,
     largest: Sequence[int] = (),
     maps: Sequence[Image] = (),
+    passed: Sequence[Any] = (),
 ) -> Any:
     """Compute `count` layers lazily from the levels of each chunk; they are NaN off the ice.
 
-    Further `maps` (n, h, w) are in cells of four pixels, and the layers then are too.
+    Further `maps` (n, h, w) are in cells of four pixels, and the layers then are too. `passed`
+    ones (n, H, W) are in pixels, and may be lazy.
     """
     ice, cell = pad_to_patches(frames.glacier.values > 0), CELL if maps else 1
     largest = [max(side, 2 * HALO) for side in largest or choose_sides(frames)]
     sides = divide_evenly(frames.glacier.shape, largest, PATCH)
-    task = partial(_map_chunk, work, Timing.of(frames), list_images(frames), ice, maps, count)
+    task = partial(
+        _map_chunk, work, Timing.of(frames), list_images(frames), passed, ice, maps, count
+    )
     shape = count, *(length // cell for length in ice.shape)
     layers = map_windows(task, shape, [each // cell for each in sides], HALO // cell, name)
     return layers if maps else layers[:, : frames.sizes["y"], : frames.sizes["x"]]
@@ -128,8 +168,8 @@ def to_dataset(layers: Any, frames: xr.Dataset) -> xr.Dataset:
     motion = xr.Dataset(coords={"y": frames.y.variable, "x": frames.x.variable})
     for key, layer in {"vx": vx, "vy": vy, "v": np.hypot(vx, vy)}.items():
         motion[key] = ("y", "x"), layer, layer_attributes(key)
-    for key, layer in zip(CHECKS, checks, strict=True):
-        motion[key] = ("y", "x"), layer, {"units": "1", "long_name": CHECKS[key]}
+    for (key, meaning), layer in zip([*CHECKS.items(), SOURCE], checks, strict=False):
+        motion[key] = ("y", "x"), layer, {"units": "1", "long_name": meaning}
     return motion
 
 
@@ -137,6 +177,7 @@ def _map_chunk(
     work: Callable[..., Image],
     timing: Timing,
     images: list[Any],
+    passed: Sequence[Any],
     ice: Mask,
     maps: Sequence[Image],
     count: int,
@@ -148,10 +189,12 @@ def _map_chunk(
     box = _find_box(ice, _scale(wide, cell), _scale(own, cell))
     if box is None:
         return layers
-    loaded = list(map(pad_to_patches, load_in_task([each[:, *box] for each in images])))
+    loaded = load_in_task([each[:, *box] for each in (*images, *passed)])
+    loaded = [pad_to_patches(each) for each in loaded]
+    levels = timing.build(ice[box].copy(), *loaded[: len(images)])
     cells = _scale(box, 1 / cell)
     cropped = [np.ascontiguousarray(each[:, *cells]) for each in maps]
-    found = work(timing.build(ice[box].copy(), *loaded), *cropped)
+    found = work(levels, *loaded[len(images) :], *cropped)
     on_ice = pool(ice[box], cell) > 0
     layers[:, *within(cells, wide)] = np.where(on_ice, found, np.nan)
     return layers

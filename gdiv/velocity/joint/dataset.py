@@ -13,6 +13,7 @@ from gdiv.images.arrays import Flow, Image, Mask, Series
 from gdiv.velocity.joint.frames import MAIN, SHORT, Frames, weigh_members
 from gdiv.velocity.joint.levels import Level, build_levels, choose_reaches, pair_scenes
 from gdiv.velocity.stack.inputs.scenes import Integers
+from gdiv.velocity.stack.inputs.seasons import Span, find_spans
 
 #: Dimension of the single scenes, which frames of release 0.6.0 lack.
 SCENE = "acquisition"
@@ -40,6 +41,28 @@ def standardise_frames(frames: xr.Dataset) -> xr.Dataset:
     if SCENE in frames.dims:
         frames = frames.isel({SCENE: np.isin(frames.scene_frame, frames.number)})
     return frames
+
+
+def split_years(frames: xr.Dataset) -> dict[int, xr.Dataset]:
+    """Select the frames of each year.
+
+    Parameters
+    ----------
+    frames : xarray.Dataset
+        From `prepare_frames`.
+
+    Returns
+    -------
+    dict
+        The frames of two successive summers, by the later year. With pairs of days or weeks, a
+        year has one summer.
+    """
+    return {span[1]: frames.isel(frame=np.isin(frames.season, span)) for span in list_spans(frames)}
+
+
+def list_spans(frames: xr.Dataset) -> list[Span]:
+    """List the first and the last summer of each year."""
+    return find_spans(frames.season.values, frames.attrs["interval"] < 1)
 
 
 def north_up(maps: xr.Dataset) -> xr.Dataset:

@@ -145,7 +145,10 @@ def _note_inputs(areas: Areas, inputs: list[str]) -> Areas:
 
 
 def predict_frames(
-    frames: xr.Dataset, network: JointNetwork | None = None, chunks: int | None = None
+    frames: xr.Dataset,
+    network: JointNetwork | None = None,
+    chunks: int | None = None,
+    labels: xr.Dataset | None = None,
 ) -> xr.Dataset:
     """Map the motion of all pairs of frames with a joint RAFT, lazily.
 
@@ -158,6 +161,9 @@ def predict_frames(
         Horn-Schunck and corrects that map. A network runs on a GPU where there is one.
     chunks : int, optional
         As in `label_frames`.
+    labels : xarray.Dataset, optional
+        The labels of the same frames. They only save time: a network needs their search for the
+        level of each place, and the pretrained one their map.
 
     Returns
     -------
@@ -165,7 +171,7 @@ def predict_frames(
         As from `label_frames`.
     """
     solver = partial(predict_levels, load_pretrained() if network is None else network)
-    return solve_chunks(solver, frames, chunks, NETWORK, NETWORK_COPIES)
+    return solve_chunks(solver, frames, chunks, NETWORK, NETWORK_COPIES, labels)
 
 
 def control_network(

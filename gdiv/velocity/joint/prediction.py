@@ -13,28 +13,36 @@ from gdiv.base.parallel import without_nested_threads
 from gdiv.flow.raft.feature_raft import FeatureRaft
 from gdiv.flow.raft.joint import JointRaft
 from gdiv.flow.training.device import on_fastest_device, one_thread_on_mps
-from gdiv.images.arrays import Flow, Mask
-from gdiv.velocity.joint.fields import enlarge
+from gdiv.images.arrays import Flow, Image, Mask
+from gdiv.velocity.joint.fields import continue_beyond, enlarge
 from gdiv.velocity.joint.guide import compare_features, find_guide
 from gdiv.velocity.joint.levels import Level
-from gdiv.velocity.joint.search import SLOW_START, search_levels
+from gdiv.velocity.joint.search import TOP, UNCONFIRMED, search_levels
 from gdiv.velocity.joint.tiles import Volume
 from gdiv.velocity.stack.inputs.cells import PATCH, local_mean
 
 JointNetwork: TypeAlias = JointRaft | FeatureRaft
 #: Cells by which a faster level extends into unconfirmed ice, and further ones that it reads.
 MARGIN, CONTEXT = 3, 4
-#: Share of a reach beyond which the next level counts, since the peak may be cut off.
-USABLE_REACH = 0.7
 #: Sigma that removes the pattern of the cells from a prediction, pixels.
 CELL_BLUR = 2.0
 
 
-def predict_levels(network: JointNetwork, levels: list[Level]) -> Flow:
-    """Find the motion (2, H, W) of frames whose sides are divisible by eight."""
+def predict_levels(network: JointNetwork, levels: list[Level], labels: Image | None = None) -> Flow:
+    """Find the motion (2, H, W) of frames whose sides are divisible by eight.
+
+    The `labels` (4, H, W) have a flow, its support and its source, which are then not solved again.
+    """
     if isinstance(network, FeatureRaft):
-        return _correct_guide(network, levels)
-    return _read_levels(network, levels)
+        if labels is None:
+            return _correct_guide(network, levels, find_guide(levels))
+        guide = continue_beyond(np.nan_to_num(labels[:3]), levels[0].frames.ice)
+        return _correct_guide(network, levels, torch.from_numpy(guide))
+    if labels is None:
+        return _read_levels(network, levels, search_levels(levels).source)
+    height, width = np.array(labels.shape[1:]) // PATCH
+    source = np.nan_to_num(labels[3]).reshape(height, PATCH, width, PATCH).max((1, 3))
+    return _read_levels(network, levels, source)
 
 
 @torch.no_grad()
@@ -57,28 +65,19 @@ def _running(network: JointNetwork) -> Iterator[tuple[Any, torch.device]]:
         yield network, network.trust.weight.device
 
 
-def _correct_guide(network: FeatureRaft, levels: list[Level]) -> Flow:
-    guide = find_guide(levels)[None]
+def _correct_guide(network: FeatureRaft, levels: list[Level], guide: torch.Tensor) -> Flow:
     with _running(network) as (placed, device):
         costs = compare_features(levels, placed.features).whole()
-        return np.asarray(placed(costs.to(device), guide.to(device))[-1][0].cpu())
+        return np.asarray(placed(costs.to(device), guide[None].to(device))[-1][0].cpu())
 
 
-def _read_levels(network: JointRaft, levels: list[Level]) -> Flow:
+def _read_levels(network: JointRaft, levels: list[Level], source: Image) -> Flow:
     """Read every level with the same weights. The search only says which level counts where."""
-    ice, start = levels[0].frames.ice, search_levels(levels)
+    ice = levels[0].frames.ice
     flow = _read_level(network, levels[0], levels[0].first_reach, ice)
-    source = start.source.copy()
     for number, level in enumerate(levels):
-        found = source == number
-        if number + 1 < len(levels):
-            is_at_edge = found & (
-                abs(start.motion).max(0) * level.scale > USABLE_REACH * level.reach
-            )
-            source[is_at_edge] += 1
-        if found.any():
-            is_free = start.is_open & (start.source == SLOW_START)
-            cells = ndimage.binary_dilation(found, iterations=MARGIN, mask=is_free)
+        if (found := source == TOP + number).any():
+            cells = ndimage.binary_dilation(found, iterations=MARGIN, mask=source == UNCONFIRMED)
             around = ndimage.binary_dilation(cells, iterations=CONTEXT)
             share, is_read = enlarge(np.array([cells, around], np.float32), PATCH)
             own = _read_level(network, level, level.reach, is_read > 0) / level.scale

@@ -21,6 +21,8 @@ from gdiv.velocity.joint.dataset import (
     Timing,
     date_scenes,
     frame_of_scenes,
+    list_spans,
+    split_years,
     standardise_frames,
     to_flow,
 )
@@ -31,7 +33,7 @@ from gdiv.velocity.joint.support import CONFIRMED
 from gdiv.velocity.joint.years import Year, average_years, compare_years, judge_years
 from gdiv.velocity.periods import PERIODS
 from gdiv.velocity.stack.inputs.cells import WINDOW
-from gdiv.velocity.stack.inputs.seasons import Span, find_spans, time_coordinates
+from gdiv.velocity.stack.inputs.seasons import time_coordinates
 from gdiv.velocity.stack.notes import warn_of_notes
 from gdiv.velocity.stack.product import with_crs_of
 from gdiv.velocity.stack.verdict import give_verdict
@@ -50,34 +52,13 @@ EQUAL = 0.03
 Maps = Mapping[int, xr.Dataset]
 
 
-def split_years(frames: xr.Dataset) -> dict[int, xr.Dataset]:
-    """Select the frames of each year.
-
-    Parameters
-    ----------
-    frames : xarray.Dataset
-        From `prepare_frames`.
-
-    Returns
-    -------
-    dict
-        The frames of two successive summers, by the later year. With pairs of days or weeks, a
-        year has one summer.
-    """
-    return {span[1]: frames.isel(frame=np.isin(frames.season, span)) for span in _spans(frames)}
-
-
-def _spans(frames: xr.Dataset) -> list[Span]:
-    return find_spans(frames.season.values, frames.attrs["interval"] < 1)
-
-
 def assess_motion(
     frames: xr.Dataset,
     motion: xr.Dataset,
     labels: xr.Dataset | None = None,
     years: Mapping[int, xr.Dataset] | None = None,
     chunks: int | None = None,
-    label_years: Mapping[int, xr.Dataset] | None = None,
+    label_years: xr.Dataset | Mapping[int, xr.Dataset] | None = None,
 ) -> xr.Dataset:
     """Compute a joint motion, and give it errors and flags.
 
@@ -97,9 +78,9 @@ def assess_motion(
     chunks : int, optional
         Largest side of a chunk in pixels, for maps that exceed the memory. If the map is larger,
         the result is lazy. Its values are the same.
-    label_years : dict, optional
-        The labels of each year, if they have been solved already. With an empty dict, no year is
-        solved or checked, so a change of speed goes unnoticed.
+    label_years : xarray.Dataset or dict, optional
+        The labels of each year, as from ``label_frames(frames, by_year=True)``, if they have been
+        solved already. With an empty dict, no year is checked, so a change of speed goes unnoticed.
 
     Returns
     -------
@@ -125,6 +106,10 @@ def assess_motion(
     years = _select_known(years or {}, parts)
     if label_years is None:
         label_years = {year: label_frames(parts[year]) for year in measured}  # lazy
+    elif isinstance(label_years, xr.Dataset):
+        label_years = {
+            year: label_years.sel(year=year) for year in label_years.year.values.tolist()
+        }
     label_years = _select_known(label_years, parts)
     whole, annual, taught = _estimate(frames, parts, measured, motion, labels, years, label_years)
 
@@ -140,7 +125,7 @@ def assess_motion(
     unmeasured = [year for year in parts if year not in measured]
     notes = collect_notes(frames, sample, whole, taught, annual, unmeasured)
     velocity.attrs = _describe(frames, measured) | {
-        PERIODS: len(_spans(frames)),
+        PERIODS: len(list_spans(frames)),
         CORRELATION_LENGTH: CORRELATED * frames.attrs["spacing"],
         "travel_years": travel,
         "verdict": "" if is_trusted(sample["flags"]).any() else give_verdict(sample, None),
@@ -224,7 +209,7 @@ def _choose_travel(whole: Estimate, frames: xr.Dataset) -> float:
 
 
 def _date_years(frames: xr.Dataset, years: list[int]) -> Mapping[str, Any]:
-    spans = [span for span in _spans(frames) if span[1] in years]
+    spans = [span for span in list_spans(frames) if span[1] in years]
     dates, seasons = (np.repeat(frames[n].values, frames["scenes"]) for n in ("time", "season"))
     return time_coordinates(spans, pd.DatetimeIndex(dates), seasons)
 
@@ -232,7 +217,7 @@ def _date_years(frames: xr.Dataset, years: list[int]) -> Mapping[str, Any]:
 def _describe(frames: xr.Dataset, measured: list[int]) -> dict[str, object]:
     """Take the attributes of the frames, with the dates of the years that they measure."""
     described = {name: value for name, value in frames.attrs.items() if name not in INTERNAL}
-    seasons = [span for span in _spans(frames) if span[1] in measured] or frames.season.values
+    seasons = [span for span in list_spans(frames) if span[1] in measured] or frames.season.values
     is_used = np.isin(frames.season.values[frame_of_scenes(frames)], seasons)
     if is_used.sum() == len(described["scene_dates"].split()):
         return described

@@ -42,21 +42,21 @@ class Search:
     clear: float = 2.0  # the same for pairs of a few weeks, if no longer ones show fast ice
     patch: float = 1.5  # sigma of the patch in which a faster motion must gain, cells
     gain: float = 3.5  # mean evidence that it must gain there; chance reached 2.6 on real ice
+    usable: float = 0.7  # share of a reach beyond which a network reads the next level
     lost: float = 3.0  # support below which the slow start yields to fast ice beside it
     spread: int = 6  # cells that it then spreads, as long as it fits no worse
 
 
 SEARCH = Search()
-#: Source of a motion that is still the slow start.
-SLOW_START = -1
+#: Source of a motion: the slow start with and without support, or else `TOP` plus its level.
+SLOW, UNCONFIRMED, TOP = 0, 1, 2
 
 
 class Start(NamedTuple):
     """The result of the search, in cells of eight pixels."""
 
     motion: Flow  # (2, h, w); pixels per top interval
-    source: Image  # (h, w); number of the level that has found it, or `SLOW_START`
-    is_open: Mask  # (h, w); the frames do not confirm the slow start
+    source: Image  # (h, w); a network reads the same level there
 
 
 def search_start(frames: Frames, reach: int) -> Flow:
@@ -69,15 +69,15 @@ def search_levels(levels: list[Level]) -> Start:
     top = levels[0]
     ice = pool(top.frames.ice, PATCH) > 0
     motion = _search_top(top.frames, top.first_reach)
-    source = np.full(ice.shape, SLOW_START, np.float32)
     in_cells = to_cells(enlarge(motion, PATCH), top.frames.ice)
     support = pool(measure_support(top, in_cells), PATCH // CELL)
     # Streaks along the flow also confirm a motion that the end of the reach has cut short.
     is_open = ice & ((support < CONFIRMED) | (abs(motion).max(0) >= top.first_reach - 1))
     is_open &= pool(measure_stillness(top), PATCH // CELL) < SEARCH.same
+    source = np.where(is_open, UNCONFIRMED, SLOW).astype(np.float32)
     cells = ice & ndimage.binary_dilation(is_open, iterations=SEARCH.overlap)
     if not cells.any():
-        return Start(motion, source, is_open)
+        return Start(motion, source)
 
     scores = [_score_level(level, cells) for level in levels]
     for number, level in enumerate(levels):
@@ -86,16 +86,16 @@ def search_levels(levels: list[Level]) -> Start:
         speed = np.hypot(*faster)
         is_fast = cells & (speed >= max(SEARCH.fast, SEARCH.distinct / level.span))
         if level.scale < SCALES[0]:
-            is_beside_fast = ndimage.binary_dilation(
-                source != SLOW_START, iterations=SEARCH.overlap
-            )
+            is_beside_fast = ndimage.binary_dilation(source >= TOP, iterations=SEARCH.overlap)
             is_fast &= is_beside_fast | (speed * level.span >= SEARCH.clear)
         wins = _find_winners(gain, is_fast, is_open)
         motion = np.where(wins, faster, motion)
-        source[wins] = number
+        source[wins] = TOP + number
+        if number + 1 < len(levels):
+            source[wins & (abs(faster).max(0) * level.scale > SEARCH.usable * level.reach)] += 1
 
     is_unsupported = ice & (support < SEARCH.lost)
-    return Start(_extend_fast(motion, source != SLOW_START, is_unsupported), source, is_open)
+    return Start(_extend_fast(motion, source >= TOP, is_unsupported), source)
 
 
 def _measure_gain(

@@ -112,7 +112,7 @@ def doubling():
 def test_solved_years_give_the_same_map_and_are_not_solved_again(doubling, monkeypatch):
     frames, labels, years = doubling
     expected = joint.assess_motion(frames, labels)
-    monkeypatch.setattr(chunks, "solve_labels", Mock(side_effect=AssertionError))
+    monkeypatch.setattr(chunks, "refine", Mock(side_effect=AssertionError))
     found = joint.assess_motion(frames, labels, labels, label_years=years)
     xr.testing.assert_identical(found, expected)
 
