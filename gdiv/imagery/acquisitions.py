@@ -63,8 +63,16 @@ def find_acquisitions(scenes: pd.DataFrame) -> npt.NDArray[np.intp]:
     return first
 
 
+def are_newest(baselines: pd.Series) -> pd.Series:
+    """Mark the tiles of one acquisition that have its newest baseline, or none.
+
+    Older versions have another terrain model and offset, so they must not fill its gaps.
+    """
+    return ~(baselines < baselines.max())
+
+
 def join_duplicates(cube: xr.Dataset, scenes: pd.DataFrame) -> xr.Dataset:
-    """Join the tiles and versions of each acquisition; their shared noise would match perfectly."""
+    """Join the tiles and copies of each acquisition; their shared noise would match perfectly."""
     first = find_acquisitions(scenes)
     kept = np.unique(first)
     if len(kept) in (1, len(scenes)):  # images seconds apart are no satellite's

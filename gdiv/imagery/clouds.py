@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 import numpy.typing as npt
+import pandas as pd
 import xarray as xr
 
 from gdiv.base.parallel import load_in_task
@@ -16,6 +17,12 @@ from gdiv.imagery.stac.assets import MASK_VOID, classify
 
 #: Codes of a view. A pixel without a classification stays visible.
 UNKNOWN, HIDDEN, CLEAR, WATER = np.arange(4, dtype=np.uint8)
+#: Clear part below which a scene is overcast. It is low, so that a bare tongue keeps
+#: a scene whose snow is classified as cloud.
+OVERCAST = 0.1
+#: Scenes that a season keeps whatever their classification, which can fail on a whole ice cap.
+#: Three seasons then have more than the eight scenes that a stack needs.
+MIN_SCENES = 4
 #: Part of the scenes in which a pixel must be clear for its masks to count. Overcast scenes are
 #: left out before, so real cloud seldom hides one place in most.
 SELDOM = 1 / 3
@@ -43,19 +50,32 @@ def _reduce(classes: npt.NDArray[Any], kind: str) -> View:
     return view if kind == "udm2" else np.where(classes == MASK_VOID[kind], UNKNOWN, view)
 
 
-def apply_views(images: xr.DataArray, views: xr.Variable) -> xr.Dataset:
+def apply_views(images: xr.DataArray, views: xr.Variable, times: Any) -> xr.Dataset:
     """Make ``reflectance`` without cloud, lazily, and the mask of the usual ``water``.
 
-    Pixels that most scenes hide stay visible, since bright ice is often taken for cloud. The stack
-    gives little weight to a real cloud.
+    Scenes that are ``overcast`` are hidden as a whole. Pixels that most other scenes hide stay
+    visible, since bright ice is often taken for cloud. The stack gives little weight to a real one.
     """
-    marks = (views > UNKNOWN, views >= CLEAR, views == WATER)
+    overcast = _find_overcast(views, pd.DatetimeIndex(times))
+    shown = views.isel(scene=~overcast.values)
+    marks = (shown > UNKNOWN, shown >= CLEAR, shown == WATER)
     known, clear, water = load_in_task([each.sum("scene", dtype=np.uint16) for each in marks])
     counts = (known < ENOUGH_MASKS) | (clear >= np.float32(SELDOM) * known)
     counts = counts.chunk(views.chunksizes) if views.chunks else counts
-    is_hidden = xr.DataArray((views == HIDDEN) & counts)
+    is_hidden = xr.DataArray((views == HIDDEN) & counts | overcast)
     is_water = (water > 0) & (water >= np.float32(MIN_WATER_FRACTION) * clear)
-    return xr.Dataset({"reflectance": images.where(~is_hidden), "water": is_water})
+    layers = {"reflectance": images.where(~is_hidden), "water": is_water}
+    return xr.Dataset(layers, {"overcast": overcast})
+
+
+def _find_overcast(views: xr.Variable, times: pd.DatetimeIndex) -> xr.Variable:
+    """Mark the scenes that are hidden nearly everywhere, except for the clearest of each year."""
+    known, hidden = load_in_task(
+        [each.sum(("y", "x")) for each in (views > UNKNOWN, views == HIDDEN)]
+    )
+    clear = pd.Series(1 - hidden.values / known.values.clip(1))
+    ranks = clear.groupby(times.year).rank(method="first", ascending=False)
+    return xr.Variable("scene", ((clear < OVERCAST) & (ranks > MIN_SCENES)).to_numpy())
 
 
 def with_masks(cube: xr.Dataset, masks: xr.Dataset) -> xr.Dataset:

@@ -42,7 +42,7 @@ def load_scenes(
     cube = xr.Dataset({"reflectance": images})
     if any(views):
         codes = xr.Variable(("scene", "y", "x"), open_layer(views, UNKNOWN, grid, chunks))
-        cube = apply_views(images, codes)
+        cube = apply_views(images, codes, scenes.time).drop_vars("overcast")
     facts = {str(name): ("scene", row.values) for name, row in complete_orbits(scenes).items()}
     cube = cube.assign_coords(facts | pixel_centres(grid) | {"band": list(bands)})
     cube.resolution.attrs = RESOLUTION

@@ -11,16 +11,11 @@ import pandas as pd
 
 from gdiv.base.files import hash_parts
 from gdiv.catalog import Source
+from gdiv.imagery.clouds import MIN_SCENES, OVERCAST
 from gdiv.imagery.files.reprojection import PixelError, locate_pixels
 from gdiv.imagery.local.stack import FURTHER_BANDS
 from gdiv.imagery.stac.items import parts_of
 
-#: Clear part of the glacier below which a scene is overcast. It is low, so that a bare tongue keeps
-#: a scene whose snow is classified as cloud.
-OVERCAST = 0.1
-#: Scenes that a season keeps whatever their classification, which can fail on a whole ice cap.
-#: Three seasons then have more than the eight scenes that a stack needs.
-MIN_SCENES = 4
 #: Scenes of a season, which bound the memory. Sentinel-2 passes the Alps up to 56 times in one,
 #: often above cloud, but the Arctic several times a day.
 MAX_SCENES = 30

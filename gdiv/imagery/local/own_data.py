@@ -17,7 +17,12 @@ from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
 
 from gdiv.base.errors import FixableError, check_limit
-from gdiv.imagery.acquisitions import complete_orbits, join_duplicates
+from gdiv.imagery.acquisitions import (
+    are_newest,
+    complete_orbits,
+    find_acquisitions,
+    join_duplicates,
+)
 from gdiv.imagery.clouds import with_masks
 from gdiv.imagery.elevation import ElevationError
 from gdiv.imagery.files.rasters import PairError, crs_name
@@ -37,6 +42,7 @@ from gdiv.imagery.local.own_grid import (
 from gdiv.imagery.local.own_masks import Masks, Target, align_masks
 from gdiv.imagery.local.own_scenes import (
     HOW_TO_MAKE,
+    find_baselines,
     find_orbits,
     find_reflectance,
     name_terrains,
@@ -119,7 +125,11 @@ def _read_cube(cube: Any, masks: Masks | None) -> xr.Dataset:
     placed = _place(with_scenes(cube), "the cube")
     cube = placed.data
     check_limit("pixels times scenes", cube.y.size * cube.x.size * cube.scene.size, "the cube")
+    cube = _without_old_versions(cube)
     layers = find_reflectance(cube, _is_prepared(cube))
+    if "overcast" in layers.coords:
+        is_shown = ~layers.overcast.values
+        cube, layers = cube.isel(scene=is_shown), layers.isel(scene=is_shown)
     reflectance = layers.reflectance
     times = pd.DatetimeIndex(cube.time.values)
     standard = _assemble(dict(layers.data_vars), placed, masks, times.mean(), "the cube")
@@ -135,6 +145,13 @@ def _read_cube(cube: Any, masks: Masks | None) -> xr.Dataset:
         scene=cube.scene.values, band=reflectance.band.values, **columns
     )
     return join_duplicates(standard, scenes)
+
+
+def _without_old_versions(cube: xr.Dataset) -> xr.Dataset:
+    baselines = pd.to_numeric(pd.Series(find_baselines(cube)), errors="coerce")
+    scenes = pd.DataFrame({"time": cube.time.values, "orbit": find_orbits(cube)})
+    is_newest = baselines.groupby(find_acquisitions(scenes)).transform(are_newest)
+    return cube if is_newest.all() else cube.isel(scene=is_newest.to_numpy(bool))
 
 
 def _read_pair(pair: xr.Dataset, masks: Masks | None) -> xr.Dataset:

@@ -115,33 +115,34 @@ def find_orbits(cube: xr.Dataset) -> npt.NDArray[np.int64]:
 
 
 def name_terrains(cube: xr.Dataset) -> list[str]:
-    """Name the elevation models with which the scenes were rectified; empty where unknown.
+    """Name the elevation models with which the scenes were rectified; empty where unknown."""
+    for key, column in cube.variables.items():
+        if str(key).lower() == "terrain" and column.dims == ("scene",):
+            return _to_texts(column)
+    return ["".join(terrain_models([baseline])) for baseline in find_baselines(cube)]
 
-    They follow from ``terrain``, or from Sentinel-2's processing baseline in a coordinate or name.
-    """
-    models = [""] * cube.sizes["scene"]
+
+def find_baselines(cube: xr.Dataset) -> list[str]:
+    """Read Sentinel-2's processing baseline from a coordinate or a name; empty where unknown."""
+    baselines = [""] * cube.sizes["scene"]
     for key, column in cube.variables.items():
         name = str(key).lower()
-        if column.dims != ("scene",):
-            continue
-        texts = [each.decode() if isinstance(each, bytes) else str(each) for each in column.values]
-        if name == "terrain":
-            models = texts
-            break
-        if name in ("id", "scene") or name.endswith(("baseline", *PRODUCT_TAGS)):
-            found = [_terrain_of(text, name.endswith("baseline")) for text in texts]
-            models = [earlier or each for earlier, each in zip(models, found, strict=True)]
-    return models
+        is_named = name in ("id", "scene") or name.endswith(("baseline", *PRODUCT_TAGS))
+        if is_named and column.dims == ("scene",):
+            found = [_parse_baseline(text, name.endswith("baseline")) for text in _to_texts(column)]
+            baselines = [earlier or each for earlier, each in zip(baselines, found, strict=True)]
+    return baselines
 
 
-def _terrain_of(text: str, is_baseline: bool) -> str:
-    """Elevation model of a product's name, or of a baseline such as 05.09, 5.09 or N0509."""
-    baseline = ""
+def _to_texts(column: xr.Variable) -> list[str]:
+    return [each.decode() if isinstance(each, bytes) else str(each) for each in column.values]
+
+
+def _parse_baseline(text: str, is_baseline: bool) -> str:
+    """Read a product's name, or a baseline such as 05.09, 5.09 or N0509."""
     if named := BASELINE_IN_NAME.search(f"_{text}_"):
-        baseline = ".".join(named.groups())
-    elif is_baseline and re.fullmatch(r"\d\d?(\.\d+)?", text):
-        baseline = f"{float(text):05.2f}"
-    return "".join(terrain_models([baseline]))
+        return ".".join(named.groups())
+    return f"{float(text):05.2f}" if is_baseline and re.fullmatch(r"\d\d?(\.\d+)?", text) else ""
 
 
 def _parse_orbit(value: object, name: str) -> int:
@@ -201,7 +202,7 @@ def find_reflectance(cube: xr.Dataset, is_prepared: bool) -> xr.Dataset:
         return xr.Dataset({"reflectance": reflectance})
     # A cube of several sensors has each scene's classes in one of its variables.
     view = reduce(lambda a, b: a.where((a != UNCLASSIFIED) & (b != HIDDEN), b), views)
-    return apply_views(reflectance, view)
+    return apply_views(reflectance, view, cube.time.values)
 
 
 def _image_variables(layers: dict[str, xr.DataArray]) -> list[str]:

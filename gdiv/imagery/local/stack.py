@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
-from itertools import chain, product
+from itertools import chain, compress, product
 from pathlib import Path
 from typing import Any, TypeAlias
 
@@ -22,7 +22,7 @@ from gdiv.base.errors import check_limit, counted
 from gdiv.base.files import short_message
 from gdiv.base.home import expanding_home
 from gdiv.base.parallel import in_parallel
-from gdiv.imagery.acquisitions import find_acquisitions
+from gdiv.imagery.acquisitions import are_newest, find_acquisitions
 from gdiv.imagery.clouds import UNKNOWN, View, to_view, with_masks
 from gdiv.imagery.elevation import TERRAIN_FILE, open_elevation
 from gdiv.imagery.files.locations import find_companion
@@ -172,7 +172,10 @@ def _load(folder: Path, by_band: Bands, grid: GeoBox) -> xr.Dataset:
     """Fill the table of scenes, and open its cube."""
     first, scenes = next(iter(by_band.items()))
     groups = _by_acquisition(by_band)
-    stated = read_geometries(folder, [scene.name for scene in scenes])
+    stated = read_geometries(folder, [file.name for files in by_band.values() for file in files])
+    for tiles in (tiles for group in groups for tiles in group.values() if len(tiles) > 1):
+        is_newest = are_newest(pd.Series([stated[tile.name].baseline for tile in tiles]))
+        tiles[:] = compress(tiles, is_newest)
     rows = []
     for tiles in (group[first] for group in groups):
         last = tiles[-1]
