@@ -31,6 +31,7 @@ from .validation.benchmark.suite import list_cases as list_cases, load_case as l
 from .validation.mosaics import compare_with_truth as compare_with_truth
 from .validation.stakes import compare_with_stakes as compare_with_stakes
 from .velocity.displacement import match_pairs as match_pairs
+from .velocity.joint.recipe import velocity_from_raft as velocity_from_raft
 from .velocity.mosaic import combine_pairs as combine_pairs, to_velocity as to_velocity
 from .velocity.pair import velocity_from_pair as velocity_from_pair
 from .velocity.stack.composites.product import velocity_from_composites as velocity_from_composites
