@@ -38,8 +38,11 @@ LEARNED, NEARBY = 1.0, 9 * PATCH
 Areas = Iterator[tuple[xr.Dataset, Flow]]
 
 
-def cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Areas:
-    """Load squares of frames and labels; of a large map, a sample from slow to the fastest ice."""
+def cut_areas(frames: xr.Dataset, labels: xr.Dataset, fullest: int = 0) -> Areas:
+    """Load squares of frames and labels; of a large map, a sample from slow to the fastest ice.
+
+    With a number of the `fullest`, only the squares with the most ice are loaded.
+    """
     frames = standardise_frames(frames)
     labels = on_grid_of(labels, frames)
     if not (known := find_mapped(labels.pairs.values)).any():
@@ -47,7 +50,9 @@ def cut_areas(frames: xr.Dataset, labels: xr.Dataset) -> Areas:
     shares = pool(known, AREA)
     corners = AREA * np.argwhere(shares > 0)
     values = known.sum() * ((2 * frames.attrs["reach"] + 1) / PATCH) ** 2
-    if values > VALUES:
+    if fullest:
+        corners = corners[np.argsort(-shares[shares > 0], kind="stable")[:fullest]]
+    elif values > VALUES:
         speeds = pool(np.nan_to_num(np.hypot(*to_flow(labels, frames))), AREA)
         fastest_first = np.argsort(-speeds[shares > 0] / shares[shares > 0], kind="stable")
         count = max(int(len(corners) * VALUES / values), 1)

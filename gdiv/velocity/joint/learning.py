@@ -9,7 +9,6 @@ from typing import Any
 import numpy as np
 import torch
 import xarray as xr
-from scipy import ndimage
 
 from gdiv.base.files import hash_parts
 from gdiv.flow.precision import torch_in_float32
@@ -26,6 +25,8 @@ from gdiv.velocity.joint.guided_tiles import GuidedTiles, Inputs, select_example
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.prediction import JointNetwork, predict_levels
 from gdiv.velocity.joint.tiles import Tiles
+from gdiv.velocity.stack.inputs.cells import CELL
+from gdiv.velocity.stack.inputs.splines import displace
 
 #: Steps, tiles per step, learning rate, and weight of a refinement relative to the next. Chosen on
 #: whole maps; twice the steps gain less than another seed changes.
@@ -34,6 +35,8 @@ STEPS, BATCH, RATE, GAMMA = 500, 2, 2e-3, 0.4
 TUNING_RATE = 2e-4
 #: Points of the learning curve, and the tiles of each.
 VALIDATIONS, MONITORED = 10, 8
+#: Squares of 320 pixels on which the controls run.
+CONTROLLED = 2
 #: Copies of the costs that the network holds.
 NETWORK_COPIES = 8
 
@@ -182,7 +185,7 @@ def control_network(
     Parameters
     ----------
     frames, labels, network : xarray.Dataset, xarray.Dataset, torch.nn.Module
-        As in `JointTraining` and `predict_frames`. All ice counts; of a large map, a sample.
+        As in `JointTraining` and `predict_frames`. The two squares with the most ice count.
 
     Returns
     -------
@@ -190,7 +193,7 @@ def control_network(
         As from `gdiv.flow.training.controls.run_controls`.
     """
     parts = []
-    for area, label in cut_areas(frames, labels):
+    for area, label in cut_areas(frames, labels, CONTROLLED):
         levels = load_levels(area)
         cases = [levels, *(list(map(each, levels)) for each in (_freeze, _reverse, _shift))]
         flows = np.stack([label, *(predict_levels(network, each) for each in cases)])
@@ -216,9 +219,11 @@ def _shift(level: Level) -> Level:
     frames = level.frames
     further = SHIFT * level.scale * (frames.time - frames.time.mean())
 
+    cells = [side // CELL for side in frames.ice.shape]
+
     def move(images: Image) -> Image:
-        moved = [ndimage.shift(each, (0, n)) for each, n in zip(images, further, strict=True)]
-        return frames.ice * np.stack(moved)
+        fields = (np.broadcast_to(np.float32([-right, 0]), (*cells, 2)) for right in further)
+        return np.stack([displace(*each) for each in zip(images, fields, strict=True)])
 
     shifted = frames._replace(contrast=move(frames.contrast), stationary=move(frames.stationary))
     return level._replace(frames=shifted)
