@@ -8,6 +8,7 @@ import pandas as pd
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
+from gdiv.base.errors import listed
 from gdiv.base.files import short_message
 from gdiv.catalog import Source
 from gdiv.imagery.grid import GRID_TOLERANCE, MAP_SCALE, lazy_if_large, map_scale, pixel_centres
@@ -18,6 +19,8 @@ from gdiv.imagery.stac.items import PARTS, RESAMPLED, is_synthetic, parts_of, re
 SEPARATOR = "|"
 #: Bands of a true-colour picture, in order.
 COLOURS = ("red", "green", "blue")
+#: Variable with the archive's classification, beside the numbers of the bands.
+CLASSES = "classes"
 
 
 def load_picture(item: dict[str, Any], source: Source, grid: GeoBox) -> xr.DataArray:
@@ -104,21 +107,61 @@ def load_cube(
         scene has ``time``, ``season_year``, ``orbit`` and ``offset`` (reflectance); ``x`` and ``y``
         are pixel centres; ``map_scale``, for real scenes, is the scale of the projection.
     """
+    return select_clear(load_numbers(items, scenes, [source.image], source, grid, stack), source)
+
+
+def load_numbers(
+    items: list[dict[str, Any]],
+    scenes: pd.DataFrame,
+    bands: list[str],
+    source: Source,
+    grid: GeoBox,
+    stack: xr.DataArray | None,
+) -> xr.Dataset:
+    """Load the digital numbers of some bands of the usable scenes, and any classes, lazily."""
     used = scenes[scenes.verdict == "use"]
     by_id = scene_items(items, scenes)
     chosen = [by_id[name] for name in used.id]
     if stack is not None:
-        _check_stack(stack, sum(len(parts_of(item)) for item in chosen), source, grid)
-    numbers = load_asset(chosen, source, "image", grid, stack)
-    offset = xr.DataArray(used.offset.to_numpy(np.float32), dims="time")
-    reflectance = numbers * np.float32(source.scale) + offset
-    has_mask = source.mask and all(source.mask in item["assets"] for item in chosen)
-    mask = load_asset(chosen, source, "mask", grid) if has_mask else None
-    return label_scenes(apply_mask(reflectance, mask, source), used, chosen, source, grid)
+        _check_stack(stack, sum(len(parts_of(item)) for item in chosen), bands, grid)
+    roles = {asset: colour for colour, asset in source.colour.items()} | {source.image: "image"}
+    layers = {}
+    for number, band in enumerate(bands):
+        own = None if stack is None else stack[:, [number]]
+        layers[band] = load_asset(chosen, source, roles[band], grid, own)
+    if source.mask and all(source.mask in item["assets"] for item in chosen):
+        layers[CLASSES] = load_asset(chosen, source, "mask", grid)
+    numbers = xr.Dataset(layers, attrs={"bands": " ".join(bands)})
+    return label_scenes(numbers, used, chosen, source, grid)
 
 
-def _check_stack(stack: xr.DataArray, tiles: int, source: Source, grid: GeoBox) -> None:
-    shape = (tiles, 1, *grid.shape.yx)
+def select_clear(numbers: xr.Dataset, source: Source) -> xr.Dataset:
+    """Make the cube of the paper's recipe from that of all scenes, lazily.
+
+    Parameters
+    ----------
+    numbers : xarray.Dataset
+        From `gdiv.imagery.useful.load_useful`.
+    source : gdiv.catalog.Source
+        Archive of the scenes.
+
+    Returns
+    -------
+    xarray.Dataset
+        The scenes that are ``paired``, in the band that is matched, as from `gdiv.load_cube`.
+    """
+    if "paired" in numbers.coords:
+        numbers = numbers.isel(scene=numbers.paired.values).drop_vars(
+            ["paired", "useful", "baseline"]
+        )
+    offset = numbers.offset.astype(np.float32)
+    reflectance = numbers[source.image] * np.float32(source.scale) + offset
+    cube = apply_mask(reflectance, numbers.get(CLASSES), source)
+    return cube.assign_attrs(spacing=numbers.attrs["spacing"], source=numbers.attrs["source"])
+
+
+def _check_stack(stack: xr.DataArray, tiles: int, bands: list[str], grid: GeoBox) -> None:
+    shape = (tiles, len(bands), *grid.shape.yx)
     tolerance = GRID_TOLERANCE * abs(grid.resolution.x)
     centres = xr.Dataset(coords=pixel_centres(grid))
     is_on_grid = (np.allclose(stack[axis], centres[axis], 0, tolerance) for axis in "yx")
@@ -128,10 +171,10 @@ def _check_stack(stack: xr.DataArray, tiles: int, source: Source, grid: GeoBox) 
             f"the items of prepare_stackstac, one asset, and the grid's bounds and resolution"
         )
     # Scale, offset and the scenes that are read again are those of the source's band.
-    if "band" in stack.coords and stack.band.item() != source.image:
+    if "band" in stack.coords and stack.band.values.tolist() != bands:
         raise ValueError(
-            f"the stack has the band {stack.band.item()}, but the source matches {source.image}; "
-            f"to match another band, change `image` of the source in the catalog"
+            f"the stack has the band {listed(stack.band.values)}, but the source matches "
+            f"{listed(bands)}; to match another band, change `image` of the source in the catalog"
         )
 
 

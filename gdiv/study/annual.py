@@ -11,7 +11,7 @@ from gdiv.imagery.grid import GRID_MAPPING, with_crs
 from gdiv.study.job import remove_checkpoints, solve_into
 from gdiv.study.published import CHAIN
 from gdiv.study.study import Study
-from gdiv.study.useful_scenes import fetch_useful
+from gdiv.study.useful_scenes import open_masks, open_useful
 from gdiv.twin.truth import read_truth
 from gdiv.validation.comparison import ERRORS, UNFILTERED, add_errors_to_all
 from gdiv.validation.mosaics import check_mosaic
@@ -131,8 +131,7 @@ def _join_years(mosaics: dict[int, xr.Dataset]) -> xr.Dataset:
 def solve_stack(study: Study, lazy: bool = False) -> xr.Dataset:
     """Solve all scenes of a study at once; blocks run on its cluster, if it has one.
 
-    The scenes are read from their source again: also those that pairs cannot use, and
-    with blue and red where all of them have these bands.
+    It also has the scenes that pairs cannot use, and blue and red if all scenes have these bands.
 
     Parameters
     ----------
@@ -147,12 +146,10 @@ def solve_stack(study: Study, lazy: bool = False) -> xr.Dataset:
     xarray.Dataset
         As from `gdiv.velocity_from_stack`, with ``vx`` and ``vy`` (m/yr) on ``(y, x)``.
     """
-    masks = study.open("masks").load()
-    if (elevation := study.elevation_on(study.grid)) is not None:
-        masks["elevation"] = (("y", "x"), elevation)
-    scenes = fetch_useful(study, masks.glacier.values, "the stack", colours=True)
-    cube = (scenes.open() if scenes else study.open("cube")).assign_attrs(crs=study.glacier.crs)
-    cube = with_masks(cube, masks)
+    masks = open_masks(study)
+    cube = open_useful(study, masks, "the stack", colours=True)
+    if cube is None:
+        cube = with_masks(study.open("cube"), masks).assign_attrs(crs=study.glacier.crs)
     names = {"scenes": " ".join(cube.scene.values.tolist())}
     solved = solve_into(study.folder, cube, names)
     if lazy and solved.stored:
@@ -160,8 +157,6 @@ def solve_stack(study: Study, lazy: bool = False) -> xr.Dataset:
     else:
         velocity = solved.velocity.compute()
         remove_checkpoints(study.folder)
-    if scenes and study.source.kind != "stac":  # the user has the files
-        scenes.forget()
     return velocity
 
 

@@ -41,8 +41,7 @@ class ArchiveStack:
     """Scenes over some ice. Each step drops scenes from `table`, that of `gdiv.judge_scenes`.
 
     Only squares near the ice are read, or those near the `wanted` pixels. A `preview` reads one
-    band from the overviews of the files, on a grid with pixels of twice their size. Without
-    `colours`, the cube has only the band that pairs match.
+    band from the overviews of the files, on a grid with pixels of twice their size.
     """
 
     def __init__(
@@ -54,7 +53,6 @@ class ArchiveStack:
         ice: Mask,
         wanted: Mask | None = None,
         preview: bool = False,
-        colours: bool = True,
     ) -> None:
         self.source = source
         self.grid = grid
@@ -70,7 +68,7 @@ class ArchiveStack:
         self._require_two_dates()
         self.items = scene_items(items, self.table)
         self.bands = choose_bands(list(self.items.values()), source)
-        if preview or not colours:
+        if preview:
             self.bands = {"image": source.image}
         self.assets = dict(self.bands)
         if source.mask and all(source.mask in each["assets"] for each in self.items.values()):
@@ -158,12 +156,6 @@ class ArchiveStack:
             image = self.asset(self.table.id[row], "image")
             self.table.loc[row, ["offset", "offset_reason"]] = image.find_offset()
         self._require_two_dates()
-
-    def forget(self) -> None:
-        """Remove these scenes from the cache."""
-        for asset in self._cached.values():
-            for square in self.lattice.squares:
-                asset.path(square).unlink(missing_ok=True)
 
     def open(self) -> xr.Dataset:
         """Open the cube of `load_scenes`, NaN far from the ice, through the cache."""

@@ -204,7 +204,8 @@ def describe_stack(
     dtype = _type_of_role(role)
     access = _access_options(tiles[0]["assets"][asset]["href"])
     epsg = grid_crs(grid).epsg or NO_CODE
-    return [_with_grid(tile, asset, grid, epsg) for tile in tiles], {
+    names = {asset, *source.colour.values()}  # one call may read the colours too
+    return [_with_grid(tile, names, grid, epsg) for tile in tiles], {
         "snap_bounds": False,  # the grid is pinned already; snapping assumes an origin of zero
         "dtype": dtype,
         "fill_value": dtype.type(_nodata_of_role(source, role)),
@@ -299,7 +300,7 @@ def _nodata_of_role(source: Source, role: str) -> float:
     return float(MASK_VOID[source.mask_kind]) if role == "mask" else float("nan")
 
 
-def _with_grid(item: dict[str, Any], asset: str, grid: GeoBox, epsg: int) -> dict[str, Any]:
+def _with_grid(item: dict[str, Any], names: set[str], grid: GeoBox, epsg: int) -> dict[str, Any]:
     """Copy an item with the extent of the grid as its position.
 
     stackstac reads the position of pixels from their file. By that of the item, it only skips files
@@ -308,9 +309,11 @@ def _with_grid(item: dict[str, Any], asset: str, grid: GeoBox, epsg: int) -> dic
     position = {"proj:epsg": epsg, "proj:bbox": list(grid.boundingbox)}
     position |= dict.fromkeys(("proj:transform", "proj:shape"))
     # Digital numbers are not scaled here, but stackstac rejects an empty list of bands.
-    image = item["assets"][asset] | position | {"raster:bands": None}
+    assets = dict(item["assets"])
+    for name in names & assets.keys():
+        assets[name] = dictionary(assets[name]) | position | {"raster:bands": None}
     properties = {"datetime": None} | item["properties"] | position
-    return item | {"properties": properties, "assets": item["assets"] | {asset: image}}
+    return item | {"properties": properties, "assets": assets}
 
 
 def classify(mask: npt.NDArray[Any], kind: str) -> tuple[npt.NDArray[np.bool_], ...]:

@@ -310,7 +310,7 @@ class StoredStudy(StudyAdvice):
         unread: list[str] = []
 
         def accept(written: Any) -> None:
-            unread.extend(self._find_unread(name, written))
+            unread.extend(self._find_unread(name, value, written))
 
         is_edited = bool(list_edited(self.folder, [file]))
         with (
@@ -345,14 +345,15 @@ class StoredStudy(StudyAdvice):
         dataset = read_result(path, "dataset") if path.suffix == ".zarr" else None
         return stamp_content(path, dataset, read_record(self.folder / settings.record_name(name)))
 
-    def _find_unread(self, name: str, value: Any) -> list[str]:
+    def _find_unread(self, name: str, value: Any, written: Any) -> list[str]:
         """List the scenes that an archive has failed to deliver; many raise a SceneError."""
-        if not self._lineage.notebook or name not in ("scenes", "cube"):
+        if not self._lineage.notebook or name not in ("scenes", "all-scenes", "cube"):
             return []
-        if name == "cube":
-            used = self.open("scenes").query("verdict == 'use'")
-            value = mark_unreadable(used, value.scene.values)
-        return find_unread(self.open("items"), value, self.source.image)
+        if name != "scenes":
+            scenes = self.open("scenes").dropna(subset="offset")
+            asked = scenes[scenes.id.isin(value.scene.values.tolist())].assign(verdict="use")
+            written = mark_unreadable(asked, written.scene.values)
+        return find_unread(self.open("items"), written, self.source.image)
 
     def _replacing(self, names: list[str]) -> AbstractContextManager[dict[str, Location]]:
         """Keep the outputs that a block replaces, if they were edited or a notebook runs by hand.

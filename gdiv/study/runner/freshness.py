@@ -40,16 +40,16 @@ RHONE = "the download of the Rhone Glacier"
 VERSIONS = {
     "00": "1",
     "01": f"2.{TWIN_VERSION}",
-    "02": "2",
-    "03": "6",
-    "04": "4",
-    "05": "7",
-    "06": "5",
-    "07": "4",
-    "08": "1",
-    "09": "1",
-    "10": "5",
-    "11": "15",
+    "02": "3",
+    "03": "7",
+    "04": "5",
+    "05": "8",
+    "06": "6",
+    "07": "5",
+    "08": "2",
+    "09": "2",
+    "10": "6",
+    "11": "16",
 }
 #: Inputs that are neither results nor settings.
 FILES = (PIXELS, *COMPANIONS, RHONE, "itslive")

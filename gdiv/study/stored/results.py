@@ -97,6 +97,7 @@ class Result:
 RESULTS = (
     Result("items", "items", "01"),
     Result("scenes", "table", "01", ("id", "date", "season_year", "verdict", "reason", "offset")),
+    Result("all-scenes", "dataset", "02", ("paired", "useful")),
     Result("cube", "dataset", "02", ("reflectance", "snow", "water")),
     Result("masks", "dataset", "02", ("glacier", "stable")),
     Result(
@@ -106,6 +107,7 @@ RESULTS = (
     Result("labels", "dataset", "03", (*_DISPLACEMENT, "residual")),
     Result("joint-frames", "dataset", "03", ("contrast", "stationary", "glacier")),
     Result("joint-labels", "dataset", "03", ("vx", "vy", "support", "pairs")),
+    Result("joint-year-labels", "dataset", "03", ("vx", "vy", "support", "pairs", "year")),
     Result("tiles", "table", "04", ("pair", "row", "column", "turns", "set")),
     Result("history", "table", "04", ("network", "step", "loss", "validation")),
     Result("training", "table", "04", ("network", "labels", "truth")),

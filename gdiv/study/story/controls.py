@@ -14,18 +14,21 @@ from gdiv.study.story.recipes import open_scenes
 from gdiv.study.story.samples import sample_window
 from gdiv.study.study import Study
 from gdiv.velocity import joint
+from gdiv.velocity.joint.recipe import map_glacier
 
 #: Most pairs of a year; each takes about a third of the time of the joint labels.
 MAX_PAIRS = 4
 
 
-def map_controls(study: Study) -> dict[str, xr.Dataset]:
-    """Map the `sample_window` of a study with the joint recipe, each time without one ingredient.
+def map_controls(study: Study, window: dict[str, slice] | None = None) -> dict[str, xr.Dataset]:
+    """Map a part of a study with the joint recipe, each time without one ingredient.
 
     Parameters
     ----------
     study : gdiv.study.study.Study
         Study that has the results of notebook 05.
+    window : dict of str to slice, optional
+        That part; by default the `sample_window`.
 
     Returns
     -------
@@ -35,7 +38,7 @@ def map_controls(study: Study) -> dict[str, xr.Dataset]:
         with five constants that were set by hand reads all pairs. Both are assessed as the maps
         of notebook 05 are.
     """
-    window = sample_window(study)
+    window = window or sample_window(study)
     frames, cube = study.open("joint-frames").isel(window), open_scenes(study).isel(window)
     tables = list_years(study)
     years = [
@@ -44,18 +47,17 @@ def map_controls(study: Study) -> dict[str, xr.Dataset]:
     ]
     single = xr.concat(years, "year").mean("year")
     period = study.open("mosaic-joint-labels").attrs
-    untrained = _map_untrained(frames, study.open("joint-labels").isel(window))
+    untrained = _map_untrained(study, frames, window)
     return {"single pairs": single.assign_attrs(period), "untrained": untrained}
 
 
-def _map_untrained(frames: xr.Dataset, labels: xr.Dataset) -> xr.Dataset:
+def _map_untrained(study: Study, frames: xr.Dataset, window: dict[str, slice]) -> xr.Dataset:
     """Treat the untrained network as notebook 05 treats the trained one; keep only its mean."""
-    network = set_by_hand()
-    motion = joint.predict_frames(frames, network).compute()
-    parts = joint.split_years(frames).items()
-    years = {year: joint.predict_frames(each, network) for year, each in parts}
+    labels, network = study.open("joint-labels").isel(window), set_by_hand()
+    label_years = study.open("joint-year-labels").isel(window)
+    motion = joint.predict_frames(frames, network, labels=labels).compute()
     with warnings.catch_warnings(action="ignore"):
-        velocity = joint.assess_motion(frames, motion, labels, years)
+        velocity = map_glacier(frames, network, labels, label_years, motion)
     return motion.assign(velocity[["vx", "vy", "v", "flags"]]).assign_attrs(velocity.attrs)
 
 

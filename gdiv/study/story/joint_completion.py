@@ -1,5 +1,6 @@
-"""Add the joint recipe to a study from before release 0.6.0, whose later notebooks now need it."""
+"""Add the joint results that a study of an earlier release lacks, and that a notebook needs."""
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from gdiv.study.runner.freshness import Inputs
@@ -11,9 +12,12 @@ from gdiv.study.stored.workspace import JOURNAL
 from gdiv.study.story.recipes import open_scenes
 from gdiv.study.study import Study
 from gdiv.velocity import joint
+from gdiv.velocity.joint.recipe import map_glacier, train_joint
 
 #: Notebooks that need no result.
 INDEPENDENT = ("09", "10")
+#: The labels of each year, which releases up to 0.7.0 did not store, and their readers.
+YEARS, READING_YEARS = "joint-year-labels", ("05", "08")
 
 
 def complete_joint_recipe(study: Study, notebook: str) -> None:
@@ -31,33 +35,38 @@ def complete_joint_recipe(study: Study, notebook: str) -> None:
             record and not record.get("by_program") and METHOD.format(maker) not in record["files"]
         )
         if is_needed and is_earlier and not result_path(folder, lacking).exists():
-            print(f"an earlier release has stored this study without {lacking!r}; adding it")
-            with environment(**{JOURNAL: None}):  # they are no outputs of this notebook
-                make(replace(study, _lineage=Lineage(maker, Inputs(study))))
+            _add(study, lacking, make)
+    has_labels = notebook in READING_YEARS and study.path("joint-labels").exists()
+    if has_labels and not study.path(YEARS).exists():
+        _add(study, YEARS, _label_years)
+
+
+def _add(study: Study, lacking: str, make: Callable[[Study], None]) -> None:
+    print(f"an earlier release has stored this study without {lacking!r}; adding it")
+    with environment(**{JOURNAL: None}):  # they are no outputs of this notebook
+        make(replace(study, _lineage=Lineage(maker_of(lacking), Inputs(study))))
 
 
 def _label(study: Study) -> None:
     study.save("joint-frames", joint.prepare_frames(open_scenes(study)))
     study.save("joint-labels", joint.label_frames(study.open("joint-frames")))
+    _label_years(study)
+
+
+def _label_years(study: Study) -> None:
+    study.save(YEARS, joint.label_frames(study.open("joint-frames"), by_year=True))
 
 
 def _train(study: Study) -> None:
     frames, labels = study.open("joint-frames"), study.open("joint-labels").load()
     steps, seed = study.profile.steps_of_joint, study.profile.seed
-    training = joint.JointTraining(
-        frames, labels, study.checkpoint("joint"), steps, seed, title="joint RAFT"
-    )
-    for costs, target in training:
-        training.update(training.loss(training.predict(costs), target))
-    study.save("joint-weights", training.network.cpu())
+    study.save("joint-weights", train_joint(frames, labels, study.checkpoint("joint"), steps, seed))
     study._note_written("checkpoints")
 
 
 def _predict(study: Study) -> None:
-    frames, labels = study.open("joint-frames"), study.open("joint-labels").load()
-    network = study.open("joint-weights")
-    parts = joint.split_years(frames).items()
-    years = {year: joint.predict_frames(part, network) for year, part in parts}
-    study.save("mosaic-joint-labels", joint.assess_motion(frames, labels))
-    motion = joint.predict_frames(frames, network)
-    study.save("mosaic-joint-raft", joint.assess_motion(frames, motion, labels, years))
+    frames, labels, years = map(study.open, ("joint-frames", "joint-labels", YEARS))
+    study.save(
+        "mosaic-joint-labels", joint.assess_motion(frames, labels, labels, label_years=years)
+    )
+    study.save("mosaic-joint-raft", map_glacier(frames, study.open("joint-weights"), labels, years))

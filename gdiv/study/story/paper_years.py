@@ -12,6 +12,8 @@ from gdiv.study.study import Study
 from gdiv.velocity import chain
 
 SOLVER, NETWORK = CHAIN
+#: Least side of the tiles that the network maps, as in notebook 05. Smaller ones are mostly halo.
+MIN_TILE = 128
 HALF_YEAR = np.timedelta64(183, "D")
 
 
@@ -61,11 +63,12 @@ def match_other_years(study: Study) -> None:
     cube = study.open("cube").assign(stable=masks.stable)
     ice, stable = masks.glacier.values, masks.stable.values
     images = chain.prepare_images(cube, ice, steps)
+    tile = max(study.profile.tile, MIN_TILE)
     for year, pairs in list_years(study).items():
         if pairs.set[0] == "validation":
             continue
         inputs = images, chain.screen_pairs(cube, ice, pairs, steps), stable, steps
-        predicted = chain.predict_pairs(*inputs, study.open("weights"), study.profile.tile)
+        predicted = chain.predict_pairs(*inputs, study.open("weights"), tile)
         study.save(name_result(NETWORK, year, pairs), predicted)
         if pairs.set[0] != "train":
             study.save(name_result(SOLVER, year, pairs), chain.label_pairs(*inputs))

@@ -8,7 +8,7 @@ import xarray as xr
 from gdiv.imagery.clouds import with_masks
 from gdiv.study.published import CHAIN, JOINT
 from gdiv.study.study import Study
-from gdiv.study.useful_scenes import fetch_useful
+from gdiv.study.useful_scenes import open_masks, open_useful
 from gdiv.twin.truth import read_truth
 from gdiv.validation.comparison import add_errors_to_all, compare_all_with_stakes
 from gdiv.validation.mosaics import compare_with_truth, score_intervals, true_mosaic
@@ -30,19 +30,17 @@ def open_scenes(study: Study, every: bool = False) -> xr.Dataset:
     study : gdiv.study.study.Study
         Study that has the results of notebook 02.
     every : bool, optional
-        Read every scene that shows some of the ice from the source, as the stack does. Otherwise
-        the cube has only the clear scenes that notebook 02 has stored.
+        Take every scene that shows some of the ice, as the stack does. Otherwise the cube has only
+        the clear scenes of the paper's recipe.
 
     Returns
     -------
     xarray.Dataset
         The lazy cube with its masks, processing baselines and, if known, the ``elevation``.
     """
-    masks = study.open("masks")[["glacier", "stable"]].load()
-    if (elevation := study.elevation_on(study.grid)) is not None:
-        masks["elevation"] = ("y", "x"), elevation
-    if every and (scenes := fetch_useful(study, masks.glacier.values, "the joint recipe", False)):
-        return with_masks(scenes.open(), masks).assign_attrs(crs=study.glacier.crs)
+    masks = open_masks(study)
+    if every and (useful := open_useful(study, masks, "the joint recipe", colours=False)):
+        return useful
     cube = with_masks(study.open("cube"), masks)
     used = study.open("scenes").query("verdict == 'use'").set_index("id")
     baselines = pd.to_numeric(used.baseline[cube.scene.values.tolist()], errors="coerce")
