@@ -17,7 +17,7 @@ from gdiv.velocity.joint.recipe import map_glacier, train_joint
 #: Notebooks that need no result.
 INDEPENDENT = ("09", "10")
 #: The labels of each year, which releases up to 0.7.0 did not store, and their readers.
-YEARS, READING_YEARS = "joint-year-labels", ("05", "08")
+YEARS, READING_YEARS = "joint-year-labels", ("04", "05", "08")
 
 
 def complete_joint_recipe(study: Study, notebook: str) -> None:
@@ -58,9 +58,9 @@ def _label_years(study: Study) -> None:
 
 
 def _train(study: Study) -> None:
-    frames, labels = study.open("joint-frames"), study.open("joint-labels").load()
-    steps, seed = study.profile.steps_of_joint, study.profile.seed
-    study.save("joint-weights", train_joint(frames, labels, study.checkpoint("joint"), steps, seed))
+    frames, labels, years = map(study.open, ("joint-frames", "joint-labels", YEARS))
+    settings = study.checkpoint("joint"), study.profile.steps_of_joint, study.profile.seed
+    study.save("joint-weights", train_joint(frames, labels.load(), years, *settings))
     study._note_written("checkpoints")
 
 

@@ -10,6 +10,7 @@ from scipy import ndimage
 from gdiv.imagery.local.own_data import StackError
 from gdiv.images.arrays import Flow, Mask
 from gdiv.velocity.joint.assessment import find_mapped
+from gdiv.velocity.joint.chunks import label_frames
 from gdiv.velocity.joint.dataset import (
     Timing,
     list_images,
@@ -21,9 +22,8 @@ from gdiv.velocity.joint.dataset import (
 from gdiv.velocity.joint.fields import pad_to_patches
 from gdiv.velocity.joint.filling import FILLING
 from gdiv.velocity.joint.frames import DISTINCT
-from gdiv.velocity.joint.labels import solve_labels
 from gdiv.velocity.joint.levels import Level
-from gdiv.velocity.joint.support import CONFIRMED, append_checks
+from gdiv.velocity.joint.support import CONFIRMED
 from gdiv.velocity.joint.years import CHANGE
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
 
@@ -72,24 +72,25 @@ def load_levels(frames: xr.Dataset) -> list[Level]:
     return Timing.of(frames).build(ice, *map(pad_to_patches, list_images(frames)))
 
 
-def label_areas(areas: Areas) -> Iterator[tuple[Level, Flow]]:
+def label_areas(areas: Areas, label_years: xr.Dataset | None) -> Iterator[tuple[Level, Flow]]:
     """List the levels of each area with their labels, also those of a year that surges."""
     for area, flow in areas:
         reach = area.attrs["reach"]
         yield from label_levels(load_levels(area), flow, reach)
-        years = split_years(area).values()
-        for year in years if len(years) > 1 else ():
-            levels = load_levels(standardise_frames(year))
-            yield from label_levels(levels, _label_departure(levels, flow), reach)
+        years = split_years(area)
+        for year, frames in years.items() if len(years) > 1 else ():
+            own = label_frames(frames) if label_years is None else label_years.sel(year=year)
+            departure = _select_departure(on_grid_of(own, area).compute(), area, flow)
+            if np.isfinite(departure).any():
+                yield from label_levels(load_levels(standardise_frames(frames)), departure, reach)
 
 
-def _label_departure(levels: list[Level], common: Flow) -> Flow:
-    """Label the ice on which one year is clearly not the `common` motion; NaN elsewhere.
+def _select_departure(year: xr.Dataset, frames: xr.Dataset, common: Flow) -> Flow:
+    """Keep the labels of a year where they are clearly not the `common` motion; NaN elsewhere.
 
     A network finds only speeds like those that it has learned, so it would miss a surge.
     """
-    layers = append_checks(levels, solve_labels(levels))
-    flow, support = layers[:2], layers[2]
+    flow, support = pad_to_patches(to_flow(year, frames)), pad_to_patches(year.support.values)
     departs = (support >= CONFIRMED) & (np.hypot(*(flow - common)) > FILLING.far)
     return _keep(flow, departs & (departs.sum() >= CHANGE.window * CELL**2))
 

@@ -43,7 +43,6 @@ class Doubts:
     # 2.5 pixels then; a badly registered scene of the Rhone Glacier imitates 12
     still: float = 0.5  # correlation without motion from which slow ice is measured as still
     strain: float = 0.3  # per year; an icefall gains 1 m/yr per metre, which is three sigma
-    doubling: float = 50.0  # distance over which the speed of an outlet can double, pixels
 
 
 DOUBTS = Doubts()
@@ -97,9 +96,8 @@ def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
     trusted &= bool(frames.attrs["is_sound"])
 
     measured = trusted | still
-    beside = mean_of_measured(flow, measured)
-    variance += ~measured * (np.hypot(*(beside - flow)) / 2) ** 2
-    flow = fill_lost(flow, beside * (1 - at_edge), support, measured)
+    beside = mean_of_measured(flow, measured) * (1 - at_edge)
+    flow = fill_lost(flow, beside, support, measured)
     pairs = np.ceil(motion.pairs.values - ROUNDING)
     return Estimate(flow, variance, noise, support, pairs, ice, trusted, still, measured, of_summer)
 
@@ -159,8 +157,7 @@ def unknown_variance(estimate: Estimate, frames: xr.Dataset) -> Image:
     """Find the further variance of doubted ice, which grows with its distance from measured ice."""
     speed = np.hypot(*estimate.flow)
     typical = np.median(speed[estimate.trusted]) if estimate.trusted.any() else DISTINCT
-    growth = max(DOUBTS.strain * frames.attrs["interval"], typical / DOUBTS.doubling)
-    possible = growth * CELL * distance_from(estimate.measured)
+    possible = DOUBTS.strain * frames.attrs["interval"] * CELL * distance_from(estimate.measured)
     possible = possible.clip(max=Timing.of(frames).searched / 3)  # three sigma span the search
     return ~estimate.trusted * ((np.maximum(speed, typical) / 2) ** 2 + possible**2)
 

@@ -1,6 +1,6 @@
 """Train the joint RAFT on the labels of a glacier, apply it, and check that it measures."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -16,7 +16,7 @@ from gdiv.flow.raft.checkpoints import fingerprint
 from gdiv.flow.raft.joint import JointRaft
 from gdiv.flow.training.controls import SHIFT
 from gdiv.flow.training.loop import TrainConfig, Training, hash_inputs, sequence_loss
-from gdiv.images.arrays import Image
+from gdiv.images.arrays import Flow, Image
 from gdiv.velocity.joint.areas import Areas, cut_areas, label_areas, load_levels
 from gdiv.velocity.joint.chunks import NETWORK, solve_chunks
 from gdiv.velocity.joint.dataset import date_scenes, list_images
@@ -58,6 +58,8 @@ class JointTraining(Training):
         As in `gdiv.train_network`.
     pretrained : bool, optional
         Start from the network that gdiv ships, instead of random weights. Its encoder stays fixed.
+    label_years : xarray.Dataset, optional
+        As in `assess_motion`. The network also learns from a year that surges.
 
     Attributes
     ----------
@@ -78,27 +80,32 @@ class JointTraining(Training):
         device: str = "cpu",
         title: str = "",
         pretrained: bool = False,
+        label_years: xr.Dataset | None = None,
     ):
-        prepare = self._prepare_pretrained if pretrained else self._prepare_random
         reach = int(frames.attrs["reach"])
         inputs = [f"reach {reach}, up to {float(frames.attrs.get('max_speed', 0))} m/yr"]
-        draw, validation = prepare(_note_inputs(cut_areas(frames, labels), inputs), seed, reach)
+        areas = _note_inputs(cut_areas(frames, labels), inputs)
         if pretrained:
+            draw, validation = self._prepare_pretrained(areas, seed)
             inputs.append(fingerprint(self.network))
+        else:
+            draw, validation = self._prepare_random(label_areas(areas, label_years), reach, seed)
         rate = TUNING_RATE if pretrained else RATE
         every = max(steps // VALIDATIONS, 1)
         config = TrainConfig(steps, BATCH, rate, seed=seed, validate_every=every, muon=True)
         super().__init__(self.network, draw, validation, config, checkpoint, device, title, inputs)
 
-    def _prepare_random(self, areas: Areas, seed: int, reach: int) -> tuple[Any, Any]:
+    def _prepare_random(
+        self, parts: Iterator[tuple[Level, Flow]], reach: int, seed: int
+    ) -> tuple[Any, Any]:
         with torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(seed)
             self.network: JointNetwork = JointRaft()
-        tiles = Tiles(label_areas(areas), reach, seed)
+        tiles = Tiles(parts, reach, seed)
         self._learned = [(area.labels, *area.volumes[0].planes) for area in tiles.areas]
         return tiles.draw, tiles.spread(MONITORED)
 
-    def _prepare_pretrained(self, areas: Areas, seed: int, _: int) -> tuple[Any, Any]:
+    def _prepare_pretrained(self, areas: Areas, seed: int) -> tuple[Any, Any]:
         self.network = network = load_pretrained()
         examples = list(select_examples(areas, network.features, seed))
         self._learned = [(each.layers, *each.volume.planes) for each in examples]

@@ -70,20 +70,23 @@ def velocity_from_raft(
     label_years = joint.label_frames(frames, by_year=True).compute()
     with TemporaryDirectory() as folder:
         checkpoint = checkpoint or Path(folder, "joint.safetensors")
-        network = train_joint(frames, labels, checkpoint, steps, seed, choose_device())
+        network = train_joint(frames, labels, label_years, checkpoint, steps, seed, choose_device())
     return map_glacier(frames, network, labels, label_years)
 
 
 def train_joint(
     frames: xr.Dataset,
     labels: xr.Dataset,
+    label_years: xr.Dataset,
     checkpoint: str | Path,
     steps: int,
     seed: int,
     device: str = "cpu",
 ) -> "JointNetwork":
     """Run the training loop of notebook 04, and return its network on the CPU."""
-    training = joint.JointTraining(frames, labels, checkpoint, steps, seed, device, "joint RAFT")
+    training = joint.JointTraining(
+        frames, labels, checkpoint, steps, seed, device, title="joint RAFT", label_years=label_years
+    )
     for costs, target in training:
         training.update(training.loss(training.predict(costs), target))
     return training.network.cpu()

@@ -17,7 +17,7 @@ from gdiv.velocity.joint.fields import enlarge, median_of_ice, to_cells
 from gdiv.velocity.joint.frames import MAIN, TINY, Frames
 from gdiv.velocity.joint.levels import SCALES, Level
 from gdiv.velocity.joint.support import CONFIRMED, measure_stillness, measure_support
-from gdiv.velocity.stack.inputs.cells import CELL, PATCH, blur, local_mean, pool
+from gdiv.velocity.stack.inputs.cells import CELL, PATCH, blur, pool
 
 
 @dataclass(frozen=True)
@@ -43,8 +43,7 @@ class Search:
     patch: float = 1.5  # sigma of the patch in which a faster motion must gain, cells
     gain: float = 3.5  # mean evidence that it must gain there; chance reached 2.6 on real ice
     usable: float = 0.7  # share of a reach beyond which a network reads the next level
-    lost: float = 3.0  # support below which the slow start yields to fast ice beside it
-    spread: int = 6  # cells that it then spreads, as long as it fits no worse
+    spread: int = 6  # cells by which a faster motion spreads, as long as it fits no worse
 
 
 SEARCH = Search()
@@ -68,54 +67,43 @@ def search_levels(levels: list[Level]) -> Start:
     """Search all levels, from slow ice to fast ice."""
     top = levels[0]
     ice = pool(top.frames.ice, PATCH) > 0
+
+    # 1. Search the top level as far as most ice moves, and check that slow start.
     motion = _search_top(top.frames, top.first_reach)
     in_cells = to_cells(enlarge(motion, PATCH), top.frames.ice)
     support = pool(measure_support(top, in_cells), PATCH // CELL)
-    # Streaks along the flow also confirm a motion that the end of the reach has cut short.
-    is_open = ice & ((support < CONFIRMED) | (abs(motion).max(0) >= top.first_reach - 1))
-    is_open &= pool(measure_stillness(top), PATCH // CELL) < SEARCH.same
+    stillness = pool(measure_stillness(top), PATCH // CELL)
+    is_open = ice & (support < CONFIRMED) & (stillness < SEARCH.same)
     source = np.where(is_open, UNCONFIRMED, SLOW).astype(np.float32)
     cells = ice & ndimage.binary_dilation(is_open, iterations=SEARCH.overlap)
     if not cells.any():
         return Start(motion, source)
 
+    # 2. Where it is not confirmed, let each level propose a faster motion, and all levels judge it.
     scores = [_score_level(level, cells) for level in levels]
     for number, level in enumerate(levels):
         faster = _vote(_as_evidence(scores[number]), cells) / level.scale
-        gain = _measure_gain(faster, motion, levels, scores, cells)
-        speed = np.hypot(*faster)
-        is_fast = cells & (speed >= max(SEARCH.fast, SEARCH.distinct / level.span))
-        if level.scale < SCALES[0]:
-            is_beside_fast = ndimage.binary_dilation(source >= TOP, iterations=SEARCH.overlap)
-            is_fast &= is_beside_fast | (speed * level.span >= SEARCH.clear)
+        gain = np.zeros(cells.shape, np.float32)
+        for judge, own in zip(levels, scores, strict=True):
+            gain += _fit(faster, judge, own, cells) - _fit(motion, judge, own, cells)
+        is_fast = cells & _is_distinct(faster, level, source >= TOP)
         wins = _find_winners(gain, is_fast, is_open)
         motion = np.where(wins, faster, motion)
         source[wins] = TOP + number
         if number + 1 < len(levels):
             source[wins & (abs(faster).max(0) * level.scale > SEARCH.usable * level.reach)] += 1
-
-    is_unsupported = ice & (support < SEARCH.lost)
-    return Start(_extend_fast(motion, source >= TOP, is_unsupported), source)
+    return Start(motion, source)
 
 
-def _measure_gain(
-    faster: Flow, motion: Flow, levels: list[Level], scores: list[Image], cells: Mask
-) -> Image:
-    """Add up by how much all levels favour a faster motion over the present one, (h, w)."""
-    gain = np.zeros(cells.shape, np.float32)
-    for level, own in zip(levels, scores, strict=True):
-        # A shift of a pixel may be one of the registration, or of a shadow.
-        is_resolved = np.hypot(*faster) * level.span >= SEARCH.distinct
-        gain += is_resolved * (_fit(faster, level, own, cells) - _fit(motion, level, own, cells))
-    return gain
-
-
-def _extend_fast(motion: Flow, is_fast: Mask, is_unsupported: Mask) -> Flow:
-    """Continue fast ice by a few cells, where a slow start without support is the worse guess."""
-    is_lost = is_unsupported & ~is_fast
-    is_lost &= ndimage.binary_dilation(is_fast, iterations=SEARCH.overlap, mask=is_lost)
-    beside = [local_mean(each, is_fast, SEARCH.patch) for each in motion]
-    return np.where(is_lost, beside, motion)
+def _is_distinct(motion: Flow, level: Level, is_known_fast: Mask) -> Mask:
+    """Select the motion that the pairs of a level can tell from a shift or a wandering shadow."""
+    speed = np.hypot(*motion)
+    shift = speed * level.span
+    is_distinct = (speed >= SEARCH.fast) & (shift >= SEARCH.distinct)
+    if level.scale >= SCALES[0]:
+        return is_distinct
+    is_beside_fast = ndimage.binary_dilation(is_known_fast, iterations=SEARCH.overlap)
+    return is_distinct & (is_beside_fast | (shift >= SEARCH.clear))
 
 
 def _score_level(level: Level, cells: Mask) -> Image:

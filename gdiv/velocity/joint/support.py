@@ -16,7 +16,7 @@ from gdiv.velocity.joint.levels import MAX_REACH, Level
 from gdiv.velocity.stack.inputs.cells import CELL, blur, local_mean, pool
 
 #: Sigma by which the motion is smoothed, so that it cannot follow noise, and of the check; cells.
-SMOOTHING, WINDOW = 1.0, 3.5
+SMOOTHING, SIGMA_IN_CELLS = 1.0, 3.5
 #: Support that the best of many false motions seldom reaches.
 CONFIRMED = 4.0
 #: Motion from which a shorter level can confirm it, pixels; shadows wander by less.
@@ -43,19 +43,11 @@ def compare_with_reverse(level: Level, flow: Flow) -> Iterator[Image]:
 def measure_support(level: Level, flow: Flow) -> Image:
     """Compute the standard score of that comparison around each cell."""
     ice = pool(level.frames.ice, CELL) > 0
-    signal = _sum_comparisons(level, flow)
+    signal = sum(compare_with_reverse(level, flow), np.zeros(ice.shape, np.float32))
     # The squared weights of a Gaussian are a narrower Gaussian, so this is the variance of the sum.
-    scatter = (signal - local_mean(signal, ice, WINDOW)) * ice
-    variance = blur(scatter**2, WINDOW / 2**0.5) / (4 * np.pi * WINDOW**2)
-    support = blur(signal, WINDOW) / (np.sqrt(variance) + TINY)
-    # Within two pixels, far slower ice also favours the motion over its reverse.
-    if level.scale < 1:
-        support *= blur(signal - _sum_comparisons(level, flow / 2), WINDOW) > 0
-    return support
-
-
-def _sum_comparisons(level: Level, flow: Flow) -> Image:
-    return sum(compare_with_reverse(level, flow), np.zeros(flow.shape[1:], np.float32))
+    scatter = (signal - local_mean(signal, ice, SIGMA_IN_CELLS)) * ice
+    variance = blur(scatter**2, SIGMA_IN_CELLS / 2**0.5) / (4 * np.pi * SIGMA_IN_CELLS**2)
+    return blur(signal, SIGMA_IN_CELLS) / (np.sqrt(variance) + TINY)
 
 
 def check_motion(levels: list[Level], flow: Flow) -> Image:
@@ -95,4 +87,6 @@ def measure_stillness(level: Level) -> Image:
         product = images[i] * images[j]
         shared += product
         total += (product != 0) * (images[i] ** 2 + images[j] ** 2) / 2
-    return blur(pool(shared, CELL), WINDOW) / (blur(pool(total, CELL), WINDOW) + TINY)
+    return blur(pool(shared, CELL), SIGMA_IN_CELLS) / (
+        blur(pool(total, CELL), SIGMA_IN_CELLS) + TINY
+    )

@@ -13,11 +13,11 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.images.arrays import Mask
-from gdiv.velocity.joint.assessment import DOUBTS, Estimate, compare, judge, select_patches, smooth
+from gdiv.velocity.joint.assessment import DOUBTS, Estimate, compare, judge, select_patches
 from gdiv.velocity.joint.chunks import map_levels
 from gdiv.velocity.joint.factors import PEAK, find_factors
 from gdiv.velocity.joint.filling import FILLING
-from gdiv.velocity.joint.support import CHECKS, CONFIRMED, WINDOW as SUPPORT_WINDOW, check_motion
+from gdiv.velocity.joint.support import CHECKS, CONFIRMED, SIGMA_IN_CELLS, check_motion
 from gdiv.velocity.stack.inputs.cells import CELL, WINDOW, distance_from, local_mean
 
 
@@ -97,9 +97,7 @@ def _scale(common: Estimate, factor: float, alone: Estimate, frames: xr.Dataset)
     flow = np.float32(factor) * common.flow
     checks = map_levels(check_motion, frames, len(CHECKS), "year", maps=[flow])
     support = np.nan_to_num(checks[0].compute())
-    # Where the year shows another motion but does not demand it, either may be right.
-    missed = smooth((alone.trusted * (alone.flow - flow) / 2) ** 2, alone.mapped)
-    missed += (CHANGE.local * flow) ** 2
+    missed = (CHANGE.local * flow) ** 2
     return common._replace(
         flow=flow,
         variance=np.float32(max(factor, 1)) ** 2 * common.variance + missed,
@@ -150,7 +148,7 @@ def _fill_in_time(years: list[Estimate], number: int, is_unsteady: Mask) -> tupl
         flow = np.where(is_unknown & (both | is_lost), middle, flow)
         is_bounded = is_unknown & both & (np.hypot(*(after.flow - before.flow)) > FILLING.far)
     # The window of the support reaches into ice that is not measured.
-    nearby = local_mean(is_unknown.astype(np.float32), year.mapped, SUPPORT_WINDOW)
+    nearby = local_mean(is_unknown.astype(np.float32), year.mapped, SIGMA_IN_CELLS)
     doubt = np.maximum(is_unknown, 2 * nearby)
     # Pairs within summers miss when the speed changed between them.
     error = doubt.clip(max=1) / 2 + (is_unsteady & year.of_summer) * CHANGE.unsteady
