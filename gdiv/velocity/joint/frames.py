@@ -42,7 +42,7 @@ class Frames(NamedTuple):
     contrast: Image  # (frames, H, W)
     stationary: Image  # its part that distant frames show in the same place
     time: Series  # intervals
-    geometry: Integers  # numbers the orbits or elevation models that no pair may join
+    geometry: Integers  # numbers the elevation models or orbits that no pair may join
     ice: Mask  # (H, W)
 
     def weakened(self, share: float | Image = REMOVED) -> Image:

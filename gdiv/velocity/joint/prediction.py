@@ -24,8 +24,6 @@ from gdiv.velocity.stack.inputs.cells import PATCH, local_mean
 JointNetwork: TypeAlias = JointRaft | FeatureRaft
 #: Cells by which a faster level extends into unconfirmed ice, and further ones that it reads.
 MARGIN, CONTEXT = 3, 4
-#: Sigma that removes the pattern of the cells from a prediction, pixels.
-CELL_BLUR = 2.0
 
 
 def predict_levels(network: JointNetwork, levels: list[Level], labels: Image | None = None) -> Flow:
@@ -88,5 +86,4 @@ def _read_levels(network: JointRaft, levels: list[Level], source: Image) -> Flow
 def _read_level(network: JointRaft, level: Level, reach: int, wanted: Mask) -> Flow:
     with _running(network) as (placed, device):
         costs = Volume(level, reach, wanted).whole()
-        flow = placed(costs.to(device))[-1][0].cpu().numpy()
-    return np.stack([local_mean(each, level.frames.ice, CELL_BLUR) for each in flow])
+        return np.asarray(placed(costs.to(device))[-1][0].cpu())
