@@ -19,7 +19,7 @@ from scipy import ndimage
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.velocity.joint.along import Along
 from gdiv.velocity.joint.fields import enlarge, median_of_ice
-from gdiv.velocity.joint.frames import MAIN, TINY, Frames, Pair
+from gdiv.velocity.joint.frames import TINY, Frames, Pair
 from gdiv.velocity.joint.levels import MAX_REACH, Level
 from gdiv.velocity.joint.search import SEARCH, search_levels
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, WINDOW, blur, local_mean, pool
@@ -39,7 +39,6 @@ class Energy:
     faint: float = 0.03  # least m, so that a start beside the peak still moves
     blank: float = 0.01  # added to the variance of a frame, which is about 0.4
     noise: float = 0.1  # least share of that variance which no fit explains
-    long: float = 0.5  # weight of pairs that skip a summer, whose texture is strained
     damping: float = 1.3  # central differences flatten fine texture, so steps would overshoot
     sheared: float = 5.0  # motion from which the smoothing weakens, pixels
     short: float = 18.0  # weight of the pairs of shorter levels on fast ice
@@ -109,8 +108,7 @@ class DataTerm:
         """Add up Ix Ix, Ix Iy, Iy Iy, Ix It and Iy It of some pairs, (5, h, w)."""
         terms = np.zeros((5, len(self._coverage)), np.float32)
         for pair in pairs:
-            weight = ENERGY.long if abs(pair.time) > MAIN else 1
-            terms += weight * self._linearise_pair(pair, motion)
+            terms += self._linearise_pair(pair, motion)
         return np.stack([self._along.to_grid(each) for each in terms])
 
     def _linearise_pair(self, pair: Pair, motion: Flow) -> Image:

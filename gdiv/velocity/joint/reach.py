@@ -26,8 +26,6 @@ ENOUGH = 0.2
 DISSENT = 0.05
 #: Quantile of the motion, and the reach over it; the fastest ice has the least texture.
 FAST, SPARE = 0.9, 1.7
-#: Share of the widest reach from which that motion may be only the margin of faster ice.
-FULL = 0.75
 #: Shuffles of the dates, and the pairs within summers that such a test needs.
 SHUFFLES, TESTABLE = 500, 8
 
@@ -71,20 +69,16 @@ def find_reach(
 ) -> tuple[float, int]:
     """Choose the longest interval, in years, that shows the motion; and its reach, in pixels."""
     lags = (years - years[:, None])[geometry == geometry[:, None]]
-    interval, chosen = usual, (usual, MIN_REACH)
+    interval = usual
     while sample.ice.any():
         motion = _confirmed_motion(sample, years / interval, geometry, interval != usual)
         if len(motion) >= ENOUGH * sample.ice.sum():
-            fast = np.quantile(motion, FAST)
-            chosen = interval, int(np.clip(SPARE * fast, MIN_REACH, MAX_REACH))
-            has_slow_ice = np.quantile(motion, 1 - FAST) < MIN_REACH
-            if has_slow_ice or fast < FULL * MAX_REACH:
-                break
+            return interval, int(np.clip(SPARE * np.quantile(motion, FAST), MIN_REACH, MAX_REACH))
         shorter = lags[(lags > 0) & (lags <= SHORT * interval)]
         if not shorter.size:
             break
         interval = float(shorter[abs(shorter - interval / SHORTER).argmin()])
-    return chosen
+    return usual, MIN_REACH
 
 
 def _confirmed_motion(sample: Sample, time: Series, geometry: Integers, is_short: bool) -> Image:

@@ -120,7 +120,7 @@ def _find_departure(scaled: Estimate, alone: Estimate) -> Mask:
 
 def _find_stop(scaled: Estimate, alone: Estimate, common: Estimate) -> Mask:
     """Select the moving ice on which a year is still. Snow can imitate that, so it only flags."""
-    is_still = common.trusted & alone.still & (scaled.support <= CHANGE.shown)
+    is_still = common.trusted & alone.still & (scaled.support < CONFIRMED)
     return select_patches(is_still, is_still)
 
 
