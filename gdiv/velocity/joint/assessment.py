@@ -84,16 +84,18 @@ def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
 
     is_slow, is_confirmed = speed < DOUBTS.moving * noise, support >= CONFIRMED
     still = ice & is_slow & (is_confirmed | (stillness > DOUBTS.still))
-    trusted = ice & ~is_slow & is_confirmed & (motion.pairs.values > 0)
-    trusted = _select_resolved(trusted, flow, of_summer, frames)
-    if trusted.sum() < DOUBTS.usable * ice.sum():
+    moving = ice & ~is_slow & is_confirmed & (motion.pairs.values > 0)
+    resolved = _select_resolved(moving, flow, of_summer, frames)
+    if resolved.sum() < DOUBTS.usable * ice.sum():
         # A dead tongue is measured as still, whereas wrong dates leave most ice unexplained.
-        is_explained = (trusted | still).sum() > DOUBTS.explained * ice.sum()
+        is_explained = (resolved | still).sum() > DOUBTS.explained * ice.sum()
         is_strong = support > DOUBTS.strong
-        distinct = select_patches(trusted, is_strong & (speed * level > DISTINCT))
-        active = select_patches(select_patches(trusted, is_strong), speed > DOUBTS.active)
-        trusted = distinct | (active & ~of_summer & is_explained)
-    trusted &= bool(frames.attrs["is_sound"])
+        distinct = select_patches(resolved, is_strong & (speed * level > DISTINCT))
+        active = select_patches(select_patches(resolved, is_strong), speed > DOUBTS.active)
+        beyond_chance = distinct | (active & ~of_summer & is_explained)
+    else:
+        beyond_chance = resolved
+    trusted = beyond_chance & bool(frames.attrs["is_sound"])
 
     measured = trusted | still
     beside = mean_of_measured(flow, measured) * (1 - at_edge)

@@ -155,37 +155,39 @@ def _estimate(
     label_years: Maps,
 ) -> tuple[Estimate, dict[int, Year], Estimate | None]:
     """Estimate the mean, the years, and the labels if the motion has any."""
+    # 1. Judge the motion that is common to all years, and its labels.
     cells = average_cells(motion, frames)
     common = judge(cells, frames)
     taught = None if labels is None else judge(average_cells(labels, frames), frames)
-    has_mean = len(measured) > 1 and {*years, *label_years} >= set(measured)
-    parts = {n: each for n, each in parts.items() if n in years or (has_mean and n in measured)}
 
-    def judge_all(start: Estimate, given: Maps, checks: Mapping[int, Year]) -> dict[int, Year]:
-        motions = {**years, **label_years, **given}
-        cells = [average_cells(motions[year], each) for year, each in parts.items()]
-        judged = judge_years(start, list(parts.values()), cells, list(checks.values()))
-        return dict(zip(parts, judged, strict=True))
+    # 2. Select the years to judge: the given ones, or all that a mean needs.
+    motions = {**label_years, **years}
+    has_mean = len(measured) > 1 and motions.keys() >= set(measured)
+    chosen = {*years, *measured} if has_mean else set(years)
+    parts = {year: part for year, part in parts.items() if year in chosen}
 
-    def average(start: Estimate, annual: Mapping[int, Year]) -> Estimate:
-        return average_years(start, [annual[year] for year in measured])
-
+    # 3. If a network and its labels both have years, compare them year by year.
     if has_mean and years and label_years and taught is not None:
-        of_labels = judge_all(taught, {}, {})
-        annual = judge_all(common, years, of_labels)
-        whole = compare(average(common, annual), average(taught, of_labels))
-        return whole, compare_years(annual, of_labels), taught
+        of_labels = judge_years(taught, parts, {**years, **label_years})
+        annual = judge_years(common, parts, motions, labels=of_labels)
+        mean = average_years(common, [annual[year] for year in measured])
+        mean_of_labels = average_years(taught, [of_labels[year] for year in measured])
+        return compare(mean, mean_of_labels), compare_years(annual, of_labels), taught
 
+    # 4. Otherwise compare them once, and judge the years by that.
     if taught is not None:
         common = compare(common, taught)
-    annual = judge_all(common, years, {})
+    annual = judge_years(common, parts, motions)
     if not has_mean:
         return common, annual, taught
-    mean = average(common, annual)
+
+    # 5. The mean of a motion's own years replaces it. That of other years only doubts it.
+    mean = average_years(common, [annual[year] for year in measured])
     is_steady = np.allclose(mean.flow, common.flow, atol=EQUAL)
     if years or (not is_steady and _are_labels(cells, labels, frames)):
         return mean, annual, taught
-    return compare(common._replace(trusted=common.trusted & mean.trusted), mean), annual, taught
+    doubted = common._replace(trusted=common.trusted & mean.trusted)
+    return compare(doubted, mean), annual, taught
 
 
 def _are_labels(cells: xr.Dataset, labels: xr.Dataset | None, frames: xr.Dataset) -> bool:

@@ -6,6 +6,7 @@ factor, and takes its own motion only where its pairs clearly demand that.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import NamedTuple
 
 import numpy as np
@@ -15,6 +16,7 @@ from scipy import ndimage
 from gdiv.images.arrays import Mask
 from gdiv.velocity.joint.assessment import DOUBTS, Estimate, compare, judge, select_patches
 from gdiv.velocity.joint.chunks import map_levels
+from gdiv.velocity.joint.coarsening import average_cells
 from gdiv.velocity.joint.factors import PEAK, find_factors
 from gdiv.velocity.joint.filling import FILLING
 from gdiv.velocity.joint.support import CHECKS, CONFIRMED, SIGMA_IN_CELLS, check_motion
@@ -49,38 +51,40 @@ class Year(NamedTuple):
 
 def judge_years(
     common: Estimate,
-    frames: Sequence[xr.Dataset],
-    motions: Sequence[xr.Dataset],
-    labels: Sequence[Year] = (),
-) -> list[Year]:
+    frames: Mapping[int, xr.Dataset],
+    motions: Mapping[int, xr.Dataset],
+    labels: Mapping[int, Year] | None = None,
+) -> dict[int, Year]:
     """Estimate each year, given its frames and the motion of these alone.
 
     A network may miss a surge, so the years of its `labels` also say where the flow is unsteady.
     """
-    if not motions:
-        return []
-    alone = [judge(*each) for each in zip(motions, frames, strict=True)]
-    factors = find_factors(common, alone, frames)
-    scaled = [_scale(common, *each) for each in zip(factors, alone, frames, strict=True)]
-    departures = [_find_departure(*each) for each in zip(scaled, alone, strict=True)]
-    # A departure may go on wherever its year does not show the common motion.
-    unshown = (each.mapped & (each.support < CHANGE.shown) for each in scaled)
-    extended = [
-        ndimage.binary_propagation(departs, mask=departs | mask)
-        for departs, mask in zip(departures, unshown, strict=True)
-    ]
+    if not frames:
+        return {}
+    # 1. Judge each year alone, and as the common motion times its factor.
+    parts = list(frames.values())
+    alone = [judge(average_cells(motions[year], part), part) for year, part in frames.items()]
+    factors = find_factors(common, alone, parts)
+    scaled = list(map(partial(_scale, common), factors, alone, parts))
+
+    # 2. The flow is unsteady wherever the pairs of any year demand another motion.
+    departures = list(map(_find_departure, scaled, alone))
+    extended = list(map(_extend_departure, departures, scaled))
     is_unsteady = CELL * distance_from(np.any(extended, 0)) <= CHANGE.reach
-    if labels:
-        is_unsteady |= labels[0].is_unsteady
-        departures = [own | each.departs for own, each in zip(departures, labels, strict=True)]
-    years = [_choose(*each, is_unsteady) for each in zip(scaled, alone, strict=True)]
-    judged = []
-    for number, departs in enumerate(departures):
-        estimate, is_bounded = _fill_in_time(years, number, is_unsteady)
+    for each in (labels or {}).values():
+        is_unsteady |= each.is_unsteady
+
+    # 3. There, every year takes its own motion, or that of its neighbours if it has none.
+    chosen = list(map(partial(_choose, is_unsteady), scaled, alone))
+    judged = {}
+    for number, year in enumerate(frames):
+        estimate, is_bounded = _fill_in_time(chosen, number, is_unsteady)
+        departs = departures[number]
         has_stopped = _find_stop(scaled[number], alone[number], common)
         if labels:
-            has_stopped |= labels[number].has_stopped
-        judged.append(Year(estimate, is_bounded, departs, is_unsteady, has_stopped))
+            departs |= labels[year].departs
+            has_stopped |= labels[year].has_stopped
+        judged[year] = Year(estimate, is_bounded, departs, is_unsteady, has_stopped)
     return judged
 
 
@@ -118,16 +122,24 @@ def _find_departure(scaled: Estimate, alone: Estimate) -> Mask:
     return select_patches(differs & (alone.support > scaled.support), demands, least)
 
 
+def _extend_departure(departs: Mask, scaled: Estimate) -> Mask:
+    """Let a departure go on wherever its year does not show the common motion."""
+    is_unshown = scaled.mapped & (scaled.support < CHANGE.shown)
+    return ndimage.binary_propagation(departs, mask=departs | is_unshown)
+
+
 def _find_stop(scaled: Estimate, alone: Estimate, common: Estimate) -> Mask:
     """Select the moving ice on which a year is still. Snow can imitate that, so it only flags."""
     is_still = common.trusted & alone.still & (scaled.support < CONFIRMED)
     return select_patches(is_still, is_still)
 
 
-def _choose(scaled: Estimate, alone: Estimate, is_unsteady: Mask) -> Estimate:
+def _choose(is_unsteady: Mask, scaled: Estimate, alone: Estimate) -> Estimate:
     """Take a year's own motion where any year departs, since no motion is common to them there."""
-    both = zip(alone, scaled, strict=True)
-    return Estimate._make(np.where(is_unsteady, *layers) for layers in both)
+    layers = {}
+    for name in Estimate._fields:
+        layers[name] = np.where(is_unsteady, getattr(alone, name), getattr(scaled, name))
+    return Estimate(**layers)
 
 
 def _fill_in_time(years: list[Estimate], number: int, is_unsteady: Mask) -> tuple[Estimate, Mask]:
