@@ -43,6 +43,24 @@ def test_a_mask_hides_a_cloud_but_not_ice_that_it_always_takes_for_one():
     assert images[:, :40].notnull().all() and images[0, 40:].isnull().all()
 
 
+def test_overcast_scenes_are_left_out_and_do_not_discredit_the_masks_of_others():
+    cube = make_cube(masked=False, dates=pd.date_range("2020-07-01", periods=16, freq="5D"))
+    classes = xr.full_like(cube.reflectance, 11, int)
+    classes[5:] = classes[0, :40] = 9
+    images = standardise_cube(cube.assign(scl=classes)).reflectance[:, 0]
+    assert list(images.time.values) == list(cube.time.values[:5])
+    assert images[0, :40].isnull().all() and images[1:].notnull().all()
+
+
+def test_an_older_version_of_a_scene_does_not_fill_the_gaps_of_the_newest():
+    cube = make_cube(masked=False)
+    versions = cube.isel(scene=[0, *range(9)]).copy(deep=True)
+    versions["s2:processing_baseline"] = "scene", ["02.14"] + ["05.00"] * 9
+    versions.reflectance[1, :40] = np.nan
+    images = standardise_cube(versions.set_coords("s2:processing_baseline")).reflectance[:, 0]
+    assert len(images) == 9 and images[0, :40].isnull().all()
+
+
 def write(path, pixel=10, names=(None,)):
     path.parent.mkdir(exist_ok=True)
     numbers = np.random.default_rng(0).integers(1, 9999, (len(names), *[900 // pixel] * 2), "u2")
