@@ -51,8 +51,8 @@ METHODS = {
     "pretrained": Method(
         "1", "*/raft/feature*.py */beliefs.py */proposals.py */joint.safetensors", "joint"
     ),
-    "joint": Method("4", "velocity/joint/* flow/raft/joint.py flow/raft/planes.py", "composites"),
-    "composites": Method("1", "*/composites/* */composites.safetensors", "registration matching"),
+    "joint": Method("5", "velocity/joint/* flow/raft/joint.py flow/raft/planes.py", "composites"),
+    "composites": Method("2", "*/composites/* */composites.safetensors", "registration matching"),
     "registration": Method(
         "", "*/stack/inputs/* */stack/solver/registration.py */stack/solver/drift.py */layout.py"
     ),
@@ -75,7 +75,7 @@ METHODS = {
     ),
     "pairs": Method("1", "velocity/* imagery/registration.py imagery/shifts.py", "matching"),
     "images": Method("", "images/* base/conventions.py imagery/ground_agreement.py", ""),
-    "loading": Method("1", "imagery/*"),
+    "loading": Method("2", "imagery/*"),
     # Peers that run in environments of their own.
     "autorift": Method(_hash_scripts("autorift.yml", "autorift_process.py"), ""),
     "ticoi": Method(_hash_scripts("ticoi_process.py"), ""),
