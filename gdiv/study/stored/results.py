@@ -225,7 +225,8 @@ def check_content(name: str, value: Any) -> None:
 
 def list_own_files(path: Location) -> dict[str, int]:
     """List the bytes of each file that gdiv has written into a folder or a store."""
-    pattern = OWN_FILES.get(path.name) or OWN_FILES.get(path.suffix, ".*")
+    if not (pattern := OWN_FILES.get(path.name) or OWN_FILES.get(path.suffix)):
+        return _list_as_earlier(path)
     return {name: size for name, size in list_files(path).items() if re.fullmatch(pattern, name)}
 
 

@@ -25,7 +25,7 @@ def test_results_per_matcher_share_a_declaration():
 def test_an_unknown_result_raises_an_error_with_the_closest_or_all_names():
     with pytest.raises(StudyError, match="no result 'scene'; did you mean 'scenes'"):
         find_result("scene")
-    with pytest.raises(StudyError, match="no result 'xyz'; choose from: items, scenes, cube"):
+    with pytest.raises(StudyError, match="no result 'xyz'; choose from: items, scenes, all-scenes"):
         find_result("xyz")
 
 
