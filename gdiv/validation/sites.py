@@ -12,7 +12,6 @@ import pandas as pd
 import shapely
 import xarray as xr
 from odc.geo.geobox import GeoBox
-from scipy import stats
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import listed
@@ -122,6 +121,8 @@ def average_residuals(
     """Average over all sites, with a 95 % interval if they are enough, and over each group."""
     scores = {"at_stakes": residuals.mean()}
     if len(residuals) >= MIN_SITES:
+        from scipy import stats  # slow to import, and every command loads this module
+
         drawn = stats.bootstrap([residuals], np.mean, method="percentile", random_state=0)
         scores["at_stakes_low"], scores["at_stakes_high"] = drawn.confidence_interval
     return scores | {group: residuals.reindex(names).mean() for group, names in groups.items()}
