@@ -110,7 +110,10 @@ def label_summers(cube: xr.Dataset, glacier: RealIce) -> Samples:
     """
     cube = standardise_cube(cube)
     masks = cube.glacier.values, cube.stable.values
-    scenes = register_scenes(describe_problem(cube), cube.reflectance.values, *masks).scenes
+    registered = register_scenes(describe_problem(cube), cube.reflectance.values, *masks)
+    if registered is None:
+        raise ValueError("fewer than two scenes of a glacier show its ice")
+    scenes = registered.scenes
     velocity = np.where(glacier.reliable, glacier.velocity, np.float32("nan"))
     rng = np.random.default_rng(0)
     images: list[list[Image]] = []

@@ -8,7 +8,6 @@ from functools import partial
 from operator import add
 from typing import Any, NamedTuple
 
-import cv2
 import numpy as np
 
 from gdiv.images.arrays import Flow, Image, Mask
@@ -50,7 +49,7 @@ class Along:
         self._images: list[Any] = []
         for contrast, stationary in zip(frames.contrast, frames.stationary, strict=True):
             weakened = contrast - np.float32(share) * stationary
-            self._images.append(cv2.copyMakeBorder(weakened, *[FRAME] * 4, cv2.BORDER_CONSTANT))
+            self._images.append(np.pad(weakened, FRAME))
         self._splines = [spline_coefficients(image) for image in self._images]
 
     def squares(self) -> list[Image]:
@@ -84,7 +83,7 @@ class Along:
 
 
 @compile_kernel
-def _follow(motion: Flow, places: Numbers, time: float) -> Image:
+def _follow(motion: Flow, places: Numbers, time: np.float32) -> Image:
     path = np.zeros((len(places), 2), np.float32)
     stride = np.zeros((len(places), 2), np.float32)
     for _ in range(2):  # halves of the time
@@ -95,7 +94,7 @@ def _follow(motion: Flow, places: Numbers, time: float) -> Image:
 
 
 @compile_kernel
-def _read_motion(motion: Flow, places: Numbers, path: Image, time: float, out: Image) -> None:
+def _read_motion(motion: Flow, places: Numbers, path: Image, time: np.float32, out: Image) -> None:
     """Interpolate the motion in some `time` at the ends of the paths."""
     height, width = motion.shape[1:]
     for cell in range(len(places)):

@@ -229,7 +229,7 @@ def _shift(level: Level) -> Level:
     cells = [side // CELL for side in frames.ice.shape]
 
     def move(images: Image) -> Image:
-        fields = (np.broadcast_to(np.float32([-right, 0]), (*cells, 2)) for right in further)
+        fields = (np.full((*cells, 2), [-right, 0], np.float32) for right in further)
         return np.stack([displace(*each) for each in zip(images, fields, strict=True)])
 
     shifted = frames._replace(contrast=move(frames.contrast), stationary=move(frames.stationary))

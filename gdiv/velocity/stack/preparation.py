@@ -73,7 +73,7 @@ def prepare_block(problem: Problem, loaded: Image, ice: Mask, stable: Mask) -> P
 
     # 1. Merge the bands, and keep the scenes that show some ice.
     images, bands = merge_bands(loaded)
-    shown = np.isfinite(images[:, ice]).any(1)
+    shown = np.asarray(np.isfinite(images[:, ice]).any(1))
     if not choose_pairs(problem.years[shown]) or min(ice.shape) < MIN_SIDE:
         return None
     images = images[shown]

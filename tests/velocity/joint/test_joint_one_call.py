@@ -43,4 +43,4 @@ def test_ice_around_the_outline_is_not_taken_for_stable_ground():
     cube["stable"] = ~cube.glacier
     frames = joint.prepare_frames(cube).compute()
     assert "stable ground does not agree" in frames.attrs["notes"]
-    assert float(joint.label_frames(frames).vx[36:60, 70:106].median().compute()) > 35
+    assert float(joint.label_frames(frames).compute().vx[36:60, 70:106].median()) > 35

@@ -59,8 +59,9 @@ def register_scenes(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> 
 
     images = np.zeros((len(bands), *ice.shape), np.float32)
     images[shown] = scenes.images
-    facts = {"years": problem.years, "seasons": problem.seasons, "orbits": problem.views}
-    every = replace(scenes, images=images, **facts)
+    every = replace(
+        scenes, images=images, years=problem.years, seasons=problem.seasons, orbits=problem.views
+    )
     return Registered(every, prepared.true_pixel, stable & scenes.ice & ~ice)
 
 
