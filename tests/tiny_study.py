@@ -43,6 +43,7 @@ MADE_OF = {
     "pairs": ("cube",),
     "joint-frames": ("cube",),
     "joint-labels": ("joint-frames",),
+    "joint-year-labels": ("joint-frames",),
     "paper-labels": ("pairs",),
     "history": ("paper-labels",),
 }
