@@ -85,7 +85,10 @@ def search_levels(levels: list[Level]) -> Start:
         faster = _vote(_as_evidence(scores[number]), cells) / level.scale
         gain = np.zeros(cells.shape, np.float32)
         for judge, own in zip(levels, scores, strict=True):
-            gain += _fit(faster, judge, own, cells) - _fit(motion, judge, own, cells)
+            # A shift of a pixel may be one of the registration, or of a shadow.
+            is_resolved = np.hypot(*faster) * judge.span >= SEARCH.distinct
+            better = _fit(faster, judge, own, cells) - _fit(motion, judge, own, cells)
+            gain += is_resolved * better
         is_fast = cells & _is_distinct(faster, level, source >= TOP)
         wins = _find_winners(gain, is_fast, is_open)
         motion = np.where(wins, faster, motion)

@@ -1,4 +1,4 @@
-"""Each rule of the joint recipe has a case that fails without it; all cases are synthetic."""
+"""Each rule of the joint recipe has a case that fails without it; all but Rhone are synthetic."""
 
 from functools import cache
 
@@ -6,6 +6,7 @@ import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
+from real_sets import need_set
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
@@ -106,6 +107,17 @@ def test_still_ice_keeps_the_layer_that_stays():
 def test_short_pairs_alone_confirm_only_plainly_fast_ice():
     assert not judge_made(12, level=1 / 4).trusted.any()
     assert judge_made(20, level=1 / 4).trusted.any()
+
+
+@pytest.mark.parametrize("offset", [0, 4])
+def test_a_badly_registered_scene_adds_no_fast_patch_to_the_rhone_glacier(offset):
+    """Pairs in which a motion shifts by only a pixel must not vote for it."""
+    cube = gdiv.open_stack(need_set("swiss/rhone"), bands=["nir"])
+    tongue = {"y": slice(400 + offset, 720), "x": slice(offset, 256)}
+    frames = joint.prepare_frames(cube).isel(tongue).compute()
+    found = joint.label_frames(frames).compute()
+    annual = joint.label_frames(frames.assign_attrs(max_speed=100)).compute()
+    assert np.hypot(found.vx - annual.vx, found.vy - annual.vy).max() < 20
 
 
 def test_within_a_summer_a_small_motion_may_be_that_of_shadows():
