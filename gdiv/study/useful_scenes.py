@@ -5,7 +5,8 @@ from pathlib import Path
 
 import xarray as xr
 
-from gdiv.base.errors import counted
+from gdiv.base.errors import counted, listed
+from gdiv.base.files import retry
 from gdiv.imagery.clouds import with_masks
 from gdiv.imagery.cube import scene_items
 from gdiv.imagery.files.locations import stored_file
@@ -49,4 +50,16 @@ def _load_again(study: Study, masks: xr.Dataset) -> xr.Dataset | None:
     if not any("://" in link or stored_file(Path(link)).exists() for link in links):
         return None
     useful, bands = select_useful(items, scenes, study.source)
-    return load_useful(items, useful, bands, study.source, study.grid, masks.glacier.values)
+    cube = load_useful(items, useful, bands, study.source, study.grid, masks.glacier.values)
+    lost = [name for name in cube.scene.values if not _is_readable(cube.sel(scene=name))]
+    if lost:
+        warnings.warn(f"left out as unreadable: {listed(lost)}", stacklevel=4)
+    return cube.drop_sel(scene=lost)
+
+
+def _is_readable(scene: xr.Dataset) -> bool:
+    try:
+        retry(scene.compute)
+    except (OSError, RuntimeError):
+        return False
+    return True
