@@ -89,7 +89,7 @@ def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
         "sections": join(*below),
     }
     data = collect_map(contents.field, contents.line, contents.context.image)
-    study.save(PAGE_RESULT, {"quoted": quoted})
+    study.save(PAGE_RESULT, {"quoted": quoted, "data": "synthetic" if study.synthetic else "real"})
     with study._publishing(study.folder, FRONT_PAGE) as written:
         written.append(write_page(texts, data, study.folder / FRONT_PAGE))
     print(f"published {FRONT_PAGE}")
