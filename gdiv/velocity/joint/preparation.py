@@ -31,6 +31,9 @@ from gdiv.velocity.stack.preparation import MIN_SIDE, Problem
 from gdiv.velocity.stack.product import describe_problem, describe_scenes
 from gdiv.velocity.stack.solver.drift import DRIFT
 
+#: Scenes per orbit and summer from which pairs stay within their orbit. Registration leaves some
+#: parallax on thinned ice, but with fewer scenes the further pairs matter more.
+CROWDED = 3
 #: Pixels inside the outline that are left out. The edge of the ice stays, and would hold it back.
 EDGE = 2
 #: Pixels around a chunk on which the stationary layer depends.
@@ -135,7 +138,10 @@ def _choose_geometry(problem: Problem, interval: float) -> tuple[Integers, bool]
     def has_pairs(labels: Integers) -> bool:
         return bool(list_pairs(problem.years / interval, labels, SHORT, MAIN))
 
+    passes = pd.crosstab(problem.orbits, problem.seasons).to_numpy()
     is_sound = has_pairs(problem.views)
+    if is_sound and passes.mean() >= CROWDED:
+        return problem.views, True
     if has_pairs(problem.terrains):
         return problem.terrains, is_sound
     return np.zeros_like(problem.terrains), is_sound

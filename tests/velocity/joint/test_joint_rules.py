@@ -30,9 +30,10 @@ def frames_of(speed, **options):
     return joint.prepare_frames(make_cube(speed, 0.7, masked=False, second=1, **options)).compute()
 
 
-def relative_error(tongue):
+def relative_error(tongue, with_years=False):
     frames = joint.prepare_frames(tongue.render()).compute()
-    velocity = joint.assess_motion(frames, joint.label_frames(frames), label_years={})
+    years = None if with_years else {}
+    velocity = joint.assess_motion(frames, joint.label_frames(frames), label_years=years)
     true = tongue.truth(velocity.travel_years)[:, frames.glacier.values]
     found = np.nan_to_num([velocity.vx, velocity.vy])[:, frames.glacier.values]
     return np.sqrt(((found - true) ** 2).sum(0).mean()) / np.hypot(*true).mean()
@@ -64,6 +65,11 @@ MISSED = pytest.mark.xfail(strict=True, reason="the frames confirm a slow start 
 def test_an_icefall_is_found_as_a_whole(seed):
     """That needs the shorter pairs without their reverse, and a winner that spreads."""
     assert relative_error(Tongue(seed=seed, speed=5.0, icefall=5.0, snow=0.0, scenes=10)) < 0.25
+
+
+def test_years_whose_pairs_stay_within_their_orbit_find_that_icefall():
+    tongue = Tongue(seed=3, speed=5.0, icefall=5.0, snow=0.0, scenes=10)
+    assert relative_error(tongue, with_years=True) < 0.3
 
 
 def test_a_single_cell_cannot_win_against_all_its_neighbours():
