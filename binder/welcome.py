@@ -7,6 +7,8 @@ from pathlib import Path
 
 import nbformat
 
+from gdiv.study.stored.results import update_size
+
 FIRST = Path("notebooks/00_the_study_on_one_page.ipynb")
 WELCOME = (
     "**[Open the interactive map](../products/map.html)** of this run's synthetic glacier. "
@@ -41,4 +43,5 @@ def open_at_start(run: Path) -> None:
 if __name__ == "__main__":
     run = Path(sys.argv[1])
     add_welcome(run / FIRST)
+    update_size(run, FIRST.as_posix())  # or `gdiv run` would take the welcome for damage
     open_at_start(run)

@@ -20,6 +20,8 @@ from nbformat.sign import NotebookNotary
 from packaging.requirements import Requirement
 from places import ROOT
 
+from gdiv.study.stored.results import measure_size, recorded_sizes
+
 on_linux = pytest.mark.skipif(
     sys.platform == "win32", reason="repo2docker and Binder's scripts are not for Windows"
 )
@@ -141,6 +143,7 @@ def test_the_first_screen_is_trusted_and_links_to_the_map(tmp_path):
     notebook = nbformat.read(copy, as_version=4)
     assert "(../products/map.html)" in notebook.cells[1].source
     assert all(cell.metadata.jupyter.source_hidden for cell in notebook.cells[2:4])
+    assert recorded_sizes(tmp_path / DEMO) == {Path(FIRST).as_posix(): measure_size(copy)}
     notary = NotebookNotary(data_dir=str(tmp_path))
     with closing(notary.store):
         assert notary.check_signature(notebook)
