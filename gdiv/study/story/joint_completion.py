@@ -3,6 +3,8 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+import xarray as xr
+
 from gdiv.study.runner.freshness import Inputs
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.lineage import Lineage, maker_of, read_inputs
@@ -36,8 +38,12 @@ def complete_joint_recipe(study: Study, notebook: str) -> None:
         )
         if is_needed and is_earlier and not result_path(folder, lacking).exists():
             _add(study, lacking, make)
-    has_labels = notebook in READING_YEARS and study.path("joint-labels").exists()
-    if has_labels and not study.path(YEARS).exists():
+    if notebook in READING_YEARS and study.path("joint-labels").exists():
+        _require_years(study)
+
+
+def _require_years(study: Study) -> None:
+    if not study.path(YEARS).exists():
         _add(study, YEARS, _label_years)
 
 
@@ -50,22 +56,27 @@ def _add(study: Study, lacking: str, make: Callable[[Study], None]) -> None:
 def _label(study: Study) -> None:
     study.save("joint-frames", joint.prepare_frames(open_scenes(study)))
     study.save("joint-labels", joint.label_frames(study.open("joint-frames")))
-    _label_years(study)
 
 
 def _label_years(study: Study) -> None:
     study.save(YEARS, joint.label_frames(study.open("joint-frames"), by_year=True))
 
 
+def _open_labelled(study: Study) -> list[xr.Dataset]:
+    """Open the frames, their labels, and the labels of each year."""
+    _require_years(study)
+    return [study.open(name) for name in ("joint-frames", "joint-labels", YEARS)]
+
+
 def _train(study: Study) -> None:
-    frames, labels, years = map(study.open, ("joint-frames", "joint-labels", YEARS))
+    frames, labels, years = _open_labelled(study)
     settings = study.checkpoint("joint"), study.profile.steps_of_joint, study.profile.seed
     study.save("joint-weights", train_joint(frames, labels.load(), years, *settings))
     study._note_written("checkpoints")
 
 
 def _predict(study: Study) -> None:
-    frames, labels, years = map(study.open, ("joint-frames", "joint-labels", YEARS))
+    frames, labels, years = _open_labelled(study)
     study.save(
         "mosaic-joint-labels", joint.assess_motion(frames, labels, labels, label_years=years)
     )

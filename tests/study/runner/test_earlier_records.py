@@ -11,6 +11,8 @@ import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.study import story
 from gdiv.study.claims import read_claims
+from gdiv.study.story import joint_completion
+from gdiv.velocity import joint
 
 pytestmark = [pytest.mark.slow, pytest.mark.push]
 #: Folder of the study in the archive of each release.
@@ -37,6 +39,13 @@ def test_its_results_are_fresh_and_stay_so_when_notebooks_are_repeated(stored, t
         gdiv.run_study(**stored, only=number, parameters={"years": "2019 2021"})
         assert story.begin_notebook("07", dict(stored)).open("mosaic-joint-raft").equals(before)
     assert read_claims(tmp_path / "run").keys() == claims.keys()
+
+
+def test_the_labels_of_its_years_are_added_when_a_missing_result_needs_them(stored):
+    study = story.begin_notebook("07", dict(stored))
+    assert not study.path("joint-year-labels").exists()
+    frames, _, years = joint_completion._open_labelled(study)
+    assert list(years.year) == list(joint.split_years(frames))
 
 
 def test_pixels_that_were_edited_before_the_upgrade_are_noticed(stored, tmp_path):
