@@ -8,6 +8,7 @@ from gdiv.base.files import LOCK, PART, list_files, remove
 from gdiv.study.stored import lineage
 from gdiv.study.stored.download import ASIDE, list_downloaded
 from gdiv.study.stored.results import (
+    CHECKPOINT_NAMES,
     OWN_FILES,
     RESULTS,
     describe_damage,
@@ -23,7 +24,7 @@ BOOKKEEPING = (
     *(CLAIMS, DESCRIPTION, STORAGE, LOCK, SPARE, RECORD),
 )
 #: Checkpoints, also unfinished ones and those of other settings that a training has set aside.
-CHECKPOINT = re.compile(rf"(raft(-\d+)?|joint)(-replaced(-\d+)?\.safetensors|\.safetensors|{PART})")
+CHECKPOINT = re.compile(rf"{CHECKPOINT_NAMES}(-replaced(-\d+)?\.safetensors|\.safetensors|{PART})")
 
 
 def _remove_output(path: Path) -> None:

@@ -66,11 +66,13 @@ OWN = "own"
 METADATA = (ZARR_ROOT, ".zarray", ".zattrs", ".zgroup", ".zmetadata")
 #: The metadata and the chunks of a store, in both formats of Zarr.
 STORE_FILES = r"([^/]+/)?(zarr\.json|\.z(array|attrs|group|metadata))|[^/]+/(c(/\d+)*|[\d.]+)"
+#: The names of the checkpoints of a study, without their suffix.
+CHECKPOINT_NAMES = r"(raft(-\d+)?|joint)"
 #: The files that gdiv writes into a folder that is one result, by its name or suffix. JupyterLab,
 #: file managers and the user may add others.
 OWN_FILES = {
     ".zarr": STORE_FILES,
-    "checkpoints": r"(raft(-\d+)?|joint)\.safetensors",
+    "checkpoints": rf"{CHECKPOINT_NAMES}\.safetensors",
     "twin": rf"synthetic-[^/]+/\w+\.tif|truth\.zarr/({STORE_FILES})"
     r"|(items|recipe)\.json|(outline|stakes)\.geojson",
 }
