@@ -16,13 +16,11 @@ from gdiv.velocity.stack.errors.assessment import Assessment, assess
 from gdiv.velocity.stack.errors.parts import suspect_drift
 from gdiv.velocity.stack.inputs.cells import CELL, Cells, coarsen
 from gdiv.velocity.stack.inputs.lost_ice import NEVER
-from gdiv.velocity.stack.inputs.pairs import (
-    at_most,
-)
+from gdiv.velocity.stack.inputs.pairs import at_most
 from gdiv.velocity.stack.inputs.scenes import Integers
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans
 from gdiv.velocity.stack.inputs.timeline import Timeline
-from gdiv.velocity.stack.preparation import Prepared, Problem, prepare_block
+from gdiv.velocity.stack.preparation import Prepared, Problem, prepare_block, to_contrast
 from gdiv.velocity.stack.solver.cross_validation import Check, cross_validate
 from gdiv.velocity.stack.solver.fitting import Stack
 from gdiv.velocity.stack.solver.model import (
@@ -109,10 +107,10 @@ def solve_block(problem: Problem, block: tuple[Image, Mask, Mask]) -> Block | No
 def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     """Run the stages of the method on pixels of one size."""
     settings, pairs = problem.settings, prepared.pairs
-    limit = problem.limit / plan.factor
+    given, limit = prepared.given.coarsened(plan.factor), problem.limit / plan.factor
 
     # 1. Ice beside the outline must be known before the rest serves as stable ground.
-    scenes = prepared.to_contrast(plan, settings)
+    scenes = to_contrast(given, pairs, plan, settings)
     stack = Stack(scenes, pairs, settings, prepared.ties)
 
     # 2. Registration and motion depend on each other, so a rough solution comes first. Long pairs
@@ -143,7 +141,6 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     report("checking the solution with scenes that are held out")
     support = state.support(pairs)
     check = cross_validate(state, reach)
-    given = prepared.given.coarsened(plan.factor)
     return _Stages(state, support, check, *assess(given, state, support, check, found.disputed))
 
 

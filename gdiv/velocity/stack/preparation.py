@@ -57,14 +57,14 @@ class Prepared(NamedTuple):
     ties: Pairs  # that only register the scenes
     plans: list[Plan]  # pixels and speeds to try; the last has the finest pixels
 
-    def to_contrast(self, plan: Plan, settings: Settings) -> Scenes:
-        """Convert the scenes for a plan; ice beside the outline is then no stable ground."""
-        given = self.given.coarsened(plan.factor)
-        scenes = prepare_scenes(given)
-        if not settings.neighbours:
-            return scenes
-        neighbours = find_neighbours(scenes, self.pairs, plan, settings)
-        return prepare_scenes(given, neighbours) if neighbours.any() else scenes
+
+def to_contrast(given: Brightness, pairs: Pairs, plan: Plan, settings: Settings) -> Scenes:
+    """Convert scenes in the pixels of a plan; ice beside the outline is then no stable ground."""
+    scenes = prepare_scenes(given)
+    if not settings.neighbours:
+        return scenes
+    neighbours = find_neighbours(scenes, pairs, plan, settings)
+    return prepare_scenes(given, neighbours) if neighbours.any() else scenes
 
 
 def prepare_block(problem: Problem, loaded: Image, ice: Mask, stable: Mask) -> Prepared | None:

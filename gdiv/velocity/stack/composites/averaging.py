@@ -14,7 +14,7 @@ from gdiv.images.contrast import Neighbourhoods
 from gdiv.velocity.stack.inputs.cells import WINDOW, distance_from
 from gdiv.velocity.stack.inputs.pairs import choose_pairs
 from gdiv.velocity.stack.inputs.scenes import SURROUNDINGS, Scenes
-from gdiv.velocity.stack.preparation import Problem, prepare_block
+from gdiv.velocity.stack.preparation import Problem, prepare_block, to_contrast
 from gdiv.velocity.stack.solver.drift import visible_ground
 from gdiv.velocity.stack.solver.registration import find_registration
 
@@ -49,7 +49,7 @@ def register_scenes(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> 
     if not (prepared := prepare_block(problem, bands, ice, stable)):
         return None
     finest = prepared.plans[-1]._replace(factor=1)
-    scenes = prepared.to_contrast(finest, problem.settings)
+    scenes = to_contrast(prepared.given, prepared.pairs, finest, problem.settings)
     near = distance_from(ice) <= SURROUNDINGS
     shown = np.flatnonzero(prepared.shown)
     for number, contrast, image in zip(shown, scenes.images, prepared.given.images, strict=True):
