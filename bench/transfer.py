@@ -70,7 +70,6 @@ def map_selection(selection: Selection, network: Any, *settings: Any) -> xr.Data
         flow = refine(levels, flow, *settings) if settings else flow
         layers = append_checks(levels, flow)[:, : frames.sizes["y"], : frames.sizes["x"]]
         motion = to_dataset(layers, frames).where(frames.glacier.values > 0)
-        # Under another name than the recipe's, a motion is assessed without the labels' years.
         assessed = joint.assess_motion(frames, motion, label_years={})
         names = {"vx": "assessed_vx", "vy": "assessed_vy"}
         doubts = assessed[[*names, "vx_error", "vy_error", "flags"]].rename(names)

@@ -51,7 +51,8 @@ def _register_window(
     if ice[window].any():
         bands = np.asarray(load_in_task(reflectance[..., *window]))
         if found := register_scenes(problem, bands, ice[window].copy(), stable[window].copy()):
-            layers[:-2], layers[-2], layers[-1] = found.scenes.images, *found[1:]
+            layers[:-2] = found.scenes.images
+            layers[-2], layers[-1] = found.true_pixel, found.moving_ground
     return layers
 
 
