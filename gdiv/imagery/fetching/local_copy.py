@@ -62,6 +62,7 @@ def write_layer(values: Any, grid: GeoBox, path: Path) -> None:
     """Write one band on a grid."""
     place = {"crs": grid_crs(grid).to_wkt(), "transform": grid.affine}
     storage = {"dtype": values.dtype, "compress": "deflate", "zlevel": 1, "tiled": True}
+    storage["predictor"] = 2  # saves a fifth; some readers lack the predictor for floats, 3
     with (
         replacing(path) as partial,
         rasterio.open(
