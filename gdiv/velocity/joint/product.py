@@ -29,6 +29,7 @@ from gdiv.velocity.joint.dataset import (
 from gdiv.velocity.joint.frames import MAIN, SHORT, list_pairs
 from gdiv.velocity.joint.levels import SCALES
 from gdiv.velocity.joint.maps import assemble_maps, sample_flags
+from gdiv.velocity.joint.rival_costs import rival_variance
 from gdiv.velocity.joint.support import CONFIRMED
 from gdiv.velocity.joint.years import Year, average_years, compare_years, judge_years
 from gdiv.velocity.periods import PERIODS
@@ -118,7 +119,12 @@ def assess_motion(
         for each in (whole, *(year.estimate for year in annual.values()))
     )
     stated = {year: each.estimate for year, each in annual.items() if year in years}
-    velocity = assemble_maps(frames, whole, list(stated.values()), travel, chunks)
+    rivals = rival_variance(whole.flow, frames)
+    mean, *each_year = (
+        each._replace(variance=np.maximum(each.variance, rivals))
+        for each in (whole, *stated.values())
+    )
+    velocity = assemble_maps(frames, mean, each_year, travel, chunks)
     if stated:
         velocity = velocity.assign_coords(_date_years(frames, list(stated)))
     sample = sample_flags(velocity)

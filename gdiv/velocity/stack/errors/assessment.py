@@ -16,6 +16,7 @@ from gdiv.velocity.stack.errors.parts import (
     held_back_variance,
     variance_parts,
 )
+from gdiv.velocity.stack.errors.rival_scores import may_be_misplaced, rival_variance
 from gdiv.velocity.stack.errors.slow_edges import find_slow_edges
 from gdiv.velocity.stack.errors.stillness import is_measured_still
 from gdiv.velocity.stack.inputs.cells import CELL, WINDOW
@@ -84,6 +85,7 @@ def assess(
     unseen = FLAGGING.still / np.maximum(interval, stack.interval)
     slowest = np.maximum(unseen, FLAGGING.drifts * drift_error(state))
     is_slow = cells.ice & ((middle < slowest) | (state.prior.valley.profile < SLIP / 2))
+    is_slow |= cells.ice & may_be_misplaced(state)
     stationary = is_slow & (_correlation_in_place(state, stack.main) > FLAGGING.lasts)
     measured = _is_supported(state, support, check) & ~is_slow
     if stack.settings.disputes:
@@ -99,7 +101,7 @@ def assess(
     variance = parts.sum(1) + fixed_variance(state, measured | (stationary & is_bounded))
     longest = max(pair.lag for pair in stack.pairs)
     staying = _correlation_in_place(state, [pair for pair in stack.pairs if pair.lag == longest])
-    variance += held_back_variance(state, staying)
+    variance += held_back_variance(state, staying) + rival_variance(state)
     if stack.settings.icefalls:
         variance += icefall_variance(state, support)
 

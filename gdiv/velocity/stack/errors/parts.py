@@ -28,7 +28,6 @@ FACTORS = {
     "gap": 0.3,  # the same where they give far less than around, as in a small icefall
     "unconfirmed": 0.2,  # the same for the scenes that were held out
     "mixed": 0.22,  # velocity, where it is too slow to part the layers in the pairs that carry it
-    "drift": 0.4,  # uniform velocity that the shifts hide without stable ground
 }
 
 
@@ -95,7 +94,6 @@ def variance_parts(
         "weak": loosely_along * (weak * local)[:, None] ** 2,
         "gap": along * (find_gaps(state, support) * local)[:, None] ** 2,
         "unconfirmed": loosely_along * (unconfirmed * local)[:, None] ** 2,
-        "drift": np.full_like(along, drift_error(state) ** 2),
     }
     roughness = (ERRORS.usual_stiffness / state.stiffness) ** 0.5
     scaled = [roughness * FACTORS[name] ** 2 * parts[name] for name in FACTORS]

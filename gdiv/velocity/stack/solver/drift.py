@@ -11,7 +11,7 @@ import numpy as np
 
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.velocity.stack.inputs.cells import CELL, pool
-from gdiv.velocity.stack.inputs.scenes import Scenes
+from gdiv.velocity.stack.inputs.scenes import Integers, Scenes
 from gdiv.velocity.stack.solver.numerics.equations import Equations
 from gdiv.velocity.stack.solver.physics.prior import WEIGHTS
 from gdiv.velocity.stack.solver.registration import PLACEMENT
@@ -98,17 +98,31 @@ def gradient_of_walls(
     return gradient.limited(error), response.reshape(-1, 2, 2)
 
 
-def drift_without_ground(
-    moving: Equations,
-    staying: Equations,
-    walls: Equations,
-    trend: Series,
-    trend_error: float,
-    interval: float,
-) -> Series:
-    """Keep the stationary layer still, the walls slow, and the trend of the shifts small."""
+def gradient_of_layer(moving: Equations, staying: Equations, interval: float) -> Equations:
+    """Form the equations by which a stationary layer asks for a drift, unless it is faint."""
     trust = min(staying.information / (DRIFT.faint * moving.information + 1e-9), 1) ** 2
     still = staying.weighted(1 / WEIGHTS.redundancy).limited(DRIFT.still_error / interval)
-    total = still.weighted(trust) + walls
+    return still.weighted(trust)
+
+
+def drift_without_ground(total: Equations, trend: Series, trend_error: float) -> Series:
+    """Solve the equations of the layer and the walls, and keep the trend of the shifts small."""
     matrix = total.matrix + np.eye(2) / trend_error**2
     return np.linalg.solve(matrix, total.right - trend / trend_error**2)
+
+
+def drift_of_seasons(years: Series, seasons: Integers) -> float:
+    """Compute the uniform velocity that misplaced seasons imitate, as a sigma in pixels per year.
+
+    The scenes of a season share most of their shift, so only further seasons reduce this. It is
+    zero for a single season.
+    """
+    middles = np.array([years[seasons == each].mean() for each in np.unique(seasons)])
+    lever = float(np.linalg.norm(middles - middles.mean()))
+    return PLACEMENT.shift_spread / lever if lever else 0.0
+
+
+def error_of_drift(anchors: Equations, scenes: Scenes, trend_error: float) -> float:
+    """Find the sigma of the drift that the `anchors` leave. The walls are only a model."""
+    free = max(drift_of_seasons(scenes.years, scenes.seasons), trend_error)
+    return free / float(1 + free**2 * np.linalg.eigvalsh(anchors.matrix)[0]) ** 0.5

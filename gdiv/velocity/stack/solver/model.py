@@ -97,6 +97,7 @@ class Solution:
     had_ground: bool  # there was enough stable ground to try
     weights: Image  # (lags, cells) of the last step
     stiffness: float = 1.0  # factor of the prior on the ice
+    drift_error: float = 0.0  # uniform velocity that misplaced seasons may add without ground
 
     @cached_property
     def still_ground(self) -> Mask:
@@ -334,6 +335,7 @@ def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Soluti
     """Move the uniform velocity that is no motion of the ice into the shifts of the scenes."""
     stack, velocity, registration = state.stack, state.velocity, state.registration
     at_rest = _find_rest(stack, velocity, registration) if state.at_rest.any() else state.at_rest
+    error = 0.0
     if at_rest.any():
         uniform = np.median(velocity[at_rest], 0)
         velocity = velocity - uniform
@@ -341,17 +343,19 @@ def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Soluti
         walls, response = drift.gradient_of_walls(
             system.equations, system.penalty, system.solver, system.optimum, stack.interval
         )
-        walls = walls.weighted(stack.settings.wall_drift)
+        anchors = drift.gradient_of_layer(evidence.moving, evidence.staying, stack.interval)
         if not state.had_ground and (still := state.still_ground).any():
-            walls += drift.gradient_of_ground(velocity[still], stack.interval)
-        trend = trend_of(stack.scenes, registration.shifts)
-        uniform = drift.drift_without_ground(
-            evidence.moving, evidence.staying, walls, *trend, stack.interval
-        )
+            anchors += drift.gradient_of_ground(velocity[still], stack.interval)
+        trend, trend_error = trend_of(stack.scenes, registration.shifts)
+        error = drift.error_of_drift(anchors, stack.scenes, trend_error)
+        total = anchors + walls.weighted(stack.settings.wall_drift)
+        uniform = drift.drift_without_ground(total, trend, trend_error)
         velocity = (velocity - response @ uniform).astype(np.float32)
     years = stack.scenes.years - stack.scenes.years.mean()
     registration = replace(registration, shifts=registration.shifts + np.outer(years, uniform))
-    return replace(state, registration=registration, velocity=velocity, at_rest=at_rest)
+    return replace(
+        state, registration=registration, velocity=velocity, at_rest=at_rest, drift_error=error
+    )
 
 
 def _gather(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evidence:

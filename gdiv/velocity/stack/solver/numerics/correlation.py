@@ -3,7 +3,7 @@
 A *volume* has a value for each patch and candidate, with the axes (patch, down, right).
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import cache
 from itertools import product
 from typing import Any
@@ -99,6 +99,15 @@ class Correlator:
         weights = own_scale * other_scale, f32(square)
         flat = volume.reshape(len(volume), -1)
         _add(flat, own, padded, self._numbers, starts, taps, *weights, *work)
+
+    def total(self, pairs: Iterable[Any], speeds: Series, square: float) -> Image:
+        """Sum some pairs (first, second, interval) in a wide window, less the median of each."""
+        volume = np.zeros((self._numbers.max() + 1, len(speeds), len(speeds)), np.float32)
+        for first, second, interval, *_ in pairs:
+            self.add(volume, first, second, speeds * interval, square)
+        volume = add_neighbours(volume, self._numbers)
+        volume -= np.median(volume[:, ::2, ::2], (1, 2), keepdims=True)
+        return volume
 
 
 def _with_scale(image: Image, patches: Mask) -> tuple[Image, Any]:

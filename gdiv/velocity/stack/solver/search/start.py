@@ -104,6 +104,11 @@ class Searcher:
         down, right = np.divmod(scores.argmax(1), len(speeds))
         return self._on_grid(np.stack([speeds[right], speeds[down]], -1), scores.max(1))
 
+    def correlate(self, pairs: Pairs, speeds: Series) -> Image:
+        """Sum the correlations of pairs that all lie within seasons, or all between them."""
+        is_annual = any(pair.lag >= ANNUAL for pair in pairs)
+        return (self._moving if is_annual else self._plain).total(pairs, speeds, SEARCH.square)
+
     def _on_grid(self, velocity: Series, score: Image) -> Found:
         shape = self.patches.shape
         found = Found(np.zeros((*shape, 2), np.float32), np.zeros(shape, np.float32))

@@ -1,0 +1,47 @@
+"""Test a joint motion against its rivals: other peaks of the top level, and misplaced seasons."""
+
+import numpy as np
+import xarray as xr
+
+from gdiv.images.arrays import Flow
+from gdiv.velocity.joint.chunks import map_levels
+from gdiv.velocity.joint.dataset import SCENE, Timing
+from gdiv.velocity.joint.frames import TINY
+from gdiv.velocity.joint.levels import Level
+from gdiv.velocity.stack.errors.rivals import RIVALS, rival_errors
+from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
+from gdiv.velocity.stack.solver.drift import drift_of_seasons
+from gdiv.velocity.stack.solver.numerics.correlation import Correlator
+from gdiv.velocity.stack.solver.search.start import SEARCH
+
+#: Most pairs that are correlated, which bounds the time.
+PAIRS = 16
+#: Share of the stationary layer that is removed. Streaks along the flow belong to that layer, and
+#: the usual share would hide their ridge.
+REMOVED = 0.2
+#: Weight of the peak around zero, which the rest of that layer gives to any slow motion.
+NEAR_ZERO = 0.5
+#: Standard deviation of normal noise over its median absolute value.
+NORMAL = 1.48
+
+
+def rival_variance(flow: Flow, frames: xr.Dataset) -> Flow:
+    """Compute the variance (2, h, w) of the motions that the frames cannot reject."""
+    top = frames.drop_dims(SCENE, errors="ignore")
+    errors = np.nan_to_num(map_levels(_find_errors, top, 2, "rivals", maps=[flow]).compute())
+    drift = drift_of_seasons(Timing.of(frames).time, frames.season.values)
+    return np.asarray(errors**2 + (0 if frames.attrs["has_ground"] else drift**2), np.float32)
+
+
+def _find_errors(levels: list[Level], flow: Flow) -> Flow:
+    top = levels[0]
+    patches = pool(top.frames.ice, PATCH) > 0
+    steps = np.arange(-top.first_reach, top.first_reach + 1.0)
+    images = top.frames.weakened(REMOVED) * top.frames.ice
+    pairs = top.pairs[:: len(top.pairs) // PAIRS + 1]
+    sums = Correlator(images.__getitem__, patches).total(pairs, steps, SEARCH.square)
+
+    # A ridge would raise a standard deviation, and so hide itself.
+    scores = sums / (NORMAL * np.median(abs(sums), (1, 2), keepdims=True) + TINY)
+    scores[:, np.hypot(steps, steps[:, None]) <= RIVALS.apart] *= NEAR_ZERO
+    return rival_errors(scores, 0, steps, patches, flow, pool(top.frames.ice, CELL))
