@@ -156,12 +156,14 @@ def find_start(stack: Stack, registered: Scenes, pairs: Pairs, reach: Reach, mos
     for lag, group in searched_pairs(pairs).items():
         if lag not in reach or (longer and not stack.settings.short_pairs):
             continue
+        short: list[Pair] = []
         if lag == ANNUAL:
             longest = max(REACH.joining / reach[lag], *(abs(pair.interval) for pair in group))
             between = [pair for pair in pairs if pair.lag >= ANNUAL]
             group = [pair for pair in between if abs(pair.interval) <= longest]
+            short = [pair for pair in pairs if pair.lag < ANNUAL and stack.settings.short_pairs]
         group = at_most(group, most)
-        found = searcher.search(group, reach[lag])
+        found = searcher.search(group, reach[lag], at_most(short, most))
         velocity = to_cells(found.velocity, searcher.patches, stack.cells)
         if longer:
             rivals = Proposal(longer, best), Proposal(group, velocity)

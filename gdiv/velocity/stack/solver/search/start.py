@@ -37,6 +37,8 @@ class Search:
     plain_reach: float = 2.5  # motion up to which the plain scenes count, pixels
     plain_cap: float = 2.0  # they may show a stationary pattern many times as strong as the ice
     plain_pairs: int = 16  # what they show is strong, and needs no more
+    short: float = 0.7  # weight of the squared score of short pairs in the search of long ones
+    short_floor: float = 0.3  # part of their usual spread that is added to that of a patch
     change: float = 2.5  # penalty of neighbours per pixel of their difference
     jump: float = 30.0  # its limit
     outlier: float = 2.0  # difference from the median of 5 x 5 patches that is replaced, pixels
@@ -70,8 +72,8 @@ class Searcher:
         if stationary:
             self._moving = Correlator(without_stationary(scenes, zone), self.patches)
 
-    def search(self, pairs: Pairs, fastest: float) -> Found:
-        """Search up to `fastest` pixels per year."""
+    def search(self, pairs: Pairs, fastest: float, short: Pairs = ()) -> Found:
+        """Search up to `fastest` pixels per year; `short` pairs help to choose between peaks."""
         intervals = [abs(pair.interval) for pair in pairs]
         count = min(int(fastest * np.quantile(intervals, 0.8) / SEARCH.step) + 1, SEARCH.steps)
         count = max(count, 6)  # fewer candidates do not show the noise
@@ -85,6 +87,8 @@ class Searcher:
         cost: Image = f32(part) * reverse - moving
         if self._stationary and between_seasons:
             self._add_plain(cost, pairs, speeds, interval)
+        if short:
+            cost -= self._evidence_within_seasons(short, speeds)
         change = SEARCH.change * interval * fastest / count
         total = sum_along_paths(cost, self._numbers, f32(change), f32(SEARCH.jump))
         # Without any evidence, the slowest candidate wins.
@@ -136,6 +140,17 @@ class Searcher:
         total -= middle[..., None]
         total /= (noise + 0.1 * np.median(noise) + 1e-6).astype(np.float32)[:, None, None]
         return total
+
+    def _evidence_within_seasons(self, pairs: Pairs, speeds: Series) -> Image:
+        """Square the gain of short pairs over the reverse, so that chance adds little.
+
+        Their peak is wide, but it tells which of the regular crevasses of a field is the same one.
+        """
+        gain = self.correlate(pairs, speeds)
+        gain = gain - gain[:, ::-1, ::-1]
+        noise = gain.std((1, 2), keepdims=True)
+        gain /= noise + f32(SEARCH.short_floor * np.median(noise) + 1e-6)
+        return f32(SEARCH.short) * gain.clip(0) ** 2
 
     def _add_plain(self, cost: Image, pairs: Pairs, speeds: Series, interval: float) -> None:
         near = np.flatnonzero(np.abs(speeds) * interval <= SEARCH.plain_reach)
