@@ -25,6 +25,8 @@ SAME_GEOMETRY = 0.15
 #: Side of the window of ground, pixels, and the pairs that are tried; some have cloud.
 SIDE = 256
 TRIALS = 12
+#: Part of that ground which a pair must show; a few blocks can agree by chance.
+SEEN = 0.5
 
 
 def number_terrains(cube: xr.Dataset) -> npt.NDArray[np.int64]:
@@ -45,9 +47,10 @@ def _ground_differs(cube: xr.Dataset, names: pd.Series) -> bool:
     for pair in islice(_alike_pairs(cube, names), TRIALS):
         reference, secondary = load_in_task(near.reflectance.data[pair])
         spreads.append(measure_shift(reference, secondary, near.stable.values)["shift_spread"])
-        if spreads[-1] <= SAME_GEOMETRY:
+        seen = np.isfinite(reference + secondary)[near.stable.values].sum()
+        if spreads[-1] <= SAME_GEOMETRY and seen >= SEEN * near.stable.values.sum():
             return False
-    return bool(np.isfinite(spreads).any())
+    return bool(np.isfinite(spreads).any() and np.nanmedian(spreads) > SAME_GEOMETRY)
 
 
 def _alike_pairs(cube: xr.Dataset, names: pd.Series) -> Iterator[Sequence[int]]:
