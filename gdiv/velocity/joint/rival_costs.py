@@ -1,4 +1,4 @@
-"""Test a joint motion against its rivals: other peaks of the top level, and misplaced seasons."""
+"""Test a joint motion against its rivals: other peaks, a merged one, and misplaced seasons."""
 
 import numpy as np
 import xarray as xr
@@ -6,9 +6,10 @@ import xarray as xr
 from gdiv.images.arrays import Flow
 from gdiv.velocity.joint.chunks import map_levels
 from gdiv.velocity.joint.dataset import SCENE, Timing
-from gdiv.velocity.joint.frames import TINY
+from gdiv.velocity.joint.frames import LONG, SHORT, TINY, list_pairs
+from gdiv.velocity.joint.labels import ENERGY
 from gdiv.velocity.joint.levels import Level
-from gdiv.velocity.stack.errors.rivals import RIVALS, rival_errors
+from gdiv.velocity.stack.errors.rivals import rival_errors
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
 from gdiv.velocity.stack.solver.drift import drift_of_seasons
 from gdiv.velocity.stack.solver.numerics.correlation import Correlator
@@ -23,14 +24,25 @@ REMOVED = 0.2
 NEAR_ZERO = 0.5
 #: Standard deviation of normal noise over its median absolute value.
 NORMAL = 1.48
+#: Relative error of a motion whose peak merges with that of the stationary layer. Such ice read
+#: half its speed in two synthetic summers.
+MERGED = 0.6
 
 
 def rival_variance(flow: Flow, frames: xr.Dataset) -> Flow:
     """Compute the variance (2, h, w) of the motions that the frames cannot reject."""
     top = frames.drop_dims(SCENE, errors="ignore")
     errors = np.nan_to_num(map_levels(_find_errors, top, 2, "rivals", maps=[flow]).compute())
-    drift = drift_of_seasons(Timing.of(frames).time, frames.season.values)
-    return np.asarray(errors**2 + (0 if frames.attrs["has_ground"] else drift**2), np.float32)
+    timing = Timing.of(frames)
+    drift = 0 if frames.attrs["has_ground"] else drift_of_seasons(timing.time, frames.season.values)
+    return np.asarray(errors**2 + _merged_error(flow, timing) ** 2 + drift**2, np.float32)
+
+
+def _merged_error(flow: Flow, timing: Timing) -> Flow:
+    """Find the error of ice that even the longer pairs cannot part from the layer that stays."""
+    times = [abs(pair.time) for pair in list_pairs(timing.time, timing.geometry, SHORT, LONG)]
+    path = np.hypot(*flow) * np.quantile(times or [1], 0.75)
+    return np.asarray(MERGED * flow / (1 + (path / ENERGY.mixed) ** 3))
 
 
 def _find_errors(levels: list[Level], flow: Flow) -> Flow:
@@ -43,5 +55,5 @@ def _find_errors(levels: list[Level], flow: Flow) -> Flow:
 
     # A ridge would raise a standard deviation, and so hide itself.
     scores = sums / (NORMAL * np.median(abs(sums), (1, 2), keepdims=True) + TINY)
-    scores[:, np.hypot(steps, steps[:, None]) <= RIVALS.apart] *= NEAR_ZERO
+    scores[:, np.hypot(steps, steps[:, None]) <= ENERGY.mixed] *= NEAR_ZERO
     return rival_errors(scores, 0, steps, patches, flow, pool(top.frames.ice, CELL))
