@@ -77,7 +77,7 @@ def assess(
     """
     stack, cells = state.stack, state.stack.cells
     system, gradients, counts = _gather(state)
-    parts = variance_parts(state, system, gradients, support, check)
+    parts = variance_parts(state, system, gradients, support)
     interval = system.interval
     count = np.sum(list(counts.values()), 0)
 

@@ -8,7 +8,6 @@ from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.flags import HALF
 from gdiv.velocity.stack.inputs.cells import CELL
 from gdiv.velocity.stack.inputs.pairs import ANNUAL
-from gdiv.velocity.stack.solver.cross_validation import Check
 from gdiv.velocity.stack.solver.fitting import LAGS
 from gdiv.velocity.stack.solver.model import Solution, System
 from gdiv.velocity.stack.solver.physics.prior import WEIGHTS
@@ -26,7 +25,6 @@ FACTORS = {
     "margin": 0.7,  # doubt between the profiles of a margin
     "weak": 0.12,  # local speed, where the pairs give little support
     "gap": 0.3,  # the same where they give far less than around, as in a small icefall
-    "unconfirmed": 0.2,  # the same for the scenes that were held out
     "mixed": 0.22,  # velocity, where it is too slow to part the layers in the pairs that carry it
 }
 
@@ -49,9 +47,8 @@ class Scales:
     short_path: float = 2.5
     #: Random fields with which the freedom that the prior leaves is sampled.
     draws: int = 24
-    #: Scores at which the fitted pairs and the held-out scenes leave 1 / e of their doubt.
+    #: Score at which the fitted pairs leave 1 / e of their doubt.
     fitted_score: float = 4.0
-    held_out_score: float = 1.5
     #: Sigmas of the windows of a gap in the support, and of the ice around it, pixels.
     gap_windows: tuple[float, float] = (6.0, 32.0)
     #: Motion of ice of which nothing is measured, pixels in the main interval, and the weight of
@@ -70,9 +67,7 @@ class Scales:
 ERRORS = Scales()
 
 
-def variance_parts(
-    state: Solution, system: System, gradients: Image, support: Support, check: Check
-) -> Image:
+def variance_parts(state: Solution, system: System, gradients: Image, support: Support) -> Image:
     """Compute the parts (cells, parts, 2) of the variance with their factors, (pixels per year)^2.
 
     `gradients` (scenes, cells, 2) are the right sides of the equations of each scene's pairs.
@@ -80,7 +75,6 @@ def variance_parts(
     stack, cells = state.stack, state.stack.cells
     local = state.prior.local_speed(state.velocity, 0.0)
     weak = np.exp(-support.fitted.clip(0) / ERRORS.fitted_score) * cells.ice
-    unconfirmed = np.exp(-check.local.clip(0) / ERRORS.held_out_score) * cells.ice
     # The direction of the flow varies less than its speed, so a weak place errs mostly along it.
     flow = cells.smooth(state.velocity, CHECK_WINDOW) ** 2 + 1e-12
     along = flow / flow.sum(1, keepdims=True)
@@ -93,7 +87,6 @@ def variance_parts(
         "mixed": (state.velocity * mixed[:, None]) ** 2,
         "weak": loosely_along * (weak * local)[:, None] ** 2,
         "gap": along * (find_gaps(state, support) * local)[:, None] ** 2,
-        "unconfirmed": loosely_along * (unconfirmed * local)[:, None] ** 2,
     }
     roughness = (ERRORS.usual_stiffness / state.stiffness) ** 0.5
     scaled = [roughness * FACTORS[name] ** 2 * parts[name] for name in FACTORS]

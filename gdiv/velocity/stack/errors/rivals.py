@@ -17,7 +17,7 @@ from gdiv.velocity.stack.inputs.cells import CELL, PATCH, blur, pool, spread
 class Rivals:
     """What counts as a rival; chosen on published maps of real ice, and on synthetic streaks."""
 
-    apart: float = 1.5  # pixels; nearer candidates belong to the peak of the solution
+    apart: float = 1.2  # pixels; nearer candidates belong to the peak of the solution
     lower: float = 0.3  # part of that peak by which a rival may be lower
     chance: float = 3.5  # standard score by which it must exceed its reverse
     error: float = 0.5  # per root mean square distance of the rivals, so that two sigma reach them
