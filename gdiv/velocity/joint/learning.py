@@ -1,5 +1,6 @@
 """Train the joint RAFT on the labels of a glacier, apply it, and check that it measures."""
 
+import warnings
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import chain
@@ -18,9 +19,9 @@ from gdiv.flow.training.controls import SHIFT
 from gdiv.flow.training.loop import TrainConfig, Training, hash_inputs, sequence_loss
 from gdiv.images.arrays import Flow, Image
 from gdiv.velocity.joint.areas import Areas, cut_areas, label_areas, load_levels
-from gdiv.velocity.joint.chunks import NETWORK, solve_chunks
+from gdiv.velocity.joint.chunks import NETWORK, label_frames, solve_chunks
 from gdiv.velocity.joint.dataset import date_scenes, list_images
-from gdiv.velocity.joint.guide import load_pretrained
+from gdiv.velocity.joint.guide import UNLEARNED, is_learned, load_pretrained
 from gdiv.velocity.joint.guided_tiles import GuidedTiles, Inputs, select_examples
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.prediction import JointNetwork, predict_levels
@@ -179,7 +180,16 @@ def predict_frames(
     -------
     xarray.Dataset
         As from `label_frames`.
+
+    Warns
+    -----
+    UserWarning
+        If the pretrained network returns the map of Horn-Schunck, because the frames are not annual
+        ones in pixels of 10 m.
     """
+    if network is None and not is_learned(frames):
+        warnings.warn(UNLEARNED, stacklevel=2)
+        return label_frames(frames, chunks).drop_vars("source")
     solver = partial(predict_levels, load_pretrained() if network is None else network)
     return solve_chunks(solver, frames, chunks, NETWORK, NETWORK_COPIES, labels)
 

@@ -3,6 +3,7 @@
 from itertools import islice
 
 import numpy as np
+import pandas as pd
 import pytest
 import torch
 import xarray as xr
@@ -50,6 +51,21 @@ def test_it_confirms_no_motion_on_still_ice():
     velocity = joint.assess_motion(frames, joint.predict_frames(frames))
     assert velocity.v.mean() < 2
     assert not is_trusted(velocity["flags"]).any()
+
+
+@pytest.mark.parametrize(
+    "scenes",
+    [
+        {"speed": 120, "pixel": 30},
+        {"speed": 900, "dates": pd.to_datetime(["2020-08-01", "2020-08-17"])},
+    ],
+)
+def test_it_returns_its_guide_on_scenes_that_it_has_not_learned(scenes):
+    frames = joint.prepare_frames(make_cube(standing=0, masked=False, second=1, **scenes)).compute()
+    with pytest.warns(UserWarning, match="this map is its guide"):
+        motion = joint.predict_frames(frames)
+    xr.testing.assert_equal(motion.vx, joint.label_frames(frames).vx)
+    assert motion.vx.isel(MIDDLE).mean() == pytest.approx(scenes["speed"], rel=0.05)
 
 
 def test_it_passes_the_controls(taught):
