@@ -49,14 +49,16 @@ MATCHERS = {
 }
 METHODS = {
     "pretrained": Method(
-        "1", "*/raft/feature*.py */beliefs.py */proposals.py */joint.safetensors", "joint"
+        "2", "*/raft/feature*.py */beliefs.py */proposals.py */joint.safetensors", "joint"
     ),
-    "joint": Method("5", "velocity/joint/* flow/raft/joint.py flow/raft/planes.py", "composites"),
+    "joint": Method(
+        "6", "velocity/joint/* flow/raft/joint.py flow/raft/planes.py", "composites stack"
+    ),
     "composites": Method("2", "*/composites/* */composites.safetensors", "registration matching"),
     "registration": Method(
         "", "*/stack/inputs/* */stack/solver/registration.py */stack/solver/drift.py */layout.py"
     ),
-    "stack": Method("2", "velocity/stack/* images/tracing.py images/vectors.py", "registration"),
+    "stack": Method("3", "velocity/stack/* images/tracing.py images/vectors.py", "registration"),
     "paper": Method("2", "velocity/chain.py flow/training/*", "pairs horn-schunck raft-alone dis"),
     "search": Method("", "*/horn_schunck/search.py */horn_schunck/pyramid.py"),
     **MATCHERS,
@@ -75,7 +77,7 @@ METHODS = {
     ),
     "pairs": Method("1", "velocity/* imagery/registration.py imagery/shifts.py", "matching"),
     "images": Method("", "images/* base/conventions.py imagery/ground_agreement.py", ""),
-    "loading": Method("2", "imagery/*"),
+    "loading": Method("3", "imagery/*"),
     # Peers that run in environments of their own.
     "autorift": Method(_hash_scripts("autorift.yml", "autorift_process.py"), ""),
     "ticoi": Method(_hash_scripts("ticoi_process.py"), ""),

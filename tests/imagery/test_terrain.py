@@ -6,6 +6,7 @@ import pytest
 import xarray as xr
 from scipy import ndimage
 
+from gdiv.imagery import terrain
 from gdiv.imagery.local.own_data import standardise_cube
 from gdiv.images.textures import fractal_texture
 
@@ -28,6 +29,20 @@ def test_the_ground_decides_between_later_baselines():
     assert count_models([5.09, 5.11]) == 1
     assert count_models([5.09, 5.11], distortion=1.0) == 2
     assert count_models([5.09, 5.11], distortion=1.0, has_ground=False) == 1
+
+
+@pytest.mark.slow
+def test_a_gap_in_the_cloud_does_not_prove_one_model(monkeypatch):
+    spreads = iter([0.1, 0.4, 0.5])
+    monkeypatch.setattr(terrain, "measure_shift", lambda *_: {"shift_spread": next(spreads)})
+    images = np.tile(9 + TEXTURE, (6, 1, 1))
+    images[0, 60:] = np.nan
+    days = [f"{year}-08-{day}" for year in (2023, 2024) for day in ("01", "11", "21")]
+    axes = {"y": 5.09e6 - 10 * ROWS[:, 0], "x": 5e5 + 10 * COLUMNS[0], "time": pd.to_datetime(days)}
+    axes["baseline"] = "time", np.repeat([5.09, 5.11], 3)
+    layers = {"reflectance": (("time", "y", "x"), images)}
+    layers |= {"glacier": (("y", "x"), ROWS < 20), "stable": (("y", "x"), ROWS > 30)}
+    assert len(set(standardise_cube(xr.Dataset(layers, axes, {"crs": 32632})).terrain.values)) == 2
 
 
 def test_the_documented_change_needs_no_evidence_on_the_ground():

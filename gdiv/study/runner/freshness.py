@@ -41,15 +41,15 @@ VERSIONS = {
     "00": "1",
     "01": f"2.{TWIN_VERSION}",
     "02": "3",
-    "03": "7",
+    "03": "8",
     "04": "5",
-    "05": "8",
+    "05": "9",
     "06": "6",
     "07": "5",
-    "08": "2",
-    "09": "2",
+    "08": "3",
+    "09": "3",
     "10": "6",
-    "11": "16",
+    "11": "17",
 }
 #: Inputs that are neither results nor settings.
 FILES = (PIXELS, *COMPANIONS, RHONE, "itslive")
