@@ -39,6 +39,7 @@ class Search:
     plain_pairs: int = 16  # what they show is strong, and needs no more
     short: float = 0.7  # weight of the squared score of short pairs in the search of long ones
     short_floor: float = 0.3  # part of their usual spread that is added to that of a patch
+    peak: float = 2.0  # score of the long pairs from which that evidence counts fully
     change: float = 2.5  # penalty of neighbours per pixel of their difference
     jump: float = 30.0  # its limit
     outlier: float = 2.0  # difference from the median of 5 x 5 patches that is replaced, pixels
@@ -88,7 +89,9 @@ class Searcher:
         if self._stationary and between_seasons:
             self._add_plain(cost, pairs, speeds, interval)
         if short:
-            cost -= self._evidence_within_seasons(short, speeds)
+            # Only the peaks of the long pairs gain, or the noise of short ones would move still ice.
+            is_peak = ((moving - reverse) / f32(SEARCH.peak)).clip(0, 1)
+            cost -= is_peak * self._evidence_within_seasons(short, speeds)
         change = SEARCH.change * interval * fastest / count
         total = sum_along_paths(cost, self._numbers, f32(change), f32(SEARCH.jump))
         # Without any evidence, the slowest candidate wins.
