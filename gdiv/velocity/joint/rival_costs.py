@@ -6,10 +6,10 @@ import xarray as xr
 from gdiv.images.arrays import Flow
 from gdiv.velocity.joint.chunks import map_levels
 from gdiv.velocity.joint.dataset import SCENE, Timing
-from gdiv.velocity.joint.frames import LONG, SHORT, TINY, list_pairs
+from gdiv.velocity.joint.frames import LONG, SHORT, list_pairs
 from gdiv.velocity.joint.labels import ENERGY
 from gdiv.velocity.joint.levels import Level
-from gdiv.velocity.stack.errors.rivals import rival_errors
+from gdiv.velocity.stack.errors.rivals import noise_of, rival_errors
 from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
 from gdiv.velocity.stack.solver.drift import drift_of_seasons
 from gdiv.velocity.stack.solver.numerics.correlation import Correlator
@@ -22,8 +22,6 @@ PAIRS = 16
 REMOVED = 0.2
 #: Weight of the peak around zero, which the rest of that layer gives to any slow motion.
 NEAR_ZERO = 0.5
-#: Standard deviation of normal noise over its median absolute value.
-NORMAL = 1.48
 #: Relative error of a motion whose peak merges with that of the stationary layer. Such ice read
 #: half its speed in two synthetic summers.
 MERGED = 0.6
@@ -52,8 +50,6 @@ def _find_errors(levels: list[Level], flow: Flow) -> Flow:
     images = top.frames.weakened(REMOVED) * top.frames.ice
     pairs = top.pairs[:: len(top.pairs) // PAIRS + 1]
     sums = Correlator(images.__getitem__, patches).total(pairs, steps, SEARCH.square)
-
-    # A ridge would raise a standard deviation, and so hide itself.
-    scores = sums / (NORMAL * np.median(abs(sums), (1, 2), keepdims=True) + TINY)
+    scores = sums / noise_of(sums)
     scores[:, np.hypot(steps, steps[:, None]) <= ENERGY.mixed] *= NEAR_ZERO
     return rival_errors(scores, 0, steps, patches, flow, pool(top.frames.ice, CELL))

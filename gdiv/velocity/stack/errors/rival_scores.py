@@ -3,8 +3,8 @@
 import numpy as np
 
 from gdiv.images.arrays import Image, Series
-from gdiv.velocity.stack.errors.rivals import rival_errors
-from gdiv.velocity.stack.inputs.pairs import ANNUAL, Pair, at_most
+from gdiv.velocity.stack.errors.rivals import noise_of, rival_errors
+from gdiv.velocity.stack.inputs.pairs import ANNUAL, LAG_CLASSES, Pair, at_most
 from gdiv.velocity.stack.solver.drift import drift_of_seasons
 from gdiv.velocity.stack.solver.model import Solution
 from gdiv.velocity.stack.solver.search.reach import REACH
@@ -12,11 +12,18 @@ from gdiv.velocity.stack.solver.search.start import Searcher
 from gdiv.velocity.stack.solver.support import SUPPORT
 
 #: Reach of the candidates: a factor of the fastest motion, and pixels that are added.
-FASTER, BEYOND = 1.5, 4.0
+FASTER, BEYOND = 1.2, 4.0
 #: Fewest and most candidates on either side of zero; between them, they are half a pixel apart.
-CANDIDATES = 12, 30
+CANDIDATES = 12, 24
 #: Longest step between candidates in a pair, pixels; a longer one could miss a peak.
 COARSEST = 1.2
+#: Most pairs of a lag class, which bounds the time.
+PAIRS = 16
+#: Part of the usual noise that is added to that of a patch, which may have little data.
+FLOOR = 0.1
+#: Part of the reverse that is subtracted from short pairs. With less, their wide peak around zero
+#: favours a slow mistake on streaks. With more, it no longer rejects distant rivals on real ice.
+REVERSE = 0.7
 
 
 def rival_variance(state: Solution) -> Image:
@@ -47,18 +54,19 @@ def may_be_misplaced(state: Solution) -> bool:
 def _score_all_lags(state: Solution, searcher: Searcher, steps: Series) -> tuple[Image, Image]:
     """Sum the correlations of the long and of the short pairs, in the noise of the long ones."""
     stack = state.stack
-    longest = stack.interval * max(FASTER, COARSEST / (steps[1] - steps[0]))
+    longest = stack.interval * max(LAG_CLASSES[ANNUAL].longest, COARSEST / (steps[1] - steps[0]))
     usable = [pair for pair in stack.pairs if abs(pair.interval) <= longest]
     long_pairs: list[Pair] = []
     short_pairs: list[Pair] = []
     for lag in sorted({pair.lag for pair in usable}):
         group = short_pairs if lag < min(pair.lag for pair in stack.main) else long_pairs
-        group += at_most([pair for pair in usable if pair.lag == lag], REACH.pairs[0])
+        group += at_most([pair for pair in usable if pair.lag == lag], PAIRS)
 
     long = searcher.correlate(long_pairs, steps / stack.interval)
     short = searcher.correlate(short_pairs, steps / stack.interval)
-    if stack.main[0].lag < ANNUAL:  # as in the search, since the stationary layer is still there
-        short -= (long + short)[:, ::-1, ::-1].clip(0)
-    noise = np.sqrt(np.pi / 2) * np.abs(long).mean((1, 2), keepdims=True)
-    noise = (noise + 0.1 * np.median(noise) + 1e-6).astype(np.float32)
+    # Within a season, what stays in place cannot be removed, but it fits the reverse as well.
+    staying = REVERSE * short if stack.main[0].lag >= ANNUAL else long + short
+    short = short - staying[:, ::-1, ::-1].clip(0)
+    noise = noise_of(long)
+    noise += np.float32(FLOOR * np.median(noise))
     return long / noise, short / noise

@@ -26,6 +26,14 @@ class Rivals:
 
 
 RIVALS = Rivals()
+#: Standard deviation of normal noise over its median absolute value.
+NORMAL = 1.48
+
+
+def noise_of(correlations: Image) -> Image:
+    """Estimate the noise of each patch. A ridge would raise a standard deviation, and so hide."""
+    typical = np.median(abs(correlations[:, ::2, ::2]), (1, 2), keepdims=True)
+    return np.asarray(NORMAL * typical + 1e-6, np.float32)
 
 
 def rival_errors(
@@ -34,7 +42,7 @@ def rival_errors(
     """Compute the error (2, h, w) that covers the rivals of a `flow`, in cells.
 
     `main` and `short` (patch, down, right) are the correlations of the `patches` in the main pairs
-    and in any shorter ones, for motions with the same `steps` on both axes. No weight in them may
+    and in any shorter ones, over `noise_of` the main ones, for motions with the same `steps` on both axes. No weight in them may
     depend on the flow, or a mistake would silence the pairs that contradict it. `ice` (h, w) weighs
     the cells of the flow.
     """

@@ -106,7 +106,7 @@ class Correlator:
         for first, second, interval, *_ in pairs:
             self.add(volume, first, second, speeds * interval, square)
         volume = add_neighbours(volume, self._numbers)
-        volume -= np.median(volume[:, ::2, ::2], (1, 2), keepdims=True)
+        volume -= np.median(volume[:, ::3, ::3], (1, 2), keepdims=True)
         return volume
 
 

@@ -163,7 +163,7 @@ def find_start(stack: Stack, registered: Scenes, pairs: Pairs, reach: Reach, mos
             group = [pair for pair in between if abs(pair.interval) <= longest]
             short = [pair for pair in pairs if pair.lag < ANNUAL and stack.settings.short_pairs]
         group = at_most(group, most)
-        found = searcher.search(group, reach[lag], at_most(short, most))
+        found = searcher.search(group, reach[lag], at_most(short, most // 2))
         velocity = to_cells(found.velocity, searcher.patches, stack.cells)
         if longer:
             rivals = Proposal(longer, best), Proposal(group, velocity)
