@@ -42,9 +42,9 @@ def rival_errors(
     """Compute the error (2, h, w) that covers the rivals of a `flow`, in cells.
 
     `main` and `short` (patch, down, right) are the correlations of the `patches` in the main pairs
-    and in any shorter ones, over `noise_of` the main ones, for motions with the same `steps` on both axes. No weight in them may
-    depend on the flow, or a mistake would silence the pairs that contradict it. `ice` (h, w) weighs
-    the cells of the flow.
+    and in any shorter ones, over `noise_of` the main ones, for motions with the same `steps` on
+    both axes. No weight in them may depend on the flow, or a mistake would silence the pairs that
+    contradict it. `ice` (h, w) weighs the cells of the flow.
     """
 
     def in_patches(values: Image) -> Image:

@@ -89,7 +89,7 @@ class Searcher:
         if self._stationary and between_seasons:
             self._add_plain(cost, pairs, speeds, interval)
         if short:
-            # Only the peaks of the long pairs gain, or the noise of short ones would move still ice.
+            # Only peaks of the long pairs gain, or the noise of short ones would move still ice.
             is_peak = ((moving - reverse) / f32(SEARCH.peak)).clip(0, 1)
             cost -= is_peak * self._evidence_within_seasons(short, speeds)
         change = SEARCH.change * interval * fastest / count
