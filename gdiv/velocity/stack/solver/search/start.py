@@ -89,9 +89,7 @@ class Searcher:
         if self._stationary and between_seasons:
             self._add_plain(cost, pairs, speeds, interval)
         if short:
-            # Only peaks of the long pairs gain, or the noise of short ones would move still ice.
-            is_peak = ((moving - reverse) / f32(SEARCH.peak)).clip(0, 1)
-            cost -= is_peak * self._evidence_within_seasons(short, speeds)
+            cost -= self._evidence_within_seasons(short, speeds, moving, reverse)
         change = SEARCH.change * interval * fastest / count
         total = sum_along_paths(cost, self._numbers, f32(change), f32(SEARCH.jump))
         # Without any evidence, the slowest candidate wins.
@@ -144,16 +142,24 @@ class Searcher:
         total /= (noise + 0.1 * np.median(noise) + 1e-6).astype(np.float32)[:, None, None]
         return total
 
-    def _evidence_within_seasons(self, pairs: Pairs, speeds: Series) -> Image:
+    def _evidence_within_seasons(
+        self, pairs: Pairs, speeds: Series, moving: Image, reverse: Image
+    ) -> Image:
         """Square the gain of short pairs over the reverse, so that chance adds little.
 
         Their peak is wide, but it tells which of the regular crevasses of a field is the same one.
+        The steps work in place, since these volumes set the peak of the memory.
         """
         gain = self.correlate(pairs, speeds)
         gain = gain - gain[:, ::-1, ::-1]
         noise = gain.std((1, 2), keepdims=True)
         gain /= noise + f32(SEARCH.short_floor * np.median(noise) + 1e-6)
-        return f32(SEARCH.short) * gain.clip(0) ** 2
+        gain *= gain.clip(0)
+        # Only peaks of the long pairs gain, or the noise of short ones would move still ice.
+        peaks = moving - reverse
+        gain *= peaks.clip(0, SEARCH.peak, out=peaks)
+        gain *= f32(SEARCH.short / SEARCH.peak)
+        return gain
 
     def _add_plain(self, cost: Image, pairs: Pairs, speeds: Series, interval: float) -> None:
         near = np.flatnonzero(np.abs(speeds) * interval <= SEARCH.plain_reach)
