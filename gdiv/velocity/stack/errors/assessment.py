@@ -76,6 +76,7 @@ def assess(
     In the `disputed` cells, two lag classes contradict each other.
     """
     stack, cells = state.stack, state.stack.cells
+    rivals = rival_variance(state)  # before the equations take their memory
     system, gradients, counts = _gather(state)
     parts = variance_parts(state, system, gradients, support)
     interval = system.interval
@@ -101,7 +102,7 @@ def assess(
     variance = parts.sum(1) + fixed_variance(state, measured | (stationary & is_bounded))
     longest = max(pair.lag for pair in stack.pairs)
     staying = _correlation_in_place(state, [pair for pair in stack.pairs if pair.lag == longest])
-    variance += held_back_variance(state, staying) + rival_variance(state)
+    variance += held_back_variance(state, staying) + rivals
     if stack.settings.icefalls:
         variance += icefall_variance(state, support)
 

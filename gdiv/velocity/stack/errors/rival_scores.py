@@ -4,6 +4,7 @@ import numpy as np
 
 from gdiv.images.arrays import Image, Series
 from gdiv.velocity.stack.errors.rivals import noise_of, rival_errors
+from gdiv.velocity.stack.inputs.cells import PATCH, pool
 from gdiv.velocity.stack.inputs.pairs import ANNUAL, LAG_CLASSES, Pair, at_most
 from gdiv.velocity.stack.solver.drift import drift_of_seasons
 from gdiv.velocity.stack.solver.model import Solution
@@ -34,11 +35,10 @@ def rival_variance(state: Solution) -> Image:
     reach = min(FASTER * fastest + BEYOND, REACH.widest)
     steps = np.linspace(-reach, reach, 2 * int(np.clip(2 * reach, *CANDIDATES)) + 1)
 
-    searcher = Searcher(state.registered, stack.scenes.ice, stack.settings.stationary)
-    main, short = _score_all_lags(state, searcher, steps)
+    main, short = _score_all_lags(state, steps)
     flow = np.moveaxis(cells.to_grid(motion), 2, 0)
     inner = cells.to_grid(cells.ice * state.prior.valley.profile**2)
-    errors = rival_errors(main, short, steps, searcher.patches, flow, inner)
+    errors = rival_errors(main, short, steps, pool(stack.scenes.ice, PATCH) > 0, flow, inner)
     on_ice = cells.pick(np.moveaxis(errors, 0, 2)) * cells.ice[:, None]
     return (on_ice / stack.interval) ** 2 + state.drift_error**2
 
@@ -51,7 +51,7 @@ def may_be_misplaced(state: Solution) -> bool:
     return not state.still_ground.any() and bool(speed < SUPPORT.likely * drift)
 
 
-def _score_all_lags(state: Solution, searcher: Searcher, steps: Series) -> tuple[Image, Image]:
+def _score_all_lags(state: Solution, steps: Series) -> tuple[Image, Image]:
     """Sum the correlations of the long and of the short pairs, in the noise of the long ones."""
     stack = state.stack
     longest = stack.interval * max(LAG_CLASSES[ANNUAL].longest, COARSEST / (steps[1] - steps[0]))
@@ -62,11 +62,12 @@ def _score_all_lags(state: Solution, searcher: Searcher, steps: Series) -> tuple
         group = short_pairs if lag < min(pair.lag for pair in stack.main) else long_pairs
         group += at_most([pair for pair in usable if pair.lag == lag], PAIRS)
 
+    searcher = Searcher(state.registered, stack.scenes.ice, stack.settings.stationary)
     long = searcher.correlate(long_pairs, steps / stack.interval)
     short = searcher.correlate(short_pairs, steps / stack.interval)
     # Within a season, what stays in place cannot be removed, but it fits the reverse as well.
     staying = REVERSE * short if stack.main[0].lag >= ANNUAL else long + short
-    short = short - staying[:, ::-1, ::-1].clip(0)
+    short -= staying[:, ::-1, ::-1].clip(0)
     noise = noise_of(long)
     noise += np.float32(FLOOR * np.median(noise))
-    return long / noise, short / noise
+    return np.divide(long, noise, out=long), np.divide(short, noise, out=short)

@@ -86,10 +86,12 @@ class Searcher:
         # Within a season, what stays in place cannot be removed, but it fits the reverse as well.
         part = (SEARCH.reverse if between_seasons else 1) * self._stationary
         cost: Image = f32(part) * reverse - moving
+        moving -= reverse  # in place, since these volumes set the peak of the memory
+        del reverse
         if self._stationary and between_seasons:
             self._add_plain(cost, pairs, speeds, interval)
         if short:
-            cost -= self._evidence_within_seasons(short, speeds, moving, reverse)
+            cost -= self._evidence_within_seasons(short, speeds, moving)
         change = SEARCH.change * interval * fastest / count
         total = sum_along_paths(cost, self._numbers, f32(change), f32(SEARCH.jump))
         # Without any evidence, the slowest candidate wins.
@@ -97,7 +99,7 @@ class Searcher:
         down, right = np.divmod(total.reshape(len(total), -1).argmin(1), len(speeds))
         chosen = np.arange(len(total)), down, right
         best = np.stack([speeds[right], speeds[down]], -1)
-        velocity, score = self._on_grid(best, moving[chosen] - reverse[chosen])
+        velocity, score = self._on_grid(best, moving[chosen])
         return Found(self._without_outliers(velocity * interval) / interval, score)
 
     def coarse_search(self, pairs: Pairs, fastest: float) -> Found:
@@ -142,22 +144,18 @@ class Searcher:
         total /= (noise + 0.1 * np.median(noise) + 1e-6).astype(np.float32)[:, None, None]
         return total
 
-    def _evidence_within_seasons(
-        self, pairs: Pairs, speeds: Series, moving: Image, reverse: Image
-    ) -> Image:
+    def _evidence_within_seasons(self, pairs: Pairs, speeds: Series, long: Image) -> Image:
         """Square the gain of short pairs over the reverse, so that chance adds little.
 
         Their peak is wide, but it tells which of the regular crevasses of a field is the same one.
-        The steps work in place, since these volumes set the peak of the memory.
         """
         gain = self.correlate(pairs, speeds)
         gain = gain - gain[:, ::-1, ::-1]
         noise = gain.std((1, 2), keepdims=True)
         gain /= noise + f32(SEARCH.short_floor * np.median(noise) + 1e-6)
         gain *= gain.clip(0)
-        # Only peaks of the long pairs gain, or the noise of short ones would move still ice.
-        peaks = moving - reverse
-        gain *= peaks.clip(0, SEARCH.peak, out=peaks)
+        # Only peaks of the `long` pairs gain, or the noise of short ones would move still ice.
+        gain *= long.clip(0, SEARCH.peak)
         gain *= f32(SEARCH.short / SEARCH.peak)
         return gain
 
