@@ -9,7 +9,7 @@ from scipy import ndimage
 import gdiv
 from gdiv.velocity import joint
 from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.stack.errors.rivals import rival_errors
+from gdiv.velocity.stack.errors.rivals import noise_of, rival_errors
 from gdiv.velocity.stack.solver.drift import drift_of_seasons
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
@@ -54,6 +54,12 @@ def test_a_pattern_that_fits_the_reverse_as_well_is_no_rival():
 
 def test_the_neighbours_reject_the_rival_of_one_patch():
     assert errors_of(peak(4, 6), rivals_in=np.s_[3, 3]) == pytest.approx([0, 0])
+
+
+def test_the_side_lobes_of_strong_streaks_do_not_hide_their_ridge():
+    lobes = np.cos(STEPS[:, None]) * np.exp(-abs(STEPS[:, None]) / 12)
+    sums = np.tile(16 * 10 * lobes, 17)[None]  # of 16 pairs that correlate well
+    assert errors_of((sums / noise_of(sums, 16))[0])[0] > 2
 
 
 def test_more_scenes_of_the_same_seasons_leave_their_drift():

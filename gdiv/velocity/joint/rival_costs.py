@@ -50,6 +50,6 @@ def _find_errors(levels: list[Level], flow: Flow) -> Flow:
     images = top.frames.weakened(REMOVED) * top.frames.ice
     pairs = top.pairs[:: len(top.pairs) // PAIRS + 1]
     sums = Correlator(images.__getitem__, patches).total(pairs, steps, SEARCH.square)
-    scores = sums / noise_of(sums)
+    scores = sums / noise_of(sums, len(pairs))
     scores[:, np.hypot(steps, steps[:, None]) <= ENERGY.mixed] *= NEAR_ZERO
     return rival_errors(scores, 0, steps, patches, flow, pool(top.frames.ice, CELL))

@@ -40,7 +40,7 @@ def rival_variance(state: Solution) -> Image:
     inner = cells.to_grid(cells.ice * state.prior.valley.profile**2)
     errors = rival_errors(main, short, steps, pool(stack.scenes.ice, PATCH) > 0, flow, inner)
     on_ice = cells.pick(np.moveaxis(errors, 0, 2)) * cells.ice[:, None]
-    return (on_ice / stack.interval) ** 2 + state.drift_error**2
+    return (on_ice / stack.interval) ** 2
 
 
 def may_be_misplaced(state: Solution) -> bool:
@@ -68,6 +68,6 @@ def _score_all_lags(state: Solution, steps: Series) -> tuple[Image, Image]:
     # Within a season, what stays in place cannot be removed, but it fits the reverse as well.
     staying = REVERSE * short if stack.main[0].lag >= ANNUAL else long + short
     short -= staying[:, ::-1, ::-1].clip(0)
-    noise = noise_of(long)
+    noise = noise_of(long, len(long_pairs))
     noise += np.float32(FLOOR * np.median(noise))
     return np.divide(long, noise, out=long), np.divide(short, noise, out=short)

@@ -28,12 +28,15 @@ class Rivals:
 RIVALS = Rivals()
 #: Standard deviation of normal noise over its median absolute value.
 NORMAL = 1.48
+#: Most noise per pair in `Correlator.total`, at which a mean correlation of 0.25 exceeds chance.
+#: The side lobes of strong streaks would otherwise pass for noise, and hide their ridge.
+MAX_NOISE = 0.7
 
 
-def noise_of(correlations: Image) -> Image:
-    """Estimate the noise of each patch. A ridge would raise a standard deviation, and so hide."""
+def noise_of(correlations: Image, pairs: int) -> Image:
+    """Estimate the noise of each patch in the sum of some `pairs`, robustly against a ridge."""
     typical = np.median(abs(correlations[:, ::2, ::2]), (1, 2), keepdims=True)
-    return np.asarray(NORMAL * typical + 1e-6, np.float32)
+    return np.asarray(np.minimum(NORMAL * typical, MAX_NOISE * pairs) + 1e-6, np.float32)
 
 
 def rival_errors(
