@@ -60,7 +60,9 @@ def state_transfer(results: Mapping[str, Any]) -> str:
     return (
         "**Learned features add a little.** On three glaciers that it never saw, "
         f"[the pretrained network](docs/pretrained.md) comes {min(gains):.0f} to {max(gains):.0f} "
-        "% closer to the stack than a tuned Horn-Schunck. GPS and held-out scenes show no gain."
+        "% closer to the stack than a tuned Horn-Schunck. GPS shows no gain, and it is worse on "
+        "held-out scenes, on a synthetic glacier and on slow motion. It corrects only annual pairs "
+        "in pixels of 10 m."
     )
 
 
