@@ -311,8 +311,9 @@ def _write_template(dataset: xr.Dataset, partial: Location, journal: Path) -> No
 
 def _checksum_encoding(dataset: xr.Dataset) -> dict[Any, dict[str, Any]]:
     """Encoding that adds a checksum to each chunk, so that flipped bits are found."""
-    # Shuffled bits suit the whole numbers of scenes, which take a quarter less than with LZ4.
-    codecs = BloscCodec(cname="zstd", clevel=1, shuffle="bitshuffle"), Crc32cCodec()
+    # For measured floats, this is smaller than Zstandard and nearly four times as fast. Results are
+    # identified by their bytes, so with another codec, a repeated notebook would outdate the rest.
+    codecs = BloscCodec(cname="lz4", shuffle="shuffle"), Crc32cCodec()
     return {name: {"compressors": codecs} for name in dataset.variables}
 
 
