@@ -7,6 +7,7 @@ import numpy as np
 from gdiv.images.arrays import Image, Mask
 from gdiv.velocity.flags import HALF
 from gdiv.velocity.stack.inputs.cells import CELL
+from gdiv.velocity.stack.inputs.pairs import ANNUAL
 from gdiv.velocity.stack.solver.fitting import LAGS
 from gdiv.velocity.stack.solver.model import Solution, System
 from gdiv.velocity.stack.solver.physics.prior import WEIGHTS
@@ -19,6 +20,7 @@ FACTORS = {
     "scenes": 1.1,  # influence of single scenes on the solution
     "prior": 1.6,  # freedom that the prior leaves
     "misfit": 0.55,  # step that the images ask for, and that the prior overrules
+    "short pairs": 1.3,  # the same of the pairs within a season
     "shear": 1.0,  # change of the velocity per pixel
     "margin": 0.7,  # doubt between the profiles of a margin
     "weak": 0.12,  # local speed, where the pairs give little support
@@ -163,12 +165,17 @@ def _from_equations(state: Solution, system: System, gradients: Image) -> dict[s
         (solver.solve(each.astype(float)) ** 2).sum(1).reshape(-1, 2)
         for each in (gradients, rows.T @ noise)
     )
+    # Ice that loses its texture within a year pulls only in the short pairs.
+    short = sum(system.lags[1:ANNUAL], system.lags[0])
+    own = cells.smooth(np.column_stack([short.right, short.information]), CHECK_WINDOW)
     total = cells.smooth(system.equations.information, CHECK_WINDOW)
+    step = own[:, :2] / (own[:, 2] + 0.05 * total + 1e-9)[:, None]
     # Where the prior overrules the images, as on a dead margin, they keep pulling.
     right, information = system.equations.right, system.equations.information
     near = cells.smooth(np.column_stack([right, information]), CELL)
     misfit = near[:, :2] / (near[:, 2] + 0.3 * total + 1e-9)[:, None]
-    return {"scenes": scenes, "prior": prior, "misfit": misfit**2}
+    parts = {"short pairs": step**2 * cells.ice[:, None], "misfit": misfit**2}
+    return {"scenes": scenes, "prior": prior} | parts
 
 
 def _shear(state: Solution) -> Image:
