@@ -102,7 +102,7 @@ def assess(
     variance = parts.sum(1) + fixed_variance(state, measured | (stationary & is_bounded))
     longest = max(pair.lag for pair in stack.pairs)
     staying = _correlation_in_place(state, [pair for pair in stack.pairs if pair.lag == longest])
-    variance += held_back_variance(state, staying) + rivals
+    variance += held_back_variance(state, staying) + rivals * measured[:, None]
     if stack.settings.icefalls:
         variance += icefall_variance(state, support)
     variance = np.maximum(variance, state.drift_error**2)  # misplaced seasons are a rival too
