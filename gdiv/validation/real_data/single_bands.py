@@ -1,6 +1,5 @@
 """Scenes of one band with their STAC items: the real textures of the benchmark and of training."""
 
-import warnings
 from collections.abc import Sequence
 from datetime import date
 from pathlib import Path
@@ -11,12 +10,12 @@ import numpy.typing as npt
 import rasterio
 import shapely
 from PIL import Image
-from rasterio.errors import NotGeoreferencedWarning
 from rasterio.features import shapes
 from rasterio.transform import array_bounds, from_origin
 from rasterio.warp import transform_bounds
 
 from gdiv.base.files import write_json
+from gdiv.imagery.files.rasters import open_raster
 from gdiv.validation.real_data.swiss import write_bands, write_outline
 
 SENTINEL = "Contains modified Copernicus Sentinel data 2020"
@@ -79,10 +78,7 @@ def write_perito_moreno(originals: Sequence[Path], folder: Path) -> None:
 
 
 def _read_band(path: Path) -> npt.NDArray[np.uint16]:
-    with (
-        warnings.catch_warnings(action="ignore", category=NotGeoreferencedWarning),
-        rasterio.open(path) as file,
-    ):
+    with open_raster(path, any_format=True) as file:
         return file.read(1)
 
 
