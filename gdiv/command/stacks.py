@@ -50,7 +50,7 @@ def solve_folder(arguments: argparse.Namespace) -> None:
             scenes,
             outline=arguments.outline or None,
             stable=arguments.stable or None,
-            unstable=getattr(arguments, "unstable", "") or None,
+            unstable=arguments.unstable or None,
             bands=arguments.bands,
             elevation=arguments.dem or None,
             margin=arguments.margin,
@@ -63,7 +63,7 @@ def solve_folder(arguments: argparse.Namespace) -> None:
             for name, fate in fates.items()
             if fate.startswith(LEFT_OUT) and fate != OTHER_BAND
         ]
-        stakes = stake_report.find_stakes(getattr(arguments, "stakes", ""), folder_of(scenes), cube)
+        stakes = stake_report.find_stakes(arguments.stakes, folder_of(scenes), cube)
         context = Context(name=scenes.resolve().name, left_out=left_out, notes=notes)
         context = replace(context, other_map=_given_map(arguments, cube))
         with holding(Path(arguments.output)):
@@ -74,7 +74,6 @@ def solve_glacier(arguments: argparse.Namespace) -> None:
     """Find a glacier and its scenes, state the cost, fetch them and compute the velocity."""
     if arguments.max_speed is not None and not 0 < arguments.max_speed < np.inf:
         raise StudyError(f"--max-speed must be above 0 m/yr, got {arguments.max_speed:g}")
-    quick = getattr(arguments, "quick", False)
     with collecting_notes() as notes:
         glacier = " ".join(arguments.glacier)
         plan = plan_glacier(
@@ -83,7 +82,7 @@ def solve_glacier(arguments: argparse.Namespace) -> None:
             arguments.season,
             arguments.source,
             arguments.max_scenes,
-            quick,
+            arguments.quick,
         )
         if arguments.plan:
             return
@@ -94,9 +93,8 @@ def solve_glacier(arguments: argparse.Namespace) -> None:
         located = masks.assign_attrs(crs=grid_crs(plan.scenes.grid).to_wkt())
         stakes = stake_report.find_stakes(arguments.stakes, None, located)
         other = _given_map(arguments, located)
-        arguments.output = arguments.output or key_of(plan.glacier.name) + (
-            "-preview" if quick else ""
-        )
+        ending = "-preview" if arguments.quick else ""
+        arguments.output = arguments.output or key_of(plan.glacier.name) + ending
         with holding(Path(arguments.output)):
             plan.require_disk(Path(arguments.output))
             cube = load_planned(plan, masks=masks)
@@ -106,7 +104,7 @@ def solve_glacier(arguments: argparse.Namespace) -> None:
 
 
 def _given_map(arguments: argparse.Namespace, cube: xr.Dataset) -> OtherMap | None:
-    if not (file := getattr(arguments, "compare", "")):
+    if not (file := arguments.compare):
         return None
     grid = with_crs(cube[["glacier"]], cube.attrs["crs"]).odc.geobox
     return read_other_map(file, Path(file).name, arguments.compare_period, grid)
