@@ -59,7 +59,7 @@ def velocity_of_glacier(
     >>> gdiv.velocity_of_glacier("Hintereisferner", (2019, 2023)).v.plot()  # doctest: +SKIP
     """
     cube = load_planned(plan_glacier(glacier, years, season, source, max_scenes))
-    return with_provenance(velocity_from_stack(cube), cube)
+    return velocity_from_stack(cube).assign_attrs(provenance_of(cube))
 
 
 def open_glacier(
@@ -130,7 +130,7 @@ def save_glacier(velocity: xr.Dataset, cube: xr.Dataset, folder: str | Path = ""
     """
     key = key_of(cube.attrs["glacier_name"])
     folder = Path(folder or key)
-    velocity = with_provenance(velocity, cube)
+    velocity = velocity.assign_attrs(provenance_of(cube))
     if not is_stack(velocity):  # one map has no summary of years
         with holding(folder):
             save_product(velocity, key, Replaced(folder), {})
@@ -150,9 +150,7 @@ def load_planned(
     masks = mask_planned(plan) if masks is None else masks
     scenes.screen(plan.max_scenes)
     if fetch:
-        size = plan.estimate_bytes()
-        print(f"{counted(len(scenes.used), 'useful scene')}, {size / 1e6:.1f} MB to read")
-        scenes.fetch()
+        plan.fetch()
     cube = with_masks(scenes.open(), masks)
     if resampled := int((scenes.used.resampled != "").sum()):
         cube.attrs["resampled"] = f"{counted(resampled, 'scene')} of other grids"
@@ -194,11 +192,6 @@ def mask_planned(
     masks = draw_masks(glacier.outline, grid, when, margin, *given, glacier.neighbours)
     elevation = read_elevation(dem, plan.entry, grid) if dem else _default_elevation(plan)
     return masks if elevation is None else masks.assign(elevation=(("y", "x"), elevation))
-
-
-def with_provenance(velocity: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
-    """Name the glacier, the outline and the scenes of a cube in its velocity, if it has them."""
-    return velocity.assign_attrs(provenance_of(cube))
 
 
 def provenance_of(cube: xr.Dataset) -> dict[str, str]:

@@ -66,6 +66,12 @@ class GlacierPlan:
         cost = costs.estimate_stack(ice, self.scenes.count_scenes(self.max_scenes), seasons)
         return cost._replace(read=self.estimate_bytes())
 
+    def fetch(self) -> None:
+        """State the size of the screened scenes, and download them to the cache."""
+        size = self.estimate_bytes()
+        print(f"{counted(len(self.scenes.used), 'useful scene')}, {size / 1e6:.1f} MB to read")
+        self.scenes.fetch()
+
     def require_disk(self, folder: Path, results: float = 0) -> None:
         """Raise an error unless the cache and an existing folder have room for the `results`.
 

@@ -8,7 +8,6 @@ import geopandas as gpd
 import pandas as pd
 import xarray as xr
 
-from gdiv.base.errors import counted
 from gdiv.catalog import Glacier, Profile, Source
 from gdiv.imagery.elevation import TERRAIN_FILE
 from gdiv.imagery.fetching.local_copy import copy_scenes, write_layer
@@ -80,10 +79,7 @@ def download_study(
     plan.require_disk(folder, _estimate(plan, profile).stored)
     scenes, masks, items = plan.scenes, mask_planned(plan), folder / ITEMS
     scenes.screen(plan.max_scenes, CLOSE_PAIRS)
-    print(
-        f"{counted(len(scenes.used), 'useful scene')}, {plan.estimate_bytes() / 1e6:.1f} MB to read"
-    )
-    scenes.fetch()
+    plan.fetch()
 
     source = copy_scenes(scenes, items)
     for name, shapes in {
