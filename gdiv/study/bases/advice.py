@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from gdiv.base.errors import StudyError
 from gdiv.base.files import read_record
 from gdiv.base.installation import checkout
 from gdiv.catalog import (
@@ -17,6 +16,7 @@ from gdiv.catalog import (
     own_catalog,
 )
 from gdiv.flow.registry import list_matchers
+from gdiv.study.stored.lineage import maker_of
 from gdiv.study.stored.results import (
     find_result,
 )
@@ -40,10 +40,9 @@ class StudyAdvice:
     source: Source
 
     def _how_to_repair(self, name: str) -> str:
-        try:
-            return f"recompute it: {self._command(find_result(name).maker)}"
-        except StudyError:
-            return "save it again"
+        if maker := maker_of(name):
+            return f"recompute it: {self._command(maker)}"
+        return "save it again"
 
     def _how_to_make(self, name: str) -> str:
         result = find_result(name)
