@@ -196,8 +196,6 @@ MODULES = {
     "gdiv.region": "gdiv.study.region",
     "gdiv.region.glaciers": "gdiv.study.region.plan",
     "gdiv.region.one_glacier": "gdiv.study.region.glacier",
-    "gdiv.region.plan": "gdiv.study.region.plan",
-    "gdiv.region.running": "gdiv.study.region.running",
     "gdiv.region.summary": "gdiv.study.region.overview",
     "gdiv.run": "gdiv.study.runner.run",
     "gdiv.store": "gdiv.study.stored.writing",
@@ -357,7 +355,6 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "invert": Adapted("gdiv.images.sampling.invert_flow", "learning.invert"),
         "pixels": "gdiv.images.tensors.pixel_grid",
         "read_spline": _with_keywords("gdiv.flow.training.renderer.read_spline", at="points"),
-        "spline_coefficients": "gdiv.flow.training.renderer.spline_coefficients",
         "torn": Adapted("", "learning.torn"),
     },
     "gdiv.flow.tiles": {
@@ -416,10 +413,7 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
     },
     "gdiv.imagery.pairs": {"sobel": "gdiv.images.contrast.sobel_gradient"},
     "gdiv.imagery.pixel_checks": {"check_pixels": Adapted("", "retired_imagery.check_pixels")},
-    "gdiv.imagery.scenes": {
-        "as_stored": "gdiv.imagery.judging.verdicts.mark_unreadable",
-        "require_enough": "gdiv.imagery.judging.verdicts.require_enough",
-    },
+    "gdiv.imagery.scenes": {"as_stored": "gdiv.imagery.judging.verdicts.mark_unreadable"},
     "gdiv.imagery.screening": {
         "REMOTE": "gdiv.imagery.stac.collections.REMOTE",
         "TRUST": "gdiv.imagery.stac.collections.TRUST",
@@ -465,7 +459,6 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
     "gdiv.pretraining.stages": {"device_name": "gdiv.flow.training.device.device_name"},
     "gdiv.run": {
         "RunError": "gdiv.study.runner.execution.RunError",
-        "notebooks": "gdiv.study.runner.run.notebooks",
         "run": "gdiv.run_study",
     },
     "gdiv.store": {
@@ -574,7 +567,6 @@ NAMES: dict[str, dict[str, str | Adapted]] = {
         "correlation_length": Adapted(
             "gdiv.velocity.standard_errors.correlation_length", "velocity.correlation_length"
         ),
-        "coverage": "gdiv.velocity.standard_errors.coverage",
         "error_of_mean": Adapted(
             "gdiv.velocity.standard_errors.error_of_mean", "velocity.error_of_mean"
         ),
