@@ -98,12 +98,7 @@ def _chip_sum(values: FloatArray, side: int) -> FloatArray:
     """Sum of the values in the chip around each pixel, with zeros beyond the frame."""
     # A chip of an even number of pixels reaches one pixel farther up and to the left.
     summed = cv2.boxFilter(
-        values,
-        -1,
-        (side, side),
-        anchor=(side // 2, side // 2),
-        normalize=False,
-        borderType=cv2.BORDER_CONSTANT,
+        values, -1, (side, side), normalize=False, borderType=cv2.BORDER_CONSTANT
     )
     return np.asarray(summed, np.float32)
 
