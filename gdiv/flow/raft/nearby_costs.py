@@ -73,7 +73,8 @@ class CostVolume(AllPairsCosts):
         mean_row = (chance.sum(2) * rows).sum(1)
         mean = torch.stack([mean_column, mean_row], dim=1)
         batch, h, w = self.shape
-        return mean.view(batch, h, w, 2).permute(0, 3, 1, 2) - self._origin()
+        in_steps = mean.view(batch, h, w, 2).permute(0, 3, 1, 2) - self._origin()
+        return in_steps / self.steps
 
 
 class HalfStepCosts(CostVolume):
@@ -83,10 +84,6 @@ class HalfStepCosts(CostVolume):
     """
 
     steps = 2
-
-    def expected_flow(self) -> torch.Tensor:
-        """Mean displacement under the softmax over each plane, ``(B, 2, h, w)`` in cells."""
-        return super().expected_flow() / self.steps
 
     def lookup(self, flow: torch.Tensor) -> torch.Tensor:
         """Read the costs around a flow in cells, in steps of half a cell."""
@@ -127,7 +124,7 @@ class PixelCosts(CostVolume):
 
     def expected_flow(self) -> torch.Tensor:
         """Mean displacement under the softmax over the first plane, ``(B, 2, h, w)`` in cells."""
-        return self._expect(self.sharpness.exp() * self.planes[0][:, 0]) / self.steps
+        return self._expect(self.sharpness.exp() * self.planes[0][:, 0])
 
     def lookup(self, flow: torch.Tensor) -> torch.Tensor:
         """Read the costs around a flow in cells, in steps of a pixel."""
