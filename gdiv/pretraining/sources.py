@@ -19,7 +19,7 @@ from gdiv.flow.training.loop import Draw
 from gdiv.flow.training.renderer import PairRenderer, fractal_textures, spline_coefficients
 from gdiv.flow.training.samples import Mixture, Samples, draw_prewarped
 from gdiv.flow.training.scores import Sample
-from gdiv.flow.training.tiles import Tile
+from gdiv.flow.training.tiles import TURNS, Tile
 from gdiv.imagery.grid import study_grid
 from gdiv.images.arrays import Flow, Image, Mask
 from gdiv.twin.scenes import render_twin
@@ -50,8 +50,6 @@ REACH = 16
 WINDOWS_PER_SIDE = 4
 #: Minimum ice fraction of a window.
 MIN_ICE = 0.2
-#: Quarter turns of a window.
-TURNS = 4
 #: Side of a sample, in pixels.
 CROP = 96
 #: Maximum displacement of pairs for the network that refines a start, in pixels.
