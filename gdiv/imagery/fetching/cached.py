@@ -20,7 +20,7 @@ from gdiv.imagery.files.locations import cache_folder, stored_file
 from gdiv.imagery.files.reprojection import CHUNK, Window
 from gdiv.imagery.judging.pixels import DARK_PERCENTILE, describe_failure
 from gdiv.imagery.stac.archive import SceneError
-from gdiv.imagery.stac.assets import MASK_VOID, read_asset
+from gdiv.imagery.stac.assets import read_asset, void_of_role
 from gdiv.imagery.stac.items import RESAMPLED, choose_offset, parse_item, parts_of, read_id
 from gdiv.images.arrays import Image
 
@@ -49,7 +49,7 @@ class CachedAsset:
         self.item, self.source, self.role, self.name = item, source, role, name
         self.lattice, self._old_lattice = lattices
         #: Value without data.
-        self.void = np.uint16(MASK_VOID[source.mask_kind]) if role == "mask" else np.float32("nan")
+        self.void = void_of_role(source, role)
         files = [_identify(tile, name) for tile in parts_of(item)]
         meaning = (source.nodata, source.scale, source.offset, source.mask_kind)
         grid = self.lattice.grid

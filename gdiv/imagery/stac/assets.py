@@ -87,13 +87,13 @@ def load_asset(
         return layers
     import stackstac  # slow to import, as in `_load_alike`
 
-    role_nodata = _nodata_of_role(source, role)
+    void = void_of_role(source, role)
     scenes = []
     start = 0
     for item in items:
         count = len(parts_of(item))
         scene = layers[start : start + count]
-        joined = stackstac.mosaic(scene, dim="time", reverse=True, nodata=role_nodata)
+        joined = stackstac.mosaic(scene, dim="time", reverse=True, nodata=void)
         scenes.append(joined.expand_dims("time"))
         start += count
     return xr.concat(scenes, "time", coords="minimal", compat="override")
@@ -104,7 +104,7 @@ def read_asset(
 ) -> list[npt.NDArray[Any]]:
     """Read the numbers of `load_asset` for one scene now; its graph takes longer than the read."""
     tiles = [_read_tile(tile, source, role, grids) for tile in parts_of(item)]
-    void = _nodata_of_role(source, role)
+    void = void_of_role(source, role)
     return [first_with_data(parts, void) for parts in zip(*tiles, strict=True)]
 
 
@@ -201,14 +201,14 @@ def describe_stack(
     from gdiv.imagery.stac.readers import GDAL_ENVIRONMENT, GuardedReader, SigningReader
 
     asset = _name_of_role(source, role)
-    dtype = _type_of_role(role)
+    void = void_of_role(source, role)
     access = _access_options(tiles[0]["assets"][asset]["href"])
     epsg = grid_crs(grid).epsg or NO_CODE
     names = {asset, *source.colour.values()}  # one call may read the colours too
     return [_with_grid(tile, names, grid, epsg) for tile in tiles], {
         "snap_bounds": False,  # the grid is pinned already; snapping assumes an origin of zero
-        "dtype": dtype,
-        "fill_value": dtype.type(_nodata_of_role(source, role)),
+        "dtype": void.dtype,
+        "fill_value": void,
         "rescale": False,
         "resampling": _choose_resampling(tiles[0], role),
         "xy_coords": "center",
@@ -227,16 +227,12 @@ def _load_without_stackstac(
     if source.signing == "planetary-computer":  # by GDAL, whenever it opens a file
         files = [f"/vsicurl?pc_url_signing=yes&url={quote(file, safe='')}" for file in files]
     fills = [float(asset.get("gdiv:nodata", 0)) for asset in assets]
-    values = _type_of_role(role), _nodata_of_role(source, role)
+    void = void_of_role(source, role)
     resampling = _choose_resampling(tiles[0], role)
-    settings = (grid, *values, resampling, options, fills, OVERVIEW in tiles[0])
+    settings = (grid, void.dtype, void, resampling, options, fills, OVERVIEW in tiles[0])
     if role == "mask" and source.mask_kind == "udm2":
         return load_udm2(files, *settings)
     return load_aligned(files, [int(asset.get("gdiv:band", 1)) for asset in assets], *settings)
-
-
-def _type_of_role(role: str) -> np.dtype:
-    return np.dtype(np.uint16 if role == "mask" else np.float32)
 
 
 def _choose_resampling(tile: dict[str, Any], role: str) -> Resampling:
@@ -296,8 +292,9 @@ def _without_nodata(numbers: xr.DataArray, nodata: float) -> xr.DataArray:
     return numbers.copy(data=numbers.data.map_blocks(replace, dtype=np.float32))
 
 
-def _nodata_of_role(source: Source, role: str) -> float:
-    return float(MASK_VOID[source.mask_kind]) if role == "mask" else float("nan")
+def void_of_role(source: Source, role: str) -> Any:
+    """Return the value without data of an asset, as a NumPy scalar of the type of its numbers."""
+    return np.uint16(MASK_VOID[source.mask_kind]) if role == "mask" else np.float32("nan")
 
 
 def _with_grid(item: dict[str, Any], names: set[str], grid: GeoBox, epsg: int) -> dict[str, Any]:
