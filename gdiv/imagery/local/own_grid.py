@@ -20,7 +20,7 @@ import pyproj
 import xarray as xr
 from affine import Affine
 from odc.geo.crs import CRS
-from odc.geo.geobox import GeoBox
+from odc.geo.geobox import GeoBox, GeoboxTiles
 from rasterio.enums import Resampling
 
 from gdiv.base.errors import check_limit
@@ -355,19 +355,11 @@ def regrid(values: Any, stored: GeoBox, grid: GeoBox, resampling: Resampling) ->
         stored, grid = (GeoBox(each.shape, each.affine, ANY_PLANE) for each in (stored, grid))
     is_lazy = isinstance(values, da.Array)
     source = values if is_lazy else da.from_array(values, chunks=-1, name=False)
-    blocks = [
-        [
-            _resample(source, stored, grid[top:bottom, left:right], resampling)
-            for left, right in _spans(grid.width)
-        ]
-        for top, bottom in _spans(grid.height)
-    ]
+    tiles: Any = GeoboxTiles(grid, (BLOCK, BLOCK))
+    down, across = map(range, tiles.shape.yx)
+    blocks = [[_resample(source, stored, tiles[y, x], resampling) for x in across] for y in down]
     joined = da.block(blocks)
     return joined if is_lazy else joined.compute(scheduler="synchronous")
-
-
-def _spans(length: int) -> list[tuple[int, int]]:
-    return [(start, min(start + BLOCK, length)) for start in range(0, length, BLOCK)]
 
 
 def _resample(source: Any, stored: GeoBox, block: GeoBox, resampling: Resampling) -> Any:
