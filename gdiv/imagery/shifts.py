@@ -129,13 +129,7 @@ def _translation(
     criteria = (cv2.TERM_CRITERIA_COUNT | cv2.TERM_CRITERIA_EPS, ECC_ITERATIONS, ECC_TOLERANCE)
     try:
         _, warp = cv2.findTransformECC(
-            np.ascontiguousarray(reference),  # OpenCV does not accept views
-            np.ascontiguousarray(secondary),
-            start,
-            cv2.MOTION_TRANSLATION,
-            criteria,
-            np.ascontiguousarray(mask),
-            ECC_FILTER,
+            reference, secondary, start, cv2.MOTION_TRANSLATION, criteria, mask, ECC_FILTER
         )
     except cv2.error:
         return np.inf, np.inf
