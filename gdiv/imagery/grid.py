@@ -264,9 +264,7 @@ def same_zone(epsg: int | None, other: int | None) -> bool:
     """Check whether two codes denote one projection: equal, or both halves of one UTM zone."""
     if epsg is None or other is None:
         return False  # only definitions can be compared
-    if epsg == other:
-        return True
-    return {epsg // 100, other // 100} == {326, 327} and epsg % 100 == other % 100
+    return utm_half(epsg, is_southern=False) == utm_half(other, is_southern=False)
 
 
 def false_northing(epsg: int | None, target: int | None) -> float:
