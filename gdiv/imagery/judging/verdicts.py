@@ -2,6 +2,7 @@
 
 import itertools
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -205,10 +206,9 @@ def _with_seams(
     seams = {}
     for candidate in candidates:
         if candidate.parts and not candidate.reason:
-            try:
+            # Any reader may fail; one bad seam must not end the study.
+            with suppress(Exception):
                 seams[candidate.scene.id] = measure_seam(candidate.item, source, grid)
-            except Exception:  # any reader may fail; one bad seam must not end the study
-                seams[candidate.scene.id] = np.nan
     return table.assign(seam=table.id.map(seams).astype(float))
 
 
@@ -405,7 +405,6 @@ def _row(item: dict[str, Any], candidate: Candidate | str) -> dict[str, Any]:
         "sun_elevation": scene.sun_elevation,
         "resampled": candidate.resampled,
         "parts": SEPARATOR.join(part.scene.id for part in candidate.parts),
-        "seam": None,
     }
 
 
