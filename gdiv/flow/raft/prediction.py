@@ -23,6 +23,8 @@ ALL_PAIRS_BLOCK = 128, 32
 HALO = 16
 #: The halo of a tile is an eighth of its side, in multiples of this many pixels.
 TILE_HALO = 16
+#: Pixels without data that are kept around the data of a block; a multiple of every stride.
+RIM = 8
 
 
 @torch.inference_mode()
@@ -100,13 +102,25 @@ def _predict_block(
     network: Raft, reference: npt.NDArray[np.float32], secondary: npt.NDArray[np.float32]
 ) -> npt.NDArray[np.float32]:
     """Flow between two images of at most 1.5 blocks a side, as in `predict_flow`."""
-    device = next(network.parameters()).device
-    height, width = reference.shape[-2:]
+    flow = np.zeros((4 if network.config.errors else 2, *reference.shape[-2:]), np.float32)
     if np.isnan(reference).all():  # as in most tiles of a masked scene
-        return np.zeros((4 if network.config.errors else 2, height, width), np.float32)
-    pair = (
-        torch.from_numpy(image.reshape(1, -1, height, width)).to(device)
-        for image in (reference, secondary)
-    )
-    flow: npt.NDArray[np.float32] = network(*pair)[-1][0].cpu().numpy()
+        return flow
+    # Features that are centred locally do not depend on the size of the image.
+    window = _around_data(reference, secondary) if network.config.cosines else np.s_[:, :]
+    device = next(network.parameters()).device
+    pair = []
+    for image in (reference, secondary):
+        bands = np.ascontiguousarray(image[..., *window])
+        pair.append(torch.from_numpy(bands.reshape(1, -1, *bands.shape[-2:])).to(device))
+    flow[:, *window] = network(*pair)[-1][0].cpu().numpy()
     return flow
+
+
+def _around_data(
+    reference: npt.NDArray[np.float32], secondary: npt.NDArray[np.float32]
+) -> tuple[slice, ...]:
+    """Find the rectangle in which either image has data; it begins with a whole cell."""
+    *_, rows, columns = np.nonzero(np.isfinite(reference) | np.isfinite(secondary))
+    return tuple(
+        slice(max(each.min() // RIM - 1, 0) * RIM, each.max() + 1 + RIM) for each in (rows, columns)
+    )

@@ -191,3 +191,17 @@ def test_untrained_upsampling_is_approximately_bilinear():
     pixels = Upsampling(TINY)(cells, torch.zeros(1, TINY.hidden, 8, 8))
     inner = pixels[0, 0, 16, 8:-8]
     assert inner.detach().diff().numpy() == pytest.approx(1, abs=0.15)
+
+
+def test_a_masked_image_is_matched_only_around_its_data():
+    torch.manual_seed(0)
+    network = Raft(PRESETS["narrow"])
+    images = np.random.default_rng(0).normal(size=(2, 32, 40))
+    masked = np.full((2, 128, 128), np.nan)
+    masked[:, 48:80, 24:64] = images
+    shapes = []
+    network.register_forward_pre_hook(lambda _, pair: shapes.append(pair[0].shape[-2:]))
+    flow = predict_flow(network, *masked)
+    assert shapes == [(48, 56)]
+    alone = predict_flow(network, *masked[:, 40:88, 16:72])
+    np.testing.assert_allclose(flow[:, 40:88, 16:72], alone, atol=1e-5)
