@@ -9,7 +9,7 @@ import xarray as xr
 
 from gdiv.flow.raft.joint import set_by_hand
 from gdiv.imagery.local.own_data import StackError
-from gdiv.study.story.paper_years import SOLVER, list_years, open_years
+from gdiv.study.story.paper_years import SOLVER, list_years, open_years, select_matched
 from gdiv.study.story.recipes import open_scenes
 from gdiv.study.story.samples import sample_window
 from gdiv.study.study import Study
@@ -42,7 +42,7 @@ def map_controls(study: Study, window: dict[str, slice] | None = None) -> dict[s
     frames, cube = study.open("joint-frames").isel(window), open_scenes(study).isel(window)
     tables = list_years(study)
     years = [
-        _solve_alone(cube, _select_matched(tables[year], matched))
+        _solve_alone(cube, select_matched(tables[year], matched))
         for year, matched in open_years(study, SOLVER).items()
     ]
     single = xr.concat(years, "year").mean("year")
@@ -61,19 +61,12 @@ def _map_untrained(study: Study, frames: xr.Dataset, window: dict[str, slice]) -
     return motion.assign(velocity[["vx", "vy", "v", "flags"]]).assign_attrs(velocity.attrs)
 
 
-def _select_matched(pairs: pd.DataFrame, matched: xr.Dataset) -> pd.DataFrame:
-    """Select the pairs that the paper's recipe has kept; with composites, it has none of them."""
-    kept = zip(matched.reference.values.tolist(), matched.secondary.values.tolist(), strict=True)
-    is_kept = pairs.set_index(["reference", "secondary"]).index.isin(list(kept))
-    pairs = pairs[is_kept] if is_kept.any() else pairs
-    return pairs.iloc[np.unique(np.linspace(0, len(pairs) - 1, MAX_PAIRS, dtype=int))]
-
-
 def _solve_alone(cube: xr.Dataset, pairs: pd.DataFrame) -> xr.Dataset:
-    """Average the labels of single pairs, each where both of its scenes show the ice."""
+    """Average the labels of some single pairs, each where both of its scenes show the ice."""
     gap = xr.full_like(cube.glacier, np.nan, np.float32).reset_coords(drop=True)
     maps = [xr.Dataset({"vx": gap, "vy": gap})]
-    for scenes in pairs[["reference", "secondary"]].to_numpy().tolist():
+    sample = np.unique(np.linspace(0, len(pairs) - 1, MAX_PAIRS, dtype=int))
+    for scenes in pairs[["reference", "secondary"]].to_numpy()[sample].tolist():
         with suppress(StackError):  # a cloud may hide the whole window
             frames = joint.prepare_frames(cube.sel(scene=scenes)).compute()
             labels = joint.label_frames(frames).compute().reset_coords(drop=True)

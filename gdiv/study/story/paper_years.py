@@ -67,11 +67,21 @@ def match_other_years(study: Study) -> None:
     for year, pairs in list_years(study).items():
         if pairs.set[0] == "validation":
             continue
-        inputs = images, chain.screen_pairs(cube, ice, pairs, steps), stable, steps
-        predicted = chain.predict_pairs(*inputs, study.open("weights"), tile)
+        if pairs.set[0] == "train":  # notebook 03 has screened and solved these
+            clear = select_matched(pairs, study.open("paper-labels"))
+        else:
+            clear = chain.screen_pairs(cube, ice, pairs, steps)
+            solved = chain.label_pairs(images, clear, stable, steps)
+            study.save(name_result(SOLVER, year, pairs), solved)
+        predicted = chain.predict_pairs(images, clear, stable, steps, study.open("weights"), tile)
         study.save(name_result(NETWORK, year, pairs), predicted)
-        if pairs.set[0] != "train":
-            study.save(name_result(SOLVER, year, pairs), chain.label_pairs(*inputs))
+
+
+def select_matched(pairs: pd.DataFrame, matched: xr.Dataset) -> pd.DataFrame:
+    """Select the pairs that the paper's recipe has kept; with composites, it has none of them."""
+    kept = zip(matched.reference.values.tolist(), matched.secondary.values.tolist(), strict=True)
+    is_kept = pairs.set_index(["reference", "secondary"]).index.isin(list(kept))
+    return pairs[is_kept].reset_index(drop=True) if is_kept.any() else pairs
 
 
 def open_years(study: Study, method: str) -> dict[int, xr.Dataset]:
