@@ -313,8 +313,11 @@ def _checksum_encoding(dataset: xr.Dataset) -> dict[Any, dict[str, Any]]:
     """Encoding that adds a checksum to each chunk, so that flipped bits are found."""
     # For measured floats, this is smaller than Zstandard and nearly four times as fast. Results are
     # identified by their bytes, so with another codec, a repeated notebook would outdate the rest.
-    codecs = BloscCodec(cname="lz4", shuffle="shuffle"), Crc32cCodec()
-    return {name: {"compressors": codecs} for name in dataset.variables}
+    codec = BloscCodec(cname="lz4", shuffle="shuffle")
+    if "useful" in dataset.coords:  # the cube of all scenes
+        # The whole numbers of an archive take a quarter less with this one.
+        codec = BloscCodec(cname="zstd", clevel=1, shuffle="bitshuffle")
+    return {name: {"compressors": (codec, Crc32cCodec())} for name in dataset.variables}
 
 
 def _without_scenes(failed: set[int], partial: Location, whole: Location) -> Location:
