@@ -20,7 +20,7 @@ from gdiv.flow.training.loop import TrainConfig, Training, hash_inputs, sequence
 from gdiv.images.arrays import Flow, Image
 from gdiv.velocity.joint.areas import Areas, cut_areas, label_areas, load_levels
 from gdiv.velocity.joint.chunks import NETWORK, label_frames, solve_chunks
-from gdiv.velocity.joint.dataset import date_scenes, list_images
+from gdiv.velocity.joint.dataset import date_scenes, list_images, on_grid_of
 from gdiv.velocity.joint.guide import UNLEARNED, is_learned, load_pretrained
 from gdiv.velocity.joint.guided_tiles import GuidedTiles, Inputs, select_examples
 from gdiv.velocity.joint.levels import Level
@@ -189,7 +189,8 @@ def predict_frames(
     """
     if network is None and not is_learned(frames):
         warnings.warn(UNLEARNED, stacklevel=2)
-        return label_frames(frames, chunks).drop_vars("source")
+        guide = label_frames(frames, chunks) if labels is None else on_grid_of(labels, frames)
+        return guide.drop_vars("source", errors="ignore")
     solver = partial(predict_levels, load_pretrained() if network is None else network)
     return solve_chunks(solver, frames, chunks, NETWORK, NETWORK_COPIES, labels)
 

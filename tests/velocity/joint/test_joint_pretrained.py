@@ -66,6 +66,9 @@ def test_it_returns_its_guide_on_scenes_that_it_has_not_learned(scenes):
         motion = joint.predict_frames(frames)
     xr.testing.assert_equal(motion.vx, joint.label_frames(frames).vx)
     assert motion.vx.isel(MIDDLE).mean() == pytest.approx(scenes["speed"], rel=0.05)
+    with pytest.warns(UserWarning, match="this map is its guide"):
+        given = joint.predict_frames(frames, labels=motion.assign(vx=motion.vx + 1))
+    xr.testing.assert_equal(given.vx, motion.vx + 1)  # it is not solved again
 
 
 def test_it_passes_the_controls(taught):
