@@ -105,7 +105,7 @@ def assess(
     variance += held_back_variance(state, staying) + rivals * measured[:, None]
     if stack.settings.icefalls:
         variance += icefall_variance(state, support)
-    variance = np.maximum(variance, state.drift_error**2)  # misplaced seasons are a rival too
+    variance = np.maximum(variance, state.misplaced**2)  # misplaced seasons are a rival too
 
     resolution = find_resolution(state, system)
     information = np.array([lag.information for lag in system.lags])

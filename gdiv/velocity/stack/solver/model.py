@@ -97,7 +97,7 @@ class Solution:
     had_ground: bool  # there was enough stable ground to try
     weights: Image  # (lags, cells) of the last step
     stiffness: float = 1.0  # factor of the prior on the ice
-    drift_error: float = 0.0  # uniform velocity that misplaced seasons may add without ground
+    misplaced: float = 0.0  # uniform velocity that misplaced seasons may add without ground
 
     @cached_property
     def still_ground(self) -> Mask:
@@ -354,7 +354,7 @@ def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Soluti
     years = stack.scenes.years - stack.scenes.years.mean()
     registration = replace(registration, shifts=registration.shifts + np.outer(years, uniform))
     return replace(
-        state, registration=registration, velocity=velocity, at_rest=at_rest, drift_error=error
+        state, registration=registration, velocity=velocity, at_rest=at_rest, misplaced=error
     )
 
 
