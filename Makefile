@@ -123,7 +123,7 @@ lab: $(ENV)/study.ready  ## open the executed notebooks in JupyterLab; STUDY=fol
 
 clean:  ## remove the environment and all runs, except for your own files in them
 	-for run in runs/*/; do test ! -f "$$run/run.json" || $(RUN)/gdiv clean "$$run"; done
-	rm -rf $(ENV) site jupyter_execute docs/notebooks docs/run docs/published docs/extra docs/api docs/modules
+	rm -rf $(ENV) site jupyter_execute docs/notebooks docs/run docs/extra docs/api docs/modules
 
 # Optional environments of conda-forge: the servers of `make archive`, and autoRIFT, without which the leaderboard omits it.
 CONDA := $(firstword $(foreach name,micromamba mamba conda,$(shell command -v $(name))))

@@ -29,17 +29,10 @@ from public import public_names
 
 #: Lines in which a running notebook reports its progress.
 PROGRESS = re.compile(r"^(saved |published |.*%\|).*\n?", re.MULTILINE)
-#: Start of a link from an executed notebook to a page of results in the checkout.
-RESULTS_LINK = re.compile(r"\]\((\.\./)+results/")
-#: The same for a page of the manual.
+#: Start of a link from an executed notebook to a page of the manual.
 DOCS_LINK = re.compile(r"\]\((\.\./)+docs/")
 #: Target of a link to a Markdown file, and of a directive that includes one.
 PAGE_LINK = re.compile(r"(?<=\]\()[\w./-]+\.md")
-FROM_RESULTS = {
-    "published/notebooks/": "../notebooks/",
-    "../docs/": "../",
-    "../gdiv/flow/raft/weights/README.md": "../model_card.md",
-}
 INCLUDED = re.compile(r"^```\{include\} (\S+)", re.MULTILINE)
 #: Call that records results. The site folds a cell with one, unless it shows data.
 BOOKKEEPING = re.compile(r"study\.record\w*\(")
@@ -99,7 +92,6 @@ def setup(app):
     app.connect("config-inited", write_module_pages)
     app.connect("source-read", link_notebooks)
     app.connect("source-read", link_included_pages)
-    app.connect("include-read", link_from_results)
     app.connect("source-read", list_old_names)
     app.connect("autodoc-process-signature", drop_empty_signature)
     app.connect("autodoc-skip-member", skip_members)
@@ -111,7 +103,7 @@ def setup(app):
 
 
 def copy_study(app, config):
-    """Copy the published results, and the notebooks and map of the run, beside the sources."""
+    """Copy the published notebooks, and the notebooks and map of the run, beside the sources."""
     here, study = Path(app.srcdir), Path(app.srcdir, config.study)
     if not (study / "products" / "stack" / "map.html").exists():
         raise SystemExit(f"{study} contains no finished study; run one first: make study")
@@ -120,8 +112,6 @@ def copy_study(app, config):
     published = here.parent / "results" / "published"
     copy_notebooks(published / "notebooks", here / "notebooks")
     copy_notebooks(study / "notebooks", here / "run")
-    no_pages = shutil.ignore_patterns("notebooks")
-    shutil.copytree(published, here / "published", ignore=no_pages, dirs_exist_ok=True)
     (here / "extra").mkdir(exist_ok=True)
     shutil.copy(study / "products" / "stack" / "map.html", here / "extra" / "map.html")
     config.html_extra_path = ["extra"]
@@ -161,8 +151,7 @@ def write_module_pages(app, config):
 
 def tidy_cell(cell):
     """Adapt a cell to the site: fix links, fold bookkeeping, drop progress, add alt text."""
-    cell["source"] = RESULTS_LINK.sub("](../results/", "".join(cell["source"]))
-    cell["source"] = DOCS_LINK.sub("](../", cell["source"])
+    cell["source"] = DOCS_LINK.sub("](../", "".join(cell["source"]))
     tags = cell["metadata"].setdefault("tags", [])
     is_bookkeeping = BOOKKEEPING.search(cell["source"]) and not SHOWS_DATA.search(cell["source"])
     if cell.get("outputs") and not cell["source"]:
@@ -197,13 +186,6 @@ def link_notebooks(app, name, source):
     source[0] = source[0].replace("../results/published/notebooks/", "notebooks/")
 
 
-def link_from_results(app, path, parent, source):
-    """Adapt the links of a page of ``results/``, which the site includes from ``docs/results/``."""
-    if path.parent.name == "results":
-        for link, on_site in FROM_RESULTS.items():
-            source[0] = source[0].replace(f"]({link}", f"]({on_site}")
-
-
 @cache
 def find_including_pages(folder):
     """Find the page of the site for each file of the repository that one includes."""
@@ -227,7 +209,7 @@ def link_included_pages(app, name, source):
 
 def list_old_names(app, name, source):
     """Add the tables of old names to their page."""
-    if name == "stored_work":
+    if name == "maintained":
         source[0] += render_tables()
 
 

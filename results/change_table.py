@@ -1,4 +1,4 @@
-"""Table of docs/change.md, from the results of `bench/change.py`."""
+"""Table of the change in time, from the results of `bench/change.py`."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -32,4 +32,4 @@ def change_blocks(rows: Mapping[str, Any]) -> dict[str, str]:
         f"all years by {stack.true_change.mean():.1f} m/yr. A gap counts as no motion and no "
         "change."
     )
-    return {"peers": "\n".join([*format_table(HEADS, cells), "", caption])}
+    return {"change": "\n".join([*format_table(HEADS, cells), "", caption])}

@@ -1,4 +1,4 @@
-"""Tables of results/comparison.md, from the results of `bench/comparison.py`."""
+"""Tables of the other methods, from the results of `bench/comparison.py`."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -20,7 +20,7 @@ MAPPED = {
 
 def comparison_blocks(rows: Published) -> dict[str, str]:
     """Generated blocks by the name in their markers."""
-    tables = {"gps": _gps(rows), "sites": _sites(rows), "millan": _millan(rows)}
+    tables = {"peers": _peers(rows), "sites": _sites(rows), "millan": _millan(rows)}
     return {"lead": _lead(rows)} | {name: "\n".join(lines) for name, lines in tables.items()}
 
 
@@ -31,49 +31,38 @@ def mean_with_interval(values: Any) -> str:
 
 
 def _lead(rows: Published) -> str:
-    """Differences from the best peer and from the default matcher, site by site."""
+    """Differences from the best peer and from the default matcher, and the slow glacier."""
     errors = {key: np.array(row["rhone-all"]["sites"]["error"]) for key, row in rows.items()}
     best = min((key for key in rows if "autorift" in key), key=lambda key: errors[key].mean())
     peer, own = (errors[key] - errors["stack"] for key in (best, "composites"))
+    slow = {key: rows[key]["silvretta"]["error"][0] for key in ("stack", "zero")}
     return (
         f"On Rhone, the stack errs by {mean_with_interval(peer)} m/yr less than the best autoRIFT, "
         f"and is closer at {sum(peer > 0)} of {len(peer)} sites. Its lead over the learned solver "
-        f"on composites is {mean_with_interval(own)} m/yr."
+        f"on composites is {mean_with_interval(own)} m/yr. On the slow Silvretta Glacier, the "
+        f"stack errs by {slow['stack']:.1f} m/yr, and zero motion by only {slow['zero']:.1f}. The "
+        "stack confirms no motion there, and flags every site."
     )
 
 
-def _gps(rows: Published) -> list[str]:
-    heads = (
-        "method",
-        "every vector, 12 sites",
-        "its range over crops",
-        "development sites",
-        "test sites",
-        "trusted alone",
-        "sites withheld",
-        "Silvretta, every vector",
-    )
-    return format_table(heads, ((row["label"], *_at_sites(key, row)) for key, row in rows.items()))
-
-
-def _at_sites(key: str, row: Published) -> list[str]:
-    rhone = row["rhone-all"]
-    trusted = [format_interval(rhone["trusted"], ".1f"), f"{rhone['withheld']:.1f}"]
-    has_foreign_flags = key.startswith("composites-autorift")  # they are gdiv's, not its own
-    return [
-        format_interval(rhone["error"], ".1f"),
-        f"{min(rhone['crops']):.1f} to {max(rhone['crops']):.1f}",
-        *(f"{row[half]['error'][0]:.1f}" for half in ("rhone", "rhone-test")),
-        *(["", ""] if has_foreign_flags else trusted),
-        f"{row['silvretta']['error'][0]:.1f}",
-    ]
+def _peers(rows: Published) -> list[str]:
+    """The other methods; the study has the scores of the stack and of zero motion on Rhone."""
+    heads = ("input", "method", "Rhone, all 12 sites", "6 test sites", "Silvretta")
+    cells = []
+    for key, row in rows.items():
+        if key not in ("stack", "zero"):
+            given, _, method = row["label"].rpartition(", ")
+            everywhere = format_interval(row["rhone-all"]["error"], ".1f")
+            others = (f"{row[sites]['error'][0]:.1f}" for sites in ("rhone-test", "silvretta"))
+            cells.append((given or "annual pairs", method, everywhere, *others))
+    return format_table(heads, cells)
 
 
 def _sites(rows: Published) -> list[str]:
     """Each site of Rhone, with the doubts that the stack states there."""
     stack = rows["stack"]["rhone-all"]
     others = ("composites", "clear-learned-solver", "composites-autorift-16")
-    heads = ("site", "speed", "the stack", "its stated error", "flagged in crops")
+    heads = ("site", "speed", "the stack", "its stated error", "crops with a flag")
     cells = [
         (
             f"{site} (test)" if site in rows["stack"]["rhone-test"]["doubts"] else site,
@@ -89,7 +78,7 @@ def _sites(rows: Published) -> list[str]:
 
 def _millan(rows: Published) -> list[str]:
     """The stack beside the closest mosaic of each glacier, which favours the pairs."""
-    heads = ("glacier", "scenes", "stack", "flagged", "closest other method", "its gaps")
+    heads = ("glacier", "scenes", "stack", "flagged, %", "closest other method", "its gaps, %")
     mosaics = [row for key, row in rows.items() if key not in ("stack", "zero")]
     cells = []
     for name, label in MAPPED.items():

@@ -129,7 +129,7 @@ def main() -> None:
     """Run the command line."""
     run = STUDY
     if "scenes.synthetic" in read_claims(run):
-        raise SystemExit(f"{run} has synthetic scenes; see docs/real_ice.md")
+        raise SystemExit(f"{run} has synthetic scenes; see docs/study.md")
     tutorial = ROOT / "notebooks" / "tutorials" / TUTORIAL
     texts = {TUTORIAL: copy_notebook(tutorial, WORK / TUTORIAL, CREDIT)}
     for stored in (ROOT / "notebooks").glob("*.ipynb"):

@@ -1,9 +1,7 @@
-"""Write the generated tables and pages from the published results.
+"""Write the generated blocks of the README and the manual from the published results.
 
-Run `python results/render.py`. It writes the marked blocks of the README and of the pages of the
-site, and the pages of results in this folder. With `--check`, nothing is written, and the exit
-status indicates whether all files are current. With `--links`, the badges of the README are written
-for this fork.
+Run `python results/render.py`. With `--check`, nothing is written, and the exit status indicates
+whether all files are current. With `--links`, the badges of the README are written for this fork.
 """
 
 import re
@@ -11,20 +9,15 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
-from benchmark_tables import calibration_table, leaderboard_table
 from change_table import change_blocks
 from comparison_tables import comparison_blocks
-from joint_tables import joint_blocks
 from launch_links import format_launch_links, read_origin
-from learning_table import learning_table
-from limit_figures import limit_blocks
-from paper_page import paper_page
-from stack_tables import list_rules, stack_blocks
-from tables import demo_cost, demo_table, gps_table, state_gains
-from transfer_tables import state_transfer, transfer_blocks
+from paper_tables import state_paper, steps_table
+from stack_tables import stack_blocks, state_time
+from tables import demo_cost, gps_table, short_table, state_gains, state_learning
+from transfer_tables import state_network_time, transfer_blocks
 
 from gdiv import load_published
-from gdiv.base.files import read_record
 from gdiv.study.published import read_comparison
 
 __all__ = ["main"]
@@ -34,51 +27,33 @@ README = RESULTS_FOLDER.parent / "README.md"
 DOCS = RESULTS_FOLDER.parent / "docs"
 
 
-def _date_experiment(name: str) -> str:
-    record = read_record(RESULTS_FOLDER / "sources.json")[name]
-    return f"This experiment is of {record['date']}, at commit {record['commit']}."
-
-
 def _generated_blocks() -> dict[Path, dict[str, str]]:
     """Generated blocks by file and by the name in their markers."""
-    claims = load_published("claims")
+    rhone = load_published("rhone-scores")
     stack, transfer = load_published("bench-stack"), load_published("bench-transfer")
     return {
         README: {
-            "findings": gps_table(),
-            "gains": f"{state_gains(load_published('rhone-scores'))}\n- {state_transfer(transfer)}",
+            "findings": short_table(),
+            "gains": state_gains(rhone),
             "costs": demo_cost(load_published("costs")),
         },
-        DOCS / "stack.md": stack_blocks(stack)
-        | {"rules": list_rules(load_published("bench-rules"))},
-        DOCS / "joint.md": joint_blocks(load_published("bench-joint"))
-        | {"experiment": _date_experiment("joint")},
-        DOCS / "pretrained.md": transfer_blocks(transfer)
-        | {"experiment": _date_experiment("transfer")},
-        DOCS / "change.md": stack_blocks(stack) | change_blocks(load_published("bench-change")),
-        RESULTS_FOLDER / "leaderboard.md": {
-            "ranks": leaderboard_table(load_published("benchmark"))
+        DOCS / "results.md": {
+            "findings": gps_table(),
+            "paper": state_paper(rhone),
+            "learning": state_learning(rhone),
+            **transfer_blocks(transfer),
+            **comparison_blocks(read_comparison()),
+            **stack_blocks(stack),
+            **change_blocks(load_published("bench-change")),
         },
-        RESULTS_FOLDER / "errors.md": {
-            "calibration": calibration_table(load_published("bench-errors"))
-        },
-        RESULTS_FOLDER / "comparison.md": comparison_blocks(read_comparison()),
-        RESULTS_FOLDER / "networks.md": {
-            "controls": learning_table(load_published("bench-learning")),
-            "experiment": _date_experiment("learning"),
-        },
-        DOCS / "trust.md": limit_blocks(load_published("benchmark")),
-        DOCS / "twin.md": {"results": demo_table(claims)},
+        DOCS / "networks.md": {"steps": steps_table()},
+        DOCS / "scale.md": {"time": state_time(stack), "pretrained": state_network_time(transfer)},
     }
 
 
 def _generated_files() -> dict[Path, str]:
-    """Current text of every file that is generated completely or in part."""
-    texts = {file: _replace_blocks(file, blocks) for file, blocks in _generated_blocks().items()}
-    texts[RESULTS_FOLDER / "paper.md"] = paper_page(
-        load_published("claims"), load_published("rhone-scores")
-    )
-    return texts
+    """Current text of every file that has generated blocks."""
+    return {file: _replace_blocks(file, blocks) for file, blocks in _generated_blocks().items()}
 
 
 def _replace_blocks(file: Path, blocks: Mapping[str, str]) -> str:

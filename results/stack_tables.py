@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 from published_values import format_interval, format_table
 
-__all__ = ["GLACIERS", "list_rules", "stack_blocks"]
+__all__ = ["GLACIERS", "stack_blocks", "state_time"]
 
 Published = Mapping[str, Any]
 GLACIERS = {
@@ -17,9 +17,9 @@ GLACIERS = {
 
 
 def stack_blocks(stack: Published) -> dict[str, str]:
-    """Generated blocks of docs/stack.md and docs/change.md, by the name in their markers."""
-    parts = {"gps": _gps, "ablation": _ablation}
-    parts |= {"other": _other, "tongues": _tongues, "time": _time, "years": _years}
+    """Generated blocks of docs/results.md, by the name in their markers."""
+    parts = {"coverage": _coverage, "ablation": _ablation}
+    parts |= {"other": _other, "tongues": _tongues, "years": _years}
     return {name: "\n".join(part(stack)) for name, part in parts.items()}
 
 
@@ -27,7 +27,7 @@ def _percent(fraction: float) -> str:
     return f"{100 * fraction:+z.0f}"
 
 
-def _gps(stack: Published) -> list[str]:
+def _coverage(stack: Published) -> list[str]:
     gps = stack["sites"]["all"]
     return [
         f"Of the components of {gps['compared']:.0f} annual surveys, {gps['one_sigma']:.2f} lie "
@@ -51,7 +51,7 @@ def _other(stack: Published) -> list[str]:
     heads = (
         "glacier",
         "fast cells",
-        "speed found",
+        "speed over theirs",
         "flagged, %",
         "underestimated without a flag, %",
     )
@@ -101,29 +101,11 @@ def _ablation(stack: Published) -> list[str]:
     return format_table(heads, rows)
 
 
-def list_rules(rules: Published) -> str:
-    """Name the rules of `bench/ablation.py` that gain, and those that lose."""
-
-    def named(sign: int) -> str:
-        return ", ".join(
-            f"`{rule}`"
-            for rule, row in rules.items()
-            if any(
-                sign * (row[score]["without"] - row[score]["with"]) > max(row[score]["scatter"], 1)
-                for score in row.keys() & {"error", "silent"}
-            )
-        )
-
-    return (
-        "These reduce the error, or the ice that is wrong without a flag, by over one percentage "
-        f"point and beyond the scatter of seeds: {named(1)}. These raise it: {named(-1) or 'none'}."
-    )
-
-
-def _time(stack: Published) -> list[str]:
+def state_time(stack: Published) -> str:
+    """State the time of a small and of a large stack."""
     own, few, many, large = (stack["time"][n] for n in ("rhone", "few", "many", "megapixel"))
-    return [
-        f"The 19 scenes of the Rhone Glacier take {own['seconds']:.0f} s of one core and "
-        f"{own['gigabytes']:.1f} GB, and 150 scenes of a megapixel {large['seconds']:.0f} s. Ten "
-        f"times the scenes take {many['seconds'] / few['seconds']:.1f} times as long."
-    ]
+    return (
+        f"The stack of the Rhone Glacier's 19 scenes takes {own['seconds']:.0f} s of one core and "
+        f"{own['gigabytes']:.1f} GB, and one of 150 scenes of a megapixel {large['seconds']:.0f} "
+        f"s. Ten times the scenes take {many['seconds'] / few['seconds']:.1f} times as long."
+    )

@@ -1,67 +1,79 @@
-"""Tables of the pages of the site, from published claims and costs."""
+"""Blocks from the study of the Rhone Glacier, and the cost of the demo."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from published_values import (
-    STUDY_MATCHERS,
-    Claims,
-    format_claim,
-    format_estimate,
-    format_table,
-)
+from published_values import Claims, format_table
 
-from gdiv.flow.registry import matcher_label
-from gdiv.study.published import CHAIN, errors_at_gps, fill_in_claims
+from gdiv.study.published import errors_at_gps, fill_in_claims
 
-__all__ = ["demo_cost", "demo_table", "gps_table", "state_gains"]
+__all__ = ["demo_cost", "gps_table", "short_table", "state_gains", "state_learning"]
 
-#: Matchers of the demo, in the order of its table.
-DEMO_MATCHERS = (*CHAIN, "learned-solver", "raft-alone", *STUDY_MATCHERS[1:], "zero")
+#: Rows of the README, in words that need no other page.
+SHORT_ROWS = {
+    "zero motion": "no motion at all, as a baseline",
+    "the paper's RAFT, narrow": "RAFT on single pairs, as in the paper but smaller",
+    "joint Horn-Schunck": "Horn-Schunck on all pairs at once",
+    "joint RAFT": 'RAFT on all pairs at once ("joint" in the picture)',
+    "the stack": "**the stack**",
+}
+#: Rows that the study takes from the comparison, which has a table of its own.
+PEERS = ("learned solver", "autoRIFT")
+#: The zones differ in speed as well as in snow, so their headings name neither.
+ZONES = {"tongue": "7 lower sites", "firn": "5 upper sites"}
 GAINS = (
-    """**The paper's recipe works on a bare tongue in a clear year**, and the paper claims only the
-    tongue. Its solver errs there by {paper.best_tongue:.1f} m/yr in the best year, and by
-    {paper.worst_tongue:.1f} in the worst.""",
-    """**Most of the gain is due to the solver.** Its search and its registration bring
-    {means.paper-horn-schunck.at_stakes:.1f} m/yr down to {rungs.single-pairs.at_stakes:.1f} on
-    single pairs. All scenes at once give {means.joint-labels.at_stakes:.1f}.""",
-    """**Training on one glacier adds little.** The joint RAFT learns no image features, and maps
-    the scenes that gave its labels. With five constants set by hand, it already reaches
-    {rungs.untrained.at_stakes:.1f} m/yr.""",
+    """**The paper's method maps the lower glacier in only one of three years.** Its Horn-Schunck
+    errs there by {paper.best_tongue:.1f} m/yr in that year, and by {paper.worst_tongue:.1f} in the
+    worst. The paper maps another glacier from far more pairs, so this does not refute it.""",
+    """**Most of the gain comes from a better Horn-Schunck**, which aligns the images and searches
+    at full resolution. That lowers its error from {means.paper-horn-schunck.at_stakes:.1f} to
+    {rungs.single-pairs.at_stakes:.1f} m/yr on single pairs, and all pairs at once give the
+    rest.""",
+    """**No network has beaten its teacher on real ice.** RAFT becomes about as good as the
+    Horn-Schunck from which it learns, and their difference in the table is far inside the
+    intervals. A RAFT that was trained on six other glaciers has no confirmed gain either, and is
+    worse in two checks.""",
 )
-
-
-def _valid_percent(claims: Claims, name: str) -> str:
-    """Percentage of the ice where the mosaic of a matcher has a value."""
-    return f"{100 * claims[f'mosaic.{name}.valid']['value']:.0f}"
-
-
-def demo_table(claims: Claims) -> str:
-    """Errors of the demo's annual mosaics against the twin's truth, one row per matcher."""
-    heads = ("matcher", "RMSE on all ice", "valid, %", "RMSE there", "bias, %", "coverage")
-    rows = [
-        (
-            matcher_label(name),
-            format_claim(claims, f"mosaic.{name}.rmse_all", "{:.1f}"),
-            _valid_percent(claims, name),
-            format_estimate(claims, f"mosaic.{name}.rmse", "{:.1f}"),
-            format_claim(claims, f"mosaic.{name}.along", "{:+.0f}"),
-            format_claim(claims, f"mosaic.{name}.covered"),
-        )
-        for name in DEMO_MATCHERS
-    ]
-    return "\n".join(format_table(heads, rows))
+LEARNING = (
+    """**Most of the gain is due to the solver.** On single pairs, the search and the alignment of
+    the joint Horn-Schunck lower the error from {means.paper-horn-schunck.at_stakes:.1f} to
+    {rungs.single-pairs.at_stakes:.1f} m/yr. All pairs at once give
+    {means.joint-labels.at_stakes:.1f}.""",
+    """**No network has beaten its teacher on real ice.** The paper's RAFT errs by
+    {means.paper-raft.at_stakes:.1f} m/yr, and the Horn-Schunck that teaches it by
+    {means.paper-horn-schunck.at_stakes:.1f}. The joint RAFT errs by
+    {means.joint-raft.at_stakes:.1f}, and its teacher by {means.joint-labels.at_stakes:.1f}. Both
+    differences are far inside the intervals. As a control, the joint RAFT reaches
+    {rungs.untrained.at_stakes:.1f} m/yr without any training, with five constants that we set by
+    hand on this glacier.""",
+)
 
 
 def gps_table() -> str:
-    """The errors at GPS that notebook 00 shows."""
-    table = errors_at_gps(zones=True)
-    return "\n".join(format_table(list(table), table.to_numpy().tolist()))
+    """The errors at GPS of the maps that the study computes."""
+    table = errors_at_gps(zones=True).rename(columns=ZONES)
+    own = table[~table.method.isin(PEERS)]
+    return "\n".join(format_table(list(own), own.to_numpy().tolist()))
+
+
+def short_table() -> str:
+    """The main rows of `gps_table`, for the README."""
+    table = errors_at_gps(zones=True).set_index("method")
+    rows = []
+    for method, title in SHORT_ROWS.items():
+        *_, bands = table.input[method].split(", ")
+        rows.append((title, bands, table["all 12 sites"][method]))
+    return "\n".join(format_table(("method", "input", "error, m/yr (95 % interval)"), rows))
 
 
 def state_gains(claims: Claims) -> str:
-    """State where the paper's recipe works, and what each step beyond it is worth."""
+    """State the findings of the study as a list, for the README."""
     return "\n".join(f"- {fill_in_claims(text, claims)}" for text in GAINS)
+
+
+def state_learning(claims: Claims) -> str:
+    """State what the solver and the networks each add."""
+    return "\n\n".join(fill_in_claims(text, claims) for text in LEARNING)
 
 
 def demo_cost(costs: Sequence[Mapping[str, Any]]) -> str:

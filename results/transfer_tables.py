@@ -5,7 +5,7 @@ from typing import Any
 
 from published_values import format_table
 
-__all__ = ["state_transfer", "transfer_blocks"]
+__all__ = ["state_network_time", "transfer_blocks"]
 
 RIVAL, SHIPPED = "tuned Horn-Schunck", "seed 0"
 METHODS = {
@@ -21,11 +21,12 @@ OTHERS = {
     "error on Rhone": ("rhone", "error", 1),
     "error on Zmutt": ("zmutt", "error", 1),
     "error on Ischmeer": ("ischmeer", "error", 1),
-    "error on the synthetic twin, from its truth": ("synthetic", "error", 1),
+    "error on the synthetic glacier, from its truth": ("synthetic", "error", 1),
     "correlation of held-out scenes; more is better": ("real", "correlation", 1),
     "flagged ice, %": ("real", "flagged", 100),
     "beyond 3 sigma without a flag, %": ("real", "silent", 100),
 }
+CONTROL_HEADS = ("control", "ideal", "Horn-Schunck", "network")
 CONTROLS = {
     "share": ("share of the labels' motion", "1"),
     "identical": ("the same in identical frames", "0"),
@@ -53,22 +54,19 @@ def _span(controls: Mapping[str, Any], kind: str, name: str) -> str:
     return " to ".join(dict.fromkeys(f"{each:z.2f}" for each in (min(values), max(values))))
 
 
-def state_transfer(results: Mapping[str, Any]) -> str:
-    """State the gain of the shipped network for the README, over the rows of the test."""
-    errors = [row["error"] for row in results["scores"]["real"].values()]
-    gains = [100 * (1 - each[SHIPPED][0] / each[RIVAL][0]) for each in errors]
+def state_network_time(results: Mapping[str, Any]) -> str:
+    """State the time and the memory of the shipped network."""
+    time = results["time"]
     return (
-        "**Learned features add a little.** On three glaciers that it never saw, "
-        f"[the pretrained network](docs/pretrained.md) comes {min(gains):.0f} to {max(gains):.0f} "
-        "% closer to the stack than a tuned Horn-Schunck. GPS shows no gain, and it is worse on "
-        "held-out scenes, on a synthetic glacier and on slow motion. It corrects only annual pairs "
-        "in pixels of 10 m."
+        f"On one core, the pretrained network maps {time['km²']:.0f} km² in "
+        f"{time['over the labels']:.1f} times the time of the joint Horn-Schunck, and needs "
+        f"{time['GB']:.1f} GB."
     )
 
 
 def transfer_blocks(results: Mapping[str, Any]) -> dict[str, str]:
-    """Tabulate the test and the controls, and state the errors at GPS and the time."""
-    scores, time = results["scores"], results["time"]
+    """Tabulate the test and the controls, and compare the errors at GPS."""
+    scores = results["scores"]
     inputs = scores["real"]
     errors = [
         (title, *(_with_difference(name, *row["error"][name]) for row in inputs.values()))
@@ -83,13 +81,11 @@ def transfer_blocks(results: Mapping[str, Any]) -> dict[str, str]:
         for name, texts in CONTROLS.items()
     ]
     gps = results["gps"]
+    shipped, second = (gps[seed][0] - gps["guide"][0] for seed in (SHIPPED, "seed 1"))
     return {
         "errors": "\n".join(format_table(("error over speed", *inputs), errors)),
         "others": "\n".join(format_table(("tuned Horn-Schunck / network", *inputs), others)),
-        "controls": "\n".join(format_table(("control", "ideal", "guide", "network"), controls)),
-        "gps": "At the twelve GPS sites of the Rhone Glacier, the network errs by "
-        + "{:.1f} m/yr (95 % interval {:.1f} to {:.1f}), ".format(*gps[SHIPPED])
-        + f"its second seed by {gps['seed 1'][0]:.1f}, and its guide by {gps['guide'][0]:.1f}.",
-        "time": f"On one core, {time['km²']:.0f} km² take {time['over the labels']:.1f} times as "
-        f"long as their labels, and {time['GB']:.1f} GB.",
+        "controls": "\n".join(format_table(CONTROL_HEADS, controls)),
+        "gps": "At the twelve GPS sites of the Rhone Glacier, the network changes the error of "
+        f"Horn-Schunck by {shipped:+z.1f} m/yr, and its second seed by {second:+z.1f}.",
     }

@@ -118,7 +118,7 @@ def test_the_image_opens_the_finished_demo(tmp_path):
 
 
 def test_no_link_to_binder_overrides_its_workspace():
-    for name in ("docs/launch.md", "docs/_templates/launch_links.html", "results/launch_links.py"):
+    for name in ("docs/install.md", "docs/_templates/launch_links.html", "results/launch_links.py"):
         text = (ROOT / name).read_text(encoding="utf-8")
         assert re.findall(r"urlpath=([^`\"]*)", text) == ["lab"], name
 

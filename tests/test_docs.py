@@ -19,17 +19,11 @@ from gdiv.images.textures import fractal_texture
 #: Pages whose examples need no cluster, and no package that gdiv does not install.
 PAGES = [
     "README.md",
-    "docs/benchmark.md",
-    "docs/joint.md",
-    "docs/pretrained.md",
+    "docs/maintained.md",
+    "docs/networks.md",
+    "docs/products.md",
     "docs/stack.md",
-    "docs/howto/add_a_matcher.md",
-    "docs/howto/choose_a_matcher.md",
     "docs/trust.md",
-    "docs/howto/export_products.md",
-    "docs/howto/match_two_images.md",
-    "docs/howto/time_series.md",
-    "docs/howto/train_raft.md",
 ]
 SIDE = 300
 EAST, NORTH = 338000, 5087000
@@ -90,6 +84,6 @@ def test_examples_of_a_page_run(folder, page):
 
 @pytest.mark.slow
 def test_flux_of_the_example_follows_from_the_motion(folder):
-    ran = run_examples(folder, "docs/howto/strain_and_flux.md", "print(flux)")
+    ran = run_examples(folder, "docs/products.md", "print(flux)")
     # 30 m/yr to the east, through a gate of 1800 m from south to north and 200 m of ice.
     assert float(ran.stdout) == pytest.approx(30 * 1800 * 200, rel=0.1)

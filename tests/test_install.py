@@ -192,7 +192,7 @@ assert years.sizes["year"] == 2 and (velocity.flags == 0).any()
 
 @pytest.mark.run
 def test_the_learned_solver_needs_only_the_wheel_and_the_core(wheel, tmp_path):
-    command, lines = read_example("docs/howto/match_two_images.md", "pair")
+    command, lines = read_example("docs/maintained.md", "pair")
     code = f"""
 assert main(["sample"]) == main({command}) == 0
 assert main({[*command, "--matcher", "raft"]}) == 1
@@ -214,7 +214,7 @@ def test_the_extra_for_colab_accepts_the_packages_that_its_kernel_has_loaded():
     bounds = {each.name: each.specifier for each in map(Requirement, wanted)}
     assert all(version in bounds[name] for name, version in colab.items())
     assert not {"ipykernel", "ipython", "jupyterlab", "notebook"} & set(bounds)
-    assert "gdiv[notebooks] @ git" in (ROOT / "docs" / "launch.md").read_text(encoding="utf-8")
+    assert "gdiv[notebooks] @ git" in (ROOT / "docs" / "install.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.run

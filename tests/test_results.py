@@ -87,7 +87,7 @@ def test_each_published_file_has_a_recipe_whose_code_exists():
         assert all(any(ROOT.glob(pattern)) for pattern in recipe.code.split())
 
 
-def test_the_readme_states_the_findings_of_the_published_notebook():
+def test_the_readme_and_the_manual_state_the_findings_of_the_published_notebook():
     (path,) = PUBLISHED.glob("notebooks/00*")
     outputs = [
         each for cell in json.loads(path.read_bytes())["cells"] for each in cell.get("outputs", [])
@@ -95,8 +95,11 @@ def test_the_readme_states_the_findings_of_the_published_notebook():
     shown = "".join("".join(each.get("data", {}).get("text/html", "")) for each in outputs)
     error = r"\d+\.\d \(\d+\.\d to \d+\.\d\)"
     stated = re.findall(error, (ROOT / "README.md").read_text("utf-8"))
+    published = re.findall(error, shown)
     assert len(stated) >= 5
-    assert stated == re.findall(error, shown)
+    assert stated == [each for each in published if each in stated]
+    manual = re.findall(error, (ROOT / "docs" / "results.md").read_text("utf-8"))
+    assert set(published) <= set(manual)
 
 
 def test_published_notebooks_state_the_parameters_of_their_run():

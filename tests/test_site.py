@@ -82,7 +82,7 @@ def test_the_site_has_the_public_names_and_no_internal_function(site):
 
 
 def test_the_old_names_have_their_page(site):
-    assert "horn_schunck_blocks" in (site / "stored_work.html").read_text(encoding="utf-8")
+    assert "horn_schunck_blocks" in (site / "maintained.html").read_text(encoding="utf-8")
 
 
 def test_links_have_targets_and_pages_work_offline(site):

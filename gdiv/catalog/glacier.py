@@ -246,7 +246,7 @@ class Front(Entry):
 class TwinConditions(Entry):
     """Difficulties of the synthetic twin; each is switched off by zero, false or null.
 
-    The defaults were calibrated on real scenes; `docs/twin.md` compares them.
+    The defaults were calibrated on real scenes; `docs/study.md` describes the twin.
     """
 
     seasonal_speed: Annotated[float, Field(ge=0, lt=1)] = Field(

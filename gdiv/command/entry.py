@@ -27,7 +27,7 @@ The built-in catalog is
 To add glaciers, sources or profiles, write them to a YAML file of the same format and pass it with
 --catalog FILE or the environment variable {OWN_CATALOG}; its entries are merged with the built-in
 ones."""
-COMPARE = "Compare each table with the column for the same cases in results/leaderboard.md."
+COMPARE = 'gdiv.load_published("benchmark") has the scores of other matchers on the same cases.'
 #: Exit status of a command that the user has interrupted: 128 + SIGINT, as in shells.
 INTERRUPTED = 130
 #: Commands that resume after an interruption, and the note that is printed then.

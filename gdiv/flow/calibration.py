@@ -15,7 +15,7 @@ Scales and powers come from quantile regressions (Koenker and Bassett 1978, doi:
 true errors on the dev split of the benchmark and further cases of its kinds. The image-based error
 is fitted to Horn-Schunck. ``python bench/calibration.py`` fits each matcher, at the fraction of a
 normal distribution within one standard deviation, and writes ``matchers/calibration.json``.
-``results/errors.md`` gives the coverage on the test split.
+It also prints the coverage on the test split.
 """
 
 import json
@@ -39,8 +39,8 @@ _FLOW_SIGMA = 1.0
 _MIN_DETERMINANT = 1e-8
 #: File of the calibrations in `gdiv.flow.matchers`.
 CALIBRATIONS = "calibration.json"
-#: Stated error in pixels above which a match has failed; `results/errors.md` gives the fraction of
-#: the remaining vectors whose error exceeds 2 px.
+#: Stated error in pixels above which a match has failed; `bench/calibration.py` gives the fraction
+#: of the remaining vectors whose error exceeds 2 px.
 FAILED = 0.5
 #: Standard deviation of the Gaussian neighbourhood of a forward-backward error, pixels.
 NEIGHBOURHOOD = 1.5

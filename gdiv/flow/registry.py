@@ -1,7 +1,7 @@
 """The interface of a matcher, and the registry of matchers by name.
 
 Each module of `gdiv.flow.matchers` that defines ``MATCHER`` provides one. Other packages provide
-matchers through the entry point group ``gdiv.matchers`` (docs/howto/add_a_matcher.md).
+matchers through the entry point group ``gdiv.matchers`` (docs/maintained.md).
 """
 
 import difflib
@@ -103,7 +103,7 @@ class UnknownMatcherError(FixableError, ValueError):
         if ":" in name:
             hint = (
                 " A study runs in several processes, which find your matcher through an entry "
-                f"point of the group {ENTRY_POINTS} (docs/howto/add_a_matcher.md)."
+                f"point of the group {ENTRY_POINTS} (docs/maintained.md)."
             )
         elif "." in name:
             hint = " Name your own matcher with a colon, as module:object."

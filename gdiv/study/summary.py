@@ -177,7 +177,7 @@ def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
         if "scenes.synthetic" not in values:
             yield (
                 "On snow and firn, moving ice can appear to stand still, with a small stated error "
-                "(docs/real_ice.md)."
+                "(docs/trust.md)."
             )
 
 

@@ -2,7 +2,7 @@
 
 A survey has a ``name``, the dates ``start`` and ``end``, the position at the start, and its motion
 in one of the forms of `MOTIONS`. The standard form states the motion towards true east and north,
-which stays valid when the table is converted to another CRS. See docs/howto/stakes.md.
+which stays valid when the table is converted to another CRS. See docs/inputs.md.
 """
 
 import re

@@ -295,7 +295,7 @@ def _warn_of_ground(registration: Registration, pair: xr.Dataset) -> None:
         message = failure.format(
             f"the shifts of its blocks have a spread of {spread:.2f} px, above {MAX_SPREAD} px, as "
             "between rotated or distorted images",
-            "align the images as docs/howto/match_two_images.md describes",
+            "align the images as docs/maintained.md describes",
         )
     else:
         return

@@ -147,7 +147,7 @@ def run_study(
                 raise StudyError(
                     f"the matcher {name} is registered only in this process, but each notebook "
                     f"runs in its own; provide it through an entry point "
-                    f"(docs/howto/add_a_matcher.md)"
+                    f"(docs/maintained.md)"
                 )
         change_settings(usual, {name: checked[name] for name in NAMES if checked.get(name)})
         seasons = checked.get("years", ""), checked.get("season", "")

@@ -1,6 +1,7 @@
 """Cases of the benchmark, and the pairs in which a drawn field moves a texture.
 
-See docs/benchmark.md, "Exact truth", for the recipe and why its truth needs no inversion.
+The reference is the texture sampled once at ``x + flow(x)``, so the truth is exact and needs no
+inversion.
 """
 
 import json

@@ -18,7 +18,7 @@ from gdiv.velocity.joint.levels import MIN_REACH, Level
 from gdiv.velocity.joint.support import append_checks
 from gdiv.velocity.joint.tiles import Volume
 
-#: Its weights; docs/pretrained.md is their model card.
+#: Its weights; docs/networks.md has their model card.
 PRETRAINED = SHIPPED.with_name("joint.safetensors")
 #: Side of the pixels from which it has learned, metres.
 LEARNED_SPACING = 10

@@ -1,6 +1,6 @@
 """The rules of the stack, each with a switch.
 
-`python bench/ablation.py` switches them off in turn. `docs/stack.md` has the gain of each, beside
+`python bench/ablation.py` switches them off in turn, and prints the gain of each, beside
 the scatter between seeds and crops. A rule's thresholds stand in the module that is named here.
 """
 

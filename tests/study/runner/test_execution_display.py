@@ -45,7 +45,7 @@ def test_a_terminal_gets_every_state_at_once(monkeypatch, capsys):
 
 
 TEXT = """| with outputs | [the demo](../results/published/notebooks/05_a.ipynb) |
-See [the leaderboard](../results/leaderboard.md) and [06](06_a_year.ipynb)."""
+See [the scores](../docs/results.md) and [06](06_a_year.ipynb)."""
 
 
 @pytest.fixture
@@ -62,14 +62,14 @@ def test_links_lead_to_the_pages_of_the_checkout(executed, tmp_path, monkeypatch
     monkeypatch.setattr(links, "checkout", lambda: tmp_path / "clone")
     execution.prepare_for_jupyter(executed)
     page, notebook = re.findall(r"\]\((.+?)\)", nbformat.read(executed, 4).cells[0].source)
-    assert (executed.parent / page).resolve() == tmp_path / "clone" / "results" / "leaderboard.md"
+    assert (executed.parent / page).resolve() == tmp_path / "clone" / "docs" / "results.md"
     assert notebook == "06_a_year.ipynb"
 
 
 def test_outside_the_checkout_a_page_is_named_instead_of_linked(executed):
     execution.prepare_for_jupyter(executed)
     source = nbformat.read(executed, 4).cells[0].source
-    assert "the leaderboard (`results/leaderboard.md` in the repository of gdiv) and" in source
+    assert "the scores (`docs/results.md` in the repository of gdiv) and" in source
 
 
 def test_the_notebook_is_trusted(executed, tmp_path):
