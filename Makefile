@@ -125,7 +125,7 @@ clean:  ## remove the environment and all runs, except for your own files in the
 	-for run in runs/*/; do test ! -f "$$run/run.json" || $(RUN)/gdiv clean "$$run"; done
 	rm -rf $(ENV) site jupyter_execute docs/notebooks docs/run docs/extra docs/api docs/modules
 
-# Optional environments of conda-forge: the servers of `make archive`, and autoRIFT, without which the leaderboard omits it.
+# Optional environments of conda-forge: the servers of `make archive`, and autoRIFT for the comparison.
 CONDA := $(firstword $(foreach name,micromamba mamba conda,$(shell command -v $(name))))
 $(ENV)/archive/ready: archive/environment.yml | $(ENV)/study.ready
 	$(if $(CONDA),,$(error the servers come from conda-forge; install micromamba, mamba or conda, or name it: CONDA=PATH))

@@ -556,7 +556,7 @@ profiles:
     pairing: paper
     usable_scenes: [7, 10, 17]
     tile: 256
-    train_steps: 6000 # as in bench/learning.py, where they take four core-hours
+    train_steps: 6000 # four core-hours on tiles of half the side
     batch: 2
     matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
     chain: # the band is the `image` of the source, near infrared
@@ -571,7 +571,7 @@ profiles:
       rotations: true
       shifts: 0
       network: paper # or narrow
-      refinements: 4 # as in bench/learning.py; the preset has 16
+      refinements: 4 # as in the one run of this network, on a CPU; the preset has 16
       mosaic: mean # or median, robust
   composites:
     label: the demo with the paper's method on one image of each summer

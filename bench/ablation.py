@@ -1,7 +1,7 @@
 """Switch each rule of the stack off in turn, beside the scatter that seeds and crops cause.
 
 `python bench/ablation.py` takes about 20 core-minutes. It keeps its maps, and always scores
-them again. Only a run of all rules on their own cases is published.
+them again.
 """
 
 import argparse
@@ -13,16 +13,13 @@ from typing import Any
 
 import numpy as np
 from kept_results import kept_map
-from method_versions import ROOT
 from stack_cases import CASES, Score
 
-from gdiv.base.files import write_json
 from gdiv.velocity.stack.product import solve_with
 from gdiv.velocity.stack.settings import Settings
 
 __all__ = ["RULES", "main", "score_case", "summarise"]
 
-TARGET = ROOT / "results" / "published" / "bench-rules.json"
 RHONE, ISCHMEER = "real/rhone", "real/ischmeer"
 SLOW, ICEFALL, DEAD = "tongue/slow", "tongue/icefall", "tongue/dead margins"
 #: Cases of `stack_cases.py` in which each rule can act.
@@ -96,8 +93,6 @@ def main() -> None:
     table = {rule: summarise(rule, {n: scores[n] for n in cases}) for rule, cases in rules.items()}
     for rule, row in table.items():
         print(rule, row)
-    if rules == RULES:
-        write_json(TARGET, table)
 
 
 if __name__ == "__main__":

@@ -56,7 +56,7 @@ def match(images, chip, width, reach=REACH):
 
 
 if __name__ == "__main__":
-    cv2.setNumThreads(1)  # as for all matchers of the leaderboard
+    cv2.setNumThreads(1)  # as for all methods of the comparison
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # it ends when its input is closed
     for line in sys.stdin:
         request = json.loads(line)

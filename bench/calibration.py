@@ -1,7 +1,7 @@
 """Calibrate the stated errors of every matcher on the dev split, and score them on the test split.
 
-`make results` runs the scoring. `--fit` first fits the scale and powers of `gdiv.flow.calibration`
-to the dev split and further cases of its kinds, and ships them; `--matchers` limits both steps.
+The scores are printed. `--fit` first fits the scale and powers of `gdiv.flow.calibration` to the
+dev split and further cases of its kinds, and ships them; `--matchers` limits both steps.
 """
 
 import argparse
@@ -17,7 +17,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 import pandas as pd
-from kept_results import Rows, identify, kept_folder
+from kept_results import kept_folder
 from method_versions import MATCHERS as VERSIONED
 from public_cases import describe_sources, fetch_scenes, list_public
 from scipy import optimize, stats
@@ -46,9 +46,7 @@ from gdiv.validation.real_data.sets import TEXTURES
 
 __all__ = ["Sample", "collect", "fit", "list_all", "main", "score"]
 
-ROOT = Path(__file__).parent.parent
 SHIPPED = Path(str(files("gdiv.flow.matchers").joinpath(CALIBRATIONS)))
-TARGET = ROOT / "results" / "published" / "bench-errors.json"
 MATCHERS = tuple(VERSIONED)
 #: Added to the seeds of the dev split for further cases.
 FURTHER_SEEDS = (500, 900)
@@ -359,13 +357,10 @@ def main() -> None:
     scenes, matchers = arguments.scenes or fetch_scenes(), arguments.matchers
     if arguments.fit:
         _fit_all(scenes, matchers)
-    rows = Rows(TARGET)
+    calibrations = read_record(SHIPPED)["matchers"]
     for name in matchers:
-        compute = partial(_score_matcher, name, scenes, read_record(SHIPPED)["matchers"][name])
-        key = identify(f"{name} benchmark", compute, describe_sources(), _hash_scenes(scenes))
-        rows.keep(("matchers", name), key, compute)
-    write_json(TARGET, read_record(TARGET) | {"cases": len(list_public("test"))})
-    print(f"wrote {TARGET.relative_to(ROOT)}; run python results/render.py to update the page")
+        for method, scores in _score_matcher(name, scenes, calibrations[name]).items():
+            print(f"{name}, {method}: {scores}", flush=True)
 
 
 if __name__ == "__main__":

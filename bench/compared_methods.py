@@ -5,13 +5,14 @@ from functools import partial
 from itertools import combinations
 from typing import Any, NamedTuple
 
+import cv2
 import numpy as np
 import xarray as xr
 from chips import autorift_with_gaps
 from method_rows import Ends, clear_scenes, stack_pairs, years_of
-from peers import PEERS
 
 import gdiv
+from gdiv.flow.inverse_search import to_bytes
 from gdiv.imagery.local.own_data import standardise_pair
 from gdiv.images.arrays import Flow, Image
 from gdiv.images.contrast import local_contrast
@@ -19,10 +20,11 @@ from gdiv.velocity.stack.inputs.pairs import SEASON
 
 __all__ = ["METHODS", "Method", "annual_pairs"]
 
-#: Scale of the local contrast for the peers, pixels, as tuned in the leaderboard. It also removes
-#: the edge of the mask, which would otherwise match itself.
+#: Scale of the local contrast for the peers, pixels, as tuned on the benchmark of pairs. It also
+#: removes the edge of the mask, which would otherwise match itself.
 LIGHT = 5
-OPENCV = PEERS["DIS, finest scale 0"].make
+#: Side of the patches of DIS, pixels, as tuned there.
+PATCH = 8
 
 #: Displacement in pixels, and the seconds spent in another process.
 Peer = Callable[[Image, Image], tuple[Flow, float]]
@@ -50,9 +52,13 @@ def _autorift(reference: Image, secondary: Image, chip: int) -> tuple[Flow, floa
 
 
 def _dis(reference: Image, secondary: Image) -> tuple[Flow, float]:
-    """DIS of OpenCV at full resolution, as tuned in the leaderboard."""
-    match = OPENCV(light=LIGHT, finest=0, patch=8)
-    return np.asarray(match(reference, secondary)), 0.0
+    """DIS of OpenCV (Kroeger et al. 2016, doi:10.1007/978-3-319-46493-0_29) at full resolution."""
+    first, second = (np.nan_to_num(local_contrast(each, LIGHT)) for each in (reference, secondary))
+    solver = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
+    solver.setFinestScale(0)
+    solver.setPatchSize(PATCH)
+    flow = solver.calc(to_bytes(first), to_bytes(second), None)
+    return np.moveaxis(flow, -1, 0), 0.0
 
 
 def _with_peer(match: Peer, cube: xr.Dataset, pairs: list[Ends]) -> xr.Dataset:

@@ -45,7 +45,7 @@ ROUNDS = 9
 #: Channels and repetitions of the convolution that RAFT is compared with.
 CHANNELS = 32
 CONVOLUTIONS = 40
-#: Steps of pyoptflow, as on the leaderboard. It has neither a pyramid nor a median filter.
+#: Steps of pyoptflow. It has neither a pyramid nor a median filter.
 PEER_STEPS = 100
 
 Call = Callable[[], object]

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 import numpy as np
 import xarray as xr
-from joint import Case, load_real, load_twin
+from transfer_glaciers import Case, load_real, load_twin
 
 from gdiv.velocity import joint
 from gdiv.velocity.flags import is_trusted

@@ -8,11 +8,11 @@ import warnings
 from typing import Any
 
 import pandas as pd
-from joint import shuffle_dates
 from site_scores import score_sites
 from threads import set_threads
 from transfer import SEEDS, TARGET
 from transfer_cases import GROUPS, open_case, select_last_year
+from transfer_glaciers import shuffle_dates
 
 from gdiv.base.files import read_record, write_json
 from gdiv.flow.raft.checkpoints import load_weights

@@ -1,4 +1,4 @@
-"""Publish the cost of `make study` on two cores, and the claims and figures of the whole demo.
+"""Publish the cost of `make study` on two cores, and the claims of the whole demo.
 
 Peak memory is that of the largest process, the kernel of a notebook.
 """
@@ -11,8 +11,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from pictures import PUBLISHED, reduce_colours
-from PIL import Image
+from pictures import PUBLISHED
 
 from gdiv.base.files import write_json
 
@@ -20,9 +19,6 @@ __all__ = ["main", "measure"]
 
 ROOT = Path(__file__).parent.parent
 FOLDER = ROOT.resolve() / "runs" / "results" / "demo" / "run"
-FIGURES = ("differences", "figure-3")
-#: Figures that the wheel ships, with their largest side in pixels and their number of colours.
-SHIPPED = {"motion": (600, 12), "speed": (560, 128)}
 CORES = 2
 KIBIBYTES_PER_GIGABYTE = 1e9 / 1024  # Linux reports the memory of a process in kibibytes
 
@@ -58,14 +54,6 @@ def main() -> None:
     write_json(PUBLISHED / "costs.json", [{"profile": "demo", "cores": CORES} | cost])
     subprocess.run([*_command(FOLDER), "MATCHERS=all"], cwd=ROOT, check=True)
     shutil.copy(FOLDER / "claims.json", PUBLISHED)
-    for name in FIGURES:
-        picture = Image.open(FOLDER / "figures" / f"{name}.png")
-        reduce_colours(picture).save(PUBLISHED / f"{name}.png", optimize=True)
-    for name, (side, colours) in SHIPPED.items():
-        small = Image.open(FOLDER / "figures" / f"{name}.png").convert("RGB")
-        small.thumbnail((side, side))
-        small = small.quantize(colours, Image.Quantize.MAXCOVERAGE)
-        small.save(PUBLISHED / f"{name}.png", optimize=True)
 
 
 if __name__ == "__main__":

@@ -8,7 +8,10 @@ __all__ = ["format_launch_links", "read_origin"]
 
 NOTEBOOK = "notebooks/00_the_study_on_one_page.ipynb"
 #: Text in place of the badges, for a repository that is not on GitHub.
-NO_BADGES = "The notebooks also run in [Binder, Colab and Codespaces](docs/install.md#without-an-installation)."
+NO_BADGES = (
+    "The notebooks also run in "
+    "[Binder, Colab and Codespaces](docs/install.md#without-an-installation)."
+)
 
 
 def read_origin(folder: Path) -> str:

@@ -2,9 +2,6 @@
 
 from typing import NamedTuple
 
-import benches  # noqa: F401
-from method_versions import MATCHERS
-
 from gdiv.validation.real_data import sets
 
 __all__ = ["PUBLISHED", "RECIPES", "Recipe"]
@@ -28,43 +25,16 @@ class Recipe(NamedTuple):
 
 
 PUBLISHED = "results/published"
-BENCHMARK = f"benchmark {' '.join(MATCHERS)}"
 COMPARED = "stack composites pairs learned-solver raft-alone horn-schunck dis autorift loading"
 RHONE = f"swiss/rhone {sets.RHONE_GPS}"
 SWISS = " ".join(name for name in sets.SETS if name not in sets.TEXTURES)
-TEXTURES = " ".join(sets.TEXTURES)
 
 RECIPES = {
-    "leaderboard": Recipe(
-        ["make .venv/autorift", "python bench/leaderboard.py", "python results/hard_cases.py"],
-        "benchmark.json leaderboard.png hard-case-fast.png",
-        f"{BENCHMARK} autorift",
-        f"{TEXTURES} swiss/zmutt",
-        catalog="glaciers",
-    ),
-    "errors": Recipe(
-        ["python bench/calibration.py"], "bench-errors.json", BENCHMARK, TEXTURES, "glaciers"
-    ),
-    "learning": Recipe(
-        ["python bench/learning.py"],
-        "bench-learning.json learning-*.png",
-        "paper twin loading",
-        catalog="profiles.demo profiles.paper glaciers.mer-de-glace",
-        is_experiment=True,
-    ),
-    "joint": Recipe(
-        ["python bench/joint.py", "python bench/joint_time.py"],
-        "bench-joint.json",
-        "joint paper stack twin loading",
-        f"{RHONE} {sets.RHONE_TEST_GPS} more-ice/ischmeer",
-        catalog="glaciers.mer-de-glace profiles.demo",
-        is_experiment=True,
-    ),
     "transfer": Recipe(
         [
             "python bench/transfer.py",
             "python bench/transfer_controls.py",
-            "python bench/joint_time.py --pretrained",
+            "python bench/transfer_time.py",
             "python bench/transfer_figures.py",
         ],
         "bench-transfer.json transfer-*.png",
@@ -82,12 +52,6 @@ RECIPES = {
     ),
     "stack": Recipe(
         ["python bench/stack.py"], "bench-stack.json", "stack tongues stakes loading", SWISS
-    ),
-    "rules": Recipe(
-        ["python bench/ablation.py"],
-        "bench-rules.json",
-        "stack tongues loading",
-        f"{RHONE} swiss/forno more-ice/ischmeer {sets.MILLAN}",
     ),
     "change": Recipe(
         ["make .venv/ticoi", "python bench/change.py"],
@@ -108,10 +72,10 @@ RECIPES = {
     ),
     "demo": Recipe(
         ["python results/demo.py"],
-        "claims.json costs.json motion.png speed.png differences.png figure-3.png",
+        "claims.json costs.json",
         "study",
         catalog="profiles.demo glaciers.mer-de-glace sources.twin",
-        code="gdiv/figures notebooks/0[1-8]*.ipynb notebooks/11*.ipynb",
+        code="notebooks/0[1-8]*.ipynb notebooks/11*.ipynb",
         text="binder/demo",
     ),
     "runs": Recipe(

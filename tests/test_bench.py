@@ -1,4 +1,4 @@
-"""The pairs of the bench are as described, and every matcher in it finds motion."""
+"""The pairs of the benchmark are as described, and the calibration and the gate work."""
 
 import sys
 
@@ -9,24 +9,10 @@ from places import ROOT
 sys.path.insert(0, str(ROOT / "bench"))
 import calibration
 import gate
-import peers
 
 from gdiv.flow.calibration import IMAGES_ALONE, WITH_SECOND, calibrate
 from gdiv.validation.benchmark import smooth
 from gdiv.validation.benchmark.scores import CLASSES
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in peers.PEERS if name != "zero"])
-def test_every_matcher_finds_motion(name):
-    pair = smooth.synthetic("clean", 128, 4, reach=3)
-    make, choices = peers.PEERS[name]
-    settings = {key: options[0] for key, options in choices[0].items()}
-    found = np.stack(make(**settings)(pair.reference, pair.secondary)[:2])
-    error = np.nanmean(np.hypot(*(found - pair.flow))[pair.counted])
-    assert (
-        found.shape == pair.flow.shape and error < 0.8 * np.hypot(*pair.flow)[pair.counted].mean()
-    )
 
 
 def test_synthetic_pairs_differ_only_as_specified():

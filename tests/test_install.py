@@ -134,10 +134,9 @@ def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     names = zipfile.ZipFile(wheel).namelist()
     assert wheel.stat().st_size < 10e6
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
-    shown = ("motion", "speed", "rhone", "stack-maps", "stack-rhone")
-    shown += ("moving-ice", "joint-rhone")
+    shown = ("rhone", "stack-maps", "stack-rhone", "moving-ice", "joint-rhone")
     earlier = ("perito-moreno", "yahtse", "zmutt", "hard-case-narrow")
-    earlier += ("real-learning", "real-maps", "real-tiles")
+    earlier += ("real-learning", "real-maps", "real-tiles", "motion", "speed")
     retired = {f"gdiv/old_names/published/{name}.png" for name in earlier}
     assert pictures == {f"gdiv/published/{name}.png" for name in shown} | retired
     addresses = "gdiv/validation/real_data/originals.csv"

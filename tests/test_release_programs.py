@@ -32,7 +32,8 @@ def test_a_program_of_a_release_runs(name, monkeypatch, blank_pictures):
 
 @pytest.mark.filterwarnings("ignore:.*no longer drawn")
 @pytest.mark.parametrize(
-    "name", ["mosaic", "site", "tiles", "stakes", "profile", "hard-case-narrow"]
+    "name",
+    ["mosaic", "site", "tiles", "stakes", "profile", "hard-case-narrow", "speed", "figure-3"],
 )
 def test_a_retired_picture_can_be_read(name):
     assert published_picture(name).read_bytes().startswith(b"\x89PNG")

@@ -157,6 +157,13 @@ def test_retired_scores_can_be_read():
     assert all(gdiv.load_published("bench-stack")[part] for part in ("maps", "learned"))
 
 
+@pytest.mark.filterwarnings("ignore:.*no longer computed")
+def test_results_of_deleted_benches_can_be_read():
+    for name in ("benchmark", "bench-errors", "bench-learning", "bench-rules"):
+        assert gdiv.load_published(name)
+    assert {"rhone", "twin", "time", "paper"} <= gdiv.load_published("bench-joint").keys()
+
+
 @pytest.mark.slow
 def test_everyday_xarray_works_on_a_stack_in_memory_and_from_its_store(tmp_path):
     velocity = gdiv.velocity_from_stack(make_cube(), store=tmp_path / "tiled.zarr").load()

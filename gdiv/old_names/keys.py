@@ -175,8 +175,6 @@ def with_published_claims(content: Any) -> Any:
     """Let published claims answer to their old keys, and the demo's also to those it has lost."""
     if isinstance(content, dict) and {"gps", "tongues"} <= content.keys():
         return OldKeys(content, partial(_find_part, "bench-stack"))
-    if isinstance(content, dict) and {"rhone", "twin", "time"} <= content.keys():
-        return content | json.loads((RETIRED / "bench-joint.json").read_text(encoding="utf-8"))
     if isinstance(content, dict) and "autorift-16" in content:
         # Programs make a table of this result, which takes only the keys that are listed.
         retired = json.loads((RETIRED / "bench-comparison.json").read_text(encoding="utf-8"))

@@ -64,8 +64,8 @@ def load_published(name: str = "claims") -> Any:
     Parameters
     ----------
     name : str, optional
-        Name of a JSON file of ``results/published`` without its extension, such as ``"benchmark"``;
-        by default the claims of the demo run.
+        Name of a JSON file of ``results/published`` without its extension, such as
+        ``"bench-stack"``; by default the claims of the demo run.
 
     Returns
     -------
@@ -87,7 +87,7 @@ def published_picture(name: str) -> Path:
     Parameters
     ----------
     name : str
-        Name, such as ``"speed"`` for the RAFT hybrid mosaic of the synthetic Mer de Glace.
+        Name, such as ``"stack-maps"`` for the stacks of nine Swiss glaciers.
 
     Returns
     -------

@@ -49,6 +49,7 @@ def test_published_claims_have_value_unit_and_meaning():
         assert set(claim) == {"value", "unit", "meaning"}
 
 
+@pytest.mark.filterwarnings("ignore:.*no longer computed")
 def test_the_difference_between_the_two_errors_is_significant():
     accuracy = published_findings().splitlines()[0]
     assert accuracy.startswith("1. **Accuracy.** The aver")

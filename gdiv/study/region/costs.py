@@ -1,4 +1,4 @@
-"""Count the work of each glacier of a region. ``bench/large/atlas.py`` compares it with a run."""
+"""Count the work of each glacier of a region."""
 
 import math
 from collections.abc import Sequence

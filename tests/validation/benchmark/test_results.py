@@ -1,6 +1,7 @@
 """Rank matchers by the ratio of their errors in the same resamples."""
 
 import numpy as np
+import pytest
 from block_scores import make_scores
 
 from gdiv import load_published
@@ -43,6 +44,7 @@ def test_a_rank_is_shared_until_its_first_matcher_is_better():
     assert shared_ranks(rows) == [1, 1, 3, 3]
 
 
+@pytest.mark.filterwarnings("ignore:.*no longer computed")
 def test_the_best_published_row_is_that_of_the_learned_solver():
     rows = best_rows(load_published("benchmark"))
     assert label_row(rows[0]["matcher"]) == "Learned solver"
