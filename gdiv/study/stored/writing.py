@@ -78,6 +78,8 @@ _OPTIONS: dict[str, Any] = {"consolidated": False, "zarr_format": 3}
 Part = tuple[int, ...]
 #: Chunks of a scene that are requested at the same time, to hide the latency of an archive.
 READERS = 4
+#: Bytes above which the variables of a scene are stored one by one; reading takes four times that.
+MAX_SCENE = 2e8
 
 
 def read_result(path: Location, kind: Kind) -> Any:
@@ -336,14 +338,17 @@ def scene_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delay
     be read in several attempts: one bad file must not end a long load.
     """
     scenes = _select_variables(dataset, "scene")
+    is_large = scenes.nbytes > MAX_SCENE * dataset.sizes["scene"]
+    groups = [scenes[[name]] for name in scenes] if is_large else [scenes]
 
     def store_scene(index: int) -> str | None:
         region = {"scene": slice(index, index + 1)}
-        try:
-            scene = retry(lambda: load_in_task(scenes.isel(region), READERS))
-        except (OSError, RuntimeError) as error:
-            return f"could not be read ({short_message(error)})"
-        scene.to_zarr(region=region, **target)
+        for group in groups:
+            try:
+                scene = retry(partial(load_in_task, group.isel(region), READERS))
+            except (OSError, RuntimeError) as error:
+                return f"could not be read ({short_message(error)})"
+            scene.to_zarr(region=region, **target)
         return None
 
     tasks = make_tasks(store_scene, range(dataset.sizes["scene"]), "store_scene")

@@ -7,6 +7,7 @@ from small_networks import make_network
 
 from gdiv.flow.raft.checkpoints import load_weights
 from gdiv.imagery.stac.collections import make_links_absolute
+from gdiv.study.stored import writing
 from gdiv.study.stored.writing import move_links, read_result, write_result
 
 CARD = {"synthetic": "true", "source": "a test"}
@@ -24,6 +25,24 @@ def test_datasets_are_read_lazily_and_keep_the_mark(tmp_path):
     assert np.array_equal(stored.u, values)
     assert stored.attrs["synthetic"] == "true"
     assert "source" not in stored.attrs
+
+
+def test_a_large_scene_is_stored_band_by_band(tmp_path, monkeypatch):
+    loaded = []
+
+    def load(scene, readers):
+        loaded.append(list(scene))
+        return scene.compute(scheduler="synchronous")
+
+    monkeypatch.setattr(writing, "MAX_SCENE", 100)
+    monkeypatch.setattr(writing, "load_in_task", load)
+    values = np.arange(24.0).reshape(2, 3, 4)
+    bands = {"nir": (("scene", "y", "x"), values), "red": (("scene", "y", "x"), -values)}
+    cube = xr.Dataset(bands, {"y": [20.0, 10.0, 0.0], "x": np.arange(4.0)}).chunk()
+    write_result(cube, tmp_path / "cube.zarr", "dataset", 32632, CARD)
+    assert sorted(loaded) == [["nir"], ["nir"], ["red"], ["red"]]
+    stored = read_result(tmp_path / "cube.zarr", "dataset")
+    assert np.array_equal(stored.nir, values) and np.array_equal(stored.red, -values)
 
 
 def test_tables_keep_dates_and_text(tmp_path):
