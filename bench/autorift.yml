@@ -1,4 +1,4 @@
-# make .venv/autorift: autoRIFT, the feature tracking of ITS_LIVE, for the leaderboard.
+# make .venv/autorift: autoRIFT, the feature tracking of ITS_LIVE, for the comparison of methods.
 # It needs an older NumPy than gdiv.
 channels:
   - conda-forge
