@@ -5,6 +5,7 @@ import xarray as xr
 
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.images.arrays import Flow
+from gdiv.images.warping import remove_motion
 from gdiv.velocity.chain import SOLVERS
 from gdiv.velocity.joint.chunks import solve_chunks
 from gdiv.velocity.joint.costs import sum_costs, window_of_cells
@@ -19,6 +20,8 @@ from gdiv.velocity.stack.solver.numerics.correlation import find_peaks
 
 #: Pairs that the paper's solver matches; each takes about as long as all joint labels.
 PAIRS = 6
+#: Share of the best pair's correlation that a pair needs, as `min_texture` of the paper's recipe.
+TEXTURE = 0.8
 
 
 def climb_ladder(frames: xr.Dataset) -> dict[str, xr.Dataset]:
@@ -32,10 +35,10 @@ def climb_ladder(frames: xr.Dataset) -> dict[str, xr.Dataset]:
     Returns
     -------
     dict
-        Maps as from `label_frames`. "frames" has the mean of the paper's solver on up to six pairs
-        of them. "one energy" refines that for all pairs at once, and "search" starts from the costs
-        instead. The joint labels also weaken the stationary layer, and add shorter pairs. "peak"
-        reads the costs of the network without it.
+        Maps as from `label_frames`. "frames" has the mean of the paper's solver on those of six
+        pairs that show texture. "one energy" refines that for all pairs at once, and "search"
+        starts from the costs instead. The joint labels also weaken the stationary layer, and add
+        shorter pairs. "peak" reads the costs of the network without it.
     """
     frames = frames.drop_dims(SCENE, errors="ignore")
     plain = frames.assign(stationary=0 * frames.stationary)
@@ -55,12 +58,17 @@ def _average_pairs(levels: list[Level]) -> Flow:
     frames = levels[0].frames
     images = np.where(frames.contrast != 0, frames.contrast, np.float32("nan"))
     pairs = sorted(frames.pairs(SHORT, MAIN), key=lambda pair: abs(abs(pair.time) - 1))[:PAIRS]
-    mean = np.zeros((2, *frames.ice.shape), np.float32)
+    motions, textures = [], []
     for i, j, time in pairs:
         if np.isfinite(images[i] + images[j]).any():
-            flow = solve_horn_schunck(images[i], images[j], SOLVERS["paper"])
-            mean += np.nan_to_num(flow) / (time * len(pairs))
-    return mean
+            flow = np.nan_to_num(solve_horn_schunck(images[i], images[j], SOLVERS["paper"]))
+            motions.append(flow / np.float32(time))
+            textures.append(max(np.nansum(images[i] * remove_motion(flow, images[j])), 0))
+    if not motions:
+        return np.zeros((2, *frames.ice.shape), np.float32)
+    # A frame under cloud or snow has no motion to find, and would drag the mean towards zero.
+    has_texture = np.array(textures) >= TEXTURE * max(textures)
+    return np.array(motions)[has_texture].mean(0)
 
 
 def _refine_pairs(levels: list[Level]) -> Flow:

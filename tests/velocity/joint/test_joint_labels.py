@@ -103,3 +103,14 @@ def test_single_years_of_slow_ice_have_a_note(speed):
     years = {year: joint.label_frames(each) for year, each in joint.split_years(frames).items()}
     velocity = joint.assess_motion(frames, joint.label_frames(frames), years=years)
     assert ("single years read too fast" in velocity.notes) == (speed < 10)
+
+
+@pytest.mark.slow
+def test_a_frame_without_texture_does_not_slow_the_second_step_of_the_ladder():
+    cube = make_cube(15, 0.0, masked=False, second=1)
+    frames = joint.prepare_frames(cube).compute()
+    snow = np.random.default_rng(0).normal(size=frames.contrast.shape[1:])
+    frames = frames.drop_dims("acquisition")
+    frames.contrast[1] = frames.contrast.std().item() * snow
+    middle = joint.climb_ladder(frames)["frames"].isel(MIDDLE).compute()
+    assert float(middle.vx.median()) == pytest.approx(15, rel=0.1)
