@@ -8,7 +8,6 @@ the same as if they had run one after the other.
 import os
 import signal
 import sys
-import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
@@ -122,17 +121,16 @@ class _Kernel:
             return execute(*inputs, self._relay, progress_bar=False, kernel_manager_class=manager)
 
     def wait(self) -> Outcome:
-        """Show the progress until the end, and add the claims; seconds are those of the wait."""
-        start = time.perf_counter()
+        """Show the progress until the end, and add the claims."""
         with relay_progress() as relay:
             self._relay.write = relay.write
             try:
-                _, reads, outputs = self._future.result()
+                outcome = self._future.result()
             finally:
                 self._relay.write = len
         change_claims(self._notebook.folder, read_record(self._claims))
         self._journal.unlink()  # later notebooks wait for that, and then read the claims
-        return time.perf_counter() - start, reads, outputs
+        return outcome
 
     def close(self) -> None:
         """End the notebook if it runs, which loses only what an interruption would."""

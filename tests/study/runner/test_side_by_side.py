@@ -271,3 +271,12 @@ def test_notebooks_that_overlap_leave_papermill_in_no_earlier_folder(
         assert first_ended.wait(60)
     monkeypatch.chdir(tmp_path)
     assert "./02_test.ipynb" in iorw.list_notebook_files("./")
+
+
+@pytest.mark.run
+@pytest.mark.timeout(300)
+def test_a_notebook_that_has_ended_before_its_turn_reports_its_own_time(make_notebooks):
+    codes = {"06": "wait_for('ended'); time.sleep(5)", "07": "time.sleep(2); open('ended', 'w')"}
+    notebooks = make_notebooks(codes)
+    run(notebooks)
+    assert read_run(notebooks[0].folder)["07"]["seconds"] >= 2
