@@ -21,18 +21,17 @@ examples:
     gdiv stack my-scenes --outline glacier.gpkg -o velocity
   the result for a GIS or a model
     gdiv export velocity --for qgis
-  the plan and cost of many glaciers; with --run, also their atlas
-    gdiv region rgi-11.gpkg --years 2019 2023 --matcher stack -o alps
-  only two images, which often read too slow on ice
-    gdiv pair a_20200803.tif b_20210808.tif --outline glacier.gpkg -o velocity
   the study in notebooks, on a synthetic glacier
-    gdiv run mer-de-glace
+    gdiv run mer-de-glace --matchers none
+
+further commands, which keep working but are no longer developed (docs/maintained.md):
+  pair, region, bench, matchers
 """
 RUN_EXAMPLES = """\
 examples:
   the demo, and a shorter run of another glacier; both synthetic and offline
-    gdiv run mer-de-glace
-    gdiv run argentiere --profile smoke
+    gdiv run mer-de-glace --matchers none
+    gdiv run argentiere --profile smoke --matchers none
   any glacier by its name, from a public archive
     gdiv run Hintereisferner --years 2019 2023
   real scenes from a public archive, compared with GPS
@@ -83,14 +82,13 @@ def make_parser() -> argparse.ArgumentParser:
         "items", help="describe a folder of scenes, so that a study can run on it"
     )
     pair = commands.add_parser(
-        "pair", help="compute the velocity between two images of any target, from any sensor"
+        "pair",
+        description="Compute the velocity between two images of any target and sensor.",
     )
     export.add_arguments(
         commands.add_parser("export", help="write a velocity for netCDF, IGM, OGGM or QGIS")
     )
-    sample = commands.add_parser(
-        "sample", help="write synthetic or real scenes, to try gdiv pair or gdiv stack"
-    )
+    sample = commands.add_parser("sample", help="write synthetic or real scenes, to try gdiv stack")
     kind = sample.add_mutually_exclusive_group()
     kind.add_argument(
         "--real",
@@ -104,13 +102,14 @@ def make_parser() -> argparse.ArgumentParser:
         "folder", nargs="?", default=".", metavar="FOLDER", help="default: the current folder"
     )
     region = commands.add_parser(
-        "region", help="plan or map all glaciers of a file; with --matcher stack, as an atlas"
+        "region",
+        description="Plan or map the glaciers of a file; --matcher stack makes an atlas.",
     )
     bench = commands.add_parser(
-        "bench", help="score matchers on pairs with exactly known displacement and on real pairs"
+        "bench", description="Score matchers on pairs with known displacement, and on real pairs."
     )
     glaciers = commands.add_parser("glaciers", help="list the glaciers of the catalog")
-    commands.add_parser("matchers", help="list the matchers, including those of other packages")
+    commands.add_parser("matchers", description="List the matchers, also those of other packages.")
     sources = commands.add_parser("sources", help="list the sources of scenes")
     catalog = commands.add_parser(
         "catalog", help="show the path of the catalog and how to extend it"

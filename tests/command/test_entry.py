@@ -68,6 +68,15 @@ def test_lists_contain_all_entries(capsys):
         assert name in out
 
 
+def test_help_names_the_maintained_commands_only_at_its_end(capsys):
+    with pytest.raises(SystemExit):
+        main(["--help"])
+    *first, last = capsys.readouterr().out.splitlines()
+    for name in ("pair", "region", "bench", "matchers"):
+        assert name in last
+        assert not any(line.split()[:1] == [name] for line in first[:-1])
+
+
 def test_help_shows_examples(capsys):
     with pytest.raises(SystemExit):
         main(["run", "--help"])
