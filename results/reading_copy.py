@@ -25,11 +25,16 @@ def state_parameters(cells: list[Cell], parameters: dict[str, Any]) -> list[Cell
         lines = ["# These are the values of the published run, `make real`."]
         for line in "".join(cell["source"]).splitlines():
             if (name := line.partition(":")[0]) in parameters:
-                line = f"{line.partition(' = ')[0]} = {json.dumps(parameters[name])}"
+                line = f"{line.partition(' = ')[0]} = {_as_python(parameters[name])}"
             lines.append(line)
         return cell | {"source": "\n".join(lines)}
 
     return [with_values(c) if "parameters" in c["metadata"].get("tags", []) else c for c in cells]
+
+
+def _as_python(value: Any) -> str:
+    """Write a value as a literal; a text gets the double quotes of the stored notebooks."""
+    return json.dumps(value) if isinstance(value, str) else repr(value)
 
 
 def arrange_cells(stored: list[Cell], executed: list[Cell], credit: str) -> list[Cell]:

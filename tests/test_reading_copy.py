@@ -32,3 +32,15 @@ def test_bookkeeping_is_folded_and_not_cut(monkeypatch):
     code = {"cell_type": "code", "source": "x = 1", "metadata": {"tags": ["finding"]}}
     _, shown, folded = arrange_cells([text, code], [code | {"outputs": ["a"]}], "")
     assert shown["outputs"] == ["a"] and not shown["source"] and "x = 1" in folded["source"]
+
+
+def test_the_parameters_of_a_run_are_valid_python(monkeypatch):
+    monkeypatch.syspath_prepend(ROOT / "results")
+    from reading_copy import state_parameters
+
+    source = 'all_years: bool = False  # why\nglacier: str = "mer-de-glace"  # key'
+    cell = {"source": source, "metadata": {"tags": ["parameters"]}}
+    (stated,) = state_parameters([cell], {"all_years": True, "glacier": "rhone"})
+    names = {}
+    exec(stated["source"], names)
+    assert (names["all_years"], names["glacier"]) == (True, "rhone")
