@@ -11,7 +11,7 @@ from gdiv.study.stored.results import update_size
 
 FIRST = Path("notebooks/00_the_study_on_one_page.ipynb")
 WELCOME = (
-    "**[Open the interactive map](../products/map.html)** of this run's synthetic glacier. "
+    "**[Open the interactive map](../products/stack/map.html)** of this run's synthetic glacier. "
     "The pictures below show the real Rhone Glacier.\n\n"
     "All notebooks in this folder show their results. To repeat one, choose *Run > Run All Cells*. "
     "Binder has memory for one notebook at a time, so it then restarts the previous one."

@@ -141,7 +141,7 @@ def test_the_first_screen_is_trusted_and_links_to_the_map(tmp_path):
     command = [sys.executable, BINDER / "welcome.py", DEMO]
     subprocess.run(command, cwd=tmp_path, env=os.environ | own, check=True)
     notebook = nbformat.read(copy, as_version=4)
-    assert "(../products/map.html)" in notebook.cells[1].source
+    assert "(../products/stack/map.html)" in notebook.cells[1].source
     assert all(cell.metadata.jupyter.source_hidden for cell in notebook.cells[2:4])
     assert recorded_sizes(tmp_path / DEMO) == {Path(FIRST).as_posix(): measure_size(copy)}
     notary = NotebookNotary(data_dir=str(tmp_path))
