@@ -58,10 +58,20 @@ def show_costs(study: Study) -> None:
     level, middle = level._replace(reach=level.first_reach), np.minimum(place, AREA_RIM)
     singles = [_sum_at(level._replace(pairs=[pair]), middle, WIDE) for pair in level.pairs]
     singles = [costs for costs in singles if costs.any()] or singles  # others are under cloud
-    shown = {"the first pair": singles[0], "the last pair": singles[-1]}
+    marked = np.array([-velocity[1], velocity[0]]) / step + level.reach
+    singles.sort(key=lambda costs: _measure_peak(costs, marked))
+    shown = {"a poor pair": singles[len(singles) // 4], "a median pair": singles[len(singles) // 2]}
     shown[f"the sum of {counted(len(singles), 'pair')}"] = np.sum(singles, 0)
     planes = [Plane(title, costs, step, velocity) for title, costs in shown.items()]
     study.figure("costs", plot_costs([planes], "velocity of the joint labels"))
+    hits = [abs(ndimage.maximum_position(costs) - marked).max() <= 1 for costs in singles]
+    print(f"Alone, {sum(hits)} of {len(hits)} pairs peak within a pixel of the marked velocity.")
+
+
+def _measure_peak(costs: Image, place: Any) -> float:
+    """Measure the costs at a row and a column in their standard deviations, as they are drawn."""
+    value = ndimage.map_coordinates(costs, place[:, None], order=1, mode="nearest")[0]
+    return float((value - costs.mean()) / (costs.std() or 1))
 
 
 def _find_even_place(labels: xr.Dataset, support: Image) -> Any:
