@@ -104,7 +104,8 @@ def errors_at_gps(zones: bool = False) -> pd.DataFrame:
     Parameters
     ----------
     zones : bool, optional
-        Add the errors on the tongue and on firn, and the rows of two controls.
+        Add the errors at the lower and the upper sites, as the columns ``tongue`` and ``firn``, and
+        the rows of two controls.
 
     Returns
     -------

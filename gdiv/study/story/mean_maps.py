@@ -62,15 +62,16 @@ def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") 
     maps : mapping of str to xarray.Dataset
         Velocities of the whole grid, or all of one window.
     figure : str, optional
-        Name under which a figure of the errors at each stake is shown and saved.
+        Name under which a figure of the errors at each stake is shown and saved. The gain of each
+        network over its solver is then recorded too.
 
     Returns
     -------
     pandas.DataFrame
         For each map: the ``rmse`` if the truth is known, and the mean error ``at_stakes``, in
         m/yr with 95 % intervals; and the ``unflagged`` part of the ice. The error is that of the
-        vectors where the surveys have a direction. The Rhone Glacier also has the errors on its
-        ``tongue``, on its ``firn``, and at its ``test`` sites.
+        vectors where the surveys have a direction. The Rhone Glacier also has the errors at its
+        lower sites (``tongue``), at its upper ones (``firn``), and at its ``test`` sites.
     """
     whole = with_zero_motion(maps)
     scores = score_ice(study, whole).reindex(columns=SCORES)
@@ -84,5 +85,16 @@ def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") 
     if figure and len(compared.pop("zero")):
         table = pd.concat(compared, names=["matcher", "name"]).reset_index()
         study.figure(figure, plot_stakes(table, paper_stakes()))
+        _record_gains(study, compared)
     # As in claims.json, so that every table rounds a score to the same digit.
     return scores.map(lambda score: float(f"{score:.4g}"))
+
+
+def _record_gains(study: Study, compared: Mapping[str, pd.DataFrame]) -> None:
+    """Compare each network with its teacher stake by stake, which is sharper than two intervals."""
+    gains = {
+        network: average_residuals(compared[teacher].residual - compared[network].residual, {})
+        for teacher, network in (CHAIN, JOINT)
+        if {teacher, network} <= compared.keys()
+    }
+    study.record_rows("gains", pd.DataFrame(gains).T)

@@ -19,7 +19,8 @@ SURVEYED = {"rhone": "Rhonegletscher", "silvretta": "Silvrettagletscher"}
 #: no method or setting may be chosen on it.
 DEVELOPMENT_SITES = ("S01", "S03", "S05", "S07", "S09", "S23")
 TEST_SITES = ("S02", "S04", "S06", "S08", "S10", "S12")
-#: Sites that a study also scores separately. Those on firn lie above 2,700 m.
+#: Sites that a study also scores separately. Those of "firn" lie above 2,700 m; some of them are
+#: bare in late summer, so texts call the first two groups the lower and the upper sites.
 GROUPS = {
     "rhone": {
         "tongue": ("S05", "S06", "S07", "S08", "S09", "S10", "S23"),
