@@ -4,6 +4,7 @@ import argparse
 import json
 import re
 import shlex
+import textwrap
 from pathlib import Path
 from textwrap import shorten
 
@@ -20,6 +21,7 @@ from gdiv.catalog.glacier import MONTH_DAY
 from gdiv.imagery.files.locations import find_companion
 from gdiv.imagery.local.folder import read_folder
 from gdiv.imagery.local.folder_items import format_fates, format_files, write_items
+from gdiv.study.answer import state_answer
 from gdiv.study.claims import Claims, read_claims
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
 from gdiv.study.region.plan import (
@@ -56,7 +58,7 @@ from gdiv.study.stored.run_record import (
     remove_datasets,
 )
 from gdiv.study.stored.workspace import default_workspace, relative
-from gdiv.study.summary import list_warnings, summarise_run
+from gdiv.study.summary import WIDTH, list_warnings, summarise_run
 from gdiv.velocity.stack import STACK
 
 #: Files and folders of a run that a reader opens, and their content.
@@ -164,6 +166,10 @@ def _report(folder: Path, glacier: str) -> None:
     for warning in list_warnings(folder):
         print(warning)
     results = _relative_if_below(folder, Path.cwd())
+    subject = "synthetic ice" if "scenes.synthetic" in claims else "ice"
+    # The page is moved away once its answer is out of date.
+    if (folder / FRONT_PAGE).exists() and (answer := state_answer(claims, subject)):
+        print(f"\n{textwrap.fill(answer, WIDTH)}")
     print(f"\nresults: {results}")
     if (folder / FRONT_PAGE).exists():
         print(f"start with: {results / FRONT_PAGE}")

@@ -35,9 +35,9 @@ STAKE_SCORES = {
 MEAN_SCORES = {
     "rmse": ("RMSE", "(m/yr)", "{:.1f}"),
     "at_stakes": ("error at stakes", "(m/yr)", "{:.1f}"),
-    "tongue": ("on the", "tongue", "{:.1f}"),
-    "firn": ("on", "firn", "{:.1f}"),
-    "test": ("at test", "sites", "{:.1f}"),
+    "tongue": ("lower", "sites", "{:.1f}"),
+    "firn": ("upper", "sites", "{:.1f}"),
+    "test": ("test", "sites", "{:.1f}"),
     "unflagged": ("ice without", "a flag", "{:.0%}"),
 }
 #: Those of the validation year, which are all that a study of release 0.6.0 has.
@@ -66,7 +66,7 @@ SIGNIFICANCE = 0.05
 
 
 def summarise_run(claims: Claims) -> str:
-    """State the scenes, the speed and the scores of each matcher, as far as they are recorded."""
+    """State the scenes and the scores of each method, as far as they are recorded."""
     values = {key: claim["value"] for key, claim in claims.items()}
     if "joint.speed" in values and "motion.speed" not in values and "mosaic.speed" not in values:
         return _summarise_recipes(values)
@@ -120,9 +120,7 @@ def describe_dispute(share: float) -> str:
 def _summarise_recipes(values: dict[str, float]) -> str:
     """Summarise a run without other matchers."""
     lines = list(_describe_data(values))[:1]
-    if values["joint.unflagged"]:
-        lines.append(f"The joint RAFT finds a median speed of {values['joint.speed']:.1f} m/yr.")
-    else:
+    if not values["joint.unflagged"]:
         lines.append("WARNING: the joint RAFT confirms no motion; notebook 05 gives the reason.")
     table = _format_scores(values, "means", MEAN_SCORES, RECIPES, ())
     table = table or _format_scores(values, "recipes", RECIPE_SCORES, RECIPES, ())
@@ -155,11 +153,10 @@ def _describe_data(values: dict[str, float]) -> Iterator[str]:
 def _describe_velocity(values: dict[str, float]) -> Iterator[str]:
     if "mosaic.speed" not in values:
         return
-    yield f"Median of RAFT hybrid: {values['mosaic.speed']:.1f} m/yr."
     has_truth = "mosaic.raft.rmse" in values  # the table then has the coverage and the true errors
     if "product.error" in values and "product.valid" in values and not has_truth:
         yield (
-            f"Its product covers {100 * values['product.valid']:.0f} % of the ice, with a median "
+            f"RAFT hybrid covers {100 * values['product.valid']:.0f} % of the ice, with a median "
             f"stated error (1 sigma) of {values['product.error']:.1f} m/yr."
         )
     shares = {name: round(values.get(f"product.{name}", 0), 2) for name in DOUBTS}
@@ -194,15 +191,10 @@ def _describe_chain(values: dict[str, float]) -> Iterator[str]:
 
 
 def _describe_stack(values: dict[str, float]) -> Iterator[str]:
-    if "stack.better" not in values:
-        return
-    score = "is solved too"
     if rmse := values.get("stack.rmse"):
-        score = f"has RMSE {rmse:.1f} m/yr"
+        yield f"The stack has RMSE {rmse:.1f} m/yr."
     elif misfit := values.get("means.stack.at_stakes", values.get("stack.stakes")):
-        score = f"differs from the stakes by {misfit:.1f} m/yr"
-    advice = "; prefer products/stack" if values["stack.better"] else ""
-    yield f"The stack {score}{advice}."
+        yield f"The stack differs from the stakes by {misfit:.1f} m/yr."
 
 
 def _format_scores(

@@ -1,5 +1,6 @@
 """The page with which a study ends, and the maps of all years that it scores."""
 
+import re
 from types import SimpleNamespace
 
 import numpy as np
@@ -11,9 +12,11 @@ from browsing import needs_chromium, watch_page
 from gdiv import load_catalog, open_study
 from gdiv.command import main, studies
 from gdiv.study import story
-from gdiv.study.claims import read_claims
-from gdiv.study.story.front_page import choose_map
+from gdiv.study.answer import choose_map, list_claims, state_answer
+from gdiv.study.claims import change_claims, read_claims
 from gdiv.study.story.paper_years import list_years
+from gdiv.velocity.derived.field import Field
+from gdiv.velocity.derived.headline import find_headline
 from gdiv.velocity.flags import FLAGS
 
 
@@ -27,6 +30,41 @@ def test_the_stack_is_quoted_unless_it_confirms_far_less(stack, network, quoted)
         return xr.Dataset({"flags": ("x", flags)}, attrs={"verdict": "" if pixels else "no motion"})
 
     assert choose_map({"stack": trusting(stack), "joint-raft": trusting(network)}) == quoted
+
+
+def field_with_speed(trusted):
+    """Forty columns of ice, of which the trusted ones move at 20 m/yr, and the others at 90."""
+    is_trusted = np.tile(np.arange(40) < trusted, (40, 1))
+    speed, ones = np.where(is_trusted, 20.0, 90.0), np.ones((40, 40))
+    layers = {"vx": speed, "vy": 0 * ones, "v": speed}
+    layers |= dict.fromkeys(["vx_error", "vy_error", "v_error"], ones)
+    layers["flags"] = np.where(is_trusted, 0, FLAGS["filled"]).astype("int16")
+    grid = {"x": 500_000 + 10.0 * np.arange(40), "y": 5_100_000 - 10.0 * np.arange(40)}
+    velocity = xr.Dataset({name: (("y", "x"), each) for name, each in layers.items()}, grid)
+    return Field(velocity.rio.write_crs(32632))
+
+
+def claims_of(quoted, field):
+    values = list_claims(quoted, field).items()
+    return {key: {"value": value} for key, value in values if np.isfinite(value)}
+
+
+@pytest.mark.parametrize(("trusted", "is_warned"), [(30, False), (10, True)])
+def test_the_answer_has_the_mean_of_the_trusted_ice(trusted, is_warned):
+    field = field_with_speed(trusted)
+    answer = state_answer(claims_of("stack", field))
+    assert answer.startswith("Quote the stack,")
+    assert find_headline(field).state_speed() in answer, "the words of the page"
+    assert "moves at 20.0 ±" in answer
+    assert ("Most of the ice is in doubt" in answer) == is_warned
+    assert state_answer(claims_of("joint-raft", field)).startswith("Quote the joint RAFT.")
+
+
+def test_a_study_without_a_result_states_no_speed():
+    answer = state_answer(claims_of(None, field_with_speed(30)))
+    assert answer.startswith("Quote no map")
+    assert "m/yr" not in answer
+    assert state_answer({}) == ""
 
 
 def test_pairs_that_stand_in_for_another_set_count_once():
@@ -47,8 +85,10 @@ def test_pairs_that_stand_in_for_another_set_count_once():
 def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, capsys):
     (tmp_path / "index.html").touch()
     monkeypatch.setattr(studies, "run_study", lambda *_: tmp_path)
+    change_claims(tmp_path, claims_of("stack", field_with_speed(30)))
     assert main(["run", "argentiere"]) == 0
-    *_, page, notebooks = capsys.readouterr().out.splitlines()
+    *earlier, page, notebooks = capsys.readouterr().out.splitlines()
+    assert state_answer(read_claims(tmp_path)) in " ".join(earlier)
     assert page == f"start with: {tmp_path / 'index.html'}"
     assert "make lab" in notebooks
 
@@ -56,7 +96,9 @@ def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, ca
     (tmp_path / "notebooks").mkdir()
     (tmp_path / "notebooks" / "05_a.ipynb").touch()
     assert main(["run", "argentiere", "--only", "05"]) == 0
-    assert "index.html" not in capsys.readouterr().out
+    printed = capsys.readouterr().out
+    assert "index.html" not in printed
+    assert "Quote" not in printed
 
 
 def test_the_mean_of_the_papers_recipe_has_every_year(smoke):
@@ -75,6 +117,11 @@ def test_the_page_works_offline_and_states_the_scores_of_the_run(smoke, browser)
     text = page.inner_text("body")
     assert "Quote the stack" in text
     assert "The images are synthetic" in text
+    mean = re.search(r"moves at .* on average", state_answer(read_claims(smoke)))[0]
+    assert mean in page.inner_text("#verdict")
+    titles = page.locator("h2").all_inner_texts()
+    assert titles.index("The methods compared") < titles.index("Along the glacier")
+    assert {"Change in time", "Stakes", "Scenes", "Methods"} < set(titles)
     rmse = read_claims(smoke)["means.stack.rmse"]["value"]
     assert f"Stack\t{rmse:.1f}" in text
     links = [each.get_attribute("href") for each in page.locator("main a").all()]

@@ -57,7 +57,8 @@ def describe_methods(contents: Contents) -> Html:
     references = [f"The gdiv developers. {software} (software).", PAPER]
     if is_solved_at_once:
         references.insert(0, GLEN)
-    credits = filter(None, [*contents.context.credits, attributes.get("licence")])
+    licence = attributes.get("licence")
+    credits = filter(None, [*contents.context.credits, licence and f"Licence: {licence}"])
     return join(
         tag("p", " ".join(sentences)),
         tag("h3", "References and data"),

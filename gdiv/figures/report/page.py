@@ -1,6 +1,7 @@
 """Assemble a report from its sections, its style and its scripts."""
 
 import json
+from collections.abc import Mapping
 from importlib import resources
 from pathlib import Path
 from string import Template
@@ -31,17 +32,20 @@ SECTIONS = {
 def write_report(contents: Contents, path: Path) -> Path:
     """Write the report of one velocity."""
     context = contents.context
-    bodies = {title: write(contents) for title, write in SECTIONS.items()}
-    below = (tag("section", tag("h2", title), body) for title, body in bodies.items() if body)
     has_date = context.image is not None and context.image_date
     texts = {
         "name": context.name or "Glacier velocity",
         "title": contents.velocity.attrs.get("title", ""),
         "verdict": sections.state_verdict(contents),
         "caption": f"The scene is of {context.image_date}." if has_date else "",
-        "sections": join(*below),
+        "sections": join_sections({title: write(contents) for title, write in SECTIONS.items()}),
     }
     return write_page(texts, collect_map(contents.field, contents.line, context.image), path)
+
+
+def join_sections(bodies: Mapping[str, Html]) -> Html:
+    """Put each body that is not empty below its title."""
+    return join(*(tag("section", tag("h2", title), body) for title, body in bodies.items() if body))
 
 
 def write_page(texts: dict[str, Any], data: dict[str, Any], path: Path) -> Path:

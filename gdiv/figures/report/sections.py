@@ -18,7 +18,7 @@ from gdiv.figures.report.markup import (
 )
 from gdiv.validation.stakes import COMPARED, score_stakes
 from gdiv.velocity.derived.areas import average_years, states_change
-from gdiv.velocity.derived.headline import find_headline, format_value
+from gdiv.velocity.derived.headline import MOSTLY_DOUBTED, find_headline, format_value
 from gdiv.velocity.flags import HALF, describe_doubts, share_flagged
 from gdiv.velocity.periods import PERIODS, format_period, is_stack
 from gdiv.velocity.standard_errors import median_resolution
@@ -67,7 +67,7 @@ def _state_result(contents: Contents) -> Html:
     if headline := find_headline(field):
         lead = [as_sentence(headline.state_speed("area" if field.ice.all() else "ice"))]
         if headline.share < HALF:
-            lead.append(tag("b", " Most of the ice is in doubt, and may be faster or slower."))
+            lead.append(tag("b", f" {MOSTLY_DOUBTED}"))
         if change := velocity.attrs.get("change") if is_stack(velocity) else None:
             lead.append(f" Over time: {change.rstrip('.')}.")
         facts.append(as_sentence(headline.state_errors()))
@@ -157,8 +157,7 @@ def show_stakes(contents: Contents) -> Html:
         return tag(
             "p", "No stakes or GPS were compared, so no field measurement confirms this map."
         )
-    status = table.get("status", np.where(table.difference.notna(), COMPARED, "no vector"))
-    table = table.assign(status=status, error=table.get("error", np.nan), year=table.get("year"))
+    table = _with_status(table)
     compared = table[table.status == COMPARED]
     text = f"{len(compared)} of {counted(len(table), 'survey')} could be compared."
     scores = score_stakes(compared)
@@ -168,6 +167,19 @@ def show_stakes(contents: Contents) -> Html:
         "speed_bias": f" The bias of the map is {100 * scores['speed_bias']:+z.0f} %.",
     }
     text += "".join(each for name, each in sentences.items() if np.isfinite(scores[name]))
+    return join(tag("p", text), list_surveys(contents))
+
+
+def _with_status(table: pd.DataFrame) -> pd.DataFrame:
+    status = table.get("status", np.where(table.difference.notna(), COMPARED, "no vector"))
+    return table.assign(status=status, error=table.get("error", np.nan), year=table.get("year"))
+
+
+def list_surveys(contents: Contents) -> Html:
+    """Tabulate each survey beside the map of its year."""
+    table = contents.context.stakes
+    if table is None or table.empty:
+        return Html()
     rows = [
         (
             row.name,
@@ -176,10 +188,9 @@ def show_stakes(contents: Contents) -> Html:
             format_value(row.estimated, row.error),
             row.status,
         )
-        for row in table.itertuples()
+        for row in _with_status(table).itertuples()
     ]
-    headings = ["stake", "year", "measured, m/yr", "map, m/yr", "status"]
-    return join(tag("p", text), tabulate(headings, rows))
+    return tabulate(["stake", "year", "measured, m/yr", "map, m/yr", "status"], rows)
 
 
 def list_scenes(contents: Contents) -> Html:

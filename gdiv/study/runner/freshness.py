@@ -44,12 +44,12 @@ VERSIONS = {
     "03": "8",
     "04": "6",
     "05": "10",
-    "06": "6",
+    "06": "7",
     "07": "5",
-    "08": "3",
+    "08": "4",
     "09": "3",
     "10": "6",
-    "11": "17",
+    "11": "18",
 }
 #: Inputs that are neither results nor settings.
 FILES = (PIXELS, *COMPANIONS, RHONE, "itslive")

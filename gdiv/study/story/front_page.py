@@ -1,6 +1,5 @@
-"""The page with which a study ends: the map to quote, its warnings, the scores and all links."""
+"""The front page of a study: the map to quote, the scores, all links, and that map's report."""
 
-from collections.abc import Mapping
 from typing import Any
 
 import pandas as pd
@@ -10,10 +9,10 @@ from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.context import Context
 from gdiv.figures.report.map_data import collect_map
 from gdiv.figures.report.markup import Html, as_sentence, bullets, join, show_picture, tabulate, tag
-from gdiv.figures.report.page import write_page
-from gdiv.figures.report.sections import state_verdict
+from gdiv.figures.report.page import SECTIONS, join_sections, write_page
+from gdiv.figures.report.sections import list_surveys, state_verdict
 from gdiv.flow.registry import matcher_label
-from gdiv.study.published import JOINT
+from gdiv.study.answer import ADVICE, NETWORK, STACK, choose_map, list_claims
 from gdiv.study.runner.execution import read_notebook
 from gdiv.study.runner.run import notebooks
 from gdiv.study.stored.page import FRONT_PAGE, PAGE_RESULT
@@ -22,33 +21,20 @@ from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
 from gdiv.study.summary import list_warnings
 from gdiv.study.tables import HEADINGS, join_intervals
-from gdiv.velocity.flags import is_trusted
+from gdiv.validation.stakes import compare_with_stakes
+from gdiv.velocity.stack.product import annual_velocity
 
-STACK, NETWORK = "stack", JOINT[1]
-#: The network's map is quoted only if it has this many times the trusted ice of the stack.
-MORE_ICE = 2
-REASONS = {
-    STACK: (
-        "Quote the stack.",
-        " It fits one model to all scenes and bands, needs no training, and measures each year. "
-        "The other maps of this study serve to compare methods.",
-    ),
-    NETWORK: (
-        "Quote the joint RAFT.",
-        " The stack, which is the usual choice, confirms far less motion in these scenes.",
-    ),
-    None: ("Quote no map of this study.", " Neither the stack nor the joint RAFT has a result."),
-}
 SCORED = (
     "Each map is the mean of the years that it has. Flagged vectors count, and a gap counts as no "
-    "motion. Brackets are 95 % intervals. A few stakes cannot rank close methods."
+    "motion. Brackets are 95 % intervals. A few stakes cannot rank close methods. The stack uses "
+    "up to three bands, and every other method one."
 )
 UNSCORED = "This study has no stakes, so no field measurement confirms its maps."
 IN_JUPYTERLAB = "JupyterLab does not follow the links of this page. There, use its file browser."
 
 
 def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
-    """Write ``index.html`` into the folder of a study. The page needs no network.
+    """Write ``index.html``, which needs no network, and record the claims on the map to quote.
 
     Parameters
     ----------
@@ -71,37 +57,36 @@ def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
     disputes = [each for each in warnings if each.startswith("note on both")]
     own = [*shown.attrs.get("notes", "").splitlines(), *disputes]
     others = [each for each in warnings if not each.endswith(tuple(own))]
-    contents = Contents(shown, Context(image=scene.values, notes=disputes))
+    years = annual_velocity(maps[quoted or STACK])
+    surveys = compare_with_stakes(years, study.stakes(), crs=study.glacier.crs)
+    credits = f"Scenes: {study.source.label}.", study.note
+    context = Context(image=scene.values, stakes=surveys, notes=disputes, credits=credits)
+    contents = Contents(shown, context)
     bodies = {
-        "Scores": _show_scores(study, scores),
+        "The methods compared": _show_scores(study, scores),
         "Further warnings": bullets(map(as_sentence, others), class_="notes"),
         "Products": _link_products(study),
         "Notebooks": _link_notebooks() if any(study.folder.glob("notebooks/*.ipynb")) else Html(),
-        "Data": _credit(study),
     }
-    below = (tag("section", tag("h2", title), body) for title, body in bodies.items() if body)
-    advice, reason = REASONS[quoted]
+    report = SECTIONS | {"Stakes": list_surveys}  # the table of the methods has the one score
+    bodies |= {title: write(contents) for title, write in report.items()}
+    advice, reason = ADVICE[quoted]
+    lead = tag("p", tag("b", advice), " ", reason, class_="lead")
+    method = "joint RAFT" if quoted == NETWORK else STACK
     texts: dict[str, Any] = {
         "name": study.subject,
         "title": "A study of its surface velocity, made with gdiv",
-        "verdict": join(tag("p", tag("b", advice), reason, class_="lead"), state_verdict(contents)),
-        "caption": f"The map is that of the {'joint RAFT' if quoted == NETWORK else STACK}.",
-        "sections": join(*below),
+        "verdict": join(lead, state_verdict(contents)),
+        "caption": f"This map and the report below are those of the {method}.",
+        "sections": join_sections(bodies),
     }
     data = collect_map(contents.field, contents.line, contents.context.image)
+    for key, value in list_claims(quoted, contents.field).items():
+        study.record(key, value)
     study.save(PAGE_RESULT, {"quoted": quoted, "data": "synthetic" if study.synthetic else "real"})
     with study._publishing(study.folder, FRONT_PAGE) as written:
         written.append(write_page(texts, data, study.folder / FRONT_PAGE))
     print(f"published {FRONT_PAGE}")
-
-
-def choose_map(maps: Mapping[str, xr.Dataset]) -> str | None:
-    """Name the map to quote. The stakes take no part in this, so that they remain a test."""
-    usable = [name for name in (STACK, NETWORK) if not maps[name].attrs.get("verdict")]
-    if len(usable) < 2:
-        return next(iter(usable), None)
-    areas = {name: is_trusted(maps[name]["flags"].compute()).sum() for name in usable}
-    return NETWORK if areas[NETWORK] > MORE_ICE * areas[STACK] else STACK
 
 
 def _show_scores(study: Study, scores: pd.DataFrame) -> Html:
@@ -118,20 +103,20 @@ def _show_scores(study: Study, scores: pd.DataFrame) -> Html:
         for name, row in table.iterrows()
     ]
     picture = study.folder / "figures" / "standing.png"
+    tabs = "products/stack/" + ("recipes.html" if study.profile.matchers else "map.html")
+    link = tag("a", "The interactive map", href=tabs)
     return join(
         tabulate(["method", *(HEADINGS[column] for column in table)], rows),
         tag("p", SCORED if {"rmse", "at_stakes"} & set(table) else UNSCORED),
         join(*(tag("p", as_sentence(f"stakes {note}")) for note in study._select_stakes().notes)),
         show_picture(picture.read_bytes() if picture.exists() else None, "Speed by each method."),
+        tag("p", link, " has one tab for each method.") if (study.folder / tabs).exists() else "",
     )
 
 
 def _link_products(study: Study) -> Html:
     joint = "products/joint" if study.profile.matchers else "products"
-    tabs = "recipes.html" if study.profile.matchers else "map.html"
     contents = {
-        "products/stack/report.html": "the stack's profile, years, stakes, scenes and methods",
-        f"products/stack/{tabs}": "an interactive map with one tab per method",
         "products/stack/": "the velocity of the stack, as GeoTIFF and Zarr",
         "products/": "the velocity from single pairs",
         f"{joint}/": "the velocity of the joint RAFT",
@@ -161,8 +146,3 @@ def _link_notebooks() -> Html:
         " in that folder.",
     )
     return join(advice, bullets(links))
-
-
-def _credit(study: Study) -> Html:
-    texts = f"Scenes: {study.source.label}. Licence: {study.source.licence}.", study.note
-    return join(*(tag("p", text, class_="references") for text in texts if text))

@@ -16,6 +16,8 @@ FAST = 95
 FINEST = 0.001
 #: Attribute of ice that is measured as still: the mean speed that it stays below, m/yr.
 STILL_KEY = "still_below"
+#: Follows a mean of less than half of the ice.
+MOSTLY_DOUBTED = "Most of the ice is in doubt, and may be faster or slower."
 
 
 class Headline(NamedTuple):

@@ -1,0 +1,60 @@
+"""The one answer of a study: the map to quote and its mean speed."""
+
+from collections.abc import Mapping
+
+import numpy as np
+import xarray as xr
+
+from gdiv.study.claims import Claims
+from gdiv.study.published import JOINT
+from gdiv.velocity.derived.field import Field
+from gdiv.velocity.derived.headline import MOSTLY_DOUBTED, Headline, find_headline
+from gdiv.velocity.flags import HALF, is_trusted
+
+STACK, NETWORK = "stack", JOINT[1]
+#: The network's map is quoted only if it has this many times the trusted ice of the stack.
+MORE_ICE = 2
+#: Advice and its reason, by the map that is chosen.
+ADVICE = {
+    STACK: (
+        "Quote the stack, which fits one model to all scenes.",
+        "The other maps show how the paper's method works, and what a network adds.",
+    ),
+    NETWORK: (
+        "Quote the joint RAFT.",
+        "The stack, which is the usual choice, confirms far less motion in these scenes.",
+    ),
+    None: ("Quote no map of this study.", "Neither the stack nor the joint RAFT has a result."),
+}
+#: Claims that name the chosen map.
+CHOSEN = {STACK: "answer.is_stack", NETWORK: "answer.is_network"}
+
+
+def choose_map(maps: Mapping[str, xr.Dataset]) -> str | None:
+    """Name the map to quote. The stakes take no part in this, so that they remain a test."""
+    usable = [name for name in (STACK, NETWORK) if not maps[name].attrs.get("verdict")]
+    if len(usable) < 2:
+        return next(iter(usable), None)
+    areas = {name: is_trusted(maps[name]["flags"].compute()).sum() for name in usable}
+    return NETWORK if areas[NETWORK] > MORE_ICE * areas[STACK] else STACK
+
+
+def list_claims(quoted: str | None, field: Field) -> dict[str, float]:
+    """List the claims on the chosen map, whose `field` is given; NaN removes a claim."""
+    headline = find_headline(field) if quoted else None
+    values = {f"answer.{name}": getattr(headline, name, None) for name in Headline._fields}
+    known = {key: np.nan if value is None else value for key, value in values.items()}
+    return known | {key: float(name == quoted) for name, key in CHOSEN.items()}
+
+
+def state_answer(claims: Claims, subject: str = "ice") -> str:
+    """Name the map to quote with its mean speed; empty if the claims have no answer."""
+    values = {key: claim["value"] for key, claim in claims.items()}
+    if CHOSEN[STACK] not in values:
+        return ""
+    advice, reason = ADVICE[next((name for name, key in CHOSEN.items() if values[key]), None)]
+    if "answer.speed" not in values:
+        return f"{advice} {reason}"
+    headline = Headline._make(values.get(f"answer.{name}") for name in Headline._fields)
+    doubt = [MOSTLY_DOUBTED] if headline.share < HALF else []
+    return " ".join([advice, f"In it, {headline.state_speed(subject)}.", *doubt, reason])
