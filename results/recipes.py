@@ -61,11 +61,10 @@ RECIPES = {
     "pictures": Recipe(
         [
             "make .venv/autorift",
-            "python results/comparison_picture.py",
             "python results/stack_maps.py",
             "python results/first_sight.py",
         ],
-        "rhone.png stack-*.png moving-ice.* report.png guide-*.png",
+        "stack-*.png moving-ice.* report.png guide-*.png",
         "stack composites raft-alone loading",
         SWISS,
         code=f"gdiv/figures gdiv/velocity/derived {PUBLISHED}/bench-comparison.json",
@@ -86,7 +85,7 @@ RECIPES = {
         catalog="profiles.demo glaciers sources.earth-search-l1c",
         code=f"""gdiv/figures notebooks/*.ipynb notebooks/tutorials/glaciology.ipynb
         gdiv/study/published.py {PUBLISHED}/bench-comparison.json
-        archive/real.py archive/scenes.py {PUBLISHED}/rhone.png {PUBLISHED}/stack-*.png
+        archive/real.py archive/scenes.py {PUBLISHED}/stack-*.png
         {PUBLISHED}/moving-ice.*""",
     ),
     "notebooks": Recipe(

@@ -1,6 +1,7 @@
 """Draw the maps of real glaciers, which are shared with `bench/comparison.py`."""
 
 from pathlib import Path
+from typing import Any
 
 import benches  # noqa: F401
 import geopandas as gpd
@@ -9,15 +10,15 @@ import pandas as pd
 import xarray as xr
 from compared_methods import METHODS
 from comparison import map_glacier
-from comparison_picture import AT_SITES, CREDIT, TITLE, draw_sites
 from matplotlib.axes import Axes
 from matplotlib.image import AxesImage
 from pictures import PUBLISHED, save_picture
 from site_scores import read_sites
 from stack_tables import GLACIERS
 
-from gdiv.figures.panels import draw_scale_bar, styled
+from gdiv.figures.panels import INK, draw_scale_bar, styled
 from gdiv.figures.velocity import draw_speed_and_stakes
+from gdiv.flow.registry import matcher_colour
 from gdiv.study.published import read_comparison
 from gdiv.validation.real_data.sets import RHONE_GPS, RHONE_TEST_GPS, fetch_stack
 
@@ -25,6 +26,15 @@ __all__ = ["main"]
 
 #: Pixels between arrows, and the speed below which there is none, m/yr.
 ARROWS, SLOW = 24, 5
+TITLE = "Rhone Glacier, real Sentinel-2 scenes, 2015 to 2018"
+CREDIT = "Contains modified Copernicus Sentinel data. GPS: GLAMOS (2025)."
+#: Colour and marker of the stack, a network and the usual method, which all get every scene. The
+#: markers tell them apart in greyscale.
+AT_SITES = {
+    "stack": (matcher_colour("stack"), "o"),
+    "composites-raft": (matcher_colour("raft"), "<"),
+    "composites-autorift-16": ("#C2A5CF", "D"),
+}
 
 
 def _draw(
@@ -55,6 +65,15 @@ def _draw(
     return picture
 
 
+def _draw_sites(axis: Axes, rows: dict[str, Any]) -> None:
+    """Plot estimated against surveyed speeds."""
+    axis.axline((0, 0), slope=1, color=INK, lw=0.8)
+    for key, (colour, marker) in AT_SITES.items():
+        sites = rows[key]["rhone-all"]["sites"]
+        axis.plot(sites["measured"], sites["estimated"], marker, c=colour, label=rows[key]["label"])
+    axis.set(xlabel="speed from GPS (m/yr)", ylabel="speed from the images (m/yr), every vector")
+
+
 @styled()
 def save_rhone() -> None:
     """Save the maps of three methods beside their speeds at GPS."""
@@ -74,7 +93,7 @@ def save_rhone() -> None:
     maps.colorbar(
         picture, ax=axes, label=label, location="bottom", shrink=0.8, aspect=35, extend="max"
     )
-    draw_sites(graph, rows)
+    _draw_sites(graph, rows)
     graph.legend(loc="upper center", bbox_to_anchor=(0.5, -0.14))
     figure.suptitle(f"{TITLE}. {CREDIT}", x=0.01, ha="left")
     save_picture(figure, PUBLISHED / "stack-rhone.png")
