@@ -67,7 +67,7 @@ STEPS: tuple[tuple[str, str, str, Any, str], ...] = (
 )
 FINDING = """**The paper's Horn-Schunck maps the lower glacier in one of three years.** It errs
 there by {paper.best_tongue:.1f} m/yr in that year, and by {paper.worst_tongue:.1f} in the worst.
-The good year rests on the pairs of one scene. On the upper glacier, the mean of all years errs by
+On the upper glacier, the mean of all years errs by
 {means.paper-horn-schunck.firn:.0f} m/yr, where the ice moves by {means.zero.firn:.0f}. That ice is
 both faster and more often under snow, so these sites cannot separate the two causes."""
 
