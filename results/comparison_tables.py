@@ -27,7 +27,7 @@ def comparison_blocks(rows: Published) -> dict[str, str]:
 def mean_with_interval(values: Any) -> str:
     """Format a mean with its 95 % interval, from a bootstrap."""
     drawn = stats.bootstrap([values], np.mean, method="percentile", random_state=0)
-    return format_interval([np.mean(values), *drawn.confidence_interval], ".1f")
+    return format_interval([np.mean(values), *drawn.confidence_interval], "z.1f")
 
 
 def _lead(rows: Published) -> str:
@@ -37,11 +37,11 @@ def _lead(rows: Published) -> str:
     peer, own = (errors[key] - errors["stack"] for key in (best, "composites"))
     slow = {key: rows[key]["silvretta"]["error"][0] for key in ("stack", "zero")}
     return (
-        f"On Rhone, the stack errs by {mean_with_interval(peer)} m/yr less than the best autoRIFT, "
-        f"and is closer at {sum(peer > 0)} of {len(peer)} sites. Its lead over the learned solver "
-        f"on composites is {mean_with_interval(own)} m/yr. On the slow Silvretta Glacier, the "
-        f"stack errs by {slow['stack']:.1f} m/yr, and zero motion by only {slow['zero']:.1f}. The "
-        "stack confirms no motion there, and flags every site."
+        f"On Rhone, the stack gains {mean_with_interval(peer)} m/yr over the best autoRIFT, and is "
+        f"closer at {sum(peer > 0)} of {len(peer)} sites. Over the learned solver on composites, "
+        f"it gains {mean_with_interval(own)} m/yr. On the slow Silvretta Glacier, the stack errs "
+        f"by {slow['stack']:.1f} m/yr, and zero motion by only {slow['zero']:.1f}. The stack "
+        "confirms no motion there, and flags every site."
     )
 
 
@@ -62,7 +62,7 @@ def _sites(rows: Published) -> list[str]:
     """Each site of Rhone, with the doubts that the stack states there."""
     stack = rows["stack"]["rhone-all"]
     others = ("composites", "clear-learned-solver", "composites-autorift-16")
-    heads = ("site", "speed", "the stack", "its stated error", "crops with a flag")
+    heads = ("site", "speed", "error of the stack", "its stated error", "crops with a flag")
     cells = [
         (
             f"{site} (test)" if site in rows["stack"]["rhone-test"]["doubts"] else site,

@@ -17,8 +17,8 @@ ROOT = Path(__file__).resolve().parent.parent
 WORK = ROOT / "runs" / "results" / "runs"
 STUDY = WORK / "runs" / "real"
 TUTORIAL = "glaciology.ipynb"
-#: Claims that the README states.
-PREFIXES = ("means.", "rungs.", "paper.")
+#: Claims that the README and the manual state.
+PREFIXES = ("answer.", "gains.", "means.", "rungs.", "paper.", "second.")
 
 
 def publish_scores() -> None:

@@ -14,7 +14,7 @@ from comparison_tables import comparison_blocks
 from launch_links import format_launch_links, read_origin
 from paper_tables import state_paper, steps_table
 from stack_tables import stack_blocks, state_time
-from tables import demo_cost, gps_table, short_table, state_gains, state_learning
+from tables import demo_cost, gps_table, short_table, state_answer, state_gains, state_learning
 from transfer_tables import state_network_time, transfer_blocks
 
 from gdiv import load_published
@@ -33,6 +33,7 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
     stack, transfer = load_published("bench-stack"), load_published("bench-transfer")
     return {
         README: {
+            "answer": state_answer(rhone),
             "findings": short_table(),
             "gains": state_gains(rhone),
             "costs": demo_cost(load_published("costs")),

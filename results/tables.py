@@ -7,45 +7,54 @@ from published_values import Claims, format_table
 
 from gdiv.study.published import errors_at_gps, fill_in_claims
 
-__all__ = ["demo_cost", "gps_table", "short_table", "state_gains", "state_learning"]
+__all__ = ["demo_cost", "gps_table", "short_table", "state_answer", "state_gains", "state_learning"]
 
 #: Rows of the README, in words that need no other page.
 SHORT_ROWS = {
     "zero motion": "no motion at all, as a baseline",
     "the paper's RAFT, narrow": "RAFT on single pairs, as in the paper but smaller",
     "joint Horn-Schunck": "Horn-Schunck on all pairs at once",
-    "joint RAFT": 'RAFT on all pairs at once ("joint" in the picture)',
+    "joint RAFT": "RAFT on all pairs at once",
     "the stack": "**the stack**",
 }
 #: Rows that the study takes from the comparison, which has a table of its own.
 PEERS = ("learned solver", "autoRIFT")
 #: The zones differ in speed as well as in snow, so their headings name neither.
 ZONES = {"tongue": "7 lower sites", "firn": "5 upper sites"}
+ANSWER = """**The map to quote is the stack.** On the Rhone Glacier, {answer.share:.0%} of its ice
+has no flag, and moves at **{answer.speed:.1f} ± {answer.error:.1f} m/yr** on average. That standard
+error includes a shift that all vectors may share, because these images show no rock to align them
+on. The other maps show how the paper's method works, and what a network adds."""
 GAINS = (
-    """**The paper's method maps the lower glacier in only one of three years.** Its Horn-Schunck
-    errs there by {paper.best_tongue:.1f} m/yr in that year, and by {paper.worst_tongue:.1f} in the
-    worst. The paper maps another glacier from far more pairs, so this does not refute it.""",
-    """**Most of the gain comes from a better Horn-Schunck**, which aligns the images and searches
-    at full resolution. That lowers its error from {means.paper-horn-schunck.at_stakes:.1f} to
+    """**Repeated on this glacier, the paper's method maps the lower ice in only one of three
+    years.** Horn-Schunck errs there by {paper.best_tongue:.1f} m/yr in that year, and by
+    {paper.worst_tongue:.1f} in the worst. The paper maps another glacier from far more pairs, so
+    this does not refute it.""",
+    """**Most of the gain comes from a better Horn-Schunck**, which searches for the match at full
+    resolution, and not on coarse copies of the images. That lowers its error
+    from {means.paper-horn-schunck.at_stakes:.1f} to
     {rungs.single-pairs.at_stakes:.1f} m/yr on single pairs, and all pairs at once give the
     rest.""",
-    """**No network has beaten its teacher on real ice.** RAFT becomes about as good as the
-    Horn-Schunck from which it learns, and their difference in the table is far inside the
-    intervals. A RAFT that was trained on six other glaciers has no confirmed gain either, and is
-    worse in two checks.""",
+    """**No network has clearly beaten its teacher on real ice.** RAFT on all pairs is
+    {gains.joint-raft.at_stakes:.1f} m/yr closer to GPS than the Horn-Schunck from which it learns,
+    but that may be chance: the interval of this gain is {gains.joint-raft.at_stakes_low:.1f} to
+    {gains.joint-raft.at_stakes_high:.1f}. A RAFT that was trained on six other glaciers has no
+    confirmed gain either, and is worse on synthetic ice and on images that were held back.""",
 )
 LEARNING = (
     """**Most of the gain is due to the solver.** On single pairs, the search and the alignment of
     the joint Horn-Schunck lower the error from {means.paper-horn-schunck.at_stakes:.1f} to
     {rungs.single-pairs.at_stakes:.1f} m/yr. All pairs at once give
     {means.joint-labels.at_stakes:.1f}.""",
-    """**No network has beaten its teacher on real ice.** The paper's RAFT errs by
-    {means.paper-raft.at_stakes:.1f} m/yr, and the Horn-Schunck that teaches it by
-    {means.paper-horn-schunck.at_stakes:.1f}. The joint RAFT errs by
-    {means.joint-raft.at_stakes:.1f}, and its teacher by {means.joint-labels.at_stakes:.1f}. Both
-    differences are far inside the intervals. As a control, the joint RAFT reaches
-    {rungs.untrained.at_stakes:.1f} m/yr without any training, with five constants that we set by
-    hand on this glacier.""",
+    """**No network has clearly beaten its teacher on real ice.** Site by site, the paper's RAFT
+    gains {gains.paper-raft.at_stakes:.1f} ({gains.paper-raft.at_stakes_low:.1f} to
+    {gains.paper-raft.at_stakes_high:.1f}) m/yr over the Horn-Schunck that teaches it, and the joint
+    RAFT gains {gains.joint-raft.at_stakes:.1f} ({gains.joint-raft.at_stakes_low:.1f} to
+    {gains.joint-raft.at_stakes_high:.1f}). Both intervals include zero, and each is of one
+    training. As a control, the joint RAFT reaches {rungs.untrained.at_stakes:.1f} m/yr without any
+    training, with five constants that we set by hand on this glacier. On the Zmutt Glacier, which
+    it has not seen, it is {second.joint-raft.error:.1f} m/yr from the stack, and Horn-Schunck only
+    {second.joint-labels.error:.1f}.""",
 )
 
 
@@ -66,6 +75,13 @@ def short_table() -> str:
     return "\n".join(format_table(("method", "input", "error, m/yr (95 % interval)"), rows))
 
 
+def state_answer(claims: Claims) -> str:
+    """Name the map to quote with its mean speed, as the study has done."""
+    if not claims["answer.is_stack"]["value"]:
+        raise SystemExit("the study no longer quotes the stack; rewrite ANSWER and notebook 00")
+    return fill_in_claims(ANSWER, claims)
+
+
 def state_gains(claims: Claims) -> str:
     """State the findings of the study as a list, for the README."""
     return "\n".join(f"- {fill_in_claims(text, claims)}" for text in GAINS)
@@ -73,6 +89,8 @@ def state_gains(claims: Claims) -> str:
 
 def state_learning(claims: Claims) -> str:
     """State what the solver and the networks each add."""
+    if any(claims[f"gains.{name}-raft.at_stakes_low"]["value"] > 0 for name in ("paper", "joint")):
+        raise SystemExit("a network now beats its teacher; rewrite GAINS, LEARNING and notebook 00")
     return "\n\n".join(fill_in_claims(text, claims) for text in LEARNING)
 
 

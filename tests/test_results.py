@@ -95,11 +95,27 @@ def test_the_readme_and_the_manual_state_the_findings_of_the_published_notebook(
     shown = "".join("".join(each.get("data", {}).get("text/html", "")) for each in outputs)
     error = r"\d+\.\d \(\d+\.\d to \d+\.\d\)"
     stated = re.findall(error, (ROOT / "README.md").read_text("utf-8"))
-    published = re.findall(error, shown)
+    published = list(dict.fromkeys(re.findall(error, shown)))  # its tables share rows
     assert len(stated) >= 5
     assert stated == [each for each in published if each in stated]
     manual = re.findall(error, (ROOT / "docs" / "results.md").read_text("utf-8"))
     assert set(published) <= set(manual)
+
+
+def test_the_readme_and_the_published_notebooks_quote_one_speed():
+    claims = json.loads((PUBLISHED / "rhone-scores.json").read_bytes())
+    speed, error = (f"{claims[f'answer.{key}']['value']:.1f}" for key in ("speed", "error"))
+    for path in (ROOT / "README.md", *PUBLISHED.glob("notebooks/[01][01]_the_*")):
+        assert re.search(rf"{speed} ±\W+n?\W*{error} m/yr", path.read_text("utf-8")), path
+
+
+def test_every_published_cell_is_valid_python():
+    for path in PUBLISHED.glob("notebooks/*"):
+        for cell in json.loads(path.read_bytes())["cells"]:
+            if "parameters" in cell["metadata"].get("tags", []):
+                exec("".join(cell["source"]), {})  # `true` would pass as a name
+            elif cell["cell_type"] == "code":
+                compile("".join(cell["source"]), path.name, "exec")
 
 
 def test_published_notebooks_state_the_parameters_of_their_run():
