@@ -4,9 +4,8 @@ import argparse
 import json
 import re
 import shlex
-import textwrap
 from pathlib import Path
-from textwrap import shorten
+from textwrap import fill, shorten
 
 import pandas as pd
 import yaml
@@ -169,7 +168,7 @@ def _report(folder: Path, glacier: str) -> None:
     subject = "synthetic ice" if "scenes.synthetic" in claims else "ice"
     # The page is moved away once its answer is out of date.
     if (folder / FRONT_PAGE).exists() and (answer := state_answer(claims, subject)):
-        print(f"\n{textwrap.fill(answer, WIDTH)}")
+        print(f"\n{fill(answer, WIDTH)}")
     print(f"\nresults: {results}")
     if (folder / FRONT_PAGE).exists():
         print(f"start with: {results / FRONT_PAGE}")

@@ -42,6 +42,8 @@ def choose_map(maps: Mapping[str, xr.Dataset]) -> str | None:
 def list_claims(quoted: str | None, field: Field) -> dict[str, float]:
     """List the claims on the chosen map, whose `field` is given; NaN removes a claim."""
     headline = find_headline(field) if quoted else None
+    if headline and headline.below is not None:  # the speeds of still ice are noise
+        headline = headline._replace(speed=np.nan, error=np.nan, fast=np.nan)
     values = {f"answer.{name}": getattr(headline, name, None) for name in Headline._fields}
     known = {key: np.nan if value is None else value for key, value in values.items()}
     return known | {key: float(name == quoted) for name, key in CHOSEN.items()}
@@ -53,7 +55,7 @@ def state_answer(claims: Claims, subject: str = "ice") -> str:
     if CHOSEN[STACK] not in values:
         return ""
     advice, reason = ADVICE[next((name for name, key in CHOSEN.items() if values[key]), None)]
-    if "answer.speed" not in values:
+    if "answer.share" not in values:
         return f"{advice} {reason}"
     headline = Headline._make(values.get(f"answer.{name}") for name in Headline._fields)
     doubt = [MOSTLY_DOUBTED] if headline.share < HALF else []

@@ -60,6 +60,15 @@ def test_the_answer_has_the_mean_of_the_trusted_ice(trusted, is_warned):
     assert state_answer(claims_of("joint-raft", field)).startswith("Quote the joint RAFT.")
 
 
+def test_still_ice_has_a_limit_and_no_speed_that_a_notebook_could_state():
+    still = field_with_speed(0).dataset.assign_attrs(still_below=1.5)
+    still["flags"][:] = FLAGS["stationary"]
+    claims = claims_of("stack", Field(still))
+    assert "answer.speed" not in claims
+    assert "the ice is still" in state_answer(claims)
+    assert "less than 1.5 m/yr" in state_answer(claims)
+
+
 def test_a_study_without_a_result_states_no_speed():
     answer = state_answer(claims_of(None, field_with_speed(30)))
     assert answer.startswith("Quote no map")
