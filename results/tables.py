@@ -22,24 +22,23 @@ PEERS = ("learned solver", "autoRIFT")
 #: The zones differ in speed as well as in snow, so their headings name neither.
 ZONES = {"tongue": "7 lower sites", "firn": "5 upper sites"}
 ANSWER = """**The map to quote is the stack.** On the Rhone Glacier, {answer.share:.0%} of its ice
-has no flag, and moves at **{answer.speed:.1f} ± {answer.error:.1f} m/yr** on average. That standard
-error includes a shift that all vectors may share, because these images show no rock to align them
-on. The other maps show how the paper's method works, and what a network adds."""
+has no flag, and moved at **{answer.speed:.1f} ± {answer.error:.1f} m/yr** on average from 2015 to
+2018. That standard error includes a shift that all vectors may share, because these images show no
+rock to align them on. The other maps show how the paper's method works, and what a network adds."""
 GAINS = (
-    """**Repeated on this glacier, the paper's method maps the lower ice in only one of three
-    years.** Horn-Schunck errs there by {paper.best_tongue:.1f} m/yr in that year, and by
+    """**On this glacier, the paper's method is accurate only on the lower half, and only in one of
+    three years.** Horn-Schunck errs there by {paper.best_tongue:.1f} m/yr in that year, and by
     {paper.worst_tongue:.1f} in the worst. The paper maps another glacier from far more pairs, so
     this does not refute it.""",
-    """**Most of the gain comes from a better Horn-Schunck**, which searches for the match at full
-    resolution, and not on coarse copies of the images. That lowers its error
-    from {means.paper-horn-schunck.at_stakes:.1f} to
-    {rungs.single-pairs.at_stakes:.1f} m/yr on single pairs, and all pairs at once give the
-    rest.""",
+    """**Most of the gain comes from a better Horn-Schunck.** It aligns the images, searches at full
+    resolution, and allows for patterns that stay in place. On single pairs, that lowers the error
+    of the paper's Horn-Schunck from {means.paper-horn-schunck.at_stakes:.1f} to
+    {rungs.single-pairs.at_stakes:.1f} m/yr. Using all images at once gives the rest.""",
     """**No network has clearly beaten its teacher on real ice.** RAFT on all pairs is
     {gains.joint-raft.at_stakes:.1f} m/yr closer to GPS than the Horn-Schunck from which it learns,
     but that may be chance: the interval of this gain is {gains.joint-raft.at_stakes_low:.1f} to
     {gains.joint-raft.at_stakes_high:.1f}. A RAFT that was trained on six other glaciers has no
-    confirmed gain either, and is worse on synthetic ice and on images that were held back.""",
+    confirmed gain either, and errs more on synthetic ice.""",
 )
 LEARNING = (
     """**Most of the gain is due to the solver.** On single pairs, the search and the alignment of
@@ -71,8 +70,9 @@ def short_table() -> str:
     rows = []
     for method, title in SHORT_ROWS.items():
         *_, bands = table.input[method].split(", ")
-        rows.append((title, bands, table["all 12 sites"][method]))
-    return "\n".join(format_table(("method", "input", "error, m/yr (95 % interval)"), rows))
+        rows.append((title, bands, *table.loc[method, ["all 12 sites", "6 test sites"]]))
+    heads = "method", "input", "error, m/yr (95 % interval)", "at the six test sites"
+    return "\n".join(format_table(heads, rows))
 
 
 def state_answer(claims: Claims) -> str:
