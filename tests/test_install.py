@@ -134,8 +134,8 @@ def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     names = zipfile.ZipFile(wheel).namelist()
     assert wheel.stat().st_size < 10e6
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
-    shown = ("rhone", "stack-maps", "stack-rhone", "moving-ice", "joint-rhone")
-    earlier = ("perito-moreno", "yahtse", "zmutt", "hard-case-narrow")
+    shown = ("stack-maps", "stack-rhone", "moving-ice", "joint-rhone")
+    earlier = ("rhone", "perito-moreno", "yahtse", "zmutt", "hard-case-narrow")
     earlier += ("real-learning", "real-maps", "real-tiles", "motion", "speed")
     retired = {f"gdiv/old_names/published/{name}.png" for name in earlier}
     assert pictures == {f"gdiv/published/{name}.png" for name in shown} | retired

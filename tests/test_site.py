@@ -167,12 +167,13 @@ def test_the_search_lists_guides_before_the_reference(site, browser):
 
 
 @needs_chromium
-def test_the_first_screen_of_the_study_shows_the_map_and_the_findings(site, browser):
+def test_the_first_screen_of_the_study_shows_the_map_and_the_answer(site, browser):
     page, _, _ = watch_page(browser, width=1920, height=1000)
     page.goto((site / "notebooks" / "00_the_study_on_one_page.html").as_uri())
-    findings = page.locator("article table").first
-    assert findings.get_by_text("joint RAFT", exact=True).count() == 1
-    for element in (page.locator("article img").first, findings):
+    speed = gdiv.load_published("rhone-scores")["answer.speed"]["value"]
+    answer = page.locator("article strong", has_text=f"{speed:.1f} ±")
+    assert answer.count() == 1
+    for element in (page.locator("article img").first, answer):
         box = element.bounding_box()
         assert box["y"] + box["height"] <= 1000
     page.close()
