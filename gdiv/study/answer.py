@@ -57,6 +57,7 @@ def state_answer(claims: Claims, subject: str = "ice") -> str:
     advice, reason = ADVICE[next((name for name, key in CHOSEN.items() if values[key]), None)]
     if "answer.share" not in values:
         return f"{advice} {reason}"
-    headline = Headline._make(values.get(f"answer.{name}") for name in Headline._fields)
+    headline = Headline._make(values.get(f"answer.{name}", np.nan) for name in Headline._fields)
+    headline = headline._replace(below=values.get("answer.below"))
     doubt = [MOSTLY_DOUBTED] if headline.share < HALF else []
     return " ".join([advice, f"In it, {headline.state_speed(subject)}.", *doubt, reason])

@@ -60,6 +60,12 @@ def test_the_answer_has_the_mean_of_the_trusted_ice(trusted, is_warned):
     assert state_answer(claims_of("joint-raft", field)).startswith("Quote the joint RAFT.")
 
 
+def test_a_speed_without_a_known_error_is_still_stated():
+    claims = claims_of("stack", field_with_speed(30))
+    del claims["answer.error"]
+    assert "moves at 20.0 m/yr" in state_answer(claims)
+
+
 def test_still_ice_has_a_limit_and_no_speed_that_a_notebook_could_state():
     still = field_with_speed(0).dataset.assign_attrs(still_below=1.5)
     still["flags"][:] = FLAGS["stationary"]
