@@ -14,7 +14,15 @@ from comparison_tables import comparison_blocks
 from launch_links import format_launch_links, read_origin
 from paper_tables import state_paper, steps_table
 from stack_tables import stack_blocks, state_time
-from tables import demo_cost, gps_table, short_table, state_answer, state_gains, state_learning
+from tables import (
+    demo_cost,
+    gps_table,
+    short_table,
+    state_answer,
+    state_gains,
+    state_learning,
+    state_unflagged,
+)
 from transfer_tables import state_network_time, transfer_blocks
 
 from gdiv import load_published
@@ -35,11 +43,13 @@ def _generated_blocks() -> dict[Path, dict[str, str]]:
         README: {
             "answer": state_answer(rhone),
             "findings": short_table(),
+            "unflagged": state_unflagged(rhone),
             "gains": state_gains(rhone),
             "costs": demo_cost(load_published("costs")),
         },
         DOCS / "results.md": {
             "findings": gps_table(),
+            "unflagged": state_unflagged(rhone),
             "paper": state_paper(rhone),
             "learning": state_learning(rhone),
             **transfer_blocks(transfer),

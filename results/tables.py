@@ -7,7 +7,15 @@ from published_values import Claims, format_table
 
 from gdiv.study.published import errors_at_gps, fill_in_claims
 
-__all__ = ["demo_cost", "gps_table", "short_table", "state_answer", "state_gains", "state_learning"]
+__all__ = [
+    "demo_cost",
+    "gps_table",
+    "short_table",
+    "state_answer",
+    "state_gains",
+    "state_learning",
+    "state_unflagged",
+]
 
 #: Rows of the README, in words that need no other page.
 SHORT_ROWS = {
@@ -21,6 +29,9 @@ SHORT_ROWS = {
 PEERS = ("learned solver", "autoRIFT")
 #: The zones differ in speed as well as in snow, so their headings name neither.
 ZONES = {"tongue": "7 lower sites", "firn": "5 upper sites"}
+UNFLAGGED = """The share of the ice without a flag is {means.joint-labels.unflagged:.0%} for
+Horn-Schunck on all pairs, {means.joint-raft.unflagged:.0%} for RAFT on all pairs, and
+{means.stack.unflagged:.0%} for the stack."""
 ANSWER = """**The map to quote is the stack.** On the Rhone Glacier, {answer.share:.0%} of its ice
 has no flag, and moved at **{answer.speed:.1f} ± {answer.error:.1f} m/yr** on average from 2015 to
 2018. That standard error includes a shift that all vectors may share, because these images show no
@@ -80,6 +91,11 @@ def state_answer(claims: Claims) -> str:
     if not claims["answer.is_stack"]["value"]:
         raise SystemExit("the study no longer quotes the stack; rewrite ANSWER and notebook 00")
     return fill_in_claims(ANSWER, claims)
+
+
+def state_unflagged(claims: Claims) -> str:
+    """State how much ice each method trusts, to be read beside its error."""
+    return fill_in_claims(UNFLAGGED, claims)
 
 
 def state_gains(claims: Claims) -> str:
