@@ -23,7 +23,7 @@ from method_versions import ROOT
 import gdiv
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.files import read_record
-from gdiv.validation.benchmark.tongues import Tongue, draw_changing_tongue
+from gdiv.twin.tongues import Tongue, draw_changing_tongue
 from gdiv.velocity import mosaic
 
 __all__ = ["METHODS", "main", "mean_velocity", "score_years"]

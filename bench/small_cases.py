@@ -35,7 +35,7 @@ from gdiv.twin.scenes import render_acquisitions
 from gdiv.twin.truth import read_truth
 from gdiv.validation.benchmark.scores import score_blocks
 from gdiv.validation.benchmark.suite import middle_grid
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 from gdiv.validation.stakes import score_stakes
 from gdiv.velocity import chain, joint
 from gdiv.velocity.mosaic import stack_pairs

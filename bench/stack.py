@@ -14,7 +14,7 @@ from site_scores import read_cells, read_sites
 from stack_time import measure_time
 
 import gdiv
-from gdiv.validation.benchmark.tongues import draw_tongue
+from gdiv.twin.tongues import draw_tongue
 from gdiv.validation.real_data.millan import COVERED
 from gdiv.validation.real_data.sets import (
     RHONE_GPS,

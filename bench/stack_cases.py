@@ -11,7 +11,7 @@ from method_rows import open_glacier
 from site_scores import read_cells, read_sites
 
 import gdiv
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 from gdiv.validation.real_data.sets import RHONE_GPS
 
 __all__ = ["CASES", "Case", "Score"]

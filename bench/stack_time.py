@@ -16,7 +16,7 @@ from large.revisions import ROOT, extracted
 from large.valleys import Valleys
 from method_rows import open_glacier
 
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 
 __all__ = ["measure_time"]
 

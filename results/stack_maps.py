@@ -18,7 +18,7 @@ from stack_tables import GLACIERS
 
 from gdiv.figures.panels import INK, draw_scale_bar, styled
 from gdiv.figures.velocity import draw_speed_and_stakes
-from gdiv.flow.registry import matcher_colour
+from gdiv.base.methods import method_colour
 from gdiv.study.published import read_comparison
 from gdiv.validation.real_data.sets import RHONE_GPS, RHONE_TEST_GPS, fetch_stack
 
@@ -31,8 +31,8 @@ CREDIT = "Contains modified Copernicus Sentinel data. GPS: GLAMOS (2025)."
 #: Colour and marker of the stack, a network and the usual method, which all get every scene. The
 #: markers tell them apart in greyscale.
 AT_SITES = {
-    "stack": (matcher_colour("stack"), "o"),
-    "composites-raft": (matcher_colour("raft"), "<"),
+    "stack": (method_colour("stack"), "o"),
+    "composites-raft": (method_colour("raft"), "<"),
     "composites-autorift-16": ("#C2A5CF", "D"),
 }
 

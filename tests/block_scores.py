@@ -1,7 +1,6 @@
 """Scores of a matcher with given errors."""
 
 import numpy as np
-
 from gdiv.validation.benchmark.scores import CLASSES, ERROR_EDGES, BlockScores
 
 

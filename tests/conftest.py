@@ -10,7 +10,7 @@ import pytest
 from browsing import CHROMIUM
 from flavours import write_flavour
 from local_archive import judge
-from places import MATCHERS, ROOT, file_source
+from places import ROOT, file_source
 from real_sets import need_set
 from texture_pairs import make_clean_pairs
 
@@ -23,7 +23,6 @@ from gdiv.imagery.cube import load_cube
 from gdiv.imagery.grid import grid_of_items, study_grid
 from gdiv.imagery.masks import make_masks
 from gdiv.imagery.stac import archive, readers
-from gdiv.old_names.keys import WARNED
 from gdiv.twin.scenes import render_twin
 
 # pytest-socket stops this process from using the network; these stop GDAL and the kernels.
@@ -48,12 +47,6 @@ os.environ |= {
 os.environ["GDIV_TRUST_LINKS"] = "1"
 # Tests demand the numbers of a CPU, and some virtual Macs announce a GPU that does not work.
 os.environ["GDIV_DEVICE"] = "cpu"
-
-# Simulate an installed package with a matcher, for the tests and the notebooks' kernels.
-FOREIGN = ROOT / "tests" / "packages" / "phase_correlation"
-sys.path.append(str(FOREIGN))
-paths = [str(FOREIGN), os.environ.get("PYTHONPATH")]
-os.environ["PYTHONPATH"] = os.pathsep.join(path for path in paths if path)
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -231,7 +224,7 @@ def smoke(tmp_path_factory):
     """The smoke profile, run once by the command."""
     folder = tmp_path_factory.mktemp("study")
     command = ["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(folder)]
-    assert main([*command, "--matchers", MATCHERS]) == 0
+    assert main(command) == 0
     return folder
 
 
@@ -274,12 +267,6 @@ def browser():
         chromium = playwright.chromium.launch(executable_path=CHROMIUM, args=["--no-sandbox"])
         yield chromium
         chromium.close()
-
-
-@pytest.fixture(autouse=True)
-def forget_old_names():
-    """Let every test begin as a program that has used no old name."""
-    WARNED.clear()
 
 
 @pytest.fixture(autouse=True)

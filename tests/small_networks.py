@@ -1,10 +1,10 @@
 """A network and training pairs small enough for tests."""
 
 import torch
+from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 
 from gdiv.flow.raft.config import RaftConfig
 from gdiv.flow.raft.network import Raft
-from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 
 TINY = RaftConfig(narrow=8, features=16, hidden=16, fine=4, reach=2, radius=1, iterations=2)
 TEXTURES = fractal_textures(4, 3)

@@ -9,10 +9,10 @@ from places import ROOT
 sys.path.insert(0, str(ROOT / "bench"))
 import calibration
 import gate
-
-from gdiv.flow.calibration import IMAGES_ALONE, WITH_SECOND, calibrate
 from gdiv.validation.benchmark import smooth
 from gdiv.validation.benchmark.scores import CLASSES
+
+from gdiv.flow.calibration import IMAGES_ALONE, WITH_SECOND, calibrate
 
 
 def test_synthetic_pairs_differ_only_as_specified():

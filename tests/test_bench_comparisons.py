@@ -8,7 +8,7 @@ import pytest
 import xarray as xr
 from places import ROOT
 
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 
 sys.path.insert(0, str(ROOT / "bench"))
 import change

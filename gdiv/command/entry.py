@@ -1,4 +1,4 @@
-"""Entry of the ``gdiv`` command, with the subcommands that only print lists and scores."""
+"""Entry of the ``gdiv`` command, with the subcommands that only print lists."""
 
 import argparse
 import atexit
@@ -7,19 +7,14 @@ import gc
 import os
 import sys
 import warnings
-from collections import Counter
-from pathlib import Path
 
-from gdiv.base.errors import FixableError, counted
-from gdiv.base.files import write_json
+from gdiv.base.errors import FixableError
 from gdiv.base.home import expand_home
 from gdiv.base.startup import prepare_process, save_addresses
 from gdiv.catalog import CATALOG_FILE, OWN_CATALOG, load_catalog, own_catalog
 from gdiv.command import export, scenes, studies
 from gdiv.command.parser import make_parser
-from gdiv.flow.registry import list_matchers, matcher_label
 from gdiv.study.stored.cluster import environment
-from gdiv.validation.benchmark.cases import KINDS, BenchmarkError
 
 CATALOG_HELP = f"""\
 The built-in catalog is
@@ -27,49 +22,13 @@ The built-in catalog is
 To add glaciers, sources or profiles, write them to a YAML file of the same format and pass it with
 --catalog FILE or the environment variable {OWN_CATALOG}; its entries are merged with the built-in
 ones."""
-COMPARE = 'gdiv.load_published("benchmark") has the scores of other matchers on the same cases.'
 #: Exit status of a command that the user has interrupted: 128 + SIGINT, as in shells.
 INTERRUPTED = 130
 #: Commands that resume after an interruption, and the note that is printed then.
-RESUMED = ("glacier", "run", "region", "bench")
+RESUMED = ("glacier", "run", "region")
 RESUMES = "; the same command resumes from here"
 #: Thresholds of the garbage collector, which otherwise spends seconds on imports and on Numba.
 COLLECTIONS = (5000, 10, 100)
-
-
-def show_benchmark(arguments: argparse.Namespace) -> None:
-    """Score matchers on the benchmark."""
-    # Imported here, so that other commands start fast and write no caches before a run has its own
-    # home folder.
-    from gdiv.validation.benchmark.results import format_real, format_results
-    from gdiv.validation.benchmark.running import run_benchmark
-
-    output = Path(arguments.output)
-    if arguments.output and (output.is_dir() or not output.parent.is_dir()):
-        raise BenchmarkError(f"--output {output} must name a file in an existing folder")
-    results = run_benchmark(
-        arguments.matchers.split(","),
-        arguments.split,
-        [name for name in arguments.cases.split(",") if name],
-        arguments.scenes or None,
-        arguments.store or None,
-    )
-    for reason, count in Counter(results["skipped"].values()).items():
-        print(f"skipped {counted(count, 'case')}: {reason}")
-    groups = dict(results.get("cases", {}))
-    kinds = [group for group in groups if group not in ("ice", "smooth")]
-    if len(kinds) == 1:
-        groups.pop("ice", None)  # it has the same cases as the other group
-    for group, count in groups.items():
-        title = f"{', '.join(kinds)} together" if group == "ice" else f"{group}: {KINDS[group]}"
-        print(f"\n{title} ({counted(count, 'case')}, {arguments.split})")
-        print(format_results(results, group))
-    if groups and arguments.split == "test":
-        print(f"\n{COMPARE}")
-    print(format_real(results.get("real", {})))
-    if arguments.output:
-        write_json(output, results)
-        print(f"wrote {arguments.output}")
 
 
 def show_glaciers(arguments: argparse.Namespace) -> None:
@@ -81,12 +40,6 @@ def show_glaciers(arguments: argparse.Namespace) -> None:
             f"{glacier.speed[0]:g}-{glacier.speed[1]:g} m/yr, seasons {years}"
         )
     print("These keys give synthetic scenes, unless a --source or the profile names real ones.")
-
-
-def show_matchers(arguments: argparse.Namespace) -> None:
-    """List the matchers."""
-    for name in list_matchers():
-        print(f"{name:<15}{matcher_label(name)}")
 
 
 def show_sources(arguments: argparse.Namespace) -> None:
@@ -123,9 +76,7 @@ COMMANDS = {
     "stack": _solve_stack,
     "sample": scenes.render_sample,
     "region": studies.plan_or_run,
-    "bench": show_benchmark,
     "glaciers": show_glaciers,
-    "matchers": show_matchers,
     "sources": show_sources,
     "catalog": show_catalogs,
 }

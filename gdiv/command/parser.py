@@ -9,7 +9,6 @@ from gdiv.catalog import OWN_CATALOG
 from gdiv.command import export
 from gdiv.imagery.fetching.stack_cube import MAX_SCENES
 from gdiv.study.region.plan import CORE_HOUR, GIGABYTE_MONTH, MIN_AREA
-from gdiv.validation.benchmark.cases import KINDS
 from gdiv.velocity.mosaic import MIN_QUALITY
 
 EXAMPLES = """\
@@ -105,11 +104,7 @@ def make_parser() -> argparse.ArgumentParser:
         "region",
         description="Plan or map the glaciers of a file; --matcher stack makes an atlas.",
     )
-    bench = commands.add_parser(
-        "bench", description="Score matchers on pairs with known displacement, and on real pairs."
-    )
     glaciers = commands.add_parser("glaciers", help="list the glaciers of the catalog")
-    commands.add_parser("matchers", description="List the matchers, also those of other packages.")
     sources = commands.add_parser("sources", help="list the sources of scenes")
     catalog = commands.add_parser(
         "catalog", help="show the path of the catalog and how to extend it"
@@ -152,7 +147,6 @@ def make_parser() -> argparse.ArgumentParser:
     for command in (run, check, clean):
         add_study_options(command)
     add_run_options(run)
-    _add_bench_options(bench)
     items.add_argument("folder", metavar="FOLDER", help="folder of GeoTIFFs or *.SAFE products")
     add_scene_options(items)
     add_pair_options(pair)
@@ -226,44 +220,6 @@ def _add_glacier_options(command: argparse.ArgumentParser) -> None:
     _add_text(command, "--stakes", "FILE", "stakes or GPS to compare each year with")
     _add_solver_options(command)
     _add_shared_options(command, output="")
-
-
-def _add_bench_options(command: argparse.ArgumentParser) -> None:
-    command.add_argument(
-        "--matchers",  # also --matcher, as in version 0.2.0, because argparse accepts abbreviations
-        default="horn-schunck,correlation",
-        metavar="NAME,...",
-        help="registered matchers, or your own matchers or functions as module:object; default "
-        "horn-schunck,correlation. DIS is always added: errors are relative to it",
-    )
-    command.add_argument(
-        "--split",
-        choices=("dev", "test"),
-        default="dev",
-        help="dev (default) to choose settings; test to score once",
-    )
-    _add_text(
-        command,
-        "--cases",
-        "NAME,...",
-        f"kinds of cases ({', '.join(KINDS)}) or prefixes of their names; default all",
-    )
-    _add_text(
-        command,
-        "--scenes",
-        "DIR",
-        "folder with a subfolder per site of real scenes; their cases are skipped by default",
-    )
-    _add_text(
-        command,
-        "--store",
-        "DIR",
-        "folder for scores and rendered twins, used to resume a benchmark; default in the "
-        "user's cache",
-    )
-    command.add_argument(
-        "-o", "--output", default="", metavar="FILE", help="write the results as JSON"
-    )
 
 
 def _add_catalog_option(command: argparse.ArgumentParser, default: str | None) -> None:

@@ -10,6 +10,7 @@ import xarray as xr
 from matplotlib.figure import Figure
 
 from gdiv.base.escaping import escape_figure
+from gdiv.base.methods import method_colour, method_label
 from gdiv.figures.panels import (
     FIGURE_WIDTH,
     GREY,
@@ -24,7 +25,6 @@ from gdiv.figures.panels import (
     make_panels,
     styled,
 )
-from gdiv.flow.registry import matcher_colour, matcher_label
 from gdiv.images.arrays import Flow, Image, Mask
 
 ROW_HEIGHT = 0.42  # inch per glacier
@@ -127,7 +127,7 @@ def plot_glaciers(table: pd.DataFrame) -> Figure:
     offsets = np.linspace(-ROW_SPREAD, ROW_SPREAD, len(table.columns))
     for name, offset, marker in zip(table, offsets, cycle(MARKERS), strict=False):
         places = np.arange(len(table)) + offset
-        colour, label = matcher_colour(name), matcher_label(name)
+        colour, label = method_colour(name), method_label(name)
         axis.scatter(table[name], places, color=colour, marker=marker, s=34, label=label, alpha=0.8)
     axis.set_yticks(range(len(table)), table.index.map(escape_figure))
     axis.invert_yaxis()

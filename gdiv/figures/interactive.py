@@ -14,6 +14,7 @@ import xarray as xr
 from matplotlib.colors import to_hex
 
 from gdiv.base.errors import require_installed
+from gdiv.base.methods import method_label
 from gdiv.figures.interactive_page import fit_to_window, opacity_slider, place_side_by_side
 from gdiv.figures.panels import (
     BACKGROUND_OPACITY,
@@ -28,7 +29,6 @@ from gdiv.figures.panels import (
     count_ticks,
     speed_norm,
 )
-from gdiv.flow.registry import matcher_label
 from gdiv.images.arrays import Image
 from gdiv.velocity.flags import DOUBTS, describe_doubts, has_flag, share_flagged
 
@@ -200,7 +200,7 @@ def _draw_layers(
         "clabel": "speed (m/yr)",
     }
     own = product.attrs["matcher"]
-    name = matcher_label(own)
+    name = method_label(own)
     values = {
         "speed": product.v,
         "error": product.v_error,
@@ -225,14 +225,14 @@ def _draw_layers(
     ]
     for other, speed in others.items():
         both = {"speed": speed, name: product.v}
-        layers.append((matcher_label(other), other, _draw_layer(both, **speed_options)))
+        layers.append((method_label(other), other, _draw_layer(both, **speed_options)))
     if others:
         first, speed = next(iter(others.items()))
         difference = speed - product.v
         limit = float(np.nanpercentile(np.abs(difference), DIFFERENCE_PERCENTILE))
         options = {"cmap": SIGNED, "clim": (-limit, limit), "clabel": "difference (m/yr)"}
         layer = _draw_layer({"difference": difference}, **options)
-        layers.append((f"{matcher_label(first)} − {name}", first, layer))
+        layers.append((f"{method_label(first)} − {name}", first, layer))
     return layers
 
 
@@ -365,7 +365,7 @@ def connect_series(
             "lines": lines,
             "mark": mark,
             "of_tab": [names.index(name) for name in of_tab],
-            "labels": [matcher_label(name) for name in names],
+            "labels": [method_label(name) for name in names],
             "speeds": [each.speed.ravel() for each in thinned],
             "errors": [each.error.ravel() for each in thinned],
             "flags": [each.flagged.ravel() for each in thinned],

@@ -11,9 +11,9 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from gdiv.base.escaping import escape_figure
+from gdiv.base.methods import method_colour, method_label
 from gdiv.catalog import Season
 from gdiv.figures.panels import FIGURE_WIDTH, INK, MARKERS, PALETTE, styled
-from gdiv.flow.registry import matcher_colour, matcher_label
 
 MIN_OPACITY = 0.25  # of an interval with a large error
 COLUMN_WIDTH = 0.6  # of the distance between two stakes, for the points of all matchers
@@ -70,9 +70,9 @@ def _draw_residuals(axis: Axes, table: pd.DataFrame, markers: dict[str, str]) ->
         offset = COLUMN_WIDTH * ((number + 0.5) / len(matchers) - 0.5)
         places = np.arange(len(measured)) + offset
         differences = rows.estimated - rows.measured
-        colour = matcher_colour(matcher)
+        colour = method_colour(matcher)
         axis.errorbar(places, differences, rows.error, color=colour, fmt="none", elinewidth=1)
-        label = matcher_label(matcher)
+        label = method_label(matcher)
         axis.scatter(places, differences, color=colour, marker=markers[matcher], s=26, label=label)
     labels = [f"{escape_figure(name)}\n{speed:.1f}" for name, speed in measured.items()]
     axis.set_xticks(range(len(measured)), labels)
@@ -101,13 +101,13 @@ def plot_profile(tables: dict[str, pd.DataFrame], stakes: pd.DataFrame, highligh
     best = tables[highlighted]
     baseline = "truth" if "truth" in tables else highlighted
     known = tables[baseline]
-    colour = matcher_colour(highlighted)
+    colour = method_colour(highlighted)
     compared = [name for name in tables if name != baseline]
     heights = [PROFILE_HEIGHT] + [STRIP_HEIGHT] * len(compared)
     figure = plt.figure(figsize=(FIGURE_WIDTH, sum(heights) + 1))
     figure.subplots(len(heights), sharex=True, height_ratios=heights)
     above, *strips = figure.axes
-    above.plot(best.distance, best.speed, color=colour, lw=1.5, label=matcher_label(highlighted))
+    above.plot(best.distance, best.speed, color=colour, lw=1.5, label=method_label(highlighted))
     if baseline == "truth":
         above.plot(known.distance, known.speed, color=INK, lw=1, ls="--", label="truth")
     low, high = best.speed - best.error, best.speed + best.error
@@ -121,15 +121,15 @@ def plot_profile(tables: dict[str, pd.DataFrame], stakes: pd.DataFrame, highligh
     above.legend(loc="upper right")
     for strip, name in zip(strips, compared, strict=True):
         strip.sharey(strips[0])
-        table, colour = tables[name], matcher_colour(name)
+        table, colour = tables[name], method_colour(name)
         difference = table.speed - known.speed
         low, high = difference - table.error, difference + table.error
         strip.axhline(0, color=INK, lw=0.6)
         strip.fill_between(table.distance, low, high, color=colour, alpha=0.2, lw=0)
         strip.plot(table.distance, difference, color=colour, lw=1)
-        strip.set_ylabel(matcher_label(name), rotation=0, ha="right", va="center")
+        strip.set_ylabel(method_label(name), rotation=0, ha="right", va="center")
     if strips:
-        title = f"difference from {matcher_label(baseline)} (m/yr), with 1 sigma"
+        title = f"difference from {method_label(baseline)} (m/yr), with 1 sigma"
         strips[0].set_title(title, loc="left")
     figure.axes[-1].set_xlabel("distance along the centreline (km)")
     return figure

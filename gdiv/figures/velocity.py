@@ -15,6 +15,7 @@ from matplotlib.image import AxesImage
 from matplotlib.patches import Patch
 from matplotlib.ticker import AutoLocator
 
+from gdiv.base.methods import method_label
 from gdiv.figures.change import largest_value
 from gdiv.figures.panels import (
     INK,
@@ -41,7 +42,6 @@ from gdiv.figures.panels import (
     styled,
     thin_image,
 )
-from gdiv.flow.registry import matcher_label
 from gdiv.images.arrays import Image
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
 
@@ -252,7 +252,7 @@ def plot_speeds(speeds: dict[str, Image], data: Gridded, max_speed: float) -> Fi
     figure, axes = make_panels(len(speeds), data)
     norm = speed_norm(speeds.values(), max_speed)
     for axis, (name, values) in zip(axes, speeds.items(), strict=True):
-        picture = draw_image(axis, values, data, matcher_label(name), SPEED, norm)
+        picture = draw_image(axis, values, data, method_label(name), SPEED, norm)
     draw_colour_bar(figure, picture, axes, "speed (m/yr)", "max")
     draw_scale_bar(axes[0], has_room_on_right(next(iter(speeds.values()))))
     return figure
@@ -295,7 +295,7 @@ def plot_mosaics(
     draw_image(axes[0], image, grid, title, limits=scene_norm(image))
     norm = speed_norm([values.values for values in speeds.values()], max_speed)
     for axis, (name, values) in zip(axes[1:], speeds.items(), strict=True):
-        title = matcher_label(name)
+        title = method_label(name)
         if notes and notes.get(name):
             title = title.replace(", ", ",\n") + f"\n{notes[name]}"
         picture = draw_image(axis, values.values, grid, title, SPEED, norm, image)
@@ -343,7 +343,7 @@ def plot_differences(speeds: dict[str, xr.DataArray], matcher: str, image: Image
     figure, axes = make_panels(len(differences), speeds[baseline])
     for axis, (name, values) in zip(axes, differences.items(), strict=True):
         space = "\n" if len(speeds) > 4 else " "  # the titles of four columns would overlap
-        title = f"{matcher_label(name)}{space}− {matcher_label(baseline)}"
+        title = f"{method_label(name)}{space}− {method_label(baseline)}"
         picture = draw_image(axis, values.values, values, title, SIGNED, (-limit, limit), image)
         draw_signs(axis, values, limit)
     draw_colour_bar(figure, picture, axes, "speed difference (m/yr)", "both")

@@ -6,8 +6,8 @@
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from gdiv.base.methods import get_matcher
 from gdiv.base.parallel import FEW_THREADS, count_cores
-from gdiv.flow.registry import get_matcher
 from gdiv.images.arrays import Mask
 
 #: Assumed rate of a download, bytes per second; a modest line of 40 Mbit/s.

@@ -6,6 +6,7 @@ from pathlib import Path
 from gdiv.base.contents import hash_with_parts
 from gdiv.base.files import read_record, redacted
 from gdiv.base.home import expanding_home
+from gdiv.base.methods import UnknownMatcherError, list_matchers
 from gdiv.catalog import (
     REQUIRED_MATCHERS,
     CatalogError,
@@ -14,7 +15,6 @@ from gdiv.catalog import (
     Source,
     load_catalog,
 )
-from gdiv.flow.registry import UnknownMatcherError, list_matchers
 from gdiv.imagery.inventory.spelling import are_spelt_alike
 from gdiv.imagery.stac.collections import adapt_to_items
 from gdiv.study.settings import with_pairing

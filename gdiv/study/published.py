@@ -161,7 +161,7 @@ def example_stack() -> xr.Dataset:
     xarray.Dataset
         A cube of four summers, as from `gdiv.open_stack`, with a strong stationary pattern.
     """
-    from gdiv.validation.benchmark.tongues import Tongue
+    from gdiv.twin.tongues import Tongue
 
     return Tongue(standing=1.5).render()
 

@@ -10,7 +10,7 @@ from scipy.special import bdtr
 
 from gdiv.base.errors import counted
 from gdiv.base.files import ZARR_ROOT
-from gdiv.flow.registry import matcher_label
+from gdiv.base.methods import method_label
 from gdiv.study.claims import Claims, read_claims
 from gdiv.study.stored.results import result_path
 from gdiv.velocity.flags import DOUBTS, describe_doubts
@@ -215,7 +215,7 @@ def _format_scores(
         return ""
     table = pd.DataFrame(columns).fillna("")
     first = [name for name in leading if name in table.index]
-    return table.loc[[*first, *table.index.drop(first)]].rename(index=matcher_label).to_string()
+    return table.loc[[*first, *table.index.drop(first)]].rename(index=method_label).to_string()
 
 
 def describe_stakes(claims: Claims, matcher: str) -> Iterator[str]:
@@ -230,7 +230,7 @@ def describe_stakes(claims: Claims, matcher: str) -> Iterator[str]:
         return
     compared, within = int(scores["compared"]), int(scores.get("within", 0))
     yield (
-        f"At {counted(scores['sites'], 'stake')}, {matcher_label(matcher)} has a velocity for "
+        f"At {counted(scores['sites'], 'stake')}, {method_label(matcher)} has a velocity for "
         f"{compared} of {counted(scores['surveys'], 'survey')}."
     )
     if not compared:

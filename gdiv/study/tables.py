@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from gdiv.flow.registry import matcher_label
+from gdiv.base.methods import method_label
 
 if TYPE_CHECKING:  # it loads matplotlib
     from pandas.io.formats.style import Styler
@@ -179,7 +179,7 @@ def _with_interval(value: float, low: float, high: float) -> str | None:
 
 
 def _label(name: Any) -> Any:
-    return matcher_label(name) if isinstance(name, str) else name
+    return method_label(name) if isinstance(name, str) else name
 
 
 def _unit(heading: str) -> str:

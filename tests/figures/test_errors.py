@@ -3,10 +3,10 @@
 import numpy as np
 import pandas as pd
 from figure_data import legend_of
+from gdiv.old_names.retired_velocity import plot_error_by_displacement
 
 from gdiv.figures import plot_glaciers, plot_reliability, plot_subsampling
 from gdiv.figures.errors import plot_case
-from gdiv.old_names.retired_velocity import plot_error_by_displacement
 
 
 def test_errors_are_plotted_against_the_displacement_in_pixels():

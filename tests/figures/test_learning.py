@@ -5,10 +5,10 @@ import pandas as pd
 import pytest
 from dask.diagnostics.profile import TaskData
 from figure_data import legend_of
+from gdiv.old_names.retired_velocity import plot_drawn_pairs
 from small_networks import make_renderer
 
 from gdiv.figures import plot_learning, plot_schedule, plot_tiles
-from gdiv.old_names.retired_velocity import plot_drawn_pairs
 
 
 @pytest.fixture(scope="module")

@@ -2,11 +2,11 @@
 
 import numpy as np
 import pytest
+from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 
 from gdiv.flow.blocks import block_spans, block_windows
 from gdiv.flow.raft import checkpoints, prediction
 from gdiv.flow.raft.prediction import predict_flow
-from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 
 
 @pytest.mark.parametrize("shape", [(64, 64), (100, 65), (30, 200)])

@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from gdiv.validation.benchmark.scores import sparsification
 from scipy import ndimage
 
 import gdiv
@@ -17,7 +18,6 @@ from gdiv.flow.matching import local_correlation, match_images, rate_match
 from gdiv.images.contrast import quick_contrast
 from gdiv.images.textures import fractal_texture
 from gdiv.images.warping import warp_back
-from gdiv.validation.benchmark.scores import sparsification
 from gdiv.velocity.filters import is_reliable
 
 SHOWN = np.full((2, 16, 16), 0.1, np.float32)

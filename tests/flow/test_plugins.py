@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
+from gdiv.flow.plugins import as_matcher, source_files, source_hash, warn_of_mistakes
 
 import gdiv
 from gdiv.flow.calibration import is_calibrated
-from gdiv.flow.plugins import as_matcher, source_files, source_hash, warn_of_mistakes
 from gdiv.images.textures import fractal_texture
 
 

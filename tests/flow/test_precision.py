@@ -3,9 +3,9 @@
 import numpy as np
 import pytest
 import torch
+from gdiv.flow.matchers.raft import shipped_network
 
 import gdiv
-from gdiv.flow.matchers.raft import shipped_network
 from gdiv.flow.precision import matchable_image
 from gdiv.images.textures import fractal_texture
 

@@ -10,14 +10,14 @@ import pytest
 
 import gdiv
 from gdiv.base.errors import StudyError
-from gdiv.flow import registry
-from gdiv.flow.registry import (
+from gdiv.base.methods import (
     Matcher,
     UnknownMatcherError,
     get_matcher,
-    matcher_colour,
-    matcher_label,
+    method_colour,
+    method_label,
 )
+from gdiv.flow import registry
 
 
 class Shifted:
@@ -49,7 +49,7 @@ def test_matchers_have_the_attributes_of_the_protocol(name):
     assert matcher.cost >= 0
 
 
-@pytest.mark.parametrize("attribute", [matcher_label, matcher_colour])
+@pytest.mark.parametrize("attribute", [method_label, method_colour])
 def test_colours_and_labels_of_the_matchers_of_gdiv_are_unique(attribute):
     own = [name for name in gdiv.list_matchers() if "gdiv." in type(get_matcher(name)).__module__]
     counts = Counter(attribute(name) for name in own)
@@ -70,7 +70,7 @@ def test_a_registered_matcher_matches_images(shifted):
     image = np.random.default_rng(0).normal(size=(64, 64)).astype(np.float32)
     match = gdiv.match_images(image, image, "shifted", shift=2.0)
     assert np.nanmedian(match.u) == 2 and match.u.dtype == np.float32
-    assert matcher_colour("shifted") == "#123456" and matcher_label("shifted") == "one shift"
+    assert method_colour("shifted") == "#123456" and method_label("shifted") == "one shift"
 
 
 def test_a_matcher_is_installed_whatever_the_name_of_its_entry_point(monkeypatch):
@@ -152,4 +152,4 @@ def test_a_study_rejects_a_matcher_registered_only_in_this_process(shifted, tmp_
 
 
 def test_a_label_keeps_a_remark():
-    assert matcher_label("raft, mean") == "RAFT hybrid, mean"
+    assert method_label("raft, mean") == "RAFT hybrid, mean"

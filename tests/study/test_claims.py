@@ -1,9 +1,9 @@
 """Claims of a study: their declarations, and their text."""
 
 import pytest
+from gdiv.old_names.retired_study import format_claims
 
 from gdiv.base.errors import StudyError
-from gdiv.old_names.retired_study import format_claims
 from gdiv.study.claims import DECLARED, find_claim, row_claims
 
 

@@ -8,6 +8,7 @@ import geopandas as gpd
 import numpy as np
 import pytest
 import shapely
+from gdiv.validation.itslive import find_cube
 from rasters import write_geotiff
 from stac_server import StacServer
 
@@ -16,7 +17,6 @@ from gdiv.imagery.grid import study_grid
 from gdiv.imagery.outlines import VectorError
 from gdiv.study.opening import open_study
 from gdiv.study.runner.freshness import signatures
-from gdiv.validation.itslive import find_cube
 
 
 @pytest.fixture

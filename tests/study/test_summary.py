@@ -2,9 +2,9 @@
 
 import pytest
 import xarray as xr
+from gdiv.old_names.study import load_retired
 
 import gdiv
-from gdiv.old_names.study import load_retired
 from gdiv.study.summary import list_warnings, summarise_run
 
 

@@ -3,9 +3,9 @@
 import numpy as np
 import pytest
 import xarray as xr
+from gdiv.old_names.retired_validation import error_by_displacement
 from velocity_fields import add_scene_ids, make_displacement
 
-from gdiv.old_names.retired_validation import error_by_displacement
 from gdiv.validation import pairs
 from gdiv.velocity import mosaic
 

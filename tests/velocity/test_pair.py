@@ -11,7 +11,7 @@ from odc.geo.geobox import GeoBox
 from scipy import ndimage
 
 import gdiv
-from gdiv.flow.registry import get_matcher
+from gdiv.base.methods import get_matcher
 from gdiv.images.textures import fractal_texture
 from gdiv.velocity import displacement
 from gdiv.velocity.flags import FLAGS

@@ -2,7 +2,6 @@
 
 import numpy as np
 import pytest
-
 from gdiv.old_names.series import normal_matrix, solve_series, steadiness_matrix
 from gdiv.velocity.time_series import Equations, design_matrix
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from gdiv.base.files import read_record
 from gdiv.base.installation import checkout
+from gdiv.base.methods import list_matchers
 from gdiv.catalog import (
     Glacier,
     Profile,
@@ -15,7 +16,6 @@ from gdiv.catalog import (
     load_catalog,
     own_catalog,
 )
-from gdiv.flow.registry import list_matchers
 from gdiv.study.stored.lineage import maker_of
 from gdiv.study.stored.results import (
     find_result,

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pandas as pd
 
-from gdiv.flow.registry import matcher_label
+from gdiv.base.methods import method_label
 from gdiv.study.bases.inputs import StudyInputs
 from gdiv.study.claims import Claim, change_claims, find_claim, read_claims, row_claims
 from gdiv.study.published import PLACEHOLDER, fill_in_claims
@@ -82,7 +82,7 @@ class StudyClaims(StudyInputs):
         claims = []
         for name, row in table.iterrows():
             label = str(name).replace(", ", "-").replace(" ", "-")  # one part of the key
-            words = {"row": matcher_label(str(name))}
+            words = {"row": method_label(str(name))}
             for column, claim in row_claims(prefix).items():
                 if column in table:
                     factor = 100 if claim.unit == "%" else 1

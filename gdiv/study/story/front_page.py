@@ -5,13 +5,13 @@ from typing import Any
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.methods import method_label
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.context import Context
 from gdiv.figures.report.map_data import collect_map
 from gdiv.figures.report.markup import Html, as_sentence, bullets, join, show_picture, tabulate, tag
 from gdiv.figures.report.page import SECTIONS, join_sections, write_page
 from gdiv.figures.report.sections import list_surveys, state_verdict
-from gdiv.flow.registry import matcher_label
 from gdiv.study.answer import ADVICE, NETWORK, STACK, choose_map, list_claims
 from gdiv.study.runner.execution import read_notebook
 from gdiv.study.runner.run import notebooks
@@ -99,7 +99,7 @@ def _show_scores(study: Study, scores: pd.DataFrame) -> Html:
         return "–" if pd.isna(value) else format(value, ".0f" if column == "unflagged" else ".1f")
 
     rows = [
-        [matcher_label(str(name)), *map(format_cell, table.columns, row)]
+        [method_label(str(name)), *map(format_cell, table.columns, row)]
         for name, row in table.iterrows()
     ]
     picture = study.folder / "figures" / "standing.png"

@@ -13,7 +13,7 @@ from gdiv.images.arrays import Image
 from gdiv.study.story.pictures import show_speeds
 from gdiv.study.story.samples import sample_window
 from gdiv.study.study import Study
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 from gdiv.velocity import joint
 from gdiv.velocity.joint.areas import AREA_RIM, load_levels
 from gdiv.velocity.joint.costs import sum_costs

@@ -8,9 +8,9 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import require_installed
+from gdiv.base.methods import method_label
 from gdiv.figures.interactive import MAP_OPTIONS, arrange_map, draw_background
 from gdiv.figures.panels import MOVING_FRACTION, SPEED, VERMILION
-from gdiv.flow.registry import matcher_label
 from gdiv.study.published import CHAIN, JOINT
 from gdiv.study.story.pictures import list_surveyed
 from gdiv.study.study import Study
@@ -125,7 +125,7 @@ def show_map(study: Study, images: Mapping[str, Any], stack: xr.Dataset | None =
     tabs = []
     for name, image in images.items():
         parts = [scene, _with_tooltips(image), *_draw_marks(layers[name], limit), *stakes]
-        title = matcher_label(name)
+        title = method_label(name)
         tabs.append((name, hv.Overlay(parts).relabel(title).opts(title=title, show_legend=False)))
     series = {name: layers[name].assign(error=layers[name].v_error) for name in images}
     grid = xr.Dataset({"v": first}, attrs=study.marks | {"title": f"Ice speed: {study.subject}"})

@@ -11,9 +11,9 @@ import xarray as xr
 
 from gdiv.base.escaping import escape_figure
 from gdiv.base.files import short_message
+from gdiv.base.methods import method_label
 from gdiv.catalog import Source
 from gdiv.figures.rows import plot_scene_row, plot_speed_row
-from gdiv.flow.registry import matcher_label
 from gdiv.imagery.stac.assets import load_asset
 from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
@@ -60,7 +60,7 @@ def list_surveyed(study: Study) -> gpd.GeoDataFrame:
 def _title(key: str, scores: pd.DataFrame | None) -> str:
     known = {} if scores is None else scores.loc[key].dropna()
     errors = [f"{word} {known[score]:.1f} m/yr" for score, word in ERRORS.items() if score in known]
-    return "\n".join([matcher_label(key), *errors[:1]])
+    return "\n".join([method_label(key), *errors[:1]])
 
 
 def show_verdicts(study: Study, source: Source) -> None:

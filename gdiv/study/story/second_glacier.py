@@ -8,12 +8,12 @@ import numpy as np
 import xarray as xr
 
 from gdiv.base.errors import StudyError
+from gdiv.base.methods import method_label
 from gdiv.figures.rows import plot_speed_row
-from gdiv.flow.registry import matcher_label
 from gdiv.imagery.local.stack import open_stack
 from gdiv.study.stored.workspace import log_access
 from gdiv.study.study import Study
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 from gdiv.validation.real_data.sets import fetch_stack
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.stack.product import velocity_from_stack
@@ -101,7 +101,7 @@ def show_second_glacier(study: Study, title: str, maps: Mapping[str, xr.Dataset]
         Velocities by title, or by the name of their method. The last sets the range of colours.
     """
     speeds: dict[str, Any] = {
-        matcher_label(name): np.hypot(each.vx, each.vy) for name, each in maps.items()
+        method_label(name): np.hypot(each.vx, each.vy) for name, each in maps.items()
     }
     *_, last = speeds.values()
     figure = plot_speed_row(speeds, float(last.quantile(FASTEST)))

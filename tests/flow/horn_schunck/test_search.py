@@ -6,11 +6,11 @@ import sys
 
 import numpy as np
 import pytest
+from gdiv.flow.horn_schunck.search import chip_correlation, search_lattice
 from texture_pairs import move_texture
 
 from gdiv.flow.horn_schunck import paths, search
 from gdiv.flow.horn_schunck.pyramid import finest_level, level_contrast
-from gdiv.flow.horn_schunck.search import chip_correlation, search_lattice
 
 PENALTIES = (0.1, 0.6)
 INNER = (slice(4, -4),) * 2

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
+from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 from scipy import ndimage
 from texture_pairs import move_texture
 
 from gdiv.flow.horn_schunck.settings import CUSTOMARY, QUADRATIC, Settings
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck, solve_in_blocks
-from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 from gdiv.images.median import median_filter
 
 CLEAN = replace(QUADRATIC, weight=1, median=1)

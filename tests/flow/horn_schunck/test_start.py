@@ -2,11 +2,11 @@
 
 import numpy as np
 import pytest
+from gdiv.flow.horn_schunck.start import FinestLevel
 from texture_pairs import shift_texture
 
 from gdiv.flow.horn_schunck import start
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
-from gdiv.flow.horn_schunck.start import FinestLevel
 
 
 @pytest.mark.parametrize("upwards", [False, True])

@@ -3,10 +3,10 @@
 import numpy as np
 import pytest
 import torch
+from gdiv.flow.raft.feature_raft import FeatureRaft
 
 import gdiv
 from gdiv.flow.raft.checkpoints import fingerprint
-from gdiv.flow.raft.feature_raft import FeatureRaft
 from gdiv.flow.raft.joint import Costs
 
 

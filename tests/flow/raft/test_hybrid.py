@@ -5,16 +5,16 @@ from dataclasses import replace
 import numpy as np
 import pytest
 import torch
-from texture_pairs import shift_texture
-
-from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.horn_schunck.start import FinestLevel
 from gdiv.flow.matchers.raft import shipped_network
 from gdiv.flow.raft.hybrid import extend_fast_ice, predict_hybrid
-from gdiv.flow.training.samples import rotate
-from gdiv.images.sampling import compose_flows
 from gdiv.pretraining.sources import held_out
 from gdiv.validation.benchmark.suite import list_cases, load_case
+from texture_pairs import shift_texture
+
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
+from gdiv.flow.training.samples import rotate
+from gdiv.images.sampling import compose_flows
 
 #: Width of the rim that is not compared, pixels.
 RIM = 8

@@ -5,12 +5,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 import torch
+from gdiv.flow.raft.nearby_costs import CostVolume
 from small_networks import TINY, make_network, make_renderer
 
 from gdiv.flow.raft import checkpoints
 from gdiv.flow.raft.config import PRESETS, RaftConfig
 from gdiv.flow.raft.encoders import Encoder
-from gdiv.flow.raft.nearby_costs import CostVolume
 from gdiv.flow.raft.network import Raft
 from gdiv.flow.raft.prediction import predict_flow
 from gdiv.flow.raft.update import Update, Upsampling

@@ -6,11 +6,11 @@ from types import SimpleNamespace
 
 import pytest
 import torch
+from gdiv.flow.matchers.raft_alone import MATCHER
 from places import ROOT
 from small_networks import make_network, make_renderer
 from torch.utils._python_dispatch import TorchDispatchMode
 
-from gdiv.flow.matchers.raft_alone import MATCHER
 from gdiv.flow.raft import prediction
 from gdiv.flow.training import device, loop
 from gdiv.flow.training.device import DeviceError, choose_device, supports_bfloat16

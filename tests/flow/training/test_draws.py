@@ -3,10 +3,9 @@
 import numpy as np
 import pytest
 import torch
-from small_networks import TEXTURES
-
 from gdiv.flow.training.draws import HALF_WIDTHS, MAX_ROUGHNESS, RandomDraws, degrade, draw_tongues
 from gdiv.flow.training.renderer import PairRenderer
+from small_networks import TEXTURES
 
 
 def make_draws(*seeds):

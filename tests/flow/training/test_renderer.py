@@ -3,10 +3,9 @@
 import numpy as np
 import pytest
 import torch
+from gdiv.flow.training.renderer import PairRenderer, read_spline
 from scipy import ndimage
 from small_networks import TEXTURES, make_renderer
-
-from gdiv.flow.training.renderer import PairRenderer, read_spline
 
 
 def test_drawn_pairs_are_exact_and_repeatable():

@@ -4,12 +4,12 @@ import copy
 
 import numpy as np
 import pytest
+from gdiv.old_names.retired_flow import Variant, score_variants, split_samples, train_variants
 from small_networks import make_network, make_renderer
 
 from gdiv.flow.training.loop import TrainConfig
 from gdiv.flow.training.samples import Samples
 from gdiv.flow.training.tiles import Tile
-from gdiv.old_names.retired_flow import Variant, score_variants, split_samples, train_variants
 
 SIDE = 64
 

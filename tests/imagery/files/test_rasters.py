@@ -3,11 +3,11 @@
 import numpy as np
 import pytest
 from affine import Affine
+from gdiv.old_names.retired_imagery import check_pixels
 from odc.geo.geobox import GeoBox
 
 from gdiv.imagery.files.rasters import GridError, crs_name, find_fill, metric_grid, utm_code
 from gdiv.imagery.files.reprojection import PixelError, read_grid
-from gdiv.old_names.retired_imagery import check_pixels
 
 
 def grid(crs, transform):

@@ -14,6 +14,7 @@ import pytest
 import rasterio
 import rioxarray
 from affine import Affine
+from gdiv.old_names.retired_imagery import open_image
 from moving_scenes import DATES, GRID, ICE, LEFT, MOTION, TOP, render, study_images, write
 from odc.geo.geobox import GeoBox
 from rasterio.control import GroundControlPoint
@@ -23,7 +24,6 @@ import gdiv
 from gdiv.base.errors import LimitError
 from gdiv.imagery.files import reprojection
 from gdiv.imagery.files.rasters import PairError
-from gdiv.old_names.retired_imagery import open_image
 
 pytestmark = pytest.mark.filterwarnings("ignore:resampled the")
 

@@ -2,9 +2,9 @@
 
 import pandas as pd
 import pytest
+from gdiv.old_names.retired_imagery import read_table
 
 from gdiv.imagery.files.tables import TableError, open_table
-from gdiv.old_names.retired_imagery import read_table
 
 
 def test_empty_lines_and_spaces_of_a_spreadsheet_are_ignored(tmp_path):

@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 import rasterio.shutil
+from gdiv.old_names.retired_imagery import names_band
 from moving_scenes import DATES, GRID, cube, render, study_images, write
 
 import gdiv
@@ -14,7 +15,6 @@ from gdiv.imagery.local.folder import describe_files, read_folder
 from gdiv.imagery.local.folder_items import format_fates, format_files
 from gdiv.imagery.local.names import scene_name
 from gdiv.imagery.stac.assets import classify
-from gdiv.old_names.retired_imagery import names_band
 
 DAYS = [date.replace("-", "") for date in DATES]
 

@@ -16,8 +16,8 @@ from stac_server import StacServer
 import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.base.files import read_record
+from gdiv.base.methods import method_label
 from gdiv.command import main
-from gdiv.flow.registry import matcher_label
 from gdiv.study.opening import open_study
 from gdiv.study.runner.run import notebooks
 from gdiv.validation.real_data.sets import FOLDER_VARIABLE, find_own
@@ -145,7 +145,7 @@ def test_additional_matchers_run_in_the_whole_study(smoke, name):
     for result in (f"displacement-{name}.zarr", f"mosaic-{name}.zarr"):
         assert (smoke / "data" / result).is_dir()
     page = (smoke / "products" / "map.html").read_text(encoding="utf-8")
-    assert json.dumps(matcher_label(name))[1:-1] in page
+    assert json.dumps(method_label(name))[1:-1] in page
 
 
 def test_released_claims_agree_with_the_run(smoke):

@@ -6,9 +6,9 @@ import numpy as np
 import pandas as pd
 import pytest
 import rasterio
+from gdiv.validation.benchmark.textures import read_band, read_items
 from real_sets import need_set
 
-from gdiv.validation.benchmark.textures import read_band, read_items
 from gdiv.validation.real_data import sets
 from gdiv.validation.real_data.originals import read_registry
 

@@ -7,13 +7,13 @@ import pandas as pd
 import pytest
 import torch
 import xarray as xr
+from gdiv.velocity.joint.guide import PRETRAINED, load_pretrained
 from two_layers import MIDDLE, make_cube
 
 from gdiv.flow.raft.checkpoints import fingerprint, load_weights
 from gdiv.velocity import joint
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint.areas import load_levels
-from gdiv.velocity.joint.guide import PRETRAINED, load_pretrained
 from gdiv.velocity.joint.prediction import list_refinements, predict_levels
 
 pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]

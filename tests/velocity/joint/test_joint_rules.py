@@ -11,7 +11,7 @@ from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
 from gdiv.flow.raft.joint import set_by_hand
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 from gdiv.velocity import joint
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint import labels, prediction, reach, search

@@ -8,7 +8,7 @@ import pytest
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 from gdiv.velocity.flags import has_flag
 from gdiv.velocity.stack.summary import format_stack, summarise_stack
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import gdiv
-from gdiv.validation.benchmark.tongues import Tongue, draw_changing_tongue
+from gdiv.twin.tongues import Tongue, draw_changing_tongue
 from gdiv.velocity.stack.inputs.timeline import Kind, Timeline
 from gdiv.velocity.stack.summary import format_stack, summarise_stack
 

@@ -10,7 +10,7 @@ from two_layers import MIDDLE, make_cube
 
 import gdiv
 from gdiv.imagery.local.own_scenes import name_terrains
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 from gdiv.velocity.stack.errors.counterflow import find_counterflow
 from gdiv.velocity.stack.inputs.cells import Cells
 from gdiv.velocity.stack.solver.cross_validation import FOLDS, score_against_chance

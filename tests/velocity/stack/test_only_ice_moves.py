@@ -7,7 +7,7 @@ from passing_things import crowded_dates, with_front, with_parallax, with_shadow
 from two_layers import MIDDLE, make_cube
 
 import gdiv
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 from gdiv.velocity.stack.product import solve_with
 from gdiv.velocity.stack.settings import Settings
 

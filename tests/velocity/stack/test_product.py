@@ -4,11 +4,11 @@ import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
+from gdiv.validation.benchmark.stacks import make_stack, pair_speed, stack_cases
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
 from gdiv.images.contrast import merge_bands
-from gdiv.validation.benchmark.stacks import make_stack, pair_speed, stack_cases
 from gdiv.velocity.flags import has_flag
 from gdiv.velocity.stack.large import layout
 from gdiv.velocity.stack.product import StackError

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import gdiv
-from gdiv.validation.benchmark.tongues import Tongue
+from gdiv.twin.tongues import Tongue
 from gdiv.velocity.stack.inputs.cells import Cells
 from gdiv.velocity.stack.inputs.stripes import find_stripes
 from gdiv.velocity.stack.solver import fitting

@@ -1,1 +1,0 @@
-"""The learned solver: a search, and then least squares whose weights small networks predict."""

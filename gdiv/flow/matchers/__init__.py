@@ -1,1 +1,0 @@
-"""Matchers, one per module, with the interface of `gdiv.flow.registry.Matcher`."""

@@ -1,1 +1,0 @@
-"""The benchmark: pairs with exactly known displacement, real pairs, scores and their intervals."""

@@ -1,1 +1,0 @@
-"""Training of the shipped learned solver and of the RAFT for composites, on real ice."""

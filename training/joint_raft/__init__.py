@@ -1,1 +1,0 @@
-"""The training of the pretrained joint RAFT; `python -m training.joint_raft` runs it."""
