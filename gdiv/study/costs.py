@@ -6,7 +6,6 @@
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from gdiv.base.methods import get_matcher
 from gdiv.base.parallel import FEW_THREADS, count_cores
 from gdiv.images.arrays import Mask
 

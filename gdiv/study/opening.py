@@ -6,9 +6,7 @@ from pathlib import Path
 from gdiv.base.contents import hash_with_parts
 from gdiv.base.files import read_record, redacted
 from gdiv.base.home import expanding_home
-from gdiv.base.methods import UnknownMatcherError, list_matchers
 from gdiv.catalog import (
-    REQUIRED_MATCHERS,
     CatalogError,
     Glacier,
     Profile,

@@ -8,7 +8,6 @@ from pathlib import Path
 
 from gdiv.base.files import read_record
 from gdiv.base.installation import checkout
-from gdiv.base.methods import list_matchers
 from gdiv.catalog import (
     Glacier,
     Profile,

@@ -13,11 +13,9 @@ from gdiv.base.errors import StudyError, require_installed
 from gdiv.base.files import locked, read_record
 from gdiv.base.home import expanding_home
 from gdiv.base.installation import shipped_path
-from gdiv.base.methods import get_matcher, is_installed
 from gdiv.base.parallel import count_cores
 from gdiv.base.startup import return_freed_memory
 from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
-from gdiv.flow.plugins import source_hash
 from gdiv.study.costs import estimate_size
 from gdiv.study.footprint import estimate_trainings, require_memory
 from gdiv.study.opening import NO_MATCHERS, open_study, resolve_matchers, resolve_study

@@ -61,7 +61,6 @@ from gdiv.study.stored.results import Kind, describe_damage, measure_size
 from gdiv.study.stored.run_record import zarr_target
 from gdiv.study.stored.workspace import check_space, relative
 from gdiv.velocity.export import write_shapes
-from gdiv.velocity.mosaic import ROWS
 
 #: Attribute, or column, that marks synthetic results in every dataset and table.
 MARK = "synthetic"
@@ -70,6 +69,8 @@ TEXT_COLUMNS = ("id", "reference", "secondary", "name", "baseline")
 #: Maximum number of values of a variable whose pairs are stored and read whole. For so few, the
 #: tasks of smaller chunks take longer than the computation.
 MAX_SMALL = 2**23
+#: Rows of a stored chunk of one large pair.
+ROWS = 128
 #: Environment variable with a hash of the code and settings of a notebook. If an interrupted run is
 #: repeated with the same hash and inputs, its finished stores are kept.
 ATTEMPT = "GDIV_ATTEMPT"
