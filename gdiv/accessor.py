@@ -192,8 +192,8 @@ class GdivAccessor:
             One map with its dates, NaN where any year or interval has no value. It has the flags of
             all of them, their mean ``count``, and the mean of their errors, an upper bound.
         """
-        from gdiv.velocity.mosaic import speed
         from gdiv.velocity.periods import mean_over_time
+        from gdiv.velocity.products import speed
 
         mean = mean_over_time(self._require("vx", "vy"))
         return mean.assign(v=speed(mean))
@@ -467,7 +467,7 @@ class GdivAccessor:
         """Check that the dataset has variables, after adding those that follow from others."""
         from gdiv.velocity.exchange.foreign import in_metres_per_year
         from gdiv.velocity.export import north_up
-        from gdiv.velocity.mosaic import speed
+        from gdiv.velocity.products import speed
 
         dataset = north_up(in_metres_per_year(self._dataset))
         if "error" in dataset:  # a time series, whose components have the same error
