@@ -527,17 +527,15 @@ profiles:
     tile: 64
     train_steps: 8
     batch: 2
-    matchers: [horn-schunck, raft, correlation, dis]
-    chain: {split: space} # its numbers stay those of earlier releases
+    chain: {split: space}
   demo:
-    label: the twin with all matchers of the study; takes minutes on a CPU; the default
+    label: the whole study on the twin; takes minutes on a CPU; the default
     source: twin
     usable_scenes: [4, 6, 8]
     max_pairs: 12
     tile: 64
     train_steps: 1000
     batch: 3
-    matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
     chain: {network: narrow, shifts: 3, split: space} # the paper's steps at the size of a CPU, scored on unseen ice
   full:
     label: the real archive; takes hours and needs a GPU for training. Pairs follow the rule of the glacier, within one orbit and with similar sun
@@ -547,7 +545,6 @@ profiles:
     tile: 256
     train_steps: 20000
     batch: 8
-    matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
     chain: {network: narrow, shifts: 3, split: space}
   paper:
     label: the paper's method at its size, with every pair of two seasons and a RAFT of the original size; needs a GPU
@@ -558,27 +555,13 @@ profiles:
     tile: 256
     train_steps: 6000 # four core-hours on tiles of half the side
     batch: 2
-    matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
     chain: # the band is the `image` of the source, near infrared
       min_texture: 0.8
-      composites: false
       filter: sobel # or sobel-magnitude, none
       mask: before # or zeros, after
       registration: false
-      labels: paper # or quadratic, robust
-      reliable_only: false
       split: random # or space, date
       rotations: true
       shifts: 0
       network: paper # or narrow
       refinements: 4 # as in the one run of this network, on a CPU; the preset has 16
-      mosaic: mean # or median, robust
-  composites:
-    label: the demo with the paper's method on one image of each summer
-    source: twin
-    usable_scenes: [4, 6, 8]
-    max_pairs: 12
-    tile: 64
-    train_steps: 600
-    matchers: [horn-schunck, raft, raft-alone, learned-solver, correlation, dis, tv-l1, ilk]
-    chain: {composites: true, filter: none, labels: robust, network: pixels, split: space} # one pair is too little for narrow

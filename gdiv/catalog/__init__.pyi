@@ -19,7 +19,6 @@ from .loading import (
     services_of as services_of,
 )
 from .models import (
-    REQUIRED_MATCHERS as REQUIRED_MATCHERS,
     Bucket as Bucket,
     Catalog as Catalog,
     Chain as Chain,
@@ -29,3 +28,4 @@ from .models import (
     Services as Services,
     Source as Source,
 )
+from .retired import read_stored_chain as read_stored_chain

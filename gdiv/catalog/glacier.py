@@ -168,8 +168,8 @@ class Years(Entry):
     )
     annual: list[Year] = Field(
         [],
-        description="season years, increasing; every matcher measures the velocity from each to "
-        "the next. By default only that of the validation pairs is measured",
+        description="season years, increasing; the velocity is measured from each to the next. "
+        "By default only that of the validation pairs is measured",
     )
 
     @property
@@ -189,7 +189,7 @@ class Years(Entry):
 
     @property
     def periods(self) -> list[list[int]]:
-        """Season pairs of which every matcher measures the velocity, oldest first."""
+        """Season pairs whose velocity is measured, oldest first."""
         consecutive = [list(period) for period in pairwise(self.annual)]
         return sorted([self.validation, *(each for each in consecutive if each != self.validation)])
 

@@ -5,6 +5,7 @@
 
 import os
 import reprlib
+import warnings
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,7 @@ from gdiv.base.home import expand_home
 from gdiv.base.installation import shipped_path
 from gdiv.catalog.glacier import CatalogError
 from gdiv.catalog.models import Catalog, Services, Source
+from gdiv.catalog.retired import OF_CATALOG, drop_retired
 
 #: The built-in catalog.
 CATALOG_FILE = shipped_path("data_catalog.yaml")
@@ -35,7 +37,8 @@ def load_catalog() -> Catalog:
     -------
     Catalog
         Merged catalog. An entry of the user's catalog (environment variable ``GDIV_CATALOG``)
-        replaces the built-in entry of the same name entirely.
+        replaces the built-in entry of the same name entirely. Keys of earlier releases that no
+        longer have an effect are ignored, and one warning names them.
 
     Raises
     ------
@@ -92,6 +95,11 @@ def _load_merged(own: Path | None, edited: int) -> Catalog:
     if own is None:
         return _validate(built_in, CATALOG_FILE.name)
     added = _read_own(own)
+    if retired := drop_retired(added, OF_CATALOG):
+        warnings.warn(
+            f"{own.name} has keys that no longer have an effect; remove {', '.join(retired)}",
+            stacklevel=3,
+        )
     for glacier in added.get("glaciers", {}).values():
         _anchor_paths(glacier, ("outline", "dem"), own.parent)
     _anchor_paths(added.get("services"), ("elevation",), own.parent)

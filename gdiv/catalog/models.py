@@ -12,9 +12,6 @@ from gdiv.catalog.glacier import CatalogError, Entry, Glacier, Year
 _Url = Annotated[str, Field(pattern=r"^https?://")]
 #: Names of the local machine.
 LOOPBACK = ("localhost", "127.0.0.1", "::1", "0.0.0.0")
-#: Matchers that every study compares: the matcher that labels the training pairs, the network, and
-#: the matcher on which the error estimates are based.
-REQUIRED_MATCHERS = ("horn-schunck", "raft", "dis")
 
 #: Key of a glacier, also used as the name of a folder.
 Key = Annotated[str, Field(pattern=r"^[\w][\w-]*$")]
@@ -155,9 +152,6 @@ class Chain(Entry):
         description="least correlation of the ice in a pair after a quick match, "
         "relative to the best pair; 0 keeps all pairs",
     )
-    composites: bool = Field(
-        False, description="match one registered mean of each summer instead of its scenes"
-    )
     filter: Literal["sobel", "sobel-magnitude", "none"] = Field(
         "sobel",
         description="sobel: sum of the Sobel derivatives along x and y; sobel-magnitude: length of "
@@ -171,14 +165,6 @@ class Chain(Entry):
     registration: bool = Field(
         False, description="subtract the shift of each pair that was measured on stable ground"
     )
-    labels: Literal["paper", "quadratic", "robust"] = Field(
-        "paper",
-        description="paper: multi-level Horn-Schunck with a 9 x 9 median; quadratic: the same "
-        "with five levels, not three; robust: gdiv's default Horn-Schunck",
-    )
-    reliable_only: bool = Field(
-        False, description="train on, and average, only vectors that pass gdiv's quality filters"
-    )
     split: Literal["random", "space", "date"] = Field(
         "random",
         description="division of the tiles into training, validation and test; random gives the "
@@ -190,16 +176,13 @@ class Chain(Entry):
         description="largest random shift of a training tile's second image, pixels; it keeps a "
         "network from remembering its glacier. The paper has none",
     )
-    network: Literal["narrow", "paper", "small", "pixels", "gdiv"] = Field(
-        "small",
+    network: Literal["narrow", "paper"] = Field(
+        "narrow",
         description="preset of the RAFT that is trained from random weights; paper has the "
-        "original size, and narrow learns in minutes on a CPU. The others start from a match",
+        "original size, and narrow learns in minutes on a CPU",
     )
     refinements: PositiveInt | None = Field(
         None, description="updates of the flow by the network; by default those of its preset"
-    )
-    mosaic: Literal["mean", "median", "robust"] = Field(
-        "mean", description="combination of the pairs of a year"
     )
 
 
@@ -230,9 +213,6 @@ class Profile(Entry):
         None, description="steps of the joint RAFT; by default half of train_steps, at most 2000"
     )
     batch: PositiveInt = Field(4, description="samples per step of the training")
-    matchers: list[str] = Field(
-        description="names of registered matchers, including horn-schunck, raft and dis; or none"
-    )
     seed: Annotated[int, Field(ge=0, lt=2**63)] = Field(0, description="seed of all random numbers")
     chain: Chain = Field(
         default_factory=Chain.model_construct,
@@ -243,15 +223,6 @@ class Profile(Entry):
     def steps_of_joint(self) -> int:
         """Training steps of the joint RAFT."""
         return self.joint_steps or min(max(self.train_steps // 2, 1), 2000)
-
-    @model_validator(mode="after")
-    def _check_matchers(self) -> Self:
-        missing = set(REQUIRED_MATCHERS) - set(self.matchers)
-        if missing and self.matchers:
-            raise ValueError(
-                f"add {', '.join(sorted(missing))} to matchers; every study compares them"
-            )
-        return self
 
 
 class Catalog(Entry):

@@ -9,7 +9,6 @@ from gdiv.catalog import OWN_CATALOG
 from gdiv.command import export
 from gdiv.imagery.fetching.stack_cube import MAX_SCENES
 from gdiv.study.region.plan import CORE_HOUR, GIGABYTE_MONTH, MIN_AREA
-from gdiv.velocity.mosaic import MIN_QUALITY
 
 EXAMPLES = """\
 examples:
@@ -21,16 +20,13 @@ examples:
   the result for a GIS or a model
     gdiv export velocity --for qgis
   the study in notebooks, on a synthetic glacier
-    gdiv run mer-de-glace --matchers none
-
-further commands, which keep working but are no longer developed (docs/maintained.md):
-  pair, region, bench, matchers
+    gdiv run mer-de-glace
 """
 RUN_EXAMPLES = """\
 examples:
   the demo, and a shorter run of another glacier; both synthetic and offline
-    gdiv run mer-de-glace --matchers none
-    gdiv run argentiere --profile smoke --matchers none
+    gdiv run mer-de-glace
+    gdiv run argentiere --profile smoke
   any glacier by its name, from a public archive
     gdiv run Hintereisferner --years 2019 2023
   real scenes from a public archive, compared with GPS
@@ -81,8 +77,7 @@ def make_parser() -> argparse.ArgumentParser:
         "items", help="describe a folder of scenes, so that a study can run on it"
     )
     pair = commands.add_parser(
-        "pair",
-        description="Compute the velocity between two images of any target and sensor.",
+        "pair", help="compute the velocity between two images of any target and sensor"
     )
     export.add_arguments(
         commands.add_parser("export", help="write a velocity for netCDF, IGM, OGGM or QGIS")
@@ -101,8 +96,7 @@ def make_parser() -> argparse.ArgumentParser:
         "folder", nargs="?", default=".", metavar="FOLDER", help="default: the current folder"
     )
     region = commands.add_parser(
-        "region",
-        description="Plan or map the glaciers of a file; --matcher stack makes an atlas.",
+        "region", help="plan or map the glaciers of a file, and join them in an atlas"
     )
     glaciers = commands.add_parser("glaciers", help="list the glaciers of the catalog")
     sources = commands.add_parser("sources", help="list the sources of scenes")
@@ -143,7 +137,6 @@ def make_parser() -> argparse.ArgumentParser:
         _add_text(
             command, "--source", "NAME|FILE|URL", "as for gdiv run; default: the profile's source"
         )
-    _add_text(search, "--matchers", "NAME,...", "as for gdiv run")
     for command in (run, check, clean):
         add_study_options(command)
     add_run_options(run)
@@ -174,15 +167,6 @@ class _JoinWords(argparse.Action):
 
 def _add_text(command: argparse.ArgumentParser, option: str, metavar: str, meaning: str) -> None:
     command.add_argument(option, default="", metavar=metavar, help=meaning)
-
-
-def _add_renamed(
-    command: argparse.ArgumentParser, *options: str, old: str, **settings: Any
-) -> None:
-    """Add an option whose `old` spelling still works and names its value, but is not shown."""
-    settings["dest"] = old.removeprefix("--")
-    command.add_argument(*options, **settings)
-    command.add_argument(old, **settings | dict.fromkeys(("help", "default"), argparse.SUPPRESS))
 
 
 def _add_seasons(command: argparse.ArgumentParser, meaning: str) -> None:
@@ -267,10 +251,8 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
         "needs --outline",
     )
     _add_text(command, "--outline", "FILE", "polygons of the ice; required with --scenes")
-    _add_renamed(
-        command,
+    command.add_argument(
         "--max-speed",
-        old="--speed",
         type=float,
         default=100.0,
         metavar="M/YR",
@@ -292,13 +274,6 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
         "where to store the datasets, such as s3://bucket/run, for workers without access to "
         "the folder of the run; default in that folder",
     )
-    _add_text(
-        command,
-        "--matchers",
-        "NAME,...",
-        "matchers to compare, from `gdiv matchers`; default from the profile; horn-schunck, "
-        "raft and dis are always included, except with the value none",
-    )
     command.add_argument(
         "--serial", action="store_true", help="run one notebook at a time, which takes less memory"
     )
@@ -319,10 +294,8 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
 
 def add_scene_options(command: argparse.ArgumentParser) -> None:
     """Add the options that describe the scenes of a folder."""
-    _add_renamed(
-        command,
+    command.add_argument(
         "--bands",
-        old="--band",
         default="",
         metavar="N|NAME",
         help="one band to match: number or name in multi-band files, or part of the file names of "
@@ -340,7 +313,7 @@ def add_region_options(command: argparse.ArgumentParser) -> None:
     command.add_argument(
         "glaciers", metavar="FILE", help="outlines, such as a region of RGI; or a catalog, *.yaml"
     )
-    _add_seasons(command, "two seasons to compare; a stack also uses those in between")
+    _add_seasons(command, "first and last season")
     _add_text(
         command, "--only", "NAME,...", "only these glaciers, of any area, by name or identifier"
     )
@@ -350,13 +323,6 @@ def add_region_options(command: argparse.ArgumentParser) -> None:
         default=MIN_AREA,
         metavar="KM2",
         help="minimum area; default 1 km²",
-    )
-    command.add_argument(
-        "--matcher",
-        default="raft",
-        metavar="NAME",
-        help="use stack: it is the most accurate on real ice, and writes an atlas with one mosaic, "
-        "map and table. Other matchers compare pairs; default raft",
     )
     command.add_argument("--run", action="store_true", help="run the plan; repeat to resume")
     command.add_argument(
@@ -404,39 +370,13 @@ def add_pair_options(command: argparse.ArgumentParser) -> None:
         metavar=("DATE", "DATE"),
         help="dates of both images; default from the file names; they choose from a time axis",
     )
-    _add_renamed(
-        command,
+    command.add_argument(
         "--bands",
-        old="--band",
         metavar="N|NAME,...",
         help="band of the files, by number or by a name such as red or B04; default near infrared "
         "if so labelled, else the first. Several, separated by commas, are merged",
     )
-    command.add_argument(
-        "--matcher",
-        metavar="NAME",
-        help="a matcher from `gdiv matchers`, or your own as module:object; default learned-solver",
-    )
-    _add_text(
-        command,
-        "--network",
-        "FILE",
-        "weights of your own network for the matcher raft, from gdiv.save_weights",
-    )
-    command.add_argument(
-        "--min-quality",
-        type=float,
-        default=MIN_QUALITY,
-        metavar="Q",
-        help=f"remove vectors with a lower local correlation, 0 to 1; default {MIN_QUALITY:g}",
-    )
-    command.add_argument(
-        "--max-error",
-        type=float,
-        metavar="PX",
-        help="remove vectors whose match has a larger standard error, in pixels; inf for no limit; "
-        "default 0.5, but --min-quality 0 alone keeps every vector",
-    )
+    _add_max_speed(command)
     _add_shared_options(command)
 
 
@@ -465,13 +405,17 @@ def add_stack_options(command: argparse.ArgumentParser) -> None:
     _add_shared_options(command)
 
 
-def _add_solver_options(command: argparse.ArgumentParser) -> None:
+def _add_max_speed(command: argparse.ArgumentParser) -> None:
     command.add_argument(
         "--max-speed",
         type=float,
         metavar="M/YR",
         help="limit of the search, m/yr, which vectors may exceed; by default it widens itself",
     )
+
+
+def _add_solver_options(command: argparse.ArgumentParser) -> None:
+    _add_max_speed(command)
     _add_text(command, "--dem", "FILE", "elevation model, to flag vectors that point uphill")
     _add_text(command, "--compare", "FILE", "map of speed to draw beside the profile")
     _add_text(command, "--compare-period", "TEXT", "its years, such as '2017 to 2018'")
