@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from gdiv.velocity.derived.shapes import Places
     from gdiv.velocity.derived.thickness import Thickness
 
-#: Errors that equal the ``error`` of a time series.
+#: Errors that equal the one ``error`` of a stored time series of pairs.
 SERIES_ERRORS = ("vx_error", "vy_error", "v_error")
 
 
@@ -57,7 +57,7 @@ class GdivAccessor:
             ``v.tif``, ``vx.tif``, ``vy.tif`` and their errors, such as ``v_error.tif``; also
             ``flags.tif``, the trend, the seasons and the components of `to_true_north` if the
             dataset has them, and ``count.tif`` for years.
-            NaN is no data. Several years or intervals become bands.
+            NaN is no data. Several years become bands.
         """
         from gdiv.velocity.export import write_geotiffs
 
@@ -184,13 +184,13 @@ class GdivAccessor:
         return write_report(Contents(velocity, Context(name, image, stakes=stakes)), Path(path))
 
     def mean_over_time(self) -> xr.Dataset:
-        """Average the years of a stack or the intervals of a series, weighted by their lengths.
+        """Average the years of a stack, weighted by their lengths.
 
         Returns
         -------
         xarray.Dataset
-            One map with its dates, NaN where any year or interval has no value. It has the flags of
-            all of them, their mean ``count``, and the mean of their errors, an upper bound.
+            One map with its dates, NaN where any year has no value. It has the flags of all
+            years, their mean ``count``, and the mean of their errors, an upper bound.
         """
         from gdiv.velocity.periods import mean_over_time
         from gdiv.velocity.products import speed
@@ -237,8 +237,7 @@ class GdivAccessor:
         Parameters
         ----------
         length : float, optional
-            Correlation length of the errors in metres; a stack states it, and so do the products
-            of a study with a second season pair.
+            Correlation length of the errors in metres; a stack states it.
 
         Returns
         -------
@@ -425,8 +424,8 @@ class GdivAccessor:
         Returns
         -------
         matplotlib.figure.Figure
-            Speed with arrows, its error, and the quality or the number of pairs, if the dataset has
-            them, below the title of the dataset.
+            Speed with arrows, its error, and the number of pairs if the dataset has it,
+            below the title of the dataset.
         """
         from gdiv.figures import plot_velocity
 
@@ -470,16 +469,13 @@ class GdivAccessor:
         from gdiv.velocity.products import speed
 
         dataset = north_up(in_metres_per_year(self._dataset))
-        if "error" in dataset:  # a time series, whose components have the same error
+        if "error" in dataset:
             dataset = dataset.assign(dict.fromkeys(SERIES_ERRORS, dataset.error))
         if "v" not in dataset and {"vx", "vy"} <= set(dataset):
             dataset = dataset.assign(v=speed(dataset))
         missing = [name for name in names if name not in dataset]
         if missing:
-            fix = "; gdiv.add_errors adds errors to a mosaic" if missing == ["v_error"] else ""
-            raise ValueError(
-                f"the dataset has no {', '.join(missing)}, which this method needs{fix}"
-            )
+            raise ValueError(f"the dataset has no {', '.join(missing)}, which this method needs")
         return dataset
 
     def _require_map(self, *names: str) -> xr.Dataset:

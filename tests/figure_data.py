@@ -37,6 +37,27 @@ def make_series():
     return xr.Dataset(fields).assign_coords(coords)
 
 
+def make_view(velocity, title="A map"):
+    """Make an interactive map of a speed over a scene and below stakes, as a study does."""
+    import holoviews as hv
+    import holoviews.plotting.bokeh
+
+    from gdiv.figures.interactive import MAP_OPTIONS, arrange_map, draw_background
+
+    hv.Store.set_current_backend("bokeh")
+    scene = draw_background(velocity.vx.values, velocity.v)
+    speed = hv.Image((velocity.x.values, velocity.y.values, velocity.v.values), vdims="speed")
+    tooltips = [("speed (m/yr)", "@speed{custom}")]
+    speed = speed.opts(colorbar=True, tools=["hover"], hover_tooltips=tooltips, **MAP_OPTIONS)
+    stakes = make_stakes().to_crs(EPSG)
+    points = hv.Points(stakes.get_coordinates().assign(name=stakes["name"]), ["x", "y"])
+    points = points.opts(size=12, tools=["hover"], hover_tooltips=[("stake", "@name")])
+    names = ("stack", "truth")
+    tabs = [(name, hv.Overlay([scene, speed, points]).relabel(name)) for name in names]
+    series = dict.fromkeys(names, make_series())
+    return arrange_map(tabs, velocity.assign_attrs(title=title), series, 40, "Circles are stakes.")
+
+
 def make_outline():
     """Make an outline within the map."""
     return gpd.GeoDataFrame(
@@ -52,10 +73,10 @@ def make_stakes():
 
 
 def make_stake_table():
-    """Make measured and estimated speeds of the stakes, for two matchers."""
+    """Make measured and estimated speeds of the stakes, for two methods."""
     return pd.DataFrame(
         {
-            "matcher": ["dis", "dis", "raft", "raft"],
+            "matcher": ["joint-raft", "joint-raft", "stack", "stack"],
             "name": ["A", "B"] * 2,
             "measured": [10.0, 20.0] * 2,
             "estimated": [9.0, 21.0, 10.0, 20.0],

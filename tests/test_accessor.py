@@ -49,17 +49,19 @@ def test_a_notebook_shows_a_plot_once(velocity, monkeypatch):
     assert not plt.get_fignums(), "it would also show open figures"
 
 
-def test_the_speed_is_added_to_a_mosaic_without_it(velocity, tmp_path):
-    mosaic = velocity.drop_vars("v")
-    mosaic.vx.attrs["long_name"] = "velocity, east"
-    assert mosaic.gdiv.mean_speed(length=100) == velocity.gdiv.mean_speed(length=100)
-    assert "v.tif" in {path.name for path in mosaic.gdiv.to_geotiff(tmp_path)}
+def test_the_speed_is_added_to_a_velocity_without_it(velocity, tmp_path):
+    components = velocity.drop_vars("v")
+    components.vx.attrs["long_name"] = "velocity, east"
+    assert components.gdiv.mean_speed(length=100) == velocity.gdiv.mean_speed(length=100)
+    assert "v.tif" in {path.name for path in components.gdiv.to_geotiff(tmp_path)}
     assert rioxarray.open_rasterio(tmp_path / "v.tif").attrs["long_name"] == "speed"
     with pytest.raises(ValueError, match="has no v_error"):
-        mosaic.drop_vars("v_error").gdiv.mean_speed(length=100)
+        components.drop_vars("v_error").gdiv.mean_speed(length=100)
 
 
-def test_an_interval_of_a_time_series_is_written_and_plotted_with_its_error(velocity, tmp_path):
+def test_an_interval_of_a_stored_time_series_is_written_and_plotted_with_its_error(
+    velocity, tmp_path
+):
     interval = velocity[["vx", "vy", "v_error"]].rename(v_error="error")
     written = {path.name for path in interval.gdiv.to_geotiff(tmp_path)}
     assert {"v.tif", "v_error.tif", "vx_error.tif"} <= written

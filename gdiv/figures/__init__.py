@@ -2,7 +2,7 @@
 
 Colour maps are perceptually uniform and safe for colour-blind readers. All speeds of a glacier
 share the colour limits of its catalog entry, so that figures can be compared. Colours and labels
-of matchers come from `gdiv.base.methods`.
+of methods come from `gdiv.base.methods`.
 """
 
 import lazy_loader

@@ -22,7 +22,7 @@ MIN_SIDE_WIDTH = 280
 MAP_HEIGHT = 720
 #: Style of the tabs, which wrap in a narrow window.
 TABS_STYLE = ".bk-headers-wrapper { flex-wrap: wrap !important; }"
-#: Format of values on hover: one decimal, none for numbers of pairs.
+#: Format of values on hover: one decimal, none for whole numbers.
 FORMAT = "return Number.isInteger(value) ? value.toString() : value.toFixed(1)"
 #: Filter that hides the tooltip of a layer where it has no value, and where a stake has a tooltip.
 HAS_VALUE = """export default ({stakes}, tool, {value}) =>

@@ -18,9 +18,10 @@ if (found) {
     low: speed.map((v, i) => v - error[i]), high: speed.map((v, i) => v + error[i]),
     flagged: Array.from(flags[m].slice(nearest * n, (nearest + 1) * n)),
   }
-  plot.y_range.end = Math.max(max_speed, ...lines.data.high.filter(isFinite).map(v => headroom * v))
+  const drawn = [...speed, ...lines.data.high].filter(isFinite)
+  plot.y_range.end = Math.max(max_speed, ...drawn.map(v => headroom * v))
   const [east, north] = [x[m][nearest].toFixed(0), y[m][nearest].toFixed(0)]
-  plot.title.text = `${labels[m]}: speed between scenes\nat ${east} E, ${north} N`
+  plot.title.text = `${labels[m]}: speed over time\nat ${east} E, ${north} N`
 } else {
   lines.data = {start: [], end: [], speed: [], low: [], high: [], flagged: []}
   plot.title.text = `${labels[m]}: no time series here`

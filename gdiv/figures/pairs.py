@@ -1,4 +1,4 @@
-"""Figures of image pairs: the pair network, and the matching of one pair."""
+"""Figures of image pairs: the pair network, and the pyramid of one pair."""
 
 from collections.abc import Iterable
 from itertools import cycle
@@ -7,7 +7,6 @@ import matplotlib.dates as mdates
 import matplotlib.pyplot as plt
 import numpy as np
 import pandas as pd
-import xarray as xr
 from matplotlib.colors import Normalize
 from matplotlib.figure import Figure
 
@@ -17,25 +16,17 @@ from gdiv.figures.panels import (
     GREY,
     INK,
     PALETTE,
-    QUANTITY,
-    SIGNED,
     SPEED,
     draw_colour_bar,
-    draw_image,
     draw_pixel_scale,
-    draw_scale_bar,
-    draw_signs,
-    make_panels,
-    scene_norm,
     styled,
 )
-from gdiv.images.arrays import Component, Image, Mask
+from gdiv.images.arrays import Component, Image
 
 ARC_POINTS = 30
 ARC_HEIGHT = 0.7  # of the spacing of rows, for a pair that spans all dates
 FLATTER = 0.85  # factor of the height of each further set
 CONTRAST_LIMIT = 2  # local standard deviations shown as black and white
-MOTION_PERCENTILE = 99
 
 
 @styled()
@@ -87,39 +78,6 @@ def plot_pair_network(scenes: pd.DataFrame, pairs: pd.DataFrame) -> Figure:
 
 
 @styled()
-def plot_pair(pair: xr.Dataset, image: Image, max_displacement: float) -> Figure:
-    """Plot the displacement of one image pair and the quality of the match.
-
-    Parameters
-    ----------
-    pair : xarray.Dataset
-        ``u``, ``v`` (pixels) and ``quality`` (0 to 1), each ``(y, x)``.
-    image : ndarray, shape (H, W)
-        Image for the first panel.
-    max_displacement : float
-        Colour limit of both components in pixels.
-
-    Returns
-    -------
-    matplotlib.figure.Figure
-        Four panels.
-    """
-    figure, axes = make_panels(4, pair, bars=2)
-    limits = (-max_displacement, max_displacement)
-    draw_image(axes[0], image, pair, "reference image", limits=scene_norm(image))
-    components = {"u, eastwards (px)": pair.u, "v, southwards (px)": pair.v}
-    for axis, (title, component) in zip(axes[1:3], components.items(), strict=True):
-        picture = draw_image(axis, component.values, pair, title, SIGNED, limits)
-        draw_signs(axis, component, max_displacement)
-        draw_colour_bar(figure, picture, axis)
-    title = "match quality (0 to 1)"
-    quality = draw_image(axes[3], pair.quality.values, pair, title, QUANTITY, (0, 1))
-    draw_colour_bar(figure, quality, axes[3])
-    draw_scale_bar(axes[0])
-    return figure
-
-
-@styled()
 def plot_pyramid(
     levels: Iterable[tuple[Image, Component, Component]],
     shape: tuple[int, int],
@@ -160,48 +118,4 @@ def plot_pyramid(
     axes[0, 0].set_ylabel("local contrast")
     axes[1, 0].set_ylabel("displacement")
     draw_colour_bar(figure, picture, axes, "displacement (px)", "max", shrink=0.9)
-    return figure
-
-
-def colour_limit(pair: xr.Dataset) -> float:
-    """Compute the colour limit for the displacement of an image pair.
-
-    Parameters
-    ----------
-    pair : xarray.Dataset
-        ``u`` and ``v`` in pixels.
-
-    Returns
-    -------
-    float
-        99th percentile of the length of the displacement in pixels; 1 if that is zero.
-    """
-    return float(np.nanpercentile(np.hypot(pair.u, pair.v), MOTION_PERCENTILE)) or 1.0
-
-
-@styled()
-def plot_stripes(pair: xr.Dataset, stable: Mask) -> Figure:
-    """Plot stripes along the satellite's track on stable ground, before and after they are removed.
-
-    Parameters
-    ----------
-    pair : xarray.Dataset
-        ``u`` and ``stripe_u`` (pixel) on ``(y, x)``, from `gdiv.velocity.filters.remove_stripes`.
-    stable : ndarray of bool, shape (H, W)
-        Stable ground.
-
-    Returns
-    -------
-    matplotlib.figure.Figure
-        Displacement along columns on stable ground, before and after, with the same limits.
-    """
-    after = np.where(stable, pair.u.values, np.nan)
-    before = after + pair.stripe_u.values
-    limit = float(np.nanpercentile(np.abs(before), MOTION_PERCENTILE)) or 1.0
-    figure, axes = make_panels(2, pair)
-    for axis, name, image in zip(axes, ("before", "after"), (before, after), strict=True):
-        title = f"{name}: u on stable ground (px)"
-        picture = draw_image(axis, image, pair, title, SIGNED, (-limit, limit))
-    draw_colour_bar(figure, picture, axes, extend="both")
-    draw_scale_bar(axes[0])
     return figure

@@ -50,7 +50,7 @@ INK = "#1b2a3a"  # text, outlines and reference lines
 BLUE = "#0072B2"
 VERMILION = "#D55E00"
 ORANGE = "#E69F00"
-#: Colours of series that are not matchers, such as networks, stakes or kinds of mosaic.
+#: Colours of series that are not methods, such as networks or sets of pairs.
 PALETTE = [BLUE, VERMILION, "#009E73", "#CC79A7", ORANGE, "#56B4E9", "#000000"]
 #: Shapes of the series of a graph, in order. Colours alone cannot be distinguished in grey print.
 MARKERS = ("o", "s", "^", "D", "v", "X", "P", "*")
@@ -99,11 +99,6 @@ PIXEL_LENGTHS = (1, 10, 20, 50, 100, 200, 500)  # px
 SMALLEST_KM = 0.1  # shorter scale bars are labelled in metres
 MAX_SCALE_FRACTION = 0.35  # of the panel's width
 ARROW = 26  # length of the north arrow with its letter, points
-SIGNS_PER_SIDE = 36  # along the longer side of the map; chosen by eye
-MIN_FRACTION = 0.2  # of the colour limit; smaller values are pale and get no sign
-DARK_FRACTION = 0.55  # of the colour limit; above it the colour is dark and the sign is white
-MIN_VALID = 0.5  # fraction of a block that must have values
-SIGN_AREA = 9  # points squared
 
 
 @contextmanager
@@ -263,26 +258,6 @@ def draw_outline_patch(axis: Axes, outline: gpd.GeoDataFrame, **style: Any) -> N
     rings = [ring for each in polygons for ring in (each.exterior, *each.interiors)]
     paths = [Path(shapely.get_coordinates(ring), closed=True) for ring in rings]
     axis.add_artist(PathPatch(Path.make_compound_path(*paths), **style))
-
-
-def draw_signs(axis: Axes, values: xr.DataArray, limit: float) -> None:
-    """Mark blocks of a map whose median is clearly positive or negative, for a colour `limit`.
-
-    The two ends of diverging colours look alike in grey print.
-    """
-    step = min(max(values.shape) // SIGNS_PER_SIDE + 1, *values.shape)
-    values = values.transpose("y", "x").compute()
-    blocks: Any = values.coarsen(x=step, y=step, boundary="trim")
-    medians = blocks.median().where(blocks.count() >= MIN_VALID * step**2)
-    centres = values.sel(x=medians.x, y=medians.y, method="nearest").values
-    x, y = np.meshgrid(medians.x / METRES_PER_KM, medians.y / METRES_PER_KM)
-    view = {"xlim": axis.get_xlim(), "ylim": axis.get_ylim()}
-    for marker, sign in (("+", 1), ("_", -1)):
-        # The colour below a mark must have its sign, too.
-        marked = np.minimum(sign * medians.values, sign * centres) > MIN_FRACTION * limit
-        colours = np.where(sign * centres[marked] > DARK_FRACTION * limit, "white", INK).tolist()
-        axis.scatter(x[marked], y[marked], SIGN_AREA, colours, marker=marker, linewidths=0.6)
-    axis.set(**view)
 
 
 def draw_colour_bar(

@@ -1,4 +1,4 @@
-"""Maps of velocity: one product with its errors, several matchers, and several years."""
+"""Maps of velocity: one product with its errors, and several methods side by side."""
 
 from typing import Any
 
@@ -24,7 +24,6 @@ from gdiv.figures.panels import (
     NO_DATA,
     NO_VALUE,
     QUANTITY,
-    SIGNED,
     SPEED,
     VERMILION,
     Gridded,
@@ -34,7 +33,6 @@ from gdiv.figures.panels import (
     draw_image,
     draw_outline_patch,
     draw_scale_bar,
-    draw_signs,
     has_room_on_right,
     make_panels,
     scene_norm,
@@ -66,7 +64,6 @@ HATCHES = {
     "against_slope": "++",
     "pairs_disagree": "--",
 }
-DIFFERENCE_PERCENTILE = 95  # percentile of the absolute differences used as colour limit
 #: Style of ice without a match. In grey print, its colour alone would look like the fastest ice.
 NO_MATCH = {"facecolor": NO_DATA, "edgecolor": INK, "linewidth": 0, "hatch": 7 * "/"}
 
@@ -80,8 +77,9 @@ def plot_velocity(
     Parameters
     ----------
     velocity : xarray.Dataset
-        ``v``, ``vx``, ``vy``, ``v_error`` (m/yr) and, if known, ``count`` or ``quality``, each
-        ``(y, x)``. If it has ``flags``, the outline and vectors in doubt are drawn on the speed.
+        ``v``, ``vx``, ``vy``, ``v_error`` (m/yr) and, if known, ``count``, each ``(y, x)``. Pairs
+        that earlier releases stored have ``quality`` instead. If it has ``flags``, the outline and
+        vectors in doubt are drawn on the speed.
     max_speed : float, optional
         Upper colour limit in m/yr; by default the 98th percentile of the speed. Pixels slower than
         10 % of it, or than twice their error, have no arrow.
@@ -232,33 +230,6 @@ def _draw_arrows(
 
 
 @styled()
-def plot_speeds(speeds: dict[str, Image], data: Gridded, max_speed: float) -> Figure:
-    """Plot speed maps side by side with one colour bar.
-
-    Parameters
-    ----------
-    speeds : dict of str to ndarray, shape (H, W)
-        Speed in m/yr by name of the matcher.
-    data : xarray.DataArray or xarray.Dataset
-        Grid of the maps.
-    max_speed : float
-        Upper colour limit in m/yr.
-
-    Returns
-    -------
-    matplotlib.figure.Figure
-        One panel per matcher.
-    """
-    figure, axes = make_panels(len(speeds), data)
-    norm = speed_norm(speeds.values(), max_speed)
-    for axis, (name, values) in zip(axes, speeds.items(), strict=True):
-        picture = draw_image(axis, values, data, method_label(name), SPEED, norm)
-    draw_colour_bar(figure, picture, axes, "speed (m/yr)", "max")
-    draw_scale_bar(axes[0], has_room_on_right(next(iter(speeds.values()))))
-    return figure
-
-
-@styled()
 def plot_mosaics(
     speeds: dict[str, xr.DataArray],
     stakes: gpd.GeoDataFrame | None,
@@ -267,12 +238,12 @@ def plot_mosaics(
     max_speed: float,
     notes: dict[str, str] | None = None,
 ) -> Figure:
-    """Plot the stakes on a scene and the annual speed of each matcher (Figure 3).
+    """Plot the stakes on a scene and the annual speed of each method (Figure 3).
 
     Parameters
     ----------
     speeds : dict of str to xarray.DataArray
-        Speed ``(y, x)`` in m/yr by name of the matcher, all on one grid.
+        Speed ``(y, x)`` in m/yr by name of the method, all on one grid.
     stakes, outline : geopandas.GeoDataFrame
         Stakes with ``name`` in any projection, empty or None; outline in that of the grid.
     image : ndarray, shape (H, W)
@@ -280,12 +251,12 @@ def plot_mosaics(
     max_speed : float
         Upper colour limit in m/yr.
     notes : dict of str to str, optional
-        Second line of the title, by name of the matcher.
+        Second line of the title, by name of the method.
 
     Returns
     -------
     matplotlib.figure.Figure
-        The scene and one panel per matcher. Ice without a match is hatched.
+        The scene and one panel per method. Ice without a match is hatched.
     """
     if stakes is None:
         stakes = outline[:0]
@@ -313,74 +284,6 @@ def plot_mosaics(
         axis.set(xlim=(left, right), ylim=(bottom, top))
     draw_colour_bar(figure, picture, axes, "speed (m/yr); hatched: no vector kept", "max")
     draw_scale_bar(axes[0], has_room_on_right(grid.values))
-    return figure
-
-
-@styled()
-def plot_differences(speeds: dict[str, xr.DataArray], matcher: str, image: Image) -> Figure:
-    """Plot the error of each speed or, without a known truth, its difference from one matcher.
-
-    Parameters
-    ----------
-    speeds : dict of str to xarray.DataArray
-        Speed ``(y, x)`` in m/yr on one grid, by name of the matcher; ``"truth"`` is the true speed.
-    matcher : str
-        Name of the matcher that is subtracted from the others without a true speed.
-    image : ndarray, shape (H, W)
-        Image below the maps.
-
-    Returns
-    -------
-    matplotlib.figure.Figure
-        One panel per other matcher: red with plus signs where it is faster, blue where slower.
-    """
-    baseline = "truth" if "truth" in speeds else matcher
-    differences = {
-        name: values - speeds[baseline] for name, values in speeds.items() if name != baseline
-    }
-    sizes = (np.abs(values) for values in differences.values())
-    limit = float(max(np.nanpercentile(size, DIFFERENCE_PERCENTILE) for size in sizes))
-    figure, axes = make_panels(len(differences), speeds[baseline])
-    for axis, (name, values) in zip(axes, differences.items(), strict=True):
-        space = "\n" if len(speeds) > 4 else " "  # the titles of four columns would overlap
-        title = f"{method_label(name)}{space}− {method_label(baseline)}"
-        picture = draw_image(axis, values.values, values, title, SIGNED, (-limit, limit), image)
-        draw_signs(axis, values, limit)
-    draw_colour_bar(figure, picture, axes, "speed difference (m/yr)", "both")
-    draw_scale_bar(axes[0])
-    return figure
-
-
-@styled()
-def plot_years(
-    annual: xr.Dataset, stakes: gpd.GeoDataFrame, outline: gpd.GeoDataFrame, max_speed: float
-) -> Figure:
-    """Plot the speed of each year, with the stakes of that year.
-
-    Parameters
-    ----------
-    annual : xarray.Dataset
-        Speed ``v`` (m/yr) on ``(year, y, x)``, from `gdiv.study.annual.combine_years`.
-    stakes, outline : geopandas.GeoDataFrame
-        Stakes with ``year`` and ``speed``, or empty; outline in the projection of the grid.
-    max_speed : float
-        Upper colour limit in m/yr.
-
-    Returns
-    -------
-    matplotlib.figure.Figure
-        One panel per year. A stake that differs in colour from the ice around it shows an error.
-    """
-    figure, axes = make_panels(annual.sizes["year"], annual)
-    for number, axis in enumerate(axes):
-        layer = annual.isel(year=number)
-        start, end = (day.compute().dt.strftime("%b %Y").item() for day in (layer.start, layer.end))
-        surveyed = stakes[stakes.year == layer.year.item()]
-        title = f"{start} to {end}"
-        picture = draw_speed_and_stakes(axis, layer.v, surveyed, outline, title, max_speed)
-    label = "speed (m/yr); grey: no vector" + ("; circles: stakes" if len(stakes) else "")
-    draw_colour_bar(figure, picture, axes, label, "max")
-    draw_scale_bar(axes[0], mirrored=True)
     return figure
 
 

@@ -1,1 +1,1 @@
-"""Compare velocities with the truth, stakes and ITS_LIVE, and benchmark matchers."""
+"""Compare velocities with the truth, with stakes and with other maps."""

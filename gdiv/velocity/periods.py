@@ -1,6 +1,6 @@
 """The time that a velocity covers.
 
-A single map states it in the attributes ``date_start`` and ``date_end``. Years and intervals have
+A single map states it in the attributes ``date_start`` and ``date_end``. Years have
 the coordinates ``start`` and ``end``. These take precedence, because they follow a selection,
 while attributes still describe the dataset from which it was made.
 """
@@ -16,7 +16,7 @@ import xarray as xr
 from gdiv.base.errors import listed
 from gdiv.velocity.flags import FLAGS, has_flag
 
-#: Attributes with the period of a mosaic, and with that of a pair or a product.
+#: Attributes with the period of a mean of pairs, and with that of any other map.
 PERIOD_ATTRIBUTES = (("first_date", "last_date"), ("date_start", "date_end"))
 #: Attribute of a dataset whose period spans several maps. It reveals that the period is outdated
 #: after an operation that drops ``start`` and ``end``, such as a mean of some of the maps.
@@ -28,7 +28,7 @@ TITLE_PERIOD = re.compile(r", \d{4}-\d\d-\d\d( [\d:]+)? to \d{4}-\d\d-\d\d( [\d:
 #: Shorter periods are stated with the time of day, whose omission would change them by over 3 %.
 SHORT = pd.Timedelta(days=30)
 #: Fraction of the time of a mean that may lie between its maps. The mean dates of successive
-#: mosaics differ by a few weeks.
+#: means of pairs differ by a few weeks.
 MAX_GAPS = 0.1
 #: Variables that `mean_over_time` averages.
 AVERAGED = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
@@ -169,12 +169,11 @@ def find_gaps(starts: pd.DatetimeIndex, ends: pd.DatetimeIndex) -> Periods:
 
 
 def mean_over_time(velocity: xr.Dataset) -> xr.Dataset:
-    """Average years or intervals, weighted by their lengths; NaN where one of them has no value."""
+    """Average years, weighted by their lengths; NaN where one of them has no value."""
     periods = own_periods(velocity)
     if periods is None or not velocity["start"].dims:
         raise ValueError(
-            "the dataset has no years or intervals to average; pass the result of "
-            "gdiv.annual_velocity or gdiv.invert_network"
+            "the dataset has no years to average; pass the result of gdiv.annual_velocity"
         )
     starts, ends = periods
     axis = str(velocity["start"].dims[0])

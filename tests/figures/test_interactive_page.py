@@ -2,9 +2,8 @@
 
 import pytest
 from browsing import needs_chromium, watch_page
-from figure_data import EPSG, make_series, make_stake_table, make_stakes, make_velocity
+from figure_data import make_velocity, make_view
 
-from gdiv.figures import interactive_map
 from gdiv.figures.interactive_page import embed_page, render_page
 
 pytestmark = needs_chromium
@@ -21,10 +20,7 @@ STAKE = f"""() => {{
 
 @pytest.fixture(scope="module")
 def html():
-    product = make_velocity().assign_attrs(matcher="raft", title='A & "B"')
-    table = make_stake_table().query("matcher == 'raft'")
-    view = interactive_map(product, {}, table, make_stakes(), EPSG, 40, {"raft": make_series()})
-    return render_page(view, "A map")
+    return render_page(make_view(make_velocity(), title='A & "B"'), "A map")
 
 
 @pytest.fixture
@@ -55,14 +51,14 @@ def test_ctrl_and_the_wheel_zoom_and_the_mouse_drags(page):
 
 @pytest.mark.slow
 def test_a_stake_has_a_legend_and_one_tooltip(page):
-    assert page.get_by_text("● stake").is_visible()
+    assert page.get_by_text("Circles are stakes").is_visible()
     x, y = page.evaluate(STAKE)
     labels = page.locator(".bk-tooltip-row-label").filter(visible=True)
     page.mouse.move(x + 40, y)
-    labels.get_by_text("position").wait_for()
+    labels.get_by_text("speed (m/yr)").wait_for()
     page.mouse.move(x, y)
     labels.get_by_text("stake").wait_for()
-    assert labels.get_by_text("position").count() == 0
+    assert labels.get_by_text("speed (m/yr)").count() == 0
 
 
 @pytest.mark.slow

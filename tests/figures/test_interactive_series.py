@@ -20,12 +20,12 @@ def series():
 
 @pytest.fixture
 def connect(series):
-    """Connect the series of two matchers with a map of three tabs."""
+    """Connect the series of two methods with a map of three tabs."""
 
     def connect(**changed):
         tabs = Tabs(tabs=[TabPanel(child=figure(), title=title) for title in "abc"])
-        both = {"raft": series, "dis": changed.get("dis", series)}
-        of_tab = ["raft", "raft", "dis"]
+        both = {"stack": series, "truth": changed.get("truth", series)}
+        of_tab = ["stack", "stack", "truth"]
         return connect_series(tabs, draw_series(series, 40), both, of_tab, 40), tabs
 
     return connect
@@ -44,16 +44,21 @@ def test_the_axis_includes_the_whole_band(series):
     assert plot.y_range.end > 23
 
 
+def test_the_axis_includes_a_series_without_errors(series):
+    plot, _ = draw_series(series.assign(error=series.error * np.nan), 15)
+    assert plot.y_range.end > 20
+
+
 def test_an_outlier_is_not_drawn_first(series):
     series.vx[:, -1, 0] = 25
     _, lines = draw_series(series, 40)
     assert lines.data["speed"].tolist() == [10, 20]
 
 
-def test_each_tab_has_the_series_of_its_matcher(connect, series):
-    on_change, tabs = connect(dis=2 * series)
+def test_each_tab_has_the_series_of_its_method(connect, series):
+    on_change, tabs = connect(truth=2 * series)
     assert on_change.args["of_tab"] == [0, 0, 1]
-    assert on_change.args["labels"] == ["RAFT hybrid", "DIS"]
+    assert on_change.args["labels"] == ["Stack", "truth"]
     assert on_change.args["speeds"][1].max() == 2 * on_change.args["speeds"][0].max()
     assert on_change in tabs.js_property_callbacks["change:active"]
     assert all(on_change in tab.child.js_event_callbacks["tap"] for tab in tabs.tabs)

@@ -5,24 +5,14 @@ import pandas as pd
 import pytest
 from dask.diagnostics.profile import TaskData
 from figure_data import legend_of
-from gdiv.old_names.retired_velocity import plot_drawn_pairs
-from small_networks import make_renderer
 
 from gdiv.figures import plot_learning, plot_schedule, plot_tiles
 
 
 @pytest.fixture(scope="module")
 def samples():
-    return make_renderer().samples(3)
-
-
-def test_drawn_pairs_have_one_column_per_sample(samples):
-    figure = plot_drawn_pairs(samples)
-    *panels, bar = figure.axes
-    assert len(panels) == 9
-    labels = [axis.get_ylabel() for axis in panels if axis.get_ylabel()]
-    assert labels == ["reference", "secondary", "displacement"]
-    assert bar.get_ylabel() == "displacement (px)"
+    """Three pairs of images, each with its labels."""
+    return np.random.default_rng(0).normal(size=(3, 2, 2, 32, 32))
 
 
 def test_tiles_state_their_difference(samples):

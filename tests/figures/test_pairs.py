@@ -3,16 +3,9 @@
 import numpy as np
 import pandas as pd
 import pytest
-import xarray as xr
-from figure_data import legend_of, make_map, titles_of
+from figure_data import legend_of, titles_of
 
-from gdiv.figures import (
-    colour_limit,
-    plot_pair,
-    plot_pair_network,
-    plot_pyramid,
-    plot_stripes,
-)
+from gdiv.figures import plot_pair_network, plot_pyramid
 
 
 def test_the_network_has_one_row_per_orbit_and_counts_used_pairs():
@@ -27,19 +20,6 @@ def test_the_network_has_one_row_per_orbit_and_counts_used_pairs():
     (axis,) = plot_pair_network(scenes, pairs).axes
     assert [label.get_text() for label in axis.get_yticklabels()] == ["orbit 65", "orbit 108"]
     assert legend_of(axis) == ["train (1 pair)", "validation (0 pairs)", "dropped pairs"]
-
-
-def test_a_pair_has_four_panels_with_units():
-    motion = make_map(2.0)
-    pair = xr.Dataset({"u": motion, "v": -motion, "quality": motion / 2})
-    figure = plot_pair(pair, motion.values, 2.0)
-    assert titles_of(figure.axes[:4]) == [
-        "reference image",
-        "u, eastwards (px)",
-        "v, southwards (px)",
-        "match quality (0 to 1)",
-    ]
-    assert figure.axes[1].images[0].get_clim() == (-2, 2)
 
 
 def test_levels_are_drawn_in_pixels_of_the_full_image():
@@ -58,22 +38,3 @@ def test_levels_are_drawn_in_pixels_of_the_full_image():
     figure.draw_without_rendering()
     above, below = panels[2].get_position(), panels[5].get_position()
     assert above.x0 == pytest.approx(below.x0), "the bar does not shift one of the rows"
-
-
-def test_the_colour_limit_is_positive():
-    motion = make_map(2.0)
-    assert colour_limit(xr.Dataset({"u": motion, "v": 0 * motion})) == pytest.approx(2, abs=0.1)
-    assert colour_limit(xr.Dataset({"u": 0 * motion, "v": 0 * motion})) == 1
-
-
-def test_stripes_are_shown_before_and_after_on_the_same_limits():
-    motion = make_map(2.0)
-    pair = xr.Dataset({"u": motion, "stripe_u": motion / 4})
-    figure = plot_stripes(pair, motion.values > 1)
-    before, after = figure.axes[:2]
-    assert titles_of([before, after]) == [
-        "before: u on stable ground (px)",
-        "after: u on stable ground (px)",
-    ]
-    assert before.images[0].get_clim() == after.images[0].get_clim()
-    assert (before.images[0].get_array().max(), after.images[0].get_array().max()) == (2.5, 2)

@@ -14,7 +14,6 @@ from gdiv.figures.panels import (
     draw_colour_bar,
     draw_image,
     draw_scale_bar,
-    draw_signs,
     make_panels,
     outline_in_km,
     speed_norm,
@@ -110,18 +109,6 @@ def test_the_scale_bar_has_a_round_length_and_north_is_up():
 def test_short_scale_bars_are_in_metres():
     axis = draw_map(make_map(size=8))
     assert axis.texts[0].get_text() == "20 m"
-
-
-@pytest.mark.filterwarnings("error")
-def test_only_clear_values_are_marked_with_their_sign():
-    grid = make_map()
-    by_column = np.repeat([-8, 0.5, np.nan, 8], 10)
-    values = xr.ones_like(grid) * xr.DataArray(by_column, {"x": grid.x})
-    _, axis = plt.subplots()
-    draw_signs(axis, values, 10)
-    plus, minus = (1000 * marks.get_offsets()[:, 0] for marks in axis.collections)
-    assert len(plus) == len(minus) > 0
-    assert minus.max() < grid.x[10] and plus.min() > grid.x[29]
 
 
 def test_large_images_are_thinned():

@@ -1,10 +1,10 @@
-"""Maps of one velocity product, and maps that compare matchers."""
+"""Maps of one velocity product, and maps that compare methods."""
 
 import numpy as np
 import pytest
 from figure_data import make_map, make_outline, make_stakes, make_velocity, titles_of
 
-from gdiv.figures import plot_differences, plot_mosaics, plot_speed_map, plot_speeds, plot_velocity
+from gdiv.figures import plot_mosaics, plot_speed_map, plot_velocity
 
 
 def test_velocity_has_panels_for_speed_error_and_pairs_or_quality():
@@ -58,37 +58,15 @@ def test_a_stretched_colour_bar_has_no_label_beyond_its_limit():
 IMAGE = np.random.default_rng(0).normal(size=(40, 40))
 
 
-def test_speed_maps_share_one_colour_bar():
-    data = make_map()
-    speeds = {"dis": data.values, "raft": data.values}
-    figure = plot_speeds(speeds, data, 50)
-    *panels, bar = figure.axes
-    assert titles_of(panels) == ["DIS", "RAFT hybrid"]
-    assert all(panel.images[-1].get_clim() == (0, 50) for panel in panels)
-    assert bar.get_ylabel() == "speed (m/yr)"
-
-
 def test_mosaics_follow_the_scene_and_its_stakes():
-    speeds = {"horn-schunck": make_map(), "raft": make_map()}
+    speeds = {"joint-labels": make_map(), "joint-raft": make_map()}
     figure = plot_mosaics(speeds, make_stakes(), make_outline(), IMAGE, 50)
-    assert titles_of(figure.axes[:3]) == ["scene and stakes", "Horn-Schunck", "RAFT hybrid"]
+    assert titles_of(figure.axes[:3]) == ["scene and stakes", "Horn-Schunck, joint", "RAFT, joint"]
     first, _ = figure.axes[0].collections[-1].get_offsets().tolist()
     assert first == pytest.approx([340.15, 5089.8], abs=1e-3), "kilometres"
     for no_stakes in (None, make_stakes()[:0]):
         figure = plot_mosaics(speeds, no_stakes, make_outline(), IMAGE, 50)
         assert titles_of(figure.axes[:1]) == ["scene"]
-
-
-def test_differences_have_symmetric_colour_limits():
-    speeds = {"raft": make_map(30), "dis": make_map(20), "horn-schunck": make_map(31)}
-    figure = plot_differences(speeds, "raft", IMAGE)
-    *panels, bar = figure.axes
-    assert titles_of(panels) == ["DIS − RAFT hybrid", "Horn-Schunck − RAFT hybrid"]
-    low, high = panels[0].images[-1].get_clim()
-    assert low == -high
-    assert high == pytest.approx(9.5, abs=0.5)
-    assert panels[0].images[-1].get_array().min() == -10, "DIS is slower"
-    assert bar.get_ylabel() == "speed difference (m/yr)"
 
 
 def test_the_large_map_needs_no_flags_and_no_projection():

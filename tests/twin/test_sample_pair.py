@@ -9,20 +9,13 @@ import rioxarray
 import gdiv
 from gdiv.command import main
 
-OWN_MATCHER = """
-import gdiv
-def match(reference, secondary):
-    return gdiv.match_images(reference, secondary, "dis")[:2]
-"""
-
 
 @pytest.mark.slow
-def test_a_user_function_finds_the_true_speed_of_the_sample(tmp_path, monkeypatch, capsys):
+def test_the_printed_command_finds_the_true_speed_of_the_sample(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "own_matcher.py").write_text(OWN_MATCHER)
     assert main(["sample", "a folder"]) == 0
     command = shlex.split(capsys.readouterr().out.partition("next: gdiv")[2])
-    assert main([*command, "--matcher", "own_matcher:match"]) == 0
+    assert main(command) == 0
 
     speed = rioxarray.open_rasterio("velocity/v.tif")
     true_speed = rioxarray.open_rasterio("a folder/true_speed.tif")

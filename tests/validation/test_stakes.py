@@ -1,4 +1,4 @@
-"""Compare mosaics with stakes, and score the differences."""
+"""Compare maps with stakes, and score the differences."""
 
 import geopandas as gpd
 import numpy as np
@@ -11,7 +11,7 @@ from gdiv.catalog import load_catalog
 from gdiv.validation import stakes
 
 
-def test_mosaics_are_interpolated_at_stakes_inside_the_map():
+def test_maps_are_interpolated_at_stakes_inside_the_map():
     size, epsg = 20, 32632
     x, y = 340000 + 10.0 * np.arange(size), 5086000 - 10.0 * np.arange(size)
     ramp = np.tile(np.arange(size, dtype=float), (size, 1))
@@ -38,25 +38,6 @@ def test_mosaics_are_interpolated_at_stakes_inside_the_map():
         stakes.compare_with_stakes(data, surveyed.rename(columns={"speed": "V"}), crs=epsg)
     with pytest.raises(ValueError, match=r"no CRS; .*GeoDataFrame"):
         stakes.compare_with_stakes(data, pd.DataFrame(surveyed.drop(columns="geometry")), crs=epsg)
-
-
-def test_stakes_outside_the_map_have_no_series():
-    dates = np.array(["2020-08-01", "2020-09-01"], "datetime64[ns]")
-    ramp = np.tile(np.arange(20.0), (1, 20, 1))
-    axes = ("interval", "y", "x")
-    series = xr.Dataset(
-        {"vx": (axes, ramp), "vy": (axes, 0 * ramp), "error": (axes, 0 * ramp + 2)},
-        {
-            "x": 340000 + 10.0 * np.arange(20),
-            "y": 5086000 - 10.0 * np.arange(20),
-            "start": ("interval", dates[:1]),
-            "end": ("interval", dates[1:]),
-        },
-    )
-    points = gpd.points_from_xy([340044, 339980, 340044], [5085950, 5085950, 5086020])
-    surveyed = gpd.GeoDataFrame({"name": ["in", "west", "north"]}, geometry=points, crs=32632)
-    table = stakes.sample_series(series, surveyed, 32632)
-    assert table[["name", "speed", "error"]].to_numpy().tolist() == [["in", 4, 2]]
 
 
 def test_stakes_of_the_catalog_replace_missing_ones(tmp_path):

@@ -10,14 +10,11 @@ import pytest
 import xarray as xr
 from affine import Affine
 from odc.geo.geobox import GeoBox
-from velocity_fields import make_annual_pairs, make_pair_cube
 from yearly_maps import make_stack, make_years
 
 import gdiv
 from gdiv.images.textures import fractal_texture
 from gdiv.velocity.export import write_zarr
-from gdiv.velocity.mosaic import combine_displacements
-from gdiv.velocity.products import velocity_product
 
 CHECKER = shutil.which("compliance-checker")
 #: Names that are in version 93 of the table of standard names.
@@ -35,15 +32,10 @@ def make_single_pair():
     image = fractal_texture(128, 1.3, seed=0)
     grid = GeoBox((128, 128), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
     pair = gdiv.open_pair(image, image, geobox=grid, dates=DATES)
-    return gdiv.velocity_from_pair(pair.assign(stable=pair.reference.notnull()), "dis")
+    return gdiv.velocity_from_pair(pair.assign(stable=pair.reference.notnull()))
 
 
-def make_product():
-    mosaic = gdiv.add_errors(combine_displacements(make_annual_pairs()))
-    return velocity_product(mosaic, 32632, "A mosaic", {}, DATES)
-
-
-@pytest.fixture(params=[make_single_pair, make_product, make_pair_cube, make_stack, make_years])
+@pytest.fixture(params=[make_single_pair, make_stack, make_years])
 def stored(request, tmp_path):
     """A product as it is on disk."""
     return xr.open_zarr(write_zarr(request.param(), tmp_path / "product.zarr"), decode_cf=False)
@@ -60,11 +52,11 @@ def test_names_types_and_coordinates_are_those_of_cf(stored):
         assert name not in stored.dims or "_FillValue" not in attributes, name
 
 
-def test_dates_of_pairs_are_stored_to_the_microsecond(tmp_path):
-    cube = make_pair_cube()
-    stored = xr.open_zarr(write_zarr(cube, tmp_path / "pairs.zarr"))
-    assert stored.indexes["mid_date"].round("us").equals(cube.indexes["mid_date"])
-    assert stored.indexes["mid_date"].is_unique and np.array_equal(stored.date1, cube.date1)
+def test_dates_are_stored_to_the_microsecond(tmp_path):
+    years = make_years()
+    years["start"] = years.start + np.timedelta64(1, "us")
+    stored = xr.open_zarr(write_zarr(years, tmp_path / "years.zarr"))
+    assert np.array_equal(stored.start.dt.round("us"), years.start)
 
 
 @pytest.mark.slow

@@ -5,35 +5,36 @@ import json
 import shutil
 import subprocess
 
-import geopandas as gpd
 import numpy as np
 import odc.geo.xr  # noqa: F401  (registers .odc)
-import pandas as pd
 import pytest
 import rioxarray
 import xarray as xr
-from velocity_fields import make_annual_pairs, make_pair_cube
 
-from gdiv.catalog import load_catalog
-from gdiv.validation import stakes
-from gdiv.velocity import export, mosaic as annual, products, standard_errors
+from gdiv.imagery.grid import with_crs
+from gdiv.velocity import export, products
 from gdiv.velocity.flags import FLAGS, flag_pixels
 
 
-def test_products_open_unchanged_in_other_tools(tmp_path):
-    size = 64
+def make_product(size=40):
+    """Make one map of three pairs; its first four rows have no vector."""
     rng = np.random.default_rng(0)
     coords = {"x": 340005 + 10.0 * np.arange(size), "y": 5086005 - 10.0 * np.arange(size)}
-    names = ("vx", "vy", "vx_error", "vy_error", "v_error")
-    mosaic = xr.Dataset(
-        {n: (("y", "x"), rng.normal(20, 5, (size, size)).astype(np.float32)) for n in names}
-        | {"count": (("y", "x"), np.full((size, size), 3, np.int16))},
-        coords=coords,
-    )
-    mosaic.vx[:4] = np.nan
-    dates = pd.Timestamp("2020-08-18"), pd.Timestamp("2021-09-07")
-    product = products.velocity_product(mosaic, 32632, "Test", {"matcher": "dis"}, dates)
-    product.to_zarr(tmp_path / "v.zarr", zarr_format=2, consolidated=False)
+    product = xr.Dataset(coords=coords)
+    for name in ("vx", "vy", "vx_error", "vy_error", "v_error"):
+        product[name] = ("y", "x"), rng.normal(20, 5, (size, size)).astype(np.float32)
+    product["count"] = ("y", "x"), np.full((size, size), 3, np.int16)
+    product.vx[:4] = np.nan
+    product["v"] = products.speed(product)
+    for name in product.variables:
+        product[name].attrs = products.layer_attributes(name)
+    dates = {"date_start": "2020-08-18", "date_end": "2021-09-07"}
+    return with_crs(product.assign_attrs(products.CF_ATTRIBUTES | dates, title="Test"), 32632)
+
+
+def test_products_open_unchanged_in_other_tools(tmp_path):
+    product = make_product(size=64)
+    export.write_zarr(product, tmp_path / "v.zarr")
     stored = xr.open_zarr(tmp_path / "v.zarr", consolidated=False, decode_coords="all")
     assert (
         stored.rio.crs.to_epsg() == 32632
@@ -46,7 +47,7 @@ def test_products_open_unchanged_in_other_tools(tmp_path):
     )
     assert stored.spatial_ref.attrs["grid_mapping_name"] == "transverse_mercator"
     assert np.array_equal(
-        stored.v.values, np.hypot(mosaic.vx, mosaic.vy).values.astype(np.float32), equal_nan=True
+        stored.v.values, np.hypot(product.vx, product.vy).values.astype(np.float32), equal_nan=True
     )
     from rio_cogeo import cog_validate
 
@@ -76,43 +77,16 @@ def test_products_open_unchanged_in_other_tools(tmp_path):
     ] == len(content)
 
 
-def test_stakes_and_profile_are_written_as_a_geopackage(tmp_path):
-    surveyed = stakes.read_stakes(tmp_path, load_catalog().glaciers["mer-de-glace"])
-    table = pd.DataFrame(
-        {"name": ["Tacul"], "matcher": ["raft"], "measured": [69.0], "estimated": [68.5]}
-    )
-    line = gpd.GeoDataFrame(
-        {"distance": [0.0], "speed": [70.0], "error": [1.0]},
-        geometry=surveyed.geometry[:1].to_crs(32632),
-    )
-    file = export.write_points(table, surveyed, line, tmp_path / "points.gpkg")
-    points, profile = (gpd.read_file(file, layer=layer) for layer in ("stakes", "profile"))
-    assert (
-        profile.speed.tolist() == [70.0]
-        and profile.distance_km.tolist() == [0.0]
-        and profile.geometry[0].distance(surveyed.geometry[0]) < 1e-7
-    )
-    assert (
-        points.name.tolist() == ["Tacul"]
-        and points.estimated.tolist() == [68.5]
-        and points.crs.to_epsg() == 4326
-    )
-    assert export.write_points(table[:0], surveyed, None, tmp_path / "none.gpkg") is None
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("fastest", "step"), [(90, 0.01), (1500, 0.1), (12000, 1.0), (40000, 10.0)]
 )
 def test_packing_rounds_to_half_a_step_and_keeps_missing_data(tmp_path, fastest, step):
-    data = make_pair_cube()
+    data = make_product()
     data["vx"] *= fastest / float(data.vx.max())
-    data.vx[0, :5] = np.nan
     path = export.write_zarr(data, tmp_path / "packed.zarr", packed=True)
     raw = xr.open_zarr(path, consolidated=False, mask_and_scale=False).vx
-    assert (
-        raw.dtype == np.int16 and (raw[0, :5] == -32767).all() and raw.attrs["scale_factor"] == step
-    )
+    assert raw.dtype == np.int16 and (raw[:4] == -32767).all() and raw.attrs["scale_factor"] == step
     stored = xr.open_zarr(path, consolidated=False).vx
     assert np.array_equal(np.isnan(stored), np.isnan(data.vx))
     assert float(np.abs(stored - data.vx).max()) <= 0.51 * step
@@ -128,19 +102,10 @@ def test_packing_rounds_to_half_a_step_and_keeps_missing_data(tmp_path, fastest,
     not shutil.which("gdalinfo"), reason="GDAL's command line tools are not installed (gdal-bin)"
 )
 def test_command_line_tools_of_gdal_read_all_products(tmp_path):
-    ice = np.ones((40, 40), bool)
-    mosaic = annual.combine_pairs(annual.to_velocity(make_annual_pairs()))
-    mosaic = standard_errors.add_errors(mosaic, ice, ~ice)
-    dates = pd.Timestamp("2020-08-18"), pd.Timestamp("2021-09-07")
-    product = products.velocity_product(mosaic.load(), 32632, "Test", {"matcher": "dis"}, dates)
+    product = make_product()
     export.write_geotiffs(product, tmp_path)
     export.write_zarr(product, tmp_path / "v.zarr")
-    export.write_zarr(make_pair_cube(), tmp_path / "pairs.zarr", packed=True)
-    surveyed = stakes.read_stakes(tmp_path, load_catalog().glaciers["mer-de-glace"])
-    table = pd.DataFrame(
-        {"name": ["Tacul"], "matcher": ["raft"], "measured": [69.0], "estimated": [68.5]}
-    )
-    export.write_points(table, surveyed, None, tmp_path / "stakes.gpkg")
+    export.write_zarr(product, tmp_path / "packed.zarr", packed=True)
 
     def gdal(*command):
         return subprocess.run(
@@ -160,26 +125,17 @@ def test_command_line_tools_of_gdal_read_all_products(tmp_path):
     assert float(zarr["bands"][0]["metadata"][""]["STATISTICS_MEAN"]) == pytest.approx(
         float(product.v.mean()), rel=1e-4
     )
-    packed = json.loads(gdal("gdalinfo", "-json", 'ZARR:"pairs.zarr":/vx:0'))
+    packed = json.loads(gdal("gdalinfo", "-json", 'ZARR:"packed.zarr":/vx'))
     assert packed["bands"][0]["scale"] == 0.01 and packed["bands"][0]["noDataValue"] == -32767
-    assert "Tacul" in gdal("ogrinfo", "-q", "stakes.gpkg", "stakes")
 
 
 def test_flags_reach_every_product_as_bits(tmp_path):
     ice = np.ones((40, 40), bool)
     ice[:, :10] = False
-    matched = make_annual_pairs()
-    matched.quality[:2, 20:] = 0
-    matched.quality[:, :4] = 0
-    mosaic = standard_errors.add_errors(
-        annual.combine_pairs(annual.to_velocity(matched)), ice, ~ice
-    )
-    flags = flag_pixels(mosaic, mosaic["count"].copy(data=ice))
-    dates = pd.Timestamp("2020-07-01"), pd.Timestamp("2021-08-10")
-    attributes = {"matcher": "dis"}
-    product = products.velocity_product(
-        mosaic.assign(flags=flags), 32632, "Test", attributes, dates
-    )
+    product = make_product()
+    product["count"][20:] = 2
+    product["count"][:4] = 0
+    product["flags"] = flag_pixels(product, product["count"].copy(data=ice))
     files = export.write_geotiffs(product, tmp_path)
     read = rioxarray.open_rasterio(tmp_path / "flags.tif").squeeze("band")
     assert len(files) == 7 and read.dtype == np.int16

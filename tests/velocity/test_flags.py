@@ -12,18 +12,16 @@ from gdiv.velocity.flags import FLAGS, GCOS_GOAL, describe_doubts, flag_pixels, 
     [
         ("v_error", 49.0, 0),
         ("v_error", 51.0, FLAGS["uncertain"]),  # two standard errors are above 100 m/yr
-        ("spread_x", 5.0, FLAGS["pairs_disagree"]),
         ("count", 2.0, FLAGS["few_pairs"]),
         ("vx", np.nan, FLAGS["no_vector"]),
     ],
 )
 def test_each_fault_of_a_pixel_has_its_flag(name, value, flag):
-    good = {"vx": 30, "v_error": 2, "spread_x": 2, "spread_y": 0, "sigma_x": 2, "sigma_y": 0}
-    values = good | {"count": 4, name: value}
-    mosaic = xr.Dataset({key: ("x", [float(number)]) for key, number in values.items()})
+    values = {"vx": 30, "v_error": 2, "count": 4, name: value}
+    velocity = xr.Dataset({key: ("x", [float(number)]) for key, number in values.items()})
     ice = xr.DataArray([True], dims="x")
-    assert flag_pixels(mosaic, ice, uphill=~ice).item() == flag
-    assert flag_pixels(mosaic, ice, uphill=ice).item() == flag + FLAGS["against_slope"]
+    assert flag_pixels(velocity, ice, uphill=~ice).item() == flag
+    assert flag_pixels(velocity, ice, uphill=ice).item() == flag + FLAGS["against_slope"]
 
 
 def test_only_doubts_that_occur_are_labelled():

@@ -108,7 +108,7 @@ def test_a_mean_over_time_is_weighted_and_has_no_value_where_a_year_has_none():
     assert mean.rio.crs == 32632 and float(mean.v_error[1, 1]) == pytest.approx(2)
     with pytest.warns(UserWarning, match="gaps between its maps: 2021-08-15 to 2022-08-15"):
         years.sel(year=[2021, 2023]).gdiv.mean_over_time()
-    with pytest.raises(ValueError, match="no years or intervals"):
+    with pytest.raises(ValueError, match="no years to average"):
         make_stack().gdiv.mean_over_time()
 
 

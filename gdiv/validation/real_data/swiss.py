@@ -81,7 +81,7 @@ def write_stack(glacier: str, originals: Sequence[Path], folder: Path) -> None:
     (folder / "scenes.csv").write_text("\n".join(rows) + "\n", "utf-8")
     parts = shapes(ice.astype(np.uint8), ice, transform=crop.transform)
     outline = {"type": "MultiPolygon", "coordinates": [part["coordinates"] for part, _ in parts]}
-    write_outline(folder, glacier, outline, CRS)
+    _write_outline(folder, glacier, outline)
     (folder / "NOTE.md").write_text(CREDIT, "utf-8")
 
 
@@ -104,9 +104,9 @@ def write_bands(
         file.descriptions = tuple(names)
 
 
-def write_outline(folder: Path, name: str, geometry: dict[str, Any], crs: str) -> None:
+def _write_outline(folder: Path, name: str, geometry: dict[str, Any]) -> None:
     """Write a projected shape as the outline of a folder of scenes."""
-    in_degrees = transform_geom(crs, "EPSG:4326", geometry, precision=DECIMALS)
+    in_degrees = transform_geom(CRS, "EPSG:4326", geometry, precision=DECIMALS)
     feature = {"type": "Feature", "properties": {"name": name}, "geometry": in_degrees}
     collection = {"type": "FeatureCollection", "features": [feature]}
     write_json(folder / "outline.geojson", collection, indent=None)

@@ -13,7 +13,7 @@ from gdiv.velocity.export import north_up
 from gdiv.velocity.flags import FLAGS
 from gdiv.velocity.periods import ANNUAL_PREFIX, complete_years
 
-#: Default spacing of the samples in pixels; no matcher resolves less.
+#: Default spacing of the samples in pixels; no method resolves less.
 STEP = 2
 DISTANCE = {"units": "m", "long_name": "distance on the ground from the start of the line"}
 #: Variables of each year in the table of a profile.

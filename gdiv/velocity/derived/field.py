@@ -162,6 +162,7 @@ def _travel_years(velocity: xr.Dataset) -> float:
     attributes = velocity.attrs
     if "travel_years" in attributes:
         return float(attributes["travel_years"])
+    # Pairs of earlier releases state only their dates.
     is_pair = "quality" in velocity and "count" not in velocity and "date_start" in attributes
     if not is_pair:
         return 0.0

@@ -6,7 +6,6 @@ import numpy as np
 import pandas as pd
 import pytest
 import rasterio
-from gdiv.validation.benchmark.textures import read_band, read_items
 from real_sets import need_set
 
 from gdiv.validation.real_data import sets
@@ -48,11 +47,9 @@ def test_the_surveys_are_the_published_ones(mirror, name):
     assert need_set(name).read_text() == sets.make_set(name).read_text()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in sets.TEXTURES if "yahtse" not in name])
-def test_a_texture_has_the_published_pixels(mirror, name):
-    published, made = need_set(name), sets.make_set(name)
-    assert len(read_items(made)) == len(read_items(published))
-    for item in read_items(made):
-        scene = *item["assets"], item["id"]
-        np.testing.assert_array_equal(read_band(made, *scene), read_band(published, *scene))
+def test_the_scenes_of_aletsch_have_the_published_pixels(mirror):
+    published, made = need_set(sets.ALETSCH), sets.make_set(sets.ALETSCH)
+    for file in ("nir08/2020-07-13.tif", "nir08/2020-07-20.tif"):
+        with rasterio.open(made / file) as ours, rasterio.open(published / file) as theirs:
+            np.testing.assert_array_equal(ours.read(), theirs.read())
+            assert (ours.crs, ours.transform) == (theirs.crs, theirs.transform)
