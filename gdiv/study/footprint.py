@@ -11,7 +11,7 @@ from gdiv.flow.raft.config import PRESETS
 from gdiv.study import costs
 
 #: Seconds of one core per pixel of a sample, by preset; for tiles of 64 px on an AMD EPYC.
-SECONDS_PER_PIXEL = {"narrow": 9e-6, "small": 8e-6, "pixels": 8e-6, "gdiv": 11e-6, "paper": 160e-6}
+SECONDS_PER_PIXEL = {"narrow": 9e-6, "paper": 160e-6}
 #: Time of the encoders and the optimiser, in refinements. In the preset ``paper``, it is eight
 #: for tiles of 128 px, and five for 256 px.
 ENCODING = 6
@@ -19,7 +19,7 @@ ENCODING = 6
 #: (timed on x86-64). More cores were not measured, and are counted up to `MAX_CORES`.
 CORE_EXPONENT = 0.7
 MAX_CORES = 16
-#: Processor time, seconds: of twelve kernels with their figures, and of one step of the joint RAFT.
+#: Processor time, seconds: of all kernels with their figures, and of one step of the joint RAFT.
 FIXED_SECONDS, STEP_SECONDS = 70.0, 0.08
 #: The same per pixel of ice: for the joint recipe, and in each of its scenes.
 ICE_SECONDS, SCENE_SECONDS = 340e-6, 6e-6
@@ -53,7 +53,7 @@ def estimate_trainings(profile: Profile) -> float:
 
 
 def estimate_study(ice: int, scenes: int, seasons: int, profile: Profile) -> costs.Cost:
-    """Estimate a study of some pixels of `ice`, without other matchers."""
+    """Estimate a study of some pixels of `ice`."""
     steps, training = profile.steps_of_joint, estimate_training(profile, 1)
     stack = costs.estimate_stack(ice, scenes, seasons)
     joint = STEP_SECONDS * steps + ice * (ICE_SECONDS + SCENE_SECONDS * scenes)

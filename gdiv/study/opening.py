@@ -1,18 +1,11 @@
-"""Open a study: resolve its glacier, profile, source and matchers, and prepare its folder."""
+"""Open a study: resolve its glacier, profile and source, and prepare its folder."""
 
-from collections.abc import Sequence
 from pathlib import Path
 
 from gdiv.base.contents import hash_with_parts
 from gdiv.base.files import read_record, redacted
 from gdiv.base.home import expanding_home
-from gdiv.catalog import (
-    CatalogError,
-    Glacier,
-    Profile,
-    Source,
-    load_catalog,
-)
+from gdiv.catalog import CatalogError, Glacier, Profile, Source, load_catalog
 from gdiv.imagery.inventory.spelling import are_spelt_alike
 from gdiv.imagery.stac.collections import adapt_to_items
 from gdiv.study.settings import with_pairing
@@ -21,19 +14,13 @@ from gdiv.study.stored.run_record import DESCRIPTION, ITEMS, with_stored_crs
 from gdiv.study.stored.workspace import default_workspace, prepare, split_source
 from gdiv.study.study import Study
 
-#: Value of `matchers` for a study of its two recipes alone.
-NO_MATCHERS = "none"
 #: Extent of the paper's recipe outside the catalog, in profiles for a CPU. It is a comparison.
 BRIEF = {"train_steps": 200, "max_pairs": 4}
 
 
 @expanding_home
 def open_study(
-    glacier: str,
-    profile: str = "demo",
-    source: str = "",
-    workspace: str | Path = "",
-    matchers: str | Sequence[str] = "",
+    glacier: str, profile: str = "demo", source: str = "", workspace: str | Path = ""
 ) -> Study:
     """Open a study.
 
@@ -48,9 +35,6 @@ def open_study(
         if empty. With KEY@FILE or KEY@URL, assets are named as in the source KEY of the catalog.
     workspace : path, optional
         Folder of the run; ``runs/GLACIER-PROFILE`` if empty.
-    matchers : str or sequence of str, optional
-        Names of the matchers to compare, separated by commas; those of the profile if empty.
-        With ``"none"``, the study has only the paper's recipe, the joint one and the stack.
 
     Returns
     -------
@@ -60,7 +44,7 @@ def open_study(
     Raises
     ------
     CatalogError
-        If a glacier, profile, source or matcher is unknown; the message lists those that exist.
+        If a glacier, profile or source is unknown; the message lists those that exist.
     StudyError
         If the folder, or the cluster given by ``DASK_SCHEDULER_ADDRESS``, cannot be used.
     FormatError
@@ -75,9 +59,9 @@ def open_study(
     """
     folder = Path(workspace) if workspace else default_workspace(glacier, profile, source)
     if glacier in load_catalog().glaciers:
-        entry, chosen, resolved = resolve_study(glacier, profile, source, matchers)
+        entry, chosen, resolved = resolve_study(glacier, profile, source)
     else:
-        entry, chosen, resolved = _resolve_named(glacier, profile, folder, matchers)
+        entry, chosen, resolved = _resolve_named(glacier, profile, folder)
     if resolved.kind == "twin":
         _check_twin(glacier, entry)
     connect()
@@ -87,11 +71,11 @@ def open_study(
 
 
 def for_named_glacier(profile: Profile) -> Profile:
-    """Leave out the other matchers; in a profile for a CPU, also shorten the paper's recipe."""
-    changes: dict[str, object] = {"matchers": []}
-    if profile.source == "twin":
-        changes |= {key: min(getattr(profile, key) or most, most) for key, most in BRIEF.items()}
-        changes["joint_steps"] = profile.steps_of_joint
+    """Shorten the paper's recipe, if the profile is one for a CPU."""
+    if profile.source != "twin":
+        return profile
+    changes = {key: min(getattr(profile, key) or most, most) for key, most in BRIEF.items()}
+    changes["joint_steps"] = profile.steps_of_joint
     return profile.model_copy(update=changes)
 
 
@@ -110,9 +94,7 @@ def is_same_glacier(glacier: str, request: dict[str, str]) -> bool:
     return bool(before) and are_spelt_alike(glacier, before)
 
 
-def _resolve_named(
-    glacier: str, profile: str, folder: Path, matchers: str | Sequence[str]
-) -> tuple[Glacier, Profile, Source]:
+def _resolve_named(glacier: str, profile: str, folder: Path) -> tuple[Glacier, Profile, Source]:
     """Read the entries that a run has made for a glacier outside the catalog."""
     description = read_record(folder / DESCRIPTION)
     if not is_same_glacier(glacier, description.get("request", {})):
@@ -121,7 +103,6 @@ def _resolve_named(
         except CatalogError as error:
             raise CatalogError(f"{error} For any other glacier, run notebook 01 first.") from None
     chosen = for_named_glacier(load_catalog().pick("profiles", profile))
-    chosen = chosen.model_copy(update={"matchers": resolve_matchers(matchers or NO_MATCHERS)})
     entry = with_pairing(Glacier.model_validate(description["glacier"]), glacier, chosen)
     return (
         entry,
@@ -148,42 +129,20 @@ def _check_twin(glacier: str, entry: Glacier) -> None:
         )
 
 
-def resolve_study(
-    glacier: str, profile: str, source: str, matchers: str | Sequence[str]
-) -> tuple[Glacier, Profile, Source]:
+def resolve_study(glacier: str, profile: str, source: str) -> tuple[Glacier, Profile, Source]:
     """Resolve the arguments of `open_study` to entries of the catalog.
 
-    The glacier gets the pairing rule of the profile, if that has one, and the profile gets the
-    matchers. Relative paths refer to the current folder, as in a shell.
+    The glacier gets the pairing rule of the profile, if that has one. Relative paths refer to the
+    current folder, as in a shell.
     """
     entry = load_catalog().pick("glaciers", glacier)
     chosen = load_catalog().pick("profiles", profile)
-    compared = resolve_matchers(matchers or chosen.matchers)
     entry = with_pairing(entry, glacier, chosen)
     source = source or entry.source or ""
     resolved = resolve_source(source, chosen)
     if not source and chosen.early_source and entry.years.seasons[0] < (resolved.first_year or 0):
         resolved = resolve_source(chosen.early_source, chosen)
-    return entry, chosen.model_copy(update={"matchers": compared}), resolved
-
-
-def resolve_matchers(names: str | Sequence[str]) -> list[str]:
-    """Split and check a comma-separated list of matchers; prepend the required ones it lacks."""
-    chosen = complete_matchers(names)
-    for name in chosen:
-        if name not in list_matchers():
-            raise CatalogError(str(UnknownMatcherError(name)))
-    return chosen
-
-
-def complete_matchers(names: str | Sequence[str]) -> list[str]:
-    """Split a list of matchers, which need not be installed, and prepend the required ones."""
-    listed = names.split(",") if isinstance(names, str) else names
-    chosen = [name.strip() for name in listed if name.strip()]
-    if chosen == [NO_MATCHERS] or not (chosen or isinstance(names, str)):
-        return []
-    required = [name for name in REQUIRED_MATCHERS if name not in chosen]
-    return list(dict.fromkeys([*required, *chosen]))
+    return entry, chosen, resolved
 
 
 def resolve_source(name: str, profile: Profile) -> Source:

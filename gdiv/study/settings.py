@@ -12,7 +12,7 @@ from pydantic import ValidationError
 
 from gdiv.base.errors import StudyError
 from gdiv.base.formats import STATED_CHAIN
-from gdiv.catalog import CatalogError, Chain, Glacier, Pairing, Profile, load_catalog
+from gdiv.catalog import CatalogError, Glacier, Pairing, Profile, load_catalog, read_stored_chain
 from gdiv.study.stored.results import find_result
 
 Settings: TypeAlias = dict[str, Any]
@@ -20,7 +20,7 @@ Settings: TypeAlias = dict[str, Any]
 STAGES = {
     "scenes": ("pairing",),
     "pairs": ("registration",),
-    "paper-labels": ("min_texture", "composites", "filter", "mask", "labels"),
+    "paper-labels": ("min_texture", "filter", "mask"),
     "weights": ("split", "rotations", "shifts", "network", "refinements", "tile", "steps"),
     "displacement-paper-raft": (),
 }
@@ -66,7 +66,7 @@ def read_settings(profile: Profile, result: str) -> Settings:
 def profile_of(result: Any, profile: Profile) -> Profile:
     """Give a profile the chain that a displacement states, which its maker may have changed."""
     stated = getattr(result, "attrs", {}).get(STATED_CHAIN)
-    chain = Chain.model_validate_json(stated) if stated else profile.chain
+    chain = read_stored_chain(stated) if stated else profile.chain
     return profile.model_copy(update={"chain": chain})
 
 

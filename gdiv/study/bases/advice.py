@@ -2,28 +2,16 @@
 
 import re
 import shlex
-from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from gdiv.base.files import read_record
 from gdiv.base.installation import checkout
-from gdiv.catalog import (
-    Glacier,
-    Profile,
-    Source,
-    load_catalog,
-    own_catalog,
-)
+from gdiv.catalog import Glacier, Profile, Source, load_catalog, own_catalog
 from gdiv.study.stored.lineage import maker_of
-from gdiv.study.stored.results import (
-    find_result,
-)
-from gdiv.study.stored.run_record import DESCRIPTION, REQUEST, read_run
-from gdiv.study.stored.workspace import (
-    default_workspace,
-    split_source,
-)
+from gdiv.study.stored.results import find_result
+from gdiv.study.stored.run_record import DESCRIPTION, REQUEST, is_earlier, read_run
+from gdiv.study.stored.workspace import default_workspace, split_source
 
 
 @dataclass(frozen=True, repr=False)
@@ -45,16 +33,12 @@ class StudyAdvice:
 
     def _how_to_make(self, name: str) -> str:
         result = find_result(name)
-        matcher = name.removeprefix(result.name.rstrip("*"))
-        compared = self.profile.matchers
-        if matcher in set(list_matchers()) - {*compared, "zero"}:
-            return f"add {matcher} to the study: {self._command(matchers=[*compared, matcher])}"
         state = read_run(self.folder)
         if all(f"{number:02d}" in state for number in range(1, int(result.maker))):
             return f"run notebook {result.maker} first: {self._command(result.maker)}"
         return f"run the study first: {self._command()}"
 
-    def _command(self, notebook: str = "", matchers: Sequence[str] = ()) -> str:
+    def _command(self, notebook: str = "") -> str:
         """Command that runs this study, or one notebook of it, from any folder."""
         is_listed = self.key in load_catalog().glaciers
         named = {} if is_listed else read_record(self.folder / DESCRIPTION).get("request", {})
@@ -74,25 +58,19 @@ class StudyAdvice:
         usual_folder = default_workspace(self.key, self.profile_key, self.source_name)
         if not (is_listed and checkout()) or folder != usual_folder.resolve():
             words += ["--workspace", str(folder)]
-        words += self._list_options(notebook, matchers)
+        words += self._list_parameters(notebook)
         if catalog := own_catalog():
             words += ["--catalog", str(catalog)]
         return shlex.join([*words, "--only", notebook] if notebook else words)
 
-    def _list_options(self, notebook: str, matchers: Sequence[str]) -> list[str]:
-        """Options with the matchers and the parameters with which the notebooks last ran."""
-        catalog, request = load_catalog(), read_run(self.folder).get(REQUEST, {})
-        usual = catalog.profiles[self.profile_key].matchers if self.key in catalog.glaciers else []
-        compared, words = "", []
-        for number in sorted(filter(str.isdigit, request)):
-            for name, value in request[number].items():
-                if name == "matchers":
-                    compared = value
-                elif notebook in ("", number):
+    def _list_parameters(self, notebook: str) -> list[str]:
+        """Options with the parameters with which the notebooks last ran in this release."""
+        state, words = read_run(self.folder), []
+        for number, parameters in sorted(state.get(REQUEST, {}).items()):
+            if notebook in ("", number) and not is_earlier(state.get(number)):
+                for name, value in parameters.items():
                     words += ["-p", f"{name}={value}"]
-        if matchers or set(self.profile.matchers) != set(usual):
-            compared = ",".join(matchers or self.profile.matchers) or "none"
-        return ["--matchers", compared, *words] if compared else words
+        return words
 
 
 def _in_full(name: str) -> str:

@@ -14,11 +14,7 @@ from gdiv.base.errors import StudyError
 from gdiv.base.escaping import escape_file_name
 from gdiv.base.files import Location, file_sizes, read_record, remove, write_json
 from gdiv.base.installation import __version__, code_hash, versions
-from gdiv.catalog import (
-    Services,
-    load_catalog,
-    services_of,
-)
+from gdiv.catalog import Services, load_catalog, services_of
 from gdiv.imagery.files.rasters import crs_name
 from gdiv.imagery.grid import grid_of_items
 from gdiv.imagery.judging.verdicts import mark_unreadable
@@ -125,15 +121,8 @@ class StoredStudy(StudyAdvice):
 
     @cached_property
     def services(self) -> Services:
-        """The addresses of outlines, ITS_LIVE and elevation that this study may contact."""
+        """The addresses of outlines and elevation that this study may contact."""
         return services_of(self.key, self.source)
-
-    @property
-    def itslive(self) -> dict[str, str]:
-        """The arguments ``catalog`` and ``stac`` for ITS_LIVE; empty if they are switched off."""
-        self._lineage.use_file("itslive")
-        addresses = self.services.itslive
-        return {name: getattr(addresses, name, None) or "" for name in ("catalog", "stac")}
 
     @cached_property
     def grid(self) -> GeoBox:

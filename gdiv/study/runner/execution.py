@@ -5,12 +5,11 @@ import json
 import logging
 import os
 import re
-import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeAlias
@@ -21,7 +20,7 @@ from gdiv.base.errors import FixableError
 from gdiv.base.files import redacted, rename, write_json
 from gdiv.base.installation import PACKAGE, checkout
 from gdiv.base.memory import memory_limit
-from gdiv.base.parallel import CLUSTER_FAILURES, count_cores
+from gdiv.base.parallel import CLUSTER_FAILURES
 from gdiv.study.runner.links import adapt_links
 from gdiv.study.runner.parameters import merge_parameters
 from gdiv.study.stored.cluster import environment
@@ -31,10 +30,6 @@ from gdiv.study.stored.workspace import EMBEDDED_PAGE, JOURNAL, is_full, read_jo
 KERNEL = "python3"
 #: Beginning of the name of an executed copy, until it has succeeded and replaces the last one.
 UNFINISHED_COPY = "unfinished-"
-#: Calls that compile the solvers, in the order in which the notebooks need them.
-COMPILE = """import gdiv, numpy
-for name in ("horn-schunck", "learned-solver"):
-    gdiv.match_images(*numpy.random.default_rng(0).random((2, 64, 64)), name)"""
 #: Start of an option that calls a function at the end of a kernel.
 AT_EXIT = "--IPKernelApp.exec_lines=__import__('atexit').register"
 #: Options of a kernel. Frequent collections of all garbage would slow imports and Dask's graphs,
@@ -169,18 +164,6 @@ def execute(
         ) from None
     except (NoSuchKernel, RuntimeError, OSError) as error:
         raise _kernel_error(path, output, error) from None
-
-
-@contextmanager
-def compiling_ahead() -> Iterator[None]:
-    """Fill Numba's empty cache in another process, on the core that notebook 01 leaves idle."""
-    cache = Path(os.environ.get("NUMBA_CACHE_DIR") or PACKAGE)
-    with ExitStack() as stack:
-        if count_cores() > 1 and not any(cache.rglob("robust.*.nbi")):
-            command = [sys.executable, "-P", "-c", COMPILE]
-            process = stack.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL))
-            stack.callback(process.kill)
-        yield
 
 
 @contextmanager

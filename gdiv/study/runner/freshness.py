@@ -14,26 +14,21 @@ from typing import Any
 from tqdm import tqdm
 
 from gdiv.base.contents import hash_with_parts, list_folder
-from gdiv.base.errors import StudyError
-from gdiv.base.files import Location, hash_file, hash_parts
+from gdiv.base.files import hash_file, hash_parts
 from gdiv.base.installation import shipped_path
 from gdiv.imagery.files.locations import stored_file
 from gdiv.imagery.grid import dictionary
 from gdiv.imagery.stac.collections import make_links_absolute, read_collection
 from gdiv.study.bases.inputs import COMPANIONS
 from gdiv.study.claims import read_claims
-from gdiv.study.opening import complete_matchers
 from gdiv.study.settings import NAMES
 from gdiv.study.stored.lineage import read_stamp, without_local_link
-from gdiv.study.stored.results import find_result, locate, measure_size
+from gdiv.study.stored.results import locate, measure_size
 from gdiv.study.stored.run_record import State
 from gdiv.study.stored.uses import METHOD, PARAMETERS, PIXELS
 from gdiv.study.study import Study
 from gdiv.twin.acquisitions import VERSION as TWIN_VERSION
-from gdiv.validation.real_data.sets import find_set
 
-#: Input of notebook 10, which shows synthetic scenes without it.
-RHONE = "the download of the Rhone Glacier"
 #: Version of the method of each notebook. Raise it when a change in the package changes the
 #: notebook's numbers; tests/study/runner/test_steps.py fails until then. Later notebooks follow
 #: by themselves.
@@ -41,20 +36,17 @@ VERSIONS = {
     "00": "1",
     "01": f"2.{TWIN_VERSION}",
     "02": "3",
-    "03": "8",
-    "04": "6",
-    "05": "10",
-    "06": "7",
-    "07": "5",
-    "08": "4",
-    "09": "3",
-    "10": "6",
-    "11": "18",
+    "03": "9",
+    "04": "7",
+    "05": "11",
+    "06": "8",
+    "07": "6",
+    "08": "5",
+    "09": "4",
+    "11": "19",
 }
 #: Inputs that are neither results nor settings.
-FILES = (PIXELS, *COMPANIONS, RHONE, "itslive")
-#: Beginning of their signatures, which those of earlier releases lack.
-BY_CONTENT = "content:"
+FILES = (PIXELS, *COMPANIONS)
 #: Keys of a source that change no number, and those of a glacier from which no twin is rendered.
 ABOUT_SOURCE = {"label", "path", "licence", "first_year"}
 NOT_RENDERED = {"country", "references", "speed", "outline", "outline_sha256", "dem", "source"}
@@ -101,20 +93,6 @@ def hash_content(path: Path) -> str:
     return hash_file(path)[:16] if path.is_file() else ""
 
 
-def shared_hash(study: Study) -> str:
-    """Hash all catalog entries of a study together, as releases up to 0.6.0 recorded them."""
-    elsewhere = {"stakes", "outline", "outline_sha256", "dem", "references"}
-    unused = set() if study.source.kind == "twin" else elsewhere
-    located = {"path", "label"} | ({"collection"} if study.source.kind == "file" else set())
-    return recipe_hash(
-        study.key,
-        study.profile_key,
-        study.glacier.model_dump(mode="json", exclude=unused, exclude_defaults=True),
-        study.profile.model_dump(mode="json", exclude_defaults=True),
-        study.source.model_dump(mode="json", exclude=located, exclude_defaults=True),
-    )
-
-
 class Inputs:
     """The present settings and files of a study, each signed when it is first needed."""
 
@@ -133,7 +111,7 @@ class Inputs:
     def sign_file(self, name: str, again: bool = False) -> str:
         """Sign one of `FILES` by its content, wherever it lies; empty for another name."""
         if name in FILES and (again or name not in self._files):
-            self._files[name] = BY_CONTENT + recipe_hash(_identify(self._study, name))
+            self._files[name] = recipe_hash(_identify(self._study, name))
         return self._files.get(name, "")
 
 
@@ -152,13 +130,10 @@ def _list_settings(study: Study, parameters: dict[str, Any]) -> dict[str, Any]:
         # Without defaults, so that an upgrade can add keys.
         stated = entry.model_dump(mode="json", exclude_defaults=True)
         values |= {f"{prefix}.{key}": stated.get(key) for key in type(entry).model_fields}
-    matchers = complete_matchers(others.pop("matchers", "") or profile.matchers)
     rendered = glacier.model_dump(mode="json", exclude=NOT_RENDERED, exclude_defaults=True)
     unused = ABOUT_SOURCE | ({"collection"} if source.kind == "file" else set())
     return values | {
         "profile.joint_steps": profile.steps_of_joint,
-        "profile.matchers": matchers,
-        "has_matchers": bool(matchers),
         "source": source.model_dump(mode="json", exclude=unused, exclude_defaults=True),
         "source.kind": source.kind,
         "twin": source.kind == "twin" and [rendered, profile.usable_scenes, profile.seed],
@@ -170,10 +145,6 @@ def _list_settings(study: Study, parameters: dict[str, Any]) -> dict[str, Any]:
 def _identify(study: Study, name: str) -> object:
     if name == PIXELS:
         return _identify_scenes(study)
-    if name == RHONE:
-        return find_set("swiss/rhone") is not None
-    if name == "itslive":
-        return study.services.itslive
     places = study._locate(name)
     contents = [each if "://" in str(each) else hash_with_parts(Path(each)) for each in places]
     if name == "stakes.geojson" and not places:
@@ -222,9 +193,9 @@ def sign_reads(
             parts[name] = hash_content(shipped_path("published") / file)
         elif kind == "claims":
             parts[name] = _claims_hash(study.folder, rest, state, number)
-        else:
+        else:  # records of settings and results of the user's have no stamp
             stamp = read_stamp(study.folder, Path(name).stem)
-            parts[name] = stamp or _result_signature(locate(study.folder, name), state)
+            parts[name] = stamp or recipe_hash(measure_size(locate(study.folder, name)))
     return parts
 
 
@@ -234,14 +205,3 @@ def _claims_hash(folder: Path, start: str, state: State, number: str) -> str:
     keys = [key for other in earlier for key in sorted(state[other].get("claims", []))]
     claims = read_claims(folder)
     return recipe_hash({key: claims.get(key) for key in keys if key.startswith(start)})
-
-
-def _result_signature(path: Location, state: State) -> str:
-    """Signature of a result without a stamp: by its content, or by the notebook that made it."""
-    if isinstance(path, Path) and path.suffix in (".csv", ".json"):
-        return hash_content(path)
-    try:
-        maker = find_result(path.stem).maker
-    except StudyError:  # a result under a name of the user's
-        return recipe_hash(measure_size(path))
-    return recipe_hash(path.exists(), state.get(maker, {}).get("fingerprint", ""))

@@ -13,7 +13,6 @@ from gdiv.imagery.stac.items import NOTICE
 from gdiv.study.bases.storage import INTACT
 from gdiv.study.claims import OWN_CLAIMS, Claims, change_claims, read_claims
 from gdiv.study.runner import freshness
-from gdiv.study.runner.earlier_records import CATALOG
 from gdiv.study.runner.executed_copy import is_edited, renew_text
 from gdiv.study.runner.execution import (
     UNFINISHED_COPY,
@@ -26,7 +25,14 @@ from gdiv.study.runner.freshness import VERSIONS, outline_code
 from gdiv.study.runner.parameters import select_chosen
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.failed_reads import UNREAD
-from gdiv.study.stored.lineage import ALTERED, list_changes, read_inputs, record_of
+from gdiv.study.stored.lineage import (
+    ALTERED,
+    RELEASE,
+    has_record,
+    list_changes,
+    read_inputs,
+    record_of,
+)
 from gdiv.study.stored.page import retire_page
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import (
@@ -45,7 +51,7 @@ from gdiv.study.study import Study
 #: Folders that notebooks fill as a whole. Rendering and training resume from their content.
 TWIN, CHECKPOINTS = "twin", "checkpoints"
 FOLDERS = {"01": [TWIN], "04": [CHECKPOINTS]}
-#: Notebook that writes the products, and their files.
+#: Notebook that writes the products, and their files in any release.
 PUBLISHING = "07"
 PRODUCT = re.compile(
     r"products/(joint/)?(annual/\d+/\w+\.tif|(velocity|annual|pairs)\.zarr|\w+\.tif"
@@ -53,18 +59,10 @@ PRODUCT = re.compile(
 )
 #: Name of the input that `VERSIONS` signs.
 METHOD = "the method in gdiv"
-#: Why results of formats 0 and 1 are out of date; their record does not say what they depend on.
-EARLIER = "an earlier release of gdiv made its results"
 #: Notebook that summarises the demo.
 OVERVIEW = "00"
 #: Notebook that shows stored maps of real glaciers, also in a synthetic run.
 REAL_GLACIERS = "09"
-#: Notebook that does not depend on the run, and its notice.
-PUBLISHED = "10"
-SYNTHETIC_NOTICE = (
-    "This notebook shows results from synthetic pairs and real scenes. They do not depend on the "
-    "scenes of this run."
-)
 #: Tag of the cell that states the finding of a notebook.
 FINDING = "finding"
 
@@ -86,7 +84,7 @@ class Progress:
         """Count a notebook that is up to date."""
         self._is_done[number] = True
 
-    def finish(self, number: str, seconds: float) -> str:
+    def finish(self, number: str) -> str:
         """Count a notebook that has run, and state the progress while others remain."""
         self.skip(number)
         done, total = sum(self._is_done.values()), len(self._is_done)
@@ -104,12 +102,9 @@ class Notebook:
     #: Parameters that all notebooks take, and those of this one.
     common: dict[str, str]
     own: dict[str, Any]
-    #: Hash of the sources of matchers outside gdiv, if the notebook compares matchers.
-    matchers_hash: str
-    #: Named as in release a2a72c4, whose `TimeLeft` it also takes.
-    time_left: Progress
-    #: Receives the results that the notebook replaces; by default a new folder.
-    replaced: Replaced | None = None
+    progress: Progress
+    #: Receives the results that the notebook replaces.
+    replaced: Replaced
     _ahead: _Ahead | None = field(default=None, init=False)
 
     @property
@@ -146,13 +141,13 @@ class Notebook:
         past = read_run(self.folder).get(self.number, {})
         change = self.describe_change()
         is_current = "inputs" in past and not change
-        measures = past["measures"] if "inputs" in past else {}
+        measures = past["measures"] if "inputs" in past and not is_earlier(past) else {}
         damage = find_damage(self.folder, measures, is_quick=True)
         if is_current and not damage and not forced:
             print(f"{self.path.stem}: up to date (took {past['seconds']:.0f} s)")
             self._clear_failed_copies(self._find_place())
             self._renew_text(past)
-            self.time_left.skip(self.number)
+            self.progress.skip(self.number)
             return
         print(f"{self.path.stem} ...", flush=True)
         if change:
@@ -171,7 +166,7 @@ class Notebook:
             signed = freshness.signatures(self.study)
         is_repair = is_current and not forced
         self._finish(past["seconds"] if is_repair else seconds, reads, outputs, signed)
-        progress = self.time_left.finish(self.number, seconds)
+        progress = self.progress.finish(self.number)
         ending = f"; {progress}" if progress else ""
         print(f"{self.path.stem}: {seconds:.0f} s{ending}", flush=True)
 
@@ -183,7 +178,7 @@ class Notebook:
         attempt = read_run(self.folder).get(UNFINISHED, {}).get(self.number, {})
         is_resumed = attempt.get("method") == VERSIONS.get(self.number)
         unusable = list(damaged)
-        if (change == EARLIER or METHOD in change) and not is_resumed:
+        if (RELEASE in change or METHOD in change) and not is_resumed:
             unusable += {CHECKPOINTS}.intersection(FOLDERS.get(self.number, []))
         if replaced.set_aside(unusable):
             print(f"  {listed(unusable)}: kept in {replaced.place}", flush=True)
@@ -217,8 +212,10 @@ class Notebook:
         """Name the inputs that have changed since the last success; empty without one."""
         state = read_run(self.folder)
         past = state.get(self.number, {})
+        if is_earlier(past):
+            return f"{RELEASE} changed"
         if "inputs" not in past:
-            return EARLIER if is_earlier(past) else ""
+            return ""
         inputs = freshness.Inputs(self.study)
         signed = {name: inputs.sign_file(name) for name in past["reads"] if name in freshness.FILES}
         now = self._inputs(state, past["reads"], signed)
@@ -231,8 +228,7 @@ class Notebook:
         if not changed:
             changed = [each for name in names for each in list_changes(self.folder, name, inputs)]
         if changed:
-            causes = [CATALOG] if CATALOG in past["inputs"] else dict.fromkeys(changed)
-            return f"{', '.join(causes)} changed"
+            return f"{', '.join(dict.fromkeys(changed))} changed"
         if ALTERED in past:
             is_unfinished = self.number in state.get(UNFINISHED, {})
             return (
@@ -251,14 +247,16 @@ class Notebook:
         if self.number == PUBLISHING:
             names |= {name for name in by_hand if PRODUCT.fullmatch(name)}
         if not past and self.number in state.get(UNFINISHED, {}):  # it resumes with its results
-            return sorted(names & by_hand.keys())
+            results = (name for name in names if name.startswith("data/"))
+            earlier = {name for name in results if not has_record(self.folder, Path(name).stem)}
+            return sorted((names & by_hand.keys()) | earlier)
         return sorted({*names, *past.get("outputs", []), self._executed} - {CHECKPOINTS})
 
     def _find_place(self) -> Replaced:
         """The place of the replaced results; a resumed notebook adds to its earlier one."""
-        replaced = self.replaced or Replaced(self.folder)
         name = read_run(self.folder).get(UNFINISHED, {}).get(self.number, {}).get("place")
-        return replace(replaced, name=name) if name and (self.folder / name).exists() else replaced
+        is_resumed = name and (self.folder / name).exists()
+        return replace(self.replaced, name=name) if is_resumed else self.replaced
 
     def _clear_failed_copies(self, replaced: Replaced) -> None:
         """Remove the executed copies of runs that did not end; keep those that a reader edited."""
@@ -312,7 +310,6 @@ class Notebook:
         recorded = [name for name, record in records.items() if record]
         files = [*outputs, *map(record_of, recorded)]
         entry = {
-            "fingerprint": freshness.recipe_hash(inputs),
             "inputs": inputs,
             "text": self._text_hash(),
             "seconds": round(seconds, 1),
@@ -357,7 +354,6 @@ class Notebook:
             METHOD: VERSIONS.get(self.number, ""),
             "the notebook's code": freshness.recipe_hash([outline_code(each) for each in code]),
             **select_settings(self.number, settings),
-            "the code of a matcher": self.matchers_hash,
         }
 
     def _cells(self) -> list[dict[str, Any]]:
@@ -365,6 +361,18 @@ class Notebook:
 
     def _text_hash(self) -> str:
         return freshness.recipe_hash(["".join(cell["source"]) for cell in self._cells()])
+
+
+def retire_removed(replaced: Replaced) -> None:
+    """Set aside the outputs and the claims of notebooks that only an earlier release has."""
+    folder = replaced.folder
+    entries = {key: entry for key, entry in read_run(folder).items() if is_earlier(entry)}
+    removed = entries.keys() - VERSIONS.keys()
+    for number in sorted(removed):
+        if replaced.set_aside(entries[number].get("outputs", [])):
+            print(f"gdiv no longer has notebook {number}; its results are kept in {replaced.place}")
+        change_claims(folder, dict.fromkeys(entries[number].get("claims", [])))
+        write_run(folder, {key: each for key, each in read_run(folder).items() if key != number})
 
 
 def is_described(glacier: str, synthetic: bool) -> bool:
@@ -393,9 +401,7 @@ def announce(output: Path, study: Study, claims: Claims) -> None:
     notebook = read_notebook(output)
     label = escape_markdown(study.glacier.label)
     parts = []
-    if output.name.startswith(PUBLISHED):
-        parts.append(f"**{SYNTHETIC_NOTICE}**")
-    elif study.synthetic and output.name.startswith(REAL_GLACIERS):
+    if study.synthetic and output.name.startswith(REAL_GLACIERS):
         parts.append("**The scenes of this run are synthetic; the Swiss glaciers are real.**")
     elif study.synthetic:
         parts.append("**The scenes of this run are synthetic images, rendered by gdiv.**")

@@ -22,7 +22,7 @@ KINDS = {bool: "true or false", int: "a non-negative integer", float: "a number"
 #: Line of a parameter with its type, its default and its comment.
 DECLARATION = re.compile(r"(?P<start>(?P<name>\w+): \w+ = ).*?(?P<comment>(  # .*)?)")
 #: Parameters whose values may be lists, and the text between their parts.
-LISTS = {"matchers": ",", "glacier": ",", "years": " ", "season": " "}
+LISTS = {"glacier": ",", "years": " ", "season": " "}
 
 
 def find_notebook(number: str) -> Path:
@@ -83,7 +83,7 @@ def convert_parameter(name: str, value: Any, default: Any) -> Any:
         value = LISTS[name].join(map(str, value))
     if isinstance(default, str):
         # papermill reads the word None as Python's.
-        absent = "none" if name in ("filter", "matchers") else default
+        absent = "none" if name == "filter" else default
         text = absent if value is None else str(expand_home(value))
         if name == "glacier" and (value is None or not text.strip()):
             raise StudyError(

@@ -19,7 +19,7 @@ from gdiv.imagery.judging.verdicts import screen_scenes
 from gdiv.imagery.pairs import choose_pairs, terrain_note
 from gdiv.imagery.stac.archive import SceneError, find_items, suggest_sources
 from gdiv.imagery.stac.assets import asset_bytes
-from gdiv.study.costs import SCENE_BYTES, estimate_matching, estimate_size
+from gdiv.study.costs import PAIR_SECONDS, SCENE_BYTES, estimate_size
 from gdiv.study.footprint import (
     count_study_threads,
     estimate_notebook,
@@ -47,23 +47,19 @@ class Plan(NamedTuple):
     #: Bytes of scenes that notebooks 01, 02 and 11 read, and bytes that the run stores.
     bytes_read: float
     bytes_stored: float
-    #: Time of matching.
+    #: Time of matching the pairs with Horn-Schunck.
     seconds: float
     notes: list[str]
-    training_seconds: float = 0.0
+    training_seconds: float
 
 
-def plan_run(
-    glacier: str, profile: str, source: str = "", matchers: str = "", measure: bool = True
-) -> Plan:
+def plan_run(glacier: str, profile: str, source: str = "") -> Plan:
     """Search the scenes of a study and choose its pairs by their items alone.
 
     Parameters
     ----------
-    glacier, profile, source, matchers : str
+    glacier, profile, source : str
         As for `gdiv.run_study`.
-    measure : bool, optional
-        Read the sizes of blocks from the headers of a few files; otherwise assume typical ones.
 
     Returns
     -------
@@ -71,7 +67,7 @@ def plan_run(
         ``scenes``, ``pairs``, ``bytes_read``, ``bytes_stored``, ``seconds`` on one core, and
         ``notes``. Only pixels show clouds, shadow and snow, so the run will use fewer scenes.
     """
-    entry, chosen, archive = resolve_study(glacier, profile, source, matchers)
+    entry, chosen, archive = resolve_study(glacier, profile, source)
     if archive.kind == "twin":
         raise CatalogError(
             f"profile {profile} renders a twin, so there is nothing to search; choose a source: "
@@ -94,7 +90,7 @@ def plan_run(
     found = {name: each for name, each in pairs.items() if not isinstance(each, str)}
     used = int((table.verdict == "use").sum())
     matched = sum(len(each) for each in found.values())
-    seconds = estimate_matching(pixels, matched, chosen.matchers)
+    seconds = PAIR_SECONDS * pixels * matched
     notes = _notes(items, archive)
     if absent := [year for year in entry.years.seasons if not (table.season_year == year).any()]:
         notes.append(f"no scene of {absent}; {suggest_sources(entry.years.seasons, archive)}")
@@ -102,10 +98,10 @@ def plan_run(
         notes.append("the catalog has no outline; save one as outline.geojson in the run's folder")
     notes.append(f"training: {describe_training(chosen)}")
     notes += [f"{name}: {note}" for name, each in found.items() if (note := terrain_note(each))]
-    read = _bytes_read(items, table, archive, entry, grid, measure)
+    read = _bytes_read(items, table, archive, entry, grid)
     # The scenes of the stack are stored while it is solved.
     layers = used + int(_in_stack(table).sum()) * (1 + len(further_assets(archive)))
-    stored = pixels * layers * SCENE_BYTES + estimate_size(pixels, matched, len(chosen.matchers))
+    stored = pixels * layers * SCENE_BYTES + estimate_size(pixels, matched)
     return Plan(table, pairs, pixels, read, stored, seconds, notes, estimate_training(chosen, 1))
 
 
@@ -115,7 +111,6 @@ def _bytes_read(
     source: Source,
     glacier: Glacier,
     grid: GeoBox,
-    measure: bool,
 ) -> float:
     """Bytes read to judge the scenes, to draw one, to store the usable ones, and for a stack."""
     used = table.verdict == "use"
@@ -125,7 +120,7 @@ def _bytes_read(
     if not chosen:
         return 0.0
     assets = {source.image, source.mask, *source.colour.values()}
-    size = {name: asset_bytes(chosen, name, source, grid, measure) for name in assets if name}
+    size = {name: asset_bytes(chosen, name, source, grid) for name in assets if name}
     mask = size.get(source.mask or "", 0)
     cloud = table.cloud_cover.fillna(0)
     clear = 1 - cloud / 100 if mask else cloud <= glacier.max_cloud
@@ -153,7 +148,7 @@ def _notes(items: list[dict[str, Any]], source: Source) -> list[str]:
     notes = ["clouds, shadow and snow over the glacier are unknown until pixels are read"]
     notes += sorted({note for link in links if (note := access_note(link))})
     if source.is_remote:
-        notes.append("the bytes to read exclude outlines, elevation and ITS_LIVE")
+        notes.append("the bytes to read exclude outlines and elevation")
     if source.signing != "none":
         notes.append(f"links are signed by {source.signing} when a file is opened")
     return notes
@@ -178,7 +173,7 @@ def format_plan(plan: Plan) -> str:
         f"store; about {plan.seconds / 60:.0f} min to match on one core"
     )
     memory = estimate_notebook(plan.pixels, count_study_threads(plan.pixels))
-    lines.append(f"about {memory / 1e9:.1f} GB of memory per notebook, without other matchers")
+    lines.append(f"about {memory / 1e9:.1f} GB of memory per notebook")
     lines += [f"note: {note}" for note in plan.notes]
     return "\n".join(lines)
 

@@ -14,14 +14,13 @@ import shapely
 
 from gdiv.base.contents import hash_once
 from gdiv.base.errors import StudyError
-from gdiv.base.files import locked, read_record, remove, write_json
+from gdiv.base.files import locked, read_record, remove
 from gdiv.catalog import CatalogError, load_catalog
 from gdiv.imagery.files.locations import find_companion
 from gdiv.imagery.grid import box_polygon
 from gdiv.imagery.inventory.tables import InventoryError
 from gdiv.imagery.outlines import read_inventory
 from gdiv.study.opening import hash_outline, is_same_glacier
-from gdiv.study.runner.earlier_signatures import hash_with_companions
 from gdiv.study.stored.download import (
     ASIDE,
     SCENES,
@@ -80,7 +79,7 @@ def prepare_request(request: Request, notebook: str = CHOOSING, place: str = "")
     if is_sealed(folder):
         with locked(folder):
             adopt_download(folder, place)
-    stored = _read_description(request)
+    stored = read_record(folder / DESCRIPTION)
     changed = _list_changes(request, stored)
     if notebook != CHOOSING and stored:
         if changed := [name for name in changed if getattr(request, name, True)]:
@@ -90,16 +89,6 @@ def prepare_request(request: Request, notebook: str = CHOOSING, place: str = "")
             )
     elif notebook <= CHOOSING and (changed or stored.get(UNREAD)):
         _download(request, stored, place)
-
-
-def _read_description(request: Request) -> dict[str, Any]:
-    """Read the description of a download, and translate the hash of an outline of release 0.6.0."""
-    stored = read_record(request.folder / DESCRIPTION)
-    outline = stored.get("request", {}).get("outline")
-    if outline and COVERED not in stored and outline == hash_with_companions(Path(request.glacier)):
-        stored["request"]["outline"] = hash_outline(request.glacier)
-        write_json(request.folder / DESCRIPTION, stored)
-    return stored
 
 
 def _list_changes(request: Request, stored: dict[str, Any]) -> list[str]:

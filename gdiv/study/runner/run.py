@@ -2,8 +2,8 @@
 
 import ast
 import os
-from collections.abc import Iterable, Sequence
-from contextlib import ExitStack, nullcontext
+from collections.abc import Iterable
+from contextlib import ExitStack
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -18,10 +18,9 @@ from gdiv.base.startup import return_freed_memory
 from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
 from gdiv.study.costs import estimate_size
 from gdiv.study.footprint import estimate_trainings, require_memory
-from gdiv.study.opening import NO_MATCHERS, open_study, resolve_matchers, resolve_study
-from gdiv.study.runner.earlier_records import translate_records
-from gdiv.study.runner.execution import RunError, compiling_ahead, usable_home
-from gdiv.study.runner.notebook import Notebook, Progress
+from gdiv.study.opening import open_study, resolve_study
+from gdiv.study.runner.execution import RunError, usable_home
+from gdiv.study.runner.notebook import Notebook, Progress, retire_removed
 from gdiv.study.runner.parameters import (
     COMMON,
     ON_CPU,
@@ -57,10 +56,6 @@ JUDGING = "01"
 PAIRING = "02"
 TRAINING = "04"
 NOTEBOOKS = shipped_path("notebooks")
-#: Parameter of the notebooks that compare matchers; also an option of the command.
-MATCHERS = "matchers"
-#: Notebooks that use only the required matchers, so that a further one does not repeat them.
-FIXED_MATCHERS = ("03", "08")
 
 
 @expanding_home
@@ -71,7 +66,7 @@ def run_study(
     workspace: str | Path = "",
     only: str = "",
     parameters: dict[str, Any] | None = None,
-    matchers: str | Sequence[str] = "",
+    *,
     cluster: str = "",
     store: str = "",
     train_on_cpu: bool = False,
@@ -93,8 +88,6 @@ def run_study(
         Numbers of notebooks to run, separated by commas, even if their inputs have not changed.
     parameters : dict, optional
         Parameters of single notebooks, such as ``{"filter": "none"}``.
-    matchers : str or sequence of str, optional
-        Names of matchers, or one comma-separated string; those of the profile if empty.
     cluster : str, optional
         Address of a Dask scheduler, or ``"local:N"`` for N processes on this machine. If empty, the
         environment variable ``DASK_SCHEDULER_ADDRESS`` is used if set, otherwise local threads.
@@ -117,8 +110,8 @@ def run_study(
     Raises
     ------
     CatalogError, StudyError
-        For an unknown glacier, profile, source, matcher or parameter, or a workspace that is in use
-        or cannot be written to, or a long training without a GPU, before anything runs.
+        For an unknown glacier, profile, source or parameter, or a workspace that is in use or
+        cannot be written to, or a long training without a GPU, before anything runs.
     MissingPackageError
         If a package that the notebooks need is not installed.
     RunError
@@ -138,15 +131,6 @@ def run_study(
         glacier = convert_parameter("glacier", glacier, "")
         is_listed = glacier in load_catalog().glaciers
         usual = load_catalog().pick("profiles", profile)
-        compared = resolve_matchers(matchers or (usual.matchers if is_listed else NO_MATCHERS))
-        for name in compared:
-            # Fails before a folder is created if a package is missing.
-            if not is_installed(get_matcher(name)):
-                raise StudyError(
-                    f"the matcher {name} is registered only in this process, but each notebook "
-                    f"runs in its own; provide it through an entry point "
-                    f"(docs/maintained.md)"
-                )
         change_settings(usual, {name: checked[name] for name in NAMES if checked.get(name)})
         seasons = checked.get("years", ""), checked.get("season", "")
         first = JUDGING if notebooks(JUDGING)[0] in chosen else chosen[0].name[:2]
@@ -157,15 +141,8 @@ def run_study(
             glacier = asked["glacier"]  # all notebooks get one spelling
         study = open_study(glacier, profile, source, request.folder)
         if is_listed:  # results of an earlier release may belong to another entry
-            study = replace(study, glacier=resolve_study(glacier, profile, source, "")[0])
-        if "matcher" in checked and checked["matcher"] not in compared:
-            raise StudyError(
-                f"parameter matcher={checked['matcher']}: this study compares "
-                f"{', '.join(compared) or NO_MATCHERS}"
-            )
+            study = replace(study, glacier=resolve_study(glacier, profile, source)[0])
         varied = study.with_settings(**{name: checked[name] for name in NAMES if name in checked})
-        if compared != study.profile.matchers:
-            checked[MATCHERS] = ",".join(compared) or NO_MATCHERS
         if notebooks(JUDGING)[0] in chosen:
             study.check_outline()
         for line in filter(None, [describe_twin(study), *study._describe_files()]):
@@ -189,31 +166,28 @@ def run_study(
             own = {name: value for name, value in checked.items() if name in names}
             if path not in chosen:  # it keeps the parameters with which it last ran
                 own = read_run(folder).get(REQUEST, {}).get(path.name[:2], {}) | own
-            hashed = source_hash(compared) if MATCHERS in names else ""
-            if path.name[:2] in FIXED_MATCHERS and compared and study.profile.matchers:
-                own.pop(MATCHERS, None)
-                hashed = ""
             unhashed = (common | consent) if ON_CPU in names else common
-            return Notebook(path, study, folder, unhashed, own, hashed, progress, replaced)
+            return Notebook(path, study, folder, unhashed, own, progress, replaced)
 
-        with locked(folder), nullcontext() if only or not compared else compiling_ahead():
+        with locked(folder):
             repair_record(replaced)
             choose_storage(folder, store)
-            translate_records(study)
             if notebooks(TRAINING)[0] in chosen:
                 _plan_training(prepared(notebooks(TRAINING)[0]), varied.profile, bool(only))
             if only:
                 skipped = [path for path in notebooks() if path < chosen[-1] and path not in chosen]
                 _warn_of_stale(map(prepared, skipped))
+            else:
+                retire_removed(replaced)
             steps = list(map(prepared, chosen))
             note_request(
                 folder, {each.number: select_chosen(each.path, each.own) for each in steps}
             )
-            _run_all(steps, compared, bool(only), serial)
+            _run_all(steps, bool(only), serial)
     return folder
 
 
-def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, serial: bool) -> None:
+def _run_all(chosen: list[Notebook], forced: bool, serial: bool) -> None:
     """Bring notebooks up to date, side by side from the first after which all are new."""
     study = chosen[0].study
     for journal in (chosen[0].folder / "notebooks").glob(f"*{SHARED_JOURNAL}"):
@@ -238,7 +212,7 @@ def _run_all(chosen: list[Notebook], matchers: Sequence[str], forced: bool, seri
             return_freed_memory()  # of the download or the last notebook; kernels need it now
             notebook.bring_up_to_date(forced)
             if notebook.number == PAIRING:
-                print(_describe_space(study, matchers))
+                print(_describe_space(study))
 
 
 def _plan_training(notebook: Notebook, profile: Profile, forced: bool) -> None:
@@ -252,9 +226,9 @@ def _plan_training(notebook: Notebook, profile: Profile, forced: bool) -> None:
     print(f"training: {describe_training(profile) if on_cpu else f'on the GPU ({device})'}")
 
 
-def _describe_space(study: Study, matchers: Sequence[str]) -> str:
+def _describe_space(study: Study) -> str:
     pixels = study.grid.width * study.grid.height
-    needed = estimate_size(pixels, len(study.open("pairs")), len(matchers))
+    needed = estimate_size(pixels, len(study.open("pairs")))
     return describe_space(needed, dataset_folder(study.folder))
 
 
@@ -313,13 +287,13 @@ def check_parameters(parameters: dict[str, Any], chosen: list[Path]) -> dict[str
         for path in notebooks()
         for name, each in notebook_parameters(path).items()
     }
-    extra = [name for name in defaults if name not in (*COMMON, MATCHERS)]
+    extra = [name for name in defaults if name not in COMMON]
     checked: dict[str, Any] = {}
     for name, text in parameters.items():
         if name not in extra:
             raise StudyError(
                 f"no notebook parameter {name!r}; choose from: {', '.join(extra) or 'none'} "
-                f"(or use the options --profile, --source, --workspace, --matchers)"
+                f"(or use the options --profile, --source, --workspace)"
             )
         if name not in SEASONS and not any(name in notebook_parameters(path) for path in chosen):
             raise StudyError(f"notebook {chosen[0].name[:2]} has no parameter {name!r}")

@@ -34,7 +34,7 @@ HAS_GROUPS = os.name == "posix"
 AT_ONCE, MAX_AT_ONCE = 3, 4
 #: Notebooks with long cells that need no network, the longest first. They start before `LATE`, on
 #: the cores that the training leaves idle.
-EARLY, LATE = ("11", "10", "08"), "06"
+EARLY, LATE = ("11", "08"), "06"
 #: Largest memory of a notebook, and its growth per pixel of a scene; bytes.
 MEMORY, MEMORY_PER_PIXEL = 1e9, 2000
 

@@ -19,8 +19,6 @@ SCENES = Path(ITEMS).parent.name
 WRITTEN = "written"
 #: File that marks the download of another glacier, for which no earlier file is of use.
 OTHER_GLACIER = "other-glacier"
-#: Files that a download has beside its scenes.
-BESIDE = ("items.json", "outline.geojson", "unstable.geojson", "dem.tif")
 
 
 def seal_download(folder: Path, description: dict[str, Any], is_same_glacier: bool) -> None:
@@ -45,22 +43,11 @@ def seal_download(folder: Path, description: dict[str, Any], is_same_glacier: bo
 
 def list_downloaded(folder: Path) -> list[Path]:
     """List the files of a download that the user has not edited."""
-    description, files = read_record(folder / DESCRIPTION), sorted(folder.glob(f"{SCENES}/*"))
-    if written := description.get(WRITTEN):
-        return [
-            file for file in files if file.is_file() and hash_file(file) == written.get(file.name)
-        ]
-    if not (description and (folder / ITEMS).exists()):
-        return []
-    # Release 0.6.0 recorded no hashes. It wrote the scenes, their items, the files beside them and
-    # the description, in this order.
-    items = (folder / ITEMS).read_text(encoding="utf-8")
-    first, last = ((folder / name).stat().st_mtime for name in (ITEMS, DESCRIPTION))
-    scenes = [file for file in files if f'"{file.name}"' in items]
-    beside = [
-        file for file in files if file.name in BESIDE and first <= file.stat().st_mtime <= last
+    written = read_record(folder / DESCRIPTION).get(WRITTEN, {})
+    files = (file for file in sorted(folder.glob(f"{SCENES}/*")) if file.is_file())
+    return [
+        file for file in files if file.name in written and hash_file(file) == written[file.name]
     ]
-    return scenes + beside
 
 
 def is_sealed(folder: Path) -> bool:

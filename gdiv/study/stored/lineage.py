@@ -3,6 +3,7 @@
 Each result has a record in ``data/inputs``: the *stamp* of its content, the stamps of the results
 that it used, and the signatures of its files and settings. A notebook checks the record when it
 opens the result, whoever runs it, and `gdiv run` checks it to choose the notebooks to repeat.
+The results of earlier releases open, but no notebook takes them for fresh.
 """
 
 import json
@@ -22,15 +23,17 @@ from gdiv.base.files import (
     read_record,
     write_json,
 )
-from gdiv.base.formats import FORMAT_KEY, STATED_CHAIN
+from gdiv.base.formats import FORMAT, FORMAT_KEY, STATED_CHAIN
 from gdiv.study.stored.results import METADATA, find_result, list_own_files
-from gdiv.study.stored.run_record import note_request, read_run, write_run
-from gdiv.study.stored.uses import METHOD, select_inputs, select_results
+from gdiv.study.stored.run_record import RECIPE, note_request, read_run, write_run
+from gdiv.study.stored.uses import select_inputs, select_results
 from gdiv.study.stored.workspace import JOURNAL, log_access
 
 FOLDER = "data/inputs"
 #: Key in a notebook's entry of the run, once its outputs differ from those of that entry.
 ALTERED = "by hand"
+#: The input that has changed for all results and notebooks of an earlier release.
+RELEASE = "the release of gdiv"
 #: Key in the record of the items, with the path to the folder of their source.
 SOURCE_FOLDER = "source_folder"
 #: Attributes that differ between equal datasets. The settings that count are hashed separately.
@@ -65,6 +68,11 @@ def read_inputs(folder: Path, name: str) -> dict[str, Any]:
 def read_stamp(folder: Path, name: str) -> str:
     """Read the stamp of a result; empty if it has no record."""
     return read_inputs(folder, name).get("stamp", "")
+
+
+def has_record(folder: Path, name: str) -> bool:
+    """Check whether a result has a record of this release; earlier ones state no format."""
+    return FORMAT_KEY in read_inputs(folder, name)
 
 
 def list_recorded(folder: Path) -> list[str]:
@@ -108,6 +116,8 @@ def maker_of(name: str) -> str:
 
 def list_changes(folder: Path, name: str, signer: Signer | None) -> list[str]:
     """Name the changed inputs of a result; without a `signer`, only the results among them."""
+    if signer and not has_record(folder, name):
+        return [RELEASE]
     record, changed = read_inputs(folder, name), []
     if signer:
         settings = signer.sign_settings(record.get("parameters", {}))
@@ -129,7 +139,7 @@ def is_stale(folder: Path, name: str, signer: Signer | None) -> bool:
     pending, seen = [name], {name}
     while pending:
         result = pending.pop()
-        if set(list_changes(folder, result, signer)) - {METHOD.format(maker_of(result))}:
+        if list_changes(folder, result, signer):
             return True
         pending += _results_of(folder, result).keys() - seen
         seen.update(pending)
@@ -138,7 +148,7 @@ def is_stale(folder: Path, name: str, signer: Signer | None) -> bool:
 
 def _results_of(folder: Path, name: str) -> dict[str, str]:
     """Stamps that a result has used. One without a record is older than all that have one."""
-    if record := read_inputs(folder, name):
+    if (record := read_inputs(folder, name)) or not maker_of(name):
         return record.get("results", {})
     earlier = (each for each in list_recorded(folder) if maker_of(each) < maker_of(name))
     return select_results(name, dict.fromkeys(earlier, ""))
@@ -157,7 +167,6 @@ class Lineage:
     place: str = ""
     stamps: dict[str, str] = field(default_factory=dict)
     files: dict[str, str] = field(default_factory=dict)
-    _noted: set[str] = field(default_factory=set)
 
     @property
     def is_by_hand(self) -> bool:
@@ -199,26 +208,17 @@ class Lineage:
         """Name the first notebook to repeat for a result; empty if there is none."""
         checked.add(name)
         for each in sorted(_results_of(folder, name), key=maker_of):
-            if each not in checked and (fault := self._find_fault(folder, each, checked)):
+            if each in checked or not maker_of(each):  # a result that gdiv no longer makes
+                continue
+            if fault := self._find_fault(folder, each, checked):
                 return fault
         changed = list_changes(folder, name, self.signer)
-        if (method := METHOD.format(maker_of(name))) in changed:
-            changed.remove(method)  # an upgrade must not stop a notebook in a stored study
-            self._note_method(maker_of(name))
         if not changed:
             return ""
         return (
             f"{name!r} is out of date, because {', '.join(changed)} changed; run notebook "
             f"{maker_of(name)} again, and then the following ones"
         )
-
-    def _note_method(self, maker: str) -> None:
-        if maker not in self._noted:
-            self._noted.add(maker)
-            print(
-                f"note: gdiv has corrected the method of notebook {maker} since it ran here (see "
-                "the changelog); to gain from that, run it again, and then the following ones"
-            )
 
     def writing(self, folder: Path) -> AbstractContextManager[None]:
         """Let the notebooks outside `gdiv run` write to a folder one at a time."""
@@ -228,8 +228,8 @@ class Lineage:
         return locked(folder / FOLDER, wait=True, keep_file=False)
 
     def is_recording(self, folder: Path, name: str) -> bool:
-        """Check whether a result gets a record; a program's does among those of notebooks."""
-        return bool(maker_of(name) and (self.notebook or (folder / FOLDER).exists()))
+        """Check whether a result gets a record; a region has one recipe for all its results."""
+        return bool(maker_of(name)) and RECIPE not in read_run(folder)
 
     def list_inputs(self, name: str) -> dict[str, dict[str, str]]:
         """List the stamps and the signatures of what a result has used so far."""
@@ -240,14 +240,12 @@ class Lineage:
             "files": select_inputs(name, self.files, self._settings),
         }
 
-    def record(self, folder: Path, name: str, content: str, **further: Any) -> bool:
+    def record(self, folder: Path, name: str, stamp: str, **further: Any) -> bool:
         """Record the inputs of a result that has been written; True if its content is new."""
-        past = read_inputs(folder, name)
-        is_new = content != past.get("content")
-        # Release 0.6.0 stamped in another way, and the results that used this one have that stamp.
-        self.stamps[name] = content if is_new else past.get("stamp", content)
+        is_new = stamp != read_stamp(folder, name)
+        self.stamps[name] = stamp
         self._note_altered(folder, is_new)
-        record = {"stamp": self.stamps[name], "content": content, **self.list_inputs(name)}
+        record = {FORMAT_KEY: FORMAT, "stamp": stamp, **self.list_inputs(name)}
         origin = {"parameters": self.parameters} if self.notebook else {"by_program": True}
         (folder / FOLDER).mkdir(exist_ok=True)
         write_json(folder / record_of(name), {**record, **origin, **further})

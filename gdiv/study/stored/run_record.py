@@ -35,7 +35,7 @@ from gdiv.base.files import (
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
 from gdiv.catalog import Glacier
 from gdiv.imagery.grid import GRID_MAPPING, ITSLIVE_MAPPING
-from gdiv.velocity.mosaic import speed
+from gdiv.velocity.products import speed
 
 #: File in which a run records the last success of each notebook, by its number.
 RECORD = "run.json"
@@ -49,6 +49,8 @@ REQUEST = "request"
 DESCRIPTION, ITEMS = "glacier.json", "scenes/items.json"
 #: Entry with the place of the results that each unfinished notebook replaces, by its number.
 UNFINISHED = "unfinished"
+#: Entry with the hash of all inputs, which only a glacier of a region has.
+RECIPE = "recipe"
 #: File of the claims.
 CLAIMS = "claims.json"
 State = dict[str, Any]
@@ -233,8 +235,13 @@ def _open(url: str) -> Location:
 
 
 def is_earlier(entry: object) -> bool:
-    """Check whether a value of the record is the entry of a notebook in format 0 or 1."""
-    return isinstance(entry, dict) and "fingerprint" in entry and "inputs" not in entry
+    """Check whether a value of the record is the entry of a notebook of an earlier release."""
+    return isinstance(entry, dict) and "fingerprint" in entry
+
+
+def is_before_format_2(entry: Any) -> bool:
+    """Check whether such an entry is of format 0 or 1, which have no hashes of their results."""
+    return is_earlier(entry) and "inputs" not in entry
 
 
 def migrate(name: str, value: Any) -> Any:
@@ -275,7 +282,7 @@ def with_stored_crs(glacier: Glacier, folder: Path) -> Glacier:
     This holds until the first notebook runs again.
     """
     state = read_run(folder)
-    if not is_earlier(state.get("01")) or "01" in state.get(UNFINISHED, {}):
+    if not is_before_format_2(state.get("01")) or "01" in state.get(UNFINISHED, {}):
         return glacier
     for mapping in (GRID_MAPPING, ITSLIVE_MAPPING):
         metadata = read_record(folder / "data" / "masks.zarr" / mapping / ZARR_ROOT)

@@ -101,7 +101,7 @@ def read_result(path: Location, kind: Kind) -> Any:
 
 
 def _read_dataset(path: Location) -> xr.Dataset:
-    """Open a dataset. Small pairs are read whole, and large ones in whole rows, as mosaics need."""
+    """Open a dataset. Small pairs are read whole, and large ones in whole rows."""
     dataset = xr.open_zarr(**zarr_target(path), consolidated=False)
     pairs = [array for array in dataset.variables.values() if {"pair", "x"} <= set(array.dims)]
     if pairs and all(array.size <= MAX_SMALL for array in pairs):
