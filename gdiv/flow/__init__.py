@@ -1,1 +1,1 @@
-"""Displacement between two images: matchers, Horn-Schunck, the learned solver, RAFT, training."""
+"""Displacement between two images: Horn-Schunck, RAFT and its training."""

@@ -1,4 +1,4 @@
-"""Give matchers numbers that single precision can hold, whatever the caller's scale or settings."""
+"""Give solvers numbers that single precision can hold, whatever the caller's scale or settings."""
 
 import sys
 from collections.abc import Iterator

@@ -34,7 +34,6 @@ def warp_back(image: FloatArray, u: FloatArray, v: FloatArray) -> tuple[FloatArr
         finite.astype(np.float32),
         np.nan_to_num(u),
         np.nan_to_num(v),
-        f32(1),
         moved,
         inside,
     )
@@ -59,11 +58,10 @@ def warp(
     valid: FloatArray,
     u: FloatArray,
     v: FloatArray,
-    fraction: np.float32,
     moved: FloatArray,
     moved_valid: FloatArray,
 ) -> None:
-    """Write the image from `pad_for_bicubic` at ``(x + fraction u, y + fraction v)`` to `moved`.
+    """Write the image from `pad_for_bicubic` at ``(x + u, y + v)`` to `moved`.
 
     `moved_valid` becomes 1 where that position is in the frame and its nearest pixel is `valid`.
     The kernel is Keys' with a = -0.5 (Keys 1981, doi:10.1109/TASSP.1981.1163711). Each row takes
@@ -95,8 +93,8 @@ def warp(
     column3 = np.empty(width, np.float32)
     for y in range(height):
         for x in range(width):
-            target_x = f32(x) + fraction * u[y, x]
-            target_y = f32(y) + fraction * v[y, x]
+            target_x = f32(x) + u[y, x]
+            target_y = f32(y) + v[y, x]
             # A displacement of NaN samples the first pixel and is not inside.
             sample_x = min(target_x if target_x > 0 else f32(0), last_x)
             sample_y = min(target_y if target_y > 0 else f32(0), last_y)

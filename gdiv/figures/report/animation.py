@@ -14,7 +14,7 @@ from gdiv.velocity.derived.field import Field, Points
 
 #: Distance between the rings, and their radius, pixels.
 RING_STEP, RING_RADIUS = 16, 3.5
-#: Grey levels per standard deviation of a composite.
+#: Grey levels per standard deviation of the texture.
 GAIN = 48
 
 

@@ -1,21 +1,28 @@
-"""The composites of the ice that shows its motion best, for the animation of a report."""
+"""The texture of each summer where the ice shows its motion best, for the report's animation."""
 
 import numpy as np
+import pandas as pd
 import xarray as xr
 from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task
+from gdiv.imagery.local.own_data import standardise_cube
 from gdiv.velocity.export import north_up
 from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.stack.composites.as_scenes import REMOVED
-from gdiv.velocity.stack.composites.summers import seasonal_composites
+from gdiv.velocity.joint.frames import REMOVED, stationary_part
+from gdiv.velocity.joint.registered import register_scenes
+from gdiv.velocity.stack.inputs.bare_ice import sample_places, share_bare
+from gdiv.velocity.stack.preparation import MIN_SIDE
+from gdiv.velocity.stack.product import describe_problem
 
 #: Side of the excerpt, pixels; on a page, each is then large enough to be followed.
 SHOWN = 144
 #: Side of the area that is registered, which must include ground or much of the glacier.
 REGISTERED = 512
-#: Most scenes that are averaged, which bounds the memory.
+#: Most scenes that are read, which bounds the memory.
 SCENES = 50
+#: Least bare ice of a scene that is averaged, as a share of that in the best scene of its summer.
+CLEAR = 0.7
 
 
 def clearest_summers(cube: xr.Dataset, stack: xr.Dataset) -> xr.DataArray | None:
@@ -33,10 +40,36 @@ def clearest_summers(cube: xr.Dataset, stack: xr.Dataset) -> xr.DataArray | None
     row, column = np.unravel_index(nearby.argmax(), trusted.shape)
     centre = {"y": float(stack.y[row]), "x": float(stack.x[column])}
     cube = cube.isel(scene=np.unique(np.linspace(0, cube.sizes["scene"] - 1, SCENES, dtype=int)))
-    summers = north_up(
-        _around(seasonal_composites(_around(cube, centre, REGISTERED)), centre, SHOWN)
-    )
-    return load_in_task(summers.contrast - REMOVED * summers.stationary * summers.glacier)
+    summers = _average_summers(standardise_cube(_around(cube, centre, REGISTERED), None, MIN_SIDE))
+    return None if summers is None else north_up(_around(summers, centre, SHOWN)).texture
+
+
+def _average_summers(cube: xr.Dataset) -> xr.Dataset | None:
+    """Register the scenes, and average the local contrast of the clear ones of each summer."""
+    problem = describe_problem(cube)
+    bands = np.asarray(load_in_task(cube.reflectance.data))
+    ice = cube.glacier.values
+    stable = cube.stable.values if "stable" in cube else np.zeros_like(ice)
+    bare = share_bare(sample_places(bands[:, 0], ice))
+    if not (registered := register_scenes(problem, bands, ice, stable)):
+        return None
+    scenes = registered.scenes
+
+    dates = pd.DatetimeIndex(cube.time.values)
+    seasons = np.unique(problem.seasons).tolist()
+    textures = []
+    times = []
+    for season in seasons:
+        own = problem.seasons == season
+        clear = own & (bare >= CLEAR * bare[own].max())
+        count = (scenes.images[clear] != 0).sum(0, dtype=np.float32)
+        mean = scenes.images[clear].sum(0) / np.where(count > 0, count, np.float32("nan"))
+        # Shading stays in place, and would hide the texture that moves.
+        stationary = stationary_part(mean, scenes.mean_without(season), scenes.ice)
+        textures.append(mean - REMOVED * stationary * ice)
+        times.append(dates[clear].mean().round("min"))
+    coordinates = {"season": seasons, "time": ("season", times), "y": cube.y, "x": cube.x}
+    return xr.Dataset({"texture": (("season", "y", "x"), np.stack(textures))}, coordinates)
 
 
 def _around(maps: xr.Dataset, centre: dict[str, float], side: int) -> xr.Dataset:

@@ -11,7 +11,8 @@ from typing import NamedTuple, Self
 import numpy as np
 
 from gdiv.images.arrays import Image, Mask, Series
-from gdiv.velocity.stack.composites.averaging import stationary_part
+from gdiv.images.contrast import Neighbourhoods
+from gdiv.velocity.stack.inputs.cells import WINDOW
 from gdiv.velocity.stack.inputs.scenes import Integers
 
 #: Time within which scenes form one frame, intervals. Ice at ten pixels blurs by one.
@@ -26,6 +27,8 @@ REMOVED = 0.7
 DISTINCT = 2.5
 #: Keeps divisions finite where there are no data.
 TINY = 1e-5
+#: Added to the variance of a contrast, of which it is a four-hundredth, for blank areas.
+FLOOR = 1e-3
 
 
 class Pair(NamedTuple):
@@ -107,3 +110,11 @@ def find_stationary(contrast: Image, time: Series) -> Image:
         if others.any():
             others[:] = stationary_part(image, others, image != 0) if image.any() else 0
     return stationary
+
+
+def stationary_part(contrast: Image, others: Image, ice: Mask) -> Image:
+    """Scale the mean of other frames to a contrast, in each window of the ice."""
+    around = Neighbourhoods(ice & np.isfinite(contrast), WINDOW)
+    shared = around.mean(np.nan_to_num(contrast) * others)
+    strength = around.to_pixels(shared / (around.mean(others**2) + FLOOR))
+    return np.where(ice & np.isfinite(contrast), strength.clip(0) * others, contrast)

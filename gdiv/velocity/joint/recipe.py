@@ -11,7 +11,7 @@ from gdiv.imagery.local.own_masks import Masks
 from gdiv.velocity import joint
 
 if TYPE_CHECKING:  # it loads PyTorch
-    from gdiv.velocity.joint.prediction import JointNetwork
+    from gdiv.flow.raft.joint import JointRaft
 
 
 def velocity_from_raft(
@@ -82,7 +82,7 @@ def train_joint(
     steps: int,
     seed: int,
     device: str = "cpu",
-) -> "JointNetwork":
+) -> "JointRaft":
     """Run the training loop of notebook 04, and return its network on the CPU."""
     training = joint.JointTraining(
         frames, labels, checkpoint, steps, seed, device, title="joint RAFT", label_years=label_years
@@ -94,7 +94,7 @@ def train_joint(
 
 def map_glacier(
     frames: xr.Dataset,
-    network: "JointNetwork",
+    network: "JointRaft",
     labels: xr.Dataset,
     label_years: xr.Dataset,
     motion: xr.Dataset | None = None,

@@ -9,9 +9,9 @@ import gdiv
 from gdiv.figures.report.animation import follow_ice
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.context import Context
+from gdiv.figures.report.excerpt import clearest_summers
 from gdiv.figures.report.page import write_report
 from gdiv.velocity.derived.field import Field
-from gdiv.velocity.stack.composites.excerpt import clearest_summers
 
 pytestmark = pytest.mark.slow
 

@@ -1,1 +1,0 @@
-"""One image of each summer, and the velocity that a matcher of pairs finds between them."""
