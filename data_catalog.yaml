@@ -512,8 +512,6 @@ services:
       Kesselwandferner: RGI60-11.00787
   scenes: [earth-search-c1, planetary-computer, planetary-computer-landsat] # none needs a login
   itslive:
-    stac: https://stac.itslive.cloud
-    catalog: https://its-live-data.s3.amazonaws.com/datacubes/catalog_v02.json
     mosaic: https://its-live-data.s3.amazonaws.com/velocity_mosaic/v2/static/cog/ITS_LIVE_velocity_120m_RGI{region}A_0000_v02_v.tif
     mosaic_period: 2014 to 2022
   elevation: https://earth-search.aws.element84.com/v1/collections/cop-dem-glo-30

@@ -13,10 +13,6 @@ __version__ = "0.7.0"
 PACKAGE = Path(__file__).parents[1]
 #: Packages whose versions results may depend on.
 PACKAGES = ("numpy", "numba", "scipy", "rasterio", "xarray", "torch", "scikit-image")
-#: Files that results may depend on.
-SOURCES = (".py", ".safetensors", ".onnx", ".json")
-#: Folder of the published results in an installed package.
-PUBLISHED = "published"
 
 
 def checkout() -> Path | None:
@@ -65,10 +61,9 @@ def use_own_projections() -> None:
 
 @cache
 def code_hash() -> str:
-    """Hash of gdiv's modules, weights and calibrations, sixteen hexadecimal digits."""
+    """Hash of gdiv's modules, sixteen hexadecimal digits."""
     digest = hashlib.sha256()
-    paths = (path.relative_to(PACKAGE) for path in PACKAGE.rglob("*") if path.suffix in SOURCES)
-    for path in sorted(path for path in paths if path.parts[0] != PUBLISHED):
+    for path in sorted(each.relative_to(PACKAGE) for each in PACKAGE.rglob("*.py")):
         digest.update(path.as_posix().encode())
         digest.update((PACKAGE / path).read_bytes())
     return digest.hexdigest()[:16]

@@ -111,21 +111,14 @@ def without_nested_threads() -> AbstractContextManager[Any]:
     return ThreadpoolController().select(user_api="openmp").limit(limits=1)
 
 
-def map_on_idle_cores(function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
-    """Collect the results of `in_parallel`."""
-    return list(in_parallel(function, items, MAX_THREADS))
-
-
-def in_parallel(
-    function: Callable[[Item], Result], items: Sequence[Item], max_threads: int = FEW_THREADS
-) -> Iterator[Result]:
+def in_parallel(function: Callable[[Item], Result], items: Sequence[Item]) -> Iterator[Result]:
     """Map in order and with few results in memory, on no more threads than OpenCV may use.
 
     A task of Dask uses only its own thread, because Dask runs one on each core.
     """
     import cv2
 
-    threads = min(cv2.getNumThreads(), count_cores(), max_threads, len(items))
+    threads = min(cv2.getNumThreads(), count_cores(), FEW_THREADS, len(items))
     if threads < 2 or threading.current_thread() is not threading.main_thread():
         yield from map(function, items)
         return

@@ -109,12 +109,12 @@ def _load_merged(own: Path | None, edited: int) -> Catalog:
     for kind, entries in added.items():
         merged[kind] = merged.get(kind, {}) | entries
     if _is_self_contained(added.get("services", {})):
-        merged["services"]["itslive"] = built_in["services"]["itslive"] | {"mosaic": None}
+        merged["services"]["itslive"] = None
     return _validate(merged, own.name)
 
 
 def _is_self_contained(services: dict[str, Any]) -> bool:
-    """Check for a catalog that replaces all that `gdiv glacier` requested in release 0.3.0."""
+    """Check for a catalog that replaces all inputs of `gdiv glacier`, as for use offline."""
     return {"inventory", "scenes", "elevation"} <= services.keys() and "itslive" not in services
 
 

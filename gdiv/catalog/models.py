@@ -32,12 +32,8 @@ class Bucket(Entry):
 
 
 class ItsLive(Entry):
-    """Addresses of the cubes and the mosaics of ITS_LIVE."""
+    """Address of the mosaics of ITS_LIVE."""
 
-    stac: _Url | None = Field(None, description="landing page of the STAC API")
-    catalog: _Url | None = Field(
-        None, description="GeoJSON of the cubes, used if the STAC API has no cube"
-    )
     mosaic: _Url | None = Field(
         None, description="GeoTIFF of the mean speed; {region} is the number of a region of the RGI"
     )

@@ -15,7 +15,10 @@ OF_CHAIN = {
     "mosaic": ANY,
     "network": ("small", "pixels", "gdiv"),
 }
-OF_CATALOG = {"profiles": {ANY: {"matchers": ANY, "chain": OF_CHAIN}}}
+OF_CATALOG = {
+    "profiles": {ANY: {"matchers": ANY, "chain": OF_CHAIN}},
+    "services": {"itslive": {"stac": ANY, "catalog": ANY}},
+}
 
 
 def drop_retired(entry: Any, table: dict[str, Any]) -> list[str]:

@@ -12,7 +12,7 @@ from gdiv.base.errors import FixableError
 from gdiv.base.home import expand_home
 from gdiv.base.startup import prepare_process, save_addresses
 from gdiv.catalog import CATALOG_FILE, OWN_CATALOG, load_catalog, own_catalog
-from gdiv.command import export, scenes, studies
+from gdiv.command import export, regions, scenes, studies
 from gdiv.command.parser import make_parser
 from gdiv.study.stored.cluster import environment
 
@@ -75,7 +75,7 @@ COMMANDS = {
     "pair": scenes.compute_pair,
     "stack": _solve_stack,
     "sample": scenes.render_sample,
-    "region": studies.plan_or_run,
+    "region": regions.plan_or_run,
     "glaciers": show_glaciers,
     "sources": show_sources,
     "catalog": show_catalogs,

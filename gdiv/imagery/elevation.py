@@ -90,13 +90,3 @@ def _read_collection(location: str, glacier: Glacier, grid: GeoBox) -> Image:
     joined = load_asset([first | {PARTS: others}], source, "image", grid)
     elevation: Image = joined[0].compute().values
     return elevation
-
-
-def shade_terrain(elevation: Image, spacing: float) -> Image:
-    """Compute a hillshade (0 to 1), lit from the north-west at 45 degrees as is customary.
-
-    Elevation and spacing are in metres, and rows run south.
-    """
-    slope_south, slope_east = np.gradient(elevation, spacing)
-    towards_light = 0.5**0.5 + 0.5 * (slope_south + slope_east)
-    return np.clip(towards_light / np.sqrt(1 + slope_south**2 + slope_east**2), 0, 1)

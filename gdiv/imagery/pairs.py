@@ -122,37 +122,6 @@ def choose_pairs(
     return kept.sort_values(["reference_date", "secondary_date"]).reset_index(drop=True)
 
 
-def choose_sets(
-    scenes: pd.DataFrame, glacier: Glacier, max_pairs: int | None = None
-) -> pd.DataFrame:
-    """Choose the pairs for training, for validation and for each further year.
-
-    Parameters
-    ----------
-    scenes : pandas.DataFrame
-        Scene table.
-    glacier : gdiv.catalog.Glacier
-        Glacier with the pairing rule and the season years.
-    max_pairs : int, optional
-        Maximum number of pairs of each set.
-
-    Returns
-    -------
-    pandas.DataFrame
-        Pairs with the name of their ``set`` (`gdiv.catalog.glacier.Years.sets`). A further year
-        without a pair is reported and left out.
-    """
-    tables = {}
-    for name, years in glacier.years.sets.items():
-        try:
-            tables[name] = choose_pairs(scenes, glacier, years, max_pairs)
-        except ValueError as error:
-            if name in ("train", "validation"):
-                raise
-            print(f"{name} gets no velocity: {error}")
-    return label_sets(**tables)
-
-
 def can_pair(
     reference: dict[Any, Any], secondary: dict[Any, Any], pairing: Pairing, years: list[int]
 ) -> Any:

@@ -1,8 +1,7 @@
 """Register the pairs of a cube on stable ground, or else on each other.
 
-The shift is measured once per pair, before matching, and subtracted from the displacement of every
-matcher; images are not resampled for it. The displacement that remains on stable ground is an error
-of the matcher.
+The shift is measured once per pair, before matching, and subtracted from the displacement; images
+are not resampled for it. The displacement that remains on stable ground is an error of the match.
 
 Without stable ground, the shifts follow from the network of pairs. The displacement of the whole
 glacier is the sum of the shift and the motion, which grows with time. Least squares over all pairs

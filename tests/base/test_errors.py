@@ -28,16 +28,18 @@ def run_core(code):
 
 
 @pytest.mark.slow
-def test_the_command_and_the_classical_matchers_need_only_the_core():
+def test_the_command_and_a_pair_need_only_the_core(tmp_path):
     code, out = run_core(
-        """
-        import numpy as np
+        f"""
+        import os
+        import gdiv
         from gdiv.command import main
-        from gdiv.flow.matching import match_images
         assert main(["glaciers"]) == main(["sources"]) == main(["catalog"]) == 0
-        image = np.random.default_rng(0).normal(size=(96, 96)).astype("float32")
-        for name in ("horn-schunck", "correlation", "dis", "tv-l1", "ilk", "zero"):
-            assert match_images(image, np.roll(image, 1, axis=1), name).u.shape == (96, 96)
+        os.chdir({str(tmp_path)!r})
+        assert main(["sample"]) == 0
+        files = "scene_20200803.tif", "scene_20210808.tif"
+        pair = gdiv.open_pair(*files, outline="glacier.gpkg")
+        assert gdiv.velocity_from_pair(pair).v.where(pair.glacier).median() > 10
         """
     )
     assert code == 0, out
@@ -47,25 +49,12 @@ def test_the_command_and_the_classical_matchers_need_only_the_core():
 @pytest.mark.parametrize(
     ("code", "package", "extra"),
     [
-        (
-            "from gdiv.flow.matching import match_images\n"
-            "match_images(*np.zeros((2, 64, 64), 'float32'), 'raft')",
-            "torch",
-            "train",
-        ),
+        ("import gdiv\ngdiv.load_weights('weights.safetensors')", "torch", "train"),
         ("import gdiv.figures\ngdiv.figures.draw_outline('a.tif')", "bokeh", "maps"),
-        (
-            "import xarray as xr\n"
-            "from gdiv.validation.mosaics import glaft_metric\n"
-            "ground = xr.Dataset({name: ('x', np.arange(9.0)) for name in ('vx', 'vy')})\n"
-            "glaft_metric(ground, np.ones(9, bool))",
-            "glaft",
-            "study",
-        ),
     ],
 )
 def test_a_missing_package_is_named_with_its_extra(code, package, extra):
-    status, out = run_core(f"import numpy as np\n{code}")
+    status, out = run_core(code)
     last = out.strip().splitlines()[-1]
     assert status == 1 and package in last and f'pip install "gdiv[{extra}]"' in last
 

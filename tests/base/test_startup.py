@@ -12,7 +12,7 @@ PROJECTIONS = """
 import os
 before = dict(os.environ)
 import gdiv
-assert dict(os.environ) == before | {"ORT_DISABLE_TELEMETRY": "1"}
+assert dict(os.environ) == before
 
 from concurrent.futures import ThreadPoolExecutor
 import rasterio

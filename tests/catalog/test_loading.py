@@ -93,8 +93,8 @@ MALFORMED = [
     (f"{P}.tile", 32, ["tile", "32", "64"]),
     (f"{P}.train_steps", 0, ["train_steps", "0", "greater than 0"]),
     (f"{P}.train_steps", 1.5, ["train_steps", "1.5", "integer"]),
-    (f"{P}.matchers", ["piv"], ["matchers", "add dis, horn-schunck, raft to matchers"]),
-    (f"{P}.matchers", ["raft", "ilk"], ["matchers", "add dis, horn-schunck to matchers"]),
+    (f"{P}.matcher", ["dis"], ["unknown key matcher", "train_steps"]),
+    (f"{P}.chain.network", "smal", ["network", "'smal'", "'narrow' or 'paper'"]),
     (f"{P}.usable_scenes", [0], ["usable_scenes", "0", "greater than 0"]),
     ("glaciers", {}, ["glaciers", "at least 1"]),
     ("glaciers", ABSENT, ["glaciers", "missing", "sources"]),
@@ -243,4 +243,11 @@ def test_an_edited_catalog_is_read_again(tmp_path, monkeypatch):
 def test_glaciers_without_a_twin_have_an_outline_and_yahtse_gets_landsat():
     glaciers = load_catalog().glaciers
     assert all(glacier.outline for glacier in glaciers.values() if glacier.twin is None)
-    assert resolve_study("yahtse", "full", "", "")[2].collection == "landsat-c2-l2"
+    assert resolve_study("yahtse", "full", "")[2].collection == "landsat-c2-l2"
+
+
+def test_a_catalog_with_its_own_inventory_scenes_and_elevation_contacts_nothing_else(use_catalog):
+    use_catalog("services: {inventory: null, scenes: [twin], elevation: null}")
+    assert load_catalog().services.itslive is None
+    use_catalog("services: {inventory: null}")
+    assert load_catalog().services.itslive.mosaic

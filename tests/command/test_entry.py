@@ -27,7 +27,7 @@ from gdiv.command.entry import COMMANDS
             ["missing.json", "does not exist", "ItemCollection"],
         ),
         (["run", "mer-de-glace", "--only", "42"], ["'42'", "00, 01, 02"]),
-        (["run", "mer-de-glace", "-p", "colour=red"], ["colour", "pair", "matcher"]),
+        (["run", "mer-de-glace", "-p", "colour=red"], ["colour", "pair", "filter"]),
         (["run", "mer-de-glace", "-p", "packed"], ["-p packed", "NAME=VALUE"]),
         (["run", "mer-de-glace", "-p", "packed=perhaps"], ["packed=perhaps", "true or false"]),
         (["run", "mer-de-glace", "--only", "00", "-p", "packed=true"], ["notebook 00", "'packed'"]),
@@ -68,13 +68,11 @@ def test_lists_contain_all_entries(capsys):
         assert name in out
 
 
-def test_help_names_the_maintained_commands_only_at_its_end(capsys):
+def test_help_lists_every_command(capsys):
     with pytest.raises(SystemExit):
         main(["--help"])
-    *first, last = capsys.readouterr().out.splitlines()
-    for name in ("pair", "region", "bench", "matchers"):
-        assert name in last
-        assert not any(line.split()[:1] == [name] for line in first[:-1])
+    commands = capsys.readouterr().out.partition("options:")[0].splitlines()
+    assert set(COMMANDS) <= {line.split()[0] for line in commands if line.strip()}
 
 
 def test_help_shows_examples(capsys):

@@ -81,7 +81,7 @@ def test_a_plan_and_bad_input_fetch_and_write_nothing(patagonia, tmp_path, capsy
 def test_a_region_selects_by_name_and_plans_every_scene(patagonia, monkeypatch, capsys):
     monkeypatch.delenv("GDIV_CATALOG")
     make_ice()[["name", "geometry"]].to_file("ice.gpkg")
-    options = ["--matcher", "stack", "--source", patagonia.url, "--only"]
+    options = ["--source", patagonia.url, "--only"]
     command = ["region", "ice.gpkg", "--years", "2020", "2022", *options]
     assert main([*command, "Nire"]) == 1 and "has Glaciar Ñirre" in capsys.readouterr().err
     assert main([*command, "nirre,Zongo"]) == 0
@@ -91,15 +91,7 @@ def test_a_region_selects_by_name_and_plans_every_scene(patagonia, monkeypatch, 
     assert pd.read_csv("region/plan.csv").label.tolist() == ["Glaciar Ñirre"]
 
 
-@pytest.mark.parametrize(
-    ("old", "new"),
-    [
-        ("run --speed 3 --band 4 --workspace w", "run --max-speed 3 --bands 4 -o w"),
-        ("pair a b --band red", "pair a b --bands red"),
-        ("stack a --band red", "stack a --bands red"),
-        ("items a --band red", "items a --bands red"),
-        ("check a --workspace w", "check a --output w"),
-    ],
-)
-def test_earlier_spellings_of_options_mean_the_same(old, new):
-    assert make_parser().parse_args(old.split()) == make_parser().parse_args(new.split())
+@pytest.mark.parametrize("command", ["run", "check a", "clean a"])
+def test_the_workspace_of_a_study_is_its_output(command):
+    for option in ("-o", "--output", "--workspace"):
+        assert make_parser().parse_args([*command.split(), option, "w"]).workspace == "w"

@@ -13,7 +13,7 @@ from stac_server import StacServer
 from tiles import make_item
 
 from gdiv.imagery import elevation as terrain
-from gdiv.imagery.elevation import NO_ELEVATION, ElevationError, read_elevation, shade_terrain
+from gdiv.imagery.elevation import NO_ELEVATION, ElevationError, read_elevation
 from gdiv.imagery.grid import study_grid
 
 
@@ -78,11 +78,3 @@ def test_without_a_declared_value_sea_level_is_not_a_gap(glacier, tmp_path):
     path = write_geotiff(tmp_path / "dem.tif", heights, glacier.epsg, grid.affine)
     elevation = read_elevation(path, glacier, grid)
     assert np.isnan(elevation[:100]).all() and (elevation[100:] == 0).all()
-
-
-def test_a_ridge_is_bright_on_its_western_side():
-    assert shade_terrain(np.array([[0.0, 10.0, 0.0]] * 2), 10)[0].round(2).tolist() == [
-        0.85,
-        0.71,
-        0.15,
-    ]

@@ -4,10 +4,11 @@ import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
+from twin_scenes import true_displacement
 
 from gdiv.imagery import pairs, registration
 from gdiv.images.textures import fractal_texture
-from gdiv.twin.truth import read_truth, true_displacement
+from gdiv.twin.truth import read_truth
 
 
 @pytest.mark.slow

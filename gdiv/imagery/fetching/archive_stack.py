@@ -59,9 +59,7 @@ class ArchiveStack:
         self.ice = ice
         self.preview = preview
         wanted = ice if wanted is None else wanted
-        corners = find_corner(items, source.image, grid), (grid.affine.c, grid.affine.f)
-        self._lattices = [Lattice(grid, wanted, corner) for corner in corners]
-        self.lattice = self._lattices[0]
+        self.lattice = Lattice(grid, wanted, find_corner(items, source.image, grid))
         self.table = screen_acquisitions(
             items, source, glacier, grid.zoom_out(0.5) if preview else grid
         )
@@ -206,7 +204,7 @@ class ArchiveStack:
                 )
                 item = first | {PARTS: others}
             self._cached[name, role] = CachedAsset(
-                item, self.source, role, self.assets[role], self._lattices
+                item, self.source, role, self.assets[role], self.lattice
             )
         return self._cached[name, role]
 

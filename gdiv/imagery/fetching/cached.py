@@ -13,7 +13,6 @@ from numcodecs import Blosc
 from gdiv.base.files import hash_parts, retry
 from gdiv.catalog import Source
 from gdiv.imagery.clouds import to_view
-from gdiv.imagery.fetching import first_cache
 from gdiv.imagery.fetching.lattice import Lattice, Square
 from gdiv.imagery.files.cache import read_array, write_arrays
 from gdiv.imagery.files.locations import cache_folder, stored_file
@@ -44,19 +43,17 @@ class CachedAsset:
     """The digital numbers of `read_asset` in the squares of a lattice, each in one file."""
 
     def __init__(
-        self, item: dict[str, Any], source: Source, role: str, name: str, lattices: list[Lattice]
+        self, item: dict[str, Any], source: Source, role: str, name: str, lattice: Lattice
     ) -> None:
         self.item, self.source, self.role, self.name = item, source, role, name
-        self.lattice, self._old_lattice = lattices
+        self.lattice = lattice
         #: Value without data.
         self.void = void_of_role(source, role)
         files = [_identify(tile, name) for tile in parts_of(item)]
         meaning = (source.nodata, source.scale, source.offset, source.mask_kind)
         grid = self.lattice.grid
-        self.key = hash_parts(repr((VERSION, files, str(grid.crs), float(grid.affine.a), meaning)))[
-            :32
-        ]
-        self._old_name = first_cache.name_file(files, meaning, self._old_lattice)
+        pixels = (VERSION, files, str(grid.crs), float(grid.affine.a), meaning)
+        self.key = hash_parts(repr(pixels))[:32]
         self._offset: tuple[float, str] | None = None
 
     def path(self, square: Square) -> Path:
@@ -65,18 +62,10 @@ class CachedAsset:
 
     def missing(self) -> list[Square]:
         """List the squares that are not in the cache."""
-        if (cache_folder(FOLDER) / self._old_name).exists():
-            return []
         return [square for square in self.lattice.squares if not self.path(square).exists()]
 
     def read(self, square: Square) -> Image:
         """Read the part of a square that lies on the grid."""
-        if (old := cache_folder(FOLDER) / self._old_name).exists():
-            values = first_cache.read_window(
-                old, self._old_lattice, self.lattice.window(square), self.void
-            )
-            if values is not None:
-                return values
         with _LOCKS[self.key]:
             inside = self.lattice.inside(square)
             stored = self._unpack(self.path(square), inside)
@@ -133,13 +122,10 @@ class CachedAsset:
 
     def _unpack(self, path: Path, window: Window) -> Image | None:
         """Read a part of a square; None if its file is missing or damaged."""
-        if (packed := read_array(path, "blosc")) is not None:
-            content = CODEC.decode(packed)
-            stored = np.frombuffer(content, "u2" if len(content) == 2 * CHUNK**2 else "f4")
-        elif (stored := read_array(path, "numbers")) is None:  # the form of release 0.4.0
+        if (packed := read_array(path, "blosc")) is None:
             return None
-        elif stored.ndim == 3:
-            stored = stored[0].astype(np.uint16) << 8 | stored[1]
+        content = CODEC.decode(packed)
+        stored = np.frombuffer(content, "u2" if len(content) == 2 * CHUNK**2 else "f4")
         stored = stored.reshape(CHUNK, CHUNK)[window]
         if self.role == "mask" or stored.dtype != np.uint16:
             return stored

@@ -179,7 +179,7 @@ def find_band(descriptions: Sequence[str | None], band: str = "", file: str = ""
     return next(found, None)
 
 
-def band_names(band: str, context: str = "") -> list[str]:
+def band_names(band: str, context: str) -> list[str]:
     """List the names of a band in lower case, best first; of near infrared if `band` is empty.
 
     `context`, the name of the file and the descriptions of its bands, identifies the sensor.

@@ -203,8 +203,8 @@ def find_fill(
     return fills.most_common(1)[0][0] if fills else 0.0
 
 
-def exact_warp(file: DatasetReader, band: int = 1, void: float = 0) -> dict[str, Any]:
-    """Make the options of an exact `WarpedVRT`; `void` is no data if the file states no value.
+def exact_warp(file: DatasetReader, band: int = 1) -> dict[str, Any]:
+    """Make the options of an exact `WarpedVRT`; zero is no data if the file states no value.
 
     By default, GDAL interpolates positions, with errors of up to an eighth of a pixel, and only
     drops pixels without data in every band.
@@ -218,12 +218,12 @@ def exact_warp(file: DatasetReader, band: int = 1, void: float = 0) -> dict[str,
     if file.count == 1 and MaskFlags.per_dataset in file.mask_flag_enums[0]:
         return options  # GDAL would ignore the mask of a single band if a value were passed
     nodata = file.nodatavals[band - 1]
-    return options | {"src_nodata": void if nodata is None else nodata}
+    return options | {"src_nodata": 0 if nodata is None else nodata}
 
 
 def is_metric(grid: GeoBox, name: str = "the image") -> bool:
     """Check whether pixels are square in metres of true scale; axes may be reversed or swapped."""
-    return not _projection_fault(grid, *_centre(grid, name)) and _is_square(_upright(grid))
+    return _has_true_scale(grid, *_centre(grid, name)) and _is_square(_upright(grid))
 
 
 def metric_grid(grid: GeoBox, name: str = "the image") -> GeoBox:
@@ -237,7 +237,7 @@ def metric_grid(grid: GeoBox, name: str = "the image") -> GeoBox:
         return _upright(grid)
     longitude, latitude = _centre(grid, name)
     crs = target = grid_crs(grid)
-    if _projection_fault(grid, longitude, latitude):
+    if not _has_true_scale(grid, longitude, latitude):
         is_polar = not UTM_LATITUDES[0] <= latitude <= UTM_LATITUDES[1]
         polar = 3413 if latitude > 0 else 3031
         target = CRS(polar if is_polar else utm_code(longitude, latitude))
@@ -263,19 +263,16 @@ def _centre(grid: GeoBox, name: str) -> tuple[float, float]:
     )
 
 
-def _projection_fault(grid: GeoBox, longitude: float, latitude: float) -> str:
-    """Reason why the CRS of a grid is not in metres of true scale at a place; may be empty."""
+def _has_true_scale(grid: GeoBox, longitude: float, latitude: float) -> bool:
+    """Check that the CRS of a grid is in metres of true scale at a place."""
     crs = grid_crs(grid)
-    if not crs.projected:
-        return f"is in {crs_name(grid)}, which is not projected"
-    units = {axis.unit_name for axis in crs.proj.axis_info[:2] if axis.unit_conversion_factor != 1}
-    if units:  # files name the metre in many ways
-        return f"is in {crs_name(grid)}, whose unit is {', '.join(units)}"
+    # Files name the metre in many ways, so its factor decides.
+    is_metre = all(axis.unit_conversion_factor == 1 for axis in crs.proj.axis_info[:2])
+    if not (crs.projected and is_metre):
+        return False
     factors = Proj(crs.proj).get_factors(longitude, latitude)
     scale = max((factors.meridional_scale, factors.parallel_scale), key=lambda part: abs(part - 1))
-    if abs(scale - 1) > MAX_SCALE_ERROR:
-        return f"is in {crs_name(grid)}, where a metre on the ground is {scale:.2f} m on the map"
-    return ""
+    return not abs(scale - 1) > MAX_SCALE_ERROR
 
 
 def _upright(grid: GeoBox) -> GeoBox:

@@ -77,7 +77,7 @@ def open_lazily(
     band: int | str | None,
     nodata: float | None,
     geobox: GeoBox | None,
-    date: pd.Timestamp | None = None,
+    date: pd.Timestamp | None,
 ) -> Iterator[PairImage]:
     """Open an image, as for `gdiv.open_pair`, without its pixels; `date` selects on a time axis."""
     if not isinstance(image, str | Path):

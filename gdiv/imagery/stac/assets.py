@@ -333,20 +333,18 @@ def asset_bytes(
     asset: str,
     source: Source,
     grid: GeoBox,
-    measure: bool = True,
     parts: Sequence[GeoBox] = (),
 ) -> float:
     """Estimate the mean bytes that are transferred to read an asset; zero if no item has it.
 
-    With `measure`, the sizes of blocks are read from the headers of a few files, unless they need
-    credentials or cannot be read. Otherwise typical blocks are assumed. With `parts` of the grid,
-    only these are read.
+    The sizes of blocks are read from the headers of a few files. If these need credentials or
+    cannot be read, typical blocks are assumed. With `parts` of the grid, only these are read.
     """
     assets = (dictionary(item["assets"].get(asset)) for item in items)
     links = [fields["href"] for fields in assets if isinstance(fields.get("href"), str)]
     if not links:
         return 0.0
-    if measure and not any(map(access_note, links)):
+    if not any(map(access_note, links)):
         sample = links[:: max(len(links) // SAMPLED, 1)][:SAMPLED]
         with suppress(Exception):  # any server or file may fail; JPEG 2000 states no sizes
             return mean(

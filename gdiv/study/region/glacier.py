@@ -4,29 +4,21 @@ Each step stores its result in the folder of its study, and is skipped if that e
 """
 
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import xarray as xr
 
 from gdiv.base.errors import FixableError
 from gdiv.base.files import locked, read_record, remove_parts, write_json
-from gdiv.flow.plugins import source_hash
-from gdiv.imagery.stac.archive import find_items
 from gdiv.study.annual import stack_product
 from gdiv.study.job import Solved, write_stack
-from gdiv.study.opening import open_study
-from gdiv.study.region import from_pairs
-from gdiv.study.region.ledger import STACK_RESULTS, Ledger
+from gdiv.study.region.ledger import Ledger
 from gdiv.study.region.plan import KM2, OUTLINE, PRODUCTS, SUMMARY
-from gdiv.study.region.together import Complex, FetchedGroup, hash_as_earlier, hash_inputs
+from gdiv.study.region.together import Complex, hash_inputs
 from gdiv.study.runner.freshness import VERSIONS, recipe_hash
-from gdiv.study.stored.outputs import (
-    Context,
-    save_product,
-)
+from gdiv.study.stored.outputs import Context
 from gdiv.study.stored.replaced import Replaced, repair_record
-from gdiv.study.stored.run_record import choose_storage, read_run, write_run
+from gdiv.study.stored.run_record import choose_storage
 from gdiv.study.study import Study
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import find_headline
@@ -35,62 +27,35 @@ from gdiv.velocity.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_wit
 from gdiv.velocity.stack import STACK
 
 #: Notebooks whose methods the steps use.
-NOTEBOOKS = ("01", "02", "05", "06", "07")
+NOTEBOOKS = ("01", "02", "07", "11")
 
 
-def compute_glacier(
-    glacier: str, profile: str, source: str, matcher: str, folder: Path, store: str = ""
-) -> dict[str, Any]:
-    """Compute the velocity and the products of one glacier, and return its summary.
+def compute_glacier(study: Study, ice: Complex, store: str = "") -> dict[str, Any]:
+    """Compute the stack and the products of one glacier of some connected `ice`; summarise it.
 
     A call with the same inputs and methods resumes after the last finished step, also after a
     failure. Results of other inputs are kept in the subfolder ``replaced``.
     """
-    study = open_study(glacier, profile, source, str(folder))
-    ice = Complex(FetchedGroup([study]), [glacier]) if matcher == STACK else None
-    summary = run_steps(study, source, matcher, store, ice)
-    if ice:
-        ice.remove_checkpoints()
-    return summary
-
-
-def run_steps(
-    study: Study, source: str, matcher: str, store: str, ice: Complex | None
-) -> dict[str, Any]:
-    """Run the steps that are missing or outdated; a stack has its connected `ice`."""
-    group = ice.group.recipe if ice else ""
     versions = [VERSIONS[number] for number in NOTEBOOKS]
-    methods = versions, (VERSIONS["11"], STACK_RESULTS) if ice else source_hash([matcher])
-    recipe = recipe_hash(hash_inputs(study), methods, matcher, group)
+    recipe = recipe_hash(hash_inputs(study), versions, ice.group.recipe)
     with locked(study.folder):
         remove_parts(study.folder)
         remove_parts(study.folder / "data")
         repair_record(Replaced(study.folder))
         choose_storage(study.folder, store)
-        state = read_run(study.folder)
-        if state.get("recipe", recipe) != recipe:  # an earlier release may have signed these inputs
-            catalog, files = hash_as_earlier(study)
-            inputs = ice.group.earlier_recipe if ice else files
-            if state["recipe"] == recipe_hash(catalog, methods, matcher, source, inputs):
-                write_run(study.folder, state | {"recipe": recipe})
         steps = Ledger(study, recipe, _has_new_scenes(study, ice))
-        if ice:
-            steps.run(STACK, lambda: _solve(study, ice))
-        else:
-            for name, step in from_pairs.list_steps(study, matcher).items():
-                steps.run(name, step)
-        steps.run(PRODUCTS, lambda: _publish(study, matcher, steps.replaced))
+        steps.run(STACK, lambda: _solve(study, ice))
+        steps.run(PRODUCTS, lambda: _publish(study, steps.replaced))
         return read_record(study.folder / SUMMARY)
 
 
-def _has_new_scenes(study: Study, ice: Complex | None) -> bool:
+def _has_new_scenes(study: Study, ice: Complex) -> bool:
     """Ask an archive for scenes that a result lacks; without an answer, the result stays."""
     if study.source.kind != "stac" or not study.path("items").exists():
         return False
-    years = study.glacier.years.validation
     try:
         known = {item.get("id") for item in study.open("items")}
-        found = ice.group.items if ice else find_items(study.scene_source(), study.glacier, years)
+        found = ice.group.items
     except FixableError:
         return False
     return any(item.get("id") not in known for item in found)
@@ -114,23 +79,19 @@ def _describe_stack(study: Study, product: xr.Dataset) -> Context:
     )
 
 
-def _publish(study: Study, matcher: str, replaced: Replaced) -> None:
-    product = stack_product(study) if matcher == STACK else study.product(matcher)
+def _publish(study: Study, replaced: Replaced) -> None:
+    product = stack_product(study)
     outline = study.outline().to_crs(4326).dissolve()[["geometry"]]
     further = {OUTLINE: partial(write_shapes, outline, driver="GeoJSON", layer="outline")}
-    identifier, products = f"{study.key}-{matcher}", replaced.within(PRODUCTS)
-    if matcher == STACK:
-        solved = Solved.of(product, study.open("masks").stable.load())
-        write_stack(solved, _describe_stack(study, product), products, identifier, further)
-    else:
-        save_product(product, identifier, products, further)
+    solved = Solved.of(product, study.open("masks").stable.load())
+    context = _describe_stack(study, product)
+    write_stack(solved, context, replaced.within(PRODUCTS), f"{study.key}-{STACK}", further)
     ice = study.open("masks").glacier.load()
     on_ice = product.where(ice)
     area = study.grid.resolution.x**2 / KM2
-    usable = int((study.open("scenes").verdict == "use").sum())
     summary = {
-        "scenes": len(product.attrs["scenes"].split()) if matcher == STACK else usable,
-        "pairs": product.attrs.get("pairs") or len(study.open("pairs")),
+        "scenes": len(product.attrs["scenes"].split()),
+        "pairs": product.attrs["pairs"],
         "area": round(float(ice.sum()) * area, 3),
         "covered": round(float(on_ice.v.notnull().sum() / ice.sum()), 3),
         "speed": round(float(on_ice.v.median()), 2),
@@ -138,9 +99,8 @@ def _publish(study: Study, matcher: str, replaced: Replaced) -> None:
         "gcos_goal": round(share_within(on_ice.v_error, GCOS_GOAL), 3),
         "gcos_threshold": round(share_within(on_ice.v_error, GCOS_THRESHOLD), 3),
         "synthetic": study.synthetic,
+        **_judge_stack(product, ice),
     }
-    if matcher == STACK:
-        summary |= _judge_stack(product, ice)
     if headline := find_headline(Field(product)):
         means = {"mean_speed": headline.speed, "mean_error": headline.error}
         summary |= {name: round(value, 3) for name, value in means.items()}
@@ -149,7 +109,7 @@ def _publish(study: Study, matcher: str, replaced: Replaced) -> None:
 
 
 def _judge_stack(product: xr.Dataset, ice: xr.DataArray) -> dict[str, Any]:
-    """The `STACK_COLUMNS` of a glacier."""
+    """Columns of the summary that state how far a glacier can be trusted."""
     flagged = ~is_trusted(product["flags"])
     verdict = product.attrs["verdict"]
     return {

@@ -4,13 +4,10 @@ from collections.abc import Callable
 from typing import Any
 
 from gdiv.study.region.plan import PRODUCTS, SUMMARY
-from gdiv.study.stored.outputs import (
-    CHECKSUMS,
-    check_outputs,
-)
+from gdiv.study.stored.outputs import CHECKSUMS, check_outputs
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import find_damage, locate, measure_size, record_step, recorded_sizes
-from gdiv.study.stored.run_record import SHARED, read_run, write_run
+from gdiv.study.stored.run_record import RECIPE, SHARED, read_run, write_run
 from gdiv.study.study import Study
 from gdiv.velocity.stack import STACK
 
@@ -25,10 +22,12 @@ class Ledger:
         self.study = study
         self.replaced = Replaced(study.folder)
         self.past = read_run(study.folder)
-        self.state: dict[str, Any] = {"recipe": recipe, SHARED: self.past.get(SHARED, {})}
-        self.changed = is_outdated or self.past.get("recipe") != recipe
+        self.state: dict[str, Any] = {RECIPE: recipe, SHARED: self.past.get(SHARED, {})}
+        self.changed = is_outdated or self.past.get(RECIPE) != recipe
         recorded = recorded_sizes(study.folder)
-        if self.changed and self.replaced.set_aside([*recorded, SUMMARY]):
+        # The record of an earlier release may lack results that a stack would overwrite.
+        earlier = dict.fromkeys([*recorded, *self._stack_files(), SUMMARY])
+        if self.changed and self.replaced.set_aside(earlier):
             print(f"the inputs or methods have changed; results are kept in {self.replaced.name}")
         # Before a step is repeated, which makes the record forget those after it.
         self.damage = {} if self.changed else find_damage(study.folder, recorded)
@@ -53,11 +52,12 @@ class Ledger:
         }
         record_step(folder, self.state, name, {"measures": results})
 
+    def _stack_files(self) -> list[str]:
+        return [f"data/{self.study.path(name).name}" for name in STACK_RESULTS]
+
     def _results(self, name: str) -> list[str]:
-        if name != PRODUCTS:
-            names = STACK_RESULTS if name == STACK else (name,)
-            has_twin = "items" in names and (self.study.folder / "twin").exists()
-            paths = [f"data/{self.study.path(each).name}" for each in names]
-            return [*paths, *(["twin"] if has_twin else [])]
+        if name == STACK:
+            has_twin = (self.study.folder / "twin").exists()
+            return [*self._stack_files(), *(["twin"] if has_twin else [])]
         written = [*check_outputs(self.study.folder / PRODUCTS), CHECKSUMS]
         return [SUMMARY, *(f"{PRODUCTS}/{file}" for file in written)]

@@ -45,14 +45,9 @@ def write_summary(table: pd.DataFrame, folder: Path) -> None:
     places = gpd.GeoDataFrame({"glacier": list(done)}, geometry=shapes, crs=4326)
     mapped = places.merge(table, on="glacier")
     write_shapes(mapped, folder / "map.gpkg", driver="GPKG", layer="glaciers")
-    if "verdict" in mapped:
-        mapped = mapped[mapped.verdict == ""]
-    if "mean_speed" in mapped:  # the numbers that the reports state
-        mapped = mapped.assign(speed=mapped.mean_speed, error=mapped.mean_error).dropna(
-            subset="speed"
-        )
-    if mapped.speed.notna().any():
-        figure = _plot(mapped)
+    stated = mapped[(mapped.verdict == "") & mapped.mean_speed.notna()]
+    if not stated.empty:
+        figure = _plot(stated)
         with replacing(folder / "map.png") as partial:
             figure.savefig(partial, dpi=150, bbox_inches="tight")
         plt.close(figure)
@@ -86,10 +81,10 @@ def _plot(mapped: gpd.GeoDataFrame) -> Figure:
     figure, axes = plt.subplots(1, 2, figsize=(9, 4), sharex=True, sharey=True)
     points = mapped.geometry.representative_point()
     synthetic = "synthetic glaciers: " if mapped.synthetic.any() else ""
-    speeds = mapped.speed.clip(lower=SLOW)
+    speeds = mapped.mean_speed.clip(lower=SLOW)
     norms = {
         "speed": (speeds, LogNorm(speeds.min(), speeds.max() * 1.01), SPEED),
-        "error": (mapped.error, Normalize(0, mapped.error.max()), QUANTITY),
+        "error": (mapped.mean_error, Normalize(0, mapped.mean_error.max()), QUANTITY),
     }
     for axis, (quantity, (values, norm, colours)) in zip(axes, norms.items(), strict=True):
         mapped.assign(value=values).plot("value", ax=axis, cmap=colours, norm=norm)

@@ -20,11 +20,10 @@ from gdiv.imagery.masks import SURROUNDINGS
 from gdiv.imagery.outlines import RGI_COLUMNS, VectorError, middle_of_years, read_inventory
 from gdiv.study.opening import resolve_source
 from gdiv.study.own_glacier import key_of
-from gdiv.study.region.costs import Estimate, estimate_mosaics, estimate_rendered, estimate_stacks
+from gdiv.study.region.costs import Estimate, estimate_rendered, estimate_stacks
 from gdiv.study.stored.outputs import CHECKSUMS
 from gdiv.study.stored.replaced import Replaced
 from gdiv.velocity.export import write_shapes
-from gdiv.velocity.stack import STACK
 
 #: Files of the plan and of the results in the folder of a region.
 PLAN = "plan.csv"
@@ -45,8 +44,6 @@ MEGA, GIGA = 1e6, 1e9
 MIN_AREA = 1.0
 #: Columns with the name of a glacier, in lower case.
 NAME_COLUMNS = ("name", "glac_name", "display_name", "glacier", "glacier_name")
-#: Snow-free season of pairs in the northern and southern hemisphere.
-SEASONS = {True: ("07-15", "09-30"), False: ("01-15", "03-31")}
 #: Expected range of speed, m/yr, which sets the colours of maps.
 SPEED = [0, 200]
 #: Square metres of a square kilometre.
@@ -68,14 +65,13 @@ def describe_glaciers(
     min_area: float = MIN_AREA,
     season: tuple[str, str] | None = None,
     only: str = "",
-    is_stack: bool = False,
 ) -> dict[str, dict[str, Any]]:
     """Make catalog entries by key for the glaciers of at least `min_area` km², largest first.
 
     `outlines` is a file such as a region of the Randolph Glacier Inventory; those of each glacier
-    and its neighbours are written to `folder`. `years` are the two season years to compare, and
-    `season` is their first and last day (MM-DD), by default the summer of the hemisphere, or for
-    a stack that of `gdiv glacier`. `only` selects glaciers of any area, as in `select_glaciers`.
+    and its neighbours are written to `folder`. `years` are the first and last season year, and
+    `season` is the first and last day (MM-DD) of each, by default as for `gdiv glacier`. `only`
+    selects glaciers of any area, as in `select_glaciers`.
     """
     try:
         ice = read_inventory(outlines, middle_of_years(years)).to_crs(4326)
@@ -100,7 +96,7 @@ def describe_glaciers(
         key = key_of(str(row.identifier))
         if key in entries or key in (folder.name, ATLAS):  # names may differ by case or signs alone
             key += f"-{row.Index + 1}"
-        entry = _entry(row, years, season, is_stack)
+        entry = _entry(row, years, season)
         try:
             Glacier(**entry)
         except ValidationError as error:
@@ -150,9 +146,7 @@ def select_glaciers(only: str, names: pd.DataFrame) -> "pd.Series[bool]":
     return chosen
 
 
-def _entry(
-    row: Any, years: Sequence[int], season: tuple[str, str] | None, is_stack: bool
-) -> dict[str, Any]:
+def _entry(row: Any, years: Sequence[int], season: tuple[str, str] | None) -> dict[str, Any]:
     point = row.geometry.representative_point()
     epsg = choose_projection(point.x, point.y)
     to_metres = pyproj.Transformer.from_crs(4326, epsg, always_xy=True)
@@ -161,7 +155,7 @@ def _entry(
     west, south, east, north = shapely.box(*shape.bounds).buffer(SURROUNDINGS).bounds
     box = to_metres.transform_bounds(west, south, east, north, direction="INVERSE")
     climate = find_climate(point.x, point.y)
-    start, end = season or ((climate.start, climate.end) if is_stack else SEASONS[point.y >= 0])
+    start, end = season or (climate.start, climate.end)
     return {
         "label": row.label or row.identifier,
         "country": "",
@@ -176,7 +170,7 @@ def _entry(
 
 
 def plan_region(
-    glaciers: Sequence[str], profile: str, source: str, matcher: str, folder: Path = Path()
+    glaciers: Sequence[str], profile: str, source: str, folder: Path = Path()
 ) -> pd.DataFrame:
     """Estimate the scenes, pairs, bytes and hours of glaciers of the catalog, one row for each.
 
@@ -184,14 +178,12 @@ def plan_region(
     """
     chosen: Profile = load_catalog().pick("profiles", profile)
     is_rendered = resolve_source(source, chosen).kind == "twin"
-    if matcher == STACK and ATLAS in glaciers:
+    if ATLAS in glaciers:
         raise StudyError(f"the key {ATLAS} is the folder of the mosaic; rename it in the catalog")
     if is_rendered:
-        costs = {key: estimate_rendered(key, chosen, matcher) for key in glaciers}
-    elif matcher == STACK:
-        costs = estimate_stacks(glaciers, profile, source, folder)
+        costs = {key: estimate_rendered(key, chosen) for key in glaciers}
     else:
-        costs = estimate_mosaics(glaciers, profile, source, matcher)
+        costs = estimate_stacks(glaciers, profile, source, folder)
     return pd.DataFrame([_as_row(key, costs[key]) for key in glaciers])
 
 

@@ -21,31 +21,25 @@ from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
 from gdiv.catalog import load_catalog
 from gdiv.study.opening import open_study
 from gdiv.study.region.atlas import write_atlas
-from gdiv.study.region.glacier import run_steps
+from gdiv.study.region.glacier import compute_glacier
 from gdiv.study.region.groups import group_glaciers
 from gdiv.study.region.overview import SUMMARY_FILES, write_summary
-from gdiv.study.region.plan import list_sheets
 from gdiv.study.region.together import Complex, FetchedGroup
 from gdiv.study.runner.freshness import recipe_hash
 from gdiv.study.stored.cluster import environment
-from gdiv.study.stored.outputs import (
-    holding,
-    mark_unfinished,
-    recording_outputs,
-)
+from gdiv.study.stored.outputs import holding, mark_unfinished, recording_outputs
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.study import Study
 from gdiv.velocity.derived.headline import format_value
-from gdiv.velocity.stack import STACK, blocks
+from gdiv.velocity.stack import blocks
 
-#: Columns of the summary of a region.
+#: Columns of the summary of a region. The last three are the mean speed that a report states, its
+#: error, and the trusted part of the ice.
 COLUMNS = (
     "glacier", "name", "status", "reason", "scenes", "pairs", "area", "covered", "speed", "error",
-    "gcos_goal", "gcos_threshold", "synthetic",
+    "gcos_goal", "gcos_threshold", "synthetic", "flagged", "verdict", "change", "notes",
+    "solved_with", "mean_speed", "mean_error", "trusted",
 )  # fmt: skip
-STACK_COLUMNS = ("flagged", "verdict", "change", "notes", "solved_with")
-#: The mean speed that a report states, its error, and the trusted part of the ice.
-HEADLINE_COLUMNS = ("mean_speed", "mean_error", "trusted")
 #: Rows of that summary by the key of their glacier.
 Rows: TypeAlias = dict[str, dict[str, Any]]
 
@@ -55,7 +49,6 @@ def run_region(
     glaciers: Sequence[str],
     profile: str,
     source: str = "",
-    matcher: str = "raft",
     workers: int = 1,
     refused: dict[str, str] | None = None,
     store: str = "",
@@ -65,33 +58,28 @@ def run_region(
     Returns one row per glacier: ``status`` ("done" or "failed"), ``reason`` and its summary.
     `refused` has the reasons, by key, of glaciers that cannot run; they are listed as failed.
     `store` is a location for the datasets, as for `gdiv.run_study`, with a part for each glacier.
-    Stacks run in groups of neighbours, and are joined in an atlas.
+    Glaciers run in groups of neighbours, and are joined in an atlas.
     """
     rows = {key: _failure(key, reason) for key, reason in (refused or {}).items()}
-    is_stack = matcher == STACK
-    every = group_glaciers(glaciers, profile, source) if is_stack else [[key] for key in glaciers]
+    every = group_glaciers(glaciers, profile, source)
     # A refused glacier stays in its group, so that the results of the others remain valid.
     groups = {key: keys for keys in every for key in [k for k in keys if k not in rows][:1]}
     log = folder / "GLACIER" / "log.txt"
     print(f"computing {counted(len(glaciers) - len(rows), 'glacier')}; messages: {log}")
     with holding(folder), environment(**share_cores(workers)):
         mark_unfinished(folder)
-        task = _Task(groups, profile, source, matcher, folder, store)
+        task = _Task(groups, profile, source, folder, store)
         left = _run_pool(list(groups), task, workers, rows, len(glaciers))
         for first in left:  # after a killed process, run one at a time to isolate the cause
             if _run_pool([first], task, 1, rows, len(glaciers)):
                 reason = "its process was killed, most likely because it ran out of memory"
                 _add(rows, {key: _failure(key, reason) for key in groups[first]}, len(glaciers))
         named = [{"name": load_catalog().glaciers[key].label} | rows[key] for key in glaciers]
-        columns = [*COLUMNS, *(STACK_COLUMNS if is_stack else ()), *HEADLINE_COLUMNS]
-        table = pd.DataFrame(named, columns=columns)
+        table = pd.DataFrame(named, columns=COLUMNS)
         replaced = Replaced(folder)
         with recording_outputs(replaced, SUMMARY_FILES, recipe_hash(table.to_csv())):
             write_summary(table, folder)
-            if is_stack:
-                write_atlas(table, replaced)
-            else:
-                replaced.set_aside(sheet.name for sheet in list_sheets(folder))
+            write_atlas(table, replaced)
     return table
 
 
@@ -175,7 +163,6 @@ class _Task:
     groups: dict[str, list[str]]
     profile: str
     source: str
-    matcher: str
     region: Path
     store: str
 
@@ -184,12 +171,10 @@ class _Task:
         with _logging_to(self.region / first):
             try:
                 studies = [open_study(k, self.profile, self.source, self.region / k) for k in keys]
-                group = FetchedGroup(studies) if self.matcher == STACK else None
+                group = FetchedGroup(studies)
             except Exception as error:
                 reason = _explain(error)
                 return {key: _failure(key, reason) for key in keys}
-        if group is None:
-            return {first: self._compute(studies[0], None)}
         rows: Rows = {}
         for connected in group.complexes:
             ice = Complex(group, connected)
@@ -198,11 +183,11 @@ class _Task:
                 ice.remove_checkpoints()
         return rows
 
-    def _compute(self, study: Study, ice: Complex | None) -> dict[str, Any]:
+    def _compute(self, study: Study, ice: Complex) -> dict[str, Any]:
         store = f"{self.store.rstrip('/')}/{study.key}" if self.store else ""
         with _logging_to(study.folder):
             try:
-                summary = run_steps(study, self.source, self.matcher, store, ice)
+                summary = compute_glacier(study, ice, store)
             except Exception as error:
                 return _failure(study.key, _explain(error))
         return {"glacier": study.key, "status": "done", "reason": ""} | summary

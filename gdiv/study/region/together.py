@@ -20,8 +20,7 @@ from gdiv.study.job import remove_checkpoints, solve_into, with_background
 from gdiv.study.region.costs import ONE_DATE
 from gdiv.study.region.groups import Group
 from gdiv.study.region.member import cut_out
-from gdiv.study.runner import earlier_signatures
-from gdiv.study.runner.freshness import Inputs, recipe_hash, shared_hash, signatures
+from gdiv.study.runner.freshness import Inputs, recipe_hash, signatures
 from gdiv.study.stored.outputs import Context
 from gdiv.study.stored.uses import OF_REGION
 from gdiv.study.study import Study
@@ -37,12 +36,6 @@ def hash_inputs(study: Study) -> dict[str, str]:
     return {key: each for key, each in (settings | files).items() if key in OF_REGION.split()}
 
 
-def hash_as_earlier(study: Study) -> tuple[str, dict[str, str]]:
-    """Sign the catalog and the files as releases up to 0.6.0 did."""
-    files = {} if study.source.kind == "twin" else earlier_signatures.signatures(study)
-    return shared_hash(study), files
-
-
 class FetchedGroup(Group):
     """A group whose pixels are fetched when the first of its glaciers needs them."""
 
@@ -50,11 +43,6 @@ class FetchedGroup(Group):
     def recipe(self) -> str:
         """Hash of the inputs of all glaciers, on which the choice of scenes depends."""
         return recipe_hash(list(map(hash_inputs, self.studies.values())))
-
-    @cached_property
-    def earlier_recipe(self) -> str:
-        """The same hash as releases up to 0.6.0 recorded it."""
-        return recipe_hash(list(map(hash_as_earlier, self.studies.values())))
 
     @cached_property
     def _fetched(self) -> xr.Dataset | SceneError:

@@ -172,11 +172,11 @@ def test_limits_and_disk_are_checked_before_any_download(wide, tmp_path, monkeyp
     assert not list(tmp_path.glob("cache/gdiv/scenes/*"))
 
 
-def test_the_cache_of_an_earlier_release_is_read(wide, tmp_path):
-    scenes = wide(6000).scenes
-    numbers = np.random.default_rng(1).random(scenes.ice.shape, np.float32)
+def test_a_cached_file_of_another_form_is_fetched_again(wide):
+    scenes = wide(1000).scenes
     asset = scenes.asset(scenes.used.id.iloc[0], "image")
-    members = {"(0, 0)": numbers[:, :512], "(0, 1)": numbers[:, 512:]}
-    write_arrays(tmp_path / "cache/gdiv/scenes" / asset._old_name, members)
-    assert not asset.missing()
-    assert np.array_equal(np.hstack([*map(asset.read, scenes.lattice.squares)]), numbers)
+    square = scenes.lattice.squares[0]
+    fetched = asset.read(square)
+    write_arrays(asset.path(square), {"numbers": np.zeros((512, 512), np.uint16)})
+    assert np.isfinite(fetched).any()
+    np.testing.assert_array_equal(asset.read(square), fetched)

@@ -74,10 +74,9 @@ def test_axes_that_cannot_be_identified_are_refused(tmp_path):
 @pytest.mark.filterwarnings("ignore:the images are not registered")
 def test_the_order_of_a_pair_does_not_change_its_velocity():
     pair = gdiv.open_pair(*cube())
-    velocity = gdiv.velocity_from_pair(pair.sortby("y").transpose("x", "y"), "dis")
-    assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.5)
-    match = gdiv.match_images(pair.reference, pair.secondary.T, "dis")
-    assert 10 * np.nanmedian(match.u) == pytest.approx(MOTION[0], abs=0.5)
+    for other in (pair.sortby("y").transpose("x", "y"), pair.assign(secondary=pair.secondary.T)):
+        velocity = gdiv.velocity_from_pair(other)
+        assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.5)
 
 
 def test_the_names_of_a_band_depend_on_the_sensor():

@@ -3,7 +3,6 @@
 import numpy as np
 import pytest
 from affine import Affine
-from gdiv.old_names.retired_imagery import check_pixels
 from odc.geo.geobox import GeoBox
 
 from gdiv.imagery.files.rasters import GridError, crs_name, find_fill, metric_grid, utm_code
@@ -25,33 +24,26 @@ def grid(crs, transform):
     ],
 )
 def test_square_pixels_in_metres_are_accepted(crs, transform):
-    check_pixels(grid(crs, transform), "a.tif")
+    assert metric_grid(grid(crs, transform)) == grid(crs, transform)
     assert crs_name(grid(crs, transform)) == crs
 
 
 @pytest.mark.parametrize(
-    ("crs", "transform", "message"),
+    ("crs", "transform", "epsg"),
     [
-        (
-            "EPSG:4326",
-            (1e-4, 0, 7, 0, -1e-4, 46),
-            "not projected; gdiv.open_pair resamples",
-        ),
-        ("EPSG:2277", (10, 0, 2.4e6, 0, -10, 1e7), "unit is .*foot"),
-        ("EPSG:3857", (10, 0, 7e5, 0, -10, 5.7e6), r"a metre on the ground is 1.4\d m"),
-        (
-            "EPSG:32632",
-            (10, 2, 3e5, 2, -10, 5e6),
-            "square and north up",
-        ),
-        ("EPSG:32632", (0, 10, 3e5, 10, 0, 5e6), "north up"),
-        ("EPSG:32632", (10, 0, 3e5, 0, 10, 5e6), "north up"),
-        ("EPSG:32632", (10, 0, 3e5, 0, -10.0001, 5e6), "square"),
+        ("EPSG:4326", (1e-4, 0, 7, 0, -1e-4, 46), 32632),
+        ("EPSG:2277", (10, 0, 2.4e6, 0, -10, 1e7), 32614),  # feet
+        ("EPSG:3857", (10, 0, 7e5, 0, -10, 5.7e6), 32632),  # a metre is 1.4 m on the map
+        ("EPSG:32632", (10, 2, 3e5, 2, -10, 5e6), 32632),
+        ("EPSG:32632", (0, 10, 3e5, 10, 0, 5e6), 32632),
+        ("EPSG:32632", (10, 0, 3e5, 0, 10, 5e6), 32632),
+        ("EPSG:32632", (10, 0, 3e5, 0, -10.0001, 5e6), 32632),
     ],
 )
-def test_other_pixels_are_rejected_with_a_remedy(crs, transform, message):
-    with pytest.raises(GridError, match=message):
-        check_pixels(grid(crs, transform), "a.tif")
+def test_other_pixels_become_square_and_north_up_in_metres(crs, transform, epsg):
+    metric = metric_grid(grid(crs, transform))
+    width, shear, _, turn, height, _ = metric.affine[:6]
+    assert metric.crs.epsg == epsg and width == -height > 0 and shear == turn == 0
 
 
 @pytest.mark.parametrize(
@@ -60,14 +52,14 @@ def test_other_pixels_are_rejected_with_a_remedy(crs, transform, message):
 def test_degrees_become_pixels_of_their_north_south_size(longitude, latitude, epsg):
     metric = metric_grid(grid("EPSG:4326", (9e-5, 0, longitude, 0, -9e-5, latitude)))
     assert metric.crs.epsg == epsg and metric.affine.a == pytest.approx(10, abs=0.3)
-    check_pixels(metric, "a.tif")
+    assert metric_grid(metric) == metric
 
 
 def test_a_projection_without_a_position_is_rejected():
     """Drone mosaics are sometimes delivered like this."""
     local = 'LOCAL_CS["site",UNIT["metre",1],AXIS["X",EAST],AXIS["Y",NORTH]]'
     with pytest.raises(GridError, match="no position on the Earth; georeference it"):
-        check_pixels(grid(local, (1, 0, 0, 0, -1, 0)), "a.tif")
+        metric_grid(grid(local, (1, 0, 0, 0, -1, 0)))
 
 
 def test_the_utm_zone_is_correct_on_both_sides_of_180_degrees():

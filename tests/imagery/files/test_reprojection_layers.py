@@ -7,6 +7,7 @@ import tracemalloc
 import warnings
 from pathlib import Path
 
+import cv2
 import numpy as np
 import odc.geo.xr
 import pyproj
@@ -14,7 +15,6 @@ import pytest
 import rasterio
 import rioxarray
 from affine import Affine
-from gdiv.old_names.retired_imagery import open_image
 from moving_scenes import DATES, GRID, ICE, LEFT, MOTION, TOP, render, study_images, write
 from odc.geo.geobox import GeoBox
 from rasterio.control import GroundControlPoint
@@ -23,7 +23,8 @@ from rasterio.windows import Window
 import gdiv
 from gdiv.base.errors import LimitError
 from gdiv.imagery.files import reprojection
-from gdiv.imagery.files.rasters import PairError
+from gdiv.imagery.files.rasters import PairError, metric_grid
+from gdiv.imagery.local.image import open_lazily
 
 pytestmark = pytest.mark.filterwarnings("ignore:resampled the")
 
@@ -68,10 +69,22 @@ def write_pair(folder, grids):
     ]
 
 
+def open_image(image, grid=None):
+    """Read one image on the grid that a pair would have."""
+    with open_lazily(image, None, None, grid, None) as opened:
+        return opened.to_xarray(metric_grid(opened.layer.grid))
+
+
 def motion_error(first, second, spacing):
     """Measure the error of the median displacement in pixels."""
-    match = gdiv.match_images(first, second, "dis")
-    found = spacing * np.nanmedian(match.u), -spacing * np.nanmedian(match.v)
+    images = np.array([first, second], np.float32)
+    is_valid = np.isfinite(images).all(axis=0)
+    filled = np.where(is_valid, images, np.nanmean(images))
+    levels = cv2.normalize(filled, None, 0, 255, cv2.NORM_MINMAX).round().astype(np.uint8)
+    dis = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
+    dis.setFinestScale(0)
+    u, v = np.median(dis.calc(*levels, None)[is_valid], axis=0)
+    found = spacing * u, -spacing * v
     return np.hypot(*np.subtract(found, MOTION)) / spacing
 
 
@@ -104,7 +117,7 @@ def test_the_products_state_the_resampling(tmp_path):
     pair = gdiv.open_pair(*write_pair(tmp_path, (GRID, DEGREES)), outline=ICE)
     assert pair.attrs["resampled"].startswith("the secondary (pixels of EPSG:4326) once to")
     assert pair.glacier.sum() == 900
-    gdiv.velocity_from_pair(pair, "dis").gdiv.to_geotiff(tmp_path / "out")
+    gdiv.velocity_from_pair(pair).gdiv.to_geotiff(tmp_path / "out")
     with rasterio.open(tmp_path / "out" / "v.tif") as file:
         assert file.tags()["RESAMPLED"] == pair.attrs["resampled"]
 
@@ -112,18 +125,18 @@ def test_the_products_state_the_resampling(tmp_path):
 @pytest.mark.parametrize("grid", [DEGREES, KINDS["turned"][0]], ids=["degrees", "turned"])
 def test_files_and_arrays_give_the_same_pixels(grid, tmp_path):
     file = write(tmp_path / "a.tif", grid=grid)
-    expected = open_image(file, None, None, None)
+    expected = open_image(file)
     with rioxarray.open_rasterio(file) as opened:
         for image in (render(grid), odc.geo.xr.wrap_xr(render(grid), grid), opened):
-            assert np.allclose(open_image(image, None, None, grid), expected, 1e-4, equal_nan=True)
-        part = open_image(opened[:, 20:, 30:], None, None, None)
+            assert np.allclose(open_image(image, grid), expected, 1e-4, equal_nan=True)
+        part = open_image(opened[:, 20:, 30:])
     assert np.nanmedian(abs(part - expected)) < 5
 
 
 @pytest.mark.parametrize("west", [179.995, 309.995])
 def test_longitudes_may_cross_180_degrees_or_run_to_360(west):
     grid = GeoBox((96, 96), Affine(1e-4, 0, west, 0, -1e-4, 66), 4326)
-    image = open_image(render(), None, None, grid)
+    image = open_image(render(), grid)
     assert image.notnull().mean() > 0.75
 
 
@@ -175,10 +188,10 @@ def test_advised_commands_are_installed_and_can_be_pasted(has_points, tmp_path):
     with rasterio.open(file, "w", "GTiff", 96, 96, 1, dtype="uint16", **place) as out:
         out.write(render(), 1)
     with pytest.raises(PairError, match=": rio ") as error:
-        open_image(file, None, None, None)
+        open_image(file)
     arguments = shlex.split(str(error.value).partition(": rio ")[2])
     subprocess.run([Path(sys.executable).with_name("rio"), *arguments], cwd=tmp_path, check=True)
-    image = open_image(tmp_path / "out.tif" if has_points else file, None, None, None)
+    image = open_image(tmp_path / "out.tif" if has_points else file)
     assert np.nanmedian(abs(image - render(image.odc.geobox))) < 12
 
 

@@ -7,9 +7,9 @@ from affine import Affine
 
 import gdiv
 from gdiv.catalog import Glacier, load_catalog
+from gdiv.imagery.best_pairs import choose_best_sets
 from gdiv.imagery.grid import grid_of_items
 from gdiv.imagery.local.folder_items import write_items
-from gdiv.imagery.pairs import choose_sets
 from gdiv.images.textures import fractal_texture
 from gdiv.study.opening import resolve_source
 
@@ -66,7 +66,7 @@ def test_obscured_scenes_are_dropped_unless_a_year_needs_them(judge):
 @pytest.mark.slow
 def test_every_year_gets_its_clearest_pair_first(judge):
     glacier, table = judge(min_clear=0)
-    pairs = choose_sets(table, glacier, max_pairs=1).set_index("set")
+    pairs = choose_best_sets(table, glacier, max_pairs=1).set_index("set")
     assert pairs[["reference", "secondary"]].agg(" ".join, axis=1).to_dict() == {
         "train": "s_20180801 s_20190820",
         "validation": "s_20200810 s_20210830",
@@ -78,6 +78,6 @@ def test_every_year_gets_its_clearest_pair_first(judge):
 def test_a_further_year_without_a_pair_is_reported(judge, capsys):
     years = {"train": [2020, 2021], "validation": [2020, 2021], "annual": [2019, 2020, 2021]}
     glacier, table = judge(years=years)
-    pairs = choose_sets(table[table.season_year != 2019], glacier)
+    pairs = choose_best_sets(table[table.season_year != 2019], glacier)
     assert set(pairs.set) == {"train", "validation"}
-    assert "2019-2020 gets no velocity: no pair" in capsys.readouterr().out
+    assert "2019-2020 gets no velocity from single pairs" in capsys.readouterr().out

@@ -7,10 +7,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 import rasterio.shutil
-from gdiv.old_names.retired_imagery import names_band
 from moving_scenes import DATES, GRID, cube, render, study_images, write
 
 import gdiv
+from gdiv.imagery.files.bands import has_name
 from gdiv.imagery.local.folder import describe_files, read_folder
 from gdiv.imagery.local.folder_items import format_fates, format_files
 from gdiv.imagery.local.names import scene_name
@@ -165,4 +165,4 @@ def test_the_name_of_a_scene_has_no_band():
 
 
 def test_a_band_is_named_in_any_case():
-    assert names_band(Path("scene_20200803_NIR.tif"), "nir")
+    assert has_name("scene_20200803_NIR", "nir")

@@ -232,7 +232,7 @@ def test_a_season_that_collection_1_lacks_is_filled_and_marked(
         late = [item for item in server.items if item not in early]
         held = early + late[:left]
         server.items += [item | {"collection": "sentinel-2-c1-l2a"} for item in held]
-        _, _, source = resolve_study("mer-de-glace", "full", f"earth-search-c1@{server.url}", "")
+        _, _, source = resolve_study("mer-de-glace", "full", f"earth-search-c1@{server.url}")
         items = archive.find_items(source, glacier, [2020, 2021, 2022])
         table = judge(items, source, glacier, twin)
     require_enough(table, glacier, [2020, 2021, 2022])

@@ -64,7 +64,7 @@ def run(region):
         patch.setattr(
             CachedAsset, "_fetch", lambda a, s: reads.update([(a.item["id"], s)]) or fetch(a, s)
         )
-        options = "--years 2020 2022 --min-area 0.1 --source scenes/items.json --matcher stack"
+        options = "--years 2020 2022 --min-area 0.1 --source scenes/items.json"
         assert main(["region", "ice.gpkg", "--run", *options.split()]) == 0
     return reads
 

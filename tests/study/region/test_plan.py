@@ -4,19 +4,18 @@ import yaml
 
 from gdiv.catalog import CATALOG_FILE, load_catalog
 from gdiv.imagery.stac.archive import UnreachableError
-from gdiv.study.region import costs
+from gdiv.study.region import groups
 from gdiv.study.region.plan import plan_region, summarise_plan
 
 
 def test_a_plan_counts_scenes_pairs_hours_and_cost():
     keys = ["mer-de-glace", "argentiere"]
-    plan = plan_region(keys, "smoke", "", "dis").set_index("glacier")
+    plan = plan_region(keys, "smoke", "").set_index("glacier")
     profile = load_catalog().profiles["smoke"]
-    assert (plan.pairs == profile.max_pairs).all() and (plan.reason == "").all()
-    assert (plan.scenes == sum(profile.usable_scenes[:2])).all(), "of the two seasons compared"
+    assert (plan.scenes == sum(profile.usable_scenes)).all() and (plan.reason == "").all()
+    assert (plan.pairs >= plan.scenes).all()
     assert 0.004 < plan.core_hours.min() < 0.02, "15 seconds or more"
-    slow = plan_region(keys, "smoke", "", "raft").set_index("glacier")
-    assert (slow.core_hours > plan.core_hours).all()
+    assert (plan_region(keys, "demo", "").set_index("glacier").core_hours > plan.core_hours).all()
     text = summarise_plan(plan.reset_index(), core_hour=1.0, gigabyte_month=0.0)
     assert text.startswith("2 glaciers, 0 of which cannot run") and "per 1000 km²" in text
     assert f"{plan.core_hours.sum():.2f} US dollars at 1 per core-hour" in text
@@ -24,7 +23,7 @@ def test_a_plan_counts_scenes_pairs_hours_and_cost():
 
 
 def test_pairs_within_a_season_are_counted_once():
-    planned = plan_region(["perito-moreno"], "smoke", "", "dis").iloc[0]
+    planned = plan_region(["perito-moreno"], "smoke", "").iloc[0]
     assert (planned.scenes, planned.pairs) == (2, 1)
 
 
@@ -34,14 +33,14 @@ def test_a_twin_without_the_years_that_are_compared_cannot_run(tmp_path, monkeyp
     own = tmp_path / "own.yaml"
     own.write_text(yaml.safe_dump({"glaciers": {"mine": entry}}), encoding="utf-8")
     monkeypatch.setenv("GDIV_CATALOG", str(own))
-    planned = plan_region(["mine", "mer-de-glace"], "smoke", "", "dis")
+    planned = plan_region(["mine", "mer-de-glace"], "smoke", "")
     assert planned.pairs[0] == 0 and "does not render" in planned.reason[0]
     assert planned.reason[1] == ""
 
 
 def test_a_glacier_without_scenes_is_listed_with_a_reason(twin_folder):
     source = str(twin_folder / "items.json")
-    plan = plan_region(["mer-de-glace", "aletsch"], "full", source, "dis")
+    plan = plan_region(["mer-de-glace", "aletsch"], "full", source)
     reasons = plan.set_index("glacier").reason
     assert reasons["mer-de-glace"] == "" and "none within" in reasons["aletsch"]
     assert "1 of which cannot run" in summarise_plan(plan)
@@ -50,24 +49,24 @@ def test_a_glacier_without_scenes_is_listed_with_a_reason(twin_folder):
 
 def test_a_glacier_that_the_profile_cannot_pair_is_listed_with_a_reason(twin_folder):
     source = str(twin_folder / "items.json")
-    planned = plan_region(["mer-de-glace", "perito-moreno"], "paper", source, "dis")
+    planned = plan_region(["mer-de-glace", "perito-moreno"], "paper", source)
     assert planned.reason[0] == "" and "within one season" in planned.reason[1]
 
 
 def test_an_unreachable_archive_is_queried_once(monkeypatch):
     asked = []
 
-    def search(key, *_, **__):
-        asked.append(key)
+    def search(source, glacier, years):
+        asked.append(glacier.label)
         raise UnreachableError("the archive cannot be reached")
 
-    monkeypatch.setattr(costs, "plan_run", search)
-    planned = plan_region(["mer-de-glace", "aletsch", "tasman"], "full", "earth-search", "dis")
-    assert asked == ["mer-de-glace"]
+    monkeypatch.setattr(groups, "find_items", search)
+    planned = plan_region(["mer-de-glace", "aletsch", "tasman"], "full", "earth-search")
+    assert asked == ["Mer de Glace"]
     assert (planned.reason == "the archive cannot be reached").all()
 
 
 def test_an_empty_plan_has_no_rate(twin_folder):
     source = str(twin_folder / "items.json")
-    plan = plan_region(["aletsch"], "full", source, "dis")
+    plan = plan_region(["aletsch"], "full", source)
     assert "unknown per 1000 km²" in summarise_plan(plan)

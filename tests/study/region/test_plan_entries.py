@@ -41,8 +41,8 @@ def test_every_large_enough_glacier_gets_a_valid_entry(outlines, tmp_path):
         ("rgi60-11-00001", 32632),
         ("rgi60-11-00002", 32632),
     ], "largest first"
-    assert entries["rgi60-11-00001"]["season"] == {"start": "07-15", "end": "09-30"}
-    assert entries["rgi60-17-00001"]["season"] == {"start": "01-15", "end": "03-31"}
+    assert entries["rgi60-11-00001"]["season"] == {"start": "06-15", "end": "10-31"}
+    assert entries["rgi60-17-00001"]["season"] == {"start": "12-15", "end": "04-15"}
     assert entries["rgi60-11-00001"]["label"] == "Great"
     assert entries["rgi60-11-00002"]["label"] == "RGI60-11.00002"
     glacier = Glacier(**entries["rgi60-11-00001"])

@@ -17,7 +17,7 @@ def region(twin_folder, tmp_path_factory):
     """Folder and table of a region of two glaciers, one of which has no scenes."""
     folder = tmp_path_factory.mktemp("region")
     source = str(twin_folder / "items.json")
-    table = run_region(folder, ["aletsch", "mer-de-glace"], "smoke", source, "dis", workers=2)
+    table = run_region(folder, ["aletsch", "mer-de-glace"], "smoke", source, workers=2)
     return folder, source, table
 
 
@@ -47,7 +47,7 @@ def test_the_products_are_one_collection_and_one_map(region):
 def test_a_second_run_repeats_nothing(region, capsys):
     folder, source, table = region
     before = (folder / "mer-de-glace" / "products" / "item.json").stat().st_mtime_ns
-    again = run_region(folder, ["aletsch", "mer-de-glace"], "smoke", source, "dis", workers=1)
+    again = run_region(folder, ["aletsch", "mer-de-glace"], "smoke", source, workers=1)
     assert again.equals(table)
     assert (folder / "mer-de-glace" / "products" / "item.json").stat().st_mtime_ns == before
     assert "2/2" in capsys.readouterr().out
@@ -70,7 +70,7 @@ def test_a_killed_process_fails_only_its_glacier(region, monkeypatch):
         return []
 
     monkeypatch.setattr(running, "_run_pool", run_pool)
-    again = run_region(folder, ["aletsch", "mer-de-glace"], "smoke", source, "dis", workers=2)
+    again = run_region(folder, ["aletsch", "mer-de-glace"], "smoke", source, workers=2)
     assert tried == [["aletsch", "mer-de-glace"], ["aletsch"], ["mer-de-glace"]]
     assert again.status.tolist() == ["failed", "done"]
     assert "ran out of memory" in again.reason[0] and len(again) == len(table)
@@ -79,6 +79,6 @@ def test_a_killed_process_fails_only_its_glacier(region, monkeypatch):
 def test_glaciers_rejected_by_the_plan_are_listed(region):
     folder, source, _ = region
     table = run_region(
-        folder, ["aletsch", "mer-de-glace"], "smoke", source, "dis", refused={"aletsch": "no scene"}
+        folder, ["aletsch", "mer-de-glace"], "smoke", source, refused={"aletsch": "no scene"}
     )
     assert table.reason.tolist() == ["no scene", ""]
