@@ -9,18 +9,19 @@ import subprocess
 import sys
 import time
 from fnmatch import fnmatchcase
+from itertools import pairwise
 
 import nbformat
 import pytest
 from browsing import needs_chromium, watch_page
 from figure_data import EPSG, make_map
 from places import ROOT
-from real_sets import need_set
 
 from gdiv import load_catalog
 from gdiv.base.files import read_record
 from gdiv.command import main
 from gdiv.study.claims import read_claims
+from gdiv.study.runner.freshness import VERSIONS
 from gdiv.study.stored.results import RESULTS, find_result
 
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
@@ -52,9 +53,13 @@ def notebook(request):
 
 
 def test_notebooks_are_numbered_in_order():
-    assert [path.name[:2] for path in NOTEBOOKS] == [
-        f"{n:02d}" for n in range(len(NOTEBOOKS))
-    ] and len(NOTEBOOKS) >= 8
+    assert [path.name[:2] for path in NOTEBOOKS] == sorted(VERSIONS)
+
+
+def test_each_notebook_leads_to_the_next_and_names_the_previous():
+    for earlier, later in pairwise(NOTEBOOKS):
+        assert re.search(rf"Next: \[.*\]\({later.name}\)", load(earlier)[1][-1])
+        assert f"| previous / next | [{earlier.name[:2]}]({earlier.name})" in load(later)[1][0]
 
 
 def test_notebooks_are_stored_with_a_kernel_and_without_outputs(notebook):
@@ -129,9 +134,7 @@ def test_the_text_holds_for_every_glacier(notebook):
 def test_the_overview_of_another_glacier_has_no_published_result(tmp_path):
     """The other notebooks of a run read nothing of the published one."""
     for path in NOTEBOOKS[1:]:
-        assert not re.search(
-            r"load_published\(\)|published_(findings|errors)", "".join(load(path)[1])
-        )
+        assert not re.search("read_published|errors_at_gps", "".join(load(path)[1]))
     command = ["run", "argentiere", "--profile", "smoke", "--only", "00"]
     assert main([*command, "--workspace", str(tmp_path)]) == 0
     assert not [
@@ -139,7 +142,14 @@ def test_the_overview_of_another_glacier_has_no_published_result(tmp_path):
     ]
     content, _, _ = load(tmp_path / "notebooks" / NOTEBOOKS[0].name)
     outputs = json.dumps([cell.get("outputs") for cell in content["cells"]])
-    assert "Argenti" in outputs and not re.search("Mer de Glace|image/png|RAFT hybrid", outputs)
+    assert "Argenti" in outputs and not re.search("Mer de Glace|image/png|Rhone Glacier", outputs)
+
+
+def test_the_live_cell_of_the_overview_loses_more_motion_under_a_stronger_pattern(capsys):
+    (cell,) = (each for each in load(NOTEBOOKS[0])[1] if "fractal_texture" in each)
+    exec(cell, {})
+    found = [float(each) for each in re.findall(r"found (\S+) of 4", capsys.readouterr().out)]
+    assert found == pytest.approx([4, 4, 2, 0], abs=0.4)
 
 
 def printed(folder, number):
@@ -173,7 +183,7 @@ def test_the_rerun_within_a_notebook_shows_its_figure_and_leaves_the_run_alone(t
 @needs_chromium
 def test_the_map_has_one_tab_per_method_and_one_scale_for_maps_and_stakes(smoke, browser):
     page, _, errors = watch_page(browser, width=1300, height=1000)
-    page.goto((smoke / "products" / "stack" / "recipes.html").as_uri())
+    page.goto((smoke / "products" / "stack" / "map.html").as_uri())
     page.locator(".bk-tab").first.wait_for()
     recipes = [f"{a}, {b}" for b in ("joint", "paper's method") for a in ("RAFT", "Horn-Schunck")]
     assert page.locator(".bk-tab").all_inner_texts() == ["Stack", *recipes, "truth"]
@@ -192,12 +202,6 @@ def test_no_notebook_shows_an_empty_cube_or_table(smoke, notebook):
         shown = printed(run / "notebooks", notebook.name[:2])
         assert not re.search(r"Size: 0B|\b(time|band|scene|pair|x|y): 0[,)]", shown), run
         assert not re.search(r"Empty DataFrame|<tbody>\s*</tbody>", shown), run
-
-
-def test_real_scenes_are_matched_where_they_are_present(smoke):
-    need_set("swiss/rhone")
-    assert (smoke / "figures" / "real-pair.png").exists()
-    assert "Copernicus" in (smoke / "figures" / "real-pair.svg").read_text("utf-8")
 
 
 @needs_chromium
@@ -247,7 +251,7 @@ def test_cells_can_be_repeated_in_any_order(notebook):
 def test_the_first_table_lists_the_results_that_a_notebook_opens(notebook):
     _, text, _ = load(notebook)
     row = re.search(r"\| reads \|(.*)\|", "\n".join(text))[1]
-    known = re.findall(r"`([^`]+)`", row.replace("MATCHER", "*"))
+    known = re.findall(r"`([^`]+)`", row)
     for call, name in re.findall(r'study\.(open|save)\(f?"([^"]+)"', "\n".join(text)):
         result = re.sub("{.*}", "*", name)
         if call == "save":
@@ -256,13 +260,16 @@ def test_the_first_table_lists_the_results_that_a_notebook_opens(notebook):
 
 
 def test_results_are_saved_by_their_notebook_before_another_opens_them():
+    def find(name):  # a placeholder stands for a method
+        return find_result(re.sub("{.*}", "paper-raft", name))
+
     story = (ROOT / "gdiv" / "study" / "story").glob("*.py")
     folded = "".join(path.read_text(encoding="utf-8") for path in story)
-    saved = {find_result(name).name for name in re.findall(r'save\(f?"(\w[^"]+)"', folded)}
+    saved = {find(name).name for name in re.findall(r'save\(f?"(\w[^"]+)"', folded)}
     for path in NOTEBOOKS:
         code = "\n".join(load(path)[1])
         for call, name in re.findall(r'study\.(open|save)\(f?"([^"]+)"', code):
-            result = find_result(name)
+            result = find(name)
             if call == "save":
                 assert result.maker == path.name[:2]
                 saved.add(result.name)
@@ -278,7 +285,6 @@ def test_every_declared_result_is_written_by_its_notebook(smoke):
             f"data/{path.stem}." in n for n in read_record(smoke / "run.json")[number]["outputs"]
         )
     }
-    made.add(("further-*", "05"))  # this glacier has no further years
     assert made == {(result.name, result.maker) for result in RESULTS}
 
 

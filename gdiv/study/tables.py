@@ -1,4 +1,4 @@
-"""Tables of notebooks: matchers by their labels, columns by names with units."""
+"""Tables of notebooks: methods by their labels, columns by names with units."""
 
 import re
 from typing import TYPE_CHECKING, Any
@@ -35,20 +35,7 @@ HEADINGS = {
     "shift_y": "shift in y (px)",
     "before": "spread before (px)",
     "shift_spread": "spread after (px)",
-    # displacement of pairs
-    "median_px": "median displacement (px)",
-    "p95_px": "95th percentile (px)",
-    "m_per_year": "median speed (m/yr)",
-    "trusted": "ice with a reliable match (%)",
-    "nmad_x": "NMAD of stable ground in x (px)",
-    "nmad_y": "NMAD of stable ground in y (px)",
-    "error": "mean error (px)",
-    "error_low": "lowest error of a pair (px)",
-    "error_high": "highest error of a pair (px)",
-    "bias": "bias on stable ground (px)",
-    "stable_ground": "NMAD of stable ground (px)",
-    "closure": "closure (px)",
-    "quality": "quality (0 to 1)",
+    # networks
     "labels": "distance from labels (px)",
     "truth": "distance from truth (px)",
     "truth_low": "from truth, best tile (px)",
@@ -58,11 +45,6 @@ HEADINGS = {
     "reversed": "images exchanged (%)",
     "shifted": "further shift (%)",
     # velocity
-    "change": "change of the RMSE (m/yr)",
-    "change_low": "change, at least (m/yr)",
-    "change_high": "change, at most (m/yr)",
-    "misfit_low": "difference, at least (m/yr)",
-    "misfit_high": "difference, at most (m/yr)",
     "speed": "speed (m/yr)",
     "rmse": "RMSE (m/yr)",
     "rmse_low": "RMSE, at least (m/yr)",
@@ -72,25 +54,9 @@ HEADINGS = {
     "firn": "at the upper sites (m/yr)",
     "test": "at the test sites (m/yr)",
     "unflagged": "ice without a flag (%)",
-    "rmse_all": "RMSE on all ice, unfiltered (m/yr)",
     "compared": "surveys compared",
-    "within": "within one sigma",
     "misfit": "mean difference of speeds (m/yr)",
     "vector_misfit": "mean difference of vectors (m/yr)",
-    "speed_bias": "bias of the speed (%)",
-    "along": "bias along flow (%)",
-    "valid": "valid part of the ice (%)",
-    "covered": "errors within one sigma (%)",
-    "nmad": "NMAD of stable ground (m/yr)",
-    "stakes": "mean absolute difference from stakes (m/yr)",
-    "itslive": "median difference from ITS_LIVE (m/yr)",
-    "itslive_bias": "bias relative to ITS_LIVE (m/yr)",
-    "itslive_nmad": "NMAD of the difference from ITS_LIVE (m/yr)",
-    # errors of real pairs in the benchmark, px
-    "agreement": "against chips",
-    "stable": "on stable ground",
-    "null": "in null pairs",
-    "field": "against published field",
 }
 #: Format of numbers by the unit at the end of a heading.
 FORMATS = {
@@ -99,7 +65,6 @@ FORMATS = {
     "°": "{:.1f}",
     "px": "{:z.2f}",
     "m/yr": "{:z.1f}",
-    "0 to 1": "{:.2f}",
 }
 #: Texts of up to this number of characters are not wrapped.
 SHORT_TEXT = 20
@@ -116,7 +81,7 @@ def tabulate(table: pd.DataFrame, quantity: str = "") -> "Styler":
     Parameters
     ----------
     table : pandas.DataFrame
-        Table with the column names of saved results. Matchers may be rows or columns.
+        Table with the column names of saved results. Methods may be rows or columns.
     quantity : str, optional
         Title with the unit in brackets, for tables whose columns all contain the same quantity.
 

@@ -1,7 +1,8 @@
-"""A folder of four summers gives three years of velocity, each compared with its own surveys."""
+"""A folder of four summers gives a stack with three years, and the paper's recipe for each."""
 
 import shutil
 from dataclasses import replace
+from functools import partial
 
 import geopandas as gpd
 import numpy as np
@@ -15,21 +16,24 @@ from rasters import write_geotiff
 
 import gdiv
 from gdiv.base.errors import StudyError
+from gdiv.imagery.best_pairs import choose_best_sets
 from gdiv.imagery.local.folder import describe_files
 from gdiv.imagery.local.folder_items import write_items
-from gdiv.imagery.pairs import choose_sets
+from gdiv.imagery.useful import load_useful, select_useful
 from gdiv.images.textures import fractal_texture
-from gdiv.study.annual import combine_years, compare_years_with_stakes, solve_stack, stack_product
+from gdiv.study import story
+from gdiv.study.annual import score_stack, solve_stack, stack_product
 from gdiv.study.own_glacier import describe_glacier
-from gdiv.validation.stakes import score_matchers
-from gdiv.velocity.mosaic import combine_displacements
+from gdiv.study.stored.run_record import read_run, write_run
+from gdiv.study.story.paper_years import SOLVER, list_years, name_result, open_years
+from gdiv.validation.stakes import score_stakes
+from gdiv.velocity import chain
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 
 EAST, NORTH = 338000, 5087000
 #: Pixels that the synthetic ice has moved east by each summer: 10, 20 and 30 m/yr.
 MOVED = {2018: 0, 2019: 1, 2020: 3, 2021: 6}
-MATCHERS = ["horn-schunck", "dis"]
 
 
 def write_scenes(folder):
@@ -56,12 +60,11 @@ def write_scenes(folder):
 
 @pytest.fixture(scope="module")
 def study(tmp_path_factory):
-    """The steps of notebooks 01 to 06 without training."""
+    """The steps of notebooks 01 and 02, and the paper's solver on the pairs of each year."""
     folder = tmp_path_factory.mktemp("four")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("GDIV_CATALOG", str(write_scenes(folder)))
         study = gdiv.open_study("four", "smoke", str(write_items(folder)), folder / "run")
-    study = replace(study, profile=study.profile.model_copy(update={"matchers": MATCHERS}))
     glacier, source = study.glacier, study.source
     study.save("items", items := gdiv.find_items(source, glacier, study.seasons))
     study.save("masks", masks := gdiv.make_masks(study.outline(), study.grid))
@@ -71,16 +74,19 @@ def study(tmp_path_factory):
     )
     cube = gdiv.load_cube(items, scenes, source, study.grid).load()
     study.save("cube", cube)
-    study.save("pairs", pairs := gdiv.register_pairs(cube, choose_sets(scenes, glacier), masks))
-    for name in ("zero", *MATCHERS):
-        matched = gdiv.match_pairs(cube, pairs[pairs.set == "validation"], stable, name)
-        study.save(f"displacement-{name}", matched)
-        study.save(f"further-{name}", gdiv.match_pairs(cube, study.further_pairs(), stable, name))
-        mosaic = combine_displacements(study.open(f"displacement-{name}"))
-        study.save(f"mosaic-{name}", gdiv.add_errors(mosaic, ice, stable))
-    for name in MATCHERS:
-        study.save(f"annual-{name}", combine_years(study, name))
+    study.save("pairs", gdiv.register_pairs(cube, choose_best_sets(scenes, glacier), masks))
+    save_all_scenes(study)
+    steps = study.profile.chain
+    images = chain.prepare_images(cube, ice, steps)
+    for year, own in list_years(study).items():
+        study.save(name_result(SOLVER, year, own), chain.label_pairs(images, own, steps))
     return study
+
+
+def save_all_scenes(study):
+    items, ice = study.open("items"), study.open("masks").glacier.values
+    useful, bands = select_useful(items, study.open("scenes"), study.source)
+    study.save("all-scenes", load_useful(items, useful, bands, study.source, study.grid, ice))
 
 
 def copy_study(study, folder):
@@ -88,52 +94,72 @@ def copy_study(study, folder):
     return replace(study, folder=folder / "copy" / "run")
 
 
-@pytest.mark.slow
-def test_each_year_has_its_own_velocity_and_product(study):
-    study.publish_years("dis")
-    products = study.folder / "products"
-    annual = xr.open_zarr(products / "annual.zarr").load()
-    centre = annual.sel(x=EAST + 1600, y=NORTH - 1600, method="nearest")
-    assert centre.year.values.tolist() == centre.end.dt.year.values.tolist() == [2019, 2020, 2021]
-    assert centre.vx.values == pytest.approx([10, 20, 30], abs=1) and (centre.v_error > 0).all()
-    with rasterio.open(products / "annual" / "2020" / "vx.tif") as file:
-        np.testing.assert_array_equal(file.read(1), annual.vx.sel(year=2020))
-    assert study.product("dis", 2020).attrs["scenes"] == "scene_20190801 scene_20200801"
-    assert study.all_pairs("dis").sizes["pair"] == 3
-    with pytest.raises(StudyError, match=r"no velocity .*2017; .*years.annual"):
-        study.product("dis", 2017)
+def at_centre(velocity):
+    return velocity.sel(x=EAST + 1600, y=NORTH - 1600, method="nearest")
 
 
 @pytest.mark.slow
-def test_every_survey_counts_for_every_matcher(study):
+def test_each_year_of_the_papers_recipe_has_its_own_velocity(study):
+    years = {year: chain.average_pairs(each) for year, each in open_years(study, SOLVER).items()}
+    assert list(years) == [2019, 2020, 2021]
+    speeds = [float(at_centre(each).vx) for each in years.values()]
+    assert speeds == pytest.approx([10, 20, 30], abs=1)
+
+
+@pytest.mark.slow
+def test_each_year_of_the_stack_is_published_and_compared_with_its_surveys(study, tmp_path):
+    study = copy_study(study, tmp_path)
+    study.save("stack", solve_stack(study))
+    product = stack_product(study)
     with pytest.warns(UserWarning, match="outside the study's box .* beside it"):
-        scores = score_matchers(compare_years_with_stakes(study))
-    assert (scores.surveys == 6).all() and (scores.compared == 3).all()
-    assert scores.vector_misfit["zero, unfiltered"] == pytest.approx(20, abs=0.5)
-    assert (scores.vector_misfit.drop("zero, unfiltered") < 1).all() and len(scores) == 5
+        study.publish_stack(product)
+        surveys = gdiv.compare_with_stakes(gdiv.annual_velocity(product), study.stakes())
+    stored = xr.open_zarr(study.folder / "products" / "stack" / "velocity.zarr").load()
+    centre = at_centre(gdiv.annual_velocity(stored))
+    assert centre.year.values.tolist() == [2019, 2020, 2021]
+    assert centre.vx.values == pytest.approx([10, 20, 30], abs=1) and (centre.v_error > 0).all()
+    scores = score_stakes(surveys)
+    assert (scores["surveys"], scores["compared"]) == (6, 3) and scores["vector_misfit"] < 1
+    without_truth = score_stack(study, product)
+    assert set(without_truth) == {"valid", "nmad"}
+    assert without_truth["valid"] == 1 and without_truth["nmad"] < 1
 
 
 @pytest.mark.slow
-def test_the_stack_has_scenes_that_pairs_drop_and_names_a_damaged_one(study, tmp_path, monkeypatch):
+def test_the_stack_has_scenes_that_pairs_drop_and_names_a_damaged_one(
+    study, tmp_path, monkeypatch, capsys, short_waits
+):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     study = copy_study(study, tmp_path)
     scenes = study.open("scenes")
     study.save("scenes", scenes.assign(verdict=["drop", "use", "use", "use"]))
     file = tmp_path / "copy" / "scene_20210801.tif"
     file.write_bytes(file.read_bytes()[:50_000])
-    with pytest.warns(UserWarning, match="unreadable: scene_20210801"):
-        study.save("stack", solve_stack(study))
+    save_all_scenes(study)
+    assert "omitted: scene_20210801" in capsys.readouterr().out
+    study.save("stack", solve_stack(study))
     product = stack_product(study)
     assert product.attrs["scenes"] == "scene_20180801 scene_20190801 scene_20200801"
-    centre = product.sel(x=EAST + 1600, y=NORTH - 1600, method="nearest")
-    assert float(centre.vx) == pytest.approx(15, abs=2)
+    assert float(at_centre(product).vx) == pytest.approx(15, abs=2)
     assert not list(tmp_path.glob("cache/gdiv/scenes/*"))
 
 
 @pytest.mark.slow
-def test_a_study_without_its_scenes_solves_its_stored_cube_and_warns(study, tmp_path):
+def test_the_stack_needs_no_file_of_a_scene(study, tmp_path):
     study = copy_study(study, tmp_path)
     for file in (tmp_path / "copy").glob("*.tif"):
         file.unlink()
-    with pytest.warns(UserWarning, match=r"scenes are gone.*restore them"):
-        assert len(solve_stack(study).attrs["scenes"].split()) == 4
+    assert len(solve_stack(study).attrs["scenes"].split()) == 4
+
+
+@pytest.mark.slow
+def test_a_study_that_lacks_a_result_names_the_notebook_that_makes_it(study, tmp_path):
+    study = copy_study(study, tmp_path)
+    write_run(study.folder, read_run(study.folder) | {f"0{n}": {} for n in range(1, 5)})
+    for name in ("all-scenes", f"year-2020-{SOLVER}"):
+        shutil.rmtree(study.path(name))
+    for method in (solve_stack, partial(story.open_scenes, every=True)):
+        with pytest.raises(StudyError, match=r"no 'all-scenes' yet; run notebook 02"):
+            method(study)
+    with pytest.raises(StudyError, match=r"no 'year-2020-.*' yet; run notebook 05"):
+        open_years(study, SOLVER)

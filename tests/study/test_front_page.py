@@ -99,7 +99,7 @@ def test_pairs_that_stand_in_for_another_set_count_once():
 
 def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, capsys):
     (tmp_path / "index.html").touch()
-    monkeypatch.setattr(studies, "run_study", lambda *_: tmp_path)
+    monkeypatch.setattr(studies, "run_study", lambda *_, **__: tmp_path)
     change_claims(tmp_path, claims_of("stack", field_with_speed(30)))
     assert main(["run", "argentiere"]) == 0
     *earlier, page, notebooks = capsys.readouterr().out.splitlines()

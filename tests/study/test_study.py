@@ -3,9 +3,9 @@
 import re
 from dataclasses import replace
 
-import numpy as np
 import pandas as pd
 import pytest
+import xarray as xr
 
 from gdiv.base.errors import StudyError
 from gdiv.study import claims
@@ -14,24 +14,27 @@ from gdiv.study.stored.results import find_result
 
 
 def test_a_missing_result_raises_an_error_that_names_the_command(tmp_path):
-    study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path), matchers="ilk")
+    study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
     command = f"gdiv run mer-de-glace --profile smoke --workspace {tmp_path}"
-    options = "--matchers horn-schunck,raft,dis,ilk"
-    with pytest.raises(StudyError, match=re.escape(f"run the study first: {command} {options}")):
-        study.open("labels")
+    with pytest.raises(StudyError, match=re.escape(f"run the study first: {command}")):
+        study.open("paper-labels")
     (tmp_path / "run.json").write_text('{"01": {}, "02": {}}')
-    only = re.escape(f"run notebook 03 first: {command} {options} --only 03")
+    only = re.escape(f"run notebook 03 first: {command} --only 03")
     with pytest.raises(StudyError, match=only):
-        study.open("labels")
+        study.open("paper-labels")
 
 
-def test_a_missing_result_of_another_matcher_names_the_command_that_adds_it(tmp_path):
-    study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path), matchers="dis")
-    (tmp_path / "run.json").write_text('{"01": {}, "02": {}, "03": {}, "04": {}, "05": {}}')
-    with pytest.raises(StudyError, match="add ilk to the study: .* horn-schunck,raft,dis,ilk$"):
+def test_a_stored_result_opens_without_a_declaration(tmp_path):
+    """Earlier releases made results that no notebook makes any more."""
+    study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
+    mosaic = xr.Dataset({"vx": ("x", [1.0, 2.0]), "spread_x": ("x", [3.0, 4.0])})
+    mosaic.to_zarr(tmp_path / "data" / "mosaic-dis.zarr", consolidated=False)
+    (tmp_path / "data" / "stakes.csv").write_text("name,measured\nA,30.5\n")
+    (tmp_path / "data" / "stakes.geojson").write_text("{}")  # an input of the same name
+    xr.testing.assert_identical(study.open("mosaic-dis").load(), mosaic)
+    assert study.open("stakes").measured.tolist() == [30.5]
+    with pytest.raises(StudyError, match="a study has no result 'mosaic-ilk'"):
         study.open("mosaic-ilk")
-    with pytest.raises(StudyError, match="run notebook 06 first: .* --only 06$"):
-        study.open("mosaic-dis")
 
 
 def test_saved_results_open_unchanged(tmp_path):
@@ -45,11 +48,11 @@ def test_saved_results_open_unchanged(tmp_path):
     pd.testing.assert_frame_equal(
         study.open("pairs"), table.astype({"reference_date": "datetime64[ns]"})
     )
-    study.record("mosaic.speed", 1.23456789)
-    study.record("mosaic.raft.rmse", float("nan"), row="raft")
-    meaning = "median speed on the glacier, RAFT hybrid mosaic"
+    study.record("stack.speed", 1.23456789)
+    study.record("means.stack.rmse", float("nan"), row="stack")
+    meaning = "stack: median speed on the glacier"
     assert claims.read_claims(study.folder) == {
-        "mosaic.speed": {"value": 1.235, "unit": "m/yr", "meaning": meaning}
+        "stack.speed": {"value": 1.235, "unit": "m/yr", "meaning": meaning}
     }
 
 
@@ -63,13 +66,14 @@ def test_undeclared_results_and_claims_raise_an_error(tmp_path):
 
 def test_rows_of_a_table_become_claims(tmp_path):
     study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
-    study.record_rows("mosaic", pd.DataFrame({"rmse": [1.0], "along": [-0.02]}, ["raft, mean"]))
+    table = pd.DataFrame({"misfit": [1.0], "speed_bias": [-0.02]}, ["joint-raft, one year"])
+    study.record_rows("stakes", table)
     made = claims.read_claims(study.folder)
-    assert made["mosaic.raft-mean.rmse"]["value"] == 1
-    assert made["mosaic.raft-mean.along"] == {
+    assert made["stakes.joint-raft-one-year.misfit"]["value"] == 1
+    assert made["stakes.joint-raft-one-year.speed_bias"] == {
         "value": -2.0,
         "unit": "%",
-        "meaning": "RAFT hybrid, mean: bias along the flow (negative: motion lost)",
+        "meaning": "RAFT, joint, one year: bias of the speed at the stakes",
     }
 
 
@@ -78,19 +82,10 @@ def test_numeric_names_remain_text(tmp_path):
     scenes = pd.DataFrame({name: [1.0] for name in find_result("scenes").content})
     date = pd.to_datetime(["2020-07-31"])
     study.save("scenes", scenes.assign(id="20200731", date=date))
-    stakes = pd.DataFrame({name: [1.0, 2.0] for name in find_result("stakes").content})
-    study.save("stakes", stakes.assign(name=["1", "2"]))
+    stakes = pd.DataFrame({name: [1.0, 2.0] for name in find_result("surveys").content})
+    study.save("surveys", stakes.assign(name=["1", "2"]))
     assert study.open("scenes").id.tolist() == ["20200731"]
-    assert study.open("stakes").name.tolist() == ["1", "2"]
-
-
-def test_maps_are_drawn_on_a_hillshade_only_if_there_is_a_terrain_model(smoke, monkeypatch):
-    study = open_study("mer-de-glace", "smoke", workspace=str(smoke))
-    scene = study.background()
-    assert study.hillshade().shape == scene.shape
-    assert not np.allclose(study.hillshade(), scene, equal_nan=True)
-    monkeypatch.setattr("gdiv.twin.truth.read_truth", lambda *_: None)
-    assert np.array_equal(study.hillshade(), scene, equal_nan=True)
+    assert study.open("surveys").name.tolist() == ["1", "2"]
 
 
 def test_the_colour_limit_is_raised_for_ice_that_is_faster_than_expected(smoke):

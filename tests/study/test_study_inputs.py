@@ -8,7 +8,6 @@ import geopandas as gpd
 import numpy as np
 import pytest
 import shapely
-from gdiv.validation.itslive import find_cube
 from rasters import write_geotiff
 from stac_server import StacServer
 
@@ -123,16 +122,14 @@ def test_a_note_is_shown_as_text_without_live_html(twin_study):
 
 @pytest.mark.parametrize("source", ["twin", "file", "earth-search@http://127.0.0.1:9"])
 def test_scenes_on_this_machine_contact_only_the_services_that_are_named(
-    source, twin_folder, tmp_path, use_catalog, capsys
+    source, twin_folder, tmp_path, use_catalog
 ):
     source = str(twin_folder / "items.json") if source == "file" else source
     study = open_study("mer-de-glace", "smoke", source, tmp_path / "run")
     assert set(study.services.model_dump().values()) == {None}
-    assert find_cube(*study.glacier.centre, **study.itslive) is None
-    assert "ITS_LIVE is not contacted" in capsys.readouterr().out
-    use_catalog("services: {itslive: {stac: 'http://127.0.0.1:9'}}")
+    use_catalog("services: {outlines: ['http://127.0.0.1:9']}")
     study = open_study("mer-de-glace", "smoke", source, tmp_path / "run")
-    assert study.itslive == {"catalog": "", "stac": "http://127.0.0.1:9"}
+    assert study.services.outlines == ["http://127.0.0.1:9"]
     assert study.services.elevation is None
 
 
@@ -140,11 +137,14 @@ def test_services_of_an_archive_can_be_replaced_and_switched_off(
     service_study, tmp_path, use_catalog
 ):
     assert all(service_study.services.model_dump().values())
-    use_catalog("services: {itslive: null, elevation: alps.tif}")
+    use_catalog("services: {elevation: alps.tif}")
     study = open_study("mer-de-glace", "smoke", "earth-search", tmp_path / "run")
-    assert study.itslive == {"catalog": "", "stac": ""}
     assert study.services.elevation == str(tmp_path / "alps.tif")
     assert study.services.outlines == service_study.services.outlines
+    use_catalog("services: {outlines: null}")
+    study = open_study("mer-de-glace", "smoke", "earth-search", tmp_path / "run")
+    assert study.services.outlines is None
+    assert study.services.elevation == service_study.services.elevation
 
 
 @pytest.mark.slow
@@ -193,7 +193,7 @@ def test_stakes_elevation_and_note_are_found_beside_the_items_of_a_run(
     assert changed == {"stakes.geojson", "NOTE.md", "dem.tif"}
 
 
-def test_the_saved_comparison_with_stakes_is_not_read_as_stakes(tmp_path):
+def test_a_stored_comparison_with_stakes_is_not_read_as_stakes(tmp_path):
     study = open_study("rhone", "smoke", workspace=tmp_path)
     (tmp_path / "data" / "stakes.csv").write_text("name,measured,estimated\n")
     assert study.source.signing == "planetary-computer", "the glacier's own default source"

@@ -1,36 +1,37 @@
-"""The summary at the end of a run, with the verdict of the stakes."""
+"""The summary at the end of a run, with the warnings of its maps."""
 
-import pytest
 import xarray as xr
-from gdiv.old_names.study import load_retired
 
-import gdiv
+from gdiv.study.claims import read_claims
+from gdiv.study.published import read_published
 from gdiv.study.summary import list_warnings, summarise_run
 
 
-def test_the_summary_of_the_demo_fits_one_screen_and_states_the_error():
-    claims = gdiv.load_published()
-    text = summarise_run(claims)
-    lines = text.splitlines()
+def as_claims(values):
+    return {key: {"value": value} for key, value in values.items()}
+
+
+def test_the_summary_of_a_twin_fits_one_screen_and_states_the_errors(smoke):
+    claims = read_claims(smoke)
+    lines = summarise_run(claims).splitlines()
     assert len(lines) < 18 and max(map(len, lines)) <= 88
     assert "synthetic, not satellite data" in lines[0]
-    rmse = claims["mosaic.raft.rmse"]["value"]
-    assert f"true motion: {rmse:.1f} m/yr (95 % interval" in text
-    (row,) = (line for line in lines if line.startswith("RAFT hybrid"))
-    assert f"{rmse:.2f}" in row.split()
+    (row,) = (line for line in lines if line.startswith("Stack"))
+    assert f"{claims['means.stack.rmse']['value']:.1f}" in row.split()
 
 
 def test_real_scenes_have_no_error_against_the_truth():
-    text = summarise_run(load_retired("yahtse"))
-    assert "true motion is unknown" in text and "stable" in text
+    claims = read_published("rhone-scores") | as_claims({"scenes.used": 9, "scenes.found": 19})
+    text = summarise_run(claims)
+    assert "error at stakes" in text and max(map(len, text.splitlines())) <= 88
     assert "RMSE" not in text and "synthetic" not in text
 
 
-def test_dropped_pairs_missing_ground_and_gaps_are_reported():
-    values = {"pairs.dropped": 2, "pairs.without_ground": 4, "product.valid": 0.54}
-    claims = load_retired("zmutt") | {key: {"value": values[key]} for key in values}
-    text = summarise_run(claims)
-    assert "Dropped pairs: 2" in text and "covers 54 % of the ice" in text
+def test_dropped_pairs_missing_ground_and_lost_years_are_reported():
+    values = {"validation": 4, "dropped": 2, "without_ground": 4, "years_lost": 1}
+    text = summarise_run(as_claims({f"pairs.{key}": value for key, value in values.items()}))
+    assert "has 4 image pairs. Dropped pairs: 2" in text
+    assert "No usable pair for 1 year" in text
     assert "Too little stable ground in 4 pairs" in text
 
 
@@ -38,13 +39,12 @@ def test_a_run_without_claims_has_no_summary():
     assert summarise_run({}) == ""
 
 
-def test_the_stack_and_the_method_of_the_paper_lead_the_table():
-    claims = gdiv.load_published() | {"mosaic.paper-raft.rmse": {"value": 6.64}}
-    text = summarise_run(claims)
-    stack, paper = text.split("\n\n")[1].splitlines()[2:4]
-    assert stack.startswith("Stack") and f"{claims['stack.rmse']['value']:.2f}" in stack
-    assert paper.startswith("RAFT, paper's method") and "6.64" in paper and text.count("paper") == 1
-    assert "from the stakes by 7.7" in summarise_run({"mosaic.paper-raft.stakes": {"value": 7.69}})
+def test_the_table_follows_the_notebooks_and_has_no_flags_for_the_paper():
+    values = {"stack.rmse": 2.04, "stack.unflagged": 0.9, "paper-raft.rmse": 6.64}
+    text = summarise_run(as_claims({f"means.{key}": value for key, value in values.items()}))
+    paper, stack = text.splitlines()[2:]
+    assert paper.split() == ["RAFT,", "paper's", "method", "6.6"]
+    assert stack.split() == ["Stack", "2.0", "90", "%"]
 
 
 def test_a_run_of_one_notebook_has_one_sentence():
@@ -52,24 +52,9 @@ def test_a_run_of_one_notebook_has_one_sentence():
     assert summarise_run(claims) == "Scenes: 18 of 27 are usable."
 
 
-def summarise(compared, within):
-    scores = {"sites": 6, "surveys": 18, "compared": compared, "within": within}
-    scores |= {"misfit": 13.6, "speed_bias": -65} if compared else {}
-    return summarise_run({f"stakes.raft.{key}": {"value": value} for key, value in scores.items()})
-
-
-@pytest.mark.parametrize(
-    ("compared", "within", "contradicted"),
-    [(10, 1, True), (18, 8, True), (18, 11, False), (2, 0, False)],
-)
-def test_only_stakes_that_refute_the_stated_errors_give_a_warning(compared, within, contradicted):
-    summary = summarise(compared, within)
-    assert f"a velocity for {compared} of 18 surveys" in summary and "(bias -65 %)" in summary
-    assert ("the stakes contradict this map" in summary) == contradicted
-
-
-def test_a_map_without_a_vector_at_any_stake_is_not_passed_over():
-    assert "no stake confirms this map" in summarise(0, 0)
+def test_a_joint_map_without_a_trusted_vector_is_not_passed_over():
+    assert "WARNING: the joint RAFT confirms no" in summarise_run(as_claims({"joint.unflagged": 0}))
+    assert summarise_run(as_claims({"joint.unflagged": 0.1})) == ""
 
 
 def test_every_warning_of_the_final_maps_is_listed_once(tmp_path):

@@ -12,23 +12,23 @@ def cells(style):
     return [line.split("|") for line in style.to_string(delimiter="|").splitlines()]
 
 
-def test_tables_name_matchers_and_units_and_leave_out_what_is_empty():
+def test_tables_name_methods_and_units_and_leave_out_what_is_empty():
     table = pd.DataFrame(
-        {"rmse": [3.33, 40.24], "valid": [0.987, 1], "closure": None, "reason": ""},
-        index=["raft, mean", "zero"],
+        {"rmse": [3.33, 40.24], "unflagged": [0.987, 1], "firn": None, "reason": ""},
+        index=["joint-raft, 2017", "zero"],
     )
     assert cells(tabulate(table)) == [
-        ["", "RMSE (m/yr)", "valid part of the ice (%)"],
-        ["RAFT hybrid, mean", "3.3", "99"],
+        ["", "RMSE (m/yr)", "ice without a flag (%)"],
+        ["RAFT, joint, 2017", "3.3", "99"],
         ["zero motion", "40.2", "100"],
     ]
-    assert list(table) == ["rmse", "valid", "closure", "reason"], "the table is not changed"
+    assert list(table) == ["rmse", "unflagged", "firn", "reason"], "the table is not changed"
 
 
 def test_one_quantity_sets_the_unit_of_columns_without_one():
-    table = pd.DataFrame({"raft": [0.75], "m_per_year": [28.87]}, index=["all"])
+    table = pd.DataFrame({"joint-raft": [0.75], "speed": [28.87]}, index=["all"])
     style = tabulate(table, "errors within one sigma (%)")
-    assert cells(style)[0] == ["", "RAFT hybrid", "median speed (m/yr)"]
+    assert cells(style)[0] == ["", "RAFT, joint", "speed (m/yr)"]
     assert cells(style)[1] == ["all", "75", "28.9"]
     assert "errors within one sigma (%)</caption>" in style.to_html()
 
@@ -57,5 +57,5 @@ def test_labels_from_files_are_not_markup():
 
 
 def test_a_negative_fraction_is_shown_in_per_cent():
-    scores = pd.DataFrame({"along": [-0.031], "closure": [None]}, index=["raft"])
-    assert cells(tabulate(scores)) == [["", "bias along flow (%)"], ["RAFT hybrid", "-3"]]
+    scores = pd.DataFrame({"identical": [-0.031], "firn": [None]}, index=["joint-raft"])
+    assert cells(tabulate(scores)) == [["", "identical images (%)"], ["RAFT, joint", "-3"]]

@@ -1,6 +1,5 @@
 """The numbers that the notebooks of a study record and state."""
 
-import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
@@ -11,15 +10,10 @@ from gdiv.base.methods import method_label
 from gdiv.study.bases.inputs import StudyInputs
 from gdiv.study.claims import Claim, change_claims, find_claim, read_claims, row_claims
 from gdiv.study.published import PLACEHOLDER, fill_in_claims
-from gdiv.study.stored.workspace import (
-    log_access,
-    wait_for_earlier,
-)
-from gdiv.study.tables import tabulate
+from gdiv.study.stored.workspace import log_access, wait_for_earlier
 
-if TYPE_CHECKING:  # it loads matplotlib
+if TYPE_CHECKING:
     from IPython.display import Markdown
-    from pandas.io.formats.style import Styler
 
 
 class StudyClaims(StudyInputs):
@@ -89,26 +83,13 @@ class StudyClaims(StudyInputs):
                     claims.append((f"{prefix}.{label}.{column}", factor * row[column], words))
         self._record_all(claims)
 
-    def tabulate_claims(self, start: str, pattern: str = "") -> "Styler":
-        """Tabulate the claims whose keys begin with `start`, if `pattern` is found in the rest."""
-        log_access("read", f"claims/{start}")
-        wait_for_earlier()
-        chosen = {
-            key: claim
-            for key, claim in read_claims(self.folder).items()
-            if key.startswith(start) and re.search(pattern, key.removeprefix(start))
-        }
-        columns = ["value", "unit", "meaning"]
-        table = pd.DataFrame.from_dict(chosen, orient="index", columns=columns)
-        return tabulate(table.replace({"unit": {"1": ""}}))  # fractions and counts
-
     def finding(self, text: str) -> "Markdown":
         """State a finding of this run in a notebook.
 
         Parameters
         ----------
         text : str
-            Sentences with placeholders for claims, such as ``{labels.error:.2f}``. A sentence is
+            Sentences with placeholders for claims, such as ``{joint.speed:.1f}``. A sentence is
             omitted if the run lacks one of its claims.
 
         Returns

@@ -5,28 +5,20 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-import pandas as pd
 
 from gdiv.base.escaping import escape_figure
 from gdiv.base.files import replacing
 from gdiv.base.startup import return_freed_memory
-from gdiv.imagery.elevation import shade_terrain
 from gdiv.imagery.stac.items import NOTICE
 from gdiv.images.arrays import Image
 from gdiv.study.bases.claims import StudyClaims
 from gdiv.study.published import JOINT
-from gdiv.study.stored.workspace import (
-    EMBEDDED_PAGE,
-)
-from gdiv.velocity.mosaic import combine_displacements
+from gdiv.study.stored.workspace import EMBEDDED_PAGE
 
-#: Pairs, and pixels per side, from which the colour limit of speeds is estimated.
-SAMPLED_PAIRS = 3
+#: Pixels per side from which the colour limit of speeds is estimated.
 SAMPLED_SIDE = 300
-#: Fraction of the ice that the colour scale covers at least; faster vectors are often outliers.
-FAST_QUANTILE = 0.95
-#: The same for the joint labels, which have few outliers.
-JOINT_QUANTILE = 0.995
+#: Fraction of the ice that the colour scale covers at least; the joint labels have few outliers.
+FAST_QUANTILE = 0.995
 
 
 class StudyFigures(StudyClaims):
@@ -90,29 +82,10 @@ class StudyFigures(StudyClaims):
         clearest = reflectance.notnull().sum(("y", "x")).argmax("scene")
         return reflectance.isel(scene=int(clearest)).values
 
-    def hillshade(self) -> Image:
-        """Shaded terrain as a background for maps; `background` if there is no elevation model."""
-        from gdiv.twin.truth import read_truth  # loads Numba, which most commands do not need
-
-        truth = read_truth(self.companions, self.open("masks"), ["elevation"])
-        elevation = self.elevation_on(self.grid) if truth is None else truth.elevation.values
-        if elevation is None:
-            return self.background()
-        return shade_terrain(elevation, self.grid.resolution.x)
-
     def speed_limit(self) -> float:
         """Upper colour limit of speeds, m/yr: that of the catalog, unless much ice is faster."""
-        if not self.path("labels").exists() and self.path(JOINT[0]).exists():
-            return self._joint_limit()
-        every = slice(None, None, max(self.grid.shape) // SAMPLED_SIDE + 1)
-        labels = self.open("labels").isel(pair=slice(SAMPLED_PAIRS), y=every, x=every)
-        ice = self.open("masks").glacier.isel(y=every, x=every).values
-        speeds = pd.Series(combine_displacements(labels, "median").v.values[ice])
-        return float(np.fmax(self.glacier.speed[1], speeds.quantile(FAST_QUANTILE)))
-
-    def _joint_limit(self) -> float:
         joint = self.open(JOINT[0]).v.thin(max(self.grid.shape) // SAMPLED_SIDE + 1)
-        return float(np.fmax(self.glacier.speed[1], joint.to_series().quantile(JOINT_QUANTILE)))
+        return float(np.fmax(self.glacier.speed[1], joint.to_series().quantile(FAST_QUANTILE)))
 
     def publish_map(self, view: Any, name: str | Path = "map.html", show: bool = True) -> None:
         """Save an interactive map as one offline HTML file in ``products``.
@@ -120,7 +93,7 @@ class StudyFigures(StudyClaims):
         Parameters
         ----------
         view : bokeh.model.Model
-            Map, from `gdiv.figures.interactive_map`.
+            Map, from `gdiv.figures.interactive.arrange_map`.
         name : str or pathlib.Path, optional
             Path of the file within that folder.
         show : bool, optional

@@ -16,10 +16,7 @@ from tqdm import tqdm
 
 from gdiv.base.errors import StudyError, counted
 from gdiv.base.files import read_text, redacted, swap
-from gdiv.catalog import (
-    Source,
-    built_in_catalog,
-)
+from gdiv.catalog import Source, built_in_catalog
 from gdiv.imagery import outlines
 from gdiv.imagery.elevation import TERRAIN_FILE, ElevationError, read_elevation
 from gdiv.imagery.files.locations import find_companions
@@ -27,9 +24,7 @@ from gdiv.imagery.grid import grid_of_items, study_grid
 from gdiv.imagery.local.polygons import UNSTABLE_FILE
 from gdiv.images.arrays import Image
 from gdiv.study.bases.storage import StoredStudy
-from gdiv.study.stored.results import (
-    result_path,
-)
+from gdiv.study.stored.results import result_path
 from gdiv.study.stored.uses import PIXELS
 from gdiv.study.stored.workspace import relative
 from gdiv.validation.sites import Selection, select_stakes
@@ -107,8 +102,9 @@ class StudyInputs(StoredStudy):
         places = (self.folder, self.companions, self.folder / "data")
         folders = {each.resolve(): each for each in places}.values()
         paths = [path for each in folders for name in names for path in find_companions(each, name)]
-        results = [result_path(self.folder, name) for name in ("stakes", "scenes")]
-        return [path for path in paths if path not in results]
+        # In a stored study, this table may be a comparison with the stakes, not their surveys.
+        compared = result_path(self.folder, "stakes", "table")
+        return [path for path in paths if path != compared]
 
     @cached_property
     def note(self) -> str:
@@ -272,7 +268,7 @@ class StudyInputs(StoredStudy):
         try:
             return read_elevation(location, self.glacier, grid)
         except ElevationError as error:  # the velocities do not depend on the elevation
-            print(f"no hillshade, and motion against the slope is not flagged: {error}")
+            print(f"motion against the slope is not flagged: {error}")
             return None
 
     def stakes(self, year: int | None = None) -> gpd.GeoDataFrame:

@@ -45,21 +45,20 @@ from gdiv.study.stored.run_record import (
 from gdiv.study.stored.workspace import JOURNAL, wait_for_earlier
 
 Kind = Literal["dataset", "items", "table", "weights", "shapes", "json"]
-#: Suffix of the file or store of each kind of result.
+#: Suffix of the file or store of each kind of result, in the order in which they are looked for.
 SUFFIXES: dict[Kind, str] = {
     "dataset": ".zarr",
     "json": ".json",
     "items": ".json",
-    "shapes": ".geojson",
     "table": ".csv",
+    "shapes": ".geojson",
     "weights": ".safetensors",
 }
 #: Kind of a stored result by its suffix. Items are JSON too, and are known by their name.
 KINDS: dict[str, Kind] = {suffix: kind for kind, suffix in SUFFIXES.items() if kind != "items"}
 
-_DISPLACEMENT = ("u", "v", "quality", "bias_x", "bias_y", "nmad_x", "nmad_y")
-_MOSAIC = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
-_CHECKS = ("rmse", "median", "p95", "along", "valid")
+_DISPLACEMENT = ("u", "v", "quality")
+_ASSESSED = ("vx", "vy", "vx_error", "vy_error", "v_error", "count", "flags")
 #: Entry of the record with the results that were saved outside a run.
 OWN = "own"
 #: Files with the metadata of a store, in both formats of Zarr.
@@ -86,7 +85,7 @@ UNREADABLE = "unreadable"
 
 @dataclass(frozen=True)
 class Result:
-    """One result of a study, or one per matcher if the name ends in ``*``."""
+    """One result of a study, or one per method or year if the name has a ``*``."""
 
     name: str
     kind: Kind
@@ -106,7 +105,6 @@ RESULTS = (
         "pairs", "table", "02", ("reference", "secondary", "years", "set", "shift_x", "shift_y")
     ),
     Result("paper-labels", "dataset", "03", _DISPLACEMENT),
-    Result("labels", "dataset", "03", (*_DISPLACEMENT, "residual")),
     Result("joint-frames", "dataset", "03", ("contrast", "stationary", "glacier")),
     Result("joint-labels", "dataset", "03", ("vx", "vy", "support", "pairs")),
     Result("joint-year-labels", "dataset", "03", ("vx", "vy", "support", "pairs", "year")),
@@ -116,26 +114,15 @@ RESULTS = (
     Result("weights", "weights", "04"),
     Result("joint-history", "table", "04", ("network", "step", "loss", "validation")),
     Result("joint-weights", "weights", "04"),
-    Result("mosaic-joint-labels", "dataset", "05", (*_MOSAIC, "flags")),
-    Result("mosaic-joint-raft", "dataset", "05", (*_MOSAIC, "flags")),
-    Result("displacement-*", "dataset", "05", _DISPLACEMENT),
-    Result("further-*", "dataset", "05", _DISPLACEMENT),
+    Result("mosaic-joint-labels", "dataset", "05", _ASSESSED),
+    Result("mosaic-joint-raft", "dataset", "05", _ASSESSED),
+    Result("displacement-paper-*", "dataset", "05", _DISPLACEMENT),
     Result("year-*-paper-*", "dataset", "05", _DISPLACEMENT),
-    Result("scores", "table", "05", ("matcher", "error", "along", "bias", "nmad", "closure")),
-    Result("mosaic-*", "dataset", "06", _MOSAIC),
-    Result("stakes", "table", "06", ("name", "measured", "estimated", "difference", "matcher")),
-    Result("annual-*", "dataset", "06", _MOSAIC),
+    Result("mosaic-paper-*", "dataset", "06", ("vx", "vy", "v", "count")),
     Result("surveys", "table", "06", ("name", "measured", "estimated", "difference", "matcher")),
-    Result("validation", "table", "06", ("matcher", *_CHECKS, "stakes", "nmad")),
-    Result("reliability", "table", "06", ("matcher", "speed", "stated", "found")),
-    Result("blocks", "table", "06", ("side", "blocks", "ratio")),
-    Result("series-*", "dataset", "06", ("vx", "vy", "error", "closure")),
     Result("recipe-scores", "table", "06", ("method", "rmse", "misfit")),
     Result("ladder-scores", "table", "08", ("method", "rmse", "misfit")),
-    Result("steps", "table", "08", ("variant",)),
-    Result("fewer-pairs", "table", "08", ("pairs", "mosaic", "rmse")),
-    Result("choices", "table", "08", ("variant", *_CHECKS)),
-    Result("stack", "dataset", "11", (*_MOSAIC, "flags", "annual_vx", "annual_vy")),
+    Result("stack", "dataset", "11", (*_ASSESSED, "annual_vx", "annual_vy")),
     Result("front-page", "json", "11"),
 )
 
@@ -162,7 +149,10 @@ def await_result(name: str) -> None:
 
 
 def result_path(folder: Path, name: str, kind: Kind | None = None) -> Location:
-    """Path of a result, which need not exist; by default of the stored, else the declared kind."""
+    """Path of a result, which need not exist; by default of the stored, else the declared kind.
+
+    A result without a declaration, of the user or of another release, is found by its suffix.
+    """
     declared = [result.kind for result in RESULTS if fnmatchcase(name, result.name)]
     # Beside a result with a fixed name, a file of another kind is an input, such as stakes.geojson.
     others = [] if name in (result.name for result in RESULTS) else list(SUFFIXES)

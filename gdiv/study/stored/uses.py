@@ -22,17 +22,16 @@ SEARCH = f"{PIXELS} source {GRID} {DATES} glacier.tile"
 GROUND = "outline.geojson stable.geojson rock.geojson unstable.geojson glacier.rgi glacier.years"
 VERDICTS = "glacier.max_cloud glacier.min_clear glacier.pairing profile.pairing"
 PAIRING = f"source {DATES} glacier.pairing profile.max_pairs chain.registration"
-LABELLING = "chain.min_texture chain.composites chain.filter chain.mask chain.labels"
-TILING = "profile.seed profile.tile chain.split chain.rotations chain.reliable_only"
+LABELLING = "chain.min_texture chain.filter chain.mask"
+TILING = "profile.seed profile.tile chain.split chain.rotations"
 TRAINING = (
     f"{TILING} profile.train_steps profile.batch chain.shifts chain.network chain.refinements"
 )
 JOINT_TRAINING = "profile.seed profile.joint_steps"
-AVERAGING = "chain.mosaic chain.reliable_only"
 
 
 class Uses(NamedTuple):
-    """Names with spaces between them; ``{}`` stands for the matcher of the result."""
+    """Names with spaces between them."""
 
     results: str
     #: Files beside the scenes, and settings.
@@ -48,7 +47,6 @@ OF_RESULT = {
     "masks": Uses("cube", GROUND),
     "pairs": Uses("scenes cube masks", PAIRING),
     "paper-labels": Uses("cube masks pairs", LABELLING),
-    "labels": Uses("cube masks pairs"),
     "joint-frames": Uses("items scenes all-scenes cube masks", f"{SEARCH} dem.tif"),
     "joint-labels": Uses("joint-frames"),
     "joint-year-labels": Uses("joint-frames"),
@@ -62,24 +60,17 @@ OF_RESULT = {
     "displacement-paper-horn-schunck": Uses("cube masks pairs paper-labels"),
     "year-*-paper-raft": Uses("cube masks pairs paper-labels weights"),
     "year-*-paper-horn-schunck": Uses("cube masks pairs paper-labels"),
-    "displacement-*": Uses("cube masks pairs"),
-    "further-*": Uses("cube masks pairs"),
-    "mosaic-paper-*": Uses(
-        "displacement-{} masks labels displacement-second-season mosaic-joint-labels", AVERAGING
-    ),
-    "mosaic-*": Uses("displacement-{} masks labels displacement-second-season mosaic-joint-labels"),
-    "annual-*": Uses("mosaic-{} further-{} masks mosaic-horn-schunck mosaic-dis", DATES),
-    "series-*": Uses("displacement-{} further-{} masks labels displacement-second-season"),
+    "mosaic-paper-raft": Uses("displacement-paper-raft"),
+    "mosaic-paper-horn-schunck": Uses("displacement-paper-horn-schunck"),
     "stack": Uses("items scenes all-scenes cube masks", f"{SEARCH} dem.tif"),
 }
 #: Settings of the scores and the products of each notebook.
 OF_SCORES = {
-    "03": f"{AVERAGING} has_matchers",
-    "05": f"{AVERAGING} {DATES} profile.matchers",
-    "06": f"{AVERAGING} {DATES} profile.matchers glacier.twin",
-    "07": f"{DATES} profile.matchers glacier.twin provenance",
-    "08": f"{AVERAGING} {DATES} has_matchers glacier.pairing profile.seed",
-    "11": f"{DATES} profile.matchers provenance",
+    "05": DATES,
+    "06": f"{DATES} glacier.twin",
+    "07": f"{DATES} glacier.twin provenance",
+    "08": f"{DATES} glacier.pairing profile.seed",
+    "11": f"{DATES} provenance",
 }
 #: Inputs of a glacier in a region, which trains nothing.
 OF_REGION = (
@@ -97,9 +88,7 @@ def _find_uses(name: str) -> Uses | None:
 def select_results(name: str, stamps: dict[str, str]) -> dict[str, str]:
     """Select the results that a result uses, among those that its notebook has read."""
     if uses := _find_uses(name):
-        matcher = name.partition("-")[2]
-        plain = matcher.removesuffix("-mean").removesuffix("-median")
-        used = [each.format(own) for each in uses.results.split() for own in (matcher, plain)]
+        used = uses.results.split()
     else:
         earlier = RESULTS[: RESULTS.index(find_result(name))]
         used = [each for each in stamps if find_result(each) in earlier]

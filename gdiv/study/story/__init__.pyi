@@ -9,7 +9,6 @@ from .lessons import (
 )
 from .live_map import open_layers as open_layers, show_map as show_map
 from .mean_maps import open_means as open_means, score_means as score_means
-from .other_matchers import compare_matchers as compare_matchers
 from .paper_years import match_other_years as match_other_years
 from .pictures import show_speeds as show_speeds, show_verdicts as show_verdicts
 from .publishing import publish_joint as publish_joint

@@ -16,12 +16,11 @@ from gdiv.base.memory import free_memory
 from gdiv.base.parallel import count_cores
 from gdiv.catalog import load_catalog
 from gdiv.study.bases.storage import INTACT
-from gdiv.study.claims import OWN_CLAIMS, read_claims
+from gdiv.study.claims import OWN_CLAIMS
 from gdiv.study.footprint import count_study_threads
-from gdiv.study.opening import NO_MATCHERS, is_same_glacier, open_study, resolve_matchers
-from gdiv.study.runner.earlier_records import translate_records
+from gdiv.study.opening import is_same_glacier, open_study
 from gdiv.study.runner.execution import read_executed_parameters
-from gdiv.study.runner.freshness import RHONE, VERSIONS, Inputs
+from gdiv.study.runner.freshness import VERSIONS, Inputs
 from gdiv.study.runner.parameters import (
     OWN_RUN,
     convert_parameter,
@@ -36,12 +35,12 @@ from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.run_record import DESCRIPTION, REPLACED
 from gdiv.study.stored.workspace import JOURNAL
 from gdiv.study.stored.writing import ATTEMPT
-from gdiv.study.story.joint_completion import INDEPENDENT, complete_joint_recipe
-from gdiv.study.story.other_matchers import COMPARED
 from gdiv.study.study import Study
 
 #: Bytes that a notebook of the demo takes beyond its imports; Binder has 2 GB for all kernels.
 NEEDED_MEMORY = 0.8e9
+#: The notebook that maps another glacier than that of the study.
+SECOND_GLACIER = "09"
 
 
 def begin_notebook(number: str, variables: dict[str, Any]) -> Study:
@@ -77,24 +76,12 @@ def begin_notebook(number: str, variables: dict[str, Any]) -> Study:
     if is_by_hand:
         prepare_request(request, number, place)
     study = open_study(*request[:4])
-    if is_by_hand:
-        with Lineage(number).writing(study.folder):
-            translate_records(study)
-        if number == CHOOSING:
-            print(*filter(None, [describe_twin(study), *study._describe_files()]), sep="\n")
+    if is_by_hand and number == CHOOSING:
+        print(*filter(None, [describe_twin(study), *study._describe_files()]), sep="\n")
     _limit_threads(study, number)
-    complete_joint_recipe(study, number)
 
     chosen = select_chosen(path, {name: variables[name] for name in defaults})
-    profile = study.profile
-    if matchers := variables.get("matchers") or _matchers_of_run(study):
-        profile = profile.model_copy(update={"matchers": resolve_matchers(matchers)})
-        if "matchers" in defaults:
-            chosen["matchers"] = matchers
-    lineage = Lineage(number, Inputs(study), chosen, place)
-    if "real_scenes" in variables:
-        lineage.use_file(RHONE)
-    return replace(study, profile=profile, _lineage=lineage)
+    return replace(study, _lineage=Lineage(number, Inputs(study), chosen, place))
 
 
 def _check_memory() -> None:
@@ -108,7 +95,7 @@ def _check_memory() -> None:
 
 def _limit_threads(study: Study, number: str) -> None:
     """Give Dask no more threads than the chunks of a large glacier leave memory for."""
-    if number <= CHOOSING or number in INDEPENDENT or "DASK_NUM_WORKERS" in os.environ:
+    if number <= CHOOSING or number == SECOND_GLACIER or "DASK_NUM_WORKERS" in os.environ:
         return
     if study.path("items").exists():
         threads = count_study_threads(study.grid.width * study.grid.height)
@@ -130,12 +117,6 @@ def _avoid_other_glacier(request: Request) -> Request:
     own = folder.with_name(request._replace(workspace="").folder.name)
     print(f"note: this notebook belongs to the run of {owner}, so {request.glacier} runs in {own}")
     return request._replace(workspace=str(own))
-
-
-def _matchers_of_run(study: Study) -> str:
-    """Keep a study without other matchers so, outside `gdiv run`."""
-    claim = None if JOURNAL in os.environ else read_claims(study.folder).get(COMPARED)
-    return NO_MATCHERS if claim and not claim["value"] else ""
 
 
 @contextmanager

@@ -103,7 +103,7 @@ def _show_scores(study: Study, scores: pd.DataFrame) -> Html:
         for name, row in table.iterrows()
     ]
     picture = study.folder / "figures" / "standing.png"
-    tabs = "products/stack/" + ("recipes.html" if study.profile.matchers else "map.html")
+    tabs = "products/stack/map.html"
     link = tag("a", "The interactive map", href=tabs)
     return join(
         tabulate(["method", *(HEADINGS[column] for column in table)], rows),
@@ -115,11 +115,9 @@ def _show_scores(study: Study, scores: pd.DataFrame) -> Html:
 
 
 def _link_products(study: Study) -> Html:
-    joint = "products/joint" if study.profile.matchers else "products"
     contents = {
         "products/stack/": "the velocity of the stack, as GeoTIFF and Zarr",
-        "products/": "the velocity from single pairs",
-        f"{joint}/": "the velocity of the joint RAFT",
+        "products/": "the velocity of the joint RAFT",
         "figures/": "every figure, as PNG and SVG",
         "claims.json": "every number, with its unit and meaning",
     }

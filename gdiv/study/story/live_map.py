@@ -30,7 +30,7 @@ LEGEND = (
     f'Arrows show the direction of flow. <span style="color: {VERMILION}">Dots</span> mark '
     "flagged ice: do not rely on it. Circles are stakes, coloured by their mean surveyed speed.<br>"
     "Hover for values, hold Ctrl and scroll to zoom, and click for the years of a place (○), with "
-    "one standard error."
+    "one standard error. The maps of the paper's method have neither errors nor flags."
 )
 
 
@@ -49,15 +49,18 @@ def open_layers(study: Study, stack: xr.Dataset | None = None) -> dict[str, xr.D
     Returns
     -------
     dict of str to xarray.DataArray
-        The speed of the ice by method, with the coordinates ``error``, ``east`` and ``north`` in
-        m/yr, and ``flagged``.
+        The speed of the ice by method, with the coordinates ``east`` and ``north`` in m/yr. All but
+        those of the paper's recipe also have an ``error`` in m/yr, and ``flagged``.
     """
     require_installed("maps", "the interactive map", "bokeh", "holoviews", "hvplot")
     import holoviews as hv
     import holoviews.plotting.bokeh
 
     hv.Store.set_current_backend("bokeh")
-    return {name: each.set_coords(HOVERED).speed for name, each in _open_maps(study, stack).items()}
+    return {
+        name: layer.set_coords([each for each in HOVERED if each in layer]).speed
+        for name, layer in _open_maps(study, stack).items()
+    }
 
 
 def _open_maps(study: Study, stack: xr.Dataset | None) -> dict[str, xr.Dataset]:
@@ -80,12 +83,16 @@ def _step(study: Study) -> int:
 def _as_layer(velocity: xr.Dataset) -> xr.Dataset:
     """Name the values under the pointer, and add the years along ``interval``."""
     vx, vy = velocity.vx.values, velocity.vy.values
-    maps = {"speed": np.hypot(vx, vy), "error": velocity.v_error.values, "east": vx, "north": vy}
-    maps["flagged"] = ~is_trusted(velocity["flags"])
-    rounded = {name: (("y", "x"), each.astype("f4").round(1)) for name, each in maps.items()}
+    maps = {"speed": np.hypot(vx, vy), "east": vx, "north": vy}
     series = _as_series(velocity)
-    years = series[["vx", "vy", "v_error"]]
-    years["doubted"] = series["flags"].dims, ~is_trusted(series["flags"])
+    years = series[["vx", "vy"]]
+    if "flags" in velocity:
+        maps |= {"error": velocity.v_error.values, "flagged": ~is_trusted(velocity["flags"])}
+        years["v_error"] = series.v_error
+        years["doubted"] = series["flags"].dims, ~is_trusted(series["flags"])
+    else:  # the paper's recipe, whose years are drawn without a band
+        years["v_error"] = xr.full_like(series.vx, np.nan)
+    rounded = {name: (("y", "x"), each.astype("f4").round(1)) for name, each in maps.items()}
     return years.drop_vars(set(years.coords) - {"x", "y", "start", "end"}).assign(rounded)
 
 
@@ -129,14 +136,8 @@ def show_map(study: Study, images: Mapping[str, Any], stack: xr.Dataset | None =
         tabs.append((name, hv.Overlay(parts).relabel(title).opts(title=title, show_legend=False)))
     series = {name: layers[name].assign(error=layers[name].v_error) for name in images}
     grid = xr.Dataset({"v": first}, attrs=study.marks | {"title": f"Ice speed: {study.subject}"})
-    study.publish_map(arrange_map(tabs, grid, series, limit, LEGEND), _page(study, layers))
-
-
-def _page(study: Study, layers: Mapping[str, xr.Dataset]) -> str:
-    """Name the file; the maps of the other matchers keep the names of earlier releases."""
-    if "stack" in layers:
-        return "stack/recipes.html" if study.profile.matchers else "stack/map.html"
-    return "joint/map.html" if study.profile.matchers else "map.html"
+    page = "map.html" if stack is None else "stack/map.html"
+    study.publish_map(arrange_map(tabs, grid, series, limit, LEGEND), page)
 
 
 def _with_tooltips(image: Any) -> Any:
@@ -156,7 +157,7 @@ def _draw_marks(layer: xr.Dataset, limit: float) -> list[Any]:
         return coarse.to_dataframe().reset_index()
 
     marks = []
-    if len(flagged := sample(DOTS).query("flagged == 1")):
+    if "flagged" in layer and len(flagged := sample(DOTS).query("flagged == 1")):
         marks.append(hvPlot(flagged).points("x", "y", color=VERMILION, size=2, hover=False))
     if len(moving := sample(ARROWS).query(f"speed > {MOVING_FRACTION * limit}")):
         table = moving.assign(angle=np.arctan2(moving.north, moving.east))

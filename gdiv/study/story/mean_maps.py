@@ -36,12 +36,12 @@ def open_means(study: Study, by_year: bool = False) -> dict[str, xr.Dataset]:
     Returns
     -------
     dict of str to xarray.Dataset
-        Maps by the name of their method. Those of the paper's recipe have no flags.
+        Maps by the name of their method. Those of the paper's recipe have neither errors nor flags.
     """
     maps: dict[str, xr.Dataset] = {}
     for method in CHAIN:
         years = open_years(study, method).items()
-        mosaics = {year: average_pairs(pairs, study.profile.chain) for year, pairs in years}
+        mosaics = {year: average_pairs(pairs) for year, pairs in years}
         if by_year:
             maps |= {f"{method}, {year}": average_years([each]) for year, each in mosaics.items()}
         else:

@@ -6,8 +6,6 @@ import xarray as xr
 
 from gdiv.study.costs import LARGE
 from gdiv.study.published import CHAIN
-from gdiv.study.stored.results import await_result
-from gdiv.study.stored.workspace import log_access
 from gdiv.study.study import Study
 from gdiv.velocity import chain
 
@@ -59,9 +57,8 @@ def match_other_years(study: Study) -> None:
     if _is_large(study):
         print("note: on a glacier of this size, the paper's recipe maps only the validation year")
         return
-    masks, steps = study.open("masks").load(), study.profile.chain
-    cube = study.open("cube").assign(stable=masks.stable)
-    ice, stable = masks.glacier.values, masks.stable.values
+    cube, steps = study.open("cube"), study.profile.chain
+    ice = study.open("masks").glacier.values
     images = chain.prepare_images(cube, ice, steps)
     tile = max(study.profile.tile, MIN_TILE)
     for year, pairs in list_years(study).items():
@@ -71,31 +68,26 @@ def match_other_years(study: Study) -> None:
             clear = select_matched(pairs, study.open("paper-labels"))
         else:
             clear = chain.screen_pairs(cube, ice, pairs, steps)
-            solved = chain.label_pairs(images, clear, stable, steps)
+            solved = chain.label_pairs(images, clear, steps)
             study.save(name_result(SOLVER, year, pairs), solved)
-        predicted = chain.predict_pairs(images, clear, stable, steps, study.open("weights"), tile)
+        predicted = chain.predict_pairs(images, clear, steps, study.open("weights"), tile)
         study.save(name_result(NETWORK, year, pairs), predicted)
 
 
 def select_matched(pairs: pd.DataFrame, matched: xr.Dataset) -> pd.DataFrame:
-    """Select the pairs that the paper's recipe has kept; with composites, it has none of them."""
+    """Select the pairs that the paper's recipe has kept; all, if it has kept none of them."""
     kept = zip(matched.reference.values.tolist(), matched.secondary.values.tolist(), strict=True)
     is_kept = pairs.set_index(["reference", "secondary"]).index.isin(list(kept))
     return pairs[is_kept].reset_index(drop=True) if is_kept.any() else pairs
 
 
 def open_years(study: Study, method: str) -> dict[int, xr.Dataset]:
-    """Open the displacement of each year. A study of an earlier release lacks some."""
+    """Open the displacement of each year."""
     years = {}
     for year, pairs in list_years(study).items():
         name = name_result(method, year, pairs)
-        await_result(name)
-        if name.startswith("year-") and not study.path(name).exists():
-            log_access("read", f"data/{name}.zarr")  # so that this is repeated with it
-            print(f"note: {method} lacks the year {year}; run notebook 05 again to add it")
-        else:
-            matched = study.open(name)
-            years[year] = _select_year(matched, pairs) if name == "paper-labels" else matched
+        matched = study.open(name)
+        years[year] = _select_year(matched, pairs) if name == "paper-labels" else matched
     return years
 
 

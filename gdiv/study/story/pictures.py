@@ -19,7 +19,7 @@ from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
 
 #: Scores that a title can state, of which the first known one counts.
-ERRORS = {"rmse": "RMSE", "at_stakes": "error", "vector_misfit": "error", "misfit": "error"}
+ERRORS = {"rmse": "RMSE", "at_stakes": "error"}
 #: Thumbnails of each verdict, and the pixels along their longer side.
 EXAMPLES, THUMBNAIL = 3, 400
 
@@ -47,7 +47,7 @@ def show_speeds(
         speed = np.hypot(shown.vx.values, shown.vy.values)
         speeds[_title(key, scores)] = own.copy(data=speed).where(own)
     stakes = None if scores is None else list_surveyed(study)
-    study.figure(name, plot_speed_row(speeds, study._joint_limit(), stakes))
+    study.figure(name, plot_speed_row(speeds, study.speed_limit(), stakes))
 
 
 def list_surveyed(study: Study) -> gpd.GeoDataFrame:

@@ -4,7 +4,6 @@ import os
 from pathlib import Path
 
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
-from gdiv.study.bases.products import OF_YEARS
 from gdiv.study.costs import LARGE
 from gdiv.study.published import JOINT
 from gdiv.study.stored.replaced import Replaced
@@ -14,8 +13,8 @@ from gdiv.velocity.export import PRODUCT_FILES, write_geotiffs, write_product, w
 from gdiv.velocity.periods import with_own_period
 from gdiv.velocity.stack.product import annual_velocity
 
-#: Files that only the product of a matcher has.
-OF_PAIRS = ("pairs.zarr", "stakes-and-profile.gpkg")
+#: Files of a product that hold its years.
+OF_YEARS = ("annual.zarr", "annual/*/*.tif")
 
 
 def publish_joint(study: Study, packed: bool = False) -> Path:
@@ -31,13 +30,12 @@ def publish_joint(study: Study, packed: bool = False) -> Path:
     Returns
     -------
     pathlib.Path
-        The folder: ``products``, or ``products/joint`` in a study that compares other matchers.
+        The folder ``products`` of the study.
     """
     product = study.open(f"mosaic-{JOINT[1]}").drop_encoding()
     if product.v.size <= LARGE:
         product = product.load()
-    frames = study.open("joint-frames")
-    scenes = frames.scene_id if "scene_id" in frames.coords else study.open("cube").scene
+    scenes = study.open("joint-frames").scene_id
     product = with_crs(product.drop_vars(GRID_MAPPING), study.glacier.crs)
     product.attrs.pop("written", None)
     product.attrs |= study.provenance() | {
@@ -46,9 +44,9 @@ def publish_joint(study: Study, packed: bool = False) -> Path:
         "scenes": " ".join(scenes.values.tolist()),
     }
     annual = annual_velocity(product)
-    folder = study.folder / ("products/joint" if study.profile.matchers else "products")
+    folder = study.folder / "products"
     if JOURNAL not in os.environ:  # `gdiv run` does that once the notebook has succeeded
-        _set_aside_others(study, folder, annual.year.values.tolist())
+        _set_aside_other_years(study, folder, annual.year.values.tolist())
     folder.mkdir(parents=True, exist_ok=True)
     with study._publishing(folder, *PRODUCT_FILES, *OF_YEARS) as written:
         written += write_product(product, folder, f"{study._identifier}-{JOINT[1]}", packed)
@@ -57,15 +55,13 @@ def publish_joint(study: Study, packed: bool = False) -> Path:
             own = with_own_period(annual.sel(year=year))
             written += write_geotiffs(own, folder / "annual" / str(year))
     names = sorted({path.relative_to(folder).parts[0] for path in written})
-    print(f"published in {folder.relative_to(study.folder).as_posix()}: {', '.join(names)}")
+    print(f"published in {folder.name}: {', '.join(names)}")
     return folder
 
 
-def _set_aside_others(study: Study, folder: Path, years: list[int]) -> None:
-    """Move the files of other years, and of a matcher's product, out of the way."""
+def _set_aside_other_years(study: Study, folder: Path, years: list[int]) -> None:
+    """Move the files of other years out of the way."""
     others = [path for path in folder.glob("annual/[12]???") if path.name not in map(str, years)]
-    if (folder / OF_PAIRS[0]).exists():
-        others = [folder / name for name in (*PRODUCT_FILES, *OF_PAIRS, "annual", "annual.zarr")]
     replaced = Replaced(study.folder, name=study._lineage.place)
     if replaced.set_aside(path.relative_to(study.folder).as_posix() for path in others):
         print(f"earlier products are kept in {replaced.name}")

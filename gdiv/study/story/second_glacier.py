@@ -1,4 +1,4 @@
-"""A second glacier for the networks of a study, with a reference that they have not seen."""
+"""A second glacier for the joint RAFT of a study, with a reference that it has not seen."""
 
 import warnings
 from collections.abc import Mapping
@@ -29,7 +29,7 @@ TONGUE = Tongue(seed=9, speed=5.0, half_width=36.0, angle=2.8, scenes=3)
 
 
 def open_second_glacier(name: str = "") -> tuple[xr.Dataset, xr.Dataset]:
-    """Open the scenes of a glacier for the networks of a study to map.
+    """Open the scenes of a glacier for the joint RAFT of a study to map.
 
     Parameters
     ----------
@@ -66,7 +66,7 @@ def open_second_glacier(name: str = "") -> tuple[xr.Dataset, xr.Dataset]:
 
 
 def open_networks(study: Study) -> dict[str, Any]:
-    """Open the joint networks that can map another glacier.
+    """Open the trained network of a study that can map another glacier.
 
     Parameters
     ----------
@@ -77,15 +77,14 @@ def open_networks(study: Study) -> dict[str, Any]:
     -------
     dict
         The argument ``network`` of `gdiv.velocity.joint.predict_frames` by the name of its method.
-        The shipped one is always there. It lacks the network of notebook 04 until that has run.
+        It is empty until notebook 04 has run.
     """
-    shipped = {"joint-raft, pretrained": None}
     try:
-        return {"joint-raft": study.open("joint-weights")} | shipped
+        return {"joint-raft": study.open("joint-weights")}
     except StudyError as error:
         log_access("read", "data/joint-weights.safetensors")  # so that this is repeated with it
         print(f"note: the network of notebook 04 is left out, because {error}")
-        return shipped
+        return {}
 
 
 def show_second_glacier(study: Study, title: str, maps: Mapping[str, xr.Dataset]) -> None:

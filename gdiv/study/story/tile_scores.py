@@ -14,8 +14,7 @@ from gdiv.flow.training.samples import Samples
 from gdiv.flow.training.scores import rms_differences
 from gdiv.study.story.samples import sample_window
 from gdiv.study.study import Study
-from gdiv.twin.truth import read_truth
-from gdiv.validation.pairs import with_true_motion
+from gdiv.twin.truth import read_truth, with_true_motion
 from gdiv.velocity import chain
 
 #: Tiles of the controls, and those of the paper's Figure 2.

@@ -16,10 +16,10 @@ def test_names_are_unique_and_made_by_a_notebook():
     assert all(result.maker.isdigit() and len(result.maker) == 2 for result in RESULTS)
 
 
-def test_results_per_matcher_share_a_declaration():
-    assert find_result("displacement-raft") == find_result("displacement-horn-schunck")
-    assert find_result("displacement-dis").maker == "05"
-    assert find_result("mosaic-dis").name == "mosaic-*"
+def test_results_per_method_share_a_declaration():
+    assert find_result("displacement-paper-raft") == find_result("displacement-paper-horn-schunck")
+    assert find_result("year-2017-paper-raft").maker == "05"
+    assert find_result("mosaic-paper-raft").name == "mosaic-paper-*"
 
 
 def test_an_unknown_result_raises_an_error_with_the_closest_or_all_names():
@@ -36,7 +36,7 @@ def test_an_unknown_result_raises_an_error_with_the_closest_or_all_names():
         ("items", "items.json"),
         ("scenes", "scenes.csv"),
         ("weights", "weights.safetensors"),
-        ("mosaic-raft", "mosaic-raft.zarr"),
+        ("mosaic-paper-raft", "mosaic-paper-raft.zarr"),
     ],
 )
 def test_the_kind_of_a_result_determines_its_file(name, file):
