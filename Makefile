@@ -6,20 +6,20 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study real data test test-push test-further test-all archive live results comparison change gps stack quick lint lint-types lint-style lint-text constraints weights summers pretrained solver bench gate publish site links lab clean help
+.PHONY: study real data test test-push test-further test-all archive live results quick lint lint-types lint-style lint-text constraints gate site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
 
-# The story alone, with short trainings; binder/demo has the same options.
-STORY := --matchers none -p steps=300 -p joint_steps=200
-study: $(ENV)/study.ready  ## run the study on the synthetic Mer de Glace; MATCHERS=all adds the other matchers, and trains longer
-	$(RUN)/gdiv run mer-de-glace $(if $(MATCHERS),$(addprefix --matchers ,$(filter-out all,$(MATCHERS))),$(STORY)) $(OPTIONS)
+# Short trainings; binder/demo has the same options.
+STORY := -p steps=300 -p joint_steps=200
+study: $(ENV)/study.ready  ## run the study on the synthetic Mer de Glace
+	$(RUN)/gdiv run mer-de-glace $(STORY) $(OPTIONS)
 
 real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys, and Zmutt (73 MB), and run the study
 	$(RUN)/python archive/real.py $(OPTIONS)
 
-data: $(ENV)/study.ready  ## download all real data of the tests, benches and trainings (175 MB)
+data: $(ENV)/study.ready  ## download all real data of the tests and benches (175 MB)
 	$(RUN)/python -m gdiv.validation.real_data
 
 PYTEST = $(ONE_THREAD) $(RUN)/python -m pytest -n 2
@@ -32,7 +32,7 @@ test-push: $(ENV)/test.ready  ## run the slow tests of every push: both promises
 test-further: $(ENV)/test.ready
 	$(PYTEST) -m further --durations=30
 
-test-all: test lint test-further  ## also types, the notebooks, hard cases, clusters, the browser, the site, the wheel and old programs
+test-all: test lint test-further  ## also types, the notebooks, hard cases, clusters, the browser, the site and the wheel
 
 # It serves the Rhone Glacier of `make data`, or of the folder SWISS; else the twin. PROFILE=smoke is shorter.
 # REDUCED=1 keeps the method of the profile, with four pairs per set and two training steps.
@@ -41,7 +41,7 @@ test-all: test lint test-further  ## also types, the notebooks, hard cases, clus
 PROFILE := demo
 ARCHIVE = $(RUN)/python archive/run.py $(ENV)/archive --scenes "$(SWISS)"
 archive: $(ENV)/study.ready $(ENV)/archive/ready  ## run the study and gdiv glacier against a real STAC server on loopback (needs conda)
-	$(ARCHIVE) --profile $(PROFILE) --matchers "$(MATCHERS)" $(if $(REDUCED),--reduced) $(if $(NO_STUDY),--no-study) $(if $(RESUME),--resume) $(if $(LOADING),--loading)
+	$(ARCHIVE) --profile $(PROFILE) $(if $(REDUCED),--reduced) $(if $(NO_STUDY),--no-study) $(if $(RESUME),--resume) $(if $(LOADING),--loading)
 
 live: $(ENV)/study.ready  ## map and study two surveyed glaciers from the public services, and say which of them work (downloads gigabytes)
 	$(RUN)/python archive/live.py --study
@@ -50,8 +50,6 @@ live: $(ENV)/study.ready  ## map and study two surveyed glaciers from the public
 results: $(ENV)/test.ready  ## repeat the published results whose code or data have changed, and rewrite their tables
 	$(RUN)/python results/refresh.py $(if $(CHECK),--check) $(if $(ONLY),--only $(ONLY))
 	$(RUN)/python results/render.py $(if $(CHECK),--check)
-
-comparison gps change stack bench publish: results
 
 quick: $(ENV)/test.ready  ## run the tests that take under a second
 	$(ONE_THREAD) $(RUN)/python -m pytest -n auto -m "not run and not slow"
@@ -82,22 +80,6 @@ constraints:  ## regenerate constraints.txt and binder/requirements.txt; UPGRADE
 	uv pip compile pyproject.toml --all-extras --universal --python-version 3.11.0 --fork-strategy fewest \
 		--no-annotate --quiet --custom-compile-command "make constraints" $(UPGRADE) --output-file constraints.txt
 	sh binder/pin
-
-ALETSCH = --scenes "$$($(RUN)/python -m gdiv.validation.real_data real/aletsch-2020-07)"
-weights: $(ENV)/study.ready  ## train both shipped networks (2.5 hours on two cores, resumable)
-	$(RUN)/python -m gdiv.validation.real_data real/aletsch-2020-07
-	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining $(ALETSCH) --ship
-	OMP_NUM_THREADS=1 $(RUN)/python -m torch.distributed.run --standalone --nproc-per-node 2 -m gdiv.pretraining $(ALETSCH) \
-		--preset refinement --stages rest --begin gdiv/flow/raft/weights/gdiv.safetensors --ship
-
-summers: $(ENV)/study.ready  ## train the RAFT for composites on the Swiss scenes, and ship it (one core-hour, resumable)
-	$(RUN)/python -m training.composite_raft $(SWISS) --ship
-
-pretrained: $(ENV)/study.ready  ## train the joint RAFT for all glaciers on the Swiss scenes, and ship it (resumable)
-	$(RUN)/python -m training.joint_raft --ship
-
-solver: $(ENV)/weights.ready  ## train the learned solver on the Swiss scenes, and ship it (two core-hours, resumable)
-	OMP_NUM_THREADS=1 $(RUN)/python -m training.solver $(SWISS) --ship last
 
 BASE := HEAD
 gate: $(ENV)/study.ready  ## check that no kernel is over 10 % slower than in the revision BASE (three minutes)
@@ -136,14 +118,10 @@ $(ENV)/archive/ready: archive/environment.yml | $(ENV)/study.ready
 $(ENV)/autorift: bench/autorift.yml
 	$(or $(CONDA),conda) env create --yes --prefix $@ --file $<
 
-$(ENV)/ticoi: | $(ENV)/test.ready
-	$(RUN)/python -m venv $@
-	$@/bin/pip install -q ticoi==0.1.2
-
 # Each .ready file marks an extra of pyproject.toml as installed in the shared environment; `test` includes the others.
 # TORCH=cuda replaces the installed PyTorch with the CUDA build that suits the card.
 $(ENV)/%.ready: constraints.txt pyproject.toml .ci/environment $(if $(filter cu%,$(TORCH)),FORCE)
 	sh .ci/environment $(ENV) $*
-	touch $@ $(if $(filter test,$*),$(ENV)/study.ready $(ENV)/site.ready $(ENV)/weights.ready)
+	touch $@ $(if $(filter test,$*),$(ENV)/study.ready $(ENV)/site.ready)
 
 FORCE:

@@ -27,7 +27,6 @@ dependencies:
   - numcodecs>=0.14
   - numpy>=2.1.3
   - odc-geo>=0.4.8
-  - onnxruntime>=1.22
   - openpyxl>=3.1.5
   - pandas>=2.2.3,<3
   - papermill>=2.6
@@ -44,7 +43,6 @@ dependencies:
   - requests>=2.32.4
   - rioxarray>=0.18.2
   - safetensors>=0.5
-  - scikit-image>=0.25
   - scipy>=1.15
   - shapely>=2.0.6
   - threadpoolctl>=3.5
@@ -53,5 +51,5 @@ dependencies:
   - xarray>=2025.1.2
   - zarr>=3.0.8
   - pip:
-      # gdiv itself, relative to this file. With it come glaft, opencv-python-headless and stackstac.
+      # gdiv itself, relative to this file. With it come opencv-python-headless and stackstac.
       - -e .[study]

@@ -56,8 +56,7 @@ def main(options: list[str]) -> int:
     items = describe_scenes(SCENES / GLACIER, SCENES / "sentinel-2-l1c")
     if not items.with_name(STAKES).exists():
         print("without the surveys, the study uses the speeds of the six sites in the catalog")
-    words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "--matchers", "none"]
-    words += ["--workspace", str(WORKSPACE)]
+    words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "--workspace", str(WORKSPACE)]
     for notebook in chosen:
         words += PARAMETERS.get(notebook.name[:2], "").split()
     words += options

@@ -24,11 +24,11 @@ from by_name import check_by_name, compare_at_stakes, solve_folder
 from scenes import Item, describe_collection, write_outline, write_real_scenes, write_twin_scenes
 from servers import Archive, Traffic, print_traffic, run_servers
 
-from gdiv import load_catalog, open_study
+from gdiv import annual_velocity, load_catalog, open_study
 from gdiv.base.errors import FixableError
 from gdiv.base.files import read_record, write_json
 from gdiv.study.claims import read_claims
-from gdiv.study.published import CHAIN
+from gdiv.study.published import CHAIN, JOINT
 from gdiv.study.runner.plan import plan_run
 from gdiv.study.stored.cluster import environment
 from gdiv.study.study import Study
@@ -46,12 +46,12 @@ REAL = ("rhone", "earth-search-l1c")
 TWIN = ("mer-de-glace", "earth-search")
 #: Tolerated error of the bytes that `gdiv search` estimates, as a fraction.
 ESTIMATE_TOLERANCE = 0.3
-#: Largest misfit of RAFT hybrid at the stakes of the twin, m/yr; that of the demo is about 2.
+#: Largest misfit of the stack at the stakes of the twin, m/yr.
 TWIN_MISFIT = 6
 #: In the file of an executed notebook: a table without rows, or a warning that is not gdiv's.
 BLEMISH = re.compile(r'<tbody>[\\n",\s]*</tbody>|RuntimeWarning|TqdmWarning')
 #: Settings that a reduced run takes from the profile `smoke`. Its method and tiles are unchanged.
-SIZES = ("usable_scenes", "max_pairs", "matchers")
+SIZES = ("usable_scenes", "max_pairs")
 #: Training of a reduced run. A step of the full RAFT and its validation take a CPU half a minute.
 TRAINING = {"train_steps": 2, "batch": 1}
 
@@ -120,27 +120,24 @@ def check_result(study: Study, traffic: dict[str, Traffic], estimate: float) -> 
     notebooks = [path.name[:2] for path in (ROOT / "notebooks").glob("*.ipynb")]
     years = [period[-1] for period in study.glacier.years.periods]
     surveys = int(study.stakes().year.isin(years).sum())
-    matchers = study.profile.matchers
-    annual = [study.open(f"annual-{name}").v.notnull().any(["y", "x"]) for name in matchers]
+    has_vector = annual_velocity(study.open("stack")).v.notnull().any(["y", "x"])
     read = traffic["images"].bytes
     checks = {
         f"all {len(notebooks)} notebooks have run": set(notebooks) <= set(record),
-        f"every matcher has a velocity for {', '.join(map(str, years))}": all(
-            has_vector.year[has_vector.values].values.tolist() == years for has_vector in annual
+        f"the stack has a velocity for {', '.join(map(str, years))}": (
+            set(years) <= set(has_vector.year[has_vector.values].values.tolist())
         ),
-        f"all {surveys} surveys of stakes count for every matcher": all(
-            claims[f"stakes.{name}.surveys"] == surveys for name in matchers
-        ),
-        "the paper's solver and its network each have a mosaic": all(
-            bool(study.open(f"mosaic-{name}").vx.notnull().any()) for name in CHAIN
+        f"all {surveys} surveys of stakes count": claims["stakes.stack.surveys"] == surveys,
+        "the solver and the network of both recipes each have a mosaic": all(
+            bool(study.open(f"mosaic-{name}").vx.notnull().any()) for name in (*CHAIN, *JOINT)
         ),
         f"gdiv search estimated {estimate / 1e6:.1f} MB of images, within 30 %": (
             abs(estimate - read) <= ESTIMATE_TOLERANCE * read
         ),
     }
     if study.synthetic:
-        close = claims["stakes.raft.misfit"] < TWIN_MISFIT
-        checks[f"RAFT hybrid is within {TWIN_MISFIT} m/yr of the twin's stakes"] = close
+        close = claims["stakes.stack.misfit"] < TWIN_MISFIT
+        checks[f"the stack is within {TWIN_MISFIT} m/yr of the twin's stakes"] = close
     return checks
 
 
@@ -148,12 +145,12 @@ def check_study(
     archive: Archive, swiss: Path | None, served: int, arguments: argparse.Namespace
 ) -> dict[str, bool]:
     """Run the study by its command, print its traffic, and check it."""
-    profile, matchers = arguments.profile, arguments.matchers
+    profile = arguments.profile
     catalog = write_catalog(archive, profile, arguments.reduced)
     key, name = REAL if swiss else TWIN
     source = f"{name}@{archive.stac_url}"
     options = ["--profile", profile, "--source", source, "--workspace", str(WORKSPACE)]
-    options += ["--catalog", str(catalog), *(["--matchers", matchers] if matchers else [])]
+    options += ["--catalog", str(catalog)]
     options += ["--only", "01,02"] if arguments.loading else []
     print(f"{served} scenes at {archive.stac_url}\ngdiv run {key} {' '.join(options)}", flush=True)
     # The outline of this archive must not enter the user's cache.
@@ -163,8 +160,8 @@ def check_study(
         if arguments.resume:
             return {"the study has run": True}
         traffic = archive.take_traffic()
-        estimate = plan_run(key, profile, source, matchers).bytes_read
-        study = open_study(key, profile, source, WORKSPACE, matchers)
+        estimate = plan_run(key, profile, source).bytes_read
+        study = open_study(key, profile, source, WORKSPACE)
         checks = check_loading(study, served, traffic)
         if not arguments.loading:
             checks |= check_result(study, traffic, estimate)
@@ -224,7 +221,6 @@ def main() -> int:
     parser.add_argument("programs", type=Path, help="conda environment of archive/environment.yml")
     parser.add_argument("--scenes", default="", help="folder with rhone/ and rhone-gps.csv")
     parser.add_argument("--profile", default="demo", help="smoke is the short form")
-    parser.add_argument("--matchers", default="", help="as for gdiv run")
     parser.add_argument("--reduced", action="store_true", help="with few pairs and training steps")
     parser.add_argument("--no-study", action="store_true", help="run only gdiv glacier")
     parser.add_argument("--loading", action="store_true", help="run only notebooks 01 and 02")

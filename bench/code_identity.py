@@ -76,8 +76,6 @@ def hash_settings(path: Path) -> list[str]:
 
     A small case cannot guard these, since it may never reach a limit or a threshold.
     """
-    if path.suffix != ".py":
-        return [hash_code(path)]  # weights or a calibration
     return [
         digest(name, *_words(value))
         for name, value in _list_settings(_parse(path.read_bytes()).body)

@@ -1,33 +1,38 @@
 """The methods of `comparison.py`, each from the scenes of a glacier to its mean velocity."""
 
+import inspect
 from collections.abc import Callable
 from functools import partial
 from itertools import combinations
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import cv2
 import numpy as np
 import xarray as xr
 from chips import autorift_with_gaps
 from method_rows import Ends, clear_scenes, stack_pairs, years_of
+from summer_means import Peer, match_summers
 
 import gdiv
 from gdiv.flow.inverse_search import to_bytes
-from gdiv.imagery.local.own_data import standardise_pair
 from gdiv.images.arrays import Flow, Image
-from gdiv.images.contrast import local_contrast
+from gdiv.images.contrast import local_contrast, merge_bands
+from gdiv.images.statistics import NORMAL_CONSISTENCY
 from gdiv.velocity.stack.inputs.pairs import SEASON
 
 __all__ = ["METHODS", "Method", "annual_pairs"]
 
-#: Scale of the local contrast for the peers, pixels, as tuned on the benchmark of pairs. It also
+#: Scale of the local contrast for the peers, pixels, as tuned on synthetic pairs. It also
 #: removes the edge of the mask, which would otherwise match itself.
 LIGHT = 5
 #: Side of the patches of DIS, pixels, as tuned there.
 PATCH = 8
-
-#: Displacement in pixels, and the seconds spent in another process.
-Peer = Callable[[Image, Image], tuple[Flow, float]]
+#: Rounds of reweighting in a mosaic; more hardly change it.
+ROUNDS = 4
+#: Residual at which the weight of a vector is one quarter, in robust standard deviations.
+CUTOFF = 3
+#: Smallest robust standard deviation of the residuals of a pixel, m/yr.
+MIN_DEVIATION = 0.1
 
 
 def annual_pairs(cube: xr.Dataset) -> list[Ends]:
@@ -62,43 +67,43 @@ def _dis(reference: Image, secondary: Image) -> tuple[Flow, float]:
 
 
 def _with_peer(match: Peer, cube: xr.Dataset, pairs: list[Ends]) -> xr.Dataset:
-    """Match the merged bands that gdiv's matchers get, and combine the pairs in the same way."""
-    velocities, seconds = [], 0.0
+    """Match each pair in its merged bands, and combine the velocities into a mosaic."""
+    velocities, intervals, seconds = [], [], 0.0
     for ends in pairs:
-        pair = standardise_pair(cube.isel(scene=ends))
-        flow, spent = match(pair.reference.values, pair.secondary.values)
-        years = np.ptp(years_of(cube)[ends])
-        u, v = (pair.reference.copy(data=part) * pair.spacing / years for part in flow)
-        velocity = xr.Dataset({"vx": u, "vy": -v, "quality": xr.ones_like(u)}, {"years": years})
-        velocities.append(velocity.astype(np.float32).where(pair.reference.notnull()))
+        (reference, secondary), _ = merge_bands(cube.reflectance.values[ends])
+        (right, down), spent = match(reference, secondary)
+        interval = np.ptp(years_of(cube)[ends])
+        velocity = np.stack([right, -down]) * cube.spacing / interval
+        velocities.append(np.where(np.isfinite(reference), velocity, np.nan))
+        intervals.append(interval)
         seconds += spent
-    together = xr.concat(velocities, "pair", coords=["years"], compat="override")
-    return gdiv.combine_pairs(together).assign_attrs(seconds=seconds)
+    vx, vy = _combine_robustly(np.stack(velocities), np.array(intervals))
+    layers = {"vx": vx, "vy": vy, "v": np.hypot(vx, vy)}
+    mosaic = {name: cube.glacier.copy(data=each) for name, each in layers.items()}
+    return xr.Dataset(mosaic, attrs={"seconds": seconds})
 
 
-def _with_matcher(name: str, cube: xr.Dataset, pairs: list[Ends]) -> xr.Dataset:
-    return gdiv.combine_pairs([gdiv.velocity_from_pair(cube.isel(scene=p), name) for p in pairs])[
-        ["vx", "vy", "v"]
-    ]
+def _combine_robustly(velocities: np.ndarray, intervals: np.ndarray) -> Flow:
+    """Average vectors ``(pair, 2, H, W)`` with the weights of Geman and McClure (1987).
 
-
-def _with_composites(matcher: Any, cube: xr.Dataset) -> xr.Dataset:
-    return gdiv.velocity_from_composites(cube, matcher=matcher)[["vx", "vy", "v", "flags"]]
-
-
-def _autorift_on_composites(chip: int, cube: xr.Dataset) -> xr.Dataset:
-    spent = []
-
-    def match(reference: Image, secondary: Image) -> Flow:
-        flow, seconds = _autorift(reference, secondary, chip)
-        spent.append(seconds)
-        return flow
-
-    return _with_composites(match, cube).assign_attrs(seconds=sum(spent))
+    The error of a match in pixels does not depend on its interval, so long pairs count more.
+    """
+    has_vector = np.isfinite(velocities).all(1).any(0)
+    vectors = velocities[..., has_vector]
+    lengths = (intervals / intervals.max())[:, None]
+    estimate = np.nanmedian(vectors, 0)
+    for _ in range(ROUNDS):
+        residuals = lengths * np.linalg.norm(vectors - estimate, axis=1)
+        deviation = np.maximum(NORMAL_CONSISTENCY * np.nanmedian(residuals, 0), MIN_DEVIATION)
+        weights = np.nan_to_num(lengths**2 / (1 + (residuals / (CUTOFF * deviation)) ** 2) ** 2)
+        estimate = np.nansum(weights[:, None] * vectors, 0) / weights.sum(0)
+    mosaic = np.full(velocities.shape[1:], np.nan, np.float32)
+    mosaic[:, has_vector] = estimate
+    return mosaic
 
 
 def successive_summers(cube: xr.Dataset) -> list[Ends]:
-    """List the pairs of composites."""
+    """List the pairs of the mean images of the summers."""
     return [[n, n + 1] for n in range(np.unique(cube.time.dt.year).size - 1)]
 
 
@@ -115,47 +120,30 @@ class Method(NamedTuple):
 
     label: str
     uses: str  # methods of method_versions.py
-    solve: Callable[..., xr.Dataset]  # of the cube; and of its pairs, if it uses "pairs"
+    solve: Callable[..., xr.Dataset]  # of the cube, and perhaps of its `pairs`
     choose: Callable[[xr.Dataset], list[Ends]] = annual_pairs
 
     def bind(self, pairs: list[Ends]) -> Callable[[xr.Dataset], xr.Dataset]:
         """Return the function of the cube alone."""
-        if "pairs" not in self.uses.split():
+        if "pairs" not in inspect.signature(self.solve).parameters:
             return self.solve
         return partial(self.solve, pairs=pairs) if pairs else _without_vectors
 
 
-def _on_composites(label: str, matcher: str, solve: Callable[..., xr.Dataset]) -> Method:
-    return Method(f"composites, {label}", f"composites {matcher}", solve, successive_summers)
+def _on_composites(chip: int) -> Method:
+    solve = partial(match_summers, partial(_autorift, chip=chip))
+    return Method(f"composites, autoRIFT {chip}", "autorift joint", solve, successive_summers)
 
 
 #: Chips of 32 to 64 pixels are the default of autoRIFT; those of 16 to 32 suit narrow ice.
 SMALL, LARGE = (partial(_with_peer, partial(_autorift, chip=chip)) for chip in (16, 32))
-LEARNED = partial(_with_matcher, "learned-solver")
 METHODS = {
     "stack": Method("the stack", "stack", gdiv.velocity_from_stack, stack_pairs),
-    "composites": _on_composites(
-        "learned solver", "learned-solver", partial(_with_composites, "learned-solver")
-    ),
-    "composites-raft": _on_composites(
-        "RAFT", "raft-alone", partial(_with_composites, "raft-alone")
-    ),
-    "composites-autorift-16": _on_composites(
-        "autoRIFT 16", "autorift", partial(_autorift_on_composites, 16)
-    ),
-    "composites-autorift-32": _on_composites(
-        "autoRIFT 32", "autorift", partial(_autorift_on_composites, 32)
-    ),
-    "clear-learned-solver": Method(
-        "clear pairs, learned solver", "learned-solver pairs", LEARNED, clear_pairs
-    ),
-    "clear-autorift-16": Method("clear pairs, autoRIFT 16", "autorift pairs", SMALL, clear_pairs),
-    "autorift-16": Method("autoRIFT 16", "autorift pairs", SMALL),
-    "autorift-32": Method("autoRIFT 32", "autorift pairs", LARGE),
-    "opencv-dis": Method("OpenCV DIS", "dis pairs", partial(_with_peer, _dis)),
-    "learned-solver": Method("learned solver", "learned-solver pairs", LEARNED),
-    "horn-schunck": Method(
-        "Horn-Schunck", "horn-schunck pairs", partial(_with_matcher, "horn-schunck")
-    ),
+    "composites-autorift-16": _on_composites(16),
+    "composites-autorift-32": _on_composites(32),
+    "clear-autorift-16": Method("clear pairs, autoRIFT 16", "autorift", SMALL, clear_pairs),
+    "autorift-16": Method("autoRIFT 16", "autorift", SMALL),
+    "autorift-32": Method("autoRIFT 32", "autorift", LARGE),
+    "opencv-dis": Method("OpenCV DIS", "dis", partial(_with_peer, _dis)),
     "zero": Method("zero motion", "images", _without_motion, lambda _: []),
 }

@@ -1,4 +1,4 @@
-"""Compare the stack with matchers of pairs on real ice, with the same scenes, bands and sites.
+"""Compare the stack with autoRIFT and DIS on real ice, with the same scenes, bands and sites.
 
 `make results` runs this script. Every method is scored in two ways: with a vector everywhere, and
 with only those that it trusts.

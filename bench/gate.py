@@ -12,27 +12,22 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 
 import cv2
 import numpy as np
-import pyoptflow
 import torch
 from large.kernels import SHIFT, SIZE, list_kernels
 from large.revisions import ROOT, extracted
 from scipy import ndimage
-from skimage.registration import optical_flow_tvl1
-from threads import set_threads
 
-import gdiv
-from gdiv.flow.horn_schunck.settings import QUADRATIC
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.inverse_search import to_bytes
+from gdiv.flow.raft.prediction import predict_flow
+from gdiv.flow.training.recipe import new_network
 from gdiv.images.contrast import local_contrast
 from gdiv.images.median import median_filter
 from gdiv.images.textures import fractal_texture
-from gdiv.velocity.chain import SOLVERS
 
 __all__ = ["find_slower", "main", "measure_ratios"]
 
@@ -45,8 +40,6 @@ ROUNDS = 9
 #: Channels and repetitions of the convolution that RAFT is compared with.
 CHANNELS = 32
 CONVOLUTIONS = 40
-#: Steps of pyoptflow. It has neither a pyramid nor a median filter.
-PEER_STEPS = 100
 
 Call = Callable[[], object]
 
@@ -59,7 +52,8 @@ def measure_ratios() -> dict[str, float]:
     dict of str to float
         Shortest processor time of the kernel divided by that of the peer, by their names.
     """
-    set_threads(1)
+    cv2.setNumThreads(1)
+    torch.set_num_threads(1)
     return {name: _ratio(ours, peer) for name, (ours, peer) in _calls().items()}
 
 
@@ -71,34 +65,20 @@ def _calls() -> dict[str, tuple[Call, Call]]:
     secondary = np.ascontiguousarray(texture[4 - down : -4 - down, 4 - right : -4 - right])
     grey = [to_bytes(local_contrast(image)) for image in (reference, secondary)]
     dis = cv2.DISOpticalFlow_create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
-    network, _ = gdiv.load_weights()
+    network = new_network("narrow")
     convolution = torch.nn.Conv2d(CHANNELS, CHANNELS, 3, padding=1)
     features = torch.rand(1, CHANNELS, SIZE, SIZE)
-    paper = partial(solve_horn_schunck, reference, secondary, SOLVERS["paper"])
     return {
         "median of 9 x 9 / scipy": (
             lambda: median_filter(reference, 9),
             lambda: ndimage.median_filter(reference, 9),
         ),
-        "quadratic Horn-Schunck / DIS of OpenCV": (
-            lambda: solve_horn_schunck(reference, secondary, QUADRATIC),
-            lambda: dis.calc(*grey, None),
-        ),
-        "the paper's Horn-Schunck / DIS of OpenCV": (paper, lambda: dis.calc(*grey, None)),
-        "the paper's Horn-Schunck / that of pyoptflow": (
-            paper,
-            lambda: pyoptflow.HornSchunck(reference, secondary, Niter=PEER_STEPS),
-        ),
-        "robust Horn-Schunck / TV-L1 of scikit-image": (
+        "the paper's Horn-Schunck / DIS of OpenCV": (
             lambda: solve_horn_schunck(reference, secondary),
-            lambda: optical_flow_tvl1(reference, secondary),
-        ),
-        "DIS of gdiv / DIS of OpenCV": (
-            lambda: gdiv.match_images(reference, secondary, "dis"),
             lambda: dis.calc(*grey, None),
         ),
-        "network of RAFT / convolutions of PyTorch": (
-            lambda: gdiv.predict_flow(network, reference, secondary),
+        "the narrow RAFT / convolutions of PyTorch": (
+            lambda: predict_flow(network, reference, secondary),
             lambda: _convolve(convolution, features),
         ),
     } | {

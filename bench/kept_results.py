@@ -12,9 +12,9 @@ from method_versions import ROOT, identify_methods
 
 from gdiv.base.files import read_record, replacing, write_json
 
-__all__ = ["Rows", "identify", "kept_folder", "kept_map", "stored"]
+__all__ = ["Rows", "identify", "kept_map"]
 
-#: Maps and networks of this machine. Old ones stay until the folder is removed.
+#: Maps of this machine. Old ones stay until the folder is removed.
 KEPT = ROOT / "runs" / "kept"
 #: Signatures of the published rows, so that a new clone need not repeat them.
 SIGNATURES = ROOT / "results" / "rows"
@@ -25,24 +25,13 @@ def identify(methods: str, *inputs: Any) -> str:
     return hash_values(identify_methods(methods), inputs)
 
 
-def kept_folder(name: str, methods: str, *inputs: Any) -> Path:
-    """Make the folder of some work; other inputs give another one."""
-    folder = KEPT / name / identify(methods, *inputs)
-    folder.mkdir(parents=True, exist_ok=True)
-    return folder
-
-
 def kept_map(methods: str, solve: Callable[..., xr.Dataset], *arguments: Any) -> xr.Dataset:
-    """Solve a case once, whichever bench asks for it."""
-    folder = kept_folder(methods.split()[0], methods, solve, arguments)
-    return stored(folder / "map.zarr", lambda: solve(*arguments))
-
-
-def stored(path: Path, compute: Callable[[], xr.Dataset]) -> xr.Dataset:
-    """Compute a dataset of a `kept_folder` once; its ``seconds`` gain the time of this process."""
+    """Solve a case once, whichever bench asks; its ``seconds`` gain the time of this process."""
+    path = KEPT / methods.split()[0] / identify(methods, solve, arguments) / "map.zarr"
     if not path.exists():
+        path.parent.mkdir(parents=True, exist_ok=True)
         begun = time.process_time()
-        result = compute().load()
+        result = solve(*arguments).load()
         result.attrs["seconds"] = result.attrs.get("seconds", 0) + time.process_time() - begun
         with replacing(path) as partial:
             result.drop_encoding().to_zarr(partial, zarr_format=2)

@@ -9,7 +9,7 @@ import sys
 import tempfile
 import warnings
 from collections.abc import Callable, Iterable
-from functools import cache, partial
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -22,23 +22,22 @@ import xarray as xr
 from code_identity import digest
 from kept_results import identify
 from llvmlite import binding
-from method_versions import MATCHERS, ROOT
+from method_versions import ROOT
 from threadpoolctl import threadpool_limits
 
 import gdiv
 from gdiv.base.files import read_record, write_json
 from gdiv.base.installation import versions
 from gdiv.catalog import Chain
+from gdiv.flow.training.loop import Training, sequence_loss, valid_pixels
 from gdiv.flow.training.recipe import new_network, training_config
+from gdiv.imagery.grid import study_grid
 from gdiv.twin.sample_pair import ACQUISITIONS, GLACIER
 from gdiv.twin.scenes import render_acquisitions
-from gdiv.twin.truth import read_truth
-from gdiv.validation.benchmark.scores import score_blocks
-from gdiv.validation.benchmark.suite import middle_grid
 from gdiv.twin.tongues import Tongue
+from gdiv.twin.truth import read_truth
 from gdiv.validation.stakes import score_stakes
 from gdiv.velocity import chain, joint
-from gdiv.velocity.mosaic import stack_pairs
 
 __all__ = ["CASES", "find_faults", "is_exact", "main", "measure"]
 
@@ -46,10 +45,12 @@ RECORD = ROOT / "results" / "method_numbers.json"
 #: Relative tolerances with the recorded arithmetic, and with other processors or packages.
 SAME, OTHER = 1e-4, 0.05
 TONGUE = Tongue(summers=3, scenes=3, standing=0.3, noise=0.4, snow=0.1)
-#: Scenes of that tongue that are a year apart, and two years.
-PAIRS = ([1, 4], [4, 7], [1, 7])
+#: Scenes of that tongue that are a year apart.
+PAIR = [1, 4]
 #: Steps of the training. More would amplify the rounding.
 STEPS = 2
+#: Side of the rendered part of the twin, pixels.
+TWIN_SIDE = 128
 
 Arrays = dict[str, Any]
 _cube = cache(TONGUE.render)
@@ -64,37 +65,26 @@ def _maps(velocity: xr.Dataset) -> Arrays:
     return arrays | ({"trusted": ice["flags"] == 0} if "flags" in ice else {})
 
 
-def _match(matcher: str) -> Arrays:
-    found = gdiv.match_images(*_cube().reflectance.values[PAIRS[0]], matcher)
-    return {name: getattr(found, name) for name in ("u", "v", "sigma_u", "quality")}
-
-
-@cache
-def _pairs() -> list[xr.Dataset]:
-    return [gdiv.velocity_from_pair(_cube().isel(scene=ends), "dis") for ends in PAIRS]
-
-
-def _series() -> Arrays:
-    return dict(gdiv.invert_network(stack_pairs(_pairs()))[["vx", "vy"]].load())
-
-
 def _paper() -> Arrays:
     steps = Chain(network="narrow", shifts=3)
     own = {"chain": steps, "tile": 64, "seed": 0}
     profile = gdiv.load_catalog().profiles["smoke"].model_copy(update=own)
-    cube = _cube().isel(scene=PAIRS[0]).assign_coords(scene=["reference", "secondary"])
+    cube = _cube().isel(scene=PAIR).assign_coords(scene=["reference", "secondary"])
     cube = cube.assign(snow=cube.reflectance < 0).assign_attrs(spacing=TONGUE.pixel)
     pair = {end: end for end in cube.scene.values} | {"days": 365, "years": 1.0}
     pair |= {f"{end}_date": cube.time.sel(scene=end).values[()] for end in cube.scene.values}
     ice = cube.glacier.values
     images = chain.prepare_images(cube, ice, steps).compute()
-    labels = chain.label_pairs(images, pd.DataFrame([pair]), ~ice, steps).load()
+    labels = chain.label_pairs(images, pd.DataFrame([pair]), steps).load()
     tiles = chain.cut_tiles(images, labels, ice, profile)["train"]
     network = new_network(steps.network)
     with tempfile.TemporaryDirectory() as folder:
         settings = training_config(STEPS, 2, 0, steps.network), Path(folder, "network.safetensors")
-        history = gdiv.train_network(network, tiles.draw, tiles.spread(2), *settings, device="cpu")
-    return _maps(chain.average_pairs(labels, steps).load()) | {"loss": history[-1]["validation"]}
+        training = Training(network, tiles.draw, tiles.spread(2), *settings, device="cpu")
+        for batch, flow in training:
+            refinements = training.predict(batch)
+            training.update(sequence_loss(refinements, flow, valid_pixels(batch, flow)))
+    return _maps(chain.average_pairs(labels).load()) | {"loss": training.history[-1]["validation"]}
 
 
 def _joint() -> Arrays:
@@ -107,23 +97,14 @@ def _joint() -> Arrays:
     return _maps(joint.assess_motion(frames, labels)) | {"loss": training.history[-1]["validation"]}
 
 
-def _pretrained() -> Arrays:
-    motion = joint.predict_frames(joint.prepare_frames(_cube())).compute()
-    return {name: motion[name] for name in ("vx", "vy", "support")}
-
-
-def _benchmark() -> Arrays:
-    pairs = [gdiv.load_case(gdiv.list_cases("dev", kind)[0]) for kind in ("smooth", "drawn")]
-    scores = score_blocks(pairs[1], pairs[1].flow / 2, abs(pairs[1].flow) / 3 + 0.1)
-    changes = {f"change {n}": pair.secondary - pair.reference for n, pair in enumerate(pairs)}
-    return changes | scores._asdict()
-
-
 def _twin() -> Arrays:
     glacier = gdiv.load_catalog().glaciers[GLACIER]
+    grid = study_grid(glacier.bbox, glacier.crs)
+    top, left = ((length - TWIN_SIDE) // 2 for length in grid.shape)
+    middle = grid[top : top + TWIN_SIDE, left : left + TWIN_SIDE]
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        render_acquisitions(glacier, middle_grid(glacier, 128), ACQUISITIONS, folder, 0)
+        render_acquisitions(glacier, middle, ACQUISITIONS, folder, 0)
         images = []
         for path in sorted(folder.glob("*/nir.tif")):
             with rasterio.open(path) as file:
@@ -155,17 +136,9 @@ def _loading() -> Arrays:
 #: The case of each method, under its name and the names of the others that the case needs.
 CASES: dict[str, Callable[[], Arrays]] = {
     "tongues": lambda: {"detail": _cube().reflectance.diff("x"), "truth": TONGUE.truth(1)},
-    **{f"{name} tongues": partial(_match, name) for name in MATCHERS},
     "stack tongues": lambda: _maps(gdiv.velocity_from_stack(_cube())),
-    "composites raft-alone tongues": lambda: _maps(
-        gdiv.velocity_from_composites(_cube(), matcher="raft-alone")
-    ),
-    "pairs dis tongues": lambda: _maps(gdiv.combine_pairs(_pairs()).load()),
-    "series dis tongues": _series,
     "paper tongues": _paper,
     "joint tongues": _joint,
-    "pretrained tongues": _pretrained,
-    "benchmark": _benchmark,
     "twin": _twin,
     "stakes tongues": _stakes,
     "loading tongues": _loading,

@@ -21,7 +21,6 @@ from gdiv.validation.real_data.sets import (
     RHONE_TEST_GPS,
     SETS,
     SILVRETTA_GPS,
-    TEXTURES,
     fetch_set,
     identify_set,
 )
@@ -180,7 +179,7 @@ def main() -> None:
     """Run the command line."""
     warnings.simplefilter("ignore")  # the scenes have no stable ground
     rows = Rows(TARGET)
-    data = [identify_set(name) for name in SETS if name not in TEXTURES]
+    data = [identify_set(name) for name in SETS]
     for name, score in PARTS.items():
         rows.keep((name,), identify("stack tongues stakes loading", score, data), score)
 

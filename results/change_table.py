@@ -14,8 +14,7 @@ HEADS = ("method", "error of a year, m/yr", "error of its change, m/yr", "gaps, 
 
 def change_blocks(rows: Mapping[str, Any]) -> dict[str, str]:
     """Generated block by the name in its markers."""
-    keys = ("stack", "steady", "network", "ticoi")
-    tables = {rows[key]["label"]: pd.DataFrame(rows[key]["cases"]) for key in keys}
+    tables = {row["label"]: pd.DataFrame(row["cases"]) for row in rows.values()}
     cells = [
         (
             label,

@@ -31,17 +31,16 @@ def mean_with_interval(values: Any) -> str:
 
 
 def _lead(rows: Published) -> str:
-    """Differences from the best peer and from the default matcher, and the slow glacier."""
+    """Differences from the best peer, and the slow glacier."""
     errors = {key: np.array(row["rhone-all"]["sites"]["error"]) for key, row in rows.items()}
     best = min((key for key in rows if "autorift" in key), key=lambda key: errors[key].mean())
-    peer, own = (errors[key] - errors["stack"] for key in (best, "composites"))
+    peer = errors[best] - errors["stack"]
     slow = {key: rows[key]["silvretta"]["error"][0] for key in ("stack", "zero")}
     return (
         f"On Rhone, the stack gains {mean_with_interval(peer)} m/yr over the best autoRIFT, and is "
-        f"closer at {sum(peer > 0)} of {len(peer)} sites. Over the learned solver on composites, "
-        f"it gains {mean_with_interval(own)} m/yr. On the slow Silvretta Glacier, the stack errs "
-        f"by {slow['stack']:.1f} m/yr, and zero motion by only {slow['zero']:.1f}. The stack "
-        "confirms no motion there, and flags every site."
+        f"closer at {sum(peer > 0)} of {len(peer)} sites. On the slow Silvretta Glacier, the stack "
+        f"errs by {slow['stack']:.1f} m/yr, and zero motion by only {slow['zero']:.1f}. The "
+        "stack confirms no motion there, and flags every site."
     )
 
 
@@ -61,7 +60,7 @@ def _peers(rows: Published) -> list[str]:
 def _sites(rows: Published) -> list[str]:
     """Each site of Rhone, with the doubts that the stack states there."""
     stack = rows["stack"]["rhone-all"]
-    others = ("composites", "clear-learned-solver", "composites-autorift-16")
+    others = ("composites-autorift-16", "clear-autorift-16")
     heads = ("site", "speed", "error of the stack", "its stated error", "crops with a flag")
     cells = [
         (

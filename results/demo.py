@@ -1,4 +1,4 @@
-"""Publish the cost of `make study` on two cores, and the claims of the whole demo.
+"""Publish the cost of `make study` on two cores.
 
 Peak memory is that of the largest process, the kernel of a notebook.
 """
@@ -23,16 +23,13 @@ CORES = 2
 KIBIBYTES_PER_GIGABYTE = 1e9 / 1024  # Linux reports the memory of a process in kibibytes
 
 
-def _command(folder: Path) -> list[str]:
-    return ["make", "study", f"OPTIONS=--workspace {folder.relative_to(ROOT.resolve())}"]
-
-
 def measure(folder: Path) -> dict[str, Any]:
     """Run `make study` from nothing; return ``minutes``, ``memory`` and ``disk`` (GB)."""
+    command = ["make", "study", f"OPTIONS=--workspace {folder.relative_to(ROOT.resolve())}"]
     with tempfile.TemporaryDirectory() as kernels:
         environment = os.environ | {"NUMBA_CACHE_DIR": kernels}
         start = time.perf_counter()
-        with subprocess.Popen(_command(folder), cwd=ROOT, env=environment) as run:
+        with subprocess.Popen(command, cwd=ROOT, env=environment) as run:
             _, status, usage = os.wait4(run.pid, 0)
         seconds = time.perf_counter() - start
     if status:
@@ -52,8 +49,6 @@ def main() -> None:
     shutil.rmtree(FOLDER, ignore_errors=True)
     cost = measure(FOLDER)
     write_json(PUBLISHED / "costs.json", [{"profile": "demo", "cores": CORES} | cost])
-    subprocess.run([*_command(FOLDER), "MATCHERS=all"], cwd=ROOT, check=True)
-    shutil.copy(FOLDER / "claims.json", PUBLISHED)
 
 
 if __name__ == "__main__":

@@ -11,9 +11,9 @@ from PIL import Image, ImageDraw
 
 import gdiv
 from gdiv.figures.report.animation import follow_ice
+from gdiv.figures.report.excerpt import clearest_summers
 from gdiv.validation.real_data.sets import fetch_stack
 from gdiv.velocity.derived.field import Field
-from gdiv.velocity.stack.composites.excerpt import clearest_summers
 
 __all__ = ["main"]
 
@@ -28,7 +28,7 @@ PALETTE = [*np.linspace(0, 255, GREYS).astype(int).repeat(3).tolist(), 255, 140,
 
 
 def draw_summer(summer: xr.DataArray, places: np.ndarray) -> Image.Image:
-    """Draw a composite, with rings at some map coordinates."""
+    """Draw the mean image of a summer, with rings at some map coordinates."""
     levels = (GREYS * (0.5 + summer / summer.std() / 5)).fillna(GREYS).clip(0, GREYS - 1)
     pixels = levels.values.astype(np.uint8).repeat(ZOOM, 0).repeat(ZOOM, 1)
     frame = Image.fromarray(np.pad(pixels, [(0, 42), (0, 0)], constant_values=GREYS - 1))

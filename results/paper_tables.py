@@ -10,7 +10,7 @@ from gdiv.study.published import STAKES, fill_in_claims
 __all__ = ["state_paper", "steps_table"]
 
 #: Step, the paper's method, the setting of a profile, its value for that method, and the choice
-#: that was made where the paper gives no detail.
+#: that was made where the paper gives no detail. A step without a setting is always the paper's.
 STEPS: tuple[tuple[str, str, str, Any, str], ...] = (
     (
         "scenes",
@@ -33,12 +33,12 @@ STEPS: tuple[tuple[str, str, str, Any, str], ...] = (
     (
         "labels",
         "multi-level Horn-Schunck with a 9 x 9 median filter",
-        "labels",
-        "paper",
+        "",
+        None,
         "gdiv's quadratic solver in place of the Matlab code, with three levels; its weight is "
         "relative to the local contrast, and was chosen on five real tongues",
     ),
-    ("selection of vectors", "none is described", "reliable_only", False, ""),
+    ("selection of vectors", "none is described", "", None, ""),
     ("tiles", "256 x 256 pixels, overlapping", "tile", 256, "the overlap"),
     ("augmentation", "rotations", "rotations", True, "quarter turns, and mirroring"),
     ("further shifts", "none is described", "shifts", 0, ""),
@@ -60,8 +60,8 @@ STEPS: tuple[tuple[str, str, str, Any, str], ...] = (
     (
         "annual velocity",
         "the network alone on the pairs of the year before, averaged over time",
-        "mosaic",
-        "mean",
+        "",
+        None,
         "components are averaged, not speeds",
     ),
 )
@@ -77,6 +77,9 @@ def steps_table() -> str:
     profiles = built_in_catalog().profiles
     rows = []
     for step, method, key, expected, assumed in STEPS:
+        if not key:
+            rows.append((step, method, "as in the paper", assumed, ""))
+            continue
         paper, demo = (_setting(profiles[name], key) for name in ("paper", "demo"))
         status = "" if paper == expected else "deviates: "
         exchanged = "" if demo == paper else _format_setting(key, demo)

@@ -21,57 +21,33 @@ class Recipe(NamedTuple):
     code: str = ""  # further files below the checkout, also other results
     text: str = ""  # files whose prose counts too
     reads: str = ""  # results whose folders in runs/ it reads
-    is_experiment: bool = False  # a long training: it keeps its date, and is repeated on request
 
 
 PUBLISHED = "results/published"
-COMPARED = "stack composites pairs learned-solver raft-alone horn-schunck dis autorift loading"
 RHONE = f"swiss/rhone {sets.RHONE_GPS}"
-SWISS = " ".join(name for name in sets.SETS if name not in sets.TEXTURES)
+SWISS = " ".join(sets.SETS)
 
 RECIPES = {
-    "transfer": Recipe(
-        [
-            "python bench/transfer.py",
-            "python bench/transfer_controls.py",
-            "python bench/transfer_time.py",
-            "python bench/transfer_figures.py",
-        ],
-        "bench-transfer.json transfer-*.png",
-        "pretrained stack twin loading",
-        f"{RHONE} {sets.RHONE_TEST_GPS} swiss/zmutt more-ice/ischmeer",
-        catalog="glaciers.mer-de-glace profiles.demo",
-        code="bench/second-seed.safetensors",
-        is_experiment=True,
-    ),
     "comparison": Recipe(
         ["make .venv/autorift", "python bench/comparison.py"],
         "bench-comparison.json",
-        COMPARED,
+        "stack joint dis autorift loading",
         SWISS,
     ),
     "stack": Recipe(
         ["python bench/stack.py"], "bench-stack.json", "stack tongues stakes loading", SWISS
     ),
-    "change": Recipe(
-        ["make .venv/ticoi", "python bench/change.py"],
-        "bench-change.json",
-        "stack tongues series learned-solver ticoi",
-    ),
+    "change": Recipe(["python bench/change.py"], "bench-change.json", "stack tongues"),
     "pictures": Recipe(
-        [
-            "make .venv/autorift",
-            "python results/stack_maps.py",
-            "python results/first_sight.py",
-        ],
-        "stack-*.png moving-ice.* report.png guide-*.png",
-        "stack composites raft-alone loading",
+        ["python results/stack_maps.py", "python results/first_sight.py"],
+        "stack-maps.png moving-ice.* report.png guide-*.png",
+        "stack joint loading",
         SWISS,
-        code=f"gdiv/figures gdiv/velocity/derived {PUBLISHED}/bench-comparison.json",
+        code="gdiv/figures gdiv/velocity/derived",
     ),
     "demo": Recipe(
         ["python results/demo.py"],
-        "claims.json costs.json",
+        "costs.json",
         "study",
         catalog="profiles.demo glaciers.mer-de-glace sources.twin",
         code="notebooks/0[1-8]*.ipynb notebooks/11*.ipynb",
@@ -84,8 +60,8 @@ RECIPES = {
         f"{RHONE} {sets.RHONE_TEST_GPS} swiss/zmutt",
         catalog="profiles.demo glaciers sources.earth-search-l1c",
         code=f"""gdiv/figures notebooks/*.ipynb notebooks/tutorials/glaciology.ipynb
-        gdiv/study/published.py {PUBLISHED}/bench-comparison.json
-        archive/real.py archive/scenes.py {PUBLISHED}/stack-*.png
+        gdiv/study/published.py
+        archive/real.py archive/scenes.py {PUBLISHED}/stack-maps.png
         {PUBLISHED}/moving-ice.*""",
     ),
     "notebooks": Recipe(

@@ -37,12 +37,8 @@ def find_changes(root: Path, name: str, recipe: Recipe) -> list[str]:
 
 
 def describe_state(root: Path, name: str, recipe: Recipe) -> str:
-    """State whether a result is current, stale, or an experiment that holds for its commit."""
+    """State whether a result is current or stale."""
     changes = ", ".join(find_changes(root, name, recipe))
-    record = read_record(root / RECORD).get(name, {})
-    if recipe.is_experiment and record.get("outputs") == identify_outputs(root, recipe):
-        since = f"; changed since: {changes}" if changes else ""
-        return f"experiment of {record['date']} at {record['commit']}{since}"
     return f"stale: {changes}" if changes else "current"
 
 
@@ -98,7 +94,7 @@ def _check_versions() -> list[str]:
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", nargs="+", choices=RECIPES, help="also repeats an experiment")
+    parser.add_argument("--only", nargs="+", choices=RECIPES, help="results to consider")
     parser.add_argument("--check", action="store_true", help="only list what is stale")
     arguments = parser.parse_args()
     faults = _check_versions()
@@ -110,8 +106,7 @@ def main() -> None:
         print(f"{name}: {state}", flush=True)
         if state.startswith("stale"):
             stale.append(name)
-        is_requested = arguments.only and RECIPES[name].is_experiment
-        if not arguments.check and (name in stale or is_requested):
+        if name in stale and not arguments.check:
             make(ROOT, name, RECIPES[name])
     if arguments.check and (stale or faults):
         sys.exit("\n".join([*faults, "to repeat the stale results: make results"]))

@@ -23,10 +23,8 @@ from tables import (
     state_learning,
     state_unflagged,
 )
-from transfer_tables import state_network_time, transfer_blocks
 
-from gdiv import load_published
-from gdiv.study.published import read_comparison
+from gdiv.study.published import read_published
 
 __all__ = ["main"]
 
@@ -37,28 +35,27 @@ DOCS = RESULTS_FOLDER.parent / "docs"
 
 def _generated_blocks() -> dict[Path, dict[str, str]]:
     """Generated blocks by file and by the name in their markers."""
-    rhone = load_published("rhone-scores")
-    stack, transfer = load_published("bench-stack"), load_published("bench-transfer")
+    rhone = read_published("rhone-scores")
+    stack = read_published("bench-stack")
     return {
         README: {
             "answer": state_answer(rhone),
             "findings": short_table(),
             "unflagged": state_unflagged(rhone),
             "gains": state_gains(rhone),
-            "costs": demo_cost(load_published("costs")),
+            "costs": demo_cost(read_published("costs")),
         },
         DOCS / "results.md": {
             "findings": gps_table(),
             "unflagged": state_unflagged(rhone),
             "paper": state_paper(rhone),
             "learning": state_learning(rhone),
-            **transfer_blocks(transfer),
-            **comparison_blocks(read_comparison()),
+            **comparison_blocks(read_published("bench-comparison")),
             **stack_blocks(stack),
-            **change_blocks(load_published("bench-change")),
+            **change_blocks(read_published("bench-change")),
         },
         DOCS / "networks.md": {"steps": steps_table()},
-        DOCS / "scale.md": {"time": state_time(stack), "pretrained": state_network_time(transfer)},
+        DOCS / "scale.md": {"time": state_time(stack)},
     }
 
 

@@ -25,8 +25,6 @@ SHORT_ROWS = {
     "joint RAFT": "RAFT on all pairs at once",
     "the stack": "**the stack**",
 }
-#: Rows that the study takes from the comparison, which has a table of its own.
-PEERS = ("learned solver", "autoRIFT")
 #: The zones differ in speed as well as in snow, so their headings name neither.
 ZONES = {"tongue": "7 lower sites", "firn": "5 upper sites"}
 UNFLAGGED = """The share of the ice without a flag is {means.joint-labels.unflagged:.0%} for
@@ -48,8 +46,7 @@ GAINS = (
     """**No network has clearly beaten its teacher on real ice.** RAFT on all pairs is
     {gains.joint-raft.at_stakes:.1f} m/yr closer to GPS than the Horn-Schunck from which it learns,
     but that may be chance: the interval of this gain is {gains.joint-raft.at_stakes_low:.1f} to
-    {gains.joint-raft.at_stakes_high:.1f}. A RAFT that was trained on six other glaciers has no
-    confirmed gain either, and errs more on synthetic ice.""",
+    {gains.joint-raft.at_stakes_high:.1f}.""",
 )
 LEARNING = (
     """**Most of the gain is due to the solver.** On single pairs, the search and the alignment of
@@ -70,14 +67,13 @@ LEARNING = (
 
 def gps_table() -> str:
     """The errors at GPS of the maps that the study computes."""
-    table = errors_at_gps(zones=True).rename(columns=ZONES)
-    own = table[~table.method.isin(PEERS)]
-    return "\n".join(format_table(list(own), own.to_numpy().tolist()))
+    table = errors_at_gps().rename(columns=ZONES)
+    return "\n".join(format_table(list(table), table.to_numpy().tolist()))
 
 
 def short_table() -> str:
     """The main rows of `gps_table`, for the README."""
-    table = errors_at_gps(zones=True).set_index("method")
+    table = errors_at_gps().set_index("method")
     rows = []
     for method, title in SHORT_ROWS.items():
         *_, bands = table.input[method].split(", ")

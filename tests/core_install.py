@@ -1,9 +1,9 @@
 """Code that hides every package outside the core from a Python process."""
 
 OPTIONAL = (
-    "bokeh cartopy distributed glaft holoviews hvplot ipykernel IPython jsonschema jupyterlab "
-    "jupyter_client mypy nbclient nbformat odc.stac onnx panel papermill planetary_computer "
-    "playwright pyarrow pyoptflow pytest safetensors sphinx torch"
+    "bokeh cartopy distributed holoviews hvplot ipykernel IPython jsonschema jupyterlab "
+    "jupyter_client mypy nbclient nbformat odc.stac panel papermill planetary_computer "
+    "playwright pyarrow pytest safetensors sphinx torch"
 )
 BLOCK = f"""
 import sys

@@ -69,7 +69,7 @@ def test_environment_and_pyproject_name_the_same_packages():
         each for name in ("glacier", "maps", "train", "notebooks", "study") for each in extras[name]
     ]
     conda_names = {"matplotlib": "matplotlib-base", "torch": "pytorch"}
-    from_pip = {"gdiv", "glaft", "opencv-python-headless", "stackstac"}  # with the package itself
+    from_pip = {"gdiv", "opencv-python-headless", "stackstac"}  # with the package itself
     wanted = set(CONDA_DRIVERS.values())  # the wheel of rasterio includes them
     for requirement in requirements:
         name = re.match(r"[\w-]+", requirement).group()

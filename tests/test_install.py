@@ -132,20 +132,15 @@ def wheel(tmp_path_factory):
 
 def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     names = zipfile.ZipFile(wheel).namelist()
-    assert wheel.stat().st_size < 10e6
+    assert wheel.stat().st_size < 2e6
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
-    shown = ("stack-maps", "stack-rhone", "moving-ice", "joint-rhone")
-    earlier = ("rhone", "perito-moreno", "yahtse", "zmutt", "hard-case-narrow")
-    earlier += ("real-learning", "real-maps", "real-tiles", "motion", "speed")
-    retired = {f"gdiv/old_names/published/{name}.png" for name in earlier}
-    assert pictures == {f"gdiv/published/{name}.png" for name in shown} | retired
+    shown = ("stack-maps", "moving-ice", "joint-rhone")
+    assert pictures == {f"gdiv/published/{name}.png" for name in shown}
     addresses = "gdiv/validation/real_data/originals.csv"
-    weights = "gdiv/flow/raft/weights/gdiv.safetensors"
-    assert {"gdiv/data_catalog.yaml", "gdiv/py.typed", weights, addresses} <= set(names)
+    scores = "gdiv/published/rhone-scores.json"
+    assert {"gdiv/data_catalog.yaml", "gdiv/py.typed", scores, addresses} <= set(names)
     for path in (ROOT / "notebooks").glob("*.ipynb"):
         assert f"gdiv/notebooks/{path.name}" in names
-    for path in (ROOT / "results" / "published").glob("*.json"):
-        assert f"gdiv/published/{path.name}" in names
 
 
 def read_example(page, subcommand):
@@ -190,16 +185,14 @@ assert years.sizes["year"] == 2 and (velocity.flags == 0).any()
 
 
 @pytest.mark.run
-def test_the_learned_solver_needs_only_the_wheel_and_the_core(wheel, tmp_path):
-    command, lines = read_example("docs/maintained.md", "pair")
+def test_a_pair_needs_only_the_wheel_and_the_core(wheel, tmp_path):
+    command, lines = read_example("docs/pair.md", "pair")
     code = f"""
 assert main(["sample"]) == main({command}) == 0
-assert main({[*command, "--matcher", "raft"]}) == 1
 {lines}
-assert velocity.attrs["matcher"] == "learned-solver"
+assert (velocity.flags == 0).any()
 """
     done = run_with_the_core(wheel, tmp_path, code)
-    assert "gdiv: RAFT hybrid needs torch" in done.stderr
     assert "speed: median" in done.stdout and (tmp_path / "velocity" / "map.png").is_file()
 
 

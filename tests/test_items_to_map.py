@@ -9,6 +9,7 @@ from places import ROOT
 from stac_server import StacServer
 
 import gdiv
+from gdiv.flow.training.loop import Training, sequence_loss, valid_pixels
 from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.twin.truth import read_truth
 from gdiv.velocity import chain
@@ -45,27 +46,25 @@ def score(twin, twin_folder):
     return relative_error
 
 
-def test_a_mosaic_of_pairs_maps_the_twin(cube, pairs, twin, score):
-    matched = gdiv.match_pairs(cube, pairs, twin["masks"].stable.values, "horn-schunck")
-    assert score(gdiv.combine_pairs(gdiv.to_velocity(matched))) < 0.4
-
-
 def test_labels_map_the_twin_and_a_network_learns_from_them(cube, pairs, twin, score, tmp_path):
-    ice, stable = twin["masks"].glacier.values, twin["masks"].stable.values
+    ice = twin["masks"].glacier.values
     images = chain.prepare_images(cube, ice, DEMO.chain).compute()
-    inputs = images, chain.screen_pairs(cube, ice, pairs, DEMO.chain), stable, DEMO.chain
+    inputs = images, chain.screen_pairs(cube, ice, pairs, DEMO.chain), DEMO.chain
     labels = chain.label_pairs(*inputs).compute()
-    assert score(chain.average_pairs(labels, DEMO.chain)) < 0.6  # this is the fastest ice
+    assert score(chain.average_pairs(labels)) < 0.6  # this is the fastest ice
 
     def score_network():
-        return score(chain.average_pairs(chain.predict_pairs(*inputs, network), DEMO.chain))
+        return score(chain.average_pairs(chain.predict_pairs(*inputs, network)))
 
     network = new_network(DEMO.chain.network)
     untrained = score_network()
     tiles = chain.cut_tiles(images, labels, ice, DEMO)
     config = training_config(STEPS, DEMO.batch, 0, DEMO.chain.network)
     samples = tiles["train"].draw, tiles["validation"].spread(2)
-    gdiv.train_network(network, *samples, config, tmp_path / "network.safetensors")
+    training = Training(network, *samples, config, tmp_path / "network.safetensors")
+    for batch, flow in training:
+        refinements = training.predict(batch)
+        training.update(sequence_loss(refinements, flow, valid_pixels(batch, flow)))
     assert score_network() < 0.9 * min(untrained, 1)
 
 

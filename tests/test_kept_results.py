@@ -76,7 +76,7 @@ def test_a_change_to_one_method_repeats_only_its_maps(empty, monkeypatch):
 
     def ask(first, second):
         kept_results.kept_map("stack", solve, xr.Dataset({"v": first}))
-        kept_results.kept_map("dis pairs", solve, xr.Dataset({"v": second}))
+        kept_results.kept_map("dis", solve, xr.Dataset({"v": second}))
 
     ask(1, 2)
     raise_version(monkeypatch, "stack")

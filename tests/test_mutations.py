@@ -83,7 +83,7 @@ def test_every_mutation_of_the_catalog_is_valid_or_gives_one_error():
     assert refused > 100
 
 
-@pytest.mark.parametrize("name", ["matcher", "pair", "packed", "profile", "nonsense", ""])
+@pytest.mark.parametrize("name", ["steps", "pair", "packed", "profile", "nonsense", ""])
 def test_every_mutation_of_a_parameter_is_converted_or_gives_one_error(name):
     for value in ("", "x", "-1", "1e99", "nan", "true", True, "[]", "../..", "é", "1" * 50):
         try:

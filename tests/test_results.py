@@ -69,8 +69,6 @@ def test_a_result_goes_stale_with_the_constants_data_and_profile_that_it_reads(r
     monkeypatch.setattr(sets, "VERSION", "next")
     changes = f"{stack_cube.__name__}.MAX_SCENES, swiss/rhone, profiles.demo"
     assert describe_state(root, "a", RECIPE) == f"stale: {changes}"
-    state = describe_state(root, "a", RECIPE._replace(is_experiment=True))
-    assert re.fullmatch(rf"experiment of 20\d\d.*; changed since: {changes}", state)
 
 
 @pytest.mark.parametrize("name", RECIPES)
@@ -122,3 +120,11 @@ def test_published_notebooks_state_the_parameters_of_their_run():
     for path in PUBLISHED.glob("notebooks/[01]*"):
         code = "".join("".join(cell["source"]) for cell in json.loads(path.read_bytes())["cells"])
         assert re.findall(r'glacier: str = "(.*?)"', code) == ["rhone"]
+
+
+def test_the_links_of_published_notebooks_have_a_target():
+    for path in PUBLISHED.glob("notebooks/*"):
+        cells = json.loads(path.read_bytes())["cells"]
+        text = "".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
+        for name in re.findall(r"\]\((?!http)([^)#]+)", text):
+            assert (path.parent / name).exists(), f"{path.name}: {name}"

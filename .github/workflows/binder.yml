@@ -47,7 +47,7 @@ jobs:
       - run: jupyter-repo2docker --no-run --image-name gdiv --user-id 1000 --user-name reader .
       - run: docker run --rm gdiv python -m pip check
       - name: the image has the finished demo
-        run: test "$(docker run --rm gdiv bash binder/demo | grep -c 'up to date')" = 12
+        run: test "$(docker run --rm gdiv bash binder/demo | grep -c 'up to date')" = 11
       # Binder gives 2 GB of memory.
       - name: notebooks replace stores that lie in the image
         run: |
