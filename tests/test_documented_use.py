@@ -14,7 +14,7 @@ import pytest
 import rasterio
 import shapely
 import xarray as xr
-from small_world import RGI7, make_ice, write_scenes
+from small_world import RGI7, locate, make_ice, write_scenes
 from two_layers import MIDDLE, make_cube
 
 import gdiv
@@ -157,7 +157,7 @@ def test_a_profile_and_a_path_follow_the_flow(velocity):
     assert path.ends == "line" and path.years == pytest.approx(5, abs=0.3)
 
 
-def test_exports_have_the_names_and_axes_of_their_programs(folder, velocity):
+def test_exports_have_the_names_and_axes_of_their_programs(velocity):
     elevation = (3000 - 0.1 * (velocity.x - X)).broadcast_like(velocity.v)
     elevation.rio.write_crs(CRS).rio.to_raster("dem.tif")
     velocity.gdiv.to_zarr("velocity.zarr")
@@ -211,7 +211,9 @@ def test_a_region_gets_a_table_and_an_atlas(archive, monkeypatch):
     assert row.name == "Glaciar Ñirre" and row.scenes == 9 and pd.isna(row.verdict)
     assert row.mean_speed == pytest.approx(40 * EFFECTIVE_WIDTH / 720, abs=4)
     atlas = xr.open_zarr("out/atlas/velocity.zarr").load()
-    assert atlas.vx.median() == pytest.approx(40, abs=3)
+    _, left, top = locate("17-00001")
+    middle = atlas.sel(x=left + 560, y=top - 480, method="nearest")
+    assert [middle.vx, middle.vy] == pytest.approx([40, 0], abs=2)
 
 
 def test_a_pair_by_the_command_and_in_python(tmp_path, blank_pictures):

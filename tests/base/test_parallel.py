@@ -20,6 +20,7 @@ from gdiv.base.parallel import (
     run_tasks,
     share_cores,
 )
+from gdiv.flow.raft.network import Raft
 from gdiv.images.textures import fractal_texture
 
 
@@ -82,7 +83,10 @@ def test_processes_share_the_cores(processes, threads):
 
 
 def test_the_flow_of_a_task_does_not_depend_on_the_threads_of_pytorch():
-    network, _ = gdiv.load_weights()
+    torch.manual_seed(0)
+    network = Raft()
+    for weights in network.parameters():  # an untrained network predicts no motion
+        torch.nn.init.normal_(weights, std=0.05)
     texture = fractal_texture(258, 1.3, seed=0)
     before = torch.get_num_threads()
     flows = []
@@ -95,7 +99,7 @@ def test_the_flow_of_a_task_does_not_depend_on_the_threads_of_pytorch():
             assert torch.get_num_threads() == threads, "the user's setting is kept"
     finally:
         torch.set_num_threads(before)
-    assert np.array_equal(*flows)
+    assert np.array_equal(*flows) and flows[0].std() > 0
 
 
 def test_each_task_is_reported_with_its_label():

@@ -131,7 +131,7 @@ OTHER_GRIDS = {
 @pytest.mark.parametrize("name", OTHER_GRIDS)
 def test_other_grids_give_the_velocity_on_the_ground(name):
     with pytest.warns(UserWarning, match="resampled the cube .* once to pixels of .*EPSG:32632"):
-        velocity = gdiv.velocity_from_pair(on_grid(OTHER_GRIDS[name]), "dis")
+        velocity = gdiv.velocity_from_pair(on_grid(OTHER_GRIDS[name]))
     assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.3)
     assert velocity.rio.crs == 32632 and "cubic" in velocity.attrs["resampled"]
 
@@ -389,7 +389,7 @@ def test_a_pair_of_your_own_keeps_its_order_and_takes_masks():
     pair.attrs = {"reference_date": TIMES[0].tz_localize("UTC"), "secondary_date": DATES[1]}
     masks = {"glacier": mask(), "stable": xr.zeros_like(mask())}  # the whole texture moves
     with pytest.warns(UserWarning, match=r"not registered.*--outline.*flags == 0"):
-        velocity = gdiv.velocity_from_pair(pair, "dis", masks=masks)
+        velocity = gdiv.velocity_from_pair(pair, masks=masks)
     assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.3)
     np.testing.assert_allclose(velocity.y, AXES["y"][::-1], rtol=0, atol=1e-6)
     assert np.array_equal(velocity["flags"] & 16 == 0, MASK[::-1])
