@@ -33,7 +33,6 @@ def test_a_name_is_enough_and_other_years_leave_no_stale_number(small_world, tmp
     product = xr.open_zarr(run / "products" / "velocity.zarr", consolidated=False).load()
     assert float(product.vx.where(product["flags"] == 0).median()) == pytest.approx(40, rel=0.1)
     assert list(product.year) == [2020, 2021, 2022] and product.attrs["synthetic"]
-    assert not list(run.glob("data/mosaic-dis*"))
 
     given = {"glacier": "Zongo", "profile": "smoke", "workspace": str(run), "years": "2020 2022"}
     with pytest.raises(StudyError, match="years changed; run notebook 01"):
@@ -102,7 +101,7 @@ def test_a_copy_of_the_notebooks_replaces_no_edited_one(tmp_path):
     first, *others = sorted(tmp_path.glob("*.ipynb"))
     first.write_text("mine")
     main(["notebooks", str(tmp_path)])
-    assert len(others) == 11 and first.read_text() == "mine"
+    assert len(others) == 10 and first.read_text() == "mine"
 
 
 def test_every_link_of_a_copied_notebook_has_a_target(tmp_path, capsys):
@@ -130,12 +129,3 @@ def test_an_unknown_name_is_reported_with_the_keys(small_world, tmp_path, capsys
     message = capsys.readouterr().err
     assert "'mont-blanc'" in message and "jakobshavn" in message
     assert not (tmp_path / "run").exists()
-
-
-@pytest.mark.parametrize(("asked", "has_matchers"), [("", False), ("dis", True)])
-def test_a_notebook_by_hand_keeps_a_study_without_matchers_so(tmp_path, asked, has_matchers):
-    given = {"profile": "smoke", "workspace": str(tmp_path)}
-    assert story.begin_notebook("05", dict(given)).profile.matchers
-    story.compare_matchers(story.begin_notebook("03", given | {"matchers": "none"}), "labels")
-    study = story.begin_notebook("05", given | {"matchers": asked})
-    assert bool(study.profile.matchers) == has_matchers

@@ -9,7 +9,7 @@ from places import ROOT
 
 import gdiv
 from gdiv.catalog import CatalogError
-from gdiv.study.opening import open_study, resolve_matchers, resolve_source, resolve_study
+from gdiv.study.opening import open_study, resolve_source, resolve_study
 
 
 def test_the_paper_profile_uses_the_rule_of_the_paper(tmp_path):
@@ -20,13 +20,6 @@ def test_the_paper_profile_uses_the_rule_of_the_paper(tmp_path):
     assert own.profile.max_pairs is None and paper.profile.max_pairs is None
     with pytest.raises(CatalogError, match=r"perito-moreno is matched over days"):
         gdiv.open_study("perito-moreno", "paper", workspace=str(tmp_path))
-
-
-def test_required_matchers_are_added_in_front():
-    resolved = resolve_matchers("correlation, raft")
-    assert resolved == ["horn-schunck", "dis", "correlation", "raft"]
-    with pytest.raises(CatalogError, match=r"no matcher 'rafts'.*mean 'raft'"):
-        resolve_matchers("rafts")
 
 
 def test_sources_are_keys_files_and_services(twin_folder, tmp_path):
@@ -90,9 +83,9 @@ def test_the_default_source_holds_the_seasons_of_the_glacier(profile, use_catalo
     catalog = gdiv.load_catalog()
     for key, glacier in catalog.glaciers.items():
         if profile == "full" or glacier.pairing.rule != "interval":
-            source = resolve_study(key, profile, "", "")[2]
+            source = resolve_study(key, profile, "")[2]
             assert source.first_year <= glacier.years.seasons[0], key
-    assert resolve_study("early", profile, "", "")[2] == catalog.sources["planetary-computer"]
-    assert resolve_study("mer-de-glace", profile, "", "")[2].fill_from == "sentinel-2-l2a"
-    local = resolve_study("early", profile, "earth-search-c1@http://127.0.0.1:9", "")[2]
+    assert resolve_study("early", profile, "")[2] == catalog.sources["planetary-computer"]
+    assert resolve_study("mer-de-glace", profile, "")[2].fill_from == "sentinel-2-l2a"
+    local = resolve_study("early", profile, "earth-search-c1@http://127.0.0.1:9")[2]
     assert local.url == "http://127.0.0.1:9"

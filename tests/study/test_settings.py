@@ -32,11 +32,11 @@ def labels():
 
 
 def test_text_is_converted_and_empty_text_keeps_the_profile(study):
-    varied = study.with_settings(registration="true", steps="20", filter="", labels="robust")
+    varied = study.with_settings(registration="true", steps="20", filter="", mask="after")
     chain = varied.profile.chain
-    assert (chain.registration, chain.filter, chain.labels) == (True, "sobel", "robust")
+    assert (chain.registration, chain.filter, chain.mask) == (True, "sobel", "after")
     assert varied.profile.train_steps == 20 and chain.network == "narrow"
-    assert study.profile.chain.labels == "paper"
+    assert study.profile.chain.mask == "before"
 
 
 @pytest.mark.parametrize(
@@ -73,8 +73,11 @@ def test_labels_of_a_copied_chain_record_that_chain(study):
 
 def test_new_labels_under_old_weights_name_the_notebook_to_repeat(study):
     study.save("paper-labels", labels())
-    study.save("weights", new_network("narrow", 0))
-    assert study.with_settings("weights").profile == study.profile  # as earlier releases stored it
+    another = open_study("mer-de-glace", "demo", workspace=study.folder)  # it has read no labels
+    another.save("weights", new_network("narrow", 0))
+    assert (
+        study.with_settings("weights").profile == study.profile
+    )  # neither has a record of settings
     study.with_settings(filter="none").save("paper-labels", labels())
     with pytest.raises(StudyError, match=r"filter=none.*notebook 04"):
         study.with_settings("weights")
@@ -90,7 +93,7 @@ def test_a_damaged_record_is_not_taken_for_the_profile(study):
 
 
 @pytest.mark.parametrize(
-    ("given", "remedy"), [("labels=lk", "robust"), ("steps=999999", "-on-cpu")]
+    ("given", "remedy"), [("network=small", "narrow"), ("steps=999999", "-on-cpu")]
 )
 def test_the_command_checks_settings_before_any_work(tmp_path, capsys, monkeypatch, given, remedy):
     monkeypatch.setenv("GDIV_DEVICE", "cpu")
@@ -99,8 +102,15 @@ def test_the_command_checks_settings_before_any_work(tmp_path, capsys, monkeypat
     assert not list(tmp_path.glob("notebooks/*.ipynb"))
 
 
+@pytest.mark.parametrize("name", ["matchers", "labels", "composites", "pretrained"])
+def test_a_removed_parameter_is_unknown(name, tmp_path, capsys):
+    assert main(["run", "mer-de-glace", "-o", str(tmp_path / "run"), "-p", f"{name}=true"]) == 1
+    assert f"no notebook parameter {name!r}; choose from" in capsys.readouterr().err
+    assert not (tmp_path / "run").exists()
+
+
 def test_a_run_records_the_settings_of_each_stage(smoke):
     recorded = json.loads((smoke / "data" / "displacement-paper-raft-settings.json").read_text())
     assert recorded.items() >= {"pairing": "glacier", "filter": "sobel", "steps": 8}.items()
     stored = open_study("mer-de-glace", "smoke", workspace=smoke).open("paper-labels")
-    assert json.loads(stored.attrs[STATED_CHAIN])["labels"] == "paper"
+    assert json.loads(stored.attrs[STATED_CHAIN])["filter"] == "sobel"

@@ -11,10 +11,8 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import nbformat
-import psutil
 import pytest
 
-from gdiv.study.runner import execution
 from gdiv.study.runner.execution import RunError, read_notebook, run_notebook, usable_home
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.workspace import JOURNAL
@@ -106,12 +104,14 @@ def test_reads_and_writes_of_a_notebook_are_listed(tmp_path):
         tmp_path,
         "import gdiv, pandas\n"
         "study = gdiv.open_study('mer-de-glace', 'smoke', 'earth-search', '.')",
-        "study.stakes()\nstudy.tabulate_claims('a')\ngdiv.load_published('costs')",
+        "study.stakes()\nstudy.record('pairs.train', 1)\nstudy.finding('{pairs.train}')",
+        "from gdiv.study.published import read_published\nread_published('rhone-scores')",
         "columns = ['network', 'step', 'loss', 'validation']\n"
         "study.save('history', pandas.DataFrame(columns=columns))",
     )
     seconds, reads, writes = run_notebook(path, run, {})
-    assert seconds > 0 and reads == ["claims/a", "published/costs", "stakes.geojson"]
+    assert seconds > 0
+    assert reads == ["claims/pairs.train", "published/rhone-scores", "stakes.geojson"]
     assert writes == ["data/history.csv"]
 
 
@@ -227,27 +227,6 @@ future.result(timeout=600)"""
     path, run = write_notebook(tmp_path, cell)
     with pytest.raises(RunError, match=r"^00_a_test.ipynb: .*scheduler.*start it again.*$"):
         run_notebook(path, run, {})
-
-
-@pytest.mark.run
-def test_the_calls_that_compile_ahead_succeed():
-    subprocess.run([sys.executable, "-c", execution.COMPILE], check=True)
-
-
-@pytest.mark.parametrize(("cores", "is_compiled", "started"), [(2, 0, 1), (2, 1, 0), (1, 0, 0)])
-def test_compiling_ahead_needs_a_core_and_ends_with_the_run(
-    tmp_path, monkeypatch, cores, is_compiled, started
-):
-    cache = tmp_path / "flow" / "horn_schunck" / "__pycache__"
-    cache.mkdir(parents=True)
-    (cache / ("robust.relax.nbi" if is_compiled else "module.pyc")).touch()
-    monkeypatch.setenv("NUMBA_CACHE_DIR", str(tmp_path))
-    monkeypatch.setattr(execution, "count_cores", lambda: cores)
-    monkeypatch.setattr(execution, "COMPILE", "import time; time.sleep(600)")
-    before = set(psutil.Process().children())
-    with execution.compiling_ahead():
-        processes = set(psutil.Process().children()) - before
-    assert len(processes) == started and not any(each.is_running() for each in processes)
 
 
 #: A cell whose last message arrives five seconds after its reply, as on a busy machine.

@@ -71,8 +71,11 @@ def test_changing_a_part_of_an_outline_or_a_scene_changes_its_signature(source, 
         assert changed_names(before, freshness.signatures(study)) == {name}
 
 
-def test_other_glaciers_of_the_catalog_do_not_affect_the_hash(source, tmp_path, monkeypatch):
-    before = freshness.shared_hash(open_copy(source, tmp_path))
+def test_other_glaciers_of_the_catalog_do_not_affect_the_settings(source, tmp_path, monkeypatch):
+    def sign():
+        return freshness.Inputs(open_copy(source, tmp_path)).sign_settings({})
+
+    before = sign()
     own = tmp_path / "own.yaml"
     entry = """glaciers:
   {key}:
@@ -87,30 +90,23 @@ def test_other_glaciers_of_the_catalog_do_not_affect_the_hash(source, tmp_path, 
 """
     own.write_text(entry.format(key="findel", label="Findel"), encoding="utf-8")
     monkeypatch.setenv("GDIV_CATALOG", str(own))
-    assert freshness.shared_hash(open_copy(source, tmp_path)) == before
+    assert sign() == before
     own = tmp_path / "changed.yaml"
     own.write_text(entry.format(key="mer-de-glace", label="Mer de Glace"), encoding="utf-8")
     monkeypatch.setenv("GDIV_CATALOG", str(own))
-    assert freshness.shared_hash(open_copy(source, tmp_path)) != before
+    assert sign() != before
 
 
-def test_an_unchanged_table_does_not_change_the_fingerprint(source, tmp_path):
+@pytest.mark.parametrize("file", ["mine.csv", "mine.zarr/v/c/0"])
+def test_a_result_without_a_stamp_is_signed_by_its_content(file, source, tmp_path):
     study = open_copy(source, tmp_path)
-    table, cube = study.folder / "data" / "pairs.csv", study.folder / "data" / "cube.zarr"
-    table.write_text("id\n1\n", encoding="utf-8")
-    cube.mkdir()
-    state = {"02": {"fingerprint": "a"}}
-
-    def fingerprint(reads):
-        return freshness.sign_reads(study, state, reads, freshness.signatures(study), "05")
-
-    of_table, of_cube = fingerprint(["data/pairs.csv"]), fingerprint(["data/cube.zarr"])
-    state["02"]["fingerprint"] = "b"  # recomputed from other inputs
-    assert (
-        fingerprint(["data/pairs.csv"]) == of_table and fingerprint(["data/cube.zarr"]) != of_cube
-    )
-    table.write_text("id\n2\n", encoding="utf-8")
-    assert fingerprint(["data/pairs.csv"]) != of_table
+    path, name = study.folder / "data" / file, f"data/{file.partition('/')[0]}"
+    path.parent.mkdir(parents=True, exist_ok=True)
+    signed = []
+    for content in ("1", "1", "2"):
+        path.write_text(content, encoding="utf-8")
+        signed.append(freshness.sign_reads(study, {}, [name], {}, "05"))
+    assert signed[0] == signed[1] != signed[2]
 
 
 def test_an_invalid_collection_is_signed_all_the_same(tmp_path):
@@ -133,8 +129,7 @@ def test_scenes_of_a_service_do_not_depend_on_the_notebook_itself(tmp_path):
     signed = freshness.signatures(study)
     before = freshness.sign_reads(study, {}, ["scenes"], signed, "01")
     assert (
-        freshness.sign_reads(study, {"01": {"fingerprint": before}}, ["scenes"], signed, "01")
-        == before
+        freshness.sign_reads(study, {"01": {"inputs": before}}, ["scenes"], signed, "01") == before
     )
 
 

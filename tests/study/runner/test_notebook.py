@@ -8,15 +8,16 @@ import pytest
 from damage import flip_bit
 
 from gdiv.base.files import write_json
+from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
 from gdiv.study.runner import notebook as module
 from gdiv.study.runner.execution import RunError
-from gdiv.study.runner.notebook import Notebook, Progress
+from gdiv.study.runner.notebook import Notebook, Progress, retire_removed
 from gdiv.study.runner.run import _warn_of_stale, notebooks
 from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.replaced import Replaced, repair_record
 from gdiv.study.stored.results import check_run
-from gdiv.study.stored.run_record import RECORD, read_run
+from gdiv.study.stored.run_record import RECORD, UNFINISHED, read_run, write_run
 from gdiv.study.stored.workspace import JOURNAL, read_journal
 
 TABLE = pd.DataFrame({"pair": [0], "row": [0], "column": [0], "turns": [0], "set": ["train"]})
@@ -53,7 +54,7 @@ class Training:
         return 1.0, [], read_journal(journal, "wrote")
 
     def notebook(self, overwrite=False):
-        others = self.parameters, "", Progress(["04"]), Replaced(self.folder, overwrite)
+        others = self.parameters, Progress(["04"]), Replaced(self.folder, overwrite)
         return Notebook(self.path, self.study, self.folder, {}, *others)
 
     def run(self, forced=False, overwrite=False):
@@ -111,7 +112,7 @@ def test_stale_results_are_kept_and_open_as_a_study(training, capsys):
     training.run()
     assert "out of date: the notebook's code changed" in capsys.readouterr().out
     assert training.study.open("tiles").row[0] == 2 and training.kept().open("tiles").row[0] == 1
-    assert training.kept().tabulate_claims("pairs").data.value["pairs.train"] == 1
+    assert read_claims(training.kept().folder)["pairs.train"]["value"] == 1
     assert training.study.checkpoint("raft").read_text() == "run 1", "training may resume"
 
 
@@ -124,8 +125,12 @@ def test_a_new_method_does_not_resume_from_the_checkpoints_of_the_old(training, 
     assert training.kept().checkpoint("raft").read_text() == "run 1"
 
 
-@pytest.mark.parametrize("reads", [{}, {"reads": [], "measures": {}}], ids=["0", "1"])
-def test_results_of_earlier_formats_are_kept(reads, training, capsys):
+@pytest.mark.parametrize(
+    "reads",
+    [{}, {"reads": [], "measures": {}}, {"reads": [], "measures": {}, "inputs": {}}],
+    ids=["0", "1", "2 and 3"],
+)
+def test_results_of_earlier_releases_are_kept(reads, training, capsys):
     TABLE.assign(row=-1).to_csv(training.study.path("tiles"), index=False)
     training.study.checkpoint("raft").parent.mkdir()
     training.study.checkpoint("raft").write_text("hours of work")
@@ -133,10 +138,31 @@ def test_results_of_earlier_formats_are_kept(reads, training, capsys):
     write_json(training.folder / RECORD, {"04": entry | reads})
     before = (training.folder / RECORD).read_bytes()
     training.run()
-    assert "an earlier release" in capsys.readouterr().out
+    assert "the release of gdiv changed" in capsys.readouterr().out
     assert training.kept().open("tiles").row[0] == -1
     assert training.kept().checkpoint("raft").read_text() == "hours of work"
     assert (training.kept().folder / RECORD).read_bytes() == before
+
+
+def test_results_that_an_earlier_release_left_unfinished_are_kept(training):
+    TABLE.assign(row=-1).to_csv(training.study.path("tiles"), index=False)
+    write_run(training.folder, {UNFINISHED: {"04": {"method": "6"}}})
+    training.run()
+    assert training.study.open("tiles").row[0] == 1 and training.kept().open("tiles").row[0] == -1
+
+
+def test_the_results_of_a_removed_notebook_are_set_aside(training):
+    training.run()
+    training.study.record("pairs.validation", 3)
+    (training.folder / "notebooks" / "10_gone.ipynb").write_text("executed")
+    entry = {"fingerprint": "0", "outputs": ["notebooks/10_gone.ipynb"]}
+    entry["claims"] = ["pairs.validation"]
+    write_run(training.folder, read_run(training.folder) | {"10": entry})
+    retire_removed(Replaced(training.folder))
+    assert (training.kept().folder / "notebooks" / "10_gone.ipynb").read_text() == "executed"
+    assert "pairs.validation" in read_claims(training.kept().folder)
+    assert list(read_claims(training.folder)) == ["pairs.train"]
+    assert "10" not in read_run(training.folder) and not training.notebook().is_stale()
 
 
 def test_results_of_a_run_by_hand_are_kept_and_others_stay(training):

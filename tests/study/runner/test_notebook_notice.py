@@ -7,7 +7,7 @@ import pytest
 from gdiv.study.opening import open_study
 from gdiv.study.runner.notebook import announce
 
-INTRODUCTION = "# 05 · Title\n\n**Which matcher is best? RAFT hybrid.** The data are synthetic."
+INTRODUCTION = "# 05 · Title\n\n**Which method is best? The stack.** The data are synthetic."
 CLAIMS = {"pairs.raft.error": {"value": 0.7, "unit": "px", "meaning": "mean error"}}
 
 

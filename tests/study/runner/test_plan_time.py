@@ -4,7 +4,6 @@ import json
 import shutil
 import subprocess
 import sys
-from importlib import import_module
 
 import pytest
 
@@ -90,7 +89,7 @@ def test_a_run_stops_before_any_notebook_and_its_advice_works(command, executed,
     printed = capsys.readouterr().out
     assert "training: 1,000,000 steps" in printed
     assert " h on the CPU" in printed
-    assert "done: 5 of 12 notebooks" in printed
+    assert "done: 5 of 11 notebooks" in printed
 
 
 def test_a_finished_training_is_neither_refused_nor_repeated(command, executed):
@@ -111,15 +110,8 @@ def test_the_notebook_alone_stops_before_it_reads_anything(command, tmp_path):
 def test_the_progress_counts_notebooks_that_are_up_to_date_and_ends_with_the_last():
     progress = Progress(["01", "04", "05"])
     progress.skip("01")
-    assert progress.finish("04", 35) == "done: 2 of 3 notebooks"
-    assert progress.finish("05", 35) == ""
-
-
-@pytest.mark.filterwarnings("ignore:.*deprecated")
-def test_the_released_estimate_still_follows_the_pace_of_the_machine():
-    estimate = import_module("gdiv.study.time_left").TimeLeft(["01", "04", "05", "06"])
-    estimate.skip("06")
-    assert estimate.finish("01", 1000) == "about 132 min left"
+    assert progress.finish("04") == "done: 2 of 3 notebooks"
+    assert progress.finish("05") == ""
 
 
 def test_a_long_training_of_the_joint_network_needs_consent_too(tmp_path, monkeypatch):

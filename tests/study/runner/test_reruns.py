@@ -169,8 +169,14 @@ def test_a_notebook_warns_if_other_kernels_hold_the_memory(tiny, monkeypatch):
         tiny.begin("04")
 
 
-def test_a_new_method_stops_no_single_notebook_but_the_run_repeats_it(tiny, monkeypatch, capsys):
+def test_a_new_method_stops_a_single_notebook_and_the_run_repeats_it(tiny, monkeypatch):
     monkeypatch.setitem(VERSIONS, "03", "later")
-    tiny.by_hand("04")
-    assert capsys.readouterr().out.count("corrected the method of notebook 03") == 1
+    with pytest.raises(StudyError, match="method of notebook 03 changed; run notebook 03"):
+        tiny.by_hand("04")
     assert tiny.run() == ["03"]
+
+
+def test_a_notebook_uses_what_a_program_has_saved_in_a_new_folder(tiny, tmp_path):
+    given = tiny.common | {"workspace": str(tmp_path / "new")}
+    gdiv.open_study(**given).save("pairs", tiny.begin("03").open("pairs"))
+    assert read_text_of(story.begin_notebook("03", given), "pairs").startswith("pairs(")

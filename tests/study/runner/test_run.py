@@ -10,17 +10,15 @@ import numpy as np
 import pytest
 from damage import DAMAGES, one_of_each_kind
 from flavours import write_flavour
-from places import MATCHERS, ROOT
+from places import ROOT
 from stac_server import StacServer
 
 import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.base.files import read_record
-from gdiv.base.methods import method_label
 from gdiv.command import main
 from gdiv.study.opening import open_study
 from gdiv.study.runner.run import notebooks
-from gdiv.validation.real_data.sets import FOLDER_VARIABLE, find_own
 
 
 def test_a_damaged_record_of_a_run_is_ignored(tmp_path):
@@ -136,32 +134,6 @@ def test_the_study_runs_end_to_end(smoke):
         assert (smoke / "products" / name).exists()
 
 
-@pytest.mark.parametrize("name", ["farneback", "phase-correlation"])
-def test_additional_matchers_run_in_the_whole_study(smoke, name):
-    """One matcher of gdiv that is in no profile, and one of a package independent of gdiv."""
-    claims = json.loads((smoke / "claims.json").read_text(encoding="utf-8"))
-    assert claims[f"pairs.{name}.error"]["value"] < claims["pairs.zero.error"]["value"]
-    assert f"mosaic.{name}.rmse" in claims
-    for result in (f"displacement-{name}.zarr", f"mosaic-{name}.zarr"):
-        assert (smoke / "data" / result).is_dir()
-    page = (smoke / "products" / "map.html").read_text(encoding="utf-8")
-    assert json.dumps(method_label(name))[1:-1] in page
-
-
-def test_released_claims_agree_with_the_run(smoke):
-    made = json.loads((smoke / "claims.json").read_text(encoding="utf-8"))
-    with pytest.deprecated_call():
-        published = gdiv.load_published("glaciers")["mer-de-glace"]
-    assert len(published) > 20
-    # The released errors include a pair without visible texture.
-    corrected = {f"mosaic.paper-horn-schunck.{score}" for score in ("along", "median", "rmse")}
-    for key, claim in published.items():
-        if key in corrected:
-            assert abs(made[key]["value"]) < abs(claim["value"]), key
-        else:
-            assert made[key]["value"] == pytest.approx(claim["value"], rel=0.05, abs=0.05), key
-
-
 def test_figures_are_shown_in_the_notebook_that_saves_them(smoke):
     state = json.loads((smoke / "run.json").read_text(encoding="utf-8"))
     for path in sorted((smoke / "notebooks").glob("*.ipynb")):
@@ -179,7 +151,6 @@ def test_figures_are_shown_in_the_notebook_that_saves_them(smoke):
 
 def test_a_second_run_repeats_nothing(smoke, capsys):
     command = ["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(smoke)]
-    command += ["--matchers", MATCHERS]
     assert main(command) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks())
 
@@ -199,7 +170,7 @@ def test_what_the_check_finds_the_next_run_repairs(smoke, tmp_path, capsys):
     shutil.rmtree(run / "products" / "velocity.zarr")
     assert main(["check", str(run)]) == 1
     cube = (run / "data" / "cube.zarr" / "zarr.json").read_bytes()
-    command = ["run", "mer-de-glace", "--profile", "smoke", "--matchers", MATCHERS]
+    command = ["run", "mer-de-glace", "--profile", "smoke"]
     assert main([*command, "--workspace", str(run)]) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 2
     assert main(["check", str(run)]) == 0
@@ -212,27 +183,25 @@ def test_what_the_check_finds_the_next_run_repairs(smoke, tmp_path, capsys):
 def test_a_lost_product_repeats_only_its_notebook(smoke, tmp_path, capsys):
     run = shutil.copytree(smoke, tmp_path / "run")
     shutil.rmtree(run / "products" / "velocity.zarr")
-    command = ["run", "mer-de-glace", "--profile", "smoke", "--matchers", MATCHERS]
+    command = ["run", "mer-de-glace", "--profile", "smoke"]
     assert main([*command, "--workspace", str(run)]) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 1
     assert (run / "products" / "velocity.zarr").exists()
 
 
 @pytest.mark.timeout(3600)
-def test_a_study_stays_up_to_date_if_comments_change_and_modules_move(smoke, tmp_path, monkeypatch):
-    if rhone := find_own("swiss/rhone"):  # an input of notebook 10 that is not beside the copy
-        monkeypatch.setenv(FOLDER_VARIABLE, str(rhone.parents[1]))
+def test_a_study_stays_up_to_date_if_comments_change_and_modules_move(smoke, tmp_path):
     run = shutil.copytree(smoke, tmp_path / "run")
     for name in ("gdiv", "notebooks", "results/published"):
         shutil.copytree(ROOT / name, tmp_path / name)
     shutil.copy(ROOT / "data_catalog.yaml", tmp_path)
     package = tmp_path / "gdiv"
-    (package / "velocity" / "mosaic.py").rename(package / "velocity" / "yearly.py")
+    (package / "velocity" / "flags.py").rename(package / "velocity" / "bits.py")
     for path in [*package.rglob("*.py"), package / "__init__.pyi", *tmp_path.glob("*/*.ipynb")]:
-        text = path.read_text(encoding="utf-8").replace("velocity.mosaic ", "velocity.yearly ")
+        text = path.read_text(encoding="utf-8").replace("velocity.flags ", "velocity.bits ")
         path.write_text(text + ("# A comment.\n" if path.suffix == ".py" else ""), encoding="utf-8")
     command = [sys.executable, "-m", "gdiv", "run", "mer-de-glace", "--profile", "smoke"]
-    command += ["--matchers", MATCHERS, "--workspace", str(run)]
+    command += ["--workspace", str(run)]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
     assert done.stdout.count("up to date (took") == len(notebooks())
     assert f"(in {ROOT})" not in done.stdout, "the changed copy has run"

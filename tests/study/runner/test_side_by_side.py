@@ -16,6 +16,7 @@ from gdiv.study.runner import side_by_side as module
 from gdiv.study.runner.execution import RunError
 from gdiv.study.runner.notebook import Notebook, Progress
 from gdiv.study.stored.cluster import ADDRESS
+from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import check_run
 from gdiv.study.stored.run_record import UNFINISHED, read_run
 
@@ -26,8 +27,9 @@ study = gdiv.open_study("mer-de-glace", "smoke", workspace="..")
 def wait_for(name):
     while not pathlib.Path(name).exists():
         time.sleep(0.05)"""
-SAVE = "study.save('blocks', pandas.DataFrame({'side': [7], 'blocks': [1], 'ratio': [1.0]}))"
-CLAIM = "study.record('stakes.raft.compared', 2, row='RAFT')"
+SCORES = {"method": ["stack"], "rmse": [7], "misfit": [1.0]}
+SAVE = f"study.save('recipe-scores', pandas.DataFrame({SCORES}))"
+CLAIM = "study.record('stakes.stack.compared', 2, row='stack')"
 
 
 @pytest.fixture
@@ -43,7 +45,8 @@ def make_notebooks(tmp_path):
             content = nbformat.v4.new_notebook(cells=cells, metadata=kernel)
             nbformat.write(content, tmp_path / f"{number}_test.ipynb")
         paths = sorted(tmp_path.glob("*.ipynb"))
-        return [Notebook(path, study, study.folder, {}, {}, "", Progress(codes)) for path in paths]
+        shared = Progress(codes), Replaced(study.folder)
+        return [Notebook(path, study, study.folder, {}, {}, *shared) for path in paths]
 
     return make
 
@@ -61,17 +64,19 @@ def test_a_notebook_waits_for_results_and_claims_and_keeps_its_own(make_notebook
     """Each waits for a file of the other, so they cannot have run one after the other."""
     maker = f"wait_for('begun'); {SAVE}; wait_for('read'); {CLAIM}"
     reader = """study.record('pairs.train', 5); pathlib.Path('begun').touch()
-study.record('pairs.validation', study.open('blocks').side[0]); pathlib.Path('read').touch()
-assert len(study.tabulate_claims('stakes.').data) == 1"""
+study.record('pairs.validation', study.open('recipe-scores').rmse[0])
+pathlib.Path('read').touch()
+assert study.finding('{stakes.stack.compared:.0f}').data == '2'
+"""
     notebooks = make_notebooks({"06": maker, "07": reader})
     assert all(each.is_new() for each in notebooks)
     run(notebooks)
     folder = notebooks[0].folder
     state = read_run(folder)
-    assert state["06"]["claims"] == ["stakes.raft.compared"] and not state[UNFINISHED]
+    assert state["06"]["claims"] == ["stakes.stack.compared"] and not state[UNFINISHED]
     assert state["07"]["claims"] == ["pairs.train", "pairs.validation"]
     assert read_claims(folder)["pairs.validation"]["value"] == 7
-    assert "data/blocks.csv" in state["07"]["reads"] and not list(folder.rglob("*.part"))
+    assert "data/recipe-scores.csv" in state["07"]["reads"] and not list(folder.rglob("*.part"))
     assert not any(each.is_new() or each.is_stale() for each in notebooks)
 
 
@@ -105,19 +110,19 @@ print(os.environ['GDIV_ATTEMPT'], file=open('attempts', 'a'), flush=True); wait_
 @pytest.mark.push
 @pytest.mark.parametrize("places", [module.AT_ONCE, module.MAX_AT_ONCE])
 def test_the_stack_starts_early_and_leaves_a_place_for_its_inputs(make_notebooks, places):
-    """In their own order, 06 would wait for ever; so would 08, 10 and 11 if they had all places."""
-    read = "assert study.open('blocks').side[0] == 7"
-    codes = dict.fromkeys(("07", "08", "10"), read)
+    """In their own order, 06 would wait for ever; so would 08, 09 and 11 if they had all places."""
+    read = "assert study.open('recipe-scores').rmse[0] == 7"
+    codes = dict.fromkeys(("07", "08", "09"), read)
     codes["06"] = f"wait_for('solved'); {SAVE}"
     codes["11"] = f"pathlib.Path('solved').touch(); {read}"
     notebooks = make_notebooks(codes)
     run(notebooks, places)
-    assert "data/blocks.csv" in read_run(notebooks[0].folder)["11"]["reads"]
+    assert "data/recipe-scores.csv" in read_run(notebooks[0].folder)["11"]["reads"]
 
 
 def test_a_notebook_with_results_of_the_user_is_not_started_ahead(make_notebooks):
     (notebook,) = make_notebooks({"06": SAVE})
-    notebook.study.save("blocks", pd.DataFrame({"side": [7], "blocks": [1], "ratio": [1.0]}))
+    notebook.study.save("recipe-scores", pd.DataFrame(SCORES))
     assert not notebook.is_new()
 
 
@@ -247,8 +252,8 @@ def test_a_killed_kernel_leaves_the_results_claims_and_copy_of_the_last_run(make
     with pytest.raises(RunError, match="killed"):
         edited.bring_up_to_date(forced=False)
     assert set(check_run(notebook.folder).values()) == {""}
-    assert list(read_claims(notebook.folder)) == ["stakes.raft.compared"]
-    assert notebook.study.open("blocks").side[0] == 7
+    assert list(read_claims(notebook.folder)) == ["stakes.stack.compared"]
+    assert notebook.study.open("recipe-scores").rmse[0] == 7
 
 
 def test_notebooks_that_overlap_leave_papermill_in_no_earlier_folder(

@@ -17,6 +17,7 @@ import gdiv
 from gdiv.base import installation
 from gdiv.base.errors import StudyError
 from gdiv.base.parallel import CLUSTER_FAILURES, count_threads, map_tasks
+from gdiv.catalog import Chain
 from gdiv.command import main
 from gdiv.imagery.grid import study_grid
 from gdiv.imagery.outlines import read_outline
@@ -25,6 +26,7 @@ from gdiv.study.stored import cluster
 from gdiv.study.stored.cluster import ADDRESS, connect, use_cluster
 from gdiv.study.stored.writing import read_result, write_dataset
 from gdiv.twin.scenes import render_twin
+from gdiv.velocity.chain import average_pairs, label_pairs, prepare_images
 
 pytestmark = [pytest.mark.enable_socket, pytest.mark.timeout(600)]
 
@@ -40,7 +42,7 @@ def workers(monkeypatch):
 
 
 def compute_small_study(glacier, folder):
-    """Render a twin, and store its cube, two matched pairs, their mosaic and their time series."""
+    """Render a twin, and store its cube, two matched pairs and their mean."""
 
     def store(name, dataset):
         write_dataset(dataset, folder / f"{name}.zarr", glacier.epsg)
@@ -53,10 +55,9 @@ def compute_small_study(glacier, folder):
     table = judge(items, source, glacier, {"grid": grid, "masks": masks})
     cube = store("cube", gdiv.load_cube(items, table, source, grid))
     pairs = gdiv.register_pairs(cube, gdiv.choose_pairs(table, glacier, [2020, 2021], 2), masks)
-    matched = store("raft", gdiv.match_pairs(cube, pairs, masks.stable.values, "raft"))
-    velocity = gdiv.to_velocity(matched)
-    mosaic = store("mosaic", gdiv.combine_pairs(velocity))
-    return cube, matched, mosaic, store("series", gdiv.invert_network(velocity))
+    images = prepare_images(cube, masks.glacier.values, Chain())
+    matched = store("labels", label_pairs(images, pairs, Chain()))
+    return cube, matched, store("mosaic", average_pairs(matched))
 
 
 @pytest.mark.run
@@ -70,7 +71,7 @@ def test_every_step_runs_on_the_workers_and_equals_that_of_threads(
     assert counts["render_scene"] == len(list(Path("cluster").glob("synthetic-*")))
     assert counts["store_scene"] == on_workers[0].sizes["scene"]
     assert counts["register_pair"] == counts["match_one"] == counts["store_block"] == 2
-    assert all(any(step in name for name in counts) for step in ("combine", "solve"))
+    assert any("mean" in name for name in counts)
     assert len({task["worker"] for task in stream.data}) == 2
     monkeypatch.delenv(ADDRESS)
     in_threads = compute_small_study(glacier, Path("threads"))

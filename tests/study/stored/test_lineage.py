@@ -7,10 +7,11 @@ import pandas as pd
 import pytest
 
 from gdiv.base.errors import StudyError
+from gdiv.base.files import write_json
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.study.runner.parameters import convert_parameter
 from gdiv.study.stored.failed_reads import find_unread
-from gdiv.study.stored.lineage import Lineage
+from gdiv.study.stored.lineage import Lineage, record_of
 from gdiv.study.stored.uses import select_results
 
 STEPS = {"01": ("", "scenes"), "02": ("scenes", "cube"), "03": ("cube", "joint-frames")}
@@ -86,7 +87,16 @@ def test_the_parameters_of_papermill_get_their_types():
         convert_parameter("steps", "many", 0)
 
 
-@pytest.mark.parametrize("name", ["mosaic-dis", "mosaic-dis-mean", "series-dis"])
-def test_the_result_of_a_matcher_uses_no_other_matcher_and_no_weights(name):
-    read = dict.fromkeys(["displacement-dis", "displacement-raft", "weights", "masks"], "a")
-    assert set(select_results(name, read)) == {"displacement-dis", "masks"}
+def test_the_map_of_horn_schunck_uses_no_result_of_the_network():
+    names = ["displacement-paper-horn-schunck", "displacement-paper-raft", "weights"]
+    used = select_results("mosaic-paper-horn-schunck", dict.fromkeys(names, "a"))
+    assert list(used) == names[:1]
+
+
+@pytest.mark.parametrize("record", [None, {"stamp": "first", "parameters": {"network": "small"}}])
+def test_only_a_program_opens_a_result_of_an_earlier_release(record, folder):
+    path = folder / record_of("scenes")
+    write_json(path, record) if record else path.unlink()
+    with pytest.raises(StudyError, match="release of gdiv changed; run notebook 01"):
+        notebook("03").use(folder, Path("cube"))
+    Lineage().use(folder, Path("scenes"))

@@ -1,7 +1,6 @@
 """Results of earlier formats open and can be used, and later formats are refused."""
 
 import json
-import tarfile
 
 import geopandas as gpd
 import numpy as np
@@ -11,17 +10,17 @@ import pytest
 import rasterio
 import safetensors.torch
 import xarray as xr
-from real_sets import need_set
 from small_networks import make_network
 
 import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.base.files import write_json
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError
+from gdiv.catalog import Chain
 from gdiv.command import main
 from gdiv.images.textures import fractal_texture
 from gdiv.study.stored.results import measure_size
-from gdiv.velocity.products import pair_cube
+from gdiv.velocity.chain import average_pairs, label_pairs
 
 pytestmark = pytest.mark.push
 
@@ -55,7 +54,7 @@ def test_a_cube_of_format_0_can_be_matched(study):
     pair = {"reference": "a", "secondary": "b", "days": 365, "years": 1, "shift_x": 0, "shift_y": 0}
     pairs = pd.DataFrame([pair]).assign(reference_date=DATES[0], secondary_date=DATES[1])
     cube = study.open("cube").isel(scene=[1, 0])
-    matched = gdiv.match_pairs(cube, pairs, np.zeros((64, 64), bool), "dis")
+    matched = label_pairs(cube, pairs, Chain())
     assert float(matched.u.compute().median()) == pytest.approx(2, abs=0.05)
     assert main(["check", str(study.folder)]) == 0
     assert measure_size(study.folder) == stored, "no file is changed"
@@ -68,9 +67,10 @@ def test_a_displacement_of_format_0_gets_its_scenes_and_errors(study):
     coords |= {"reference_date": ("pair", DATES[:1]), "secondary_date": ("pair", DATES[1:])}
     ids = {"reference_ids": ["a"], "secondary_ids": ["b"], "spacing": 10.0}
     store_as_format_0(study.folder, "displacement-raft", layers, coords=coords, **ids)
-    velocity = gdiv.to_velocity(study.all_pairs("raft"))
-    cube = pair_cube(velocity, np.ones((64, 64), bool), 32632, {})
-    assert (cube.id_img2.item(), cube.vx_error.item(), cube.vy_error.item()) == ("b", 1, 2)
+    opened = study.open("displacement-raft")
+    assert (opened.reference.item(), opened.secondary.item()) == ("a", "b")
+    assert (opened.sigma_u == 0.1).all() and (opened.sigma_v == 0.2).all()
+    assert (average_pairs(opened).vx == 10).all()
 
 
 def test_results_keep_their_crs_if_that_of_the_catalog_has_changed(study):
@@ -144,24 +144,3 @@ def test_a_newer_catalog_is_refused_before_its_entries_are_read(use_catalog):
     use_catalog(f"{FORMAT_KEY}: {FORMAT + 1}\nglaciers: [a, b]")
     with pytest.raises(FormatError, match=NEWER):
         gdiv.load_catalog()
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("release", ["0.1.0", "a2a72c4"])
-def test_the_run_of_a_release_opens_whole_and_can_be_used(release, tmp_path):
-    packed = need_set(f"releases/stored-{release}.tar.gz")
-    with tarfile.open(packed) as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)
-        archive.extractall(tmp_path)
-    run = tmp_path / f"stored-{release}" / "run"
-    stored = measure_size(run)
-    study = gdiv.open_study("mer-de-glace", "smoke", workspace=run)
-    assert all(study.open(path.stem) is not None for path in (run / "data").iterdir())
-    velocity = gdiv.to_velocity(study.all_pairs("horn-schunck"))
-    series, mosaic = gdiv.invert_network(velocity).compute(), gdiv.combine_pairs(velocity).compute()
-    product = study.product("raft")
-    with rasterio.open(run / "products" / "vy.tif") as file:
-        np.testing.assert_array_equal(product.vy, file.read(1))
-    assert abs(series.vy.mean("interval") - mosaic.vy).median() < abs(mosaic.vy).median() / 2
-    assert "valid" in study.open("validation") and product.rio.crs == 32632
-    assert main(["check", str(run)]) == 0 and measure_size(run) == stored

@@ -17,7 +17,7 @@ from gdiv.study.stored.run_record import OWNER, RECORD, STORAGE, choose_storage,
 from gdiv.study.stored.writing import read_result, write_dataset
 
 pytestmark = [pytest.mark.enable_socket, pytest.mark.timeout(600)]
-NAME = "displacement-dis"
+NAME = "displacement-paper-raft"
 
 
 @pytest.fixture(scope="module")
@@ -52,10 +52,9 @@ def make_pairs(rows=256):
     """Make lazy displacements of four pairs, computed in blocks of some rows."""
     values = da.random.default_rng(0).normal(size=(4, 256, 20), chunks=(1, rows, 20))
     coords = {"pair": range(4), "y": np.arange(256.0), "x": np.arange(20.0)}
-    layers = dict.fromkeys(("u", "v", "quality", "sigma_u", "sigma_v"), values)
-    scores = dict.fromkeys(find_result(NAME).content, np.zeros(4))
-    named = {name: ("pair", score) for name, score in scores.items()}
-    return xr.Dataset(named | {key: (("pair", "y", "x"), v) for key, v in layers.items()}, coords)
+    layers = dict.fromkeys(find_result(NAME).content, values)
+    images = {name: (("pair", "y", "x"), each) for name, each in layers.items()}
+    return xr.Dataset(images | {"nmad_x": ("pair", np.zeros(4))}, coords)
 
 
 def open_on(folder, url):

@@ -1,14 +1,12 @@
 """Only what gdiv has written counts as a result, and only that is removed or moved away."""
 
-import os
-
 import pytest
 from tiny_study import TinyStudy
 
 import gdiv
-from gdiv.base.files import write_json
+from gdiv.base.files import hash_file, write_json
 from gdiv.study.stored.cleaning import clean_run
-from gdiv.study.stored.download import list_downloaded
+from gdiv.study.stored.download import WRITTEN, list_downloaded
 from gdiv.study.stored.page import FRONT_PAGE, PAGE_RESULT
 from gdiv.study.stored.results import (
     _list_as_earlier,
@@ -57,14 +55,14 @@ def test_cleaning_leaves_the_checkpoints_of_the_user(tmp_path):
     assert clean_run(tmp_path) == [f"checkpoints/{name}.safetensors" for name in users]
 
 
-def test_a_download_without_hashes_is_known_by_its_items_and_its_time(tmp_path):
-    times = {"a.tif": 1, "mine.tif": 1, "items.json": 2, "dem.tif": 3, "outline.geojson": 9}
-    scenes = write(tmp_path / "scenes", *times)
-    write_json(scenes / "items.json", {"href": "a.tif"})
-    write_json(tmp_path / "glacier.json", {"request": {}})
-    for name, time in (times | {"../glacier.json": 4}).items():
-        os.utime(scenes / name, (time, time))
-    assert {file.name for file in list_downloaded(tmp_path)} == {"a.tif", "items.json", "dem.tif"}
+@pytest.mark.parametrize(("is_hashed", "listed"), [(True, ["a.tif"]), (False, [])])
+def test_a_download_is_known_only_by_its_hashes(is_hashed, listed, tmp_path):
+    scenes = write(tmp_path / "scenes", "a.tif", "dem.tif")
+    written = {file.name: hash_file(file) for file in scenes.iterdir()}
+    write_json(tmp_path / "glacier.json", {WRITTEN: written} if is_hashed else {"request": {}})
+    write(scenes, "mine.tif")
+    (scenes / "dem.tif").write_text("edited")
+    assert [file.name for file in list_downloaded(tmp_path)] == listed
 
 
 @pytest.fixture

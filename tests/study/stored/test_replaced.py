@@ -23,9 +23,7 @@ def pair(tmp_path):
             file.write(image, 1)
 
     def run(*options):
-        assert (
-            main(["pair", *files, "--matcher", "dis", "-o", str(tmp_path / "out"), *options]) == 0
-        )
+        assert main(["pair", *files, "-o", str(tmp_path / "out"), *options]) == 0
         return tmp_path / "out"
 
     return run

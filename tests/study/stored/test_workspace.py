@@ -29,7 +29,7 @@ from gdiv.study.stored.workspace import (
 HOLD = """
 import sys, time
 from pathlib import Path
-from gdiv.study.workspace import locked
+from gdiv.base.files import locked
 with locked(Path(sys.argv[1])):
     print("held", flush=True)
     time.sleep(600)
@@ -114,7 +114,7 @@ def test_runs_are_in_the_checkout_regardless_of_its_name(tmp_path):
     shutil.copytree(ROOT / "notebooks", clone / "notebooks")
     shutil.copy(ROOT / "data_catalog.yaml", clone)
     code = """
-from gdiv.study.workspace import default_workspace
+from gdiv.study.stored.workspace import default_workspace
 print(default_workspace("mer-de-glace", "demo", ""))
 """
     environment = os.environ | {"PYTHONPATH": str(clone), "PYTHONIOENCODING": "utf-8"}
@@ -174,9 +174,9 @@ def make_dataset(values):
 
 
 def test_a_store_that_does_not_fit_is_refused_before_it_is_computed(tmp_path, little_room):
-    path = tmp_path / "displacement-dis.zarr"
+    path = tmp_path / "paper-labels.zarr"
     check_space(make_dataset(800_000), path)
-    with pytest.raises(OSError, match=r"displacement-dis needs .*free some space") as error:
+    with pytest.raises(OSError, match=r"paper-labels needs .*free some space") as error:
         check_space(make_dataset(900_000), path)
     assert error.value.errno == errno.ENOSPC
 

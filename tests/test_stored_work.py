@@ -1,0 +1,193 @@
+"""The work that each release has stored opens with all its numbers, and a rerun loses none of it.
+
+The reference is each file itself, as plain xarray, pandas and safetensors read it.
+"""
+
+import shutil
+import tarfile
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+import pytest
+import safetensors.numpy
+import xarray as xr
+import yaml
+from real_sets import need_set
+from tiny_study import NUMBERS, TinyStudy
+
+import gdiv
+from gdiv.base.errors import StudyError
+from gdiv.base.files import hash_file
+from gdiv.command import main
+from gdiv.study import story
+
+pytestmark = [pytest.mark.slow, pytest.mark.push, pytest.mark.filterwarnings("ignore::UserWarning")]
+
+
+class StoredStudy(NamedTuple):
+    """The folder of a study and its catalog, below the root of an archive, and its keys."""
+
+    folder: str
+    catalog: str
+    glacier: str
+    profile: str = "smoke"
+
+
+STUDIES = {
+    "0.1.0": StoredStudy("run", "catalog.yaml", "mer-de-glace"),
+    "a2a72c4": StoredStudy("run", "catalog.yaml", "mer-de-glace"),
+    "da35f126": StoredStudy("run", "catalog.yaml", "tacul"),
+    "851cf00c": StoredStudy("region/upper", "archive.yaml", "upper", "full"),
+    "3c6a59a7": StoredStudy("region/upper", "archive.yaml", "upper", "full"),
+    "7599c82a": StoredStudy("study", "study.yaml", "straight", "own"),
+    "d31caabc": StoredStudy("joint", "archive.yaml", "Straight"),
+    "402dc880": StoredStudy("study", "archive.yaml", "Straight"),
+    "8ab3afa0": StoredStudy("study", "catalog.yaml", "scenes"),
+}
+#: The releases whose study is a glacier of a region, which has no weights and no notebooks.
+REGIONS = ("851cf00c", "3c6a59a7")
+WITH_NOTEBOOKS = [release for release in STUDIES if release not in REGIONS]
+SUFFIXES = (".zarr", ".csv", ".safetensors")
+
+
+@pytest.fixture(scope="module")
+def unpack(tmp_path_factory):
+    """Return the root of the archive of a release, which is unpacked on first use."""
+    folder = tmp_path_factory.mktemp("releases")
+
+    def find_root(release):
+        root = folder / f"stored-{release}"
+        if not root.exists():
+            with tarfile.open(need_set(f"releases/{root.name}.tar.gz")) as archive:
+                archive.extraction_filter = getattr(tarfile, "data_filter", None)
+                archive.extractall(folder)
+        return root
+
+    return find_root
+
+
+def read_plainly(path):
+    if path.suffix == ".zarr":
+        return xr.load_dataset(path, engine="zarr", consolidated=False, decode_coords="all")
+    if path.suffix == ".csv":  # gdiv drops the mark, and reads the processing baseline as text
+        return pd.read_csv(path).drop(columns=["synthetic", "baseline"], errors="ignore")
+    return safetensors.numpy.load_file(path)
+
+
+def assert_same_numbers(opened, path):
+    """Compare every numeric variable, column or tensor of a file with that of an opened result."""
+    if path.suffix == ".safetensors":
+        opened = opened.state_dict()
+    stored = {name: np.asarray(each) for name, each in read_plainly(path).items()}
+    numeric = {name: each for name, each in stored.items() if each.dtype.kind in "biuf"}
+    assert numeric or path.suffix == ".csv", path
+    for name, values in numeric.items():
+        found = np.asarray(opened[name], float)
+        np.testing.assert_allclose(found, values, rtol=1e-6, err_msg=f"{name} of {path}")
+
+
+def hash_results(folder):
+    """Map the hash of each file of a dataset, table, image or network to its path."""
+    files = [path for path in folder.rglob("*") if path.is_file()]
+    return {
+        hash_file(path): path
+        for path in files
+        if any(each.suffix in (*SUFFIXES, ".tif") for each in (path, *path.parents))
+    }
+
+
+def list_lost(before, folder):
+    after = hash_results(folder)
+    return [path for digest, path in before.items() if digest not in after]
+
+
+def describe_study(root, release, monkeypatch):
+    """Select the catalog of a release, and return the arguments that open its study."""
+    stored = STUDIES[release]
+    monkeypatch.setenv("GDIV_CATALOG", str(root / stored.catalog))
+    folder = root / stored.folder
+    source = "" if (folder / "glacier.json").exists() else str(folder / "data" / "items.json")
+    keys = {"glacier": stored.glacier, "profile": stored.profile}
+    return keys | {"source": source, "workspace": str(folder)}
+
+
+@pytest.mark.parametrize("release", STUDIES)
+def test_velocities_keep_their_numbers_and_their_years(release, unpack, tmp_path):
+    paths = sorted(unpack(release).rglob("velocity.zarr"))
+    assert paths
+    for index, path in enumerate(paths):
+        stored = read_plainly(path)
+        exported = xr.load_dataset(stored.gdiv.to_netcdf(tmp_path / f"{index}.nc"))
+        for name in ("vx", "vy", "v"):
+            np.testing.assert_allclose(exported[name], stored[name], rtol=1e-6, err_msg=str(path))
+        if "annual_v" in stored:
+            np.testing.assert_array_equal(gdiv.annual_velocity(stored).v, stored.annual_v)
+
+
+@pytest.mark.parametrize("release", STUDIES)
+def test_the_results_of_a_study_open_and_no_file_changes(release, unpack, monkeypatch):
+    study = gdiv.open_study(**describe_study(unpack(release), release, monkeypatch))
+    before = {path: hash_file(path) for path in study.folder.rglob("*") if path.is_file()}
+    paths = [path for path in study.folder.glob("data/*") if path.suffix in SUFFIXES]
+    assert paths
+    for path in paths:
+        assert_same_numbers(study.open(path.stem), path)
+    assert {path: hash_file(path) for path in study.folder.rglob("*") if path.is_file()} == before
+
+
+@pytest.mark.parametrize("release", [release for release in STUDIES if release != "851cf00c"])
+def test_weights_open_with_all_their_tensors(release, unpack):
+    paths = [path for path in unpack(release).rglob("*.safetensors") if path.stem != "checkpoint"]
+    assert paths
+    for path in paths:
+        assert_same_numbers(gdiv.load_weights(path)[0], path)
+
+
+@pytest.mark.parametrize("release", STUDIES)
+def test_catalogs_open_with_all_their_entries(release, unpack, monkeypatch):
+    paths = list(unpack(release).rglob("*.yaml"))
+    assert paths
+    for path in paths:
+        monkeypatch.setenv("GDIV_CATALOG", str(path))
+        catalog, stored = gdiv.load_catalog(), yaml.safe_load(path.read_bytes())
+        for part in ("glaciers", "profiles", "sources"):
+            assert stored.get(part, {}).keys() <= getattr(catalog, part).keys(), path
+
+
+@pytest.mark.parametrize("release", STUDIES)
+def test_a_check_finds_no_fault_but_the_files_that_the_archive_leaves_out(release, unpack, capsys):
+    status = main(["check", str(unpack(release) / STUDIES[release].folder)])
+    printed = capsys.readouterr()
+    faults = printed.err.splitlines()[1:]
+    assert faults if status else "are undamaged" in printed.out
+    assert [fault for fault in faults if "it is missing" not in fault] == []
+
+
+@pytest.mark.parametrize("release", WITH_NOTEBOOKS)
+def test_no_notebook_takes_a_result_for_fresh(release, unpack, monkeypatch):
+    study = story.begin_notebook("03", describe_study(unpack(release), release, monkeypatch))
+    with pytest.raises(StudyError, match="the release of gdiv changed; run notebook 0[12] again"):
+        study.open("pairs")
+
+
+@pytest.mark.parametrize("release", WITH_NOTEBOOKS)
+def test_a_run_repeats_every_notebook_and_loses_no_result(release, unpack, tmp_path):
+    tiny = TinyStudy(tmp_path)
+    shutil.copytree(unpack(release) / STUDIES[release].folder, tiny.folder, dirs_exist_ok=True)
+    before = hash_results(tiny.folder)
+    assert tiny.run() == list(NUMBERS)
+    assert list_lost(before, tiny.folder) == []
+    assert tiny.run() == []
+
+
+@pytest.mark.parametrize("release", ["da35f126", "8ab3afa0"])
+@pytest.mark.usefixtures("blank_pictures")
+def test_another_stack_in_the_folder_of_one_loses_no_result(release, unpack, tmp_path, monkeypatch):
+    folder = shutil.copytree(unpack(release) / "stack", tmp_path / "stack")
+    before = hash_results(folder)
+    monkeypatch.chdir(tmp_path)
+    assert main(["sample", "--stack"]) == 0
+    assert main(["stack", "my-scenes", "--outline", "glacier.gpkg", "-o", "stack"]) == 0
+    assert list_lost(before, folder) == []
+    assert main(["check", "stack"]) == 0
