@@ -3,7 +3,7 @@
 import numpy as np
 from scipy import ndimage
 
-from gdiv.images.sampling import invert_flow
+from gdiv.images.sampling import pixel_grid, sample_at
 from gdiv.images.textures import fractal_texture, smooth_field
 
 
@@ -46,3 +46,17 @@ def make_clean_pairs():
     """Make four `(pair, flow)`: smooth motion, and tongues between stable banks."""
     flows = [random_flow((128, 128), 6, np.random.default_rng([7, i])) for i in range(4)]
     return [(np.stack(move_texture(flow, seed)), flow) for seed, flow in enumerate(flows)]
+
+
+def invert_flow(flow, steps=8):
+    """Find the position `x` in the reference that moves to each pixel `p` of the secondary.
+
+    The fixed-point iteration for ``x + flow(x) = p`` converges where neighbouring displacements
+    differ by less than a pixel per pixel.
+    """
+    grid = pixel_grid(flow.shape[-2:])
+    points = grid - flow
+    for _ in range(steps):
+        displacement = np.stack([sample_at(component, points) for component in flow])
+        points = grid - displacement
+    return points

@@ -1,4 +1,4 @@
-"""Random textures, for the twin, drawn training pairs and the benchmark."""
+"""Random textures, for the twin and for examples."""
 
 from collections.abc import Sequence
 

@@ -1,12 +1,11 @@
-"""Cut images into blocks with a halo, and predict block by block."""
+"""Cut images into blocks with a halo, and blend their predictions."""
 
 import numpy as np
 import pytest
-from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 
-from gdiv.flow.blocks import block_spans, block_windows
-from gdiv.flow.raft import checkpoints, prediction
-from gdiv.flow.raft.prediction import predict_flow
+from gdiv.flow.blocks import blend_blocks, block_spans, block_windows
+
+RAMP = np.indices((300, 410), np.float32).sum(0)
 
 
 @pytest.mark.parametrize("shape", [(64, 64), (100, 65), (30, 200)])
@@ -35,14 +34,18 @@ def test_short_remainders_extend_the_last_block():
     assert block_spans(10, 32) == [(0, 10)]
 
 
-@pytest.mark.slow
-def test_blocks_agree_with_the_whole_image(monkeypatch):
-    # Use a pair that can be matched; otherwise every result would depend on all pixels.
-    renderer = PairRenderer(fractal_textures(4, 5, 1024), 512, 5, seed=5, difficulty=0.3)
-    pair, flow = renderer.samples(2)[1]
-    network, _ = checkpoints.load_weights()
-    whole = predict_flow(network, *pair[:, :500])
-    assert np.nanmedian(np.hypot(*(whole - flow[:, :500]))) < 0.1
-    monkeypatch.setattr(prediction, "BLOCK", 192)
-    difference = np.hypot(*(whole - predict_flow(network, *pair[:, :500])))
-    assert np.median(difference) < 0.001 and np.percentile(difference, 99) < 0.01
+def test_blocks_that_agree_keep_their_values():
+    blended = blend_blocks(lambda *both: np.stack(both), RAMP, -RAMP, 128, 32)
+    np.testing.assert_allclose(blended, [RAMP, -RAMP], rtol=1e-5)
+
+
+def test_blocks_that_disagree_leave_no_seam():
+    def predict_mean(image, _):
+        return np.full_like(image, image.mean())[None]
+
+    blended = blend_blocks(predict_mean, RAMP, RAMP, 128, 32)[0]
+    cut = np.empty_like(RAMP)
+    for window in block_windows(RAMP.shape, 128, 32):
+        cut[window.inner] = RAMP[window.outer].mean()
+    for axis in (0, 1):
+        assert abs(np.diff(blended, axis=axis)).max() < abs(np.diff(cut, axis=axis)).max() / 20

@@ -1,74 +1,74 @@
-"""The common interface of all matchers, prewarping, and the local correlation."""
+"""The displacement of a pair and its quality: shifts, signs and missing data."""
 
 import numpy as np
 import pytest
 from texture_pairs import shift_texture
 
-import gdiv
-from gdiv.flow.matching import local_correlation, match_images
-from gdiv.images.sampling import pixel_grid
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
+from gdiv.flow.inverse_search import search_patches
+from gdiv.flow.matching import local_correlation, rate_match
 from gdiv.images.textures import fractal_texture
 
-
-def test_the_matcher_may_come_first_as_in_version_0_2():
-    images = shift_texture(1, 1)
-    with pytest.warns(DeprecationWarning, match="takes the images first"):
-        match = gdiv.match_images("dis", *images)
-    assert np.array_equal(match.u, gdiv.match_images(*images, "dis").u, equal_nan=True)
-
-
-def test_images_in_place_of_the_matcher_are_named():
-    with pytest.raises(TypeError, match=r"a matcher, .*or a function.* ndarray"):
-        gdiv.match_images(*shift_texture(1, 1), np.zeros((8, 8)))
-
-
-def test_images_of_different_shape_raise_an_error():
-    reference, secondary = shift_texture(1, 1)
-    with pytest.raises(ValueError, match="the same .H, W. shape"):
-        gdiv.match_images(reference, secondary[:-1], "dis")
-
-
-def test_forward_backward_error_reveals_changed_surface(clean_pairs):
-    pair, _ = clean_pairs[3]
-    degraded = pair.copy()
-    degraded[1, 40:70, 40:70] = clean_pairs[0][0][0][40:70, 40:70]
-    result = match_images(*degraded, "horn-schunck", check_consistency=True)
-    assert np.median(result.residual[45:65, 45:65]) > 3 * np.median(result.residual[80:110, 80:110])
-    assert np.median(result.quality[45:65, 45:65]) < 0.5 < np.median(result.quality[80:110, 80:110])
-    assert np.isnan(match_images(*pair, "horn-schunck").residual).all()
-
-
-@pytest.mark.parametrize("matcher", ["dis", "farneback"])
-def test_prewarping_extends_the_reach_of_a_matcher(matcher):
-    reference, secondary = shift_texture(24, -17)
-    inner = (slice(32, -32),) * 2
-    first = match_images(reference, secondary, "horn-schunck")
-    result = match_images(reference, secondary, matcher, prewarp="horn-schunck")
-    assert np.abs(np.median(result.u[inner]) - np.median(first.u[inner])) < 0.05
-    assert np.median(np.hypot(result.u - 24, result.v + 17)[inner]) < 0.1
-    alone = match_images(reference, secondary, matcher)
-    assert np.median(np.hypot(alone.u - 24, alone.v + 17)[inner]) > 1
-
-
+SOLVERS = [solve_horn_schunck, search_patches]
 TEXTURE = fractal_texture(64, 1.3, seed=0)
 
 
-class Given:
-    """A matcher that returns a given displacement along columns."""
+@pytest.mark.parametrize("solve", SOLVERS)
+def test_a_shift_is_recovered_with_its_sign(solve):
+    match = rate_match(*shift_texture(3, -2), solve)
+    inner = (slice(24, -24),) * 2
+    assert np.median(match.u[inner]) == pytest.approx(3, abs=0.1)
+    assert np.median(match.v[inner]) == pytest.approx(-2, abs=0.1)
+    assert match.u.dtype == match.v.dtype == match.quality.dtype == np.float32
+    assert match.quality.min() >= 0 and match.quality.max() <= 1
+    assert np.median(match.quality[inner]) > 0.9
+    assert not match.quality[np.isnan(match.u)].any()
 
-    name = "given"
 
-    def __init__(self, u):
-        self.u = u
+@pytest.mark.parametrize("solve", SOLVERS)
+def test_missing_data_stays_missing_and_does_not_spread(solve):
+    reference, secondary = shift_texture(2, 1)
+    hole = reference.copy()
+    hole[60:80, 60:80] = np.nan
+    match = rate_match(hole, secondary, solve)
+    assert np.isnan(match.u[60:80, 60:80]).all() and (match.quality[60:80, 60:80] == 0).all()
+    assert np.isfinite(match.u[24:40, 24:-24]).all()
 
-    def match(self, reference, secondary):
-        return self.u, 0 * self.u
+
+def test_masked_elements_are_no_data():
+    images = shift_texture(2, 0)
+    void = np.zeros(images[0].shape, bool)
+    void[30:60, 30:60] = True
+    masked = rate_match(*(np.ma.array(each, mask=void) for each in images), solve_horn_schunck)
+    plain = rate_match(*(np.where(void, np.nan, each) for each in images), solve_horn_schunck)
+    assert np.array_equal(masked.u, plain.u, equal_nan=True)
+    assert np.isnan(masked.u[void]).all()
 
 
-def test_the_first_displacement_is_sampled_where_the_second_ends():
-    columns, _ = pixel_grid(TEXTURE.shape)
-    match = match_images(TEXTURE, TEXTURE, Given(0 * columns + 2), prewarp=Given(0.1 * columns))
-    assert match.u[:, :50] == pytest.approx((2 + 0.1 * (columns + 2))[:, :50], abs=1e-4)
+def test_a_vector_that_the_solver_lacks_has_no_quality():
+    flow = np.zeros((2, *TEXTURE.shape), np.float32)
+    flow[1, 30, 30] = np.nan
+    match = rate_match(TEXTURE, TEXTURE, lambda *_: flow)
+    assert np.isnan(match.u[30, 30]) and match.quality[30, 30] == 0
+    assert np.isnan(match.u).sum() == 1
+
+
+def test_images_without_texture_give_zero_motion_and_quality():
+    flat = np.full((70, 50), 0.3)
+    match = rate_match(flat, flat + 0.1, solve_horn_schunck)
+    assert not match.u.any() and not match.v.any() and not match.quality.any()
+
+
+def test_images_that_are_too_small_are_rejected():
+    with pytest.raises(ValueError, match="at least 12 pixels per side"):
+        rate_match(np.ones((8, 8)), np.ones((8, 8)), search_patches)
+
+
+def test_the_quality_reveals_a_changed_surface(clean_pairs):
+    degraded = clean_pairs[3][0].copy()
+    degraded[1, 40:70, 40:70] = clean_pairs[0][0][0][40:70, 40:70]
+    quality = rate_match(*degraded, solve_horn_schunck).quality
+    assert np.median(quality[45:65, 45:65]) < 0.5 < np.median(quality[80:110, 80:110])
 
 
 def test_an_inverted_image_does_not_correlate():

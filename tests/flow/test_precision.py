@@ -3,9 +3,11 @@
 import numpy as np
 import pytest
 import torch
-from gdiv.flow.matchers.raft import shipped_network
+from small_networks import make_network
 
 import gdiv
+from gdiv.flow.inverse_search import search_patches
+from gdiv.flow.matching import rate_match
 from gdiv.flow.precision import matchable_image
 from gdiv.images.textures import fractal_texture
 
@@ -23,7 +25,7 @@ FORMS = {
 
 @pytest.mark.parametrize("form", FORMS)
 def test_any_type_and_scale_gives_the_displacement(form):
-    match = gdiv.match_images(*map(FORMS[form], IMAGES), "dis")
+    match = rate_match(*map(FORMS[form], IMAGES), search_patches)
     assert np.nanmedian([match.u, match.v], axis=(1, 2)) == pytest.approx([2, 1], abs=0.05)
 
 
@@ -33,12 +35,13 @@ def test_usual_scales_are_not_changed():
 
 
 @pytest.mark.parametrize("default", [torch.float64, torch.float16])
-def test_raft_works_with_any_default_type_and_leaves_it(default):
-    shipped_network.cache_clear()
+def test_a_network_is_loaded_and_run_with_any_default_type_and_leaves_it(default, tmp_path):
+    gdiv.save_weights(make_network(), tmp_path / "weights")
+    expected = gdiv.predict_flow(make_network(), *IMAGES)
     torch.set_default_dtype(default)
     try:
-        match = gdiv.match_images(*IMAGES, "raft")
+        flow = gdiv.predict_flow(gdiv.load_weights(tmp_path / "weights")[0], *IMAGES)
         assert torch.get_default_dtype() == default
     finally:
         torch.set_default_dtype(torch.float32)
-    assert np.nanmedian(match.u) == pytest.approx(2, abs=0.05)
+    assert flow.any() and np.array_equal(flow, expected)

@@ -5,9 +5,7 @@ import numpy as np
 import pytest
 import xarray as xr
 
-from gdiv.flow.matching import match_images
 from gdiv.images.arrays import as_image
-from gdiv.images.textures import fractal_texture
 
 
 @pytest.mark.parametrize("dtype", ["uint8", "int16", "uint16", "float32", "float64", "bool", ">u2"])
@@ -41,19 +39,3 @@ def test_masks_and_stated_values_become_nan():
 def test_other_values_are_rejected(values, message):
     with pytest.raises(ValueError, match=message):
         as_image(values)
-
-
-def test_masks_are_no_data_for_a_matcher():
-    texture = fractal_texture(120, 1.3, seed=0)
-    reference, secondary = texture[10:106, 10:106], texture[10:106, 8:104]
-    void = np.zeros((96, 96), bool)
-    void[30:60, 30:60] = True
-    masked = match_images(*(np.ma.array(i, mask=void) for i in (reference, secondary)), "dis")
-    plain = match_images(*(np.where(void, np.nan, i) for i in (reference, secondary)), "dis")
-    assert np.array_equal(masked.u, plain.u, equal_nan=True)
-    assert np.isnan(masked.u[void]).all()
-
-
-def test_images_that_are_too_small_are_rejected():
-    with pytest.raises(ValueError, match="at least 12 pixels per side"):
-        match_images(np.ones((8, 8)), np.ones((8, 8)), "dis")

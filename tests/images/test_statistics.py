@@ -3,13 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.images.statistics import (
-    along_flow_ratio,
-    nmad,
-    pool_components,
-    resample_blocks,
-    valid_median,
-)
+from gdiv.images.statistics import along_flow_ratio, nmad, pool_components
 
 
 def test_nmad_of_normal_values_is_their_standard_deviation_despite_outliers():
@@ -41,20 +35,3 @@ def test_motion_across_the_flow_does_not_change_the_ratio_along_it():
     moving = np.zeros((4, 4), bool)
     moving[:2] = True
     assert along_flow_ratio(estimate, truth, moving).tolist() == [0.75] * 8
-
-
-def test_resampled_means_surround_the_mean():
-    values = np.arange(40.0)[None]
-    samples = resample_blocks(values, np.arange(40) // 4, np.mean, replicates=200, seed=0)
-    assert samples.min() < values.mean() < samples.max()
-
-
-@pytest.mark.parametrize("size", [1, 2, 3, 7, 12, 16, 23, 40, 41])
-def test_the_median_of_valid_values_is_that_of_masked_arrays(size):
-    rng = np.random.default_rng(size)
-    values, valid = (
-        rng.normal(size=(30, 20, size)),
-        rng.random((30, 20, size)) < rng.random((30, 1, 1)),
-    )
-    expected = np.ma.median(np.ma.masked_array(values, ~valid), axis=-1).filled(0)
-    np.testing.assert_allclose(valid_median(np.where(valid, values, np.nan), valid), expected)

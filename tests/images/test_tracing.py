@@ -41,17 +41,17 @@ def test_vectors_cover_exactly_their_values(count):
 
 def test_squares_sums_and_fractions():
     @traced_kernel
-    def reduce_table(table, turned, out):
+    def reduce_table(table, copied, out):
         square = vectors.load_square(table, 1)
-        vectors.store_square(turned, 0, vectors.transpose(square))
+        vectors.store_square(copied, 0, square)
         vectors.store(out, 0, vectors.sum_each([vectors.load(table, 8 * n, 8) for n in range(7)]))
-        out[8], out[9] = split(vectors.smallest(square))
+        out[8], out[9] = split(vectors.lane(square, 6))
 
     table = np.random.default_rng(0).normal(size=(7, 8)).astype("f4")
-    turned, out = np.empty((4, 4), "f4"), np.empty(10, "f4")
-    reduce_table(table, turned, out)
-    np.testing.assert_array_equal(turned, table[:4, 1:5].T)
-    np.testing.assert_allclose(out, [*table.sum(1), 0, *divmod(turned.min(), 1)], atol=1e-6)
+    copied, out = np.empty((4, 4), "f4"), np.empty(10, "f4")
+    reduce_table(table, copied, out)
+    np.testing.assert_array_equal(copied, table[:4, 1:5])
+    np.testing.assert_allclose(out, [*table.sum(1), 0, *divmod(table[1, 3], 1)], atol=1e-6)
 
 
 def test_mistakes_are_refused():

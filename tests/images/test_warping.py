@@ -15,7 +15,7 @@ def warp_by(image, valid, u, v):
     moved = np.empty(SHAPE, np.float32)
     moved_valid = np.empty(SHAPE, np.float32)
     components = (np.full(SHAPE, value, np.float32) for value in (u, v))
-    warp(pad_for_bicubic(image), valid, *components, np.float32(1), moved, moved_valid)
+    warp(pad_for_bicubic(image), valid, *components, moved, moved_valid)
     return moved, moved_valid
 
 

@@ -1,14 +1,15 @@
 """The paper's method, on a texture that moves by a known amount."""
 
 import numpy as np
+import pandas as pd
 import pytest
 import xarray as xr
+from small_networks import make_network
 from velocity_fields import make_pair_table
 
 from gdiv.catalog import Chain, load_catalog
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.raft.prediction import predict_flow
-from gdiv.flow.training.recipe import new_network
 from gdiv.images.contrast import sobel_gradient
 from gdiv.images.textures import fractal_texture
 from gdiv.images.warping import remove_motion
@@ -26,14 +27,14 @@ def cube():
     texture = fractal_texture(288, 1.3, seed=0).astype(np.float32)
     images = np.stack([texture[:96, 2:258], texture[:96, :256]])
     axes = ("scene", "y", "x")
-    variables = {"reflectance": (axes, images), "snow": (axes, np.zeros(images.shape, bool))}
+    variables = {"reflectance": (axes, images)}
     return xr.Dataset(variables, {"scene": ["a", "b"]}, {"spacing": 10.0}).chunk(x=100)
 
 
 @pytest.fixture(scope="module")
 def labelled(cube):
     images = chain.prepare_images(cube, ICE, PAPER)
-    labels = chain.label_pairs(images, PAIRS, ~ICE, PAPER)
+    labels = chain.label_pairs(images, PAIRS, PAPER)
     assert images.reflectance.chunks and labels.u.chunks, "both are lazy"
     return images, labels.compute()
 
@@ -73,7 +74,7 @@ def test_labels_find_the_motion_and_are_registered_only_on_request(labelled):
     images, labels = labelled
     assert float(labels.u.median()) == pytest.approx(2, abs=0.05)
     assert np.isnan(labels.u.values[0][~ICE]).all()
-    registered = chain.label_pairs(images, PAIRS, ~ICE, Chain(registration=True))
+    registered = chain.label_pairs(images, PAIRS, Chain(registration=True))
     np.testing.assert_allclose(registered.u, labels.u - 0.5)
 
 
@@ -82,9 +83,54 @@ def test_the_plain_mean_keeps_vectors_of_any_quality(labelled):
     wrong = labels.assign(u=labels.u + 4, quality=0 * labels.quality)
     both = xr.concat([labels, wrong], "pair")
     per_pixel = 10 / labels.years.item()
-    for steps, expected in ((PAPER, 4), (Chain(reliable_only=True), 2)):
-        mosaic = chain.average_pairs(both, steps)
-        assert float(mosaic.vx.median()) == pytest.approx(expected * per_pixel, rel=0.03)
+    mean = chain.average_pairs(both)
+    assert float(mean.vx.median()) == pytest.approx(4 * per_pixel, rel=0.03)
+
+
+def make_displacement(**layers):
+    """Make two pairs of one row and three columns, a year and half a year long."""
+    table = PAIRS.iloc[[0, 0]].assign(years=[1, 0.5], shift_y=-0.25)
+    table["reference_date"] = pd.to_datetime(["2020-08-01", "2020-08-03"])
+    variables = {name: (("pair", "y", "x"), np.float32(rows)) for name, rows in layers.items()}
+    coords = {name: ("pair", column.to_numpy()) for name, column in table.items()}
+    return xr.Dataset(variables, coords, {"spacing": 10.0, "synthetic": "true"})
+
+
+def test_the_mean_is_of_the_components_in_metres_on_the_ground():
+    """Map distances are 10 % longer than ground distances, and rows run southwards."""
+    u = [[[3, 3, np.nan]], [[-1.5, np.nan, np.nan]]]
+    v = [[[4, 4, np.nan]], [[2, 9, np.nan]]]
+    pairs = make_displacement(u=u, v=v).assign_coords(map_scale=(("y", "x"), [[1.1] * 3]))
+    lazy = chain.average_pairs(pairs.rio.write_crs(32632).chunk(pair=1))
+    assert lazy.v.chunks and lazy.v.dtype == np.float32 and lazy.rio.crs == 32632
+    mean = lazy.isel(y=0).compute()
+    np.testing.assert_allclose(1.1 * mean.vx, [0, 30, np.nan], atol=1e-4)
+    np.testing.assert_allclose(1.1 * mean.vy, [-40, -40, np.nan], rtol=1e-6)
+    np.testing.assert_allclose(1.1 * mean.v, [40, 50, np.nan], rtol=1e-6)
+    assert mean["count"].values.tolist() == [2, 1, 0] and mean.vx.units == "meter/year"
+    assert (mean.first_date, mean.last_date) == ("2020-08-02T00:00", "2021-08-01T00:00")
+    assert mean.longest_years == 1 and mean.synthetic == "true"
+
+
+def test_labels_are_the_displacement_between_the_images_as_they_are():
+    images = ("scene", "y", "x"), np.zeros((3, 1, 3))
+    cube = xr.Dataset({"reflectance": images}, {"scene": ["b", "other", "a"]})
+    labels = make_displacement(u=np.full((2, 1, 3), 3), v=np.full((2, 1, 3), 4))
+    _, scenes, flows = chain.training_arrays(cube, labels)
+    assert scenes == [(2, 0), (2, 0)]
+    assert flows[0, :, 0, 0].tolist() == [3.5, 3.75]
+
+
+def test_long_labels_of_low_quality_do_not_attract_the_training(labelled):
+    images, labels = labelled
+    has_failed = xr.DataArray(np.arange(256) >= 128, dims="x")
+    u = labels.u + 7 * has_failed
+    shares = []
+    for quality in (labels.quality, labels.quality.where(~has_failed, 0.4)):
+        train = cut((images, labels.assign(u=u, quality=quality)), split="random")["train"]
+        _, flows = train.draw(range(100))
+        shares.append(float(flows.norm(dim=1).nanmean()))
+    assert shares[0] > 6.5 and shares[1] < 4
 
 
 def test_tiles_follow_the_settings(labelled):
@@ -100,17 +146,17 @@ def test_held_out_rows_are_scored_on_the_same_pixels(labelled):
     labels = labelled[1]
     test = cut(labelled, split="space")["test"]
     motion = labels.assign(u=xr.full_like(labels.u, 3), v=xr.zeros_like(labels.v))
-    table = chain.score_held_out(new_network("small"), test, chain.true_tiles(test, motion))
+    table = chain.score_held_out(make_network(), test, chain.true_tiles(test, motion))
     assert table.loc["zero motion", ["labels", "truth"]].tolist() == pytest.approx([2, 3], abs=0.1)
     own = table.loc["the labels themselves"]
     assert own.labels == 0 and own.truth == pytest.approx(1, abs=0.1)
-    unknown = chain.score_held_out(new_network("small"), test, chain.true_tiles(test, None))
+    unknown = chain.score_held_out(make_network(), test, chain.true_tiles(test, None))
     assert unknown.truth.isna().all() and unknown.labels.equals(table.labels)
 
 
-def test_pairs_are_predicted_by_the_given_network_alone(labelled):
-    images, network = labelled[0], new_network("small")
-    matched = chain.predict_pairs(images, PAIRS, ~ICE, PAPER, network).u.values[0]
+def test_pairs_are_predicted_by_the_given_network(labelled):
+    images, network = labelled[0], make_network()
+    matched = chain.predict_pairs(images, PAIRS, PAPER, network).u.values[0]
     expected = predict_flow(network, *images.reflectance.values)[0]
     assert np.isfinite(matched[ICE]).mean() > 0.8
     np.testing.assert_array_equal(matched, np.where(np.isnan(matched), np.nan, expected))
@@ -122,7 +168,7 @@ def test_snow_elsewhere_does_not_change_the_labels_of_a_dark_tongue():
     flow[0, 30:66] = 2 * np.hanning(36)[:, None]
     pair = np.stack([remove_motion(flow, texture), texture])
     for light in (1, np.where(np.arange(256) > 180, 40, 1)):
-        u, _ = solve_horn_schunck(*(pair * light), chain.SOLVERS["paper"])
+        u, _ = solve_horn_schunck(*(pair * light))
         assert u[40:56, 20:100].mean() / flow[0, 40:56].mean() == pytest.approx(1, abs=0.1)
 
 

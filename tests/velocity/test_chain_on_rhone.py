@@ -10,7 +10,6 @@ from scipy import ndimage
 import gdiv
 from gdiv.flow.horn_schunck.solver import coarse_to_fine
 from gdiv.images.contrast import sobel_gradient
-from gdiv.velocity.chain import SOLVERS
 
 #: Northing below which the glacier flows south, by about three pixels per year.
 LOWER = 5_162_000
@@ -25,7 +24,7 @@ CLEAR = [
 
 def southward_by_level(first, second, inner):
     """Mean motion on the coarsest and on the finest level, in pixels of the scenes."""
-    levels = list(coarse_to_fine(first, second, SOLVERS["paper"]))
+    levels = list(coarse_to_fine(first, second))
     means = []
     for step, (_, _, down) in ((4, levels[0]), (1, levels[-1])):
         rows, columns = np.nonzero(inner[::step, ::step])

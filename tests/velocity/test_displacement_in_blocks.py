@@ -6,10 +6,11 @@ import xarray as xr
 from scipy import ndimage
 from velocity_fields import make_pair_table
 
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
+from gdiv.flow.inverse_search import search_patches
 from gdiv.images.textures import fractal_texture
 from gdiv.study.stored.writing import read_result, write_dataset
 from gdiv.velocity import displacement
-from gdiv.velocity.filters import remove_stripes
 
 SIZE = 600
 PAIRS = make_pair_table(0.4, -0.3)
@@ -33,7 +34,6 @@ def scene():
     data = xr.Dataset(
         {
             "reflectance": (axes, images.astype(np.float32)),
-            "snow": (axes, np.zeros(images.shape, bool)),
         },
         coords={
             "scene": np.array(["a", "b"], dtype=np.dtypes.StringDType()),
@@ -51,45 +51,52 @@ def small_blocks(monkeypatch):
     monkeypatch.setattr(displacement, "BLOCK", 256)
 
 
+def find_no_motion(reference, secondary):
+    return np.zeros((2, *reference.shape), np.float32)
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("matcher", "alike"), [("horn-schunck", 0.05), ("dis", 0.1), ("correlation", 1e-3)]
-)
-def test_blocks_give_the_displacement_of_the_whole_pair(matcher, alike, scene, small_blocks):
-    """99 % of pixels agree; correlation is local, so its blocks agree exactly."""
-    data, u, stable = scene
-    blocks = displacement.match_pairs(data, PAIRS, stable, matcher)
+@pytest.mark.parametrize(("solve", "alike"), [(solve_horn_schunck, 0.05), (search_patches, 0.1)])
+def test_blocks_give_the_displacement_of_the_whole_pair(solve, alike, scene, small_blocks):
+    """99 % of the pixels agree."""
+    data, u, _ = scene
+    blocks = displacement.match_pairs(data, PAIRS, solve)
     assert len(blocks.chunks["y"]) == 2
     blocks = blocks.compute()
     displacement.LARGE = SIZE * SIZE
-    whole = displacement.match_pairs(data, PAIRS, stable, matcher).compute()
+    whole = displacement.match_pairs(data, PAIRS, solve)
+    assert len(whole.chunks["y"]) == 1
+    whole = whole.compute()
     assert set(blocks.data_vars) == set(whole.data_vars) and blocks.attrs == whole.attrs
-    for name in ("u", "v", "sigma_u", "sigma_v"):
+    for name in ("u", "v", "quality"):
         difference = np.abs(blocks[name] - whole[name]).values
         assert np.nanpercentile(difference, 99) < alike, name
         assert np.isfinite(blocks[name]).mean() == pytest.approx(
             float(np.isfinite(whole[name]).mean()), abs=2e-3
         )
-    for name in displacement.STATISTICS:
-        assert float(blocks[name][0]) == pytest.approx(float(whole[name][0]), abs=0.02)
     trusted = blocks.quality[0].values > 0.5
     assert np.median(np.abs(blocks.u[0].values - u)[trusted]) < 0.1
 
 
-@pytest.mark.slow
-def test_options_that_are_images_are_cropped_to_the_block(scene, monkeypatch):
-    monkeypatch.setattr(displacement, "LARGE", 0)
-    monkeypatch.setattr(displacement, "BLOCK", 128)
-    data, _, stable = scene
-    corner, stable = data.isel(y=slice(256), x=slice(256)), stable[:256, :256]
-    regions = displacement.match_pairs(corner, PAIRS, stable, "horn-schunck", regions=~stable)
-    assert np.isfinite(regions.u.compute()).any()
+def test_a_block_reads_only_the_chunks_of_its_window(scene, small_blocks):
+    data, *_ = scene
+    read = []
+
+    def record(chunk, block_id):
+        read.append(block_id[1:])
+        return chunk
+
+    images = data.reflectance.data
+    watched = data.reflectance.copy(data=images.map_blocks(record, meta=images._meta))
+    lazy = displacement.match_pairs(data.assign(reflectance=watched), PAIRS, find_no_motion)
+    lazy.u[0, :256, :256].compute()
+    assert set(read) == {(0, 0), (0, 1), (1, 0), (1, 1)}, "of 3 x 3 chunks"
 
 
 @pytest.mark.slow
 def test_blocks_are_stored_as_they_finish(scene, small_blocks, tmp_path, monkeypatch):
-    data, _, stable = scene
-    lazy = displacement.match_pairs(data, PAIRS, stable, "zero")
+    data, *_ = scene
+    lazy = displacement.match_pairs(data, PAIRS, find_no_motion)
     write_dataset(lazy, tmp_path / "small.zarr", 32632)
     assert read_result(tmp_path / "small.zarr", "dataset").u.data.chunksize == (1, SIZE, SIZE)
     monkeypatch.setattr("gdiv.study.stored.writing.MAX_SMALL", displacement.LARGE)
@@ -106,24 +113,24 @@ def test_blocks_are_stored_as_they_finish(scene, small_blocks, tmp_path, monkeyp
 def test_an_interrupted_pair_resumes_with_the_missing_blocks(
     scene, small_blocks, tmp_path, monkeypatch
 ):
-    data, _, stable = scene
+    data, *_ = scene
     match_block = displacement._match_block
     matched = []
     interruptions = [KeyboardInterrupt]
 
-    def counting(match, images, window, *others):
+    def counting(*arguments):
         if len(matched) == 3 and interruptions:
             raise interruptions.pop()
-        matched.append(window.inner)
-        return match_block(match, images, window, *others)
+        matched.append(arguments[-1])
+        return match_block(*arguments)
 
-    expected = displacement.match_pairs(data, PAIRS, stable, "zero").compute()
+    expected = displacement.match_pairs(data, PAIRS, find_no_motion).compute()
     monkeypatch.setattr(displacement, "_match_block", counting)
     monkeypatch.setattr("dask.system.cpu_count", lambda: 1)
     path = tmp_path / "pairs.zarr"
     with pytest.raises(KeyboardInterrupt):
-        write_dataset(displacement.match_pairs(data, PAIRS, stable, "zero"), path, 32632)
-    write_dataset(displacement.match_pairs(data, PAIRS, stable, "zero"), path, 32632)
+        write_dataset(displacement.match_pairs(data, PAIRS, find_no_motion), path, 32632)
+    write_dataset(displacement.match_pairs(data, PAIRS, find_no_motion), path, 32632)
     assert len(matched) == 4, "each of the 2 x 2 blocks once"
     stored = read_result(path, "dataset")
     for name in expected:
@@ -131,20 +138,13 @@ def test_an_interrupted_pair_resumes_with_the_missing_blocks(
 
 
 @pytest.mark.slow
-def test_a_scene_is_large_by_its_pixels():
-    assert displacement.is_large(10980, 10980) and not displacement.is_large(2000, 2000)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("change", ["crop", "destripe", "lazy mask"])
+@pytest.mark.parametrize("change", ["crop", "lazy mask"])
 def test_changed_pairs_are_stored_with_all_their_values(change, scene, small_blocks, tmp_path):
     data, _, stable = scene
     pairs = PAIRS.loc[[0, 0]].reset_index(drop=True)
-    lazy = displacement.match_pairs(data, pairs, stable, "zero")
+    lazy = displacement.match_pairs(data, pairs, find_no_motion)
     if change == "crop":
         lazy = lazy.isel(y=slice(7, 500), x=slice(30, 400))
-    elif change == "destripe":
-        lazy = remove_stripes(lazy, stable, 12.0)
     else:
         lazy["stable"] = lazy.u[0].variable.isnull() | stable
     write_dataset(lazy, tmp_path / "pairs.zarr", 32632)

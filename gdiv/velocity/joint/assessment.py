@@ -72,9 +72,7 @@ def judge(motion: xr.Dataset, frames: xr.Dataset) -> Estimate:
     ice = find_mapped(motion.pairs.values, CELL)
     flow = np.nan_to_num(to_flow(motion, frames))
     speed, support = np.hypot(*flow), motion.support.fillna(0).values
-    # A motion of release 0.6.0 has one level, and no measure of stillness.
-    ones = xr.ones_like(motion.support)
-    level, stillness = (motion.get(name, ones).fillna(1).values for name in ("level", "stillness"))
+    level, stillness = (motion[name].fillna(1).values for name in ("level", "stillness"))
     level = np.where(level > 0, level, 1)
     of_summer = level < SHORTER**-0.5
 

@@ -93,7 +93,7 @@ def solve_chunks(
     """Apply a solver to the levels of each chunk, and check its motion.
 
     `copies` are as in `choose_sides`. The solver also gets the flow, the support and the source of
-    any `labels`; those of releases up to 0.7.0 lack the source, and are not used.
+    any `labels`; a motion without a source is not used.
     """
     given, frames = frames, standardise_frames(frames)
     sides = [side, side] if side else choose_sides(frames, copies)

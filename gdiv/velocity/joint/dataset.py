@@ -15,7 +15,7 @@ from gdiv.velocity.joint.levels import Level, build_levels, choose_reaches, pair
 from gdiv.velocity.stack.inputs.scenes import Integers
 from gdiv.velocity.stack.inputs.seasons import Span, find_spans
 
-#: Dimension of the single scenes, which frames of release 0.6.0 lack.
+#: Dimension of the single scenes. Frames without it have only their top level.
 SCENE = "acquisition"
 #: Relative difference up to which two steps of a grid are equal; coordinates may be float32.
 EVEN = 0.06

@@ -86,9 +86,10 @@ def assess_motion(
     Returns
     -------
     xarray.Dataset
-        As from `gdiv.velocity_from_composites`, on the ice. Motion that the frames do not confirm
-        has the flag ``filled``, and ice that is measured as still has ``stationary``. A vector is
-        the mean over the path of ``travel_years``, which is short if some ice is fast.
+        ``vx``, ``vy``, ``v``, their errors in m/yr and ``flags``, on the ice. Motion that the
+        frames do not confirm has the flag ``filled``, and ice that is measured as still has
+        ``stationary``. A vector is the mean over the path of ``travel_years``, which is short if
+        some ice is fast.
 
     Raises
     ------

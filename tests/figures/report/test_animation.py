@@ -6,6 +6,7 @@ from browsing import needs_chromium, watch_page
 from two_layers import make_cube
 
 import gdiv
+from gdiv.figures.report import excerpt
 from gdiv.figures.report.animation import follow_ice
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.context import Context
@@ -30,6 +31,29 @@ def test_rings_keep_their_texture_only_at_the_true_speed(solved, factor):
     seen = np.array(list(map(field.sample, summers.values, follow_ice(field, summers))))
     first, _, last = seen[:, np.isfinite(seen).all(0)]
     assert (np.corrcoef(first, last)[0, 1] > 0.5) == (factor == 1)
+
+
+def test_a_cloudy_scene_does_not_count(solved):
+    stack, summers = solved
+    cube = make_cube(standing=0.3, masked=False, later=1.25)
+    cube.reflectance[0] = np.random.default_rng(0).uniform(0.9, 1, cube.glacier.shape)
+    dates = [each.time.values[0] for each in (summers, clearest_summers(cube, stack))]
+    assert np.array(dates, "M8[D]").astype(str).tolist() == ["2020-08-15", "2020-08-28"]
+
+
+def test_only_a_part_of_a_large_cube_is_read(solved, monkeypatch):
+    monkeypatch.setattr(excerpt, "REGISTERED", 96)
+    cube = make_cube(standing=0.3, masked=False, later=1.25, width=960)
+    images = cube.reflectance.chunk(x=96).data
+    read = set()
+
+    def record(chunk, block_id):
+        read.add(block_id[-1])
+        return chunk
+
+    cube.reflectance.data = images.map_blocks(record, meta=images._meta)
+    assert np.isfinite(clearest_summers(cube, solved[0])).any()
+    assert read <= {0, 1}
 
 
 @needs_chromium

@@ -56,8 +56,3 @@ def test_local_contrast_is_limited(level, sigma):
     contrast = pyramid.level_contrast(level, sigma, 5.0)
     assert np.abs(contrast.image).max() <= pyramid.CONTRAST_LIMIT
     assert contrast.image[contrast.valid > 0].std() == pytest.approx(1, abs=0.2)
-
-
-def test_standardised_levels_have_unit_spread(level):
-    standardised = pyramid.standardise(level)
-    assert standardised.image[level.valid > 0].std() == pytest.approx(1, abs=1e-3)

@@ -39,3 +39,8 @@ def test_without_data_steps_converge_to_a_uniform_field(shape):
     opposite = np.empty_like(field)
     quadratic.merge_colours(v, opposite)
     assert opposite == pytest.approx(-merged, abs=1e-5)
+
+
+def test_the_stencil_differentiates_a_ramp_exactly():
+    slope = sum(2 * step * weight for step, weight in enumerate(quadratic.STENCIL, start=1))
+    assert slope == pytest.approx(1)

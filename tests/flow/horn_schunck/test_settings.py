@@ -1,8 +1,6 @@
 """Settings of the solver."""
 
-import pytest
-
-from gdiv.flow.horn_schunck.settings import CUSTOMARY, Settings
+from gdiv.flow.horn_schunck.settings import Settings
 
 
 def test_small_images_have_fewer_levels():
@@ -13,15 +11,8 @@ def test_small_images_have_fewer_levels():
 
 
 def test_a_radius_of_zero_gives_plain_jacobi_steps():
-    assert (CUSTOMARY.relaxation_factors() == 1).all()
+    assert (Settings(radius=0).relaxation_factors() == 1).all()
     factors = Settings(iterations=20).relaxation_factors()
     assert factors[0] == 1
     assert (factors[1:] > 1).all()
     assert (factors < 2).all()
-
-
-@pytest.mark.parametrize("taps", [5, 7])
-def test_stencils_differentiate_a_ramp_exactly(taps):
-    stencil = Settings(taps=taps).stencil
-    slope = sum(2 * step * weight for step, weight in enumerate(stencil, start=1))
-    assert slope == pytest.approx(1)

@@ -1,36 +1,23 @@
-"""The solver: known motion, missing data, the paper's equations, and blocks."""
-
-from dataclasses import replace
+"""The solver: known motion, missing data, and its equations."""
 
 import numpy as np
 import pytest
-from gdiv.flow.training.renderer import PairRenderer, fractal_textures
 from scipy import ndimage
 from texture_pairs import move_texture
 
-from gdiv.flow.horn_schunck.settings import CUSTOMARY, QUADRATIC, Settings
-from gdiv.flow.horn_schunck.solver import solve_horn_schunck, solve_in_blocks
+from gdiv.flow.horn_schunck.settings import Settings
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.images.median import median_filter
 
-CLEAN = replace(QUADRATIC, weight=1, median=1)
+CLEAN = Settings(levels=5, weight=1, floor=0.3, median=1)
+#: The paper's solver without acceleration, with enough steps to converge.
+PLAIN = Settings(warps=2, iterations=400, radius=0)
 INNER = (slice(10, -10),) * 2
 
 
 def mean_error(estimate, flow):
     """Mean distance between two flows in pixels, excluding the rim."""
     return np.hypot(*(np.stack(estimate) - flow))[INNER].mean()
-
-
-def test_masked_elements_are_no_data():
-    """The masked values would mislead the solver."""
-    flow = np.array([1.0, -0.5], np.float32)[:, None, None]
-    reference, secondary = move_texture(flow)
-    hidden = np.zeros(reference.shape, bool)
-    hidden[40:60, 40:60] = True
-    void = np.where(hidden, np.nan, reference)
-    masked = np.ma.masked_array(np.where(hidden, 1e4, reference), hidden)
-    expected = solve_horn_schunck(void, secondary, CLEAN)
-    assert np.array_equal(solve_horn_schunck(masked, secondary, CLEAN), expected)
 
 
 @pytest.mark.parametrize("shift", [(1.0, 0.0), (0.0, -3.0), (0.3, -0.7), (7.25, 4.5)])
@@ -45,7 +32,7 @@ def test_the_solver_recovers_a_shift(shift):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("settings", [CLEAN, Settings()], ids=["quadratic", "robust"])
+@pytest.mark.parametrize("settings", [CLEAN, Settings()], ids=["clean", "paper"])
 @pytest.mark.parametrize("shape", [(2, 2), (2, 9), (9, 2), (17, 16), (31, 29), (30, 31)])
 def test_images_of_any_size_are_solved(shape, settings):
     """Odd sides have unequal numbers of pixels per colour."""
@@ -79,15 +66,12 @@ def test_a_velocity_ramp_is_recovered_without_bias():
 
 
 def test_changes_of_brightness_hardly_affect_local_contrast(clean_pairs):
-    """A gain, a smooth shading and an offset leave local contrast unchanged, unlike brightness."""
+    """A gain, a smooth shading and an offset leave local contrast unchanged."""
     pair, flow = clean_pairs[0]
     y, x = np.mgrid[0:128, 0:128] / 128
     changed = (pair[1] * (0.6 + 0.8 * x) + 3 * y).astype(np.float32)
     contrast = mean_error(solve_horn_schunck(pair[0], changed), flow)
-    brightness = mean_error(
-        solve_horn_schunck(pair[0], changed, replace(QUADRATIC, feature="brightness")), flow
-    )
-    assert contrast < 0.3 and contrast < 0.3 * brightness
+    assert contrast < 0.3
 
 
 def test_the_flow_does_not_depend_on_the_scale_of_brightness(clean_pairs):
@@ -149,18 +133,6 @@ def test_invalid_input_raises_an_error_that_names_it():
         solve_horn_schunck(image[None], image[None])
     with pytest.raises(ValueError, match="at least 2 x 2"):
         solve_horn_schunck(image[:1], image[:1])
-    with pytest.raises(ValueError, match="mask's shape"):
-        solve_horn_schunck(image, image, mask=np.ones((4, 4), bool))
-    with pytest.raises(ValueError, match="contrast, sobel, brightness"):
-        replace(QUADRATIC, feature="colour")
-    with pytest.raises(ValueError, match="5 or 7 taps"):
-        Settings(taps=3)
-    with pytest.raises(ValueError, match="weight above 0"):
-        Settings(weight=0)
-    with pytest.raises(ValueError, match="odd window"):
-        Settings(median=4)
-    with pytest.raises(ValueError, match="sigma must be above 0"):
-        Settings(sigma=0)
 
 
 def keys_kernel(t):
@@ -184,24 +156,20 @@ def read_bicubic(image, x, y):
 
 
 def solve_by_equations(reference, secondary):
-    """Solve the equations of the paper, written as simply as possible.
+    """Solve the equations of `PLAIN`, written as simply as possible."""
 
-    3 levels, 2 warps, 400 Jacobi steps, half-warps, 7 taps, Sobel magnitude, and a 9 x 9 median in
-    every warp.
-    """
+    def local_mean(image, sigma):
+        def blur(field):
+            return ndimage.gaussian_filter(field, sigma, mode="constant", truncate=3)
 
-    def prepare(image):
-        magnitude = (
-            np.hypot(ndimage.sobel(image, 1, mode="mirror"), ndimage.sobel(image, 0, mode="mirror"))
-            / 8
-        )
-        return (magnitude - magnitude.mean()) / magnitude.std()
+        return blur(image) / blur(np.ones_like(image))
+
+    def contrast(image, floor):
+        centred = image - local_mean(image, PLAIN.sigma)
+        return np.clip(centred / (np.sqrt(local_mean(centred**2, PLAIN.sigma)) + floor), -3, 3)
 
     def halve(image):
-        def blur(field):
-            return ndimage.gaussian_filter(field, 1, mode="constant", truncate=3)
-
-        smooth = blur(image) / blur(np.ones_like(image))
+        smooth = local_mean(image, 1)
         return (smooth[::2, ::2] + smooth[1::2, ::2] + smooth[::2, 1::2] + smooth[1::2, 1::2]) / 4
 
     def double(field):
@@ -211,34 +179,29 @@ def solve_by_equations(reference, secondary):
         )
 
     def slope(image, axis):
-        return ndimage.correlate1d(
-            image, np.array([-1, 9, -45, 0, 45, -9, 1]) / 60, axis, mode="nearest"
-        )
+        return ndimage.correlate1d(image, np.array([1, -8, 0, 8, -1]) / 12, axis, mode="nearest")
 
     def mean(field):
         padded = np.pad(field, 1, mode="reflect")
         return (padded[:-2, 1:-1] + padded[2:, 1:-1] + padded[1:-1, :-2] + padded[1:-1, 2:]) / 4
 
-    pyramid = [tuple(prepare(image.astype(float)) for image in (reference, secondary))]
+    pyramid = [(reference.astype(float), secondary.astype(float))]
+    floors = [PLAIN.floor * np.abs(np.diff(image)).mean() for image in pyramid[0]]
     for _ in range(2):
         pyramid.append(tuple(halve(image) for image in pyramid[-1]))
     u = v = np.zeros(pyramid[-1][0].shape)
-    for first, second in pyramid[::-1]:
+    for images in pyramid[::-1]:
+        first, second = map(contrast, images, floors)
         if u.shape != first.shape:
             u, v = double(u), double(v)
         y, x = np.mgrid[: first.shape[0], : first.shape[1]]
         for _ in range(2):
-            one, first_visible = read_bicubic(first, x - u / 2, y - v / 2)
-            two, second_visible = read_bicubic(second, x + u / 2, y + v / 2)
-            ix, iy = slope((one + two) / 2, 1), slope((one + two) / 2, 0)
-            it = two - one - ix * u - iy * v
+            moved, visible = read_bicubic(second, x + u, y + v)
+            ix, iy = slope((first + moved) / 2, 1), slope((first + moved) / 2, 0)
+            it = moved - first - ix * u - iy * v
             for _ in range(400):
                 mean_u, mean_v = mean(u), mean(v)
-                step = (
-                    (first_visible & second_visible)
-                    * (ix * mean_u + iy * mean_v + it)
-                    / (CUSTOMARY.weight + ix**2 + iy**2)
-                )
+                step = visible * (ix * mean_u + iy * mean_v + it) / (PLAIN.weight + ix**2 + iy**2)
                 u, v = mean_u - ix * step, mean_v - iy * step
             u, v = (
                 ndimage.generic_filter(
@@ -254,65 +217,12 @@ def solve_by_equations(reference, secondary):
 
 
 @pytest.mark.slow
-def test_the_paper_setting_agrees_with_its_equations():
+def test_the_solver_agrees_with_its_equations():
     y, x = np.mgrid[0:64, 0:72] / 64
     flow = np.zeros((2, 128, 128), np.float32)
     flow[:, :64, :72] = 1.5 + x * y, 0.5 - y
     pair = [image[:64, :72] for image in move_texture(flow)]
-    u, v = solve_horn_schunck(*pair, CUSTOMARY)
+    u, v = solve_horn_schunck(*pair, PLAIN)
     slow_u, slow_v = solve_by_equations(*pair)
     assert np.hypot(slow_u - flow[0, :64, :72], slow_v - flow[1, :64, :72])[INNER].mean() < 0.3
     assert max(np.abs(u - slow_u).max(), np.abs(v - slow_v).max()) < 0.01
-
-
-@pytest.fixture(scope="module")
-def large_pair():
-    # Use a pair that can be matched; otherwise every result would depend on all pixels.
-    renderer = PairRenderer(fractal_textures(4, 5, 1024), 600, 8, seed=5, difficulty=0.5)
-    pair, flow = renderer.samples(2)[1]
-    pair[0, 300:330, 200:260] = np.nan
-    return pair[:, :, :590], flow[:, :, :590]
-
-
-@pytest.mark.slow
-def test_blocks_of_the_robust_solver_agree_with_the_whole_image(large_pair):
-    """The search chooses between displacements, so a few pixels may differ."""
-    pair = large_pair[0][:, :, :200]
-    settings = Settings(levels=4)
-    whole = np.stack(solve_horn_schunck(*pair, settings))
-    parts = np.stack(solve_in_blocks(*pair, settings, block=192, halo=192))
-    difference = np.abs(parts - whole)
-    assert np.quantile(difference, 0.9) < 0.01 and np.quantile(difference, 0.98) < 0.1
-
-
-@pytest.mark.slow
-def test_blocks_of_the_quadratic_solver_agree_with_the_whole_image(large_pair):
-    pair, flow = large_pair
-    settings = replace(QUADRATIC, levels=4)
-    whole = np.stack(solve_horn_schunck(*pair, settings))
-    assert np.nanmedian(np.hypot(*(whole - flow))) < 0.1
-    parts = [
-        np.stack(solve_in_blocks(*pair, settings, block=192, halo=192, workers=n)) for n in (1, 3)
-    ]
-    assert np.abs(parts[0] - whole).max() < 1e-3
-    assert np.array_equal(*parts)
-    mask = np.zeros(pair.shape[1:], bool)
-    mask[:, 100:400] = True
-    whole = np.stack(solve_horn_schunck(*pair, settings, mask))
-    part = np.stack(solve_in_blocks(*pair, settings, mask, block=192, halo=192))
-    # Where pixels are masked, smoothness has a longer range.
-    assert np.abs(part - whole)[:, mask].max() < 0.02
-
-
-def test_invalid_blocks_raise_an_error_that_names_them():
-    image = np.zeros((600, 600), np.float32)
-    with pytest.raises(ValueError, match="multiples of 16"):
-        solve_in_blocks(image, image, block=200)
-    with pytest.raises(ValueError, match=r"halo must have 256 .* 128"):
-        solve_in_blocks(image, image, block=128, halo=64)
-    with pytest.raises(ValueError, match=r"same shape.*600, 600.*700, 700"):
-        solve_in_blocks(image, np.zeros((700, 700), np.float32))
-    with pytest.raises(ValueError, match="mask's shape"):
-        solve_in_blocks(image, image, mask=np.ones((700, 700), bool))
-    with pytest.raises(ValueError, match="need feature 'contrast'; sobel"):
-        solve_in_blocks(image, image, CUSTOMARY)

@@ -1,15 +1,25 @@
 """Save and load weights."""
 
 import json
+from dataclasses import asdict, replace
 
 import numpy as np
 import pytest
 import torch
-from safetensors.torch import save_file
+from safetensors.torch import load_file, save_file
 from small_networks import TINY, make_network
 
+from gdiv.catalog import Chain
 from gdiv.flow.raft import checkpoints
+from gdiv.flow.raft.joint import JointRaft
 from gdiv.flow.raft.prediction import predict_flow
+from gdiv.flow.training.loop import TrainConfig, Training
+from gdiv.velocity import chain, joint
+
+#: Sizes that earlier releases stored with every RAFT, with the values of a network that still runs.
+FORMER = {"fine": 0, "windows": [3, 5, 9], "reach": 0, "first_flow": False, "errors": False}
+#: Tensors of layers that gdiv no longer has.
+TENSORS = {"sharpness": torch.tensor(2.7), "update.head.0.weight": torch.arange(6.0).view(2, 3)}
 
 
 def test_saved_weights_load_unchanged(tmp_path):
@@ -27,7 +37,7 @@ def test_saved_weights_are_not_replaced_by_a_checkpoint(tmp_path):
     checkpoints.save_weights(network, path)
     optimiser = torch.optim.AdamW(network.parameters())
     for other in (path, path.parent):
-        with pytest.raises(ValueError, match=r"is not a gdiv.train_network checkpoint"):
+        with pytest.raises(ValueError, match="is not the checkpoint of a training"):
             checkpoints.resume(network, optimiser, "run", other, "cpu")
 
 
@@ -56,10 +66,64 @@ def test_invalid_weights_raise_an_error(tmp_path, fault):
 
 
 def test_damaged_progress_is_not_taken_for_a_new_training(tmp_path):
-    from safetensors.torch import save_file
-
     network, path = make_network(), tmp_path / "state.safetensors"
     weights = {f"network.{name}": each.contiguous() for name, each in network.state_dict().items()}
     save_file(weights, path, {"run": "run", "history": "[]", "losses": "[0.3,"})
     with pytest.raises(ValueError, match="use another file"):
         checkpoints.resume(network, torch.optim.AdamW(network.parameters()), "run", path, "cpu")
+
+
+def store(path, sizes, tensors):
+    """Write weights as earlier releases did."""
+    metadata = {"config": json.dumps(sizes), "card": json.dumps({"data": "a glacier"})}
+    save_file({key: tensor.contiguous() for key, tensor in tensors.items()}, path, metadata)
+    return path
+
+
+def test_stored_networks_whose_layers_remain_still_run(tmp_path):
+    network = make_network(replace(TINY, cosines=False))
+    sizes = asdict(network.config) | FORMER
+    del sizes["cosines"]
+    loaded, _ = checkpoints.load_weights(store(tmp_path / "pairs", sizes, network.state_dict()))
+    pair = np.random.default_rng(0).normal(size=(2, 40, 40))
+    assert np.array_equal(predict_flow(loaded, *pair), predict_flow(network, *pair))
+
+    network = JointRaft()
+    sizes = asdict(network.config) | FORMER | {"reach": 4, "first_flow": True}
+    loaded, _ = checkpoints.load_weights(store(tmp_path / "joint", sizes, network.state_dict()))
+    assert isinstance(loaded, JointRaft) and loaded.config == network.config
+
+
+@pytest.fixture(params=[{"reach": 4}, {"fine": 8}, {"errors": True}, {"stride": 2}, None])
+def retired(request, tmp_path):
+    """A loaded network whose layers are gone; without a change of sizes, the pretrained one."""
+    sizes = {"channels": 1, "learned_features": 3, "hidden": 32, "iterations": 5}
+    if request.param:
+        sizes = asdict(TINY) | FORMER | request.param
+    with pytest.warns(UserWarning, match="cannot predict.*state_dict") as caught:
+        network, card = checkpoints.load_weights(store(tmp_path / "retired", sizes, TENSORS))
+    assert [each.filename for each in caught] == [__file__] and card == {"data": "a glacier"}
+    return network
+
+
+def test_a_network_whose_layers_are_gone_keeps_its_tensors_and_sizes(retired, tmp_path):
+    torch.testing.assert_close(dict(retired.state_dict()), TENSORS)
+    checkpoints.save_weights(retired, tmp_path / "again")
+    torch.testing.assert_close(load_file(tmp_path / "again"), TENSORS)
+    with pytest.warns(UserWarning, match="cannot predict"):
+        assert checkpoints.load_weights(tmp_path / "again")[0].sizes == retired.sizes
+
+
+def test_a_network_whose_layers_are_gone_refuses_to_run_and_names_the_cure(retired, tmp_path):
+    images = torch.zeros(2, 32, 32)
+    uses = [
+        lambda: retired(*images),
+        lambda: predict_flow(retired, *images.numpy()),
+        lambda: chain.predict_pairs(None, None, Chain(), retired),
+        lambda: joint.predict_frames(None, retired),
+        lambda: joint.control_network(None, None, retired),
+        lambda: Training(retired, None, [], TrainConfig(), tmp_path / "state"),
+    ]
+    for use in uses:
+        with pytest.raises(ValueError, match="no longer has the layers.*velocity_from_raft"):
+            use()

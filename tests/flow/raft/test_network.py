@@ -5,19 +5,54 @@ from dataclasses import replace
 import numpy as np
 import pytest
 import torch
-from gdiv.flow.raft.nearby_costs import CostVolume
-from small_networks import TINY, make_network, make_renderer
+from small_networks import TINY, MovedTextures, make_network, train
+from texture_pairs import shift_texture
 
-from gdiv.flow.raft import checkpoints
+from gdiv.flow.raft import prediction
 from gdiv.flow.raft.config import PRESETS, RaftConfig
+from gdiv.flow.raft.costs import AllPairsCosts
 from gdiv.flow.raft.encoders import Encoder
 from gdiv.flow.raft.network import Raft
 from gdiv.flow.raft.prediction import predict_flow
 from gdiv.flow.raft.update import Update, Upsampling
 from gdiv.flow.training import tiles
 from gdiv.flow.training.loop import sequence_loss
+from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.flow.training.samples import Samples
 from gdiv.flow.training.scores import score_network
+
+
+@pytest.fixture(scope="module")
+def network(tmp_path_factory):
+    """A network that has learned to follow a few pixels of motion."""
+    network = new_network("narrow")
+    checkpoint = tmp_path_factory.mktemp("network") / "state"
+    train(network, MovedTextures(48, reach=4).draw, [], training_config(200), checkpoint)
+    return network
+
+
+@pytest.mark.slow
+def test_blocks_agree_with_the_whole_image(network, monkeypatch):
+    pair, flow = MovedTextures(200).sample(1)
+    blended = predict_flow(network, *pair)
+    assert np.median(np.hypot(*(blended - flow))) < 0.3 * np.median(np.hypot(*flow))
+    monkeypatch.setattr(prediction, "BLOCK", (200, 32))
+    difference = np.hypot(*(blended - predict_flow(network, *pair)))
+    assert 0 < np.percentile(difference, 99) < 0.05
+
+
+@pytest.mark.slow
+def test_tiles_join_without_seams_and_those_without_data_have_no_motion(network):
+    reference, secondary = (image[:96, :128].copy() for image in shift_texture(3, -2))
+    reference[:, 80:] = np.nan
+    u, v = predict_flow(network, reference, secondary, tile=64)
+    assert np.hypot(u - 3, v + 2)[16:-16, 16:64].max() < 1
+    assert not u[:, 96 + 16 :].any()  # beyond the halo of the last tile with data
+
+
+def test_a_stride_without_an_encoder_is_refused():
+    with pytest.raises(ValueError, match="stride must be 4 or 8"):
+        RaftConfig(stride=2)
 
 
 @pytest.mark.slow
@@ -25,12 +60,11 @@ from gdiv.flow.training.scores import score_network
 @pytest.mark.parametrize("preset", PRESETS)
 def test_the_flow_has_the_size_of_the_images(preset, shape):
     torch.manual_seed(0)
-    network = Raft(PRESETS[preset]).eval()
+    network = Raft(replace(PRESETS[preset], iterations=1)).eval()
     images = torch.randn(2, 1, network.config.channels, *shape)
     with torch.inference_mode():
-        (flow,) = network(*images, iterations=1)
-    channels = 4 if network.config.errors else 2
-    assert flow.shape == (1, channels, *shape) and flow.isfinite().all()
+        (flow,) = network(*images)
+    assert flow.shape == (1, 2, *shape) and flow.isfinite().all()
 
 
 def test_the_paper_preset_has_the_size_of_the_paper():
@@ -39,10 +73,9 @@ def test_the_paper_preset_has_the_size_of_the_paper():
 
 
 @pytest.mark.slow
-def test_padding_affects_nearby_pixels_only():
+def test_padding_affects_nearby_pixels_only(network):
     """Widths that are not a multiple of a cell are padded with no data."""
-    network, _ = checkpoints.load_weights()
-    for pair, _ in make_renderer(120).samples(6):
+    for pair, _ in MovedTextures(120).samples(6):
         whole = predict_flow(network, *pair)
         cut = predict_flow(network, *pair[:, :117, :115])
         assert cut.shape == (2, 117, 115)
@@ -51,7 +84,7 @@ def test_padding_affects_nearby_pixels_only():
 
 def test_images_with_several_bands_are_learned_and_predicted():
     """Samples contain the bands of the reference, then those of the secondary."""
-    ((pair, flow),) = make_renderer().samples(1)
+    ((pair, flow),) = MovedTextures().samples(1)
     images = np.stack([np.stack([image, 2 * image + 1, -image]) for image in pair])
     whole = np.ones((64, 64), bool)
     samples = Samples(images, [(0, 1)], flow[None], [tiles.Tile(0, 0, 0, 0, "train")], 64)
@@ -68,24 +101,21 @@ def test_images_with_other_bands_raise_an_error(shape):
         predict_flow(make_network(), image, image)
 
 
-def test_contrast_and_steps_do_not_depend_on_autocast():
+def test_the_contrast_does_not_depend_on_autocast():
     """A bright ramp has differences of large numbers, which bfloat16 cannot resolve."""
-    ((pair, _),) = make_renderer().samples(1)
+    ((pair, _),) = MovedTextures().samples(1)
     pair = torch.from_numpy(pair + np.linspace(0, 50, 64, dtype=np.float32))[None]
     network = make_network().eval()
     recorded = []
-    network.newton.features.register_forward_hook(
-        lambda module, inputs, output: recorded.append((inputs[0], output))
-    )
+    network.matching.register_forward_pre_hook(lambda _, inputs: recorded.append(inputs[0]))
     for enabled in (False, True):
         with torch.inference_mode(), torch.autocast("cpu", torch.bfloat16, enabled=enabled):
             network(*pair.chunk(2, dim=1))
-    for plain, cast in zip(*recorded, strict=True):
-        assert torch.equal(plain, cast)
+    assert torch.equal(*recorded)
 
 
 def test_fill_values_count_as_no_data():
-    ((pair, _),) = make_renderer().samples(1)
+    ((pair, _),) = MovedTextures().samples(1)
     pair = np.round(1000 * pair)  # as digital numbers
     filled = pair.copy()
     filled[:, :10] = 1e20
@@ -98,7 +128,7 @@ def test_fill_values_count_as_no_data():
 
 
 def test_the_flow_does_not_depend_on_the_scale_of_brightness():
-    ((pair, _),) = make_renderer().samples(1)
+    ((pair, _),) = MovedTextures().samples(1)
     network = make_network().eval()
     assert (
         np.abs(
@@ -109,12 +139,12 @@ def test_the_flow_does_not_depend_on_the_scale_of_brightness():
     )
 
 
-def test_missing_data_does_not_affect_other_pixels():
+@pytest.mark.slow
+def test_missing_data_does_not_affect_other_pixels(network):
     """Voids leave the flow around them unchanged, and the flow has no NaN."""
-    pair = make_renderer(96, difficulty=0).samples(1)[0][0]
+    pair = MovedTextures(96).samples(1)[0][0]
     degraded = pair.copy()
     degraded[1, 40:60, 40:60] = np.nan
-    network = checkpoints.load_weights()[0]
     result = predict_flow(network, *degraded)
     beside = np.ones((96, 96), bool)
     beside[28:72, 28:72] = False
@@ -129,7 +159,7 @@ def test_gradients_reach_all_parameters():
     ):
         torch.manual_seed(0)
         network = Raft(config).train()
-        pair, flow = make_renderer(difficulty=1).draw(range(2))
+        pair, flow = MovedTextures().draw(range(2))
         # The flow head starts at zero, which stops the gradients of all layers before it.
         for parameter in network.update.head[-1].parameters():
             torch.nn.init.normal_(parameter, std=0.1)
@@ -145,11 +175,6 @@ def test_gradients_reach_all_parameters():
         assert not [name for name in idle if not (config.norm and name.endswith("bias"))]
 
 
-def test_a_cost_volume_of_limited_reach_has_one_level():
-    with pytest.raises(ValueError, match="reach 4 and 2 levels"):
-        Raft(RaftConfig(levels=2))
-
-
 @pytest.mark.parametrize("stride", [4, 8])
 @pytest.mark.parametrize("norm", [False, True])
 def test_features_have_one_value_per_cell(stride, norm):
@@ -159,16 +184,14 @@ def test_features_have_one_value_per_cell(stride, norm):
     assert features.isfinite().all()
 
 
-def test_local_and_full_cost_volumes_have_the_same_maximum():
+def test_the_costs_have_their_maximum_at_the_motion():
     torch.manual_seed(1)
     second = torch.randn(1, 16, 12, 14)
     # 1 row down, 2 columns left: first(x) = second(x + flow).
     first = torch.roll(second, (-1, 2), dims=(2, 3))
-    for reach in (3, 0):
-        costs = CostVolume(first, second, reach, 3, 1, torch.tensor(2.7))
-        plane = costs.lookup(torch.zeros(1, 2, 12, 14))[0, -49:, 5, 6]
-        row, column = divmod(int(plane.argmax()), 7)
-        assert (column - 3, row - 3) == (-2, 1)
+    costs = AllPairsCosts(first, second, radius=3, levels=1)
+    row, column = divmod(int(costs.lookup(costs.no_flow())[0, :, 5, 6].argmax()), 7)
+    assert (column - 3, row - 3) == (-2, 1)
 
 
 def test_an_untrained_update_predicts_no_change():

@@ -5,8 +5,14 @@ import pytest
 import torch
 from texture_pairs import shift_texture
 
-from gdiv.flow.raft.checkpoints import load_weights
+from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.training.controls import run_controls
+
+
+class Measuring(torch.nn.Module):
+    def forward(self, reference, secondary):
+        flow = solve_horn_schunck(reference[0, 0].numpy(), secondary[0, 0].numpy())
+        return [torch.from_numpy(np.stack(flow))[None]]
 
 
 class Remembering(torch.nn.Module):
@@ -15,7 +21,7 @@ class Remembering(torch.nn.Module):
 
 
 @pytest.mark.parametrize(
-    ("make", "expected"), [(lambda: load_weights()[0], [1, 0, -1, 1]), (Remembering, [1, 1, 1, 0])]
+    ("make", "expected"), [(Measuring, [1, 0, -1, 1]), (Remembering, [1, 1, 1, 0])]
 )
 def test_only_the_controls_tell_the_two_apart(make, expected):
     pair = np.float32(shift_texture(3, -2))[:, :96, :96]

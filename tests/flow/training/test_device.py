@@ -6,16 +6,19 @@ from types import SimpleNamespace
 
 import pytest
 import torch
-from gdiv.flow.matchers.raft_alone import MATCHER
+import xarray as xr
 from places import ROOT
-from small_networks import make_network, make_renderer
+from small_networks import MovedTextures, make_network, train
 from torch.utils._python_dispatch import TorchDispatchMode
+from velocity_fields import make_pair_table
 
+from gdiv.catalog import Chain
 from gdiv.flow.raft import prediction
 from gdiv.flow.training import device, loop
 from gdiv.flow.training.device import DeviceError, choose_device, supports_bfloat16
 from gdiv.flow.training.loop import Muon
 from gdiv.flow.training.recipe import new_network, training_config
+from gdiv.velocity.chain import predict_pairs
 
 
 def imitate(monkeypatch, *gpus, broken=()):
@@ -54,14 +57,6 @@ def test_the_environment_overrides_the_choice(monkeypatch):
         choose_device()
 
 
-def test_each_process_of_torchrun_gets_its_own_gpu(monkeypatch):
-    imitate(monkeypatch, "cuda")
-    selected = []
-    monkeypatch.setattr(torch.cuda, "set_device", selected.append)
-    monkeypatch.setenv("LOCAL_RANK", "3")
-    assert choose_device() == "cuda" and selected == [3]
-
-
 def test_the_trial_step_does_not_change_random_numbers():
     before = torch.get_rng_state()
     device._trial_step.__wrapped__("cpu")
@@ -78,7 +73,7 @@ def test_training_uses_bfloat16_only_where_it_is_native(monkeypatch, tmp_path, c
     monkeypatch.setattr(torch.cuda, "get_device_properties", lambda _: card)
     network = make_network()
     monkeypatch.setattr(network, "to", lambda _: network)
-    arguments = (network, make_renderer().draw, [], loop.TrainConfig(), tmp_path / "state")
+    arguments = (network, MovedTextures().draw, [], loop.TrainConfig(), tmp_path / "state")
     assert loop.Training(*arguments, "cuda:0")._bf16 == native
     assert not supports_bfloat16("mps") and not supports_bfloat16("cpu")
 
@@ -95,14 +90,13 @@ def test_drawing_and_training_need_no_float64_which_mps_lacks(tmp_path):
 
     with Watch():
         config = loop.TrainConfig(steps=1, batch=2)
-        loop.train_network(make_network(), make_renderer().draw, [], config, tmp_path / "state")
+        train(make_network(), MovedTextures().draw, [], config, tmp_path / "state")
         config = training_config(1, 2)
-        loop.train_network(new_network("small"), make_renderer().draw, [], config, tmp_path / "s")
+        train(new_network("narrow"), MovedTextures().draw, [], config, tmp_path / "s")
     assert not doubles
 
 
 def test_a_given_network_matches_on_the_gpu_and_stays_where_it_is(monkeypatch):
-    monkeypatch.setattr(device, "choose_device", lambda: "meta")
     used = []
 
     def predict(network, reference, secondary, tile):
@@ -113,14 +107,18 @@ def test_a_given_network_matches_on_the_gpu_and_stays_where_it_is(monkeypatch):
     monkeypatch.setattr(prediction, "predict_flow", predict)
     monkeypatch.setattr(torch, "autocast", lambda *_, **__: nullcontext())  # "meta" has none
     network = new_network("narrow")
-    MATCHER.match(*torch.rand(2, 64, 64).numpy(), network=network)
+    images = ("scene", "y", "x"), torch.rand(2, 64, 64).numpy()
+    cube = xr.Dataset({"reflectance": images}, {"scene": ["a", "b"]}, {"spacing": 10.0})
+    lazy = predict_pairs(cube, make_pair_table(0, 0), Chain(), network)
+    monkeypatch.setattr(device, "choose_device", lambda: "meta")  # only the worker has this device
+    lazy.compute()
     assert used == ["meta"] and next(network.parameters()).is_cpu
 
 
-@pytest.mark.parametrize("preset", ["narrow", "small"])
+@pytest.mark.parametrize("preset", ["narrow", "paper"])
 def test_a_network_runs_in_mixed_precision_and_muon_on_another_device(preset):
     """The device "meta" has no data, but refuses tensors of the CPU as a GPU does."""
-    images = torch.rand(2, 1, 1, 32, 32)
+    images = torch.rand(2, 1, 1, 64, 64)
     with torch.autocast("cpu", torch.bfloat16):
         flow = new_network(preset)(*images)[-1]
     assert flow.dtype == torch.float32 and flow.isfinite().all()

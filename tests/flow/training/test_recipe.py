@@ -3,44 +3,45 @@
 import numpy as np
 import pytest
 import torch
-from small_networks import TEXTURES, make_renderer
+from small_networks import MovedTextures, train
 
-from gdiv.flow.raft.checkpoints import fingerprint
 from gdiv.flow.raft.prediction import predict_flow
-from gdiv.flow.training.loop import Training, sequence_loss, train_network, valid_pixels
+from gdiv.flow.training.loop import Training, sequence_loss, valid_pixels
 from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.flow.training.scores import score_network, score_zero_motion
+from gdiv.images.textures import fractal_texture
+
+
+def fingerprint(network):
+    return b"".join(tensor.numpy().tobytes() for tensor in network.state_dict().values())
 
 
 def test_the_seed_alone_determines_the_weights():
     state = torch.get_rng_state()
-    first, again, other = (fingerprint(new_network("small", seed)) for seed in (1, 1, 2))
+    first, again, other = (fingerprint(new_network("narrow", seed)) for seed in (1, 1, 2))
     assert first == again != other and torch.equal(state, torch.get_rng_state())
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("preset", ["narrow", "small"])
-def test_a_network_fits_a_batch(tmp_path, preset):
-    texture = TEXTURES[0].astype(np.float32)
+def test_a_network_fits_a_batch(tmp_path):
+    texture = fractal_texture(256, 1.3, seed=3)
     pair = np.stack([texture[8:56, 8:56], texture[10:58, 5:53]])
     flow = np.ones_like(pair) * np.float32([3, -2])[:, None, None]
     samples = [(pair, flow)]
     batch = torch.from_numpy(pair[None]), torch.from_numpy(flow[None])
-    network = new_network(preset)
+    network = new_network("narrow")
     before = min(score_network(network, samples), score_zero_motion(samples))
-    history = train_network(
-        network, lambda _: batch, samples, training_config(24, 1, 0, preset), tmp_path / "state"
-    )
+    history = train(network, lambda _: batch, samples, training_config(24, 1), tmp_path / "state")
     assert history[-1]["validation"] < 0.6 * before
 
 
 @pytest.mark.slow
-def test_an_interrupted_loop_of_ones_own_resumes_and_equals_train_network(tmp_path):
-    draw, config = make_renderer().draw, training_config(4, 2)
-    whole = new_network("small")
-    train_network(whole, draw, [], config, tmp_path / "whole")
+def test_an_interrupted_loop_of_ones_own_resumes_with_the_same_weights(tmp_path):
+    draw, config = MovedTextures().draw, training_config(4, 2)
+    whole = new_network("narrow")
+    train(whole, draw, [], config, tmp_path / "whole")
     for batches in (3, 4):
-        network = new_network("small")
+        network = new_network("narrow")
         training = Training(network, draw, [], config, tmp_path / "parts")
         for _, (pair, flow) in zip(range(batches), training, strict=False):
             training.update(sequence_loss(training.predict(pair), flow, valid_pixels(pair, flow)))
@@ -51,7 +52,7 @@ def test_an_interrupted_loop_of_ones_own_resumes_and_equals_train_network(tmp_pa
 
 def test_a_loop_without_an_update_is_refused(tmp_path):
     training = Training(
-        new_network("small"), make_renderer().draw, [], training_config(2), tmp_path / "s"
+        new_network("narrow"), MovedTextures().draw, [], training_config(2), tmp_path / "s"
     )
     with pytest.raises(RuntimeError, match="call training.update"):
         list(training)
@@ -59,9 +60,9 @@ def test_a_loop_without_an_update_is_refused(tmp_path):
 
 def test_the_narrow_network_has_the_design_of_the_original_and_starts_from_zero():
     narrow, paper = new_network("narrow"), new_network("paper")
-    assert not narrow.config.reach and narrow.config.levels > 1
+    assert narrow.config.levels > 1
     assert [name for name, _ in narrow.named_children()] == [n for n, _ in paper.named_children()]
-    ((pair, _),) = make_renderer().samples(1)
+    ((pair, _),) = MovedTextures().samples(1)
     assert not predict_flow(narrow, *pair).any()
 
 
@@ -70,6 +71,6 @@ def test_the_direction_of_a_peak_reaches_the_head_of_the_untrained_update(right,
     update = new_network("narrow").update
     costs, state, flow = torch.zeros(1, 50, 9, 9), torch.zeros(1, 24, 9, 9), torch.zeros(1, 2, 9, 9)
     costs[:, 5 * (2 + down) + 2 + right] = 2
-    state, _ = update(state, update.prepare(state), costs, flow[:, :0], flow)
+    state, _ = update(state, update.prepare(state), costs, flow)
     signed = update.head[0](state)[0, [0, 2], 4, 4]
     assert (signed / signed.norm()).tolist() == pytest.approx([right, down], abs=0.2)

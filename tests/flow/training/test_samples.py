@@ -1,46 +1,27 @@
-"""Cut, rotate, mix and prewarp training samples."""
+"""Cut, rotate and draw training samples."""
 
 import numpy as np
 import pytest
 import torch
-from small_networks import make_renderer
 from texture_pairs import shift_texture
 
-from gdiv.flow.matching import match_images
+from gdiv.flow.inverse_search import search_patches
 from gdiv.flow.training import tiles
-from gdiv.flow.training.samples import (
-    Mixture,
-    MovingSamples,
-    Samples,
-    draw_prewarped,
-    prewarp,
-    remaining_flow,
-    rotate,
-)
-from gdiv.images.sampling import compose_flows
+from gdiv.flow.training.samples import MovingSamples, Samples, rotate
 
 
-def test_samples_are_repeatable_and_cover_all_tiles():
+def test_samples_are_a_pure_function_of_their_numbers():
     rng = np.random.default_rng(0)
     images = rng.normal(size=(2, 200, 200)).astype(np.float32)
     labels = rng.normal(size=(1, 2, 200, 200)).astype(np.float32)
     listed = tiles.list_tiles([(0, 1)], np.ones((200, 200), bool), 64, "random")
-    samples = Samples(images, [(0, 1)], labels, listed, 64, seed=3)
+    samples = MovingSamples(images, [(0, 1)], labels, listed, 64, 3, reliable=labels[:, 0] > 0)
     pair, _ = samples[1]
     tile = listed[1]
     window = images[0, tile.row : tile.row + 64, tile.column : tile.column + 64]
     assert tile.turns == 1 and np.array_equal(pair[0], np.rot90(window))
-    assert all(
-        torch.equal(a, b) for a, b in zip(samples.draw([17, 3]), samples.draw([17, 3]), strict=True)
-    )
-    drawn = samples.draw(range(len(listed)))[0]
-    # Each tile occurs once, mirrored or not: its sorted values identify it.
-    assert {float(p[0].sort().values.sum()) for p in drawn.flatten(2).sort(2).values[:, :, :7]} == {
-        float(
-            torch.from_numpy(samples[n][0]).flatten(1).sort(1).values[:, :7][0].sort().values.sum()
-        )
-        for n in range(len(listed))
-    }
+    for alone, among in zip(samples.draw([3]), samples.draw([17, 3]), strict=True):
+        assert torch.equal(alone[0], among[1]) and not torch.equal(alone[0], among[0])
 
 
 def test_rotation_and_mirroring_of_images_rotate_the_vectors():
@@ -49,8 +30,7 @@ def test_rotation_and_mirroring_of_images_rotate_the_vectors():
     for turns in range(4):
         for mirrored in (False, True):
             images, turned = rotate(pair, flow, turns, mirrored)
-            match = match_images(*images.numpy(), "dis")
-            found = np.nanmedian(match.u), np.nanmedian(match.v)
+            found = np.median(search_patches(*images.numpy()), axis=(1, 2))
             assert found == pytest.approx(turned[:, 0, 0].tolist(), abs=0.1)
     # A step to the right becomes a step up.
     assert rotate(pair, flow, 1)[1][:, 0, 0].tolist() == [-2, -3]
@@ -77,30 +57,6 @@ def test_samples_of_a_rotated_scene_are_rotated_samples():
         assert np.array_equal(one, two)
 
 
-def test_a_mixture_draws_the_stated_number_from_each_source():
-    def source(value):
-        return lambda numbers: (
-            torch.full((len(numbers), 2), value),
-            torch.tensor([[float(n)] for n in numbers]),
-        )
-
-    mixed = Mixture([(source(1.0), 5), (source(2.0), 3)])
-    values, numbers = mixed(range(16))
-    assert values[:, 0].tolist() == ([1.0] * 5 + [2.0] * 3) * 2
-    assert numbers[:5, 0].tolist() == [0, 1, 2, 3, 4] and numbers[8:13, 0].tolist() == [
-        5,
-        6,
-        7,
-        8,
-        9,
-    ]
-    assert numbers[5:8, 0].tolist() == [0, 1, 2] and numbers[13:, 0].tolist() == [3, 4, 5]
-    assert mixed([5, 0])[0][:, 0].tolist() == [2.0, 1.0]
-    nested = Mixture([(source(1.0), 5), (Mixture([(source(2.0), 1), (source(3.0), 1)]), 3)])
-    drawn = nested(range(80))[0][:, 0]
-    assert [(drawn == value).sum() for value in (1, 2, 3)] == [50, 15, 15]
-
-
 def test_tiles_are_drawn_in_proportion_to_their_reliable_motion():
     labels = np.zeros((1, 2, 8, 24), np.float32)
     labels[0, 0] = np.repeat([1, 3, 9], 8)
@@ -112,44 +68,6 @@ def test_tiles_are_drawn_in_proportion_to_their_reliable_motion():
     assert shares == pytest.approx([0.25, 0.75, 0], abs=0.06)
     _, flows = MovingSamples(*arguments, reliable=reliable).draw(range(20))
     assert flows.min() == -3 and flows.max() >= 3
-
-
-def test_start_and_residual_add_up_to_the_motion():
-    """This also holds for a start that varies in space and is off by a pixel."""
-    rows, columns = np.mgrid[:64, :64].astype(np.float32)
-    flow = np.stack([3 + np.sin(rows / 9), np.cos(columns / 7)]).astype(np.float32)
-    start = flow + np.stack([np.cos(columns / 8), np.sin(rows / 6)]).astype(np.float32)
-    rest = remaining_flow(flow, start)
-    assert np.abs(compose_flows(rest, start) - flow).max() < 0.05
-    assert np.abs(remaining_flow(flow, flow)).max() < 0.05
-
-
-def test_prewarping_with_the_true_motion_leaves_no_residual():
-    ((pair, flow),) = make_renderer(96, reach=3).samples(1)
-    (reference, moved), rest = prewarp((pair, flow), lambda *images: flow)
-    assert np.nanmax(np.abs(rest)) < 0.05
-    both = np.isfinite(moved)
-    before = np.corrcoef(pair[0][both], pair[1][both])[0, 1]
-    after = np.corrcoef(reference[both], moved[both])[0, 1]
-    assert after > 0.99 > before
-
-
-def test_ice_that_leaves_the_frame_is_not_learned():
-    ((pair, flow),) = make_renderer(64).samples(1)
-    away = np.zeros_like(flow)
-    away[0] = 40
-    _, rest = prewarp((pair, away), lambda *images: np.zeros_like(flow))
-    assert np.isnan(rest[:, :, 30:]).all() and np.isfinite(rest[:, :, :20]).all()
-
-
-def test_samples_are_a_pure_function_of_their_numbers():
-    def half(reference, secondary):
-        return np.full((2, *reference.shape), 0.5, np.float32)
-
-    draw = make_renderer(difficulty=1).draw
-    single, several = (draw_prewarped(draw, half, numbers) for numbers in ([5], [4, 5]))
-    for alone, among in zip(single, several, strict=True):
-        assert torch.allclose(alone[0], among[1], atol=1e-4, equal_nan=True)
 
 
 def test_a_shifted_tile_has_the_label_of_its_images_and_one_mask():

@@ -9,8 +9,7 @@ from two_layers import MIDDLE, make_cube
 
 from gdiv.imagery.local.own_data import StackError
 from gdiv.velocity import joint
-from gdiv.velocity.flags import FLAGS
-from gdiv.velocity.joint.contradiction import flag_contradicted
+from gdiv.velocity.joint.contradiction import find_differing
 from gdiv.velocity.joint.costs import sum_costs
 from gdiv.velocity.joint.frames import Pair
 
@@ -88,13 +87,10 @@ def test_the_labels_are_lazy_and_the_same_in_chunks_on_two_workers():
     np.testing.assert_allclose(parts.vx, joint.label_frames(frames).vx, atol=0.01)
 
 
-def test_a_map_is_flagged_only_where_trusted_labels_contradict_it():
-    labels = measure(scenes())
-    assert flag_contradicted(labels, labels)["flags"].equals(labels["flags"])
-    slow = labels.assign(vx=labels.vx / 5)
-    assert (flag_contradicted(slow, labels)["flags"].isel(MIDDLE) & FLAGS["pairs_disagree"]).all()
-    doubted = labels.assign(flags=labels["flags"] | FLAGS["filled"])
-    assert flag_contradicted(slow, doubted)["flags"].equals(slow["flags"])
+def test_two_maps_differ_only_beyond_their_errors():
+    labels = measure(scenes()).isel(MIDDLE)
+    assert not find_differing(labels, labels.assign(vx=labels.vx + labels.vx_error), 2).any()
+    assert find_differing(labels, labels.assign(vx=labels.vx / 5), 2).all()
 
 
 @pytest.mark.parametrize("speed", [8, 40])

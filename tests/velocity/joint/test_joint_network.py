@@ -7,13 +7,16 @@ import numpy as np
 import pandas as pd
 import pytest
 import torch
+import xarray as xr
 from two_layers import DATES, MIDDLE, make_cube
 
 from gdiv.flow.raft.joint import JointRaft
 from gdiv.velocity import joint
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint import learning, tiles
+from gdiv.velocity.joint.areas import load_levels
 from gdiv.velocity.joint.costs import sum_costs, window_of_cells
+from gdiv.velocity.joint.prediction import list_refinements, predict_levels
 
 pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
@@ -97,11 +100,35 @@ def test_a_checkpoint_resumes_where_costs_and_weights_are_rounded_differently(
             assert joint.JointTraining(*changed, copy, 6).step == 0
 
 
-def test_a_checkpoint_that_is_identified_by_its_costs_still_resumes(taught, tmp_path, monkeypatch):
-    with monkeypatch.context() as earlier_release:
-        earlier_release.setattr("gdiv.flow.training.loop.is_state_of", lambda *_: True)
-        learn(joint.JointTraining(*taught, tmp_path / "state", 6), 4)
-    assert joint.JointTraining(*taught, tmp_path / "state", 6).step == 3
+def test_changed_labels_of_the_years_begin_a_new_training(taught, tmp_path):
+    years = joint.label_frames(taught[0], by_year=True).compute()
+    arguments = *taught, tmp_path / "state", 6
+    learn(joint.JointTraining(*arguments, label_years=years), 4)
+    assert joint.JointTraining(*arguments, label_years=years.chunk(year=1)).step == 3
+    with pytest.warns(UserWarning, match="from another run"):
+        assert joint.JointTraining(*arguments, label_years=years.assign(vx=3 * years.vx)).step == 0
+
+
+def test_the_last_refinement_is_the_map(taught, network):
+    levels = load_levels(taught[0])
+    flows = list_refinements(network, levels)
+    assert len(flows) == network.config.iterations
+    np.testing.assert_allclose(flows[-1], predict_levels(network, levels), atol=1e-4)
+
+
+def test_the_network_confirms_no_motion_on_still_ice(network):
+    frames, labels = prepare(0)
+    velocity = joint.assess_motion(frames, joint.predict_frames(frames, network), labels)
+    assert not is_trusted(velocity["flags"]).any()
+
+
+def test_chunks_change_the_map_of_the_network_far_less_than_its_errors(network):
+    cube = xr.concat([make_cube(40, 1.0, masked=False, second=1)] * 5, "x", data_vars="minimal")
+    cube["x"] = cube.x.values[0] + 10 * np.arange(cube.sizes["x"])
+    frames = joint.prepare_frames(cube).compute()
+    whole, parts = (joint.predict_frames(frames, network, side) for side in (1024, 288))
+    assert parts.v.data.npartitions > whole.v.data.npartitions
+    assert np.hypot(parts.vx - whole.vx, parts.vy - whole.vy).max() < 1
 
 
 def test_the_flow_survives_autocast_and_follows_the_device(taught, network, tmp_path):

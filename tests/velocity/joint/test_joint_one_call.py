@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+import xarray as xr
 from two_layers import MIDDLE, make_cube
 
 import gdiv
@@ -44,3 +45,18 @@ def test_ice_around_the_outline_is_not_taken_for_stable_ground():
     frames = joint.prepare_frames(cube).compute()
     assert "stable ground does not agree" in frames.attrs["notes"]
     assert float(joint.label_frames(frames).compute().vx[36:60, 70:106].median()) > 35
+
+
+def test_without_the_stationary_layer_only_the_motion_joins_two_summers():
+    frames = joint.prepare_frames(make_cube()).compute()
+    first, second = (
+        frames.isel(frame=frames.season == year).mean("frame") for year in (2020, 2021)
+    )
+
+    def correlate(one, other):
+        return float(xr.corr(one.isel(MIDDLE), other.isel(MIDDLE)))
+
+    before, after = (each.contrast - each.stationary for each in (first, second))
+    assert correlate(first.contrast, second.contrast) > 0.5
+    assert correlate(before, after) < 0.1
+    assert correlate(before, after.shift(x=-4)) > 0.4

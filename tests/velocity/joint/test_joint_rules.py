@@ -215,15 +215,13 @@ def test_a_network_extends_a_faster_level_into_unconfirmed_ice(monkeypatch):
     assert speed[8 * 8 + 4] > 3.9 and speed[3 * 8] < 0.1
 
 
-@pytest.mark.parametrize("is_pretrained", [False, True])
-def test_the_labels_save_a_network_their_search_and_change_nothing(is_pretrained, monkeypatch):
-    frames, network = frames_of(160), None if is_pretrained else set_by_hand()
+def test_the_labels_save_a_network_their_search_and_change_nothing(monkeypatch):
+    frames, network = frames_of(160), set_by_hand()
     solved, alone = (
         joint.label_frames(frames).compute(),
         joint.predict_frames(frames, network).compute(),
     )
-    for name in ("search_levels", "find_guide"):
-        monkeypatch.setattr(prediction, name, None)
+    monkeypatch.setattr(prediction, "search_levels", None)
     passed = joint.predict_frames(frames, network, labels=solved)
     assert float(abs(passed.vx - alone.vx).mean()) < 0.5
 
