@@ -109,7 +109,7 @@ def draw_series(series: xr.Dataset, max_speed: float) -> tuple["BokehFigure", "C
         position = (float(thinned.x[fast]), float(thinned.y[fast]))
     band = {"low": speed - error, "high": speed + error, "flagged": flagged}
     lines = ColumnDataSource({"start": thinned.start, "end": thinned.end, "speed": speed, **band})
-    highest = np.nanmax([speed, band["high"]], initial=0)  # not every method has errors
+    highest = np.nanmax(np.fmax(speed, band["high"]), initial=0)  # errors may be unknown
     top = max(max_speed, HEADROOM * float(highest))
     plot = figure(
         height=HEIGHT,

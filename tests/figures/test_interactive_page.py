@@ -43,6 +43,8 @@ def test_ctrl_and_the_wheel_zoom_and_the_mouse_drags(page):
     page.keyboard.up("Control")
     page.wait_for_function(f"{MAP}.x_range.start > {west}")
     zoomed = page.evaluate(f"{MAP}.x_range.start")
+    # While the map is redrawn, a slow machine would take the drag for a long press.
+    page.evaluate("new Promise(done => requestIdleCallback(done))")
     page.mouse.down()
     page.mouse.move(350, 400, steps=5)
     page.mouse.up()
