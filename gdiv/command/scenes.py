@@ -14,7 +14,7 @@ from gdiv.study.stored.replaced import Replaced
 
 def describe_folder(arguments: argparse.Namespace) -> None:
     """Describe a folder of GeoTIFFs."""
-    scenes, fates = read_folder(arguments.folder, arguments.band)
+    scenes, fates = read_folder(arguments.folder, arguments.bands)
     folder = folder_of(Path(arguments.folder))
     print(format_files(scenes), format_fates(folder, fates), sep="\n")
     file = write_items(folder, scenes, arguments.aligned)
@@ -27,13 +27,13 @@ def describe_folder(arguments: argparse.Namespace) -> None:
 
 def render_sample(arguments: argparse.Namespace) -> None:
     """Write sample images, and print the command that computes their velocity."""
-    if getattr(arguments, "real", None) is not None:
+    if arguments.real is not None:
         _download_sample(arguments.real, Path(arguments.folder))
         return
     from gdiv.twin.sample_pair import write_sample, write_stack_sample  # they load Numba
 
     print("rendering the synthetic Mer de Glace (not satellite data)", flush=True)
-    if getattr(arguments, "stack", False):
+    if arguments.stack:
         written = write_stack_sample(Path(arguments.folder))
         scenes, outline, speed = (shlex.quote(file.as_posix()) for file in written)
         print(f"wrote {scenes}, {outline}, {speed}")
@@ -71,54 +71,29 @@ def _compute_pair(arguments: argparse.Namespace, notes: list[str]) -> None:
     # Imported here, so that other commands start fast.
     import gdiv
     from gdiv.command.step_reports import show_progress
-    from gdiv.flow.matching import MIN_SIDE, check_options
-    from gdiv.flow.plugins import choose_matcher
-    from gdiv.velocity.displacement import is_large
-    from gdiv.velocity.filters import error_limit
-    from gdiv.velocity.pair import format_summary, summarise_pair
+    from gdiv.velocity.pair_summary import format_summary, summarise_pair
+    from gdiv.velocity.stack.preparation import MIN_SIDE
 
-    # An unknown matcher or a wrong network ends the command before images are read.
-    options = {"network": arguments.network} if arguments.network else {}
-    matcher = choose_matcher(arguments.matcher, options)
-    name = arguments.matcher or matcher.name
-    if ":" in name:
-        from gdiv.validation.benchmark.running import contestant
-
-        contestant(name)  # tests it on a small pair, and warns of common mistakes
-    try:
-        check_options(matcher, options)
-        if options:
-            options["network"], _ = gdiv.load_weights(arguments.network)
-    except ValueError as error:
-        raise PairError(str(error)) from None
-    given_limit = getattr(arguments, "max_error", None)
-    limit = error_limit(arguments.min_quality, "auto" if given_limit is None else given_limit)
-    dates = tuple(arguments.dates) if arguments.dates else None
     images = gdiv.open_pair(
         arguments.reference,
         arguments.secondary,
         outline=arguments.outline or None,
         stable=arguments.stable or None,
-        unstable=getattr(arguments, "unstable", "") or None,
-        dates=dates,
-        band=arguments.band,
+        unstable=arguments.unstable or None,
+        dates=tuple(arguments.dates) if arguments.dates else None,
+        band=arguments.bands,
         margin=arguments.margin,
     )
     size = f"{images.sizes['x']} x {images.sizes['y']} pixels"
     if min(images.reference.shape) < MIN_SIDE:
         raise PairError(f"the images overlap by {size}; each side needs at least {MIN_SIDE}")
     folder = Path(arguments.output)
-    has_bar = is_large(*images.reference.shape)
-    with holding(folder), show_progress(has_bar) as report:
-        print(f"matching {size} with {matcher.label}", flush=True)
-        velocity = gdiv.velocity_from_pair(
-            images, name, min_quality=arguments.min_quality, max_error=limit, **options
-        )
+    with holding(folder), show_progress() as report:
+        print(f"solving {size}", flush=True)
+        velocity = gdiv.velocity_from_pair(images, max_speed=arguments.max_speed)
         summary = summarise_pair(images, velocity) | {"notes": notes}
         report("writing files and maps")
-        overwrite = getattr(arguments, "overwrite", False)
-        replaced = Replaced(folder, overwrite)
         context = Context(image=images.reference.values)
-        names = save_velocity(velocity, summary, context, replaced)
+        names = save_velocity(velocity, summary, context, Replaced(folder, arguments.overwrite))
     print(format_summary(summary))
     print(list_written(folder, names))

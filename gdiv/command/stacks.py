@@ -126,7 +126,7 @@ def _solve(
     """Solve a cube, write its files to the locked folder, and print its summary."""
     size = f"{cube.sizes['x']} x {cube.sizes['y']} pixels"
     folder = Path(arguments.output)
-    with use_cluster(arguments.cluster), show_progress(has_bar=False) as report:
+    with use_cluster(arguments.cluster), show_progress() as report:
         print(f"solving {counted(cube.sizes['scene'], 'scene')} of {size}", flush=True)
         connect()
         limit = {} if arguments.max_speed is None else {"max_speed": arguments.max_speed}

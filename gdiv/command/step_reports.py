@@ -40,11 +40,8 @@ class _Printer(logging.Handler, event.Listener):
 
 
 @contextmanager
-def show_progress(has_bar: bool) -> Iterator[Callable[[str], None]]:
-    """Print the steps of the work inside the block; yield a function that prints a further one.
-
-    Log messages are left out if the work draws a progress bar, which repeated lines would break.
-    """
+def show_progress() -> Iterator[Callable[[str], None]]:
+    """Print the steps of the work inside the block; yield a function that prints a further one."""
     printer = _Printer()
     finished = threading.Event()
 
@@ -55,10 +52,9 @@ def show_progress(has_bar: bool) -> Iterator[Callable[[str], None]]:
 
     logger = logging.getLogger("gdiv")
     level = logger.level
-    if not has_bar:
-        logger.setLevel(logging.INFO)
-        logger.addHandler(printer)
-        threading.Thread(target=break_silence, daemon=True).start()
+    logger.setLevel(logging.INFO)
+    logger.addHandler(printer)
+    threading.Thread(target=break_silence, daemon=True).start()
     try:
         with event.install_listener("numba:compile", printer):
             yield printer.report

@@ -18,14 +18,13 @@ import xarray as xr
 import gdiv
 from gdiv.base.files import remove
 from gdiv.base.parallel import load_in_task
+from gdiv.figures.report.excerpt import clearest_summers
 from gdiv.images.arrays import Mask
 from gdiv.study.stored.outputs import Context, Writer, save_velocity
 from gdiv.study.stored.replaced import Replaced
-from gdiv.velocity.derived.field import Field
-from gdiv.velocity.derived.headline import find_headline
 from gdiv.velocity.export import STORE
+from gdiv.velocity.speeds import summarise_headline
 from gdiv.velocity.stack.checkpoints import CHECKPOINTS, remove_blocks
-from gdiv.velocity.stack.composites.excerpt import clearest_summers
 from gdiv.velocity.stack.inputs.bare_ice import share_bare
 from gdiv.velocity.stack.large import tiled
 from gdiv.velocity.stack.large.layout import whole_of
@@ -50,7 +49,7 @@ class Solved(NamedTuple):
     @classmethod
     def of(cls, velocity: xr.Dataset, stable: xr.DataArray | None) -> "Solved":
         """Summarise a stack that is in memory; `stable` is its stable ground."""
-        return cls(velocity, summarise_stack(velocity, stable) | _headline(velocity))
+        return cls(velocity, summarise_stack(velocity, stable) | summarise_headline(velocity))
 
     @classmethod
     def of_store(cls, stored: tiled.StoredMap, stable: Mask) -> "Solved":
@@ -63,7 +62,8 @@ class Solved(NamedTuple):
                 f"x {step} pixels; the GeoTIFFs and the stores have all of them",
                 stacklevel=2,
             )
-        return cls(shown, summarise_stack(sample, sample.stable) | _headline(shown), stored, step)
+        summary = summarise_stack(sample, sample.stable) | summarise_headline(shown)
+        return cls(shown, summary, stored, step)
 
     @property
     def velocity(self) -> xr.Dataset:
@@ -96,13 +96,6 @@ def solve_into(
     stored = tiled.StoredMap(path)
     stored.update(xr.Dataset(attrs=attributes))
     return Solved.of_store(stored, cube.stable.values)
-
-
-def _headline(shown: xr.Dataset) -> dict[str, Any]:
-    headline = find_headline(Field(shown))
-    if not headline:
-        return {}
-    return {"trusted_ice": {k: v for k, v in headline._asdict().items() if v is not None}}
 
 
 def with_background(context: Context, cube: xr.Dataset, step: int = 1) -> Context:

@@ -53,7 +53,6 @@ from gdiv.imagery.local.pair import find_dates
 from gdiv.imagery.local.visibility import NODATA_KEYS
 from gdiv.imagery.masks import ground_beyond
 from gdiv.imagery.terrain import number_terrains
-from gdiv.images.contrast import describe_weights, merge_bands
 
 #: The two images of a pair.
 ROLES = ("reference", "secondary")
@@ -97,17 +96,17 @@ def _without_water(cube: xr.Dataset) -> xr.Dataset:
     return with_masks(cube, cube[["stable"] if "stable" in cube else []])
 
 
-def standardise_pair(pair: xr.Dataset | xr.DataArray, masks: Masks | None = None) -> xr.Dataset:
-    """Standardise a pair, or a cube of two scenes, as `gdiv.open_pair` returns it."""
+def standardise_pair(pair: Any, masks: Masks | None = None, min_side: int = 2) -> xr.Dataset:
+    """Standardise a pair from `gdiv.open_pair`, or a cube of two scenes, as a cube."""
     if isinstance(pair, xr.Dataset) and all(role in pair for role in ROLES):
-        standard = _read_pair(pair, masks)
-    else:
-        standard = _as_pair(_without_water(_read_cube(pair, masks)))
-    for name in {"map_scale", "elevation"} & set(standard.variables):
-        standard.variables[name].load()  # a pair is matched in memory
-    if "glacier" in standard and not standard.glacier.any():
-        raise PairError("the outline contains no pixel centre; check its size and CRS")
-    return standard
+        pair = _as_cube(pair)
+    cube = standardise_cube(pair, masks, min_side)
+    if cube.sizes["scene"] != 2:
+        raise PairError(
+            f"a pair has two scenes, but the cube has {cube.sizes['scene']}; select two, as in "
+            f"cube.isel(time=[0, -1]), or use gdiv.velocity_from_stack"
+        )
+    return cube
 
 
 def restore_order(velocity: xr.Dataset, standard: xr.Dataset) -> xr.Dataset:
@@ -154,40 +153,23 @@ def _without_old_versions(cube: xr.Dataset) -> xr.Dataset:
     return cube if is_newest.all() else cube.isel(scene=is_newest.to_numpy(bool))
 
 
-def _read_pair(pair: xr.Dataset, masks: Masks | None) -> xr.Dataset:
+def _as_cube(pair: xr.Dataset) -> xr.Dataset:
+    """Join the two images of a pair as scenes with their dates and orbits."""
     keys = [f"{role}_date" for role in ROLES]
     if not all(key in pair.attrs for key in keys):
         raise PairError(f"the pair needs the attributes {' and '.join(keys)}; see gdiv.open_pair")
-    dates = pair.attrs[keys[0]], pair.attrs[keys[1]]
-    start, end = find_dates((pair.reference, pair.secondary), dates)
-    placed = _place(pair, "the pair")
-    images = {}
+    dates = find_dates((pair.reference, pair.secondary), (pair.attrs[keys[0]], pair.attrs[keys[1]]))
+    pair = with_yx(pair, "the pair")
+    images = []
     for role in ROLES:
-        image = placed.data[role].reset_coords(drop=True).squeeze(drop=True)
+        image = pair[role].reset_coords(drop=True).squeeze(drop=True)
         if set(image.dims) != {"y", "x"}:
             raise PairError(f"the {role} has the dimensions {image.dims}; select one band, (y, x)")
-        images[role] = to_brightness(image, _is_prepared(pair))
-    standard = _assemble(images, placed, masks, start + (end - start) / 2, "the pair")
-    return standard.assign_attrs(reference_date=start.isoformat(), secondary_date=end.isoformat())
-
-
-def _as_pair(cube: xr.Dataset) -> xr.Dataset:
-    """The two scenes of a standard cube as a pair, with their bands merged."""
-    if cube.sizes["scene"] != 2:
-        raise PairError(
-            f"a pair has two scenes, but the cube has {cube.sizes['scene']}; select two, as in "
-            f"cube.isel(time=[0, -1]), or use gdiv.velocity_from_stack"
-        )
-    images, weights = merge_bands(cube.reflectance.values)
-    start, end = pd.DatetimeIndex(cube.time.values)
-    pair = cube.drop_dims(["scene", "band"])
-    pair = pair.assign({role: (("y", "x"), each) for role, each in zip(ROLES, images, strict=True)})
-    return pair.assign_attrs(
-        reference_date=start.isoformat(),
-        secondary_date=end.isoformat(),
-        relative_orbits=" ".join(str(orbit or "unknown") for orbit in cube.orbit.values),
-        bands=describe_weights(cube.band.values, weights),
-    )
+        images.append(to_brightness(image, _is_prepared(pair)).drop_attrs(deep=False))
+    orbits = pair.attrs.get("relative_orbits", "unknown unknown").split()
+    cube = pair.drop_vars([*ROLES, "time", "band"], errors="ignore")
+    cube = cube.assign(reflectance=xr.concat(images, "scene"))
+    return cube.assign_coords(time=("scene", list(dates)), orbit=("scene", orbits))
 
 
 def _is_prepared(data: xr.Dataset) -> bool:

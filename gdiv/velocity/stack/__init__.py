@@ -2,5 +2,5 @@
 
 __all__ = ["STACK"]
 
-#: Name of the method where a matcher is named.
+#: Name of the method, as in the attribute ``matcher`` of a result.
 STACK = "stack"

@@ -11,7 +11,7 @@ from gdiv.imagery.acquisitions import INFERRED
 from gdiv.images.enlargement import describe_enlargement
 from gdiv.velocity.derived.same_ice import LARGE_GAP, hidden_shares
 from gdiv.velocity.flags import has_flag, is_trusted, share_flagged
-from gdiv.velocity.pair import format_speed
+from gdiv.velocity.speeds import format_speed
 from gdiv.velocity.stack.errors.parts import ERRORS
 from gdiv.velocity.stack.inputs.seasons import ENOUGH_SEASONS
 from gdiv.velocity.stack.one_block import Findings

@@ -1,4 +1,4 @@
-"""All that comes before matching, for the stack, the joint recipe and the composites alike."""
+"""All that comes before matching, for the stack and the joint recipe alike."""
 
 from typing import NamedTuple
 

@@ -128,22 +128,36 @@ def velocity_from_stack(
     >>> gdiv.velocity_from_stack(cube).gdiv.to_geotiff("velocity")  # doctest: +SKIP
     """
     cube = standardise_cube(cube, masks, MIN_SIDE)
+    settings = Settings(stationary=stationary, physics=physics, unsteady=not steady)
+    velocity = solve_cube(
+        cube, settings, max_speed=max_speed, fill=fill, checkpoints=checkpoints, store=store
+    )
+    warn_of_notes(velocity)
+    return with_crs_of(restore_order(velocity, cube), cube)
+
+
+def solve_cube(
+    cube: xr.Dataset,
+    settings: Settings,
+    *,
+    max_speed: float | None = None,
+    fill: bool = True,
+    checkpoints: str | Path | None = None,
+    store: str | Path | None = None,
+) -> xr.Dataset:
+    """Solve a standard cube on its own grid, without warnings; see `velocity_from_stack`."""
     if max_speed is not None and not 0 < max_speed < np.inf:
         raise StackError(f"the largest speed must be above 0 m/yr, got {max_speed:g}")
-    settings = Settings(stationary=stationary, physics=physics, unsteady=not steady)
     problem = describe_problem(cube, max_speed, settings)
     folder = Path(expand_home(checkpoints)) if checkpoints else None
     if store is None:
-        velocity = _Solved(cube, problem, max_speed, fill, folder).load()
-    else:
-        store = Path(expand_home(store))
-        require_replaceable(store)
-        store.parent.mkdir(parents=True, exist_ok=True)
-        with TemporaryDirectory(dir=store.parent) as scratch, replacing(store) as partial:
-            _Solved(cube, problem, max_speed, fill, folder or Path(scratch)).write(partial)
-        velocity = xr.open_zarr(store, decode_coords="all")
-    warn_of_notes(velocity)
-    return with_crs_of(restore_order(velocity, cube), cube)
+        return _Solved(cube, problem, max_speed, fill, folder).load()
+    store = Path(expand_home(store))
+    require_replaceable(store)
+    store.parent.mkdir(parents=True, exist_ok=True)
+    with TemporaryDirectory(dir=store.parent) as scratch, replacing(store) as partial:
+        _Solved(cube, problem, max_speed, fill, folder or Path(scratch)).write(partial)
+    return xr.open_zarr(store, decode_coords="all")
 
 
 class _Solved:
@@ -227,8 +241,7 @@ def with_crs_of(velocity: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
 def solve_with(cube: xr.Dataset, settings: Settings) -> xr.Dataset:
     """Solve a cube with other settings, in memory and without warnings; for ablations."""
     cube = standardise_cube(cube, None, MIN_SIDE)
-    solved = _Solved(cube, describe_problem(cube, None, settings), None, True, None)
-    return with_crs_of(restore_order(solved.load(), cube), cube)
+    return with_crs_of(restore_order(solve_cube(cube, settings), cube), cube)
 
 
 def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:

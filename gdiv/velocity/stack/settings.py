@@ -17,6 +17,8 @@ class Settings:
     physics: bool = True
     #: Let the speed vary in time (`solver/speed_in_time.py`).
     unsteady: bool = True
+    #: Register the scenes on one another; else their geolocation alone places them.
+    registration: bool = True
     #: Mask the edges of shadows, snow, cloud and fronts (`inputs/edges.py`).
     edges: bool = True
     #: Join the seasons by their clear scenes (`inputs/bare_ice.py`).

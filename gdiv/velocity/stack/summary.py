@@ -10,8 +10,8 @@ from gdiv.base.formats import is_early_stack
 from gdiv.velocity.derived.areas import states_change
 from gdiv.velocity.derived.headline import Headline, format_value
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
-from gdiv.velocity.pair import UNITS, format_speed, summarise_speeds
 from gdiv.velocity.periods import as_selected, complete_years
+from gdiv.velocity.speeds import UNITS, format_ground, summarise_speeds
 from gdiv.velocity.stack.solver.cross_validation import FOLDS
 
 #: Attributes that a summary repeats, unless they are missing or empty.
@@ -61,9 +61,6 @@ def summarise_stack(velocity: xr.Dataset, stable: xr.DataArray | None = None) ->
 
 def format_stack(summary: dict[str, Any]) -> str:
     """Format a summary as text."""
-    ground = (
-        f"bias {format_speed(summary['stable_bias'])}, NMAD {format_speed(summary['stable_nmad'])}"
-    )
     lines = [
         *([f"no result: {summary['verdict']}"] if "verdict" in summary else []),
         f"{summary['date_start']} to {summary['date_end']}, {counted(summary['scenes'], 'scene')} "
@@ -75,7 +72,7 @@ def format_stack(summary: dict[str, Any]) -> str:
         f"ice with a velocity: {100 * summary['with_velocity']:.0f} %",
         *_state_speeds(summary),
         f"resolution: median {summary['resolution']:.0f} m (wavelength of half amplitude)",
-        f"stable ground: {'none' if summary['stable_bias'] is None else ground}",
+        f"stable ground: {format_ground(summary)}",
         f"vectors in doubt: {', '.join(describe_doubts(summary['flagged']).values()) or 'none'}",
     ]
     return "\n".join(lines)

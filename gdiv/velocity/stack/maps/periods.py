@@ -51,7 +51,8 @@ class Periods:
             )
         is_fast = np.percentile(np.hstack([each.speeds for each in digests]), 95) > ANNUAL_REACH
         interval = float(np.median(np.hstack([each.intervals for each in digests])))
-        self._within = bool(is_fast) or np.unique(problem.seasons).size == 1
+        has_short_pairs = any(each.lags[:ANNUAL].any() for each in digests)
+        self._within = bool(is_fast and has_short_pairs) or np.unique(problem.seasons).size == 1
         self._seasons = problem.seasons
         #: Years over which a vector follows the ice.
         self.travel = min(interval, 1.0) if self._within else 1.0

@@ -216,9 +216,8 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
     """Begin with registered scenes and no motion."""
     scenes, cells = stack.scenes, stack.cells
     ground = drift.visible_ground(scenes)
-    registration = find_registration(
-        scenes, [*stack.pairs, *stack.ties], ground, stack.settings.view_maps
-    )
+    pairs = [*stack.pairs, *stack.ties] if stack.settings.registration else []
+    registration = find_registration(scenes, pairs, ground, stack.settings.view_maps)
     registered = registration.apply(scenes)
     velocity = np.zeros((cells.count, 2), np.float32)
     at_rest = stable_cells(stack) & (ground is not None)
@@ -235,6 +234,7 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
         at_rest,
         ground is not None,
         weights,
+        misplaced=0.0 if stack.settings.registration else trend_of(scenes, registration.shifts)[1],
     )
 
 
@@ -282,6 +282,7 @@ def take_step(
     Also return the mean length of the step on the ice, pixels. A step that `registers` uses up the
     registered scenes of the given state.
     """
+    registers &= state.stack.settings.registration
     evidence = _gather(state, pairs, registers, varies)
     has_ground = bool(state.still_ground.any())
     nearby = state.prior.local_speed(state.velocity, 0.0)

@@ -46,6 +46,7 @@ class Probes:
     factor: int = 3  # between the pixels of successive probes
     side: int = 30  # of the smallest image, pixels
     pairs: int = 32  # most of a lag class; a start needs no more
+    full: int = 9  # pairs whose cost at the usual reach any probe may have
     area: float = 0.03  # part of the ice that must show a speed
     enough: int = 3  # pairs with which a lag class will show what a longer one has seen
 
@@ -120,7 +121,7 @@ def _probe(
         for lag, own in groups.items():
             group = at_most(own, PROBES.pairs)
             stack = Stack(scenes, group, settings)
-            result = searcher.search(group, min(usual[lag], limit / factor))
+            result = searcher.search(group, min(_widened(usual[lag], group), limit / factor))
             velocity, score = (to_cells(each, searcher.patches, stack.cells) for each in result)
             speed = factor * np.abs(velocity).max(-1)
             beyond = stack.cells.ice & (speed > 0.8 * usual[lag]) & (score > SUPPORT.certain)
@@ -131,6 +132,12 @@ def _probe(
                 found[lag] = max(found.get(lag, 0), float(np.percentile(speed[beyond], 90)))
         factor *= PROBES.factor
     return found
+
+
+def _widened(reach: float, pairs: Pairs) -> float:
+    """Widen a probe of few pairs, so that it costs no more than one of `PROBES.full` pairs."""
+    affordable = reach * max(PROBES.full / len(pairs), 1) ** 0.5
+    return min(affordable, REACH.widest / typical_interval(pairs))
 
 
 def adapted(reach: Reach, stack: Stack, velocity: Image, limit: float) -> Reach:
