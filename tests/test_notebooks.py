@@ -197,6 +197,23 @@ def test_the_map_has_one_tab_per_method_and_one_scale_for_maps_and_stakes(smoke,
     page.close()
 
 
+@needs_chromium
+@pytest.mark.parametrize(("tab", "is_assessed"), [("Stack", True), ("RAFT, paper's method", False)])
+def test_only_maps_with_errors_and_flags_show_them_under_the_pointer(
+    smoke, browser, tab, is_assessed
+):
+    page, _, errors = watch_page(browser, width=1300, height=900)
+    page.goto((smoke / "products" / "stack" / "map.html").as_uri())
+    page.locator(".bk-tab").get_by_text(tab, exact=True).click()
+    page.mouse.move(250, 480, steps=20)  # onto the ice
+    labels = page.locator(".bk-tooltip-row-label")
+    labels.first.wait_for()
+    names = {text.split()[0] for text in labels.all_inner_texts()}
+    assert names == {"speed", "east", "north", *(("error", "flagged") if is_assessed else ())}
+    assert not errors
+    page.close()
+
+
 def test_no_notebook_shows_an_empty_cube_or_table(smoke, notebook):
     for run in (smoke, ROOT / "results" / "published"):
         shown = printed(run / "notebooks", notebook.name[:2])

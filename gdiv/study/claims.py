@@ -2,7 +2,7 @@
 
 import json
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple, TypeAlias, TypedDict
@@ -79,9 +79,3 @@ def change_claims(folder: Path, changes: Mapping[str, Claim | None]) -> None:
     else:
         claims = sorted({**read_claims(folder), **changes}.items())
         write_shared(folder, CLAIMS, {key: claim for key, claim in claims if claim})
-
-
-def forget_claims(folder: Path, keys: Iterable[str]) -> None:
-    """Remove claims from a run."""
-    if read_claims(folder):
-        change_claims(folder, dict.fromkeys(keys))

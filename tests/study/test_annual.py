@@ -91,7 +91,8 @@ def save_all_scenes(study):
 
 def copy_study(study, folder):
     shutil.copytree(study.folder.parent, folder / "copy")
-    return replace(study, folder=folder / "copy" / "run")
+    source = study.source.model_copy(update={"path": str(folder / "copy" / "items.json")})
+    return replace(study, folder=folder / "copy" / "run", source=source)
 
 
 def at_centre(velocity):

@@ -5,25 +5,11 @@ import re
 
 import pytest
 
-from gdiv.base import installation
 from gdiv.base.errors import StudyError
-from gdiv.base.installation import code_hash, versions
+from gdiv.base.installation import versions
 from gdiv.study import published
 from gdiv.study.claims import find_claim
 from gdiv.study.published import STAKES, fill_in_claims, read_published
-
-
-def test_the_code_hash_depends_on_the_modules(tmp_path, monkeypatch):
-    hashes = set()
-    monkeypatch.setattr(installation, "PACKAGE", tmp_path)
-    (tmp_path / "published").mkdir()
-    for name, content in (("a.py", "1"), ("a.py", "2"), ("c.md", "1"), ("published/d.json", "1")):
-        (tmp_path / name).write_text(content)
-        code_hash.cache_clear()
-        hashes.add(code_hash())
-    code_hash.cache_clear()
-    assert len(hashes) == 2, "documents and published results must not affect the hash"
-    assert all(re.fullmatch("[0-9a-f]{16}", code) for code in hashes)
 
 
 def test_versions_name_the_packages_that_results_depend_on():

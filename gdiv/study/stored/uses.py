@@ -74,7 +74,7 @@ OF_SCORES = {
 }
 #: Inputs of a glacier in a region, which trains nothing.
 OF_REGION = (
-    f"{SEARCH} {GROUND} {VERDICTS} profile.max_pairs twin dem.tif stakes.geojson provenance "
+    f"{SEARCH} {GROUND} {VERDICTS} twin dem.tif stakes.geojson provenance "
     "glacier.label glacier.speed"
 )
 #: Notebooks whose figures have the catalog's range of speeds.
