@@ -65,6 +65,14 @@ def test_invalid_weights_raise_an_error(tmp_path, fault):
         checkpoints.load_weights(path)
 
 
+def test_a_checkpoint_is_not_taken_for_weights(tmp_path):
+    network = make_network()
+    optimiser = torch.optim.AdamW(network.parameters())
+    checkpoints.save_state(network, optimiser, "run", [], tmp_path / "state", [], 0)
+    with pytest.raises(ValueError, match="it is the checkpoint of a training"):
+        checkpoints.load_weights(tmp_path / "state")
+
+
 def test_damaged_progress_is_not_taken_for_a_new_training(tmp_path):
     network, path = make_network(), tmp_path / "state.safetensors"
     weights = {f"network.{name}": each.contiguous() for name, each in network.state_dict().items()}
