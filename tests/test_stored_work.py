@@ -14,6 +14,7 @@ import safetensors.numpy
 import xarray as xr
 import yaml
 from real_sets import need_set
+from stack_folder import write_folder
 from tiny_study import NUMBERS, TinyStudy
 
 import gdiv
@@ -183,11 +184,11 @@ def test_a_run_repeats_every_notebook_and_loses_no_result(release, unpack, tmp_p
 
 @pytest.mark.parametrize("release", ["da35f126", "8ab3afa0"])
 @pytest.mark.usefixtures("blank_pictures")
-def test_another_stack_in_the_folder_of_one_loses_no_result(release, unpack, tmp_path, monkeypatch):
+def test_another_stack_in_the_folder_of_one_loses_no_result(release, unpack, tmp_path):
     folder = shutil.copytree(unpack(release) / "stack", tmp_path / "stack")
     before = hash_results(folder)
-    monkeypatch.chdir(tmp_path)
-    assert main(["sample", "--stack"]) == 0
-    assert main(["stack", "my-scenes", "--outline", "glacier.gpkg", "-o", "stack"]) == 0
+    scenes = write_folder(tmp_path / "scenes")
+    outline = scenes / "outline.geojson"
+    assert main(["stack", str(scenes), "--outline", str(outline), "-o", str(folder)]) == 0
     assert list_lost(before, folder) == []
-    assert main(["check", "stack"]) == 0
+    assert main(["check", str(folder)]) == 0

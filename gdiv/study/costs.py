@@ -16,8 +16,6 @@ GLACIER_SECONDS = 15.0
 FILE_SECONDS = 0.09
 PIXEL_SECONDS = 125e-6
 SCENE_SECONDS = 3e-6
-#: The same per pixel of a pair that the paper's Horn-Schunck matches.
-PAIR_SECONDS = 3.5e-6
 #: Part of a stack's time that further cores share.
 PARALLEL = 0.5
 #: Stored bytes: per glacier for its report and pictures, and per pixel of ice in each season.

@@ -12,6 +12,10 @@ from gdiv.study import costs
 
 #: Seconds of one core per pixel of a sample, by preset; for tiles of 64 px on an AMD EPYC.
 SECONDS_PER_PIXEL = {"narrow": 9e-6, "paper": 160e-6}
+#: Seconds of one core per pixel of a pair: for Horn-Schunck, and for each preset. Timed on a
+#: texture of 512 px.
+LABELLING_SECONDS = 0.35e-6
+PREDICTING_SECONDS = {"narrow": 3.6e-6, "paper": 24e-6}
 #: Time of the encoders and the optimiser, in refinements. In the preset ``paper``, it is eight
 #: for tiles of 128 px, and five for 256 px.
 ENCODING = 6
@@ -50,6 +54,15 @@ def estimate_training(profile: Profile, cores: int | None = None) -> float:
 def estimate_trainings(profile: Profile) -> float:
     """Estimate the seconds that both networks train on the cores of this process."""
     return estimate_training(profile) + STEP_SECONDS * profile.steps_of_joint
+
+
+def estimate_matching(pixels: int, pairs: int, profile: Profile) -> float:
+    """Estimate the seconds of one core in which the paper's recipe matches its pairs.
+
+    The arguments `pixels` and `pairs` are those of `gdiv.study.costs.estimate_size`.
+    """
+    predicting = PREDICTING_SECONDS[profile.chain.network] / 2  # only the pairs of validation
+    return pixels * pairs * (LABELLING_SECONDS + predicting)
 
 
 def estimate_study(ice: int, scenes: int, seasons: int, profile: Profile) -> costs.Cost:

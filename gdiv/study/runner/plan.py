@@ -19,9 +19,10 @@ from gdiv.imagery.judging.verdicts import screen_scenes
 from gdiv.imagery.pairs import choose_pairs, terrain_note
 from gdiv.imagery.stac.archive import SceneError, find_items, suggest_sources
 from gdiv.imagery.stac.assets import asset_bytes
-from gdiv.study.costs import PAIR_SECONDS, SCENE_BYTES, estimate_size
+from gdiv.study.costs import SCENE_BYTES, estimate_size
 from gdiv.study.footprint import (
     count_study_threads,
+    estimate_matching,
     estimate_notebook,
     estimate_training,
     estimate_trainings,
@@ -47,7 +48,7 @@ class Plan(NamedTuple):
     #: Bytes of scenes that notebooks 01, 02 and 11 read, and bytes that the run stores.
     bytes_read: float
     bytes_stored: float
-    #: Time of matching the pairs with Horn-Schunck.
+    #: Time of matching the pairs of the paper's recipe.
     seconds: float
     notes: list[str]
     training_seconds: float
@@ -90,7 +91,7 @@ def plan_run(glacier: str, profile: str, source: str = "") -> Plan:
     found = {name: each for name, each in pairs.items() if not isinstance(each, str)}
     used = int((table.verdict == "use").sum())
     matched = sum(len(each) for each in found.values())
-    seconds = PAIR_SECONDS * pixels * matched
+    seconds = estimate_matching(pixels, matched, chosen)
     notes = _notes(items, archive)
     if absent := [year for year in entry.years.seasons if not (table.season_year == year).any()]:
         notes.append(f"no scene of {absent}; {suggest_sources(entry.years.seasons, archive)}")

@@ -1,7 +1,7 @@
 """Compute on a Dask cluster, if one is given, instead of with local threads.
 
 A connected client becomes Dask's default scheduler, so its workers compute all lazy objects of the
-notebooks, such as cubes, labels, matches, mosaics and time series.
+notebooks, such as cubes, labels and their means.
 """
 
 import logging
@@ -44,7 +44,7 @@ def use_cluster(named: str) -> Iterator[None]:
                 raise StudyError(f"--cluster {named} must be local:N with a number of workers N")
             with requires("study", "a cluster"):
                 from distributed import LocalCluster
-            # Matchers use threads themselves, so a worker takes one task at a time.
+            # The solvers use threads themselves, so a worker takes one task at a time.
             cluster = LocalCluster(
                 n_workers=int(number), threads_per_worker=1, dashboard_address=":0"
             )

@@ -17,6 +17,7 @@ import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.base.files import read_record
 from gdiv.command import main
+from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
 from gdiv.study.runner.run import notebooks
 
@@ -78,60 +79,21 @@ def test_user_scenes_need_no_cloud_mask(smoke, tmp_path):
 
 @pytest.mark.timeout(3600)
 def test_the_study_runs_end_to_end(smoke):
-    claims = json.loads((smoke / "claims.json").read_text())
-    for key in (
-        "scenes.used",
-        "pairs.train",
-        "labels.stable_ground",
-        "training.on-labels-from-random-weights.labels",
-        "mosaic.paper-raft.rmse",
-        "mosaic.horn-schunck.rmse",
-        "product.pairs",
-    ):
-        assert key in claims
-    assert claims["mosaic.horn-schunck.rmse"]["value"] < 0.4 * claims["mosaic.zero.rmse"]["value"]
-    assert claims["mosaic.zero.along"]["value"] < -85
-    assert abs(claims["mosaic.horn-schunck.along"]["value"]) < 10
-    assert claims["labels.stable_ground"]["value"] < 0.5
-    paper = {
-        key: claims[f"mosaic.paper-horn-schunck.{key}"]["value"] for key in ("rmse", "rmse_all")
-    }
-    assert paper["rmse_all"] == paper["rmse"] < 0.5 * claims["mosaic.zero.rmse"]["value"]
-    for name in (
-        "site",
-        "timeline",
-        "motion",
-        "sobel",
-        "label",
-        "schedule",
-        "hvplot",
-        "learning",
-        "tiles",
-        "matchers",
-        "figure-3",
-        "mosaic",
-        "differences",
-        "stakes",
-        "speed",
-        "pairs",
-        "reliability",
-        "profile",
-        "series",
-    ):
+    claims = {key: claim["value"] for key, claim in read_claims(smoke).items()}
+    assert claims["scenes.used"] > claims["pairs.train"] > 0
+    assert {"training.on-labels-from-random-weights.labels", "joint.error"} <= claims.keys()
+    assert {"means.paper-raft.rmse", "means.joint-raft.rmse"} <= claims.keys()
+    for method in ("paper-horn-schunck", "joint-labels", "stack"):
+        assert claims[f"means.{method}.rmse"] < 0.4 * claims["means.zero.rmse"], method
+    assert abs(claims["stack.along"]) < 10
+    figures = ["site", "timeline", "motion", "pairs", "sobel", "schedule", "learning", "tiles"]
+    for name in (*figures, "joint", "recipes", "ladder", "stack"):
         for suffix in ("png", "svg"):
             assert (smoke / "figures" / f"{name}.{suffix}").stat().st_size > 5000
-    for name in (
-        "velocity.zarr",
-        "pairs.zarr",
-        "v.tif",
-        "vx.tif",
-        "vy.tif",
-        "v_error.tif",
-        "item.json",
-        "stakes-and-profile.gpkg",
-        "map.html",
-    ):
+    images = [f"{name}.tif" for name in ("v", "vx", "vy", "v_error")]
+    for name in (*images, "velocity.zarr", "item.json", "map.html"):
         assert (smoke / "products" / name).exists()
+        assert (smoke / "products" / "stack" / name).exists()
 
 
 def test_figures_are_shown_in_the_notebook_that_saves_them(smoke):

@@ -70,7 +70,7 @@ def test_every_step_runs_on_the_workers_and_equals_that_of_threads(
     counts = Counter(key_split(task["key"]) for task in stream.data)
     assert counts["render_scene"] == len(list(Path("cluster").glob("synthetic-*")))
     assert counts["store_scene"] == on_workers[0].sizes["scene"]
-    assert counts["register_pair"] == counts["match_one"] == counts["store_block"] == 2
+    assert counts["register_pair"] == counts["match"] == counts["store_block"] == 2
     assert any("mean" in name for name in counts)
     assert len({task["worker"] for task in stream.data}) == 2
     monkeypatch.delenv(ADDRESS)

@@ -76,7 +76,8 @@ def test_workers_write_and_read_an_object_store(bucket, tmp_path, monkeypatch, c
                 study.save(NAME, make_pairs(rows))
                 assert f"saved {bucket}/run/{NAME}.zarr" in capsys.readouterr().out
                 assert np.array_equal(study.open(NAME).u.mean("pair").values, expected.values)
-    assert not list((tmp_path / "data").iterdir()), "no dataset and no journal is left"
+    local = [path.name for path in (tmp_path / "data").iterdir()]
+    assert local == ["inputs"], "no dataset and no journal is left"
     assert sorted(path.name for path in study.path(NAME).parent.iterdir()) == [
         f"{NAME}.zarr",
         OWNER,

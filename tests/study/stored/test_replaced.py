@@ -15,10 +15,10 @@ pytestmark = [pytest.mark.push, pytest.mark.usefixtures("blank_pictures")]
 @pytest.fixture
 def pair(tmp_path):
     """Run the command with options, and return its folder."""
-    texture = 1000 + 100 * fractal_texture(98, 1.2, seed=1).astype(np.float32)
+    texture = 1000 + 100 * fractal_texture(101, 1.2, seed=1).astype(np.float32)
     grid = {"crs": 32632, "transform": rasterio.Affine(10, 0, 340000, 0, -10, 5090000)}
     files = [str(tmp_path / name) for name in ("a_20200801.tif", "b_20210801.tif")]
-    for name, image in zip(files, (texture[:96, 2:], texture[:96, :96]), strict=True):
+    for name, image in zip(files, (texture[:96, 5:], texture[:96, :96]), strict=True):
         with rasterio.open(name, "w", "GTiff", 96, 96, 1, dtype="float32", **grid) as file:
             file.write(image, 1)
 
