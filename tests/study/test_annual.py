@@ -17,6 +17,7 @@ from rasters import write_geotiff
 import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.imagery.best_pairs import choose_best_sets
+from gdiv.imagery.cube import select_clear
 from gdiv.imagery.local.folder import describe_files
 from gdiv.imagery.local.folder_items import write_items
 from gdiv.imagery.useful import load_useful, select_useful
@@ -67,15 +68,12 @@ def study(tmp_path_factory):
         study = gdiv.open_study("four", "smoke", str(write_items(folder)), folder / "run")
     glacier, source = study.glacier, study.source
     study.save("items", items := gdiv.find_items(source, glacier, study.seasons))
-    study.save("masks", masks := gdiv.make_masks(study.outline(), study.grid))
+    masks = gdiv.make_masks(study.outline(), study.grid)
     ice, stable = masks.glacier.values, masks.stable.values
-    study.save(
-        "scenes", scenes := gdiv.judge_scenes(items, source, glacier, study.grid, ice, stable)
-    )
-    cube = gdiv.load_cube(items, scenes, source, study.grid).load()
-    study.save("cube", cube)
+    scenes = gdiv.judge_scenes(items, source, glacier, study.grid, ice, stable)
+    save_scenes(study, scenes, masks)
+    cube = study.open("cube").load()
     study.save("pairs", gdiv.register_pairs(cube, choose_best_sets(scenes, glacier), masks))
-    save_all_scenes(study)
     steps = study.profile.chain
     images = chain.prepare_images(cube, ice, steps)
     for year, own in list_years(study).items():
@@ -83,10 +81,14 @@ def study(tmp_path_factory):
     return study
 
 
-def save_all_scenes(study):
-    items, ice = study.open("items"), study.open("masks").glacier.values
-    useful, bands = select_useful(items, study.open("scenes"), study.source)
+def save_scenes(study, scenes, masks):
+    """Save the verdicts, and then the cubes and the masks as notebook 02 does."""
+    study.save("scenes", scenes)
+    items, ice = study.open("items"), masks.glacier.values
+    useful, bands = select_useful(items, scenes, study.source)
     study.save("all-scenes", load_useful(items, useful, bands, study.source, study.grid, ice))
+    study.save("cube", select_clear(study.open("all-scenes"), study.source))
+    study.save("masks", masks)
 
 
 def copy_study(study, folder):
@@ -132,11 +134,10 @@ def test_the_stack_has_scenes_that_pairs_drop_and_names_a_damaged_one(
 ):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     study = copy_study(study, tmp_path)
-    scenes = study.open("scenes")
-    study.save("scenes", scenes.assign(verdict=["drop", "use", "use", "use"]))
+    scenes = study.open("scenes").assign(verdict=["drop", "use", "use", "use"])
     file = tmp_path / "copy" / "scene_20210801.tif"
     file.write_bytes(file.read_bytes()[:50_000])
-    save_all_scenes(study)
+    save_scenes(study, scenes, study.open("masks").load())
     assert "omitted: scene_20210801" in capsys.readouterr().out
     study.save("stack", solve_stack(study))
     product = stack_product(study)
