@@ -5,15 +5,12 @@ import subprocess
 
 import dask
 import numpy as np
-import pandas as pd
 import pytest
 import xarray as xr
-from affine import Affine
-from odc.geo.geobox import GeoBox
 from yearly_maps import make_stack, make_years
 
 import gdiv
-from gdiv.images.textures import fractal_texture
+from gdiv.twin.tongues import Tongue
 from gdiv.velocity.export import write_zarr
 
 CHECKER = shutil.which("compliance-checker")
@@ -25,14 +22,11 @@ STANDARD_NAMES = {
     "projection_y_coordinate",
     "time",
 }
-DATES = pd.Timestamp("2020-08-01"), pd.Timestamp("2021-08-01")
 
 
 def make_single_pair():
-    image = fractal_texture(128, 1.3, seed=0)
-    grid = GeoBox((128, 128), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
-    pair = gdiv.open_pair(image, image, geobox=grid, dates=DATES)
-    return gdiv.velocity_from_pair(pair.assign(stable=pair.reference.notnull()))
+    tongue = Tongue(speed=5, noise=0.3, standing=0.2, snow=0.2, summers=2, scenes=1)
+    return gdiv.velocity_from_pair(tongue.render())
 
 
 @pytest.fixture(params=[make_single_pair, make_stack, make_years])

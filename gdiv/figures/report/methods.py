@@ -27,6 +27,7 @@ CHECKS = {
     False: "Cross-validation over whole scenes checks the motion.",
     True: "Pairs that were held out of the fit check the motion.",  # of an early stack
 }
+OWN_CHECK = "Two scenes leave none to hold out, so the same pair gives the motion and checks it."
 IN_TIME = (
     "The velocity of each period is the mean field times a smooth factor, whose freedom is "
     "estimated from the images; a separate search finds motion that no such factor explains, "
@@ -71,12 +72,13 @@ def _describe_stack(attributes: dict[Any, Any]) -> str:
     pairs = f", in {counted(attributes['pairs'], 'pair')}" if "pairs" in attributes else ""
     scenes = f"{len(dates)} scenes from {min(dates)} to {max(dates)}"
     sentences = [f"All {scenes} were solved at once{pairs}.", STACK]
-    sentences += [CHECKS[is_early_stack(attributes)]]
+    sentences += [OWN_CHECK if len(dates) == 2 else CHECKS[is_early_stack(attributes)]]
     sentences += [IN_TIME] if "change" in attributes else []
     return " ".join([*sentences, "The errors are calibrated on simulated glaciers."])
 
 
 def _describe_pairs(attributes: dict[Any, Any]) -> str:
+    """Describe a joint map, or a map from composites or pairs that an earlier release stored."""
     matcher = f" with the matcher {attributes['matcher']}" if "matcher" in attributes else ""
     if "reach" in attributes:
         return (

@@ -36,6 +36,10 @@ PAIRS = (
     "this map is from pairs of images, which read too slow where shading or crevasse fields stay "
     "in place"
 )
+ONE_PAIR = (
+    "this map is from one pair of images, which can read too slow where shading or crevasse fields "
+    "stay in place; scenes of several summers are more reliable"
+)
 
 
 def state_verdict(contents: Contents) -> Html:
@@ -45,6 +49,8 @@ def state_verdict(contents: Contents) -> Html:
     notes = [*attributes.get("notes", "").splitlines(), *contents.context.notes]
     if "travel_years" not in attributes:
         notes.append(PAIRS)
+    elif attributes.get("pairs") == 1:
+        notes.append(ONE_PAIR)
     elif (
         is_stack(contents.velocity)
         and "v_trend" not in contents.velocity

@@ -99,6 +99,13 @@ def test_a_failed_older_stack_states_no_speed(tmp_path):
     assert "There is no centreline" in text and "only a part of any change" in text
 
 
+def test_a_pair_warns_of_its_bias_and_claims_no_cross_validation(tmp_path):
+    pair = make_channel().assign_attrs(scene_dates="2020-08-15 2021-08-15", pairs=1, travel_years=1)
+    text = pair.gdiv.to_report(tmp_path / "report.html").read_text(encoding="utf-8")
+    assert "one pair of images, which can read too slow" in text
+    assert "none to hold out" in text and "Cross-validation" not in text
+
+
 def test_a_large_noisy_stack_stays_below_ten_megabytes(tmp_path):
     noise = np.random.default_rng(0).random((3, 1000, 1000), np.float32)
     mean = make_flow(lambda x, y: 90 * noise[:2], lambda x, y: abs(y) < 4900, noise.shape[1:])
