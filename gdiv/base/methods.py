@@ -31,5 +31,16 @@ def method_label(name: str) -> str:
 
 
 def method_colour(name: str) -> str:
-    """Find the colour of a method as ``"#RRGGBB"``; grey for an unknown name."""
+    """Find the colour of a method for figures.
+
+    Parameters
+    ----------
+    name : str
+        Name of the method, such as ``"joint-raft"``.
+
+    Returns
+    -------
+    str
+        ``"#RRGGBB"``; grey for an unknown name.
+    """
     return METHODS[name][1] if name in METHODS else GREY
