@@ -71,7 +71,7 @@ def test_axes_that_cannot_be_identified_are_refused(tmp_path):
             gdiv.open_pair(tmp_path / "a.nc", tmp_path / "a.nc", dates=DATES)
 
 
-@pytest.mark.filterwarnings("ignore:the images are not registered")
+@pytest.mark.filterwarnings("ignore:(the images are not registered|these scenes show no motion)")
 def test_the_order_of_a_pair_does_not_change_its_velocity():
     pair = gdiv.open_pair(*cube())
     for other in (pair.sortby("y").transpose("x", "y"), pair.assign(secondary=pair.secondary.T)):

@@ -127,7 +127,7 @@ OTHER_GRIDS = {
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:the images are not registered")
+@pytest.mark.filterwarnings("ignore:(the images are not registered|these scenes show no motion)")
 @pytest.mark.parametrize("name", OTHER_GRIDS)
 def test_other_grids_give_the_velocity_on_the_ground(name):
     with pytest.warns(UserWarning, match="resampled the cube .* once to pixels of .*EPSG:32632"):

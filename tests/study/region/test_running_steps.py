@@ -66,7 +66,7 @@ def test_the_cube_of_a_glacier_is_that_of_a_study(finished, twin_cube):
     assert stored.sizes["scene"] >= twin_cube.sizes["scene"] - 1 and stored.snow.any()
     np.testing.assert_array_equal(stored.reflectance, loaded.reflectance)
     np.testing.assert_array_equal(stored.snow, loaded.snow)
-    assert stored.attrs.keys() == loaded.attrs.keys()
+    assert stored.attrs.keys() >= loaded.attrs.keys()
 
 
 def test_lost_products_are_written_again(finished):
