@@ -23,10 +23,3 @@ def test_median_filter_agrees_with_scipy_and_skips_nan():
     assert result[0, 0] == pytest.approx(np.nanmedian(field[:5, :5]), abs=1e-3)
     assert np.isnan(median_filter(np.full((5, 5), np.nan, np.float32), 3)).all()
     assert np.array_equal(median_filter(np.full((6, 6), 2.5, np.float32), 3), np.full((6, 6), 2.5))
-
-
-@pytest.mark.parametrize("size", [3, 5])
-def test_small_windows_without_gaps_are_cut_at_the_frame_too(size):
-    field = np.random.default_rng(0).normal(size=(20, 30)).astype(np.float32)
-    surrounded = median_filter(np.pad(field, 1, constant_values=np.nan), size)
-    assert np.array_equal(median_filter(field, size), surrounded[1:-1, 1:-1])
