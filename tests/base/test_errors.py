@@ -49,7 +49,7 @@ def test_the_command_and_a_pair_need_only_the_core(tmp_path):
 @pytest.mark.parametrize(
     ("code", "package", "extra"),
     [
-        ("import gdiv\ngdiv.load_weights('weights.safetensors')", "torch", "train"),
+        ("import gdiv\ngdiv.velocity_from_raft(None)", "torch", "train"),
         ("import gdiv.figures\ngdiv.figures.draw_outline('a.tif')", "bokeh", "maps"),
     ],
 )
