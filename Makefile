@@ -19,7 +19,7 @@ study: $(ENV)/study.ready  ## run the study on the synthetic Mer de Glace
 real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys, and Zmutt (73 MB), and run the study
 	$(RUN)/python archive/real.py $(OPTIONS)
 
-data: $(ENV)/study.ready  ## download all real data of the tests and benches (175 MB)
+data: $(ENV)/study.ready  ## download all real data of the tests and benches (165 MB)
 	$(RUN)/python -m gdiv.validation.real_data
 
 PYTEST = $(ONE_THREAD) $(RUN)/python -m pytest -n 2

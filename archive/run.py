@@ -119,8 +119,8 @@ def check_result(study: Study, traffic: dict[str, Traffic], estimate: float) -> 
     record = read_record(study.folder / "run.json")
     notebooks = [path.name[:2] for path in (ROOT / "notebooks").glob("*.ipynb")]
     years = [period[-1] for period in study.glacier.years.periods]
-    surveys = int(study.stakes().year.isin(years).sum())
     has_vector = annual_velocity(study.open("stack")).v.notnull().any(["y", "x"])
+    surveys = int(study.stakes().year.isin(has_vector.year.values).sum())
     read = traffic["images"].bytes
     checks = {
         f"all {len(notebooks)} notebooks have run": set(notebooks) <= set(record),

@@ -15,6 +15,7 @@ from summer_means import Peer, match_summers
 
 import gdiv
 from gdiv.flow.inverse_search import to_bytes
+from gdiv.imagery.local.own_data import restore_order, standardise_cube
 from gdiv.images.arrays import Flow, Image
 from gdiv.images.contrast import local_contrast, merge_bands
 from gdiv.images.statistics import NORMAL_CONSISTENCY
@@ -68,6 +69,7 @@ def _dis(reference: Image, secondary: Image) -> tuple[Flow, float]:
 
 def _with_peer(match: Peer, cube: xr.Dataset, pairs: list[Ends]) -> xr.Dataset:
     """Match each pair in its merged bands, and combine the velocities into a mosaic."""
+    cube = standardise_cube(cube)
     velocities, intervals, seconds = [], [], 0.0
     for ends in pairs:
         (reference, secondary), _ = merge_bands(cube.reflectance.values[ends])
@@ -80,7 +82,7 @@ def _with_peer(match: Peer, cube: xr.Dataset, pairs: list[Ends]) -> xr.Dataset:
     vx, vy = _combine_robustly(np.stack(velocities), np.array(intervals))
     layers = {"vx": vx, "vy": vy, "v": np.hypot(vx, vy)}
     mosaic = {name: cube.glacier.copy(data=each) for name, each in layers.items()}
-    return xr.Dataset(mosaic, attrs={"seconds": seconds})
+    return restore_order(xr.Dataset(mosaic), cube).assign_attrs(seconds=seconds)
 
 
 def _combine_robustly(velocities: np.ndarray, intervals: np.ndarray) -> Flow:

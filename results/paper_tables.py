@@ -78,7 +78,7 @@ def steps_table() -> str:
     rows = []
     for step, method, key, expected, assumed in STEPS:
         if not key:
-            rows.append((step, method, "as in the paper", assumed, ""))
+            rows.append((step, method, "no setting", assumed, ""))
             continue
         paper, demo = (_setting(profiles[name], key) for name in ("paper", "demo"))
         status = "" if paper == expected else "deviates: "

@@ -42,7 +42,7 @@ def test_a_peer_measures_an_easy_tongue(key):
 
 @pytest.mark.slow
 def test_the_means_of_summers_free_a_peer_from_a_stationary_pattern():
-    tongue = Tongue(angle=0.7, half_width=60, standing=1.5)
+    tongue = Tongue(angle=0.7, half_width=60, scenes=10, snow=0, standing=1, noise=0.3, life=10)
     cube = tongue.render()
     pairs = compared_methods.METHODS["opencv-dis"].bind(compared_methods.annual_pairs(cube))(cube)
     means = summer_means.match_summers(compared_methods._dis, cube)

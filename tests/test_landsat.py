@@ -7,6 +7,7 @@ from flavours import write_flavour
 from synthetic import is_marked, list_files
 
 from gdiv.command import main
+from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
 
 
@@ -18,7 +19,7 @@ def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
     The study treats these scenes as real, so they are not marked as synthetic. When the stakes
     change, only the notebooks that read them are out of date.
     """
-    for name in ("GDIV_DATA", "XDG_CACHE_HOME"):  # notebook 10 then renders a small tongue
+    for name in ("GDIV_DATA", "XDG_CACHE_HOME"):  # notebook 09 then finds no real scenes
         monkeypatch.setenv(name, str(tmp_path / "empty"))
     twin = tmp_path / "twin"
     open_study("mer-de-glace", "smoke", workspace=str(tmp_path)).scene_source()
@@ -31,14 +32,11 @@ def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
     assert main(run) == 0
     study = open_study("mer-de-glace", "smoke", source, str(tmp_path / "study"))
     assert study.grid.resolution.x == 30
-    stakes_table = study.open("stakes").query("matcher == 'horn-schunck'")
-    assert len(stakes_table) == 3 and (abs(stakes_table.difference) < 30 / 5).all()
-    # These notebooks and figures show published results of the twins, and a random pair.
-    results = ("notebooks/00", "notebooks/09", "notebooks/10", "figures/glaciers")
-    synthetic = (*results, "figures/narrow", "figures/relative-errors")
-    synthetic += ("figures/standing",)  # the example of notebook 11
-    synthetic += ("figures/crevasses", "figures/composites", "figures/real-pair")  # that tongue
-    synthetic += ("figures/cost-volume", "figures/levels", "figures/second-glacier")  # lessons
+    claims = {key: claim["value"] for key, claim in read_claims(study.folder).items()}
+    assert claims["stakes.stack.sites"] == 3 and claims["means.stack.at_stakes"] < 30 / 5
+    # These show the published results, a second glacier that is a twin, and lessons.
+    synthetic = ("notebooks/00", "notebooks/09", "figures/second-glacier")
+    synthetic += ("figures/cost-volume", "figures/levels")
     marked = [path for path in list_files(study.folder) if is_marked(path)]
     names = [path.relative_to(study.folder).as_posix() for path in marked]
     assert not [name for name in names if not name.startswith(synthetic)]
@@ -47,5 +45,5 @@ def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
         stakes.read_text(encoding="utf-8").replace("Tacul", "Moved"), encoding="utf-8"
     )
     capsys.readouterr()
-    assert main([*run, "--only", "10"]) == 0
+    assert main([*run, "--only", "09"]) == 0
     assert "notebooks 01, 06, 07, 08 are out of date" in capsys.readouterr().out
