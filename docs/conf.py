@@ -24,7 +24,6 @@ from sphinx.domains.python import PyObject
 import gdiv
 
 sys.path.insert(0, str(Path(__file__).parent))
-from old_names import render_tables
 from public import public_names
 
 #: Lines in which a running notebook reports its progress.
@@ -92,7 +91,6 @@ def setup(app):
     app.connect("config-inited", write_module_pages)
     app.connect("source-read", link_notebooks)
     app.connect("source-read", link_included_pages)
-    app.connect("source-read", list_old_names)
     app.connect("autodoc-process-signature", drop_empty_signature)
     app.connect("autodoc-skip-member", skip_members)
     app.connect("doctree-read", resolve_types)
@@ -207,21 +205,14 @@ def link_included_pages(app, name, source):
     source[0] = PAGE_LINK.sub(redirect, source[0])
 
 
-def list_old_names(app, name, source):
-    """Add the tables of old names to their page."""
-    if name == "maintained":
-        source[0] += render_tables()
-
-
 def drop_empty_signature(app, what, name, value, options, signature, returns):
     """Leave out the signature of a class that states no arguments, such as a protocol."""
     return ("", returns) if what == "class" and signature == "(*args, **kwargs)" else None
 
 
 def skip_members(app, what, name, value, skip, options):
-    """Leave out old names, and the fields of named tuples, which the docstring lists."""
-    is_old = "gdiv.old_names" in f"{type(value)} {getattr(value, '__module__', '')}"
-    return True if is_old or "Alias for field number" in (inspect.getdoc(value) or "") else None
+    """Leave out the fields of named tuples, which the docstring lists."""
+    return True if "Alias for field number" in (inspect.getdoc(value) or "") else None
 
 
 def resolve_types(app, doctree):
@@ -253,7 +244,7 @@ def _class_paths():
     """Full names of the classes of gdiv, by name."""
     paths = defaultdict(set)
     for module in pkgutil.walk_packages(gdiv.__path__, "gdiv."):
-        if not module.name.endswith("__main__") and "old_names" not in module.name:
+        if not module.name.endswith("__main__"):
             for name, value in vars(import_module(module.name)).items():
                 paths[name] |= {_class_path(value)} - {""}
     return paths

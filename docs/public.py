@@ -22,8 +22,6 @@ RECEIVED = (
     "gdiv.catalog.Glacier",
     "gdiv.catalog.Profile",
     "gdiv.catalog.Source",
-    "gdiv.flow.horn_schunck.settings.Settings",
-    "gdiv.flow.matching.Match",
     "gdiv.study.study.Study",
 )
 

@@ -17,7 +17,7 @@ Arrows = dict[str, set[str]]
 #: From the ground up. A room imports only rooms before it.
 ORDER = (
     "base", "catalog", "images", "imagery", "twin", "flow", "velocity", "validation", "figures",
-    "accessor", "study", "pretraining", "command", "old_names",
+    "accessor", "study", "command",
 )  # fmt: skip
 
 
@@ -76,10 +76,10 @@ def upward(imports: Arrows) -> list[str]:
 
 def count(package: Path) -> None:
     """Print rooms, arrows, circles and the longest module of a package and of its folders."""
-    modules = sorted(path for path in package.rglob("*.py") if "old_names" not in path.parts)
+    modules = sorted(package.rglob("*.py"))
     lines = {path: len(path.read_text(encoding="utf-8").splitlines()) for path in modules}
     longest = max(lines, key=lambda path: lines[path])
-    print(f"{len(modules)} modules, {sum(lines.values())} lines without old_names", end="; ")
+    print(f"{len(modules)} modules, {sum(lines.values())} lines", end="; ")
     print(f"longest {longest.relative_to(package)}, {lines[longest]}")
     folders = sorted({path.parent for path in modules})
     for folder in folders:

@@ -1,4 +1,4 @@
-// Sphinx's default weights, but the study and the guides come before the 300 pages of reference.
+// Sphinx's default weights, but the study and the guides come before the many pages of reference.
 var Scorer = {
   score: ([page, , , , score]) => (/^(api|modules)\//.test(page) ? score - 100 : score),
   objNameMatch: 11,

@@ -19,8 +19,8 @@ from gdiv.images.textures import fractal_texture
 #: Pages whose examples need no cluster, and no package that gdiv does not install.
 PAGES = [
     "README.md",
-    "docs/maintained.md",
     "docs/networks.md",
+    "docs/pair.md",
     "docs/products.md",
     "docs/stack.md",
     "docs/trust.md",
@@ -56,7 +56,7 @@ def folder(tmp_path_factory):
         folder / "scene_20210808.tif",
         outline=folder / "glacier.gpkg",
     )
-    velocity = gdiv.velocity_from_pair(pair, matcher="dis")
+    velocity = gdiv.velocity_from_pair(pair)
     velocity.gdiv.to_zarr(folder / "velocity" / "velocity.zarr")
     for file in velocity[["vx", "vy"]].gdiv.to_geotiff(folder):
         file.rename(folder / f"its_live_{file.name}")

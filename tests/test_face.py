@@ -58,11 +58,6 @@ print(*{'stackstac', 'distributed', 'openpyxl', 'scipy.optimize'} & set(sys.modu
     assert subprocess.check_output([sys.executable, "-c", code], text=True).strip() == ""
 
 
-def test_names_of_version_0_2_still_work():
-    with pytest.warns(DeprecationWarning, match="use gdiv.velocity.export.write_zarr"):
-        assert gdiv.write_zarr.__module__ == "gdiv.velocity.export"
-
-
 def test_an_unknown_name_raises_an_attribute_error():
-    with pytest.raises(AttributeError, match="no attribute 'velocities'"):
+    with pytest.raises(AttributeError, match="attribute velocities"):
         gdiv.velocities  # noqa: B018

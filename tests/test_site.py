@@ -11,6 +11,7 @@ from browsing import needs_chromium, watch_page
 from places import ROOT
 
 import gdiv
+from gdiv.study.published import read_published
 
 #: Folders of the pages that are generated from docstrings.
 REFERENCE = ("api", "modules")
@@ -79,10 +80,6 @@ def test_the_site_has_the_public_names_and_no_internal_function(site):
     names = {name for name in shown if not name.split(".")[-2][0].isupper()}  # without members
     public = runpy.run_path(str(ROOT / "docs" / "public.py"))["public_names"]()
     assert names == set(public) - {"gdiv.accessor.GdivAccessor"}
-
-
-def test_the_old_names_have_their_page(site):
-    assert "horn_schunck_blocks" in (site / "maintained.html").read_text(encoding="utf-8")
 
 
 def test_links_have_targets_and_pages_work_offline(site):
@@ -170,7 +167,7 @@ def test_the_search_lists_guides_before_the_reference(site, browser):
 def test_the_first_screen_of_the_study_shows_the_map_and_the_answer(site, browser):
     page, _, _ = watch_page(browser, width=1920, height=1000)
     page.goto((site / "notebooks" / "00_the_study_on_one_page.html").as_uri())
-    speed = gdiv.load_published("rhone-scores")["answer.speed"]["value"]
+    speed = read_published("rhone-scores")["answer.speed"]["value"]
     answer = page.locator("article strong", has_text=f"{speed:.1f} ±")
     assert answer.count() == 1
     for element in (page.locator("article img").first, answer):
