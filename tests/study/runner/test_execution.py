@@ -104,7 +104,7 @@ def test_reads_and_writes_of_a_notebook_are_listed(tmp_path):
         tmp_path,
         "import gdiv, pandas\n"
         "study = gdiv.open_study('mer-de-glace', 'smoke', 'earth-search', '.')",
-        "study.stakes()\nstudy.record('pairs.train', 1)\nstudy.finding('{pairs.train}')",
+        "study.stakes()\nstudy.record('pairs.train', 1)\nstudy.finding('{pairs.train:.0f}')",
         "from gdiv.study.published import read_published\nread_published('rhone-scores')",
         "columns = ['network', 'step', 'loss', 'validation']\n"
         "study.save('history', pandas.DataFrame(columns=columns))",

@@ -71,7 +71,7 @@ def test_every_step_runs_on_the_workers_and_equals_that_of_threads(
     assert counts["render_scene"] == len(list(Path("cluster").glob("synthetic-*")))
     assert counts["store_scene"] == on_workers[0].sizes["scene"]
     assert counts["register_pair"] == counts["match"] == counts["store_block"] == 2
-    assert any("mean" in name for name in counts)
+    assert any("sum" in name for name in counts), "the mean of the pairs"
     assert len({task["worker"] for task in stream.data}) == 2
     monkeypatch.delenv(ADDRESS)
     in_threads = compute_small_study(glacier, Path("threads"))
