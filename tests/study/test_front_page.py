@@ -14,6 +14,7 @@ from gdiv.command import main, studies
 from gdiv.study import story
 from gdiv.study.answer import choose_map, list_claims, state_answer
 from gdiv.study.claims import change_claims, read_claims
+from gdiv.study.runner.run import notebooks
 from gdiv.study.story.paper_years import list_years
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import find_headline
@@ -102,10 +103,10 @@ def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, ca
     monkeypatch.setattr(studies, "run_study", lambda *_, **__: tmp_path)
     change_claims(tmp_path, claims_of("stack", field_with_speed(30)))
     assert main(["run", "argentiere"]) == 0
-    *earlier, page, notebooks = capsys.readouterr().out.splitlines()
+    *earlier, page, advice = capsys.readouterr().out.splitlines()
     assert state_answer(read_claims(tmp_path)) in " ".join(earlier)
     assert page == f"start with: {tmp_path / 'index.html'}"
-    assert "make lab" in notebooks
+    assert "make lab" in advice
 
     (tmp_path / "index.html").unlink()  # as a run does once the page is out of date
     (tmp_path / "notebooks").mkdir()
@@ -140,7 +141,8 @@ def test_the_page_works_offline_and_states_the_scores_of_the_run(smoke, browser)
     rmse = read_claims(smoke)["means.stack.rmse"]["value"]
     assert f"Stack\t{rmse:.1f}" in text
     links = [each.get_attribute("href") for each in page.locator("main a").all()]
-    assert len(links) >= 18
+    files = ["products/stack/map.html", "products/stack/", "products/", "figures/", "claims.json"]
+    assert links == [*files, *(f"notebooks/{path.name}" for path in notebooks())]
     assert [link for link in links if not (smoke / link).exists()] == []
     assert [each for each in requests if each.startswith("http")] == []
     assert not errors
