@@ -9,7 +9,7 @@ from gdiv.base.errors import FixableError
 #: Sizes that switch on such layers in a RAFT for single pairs.
 SWITCHES = ("reach", "first_flow", "fine", "errors")
 #: What a user can do instead.
-CURE = (
+REMEDY = (
     "train a new network with gdiv.velocity_from_raft or in a study, or run this one with the "
     "release of gdiv that stored it"
 )
@@ -18,7 +18,7 @@ CURE = (
 class RetiredNetworkError(FixableError, ValueError):
     """A network is to predict, but gdiv no longer has its layers."""
 
-    def __init__(self, message: str = f"gdiv no longer has the layers of this network; {CURE}"):
+    def __init__(self, message: str = f"gdiv no longer has the layers of this network; {REMEDY}"):
         super().__init__(message)
 
 

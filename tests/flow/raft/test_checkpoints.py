@@ -122,7 +122,7 @@ def test_a_network_whose_layers_are_gone_keeps_its_tensors_and_sizes(retired, tm
         assert checkpoints.load_weights(tmp_path / "again")[0].sizes == retired.sizes
 
 
-def test_a_network_whose_layers_are_gone_refuses_to_run_and_names_the_cure(retired, tmp_path):
+def test_a_network_whose_layers_are_gone_refuses_to_run_and_names_the_remedy(retired, tmp_path):
     images = torch.zeros(2, 32, 32)
     uses = [
         lambda: retired(*images),
