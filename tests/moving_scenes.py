@@ -25,7 +25,7 @@ LEFT, TOP = 339000.0, 5087000.0
 GRID = GeoBox((96, 96), Affine(10, 0, LEFT, 0, -10, TOP), "EPSG:32632")
 DATES = ("2020-08-03", "2021-08-03")
 #: Displacement between the dates, metres east and north.
-MOTION = (13.0, -7.0)
+MOTION = (33.0, -17.0)
 ICE = gpd.GeoDataFrame(geometry=[shapely.box(*GRID[30:60, 30:60].boundingbox)], crs=32632)
 
 

@@ -19,7 +19,7 @@ from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
 from gdiv.study.annual import solve_stack, stack_product
 from gdiv.study.glacier_plan import plan_glacier
-from gdiv.study.region import from_pairs, running
+from gdiv.study.region import running
 
 pytestmark = [
     pytest.mark.slow,
@@ -136,7 +136,7 @@ def run_region(server, monkeypatch):
 
     monkeypatch.setattr(running, "_run_pool", run_here)
     monkeypatch.delenv(OWN_CATALOG)  # a region has its own
-    options = ["--min-area", "0.1", "--source", f"earth-search@{server.url}", "--matcher", "stack"]
+    options = ["--min-area", "0.1", "--source", f"earth-search@{server.url}"]
     assert main(["region", "ice.gpkg", "--run", *YEARS, *options]) == 0
 
 
@@ -192,11 +192,10 @@ def test_a_region_and_a_study_agree_with_a_folder(scenes, framed, monkeypatch):
     assert row.mean_speed == pytest.approx(expected[1]["speed"], abs=0.01)
 
     monkeypatch.setenv(OWN_CATALOG, "region/glaciers.yaml")
-    study = gdiv.open_study("ice", "full", f"earth-search@{scenes.url}", "study")
-    found = gdiv.find_items(study.source, study.glacier, [2020, 2021, 2022])
-    study.save("items", found)
-    for name in ("scenes", "cube", "masks"):
-        from_pairs.list_steps(study, "dis")[name]()
+    source = f"earth-search@{scenes.url}"
+    options = ["--profile", "full", "--source", source, "-o", "study", "--only", "01,02"]
+    assert main(["run", "ice", *options]) == 0
+    study = gdiv.open_study("ice", "full", source, "study")
     study.save("stack", solve_stack(study))
     study.publish_stack(stack_product(study))
     check(read("study/products/stack"), expected)
@@ -206,7 +205,7 @@ def test_a_glacier_and_a_region_plan_the_same_work(scenes, monkeypatch):
     source = f"earth-search@{scenes.url}"
     alone = plan_glacier("ice.gpkg", (2020, 2022), source=source).estimate()
     monkeypatch.delenv(OWN_CATALOG)
-    options = ["--min-area", "0.1", "--source", source, "--matcher", "stack", "-o", "planned"]
+    options = ["--min-area", "0.1", "--source", source, "-o", "planned"]
     assert main(["region", "ice.gpkg", *YEARS, *options]) == 0
     (row,) = pd.read_csv("planned/plan.csv").itertuples()
     assert row.scenes == alone.scenes == len(scenes.items)

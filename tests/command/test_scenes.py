@@ -17,11 +17,11 @@ from gdiv.images.textures import fractal_texture
 
 @pytest.fixture
 def images(tmp_path):
-    """Two images of a texture that moves two pixels to the right in one year."""
+    """Two images of a texture that moves five pixels to the right in one year."""
     texture = fractal_texture(200, 1.3, seed=0)
     numbers = (2000 + 400 * texture).clip(1, 9000).astype(np.uint16)
     paths = []
-    for name, left in (("a_20200801.tif", 16), ("b_20210801.tif", 14)):
+    for name, left in (("a_20200801.tif", 16), ("b_20210801.tif", 11)):
         path = tmp_path / "scenes" / name
         path.parent.mkdir(exist_ok=True)
         image = numbers[16:176, left : left + 160]
@@ -33,28 +33,24 @@ def images(tmp_path):
 @pytest.mark.slow
 def test_a_pair_of_files_gives_products_a_map_and_a_summary(images, tmp_path, capsys):
     out = tmp_path / "out"
-    assert main(["pair", *map(str, images), "--matcher", "dis", "-o", str(out)]) == 0
+    assert main(["pair", *map(str, images), "-o", str(out)]) == 0
     text, steps = capsys.readouterr()
-    assert "s  matching backward" in steps and "compiling" not in steps
-    assert "orbits: unknown" in text and "100 % unregistered" in text
-    assert "speed: median 20 m/yr" in text and "registration: none" in text
+    assert "s  searching" in steps and "orbits: unknown" in text and "stable ground: none" in text
+    assert re.search(r"speed: the trusted area .* moves at (49|50)\.\d ± \d\.\d m/yr", text)
     summary = json.loads((out / "summary.json").read_text())
-    assert summary["median_speed"] == pytest.approx(20, abs=0.5)
+    assert summary["median_speed"] == pytest.approx(50, abs=0.5)
     assert summary["days"] == 365 and summary["target"] == "image"
     for name in ("v.tif", "v_error.tif", "velocity.zarr", "map.png"):
         assert (out / name).exists()
     with rasterio.open(out / "vx.tif") as file:
-        assert np.nanmedian(file.read(1)) == pytest.approx(20, abs=0.5)
+        assert np.nanmedian(file.read(1)) == pytest.approx(50, abs=0.5)
 
 
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        (["--matcher", "magic"], "magic"),
-        (["--network", "missing.safetensors"], "missing.safetensors holds no gdiv weights"),
-        (["--network", "mine", "--matcher", "dis"], "dis takes no option 'network'"),
         (["--outline", "missing.gpkg"], "missing.gpkg could not be read"),
-        (["--band", "3"], "no band 3"),
+        (["--bands", "3"], "no band 3"),
         (["--dates", "2021-08-01", "2020-08-01"], "must be earlier"),
     ],
 )
@@ -75,15 +71,6 @@ def test_items_are_tabulated_before_they_are_written(images, capsys):
     for words in ("a_20200801.tif", "2021-08-01 00:00", "uint16", "0.0001 * value", "EPSG:32632"):
         assert words in out
     assert len(json.loads((folder / "items.json").read_text())["features"]) == 2
-
-
-@pytest.mark.parametrize(
-    ("matcher", "message"),
-    [("operator:is_", "cannot be read .*; return u and v"), ("my.flow", "with a colon")],
-)
-def test_a_faulty_matcher_is_rejected_before_the_images_are_read(matcher, message, capsys):
-    assert main(["pair", "absent.tif", "absent.tif", "--matcher", matcher]) == 1
-    assert re.search(message, capsys.readouterr().err)
 
 
 @pytest.mark.parametrize("command", ["pair", "stack"])

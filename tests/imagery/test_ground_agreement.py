@@ -86,14 +86,14 @@ def test_the_velocity_of_a_pair_is_right_beside_a_larger_glacier():
     pair = gdiv.open_pair(*images, geobox=grid, dates=("2020-08-01", "2021-08-01"))
     masks = xr.Dataset({"glacier": (("y", "x"), ICE), "stable": (("y", "x"), STABLE)})
     with pytest.warns(UserWarning, match=r"6\d % of the stable ground moves.* unstable="):
-        velocity = gdiv.velocity_from_pair(pair, "dis", masks=masks)
+        velocity = gdiv.velocity_from_pair(pair, masks=masks)
     reliable = velocity.where(velocity["flags"] == 0)
     assert float(reliable.vx.median()) == pytest.approx(30, abs=0.5)
     assert float(reliable.vx_error.median()) < 3
 
 
 @pytest.mark.slow
-def test_both_engines_of_pairs_leave_out_ground_that_moves():
+def test_a_pair_and_the_papers_recipe_leave_out_ground_that_moves():
     _, secondary = make_scene(0.4, 2.5, 112)
     images = ("scene", "y", "x"), 9 + np.float32([TEXTURE, secondary])
     dates = np.array(["2020-08-01", "2021-08-01"], "M8[ns]")
@@ -101,8 +101,10 @@ def test_both_engines_of_pairs_leave_out_ground_that_moves():
     layers = {"glacier": (("y", "x"), ICE), "stable": (("y", "x"), STABLE), "reflectance": images}
     cube = xr.Dataset(layers, axes | {"scene": ["a", "b"]}, {"crs": 32632})
     with pytest.warns(UserWarning, match="moves against"):
-        velocity = gdiv.velocity_from_pair(cube, "dis")
+        velocity = gdiv.velocity_from_pair(cube)
     pairs = pd.DataFrame({"reference": ["a"], "secondary": ["b"]})
     with pytest.warns(UserWarning, match="moves against"):
         table = gdiv.register_pairs(cube.assign(snow=cube.reflectance < 0), pairs, cube)
-    assert [velocity.shift_x, table.shift_x.item()] == pytest.approx([0.4, 0.4], abs=0.05)
+    assert table.shift_x.item() == pytest.approx(0.4, abs=0.05)
+    assert velocity.moving_ground == pytest.approx(112 / 192, abs=0.02)
+    assert float(velocity.vx.where(cube.glacier).median()) == pytest.approx(30, abs=0.5)

@@ -64,7 +64,7 @@ def enlarged_cube(**options):
     "solve",
     [
         gdiv.velocity_from_stack,
-        lambda cube: gdiv.velocity_from_pair(cube.isel(scene=[0, 3]), "dis"),
+        lambda cube: gdiv.velocity_from_pair(cube.isel(scene=[0, 3])),
     ],
     ids=["stack", "pair"],
 )

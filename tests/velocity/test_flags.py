@@ -31,3 +31,9 @@ def test_only_doubts_that_occur_are_labelled():
 
 def test_the_share_within_a_limit_counts_two_sigma_and_ignores_gaps():
     assert share_within(xr.DataArray([1.0, 4.0, 6.0, np.nan, 60.0]), GCOS_GOAL) == 0.5
+
+
+def test_stored_flags_keep_their_bits():
+    names = "no_vector few_pairs pairs_disagree uncertain outside_outline against_slope large_error"
+    names += " unregistered other_orbit stationary filled"
+    assert [FLAGS[name] for name in names.split()] == [2**bit for bit in range(11)]

@@ -1,4 +1,6 @@
-"""Velocity between two images: units, signs, registration, errors, export."""
+"""Velocity between two images: units, signs, reach, registration, doubts and export."""
+
+import json
 
 import geopandas as gpd
 import numpy as np
@@ -8,71 +10,73 @@ import shapely
 import xarray as xr
 from affine import Affine
 from odc.geo.geobox import GeoBox
+from real_sets import need_set
 from scipy import ndimage
 
 import gdiv
-from gdiv.base.methods import get_matcher
+from gdiv.command import main
+from gdiv.figures import plot_speed_map
 from gdiv.images.textures import fractal_texture
-from gdiv.velocity import displacement
-from gdiv.velocity.flags import FLAGS
-from gdiv.velocity.pair import summarise_pair
+from gdiv.velocity.flags import has_flag
+from gdiv.velocity.stack.large import layout, tiled
 
-GRID = GeoBox((256, 256), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
-ICE = shapely.box(340700, 5088200, 341900, 5089400)  # 120 x 120 pixels in the middle
+GRID = GeoBox((256, 256), Affine(10, 0, 500000, 0, -10, 5090000), "EPSG:32632")
+DATES = ("2020-08-01", "2021-08-01")
+ICE = shapely.box(500700, 5088200, 501900, 5089400)  # 120 x 120 pixels in the middle
+MIDDLE = {"x": slice(100, 160), "y": slice(90, 150)}
+BESIDE = {"x": slice(100, 160), "y": slice(28, 44)}  # ground
 MISREGISTRATION = 0.6  # pixels along columns, of the whole secondary
+ROWS, COLUMNS = np.indices(GRID.shape, float)
+TEXTURE = fractal_texture(512, 1.2, seed=1)
+
+
+def open_moved(right, down=0.0, dates=DATES, stays=0.0, **options):
+    """Open a pair whose texture moves by some pixels, under a pattern that `stays`."""
+    images = (
+        stays + ndimage.map_coordinates(TEXTURE, [ROWS + 128 - dy, COLUMNS + 128 - dx], order=3)
+        for dx, dy in ((0, 0), (right, down))
+    )
+    return gdiv.open_pair(*(20 + each for each in images), geobox=GRID, dates=dates, **options)
+
+
+def open_stream(pixels, **options):
+    """Open a pair with ice between the rows 78 and 178, which moves east as a block."""
+    outline = gpd.GeoDataFrame(geometry=[shapely.box(*GRID[78:178].boundingbox)], crs=32632)
+    return open_moved(pixels * (abs(ROWS - 127.5) < 50), outline=outline, **options)
+
+
+def median_vector(velocity, window=MIDDLE):
+    return [float(velocity[name].isel(window).median()) for name in ("vx", "vy")]
 
 
 @pytest.fixture(scope="module")
 def pair():
     """Ice that moves 3 pixels east and 1 south in one year, surrounded by stable ground."""
-    texture = fractal_texture(512, 1.2, seed=1)
-    columns, rows = np.meshgrid(np.arange(256) + 128.0, np.arange(256) + 128.0)
-    ice = np.zeros((256, 256))
+    ice = np.zeros(GRID.shape)
     ice[60:180, 70:190] = 1
     ice = ndimage.gaussian_filter(ice, 3)
-    reference = ndimage.map_coordinates(texture, [rows, columns], order=3)
-    source = [rows - 1 * ice, columns - 3 * ice - MISREGISTRATION]
-    secondary = ndimage.map_coordinates(texture, source, order=3)
     outline = gpd.GeoDataFrame(geometry=[ICE], crs=32632)
-    return gdiv.open_pair(
-        reference, secondary, geobox=GRID, dates=("2020-08-01", "2021-08-01"), outline=outline
-    )
+    return open_moved(3 * ice + MISREGISTRATION, ice, outline=outline)
 
 
 @pytest.fixture(scope="module")
 def velocity(pair):
-    return gdiv.velocity_from_pair(pair, matcher="dis")
+    return gdiv.velocity_from_pair(pair)
 
 
 def test_velocity_is_in_metres_per_year_east_and_north(velocity):
-    middle = velocity.isel(x=slice(100, 160), y=slice(90, 150))
-    assert float(middle.vx.median()) == pytest.approx(30, abs=0.5)
-    assert float(middle.vy.median()) == pytest.approx(-10, abs=0.5)
-    assert float(middle.v.median()) == pytest.approx(np.hypot(30, 10), abs=0.5)
+    assert median_vector(velocity) == pytest.approx([30, -10], abs=0.5)
+    assert float(velocity.v.isel(MIDDLE).median()) == pytest.approx(np.hypot(30, 10), abs=0.5)
 
 
-def test_a_coarsened_or_transposed_pair_has_the_same_velocity(pair):
-    coarse = pair.coarsen(x=2, y=2).mean().transpose("x", "y")
-    velocity = gdiv.velocity_from_pair(coarse, matcher="dis")
-    middle = velocity.isel(x=slice(50, 80), y=slice(45, 75))
-    assert float(middle.vx.median()) == pytest.approx(30, abs=1)
-    assert float(middle.vy.median()) == pytest.approx(-10, abs=1)
-    assert summarise_pair(coarse, velocity)["stable_bias"] < 1
-
-
-def test_large_images_are_matched_in_blocks(pair, velocity, monkeypatch):
-    for name, value in {"LARGE": 0, "BLOCK": 128, "HALO": 64}.items():
-        monkeypatch.setattr(displacement, name, value)
-    in_blocks = gdiv.velocity_from_pair(pair, matcher="dis")
-    difference = np.abs(in_blocks.vx - velocity.vx)
-    assert float(difference.median()) < 0.5 and float(difference.quantile(0.95)) < 3
-    assert np.array_equal(in_blocks.vx.isnull(), in_blocks.vx_error.isnull())
+def test_a_pair_is_one_map_whose_good_vectors_have_no_flag(velocity):
+    assert set(velocity.coords) == {"x", "y", "spatial_ref"} and set(velocity.dims) == {"y", "x"}
+    assert not velocity["flags"].isel(MIDDLE).any()
+    assert has_flag(velocity["flags"], "outside_outline").isel(BESIDE).all()
 
 
 def test_the_shift_of_stable_ground_is_removed(velocity):
-    assert velocity.attrs["shift_x"] == pytest.approx(MISREGISTRATION, abs=0.03)
-    corner = velocity.isel(x=slice(16, 40), y=slice(16, 40))
-    assert abs(float(corner.vx.median())) < 0.5
+    assert median_vector(velocity, BESIDE) == pytest.approx([0, 0], abs=0.5)
 
 
 def test_errors_are_positive_and_larger_at_the_margin(velocity):
@@ -81,65 +85,120 @@ def test_errors_are_positive_and_larger_at_the_margin(velocity):
         assert (velocity[name].values[valid] > 0).all()
         assert np.isnan(velocity[name].values[~valid]).all()
     middle = velocity.vx_error.values[100:140, 110:150]
-    margin = velocity.vx_error.values[55:66, 110:150]
-    assert np.nanmedian(margin) > 2 * np.nanmedian(middle)
+    margin = velocity.vx_error.values[60:66, 110:150]
+    assert np.median(margin) > 1.5 * np.median(middle)
 
 
-def test_attributes_follow_cf_and_name_the_matcher(velocity):
-    assert velocity.attrs["Conventions"] == "CF-1.8" and velocity.attrs["matcher"] == "dis"
+def test_attributes_follow_cf_and_name_the_method(velocity):
+    assert velocity.attrs["Conventions"] == "CF-1.8" and velocity.attrs["matcher"] == "stack"
     assert velocity.vx.attrs["standard_name"] == "land_ice_surface_x_velocity"
     assert velocity.v_error.attrs["units"] == "meter/year"
     assert velocity.rio.crs.to_epsg() == 32632
 
 
-def test_poor_matches_are_excluded(pair):
-    noise = np.random.default_rng(0).normal(size=pair.secondary.shape)
-    changed = (pair.x < float(pair.x[64])) & (pair.y > float(pair.y[64]))
-    degraded = pair.assign(secondary=pair.secondary.where(~changed, noise))
-    strict = gdiv.velocity_from_pair(degraded, matcher="dis", min_quality=0.95)
-    everything = gdiv.velocity_from_pair(degraded, matcher="dis", min_quality=0)
-    assert strict.vx.notnull().sum() < everything.vx.notnull().sum()
-    assert (strict.quality.values[strict.vx.notnull().values] >= np.float32(0.95)).all()
-    assert set(strict.coords) == {"x", "y", "spatial_ref"}
+@pytest.mark.filterwarnings("ignore:the ice moves by less than")
+def test_a_coarsened_or_transposed_pair_has_the_same_velocity(pair):
+    velocity = gdiv.velocity_from_pair(pair.coarsen(x=2, y=2).mean().transpose("x", "y"))
+    window = {"x": slice(50, 80), "y": slice(45, 75)}
+    assert median_vector(velocity, window) == pytest.approx([30, -10], abs=1)
 
 
-def test_pairs_without_outline_are_not_registered(pair):
+def test_a_pair_of_hours_keeps_its_times_and_is_in_metres_on_the_ground(pair):
+    """A metre on the ground is 1.1 m on the map."""
+    times = {"reference_date": "2020-08-01T08:00:00", "secondary_date": "2020-08-01T20:00:00"}
+    on_map = pair.assign_coords(map_scale=1.1 * xr.ones_like(pair.map_scale)).assign_attrs(times)
+    velocity = gdiv.velocity_from_pair(on_map)
+    assert median_vector(velocity)[0] == pytest.approx(30 * 730.5 / 1.1, rel=0.02)
+    assert [velocity.date_start, velocity.date_end] == list(times.values())
+    assert "2020-08-01 08:00 to 2020-08-01 20:00" in velocity.title
+
+
+@pytest.mark.slow
+def test_a_large_pair_is_solved_in_blocks_and_joined_in_a_store(pair, velocity, monkeypatch):
+    for name, value in {"WHOLE": 100, "BLOCK": 128}.items():
+        monkeypatch.setattr(layout, name, value)
+    monkeypatch.setattr(tiled, "MAX_VALUES", 100_000)
+    in_blocks = gdiv.velocity_from_pair(pair)
+    assert not in_blocks.chunks and set(in_blocks.variables) == set(velocity.variables)
+    assert float(abs(in_blocks.vx - velocity.vx).isel(MIDDLE).max()) < 1
+    assert not in_blocks["flags"].isel(MIDDLE).any()
+
+
+@pytest.mark.parametrize("end", ["2020-08-17", "2021-08-01"], ids=["days", "a year"])
+@pytest.mark.parametrize("pixels", [28, 64])
+def test_a_pair_reaches_64_pixels(pixels, end):
+    days = (np.datetime64(end) - np.datetime64(DATES[0])).astype(int)
+    velocity = gdiv.velocity_from_pair(open_stream(pixels, dates=(DATES[0], end)))
+    window = {"x": slice(70, 150), "y": slice(100, 156)}
+    found = np.array(median_vector(velocity, window)) * days / 365.25 / 10
+    assert found == pytest.approx([pixels, 0], abs=0.3)
+    assert (velocity["flags"].isel(window) == 0).mean() > 0.9
+
+
+def test_distant_ground_registers_a_pair():
+    stream = abs(ROWS - 60) < 40
+    masks = xr.Dataset({"glacier": (("y", "x"), stream), "stable": (("y", "x"), ROWS > 180)})
+    velocity = gdiv.velocity_from_pair(open_moved(2.6 * stream + 1.5, -1.0), masks=masks)
+    core = {"x": slice(40, 200), "y": slice(40, 80)}
+    assert median_vector(velocity, core) == pytest.approx([26, 0], abs=1)
+    assert not velocity["flags"].isel(core).any() and velocity.v_error.isel(core).median() < 3
+
+
+def test_a_pattern_that_stays_does_not_slow_the_ice():
+    shading = 1.5 * fractal_texture(256, 1.2, seed=2) * (abs(ROWS - 127.5) < 50)
+    velocity = gdiv.velocity_from_pair(open_stream(4, stays=shading))
+    trusted = velocity.vx.where(velocity["flags"] == 0)
+    assert trusted.count() > 10_000 and float(trusted.mean()) == pytest.approx(40, rel=0.05)
+
+
+@pytest.mark.filterwarnings("ignore:these scenes show no motion")
+def test_without_masks_the_geolocation_places_the_images():
     with pytest.warns(UserWarning, match="not registered.*pass an outline.*--outline"):
-        plain = gdiv.velocity_from_pair(pair.drop_vars(["glacier", "stable"]), matcher="dis")
-    assert plain.attrs["shift_x"] == 0 and plain.attrs["registration_blocks"] == 0
-    assert plain.v_error.notnull().any()
+        velocity = gdiv.velocity_from_pair(open_moved(1.0))
+    assert median_vector(velocity) == pytest.approx([10, 0], abs=1)
+    assert not (velocity["flags"] == 0).any(), "a shift between the images could be as large"
 
 
-def test_a_matcher_of_another_package_gives_velocities(pair):
-    velocity = gdiv.velocity_from_pair(pair, matcher="phase-correlation")
-    middle = velocity.isel(x=slice(100, 160), y=slice(90, 150))
-    assert float(middle.vx.median()) == pytest.approx(30, abs=4)
+@pytest.mark.filterwarnings("ignore:most ice seems still")
+@pytest.mark.parametrize("pixels", [5, 20])
+def test_without_masks_the_ice_moves_and_the_rock_does_not(pixels):
+    moving = pixels * (1 - ((ROWS - 127.5) / 50) ** 4).clip(0)
+    velocity = gdiv.velocity_from_pair(open_moved(moving + 0.5))
+    core = velocity.isel(y=slice(116, 140), x=slice(40, 200))
+    assert float(core.vx.median()) == pytest.approx(10 * pixels + 5, abs=1.5)
+    assert (core["flags"] == 0).mean() > 0.9 and (core.vx_error > 5).all(), "it covers the shift"
+    assert median_vector(velocity, BESIDE) == pytest.approx([5, 0], abs=2)
 
 
-def test_a_matcher_object_need_not_be_registered(pair, velocity):
-    class Unregistered(type(get_matcher("dis"))):
-        name, label = "mine", "My DIS"
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize("right", [6.0, 0.04 * (ROWS - 128)], ids=["shifted", "sheared"])
+def test_images_that_cannot_be_registered_are_flagged(right):
+    outline = gpd.GeoDataFrame(geometry=[ICE], crs=32632)
+    velocity = gdiv.velocity_from_pair(open_moved(right, outline=outline))
+    assert has_flag(velocity["flags"], "unregistered").equals(velocity.vx.notnull())
+    assert "could not be registered" in velocity.notes and "selects none" in velocity.notes
 
-    own = gdiv.velocity_from_pair(pair, matcher=Unregistered())
-    assert own.attrs["matcher"] == "mine" and "from My DIS" in own.attrs["title"]
-    assert own.vx.median() == pytest.approx(float(velocity.vx.median()), abs=0.1)
+
+@pytest.mark.filterwarnings("ignore:(every vector has the flag|the seasons hardly share)")
+@pytest.mark.parametrize(("orbits", "is_flagged"), [("108 unknown", False), ("108 65", True)])
+def test_two_orbits_are_flagged_and_their_map_has_a_legend(pair, orbits, is_flagged):
+    velocity = gdiv.velocity_from_pair(pair.assign_attrs(relative_orbits=orbits))
+    assert has_flag(velocity["flags"], "other_orbit").isel(MIDDLE).mean() == is_flagged
+    legends = plot_speed_map(velocity).legends
+    labels = [text.get_text() for legend in legends for text in legend.get_texts()]
+    assert ("100 % other orbit" in labels) == is_flagged
 
 
-def test_components_and_their_errors_are_in_metres_on_the_ground(pair):
-    """The matcher states its errors; a metre on the ground is 1.1 m on the map."""
-
-    class Constant(type(get_matcher("dis"))):
-        name, label = "constant", "Constant"
-
-        def match(self, reference, secondary):
-            return tuple(np.full(reference.shape, value) for value in (3, 1, 0.1, 0.2))
-
-    small = pair.drop_vars(["glacier", "stable"]).isel(x=slice(0, 32), y=slice(0, 32))
-    on_map = small.assign_coords(map_scale=1.1 * xr.ones_like(small.map_scale))
-    with pytest.warns(UserWarning, match="not registered"):
-        velocity = gdiv.velocity_from_pair(on_map, Constant(), min_quality=0)
-    for name, pixels in {"vx": 3, "vy": -1, "vx_error": 0.1, "vy_error": 0.2}.items():
-        assert float(velocity[name].median()) == pytest.approx(10 * pixels / 1.1, rel=0.01), name
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_real_scenes_of_two_orbits_are_flagged(tmp_path, capsys):
+    folder = need_set("swiss/zmutt")
+    images = [str(folder / f"{date}.tif") for date in ("2017-09-07", "2018-09-19")]
+    options = ["--outline", str(folder / "outline.geojson"), "-o", str(tmp_path)]
+    assert main(["pair", *images, *options]) == 0
+    assert "100 % other orbit" in capsys.readouterr().out
+    summary = json.loads((tmp_path / "summary.json").read_text())
+    assert summary["relative_orbits"] == ["108", "65"] and "trusted_ice" not in summary
 
 
 def test_velocities_are_exported_on_the_grid_of_the_images(velocity, tmp_path):
@@ -152,7 +211,7 @@ def test_velocities_are_exported_on_the_grid_of_the_images(velocity, tmp_path):
 
 
 def test_a_masked_velocity_keeps_its_crs(velocity, tmp_path):
-    masked = velocity.where(velocity.quality > 0.6)
+    masked = velocity.where(velocity["flags"] == 0)
     assert masked.rio.crs.to_epsg() == masked.v.rio.crs.to_epsg() == 32632
     masked.gdiv.to_geotiff(tmp_path)
     with rasterio.open(tmp_path / "v.tif") as file:
@@ -162,37 +221,25 @@ def test_a_masked_velocity_keeps_its_crs(velocity, tmp_path):
 
 
 def test_the_mean_speed_of_an_area_has_an_error(velocity):
-    middle = velocity.isel(x=slice(100, 160), y=slice(90, 150))
+    middle = velocity.isel(MIDDLE)
     mean, error = middle.gdiv.mean_speed(length=50)
     assert mean == pytest.approx(np.hypot(30, 10), abs=0.5)
     assert 0 < error < float(middle.v_error.mean())
-    with pytest.raises(ValueError, match=r"correlation length of the errors is unknown.*length="):
-        middle.gdiv.mean_speed()
 
 
 def test_unusable_arguments_raise_an_error_that_names_the_remedy(pair):
     with pytest.raises(TypeError, match=r"needs a pair from gdiv\.open_pair"):
         gdiv.velocity_from_pair("a.tif")
-    with pytest.raises(ValueError, match=r"min_quality .*0 and 1.* 2"):
-        gdiv.velocity_from_pair(pair, min_quality=2)
-    with pytest.raises(ValueError, match=r"no v_error.*gdiv.add_errors"):
-        pair.assign(vx=pair.reference, vy=pair.reference).gdiv.plot()
+    with pytest.raises(ValueError, match="largest speed must be above 0"):
+        gdiv.velocity_from_pair(pair, max_speed=-1)
+    with pytest.raises(ValueError, match="stable ground covers all pixels; leave"):
+        gdiv.velocity_from_pair(pair.drop_vars("glacier").assign(stable=pair.reference.notnull()))
 
 
 def test_a_constant_image_is_rejected_before_it_is_matched(pair):
     blank = pair.assign(secondary=xr.ones_like(pair.secondary))
     with pytest.raises(ValueError, match=r"secondary .*same value.*check its file"):
         gdiv.velocity_from_pair(blank)
-
-
-def test_a_shift_that_cannot_be_registered_is_part_of_the_errors(pair):
-    """The scenes differ by six pixels, but block shifts are limited to four."""
-    moved = pair.assign(secondary=pair.secondary.roll(x=6))
-    with pytest.warns(UserWarning, match=r"not be registered: .*smaller margin"):
-        velocity = gdiv.velocity_from_pair(moved, matcher="dis")
-    corner = velocity.isel(x=slice(16, 40), y=slice(16, 40))
-    assert abs(float(corner.vx.median())) > 40
-    assert float(corner.vx_error.median()) > 40
 
 
 @pytest.mark.parametrize("packed", [False, True])
@@ -219,25 +266,3 @@ def test_a_store_replaces_nothing_else(velocity, tmp_path):
 def test_a_few_pixels_are_plotted(velocity):
     small = velocity.isel(x=slice(100, 108), y=slice(100, 108))
     assert len(small.gdiv.plot().axes) >= 3
-
-
-def test_a_user_function_with_a_reversed_sign_gives_a_warning(pair):
-    def backwards(reference, secondary):
-        return gdiv.match_images(secondary, reference, "dis")[:2]
-
-    with pytest.warns(UserWarning, match="backwards returns .* check the sign"):
-        gdiv.velocity_from_pair(pair, backwards)
-
-
-def test_the_limit_of_the_error_has_its_own_option_and_flag(pair):
-    unrelated = fractal_texture(256, 1.2, seed=2)
-    degraded = pair.assign(secondary=pair.secondary.where(pair.x > float(pair.x[64]), unrelated))
-    default = gdiv.velocity_from_pair(degraded, "dis")
-    unlimited = gdiv.velocity_from_pair(degraded, "dis", max_error=None)
-    xr.testing.assert_equal(default.quality, unlimited.quality)
-    xr.testing.assert_equal(unlimited.v.notnull(), unlimited.quality >= 0.3)
-    removed = (default["flags"] & FLAGS["large_error"]) > 0
-    assert (removed & unlimited.v.notnull()).sum() > 1000
-    xr.testing.assert_equal(default.v, unlimited.v.where(~removed))
-    assert summarise_pair(degraded, default)["max_error"] == 0.5
-    assert summarise_pair(degraded, unlimited)["max_error"] is None

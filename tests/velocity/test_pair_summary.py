@@ -4,76 +4,65 @@ import numpy as np
 import pytest
 import xarray as xr
 
-from gdiv.velocity.pair import format_dates, format_summary, summarise_pair
+from gdiv.imagery.grid import with_crs
+from gdiv.velocity.flags import FLAGS
+from gdiv.velocity.pair_summary import format_summary, summarise_pair
 
 AXES = ("y", "x")
+GRID = {"y": 5e6 - 100.0 * np.arange(40), "x": 5e5 + 100.0 * np.arange(40)}
 
 
 @pytest.fixture
 def pair():
     ice = np.zeros((40, 40), bool)
     ice[:20] = True
-    masks = {"glacier": (AXES, ice), "stable": (AXES, ~ice), "x": 10.0 * np.arange(40)}
-    masks["map_scale"] = (AXES, np.ones((40, 40)))
-    dates = {"reference_date": "2020-08-01T00:00:00", "secondary_date": "2021-08-01T00:00:00"}
-    return xr.Dataset(masks).assign_attrs(dates)
+    layers = {"glacier": (AXES, ice), "stable": (AXES, ~ice), "map_scale": (AXES, 1.0 + 0 * ice)}
+    return xr.Dataset(layers, GRID, {"spacing": 100.0})
 
 
 @pytest.fixture
 def velocity(pair):
-    """Ice at 30 m/yr with an error of 4, half of it missing; ground at 1 m/yr."""
+    """Ice at 30 m/yr with an error of 4; a half is missing, and an eighth is filled with 3."""
     east = np.where(pair.glacier, 30.0, 1.0)
-    east[:10] = np.nan
-    fields = {"vx": east, "vy": 0 * east, "v": east, "v_error": 0 * east + 4}
+    flags = np.where(pair.glacier, 0, FLAGS["outside_outline"])
+    east[:10], flags[:10] = np.nan, FLAGS["no_vector"]
+    east[10:20, :10], flags[10:20, :10] = 3, FLAGS["filled"]
+    fields = {"vx": east, "vy": 0 * east, "v": east, "flags": flags, "resolution": 0 * east + 200}
+    fields |= dict.fromkeys(["v_error", "vx_error", "vy_error"], 0 * east + 4)
     attributes = {
-        "matcher": "dis",
-        "min_quality": 0.3,
-        "shift_x": 0.25,
-        "shift_y": -0.5,
-        "registration_blocks": 9,
+        "matcher": "stack",
+        "date_start": "2020-08-01T00:00:00",
+        "date_end": "2021-08-01T00:00:00",
+        "relative_orbits": "108 108",
     }
-    return xr.Dataset({n: (AXES, v) for n, v in fields.items()}).assign_attrs(attributes)
+    layers = {name: (AXES, values) for name, values in fields.items()}
+    return with_crs(xr.Dataset(layers, GRID, attributes), "EPSG:32632")
 
 
 def test_ice_and_stable_ground_are_summarised(pair, velocity):
     summary = summarise_pair(pair, velocity)
-    assert (summary["days"], summary["target"]) == (365, "ice")
-    assert summary["with_velocity"] == 0.5
+    assert (summary["days"], summary["target"], summary["with_velocity"]) == (365, "ice", 0.5)
     assert (summary["median_speed"], summary["median_error"]) == (30, 4)
     assert (summary["gcos_goal"], summary["stable_bias"]) == (1, 1)
-    rising = velocity.assign(v=(AXES, np.linspace(0, 200, 1600).reshape(40, 40)))
-    assert summarise_pair(pair, rising)["speed_p95"] == pytest.approx(95, abs=1)
+    assert summary["trusted_ice"]["speed"] == pytest.approx(30)
     text = format_summary(summary)
-    assert "ice with a velocity: 50 %" in text and "(+0.25, -0.50) px from 9 blocks" in text
-    assert "few vectors" not in text and "little motion" not in text
-    assert "displacement, 0.50 px, is less" in format_summary(summary | {"median_speed": 5.0})
-    assert "few vectors: new snow" in format_summary(summary | {"with_velocity": 0.02})
-    times = {"reference_date": "2023-08-01T08:00:00", "secondary_date": "2023-08-01T20:00:00"}
-    hourly = format_summary(summary | times | {"days": 0.5})
-    assert hourly.startswith("2023-08-01 08:00 to 2023-08-01 20:00, 12 hours")
+    assert "ice with a velocity: 50 %" in text and "25 % filled" in text
+    assert "moves at 30.0 ± " in text and "108 for both images" in text
 
 
-def test_unknown_values_are_reported_as_unknown(pair, velocity):
-    nothing = velocity * np.nan
-    summary = summarise_pair(
-        pair.drop_vars(["glacier", "stable"]),
-        nothing.assign_attrs(velocity.attrs | {"registration_blocks": 0}),
-    )
-    assert summary["median_speed"] is None and summary["stable_nmad"] is None
-    text = format_summary(summary)
-    assert (
-        "speed: median unknown" in text
-        and "each 0.1 px of shift between the images adds 1 m/yr" in text
-    )
+def test_a_pair_of_hours_states_its_times(pair, velocity):
+    hourly = velocity.assign_attrs(date_start="2023-08-01T08:00:00", date_end="2023-08-01T20:00:00")
+    text = format_summary(summarise_pair(pair, hourly))
+    assert text.startswith("2023-08-01 08:00 to 2023-08-01 20:00, 12 hours")
+
+
+def test_a_pair_without_a_result_states_no_mean_speed(pair, velocity):
+    text = format_summary(summarise_pair(pair, velocity.assign_attrs(verdict="no motion")))
+    assert text.startswith("no result: no motion") and "moves at" not in text
 
 
 def test_the_speed_of_a_pixel_is_that_on_the_ground(pair, velocity):
-    """A pixel of 10 m on a map that is twice as large as the ground is 5 m wide."""
+    """A pixel of 100 m on a map that is twice as large as the ground is 50 m wide."""
     enlarged = pair.assign(map_scale=2 * pair.map_scale)
     full, half = (summarise_pair(each, velocity)["pixel_speed"] for each in (pair, enlarged))
-    assert full == pytest.approx(10, rel=0.01) and half == full / 2
-
-
-def test_dates_of_one_day_have_their_time():
-    text = format_dates("2023-08-01T08:00:00", "2023-08-01T20:00:00")
-    assert text == "2023-08-01 08:00 to 2023-08-01 20:00"
+    assert full == pytest.approx(100, rel=0.01) and half == full / 2

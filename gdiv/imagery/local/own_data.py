@@ -83,6 +83,8 @@ def standardise_cube(cube: Any, masks: Masks | None = None, min_side: int = 2) -
     if "glacier" not in standard:
         seen = standard.reflectance.notnull().any(("scene", "band")).compute()
         standard["glacier"] = seen & ~standard.stable if "stable" in standard else seen
+        if seen.any() and not standard.glacier.any():
+            raise StackError("the stable ground covers all pixels; leave the moving area out of it")
     elif "stable" not in standard:
         ground = ground_beyond(standard.glacier.values, standard.attrs["spacing"])
         standard["stable"] = (("y", "x"), ground)

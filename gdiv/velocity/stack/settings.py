@@ -5,6 +5,15 @@ the scatter between seeds and crops. A rule's thresholds stand in the module tha
 """
 
 from dataclasses import dataclass
+from typing import NamedTuple
+
+
+class KnownShift(NamedTuple):
+    """Shift of the second scene of a pair against the first, in metres of the map."""
+
+    right: float
+    down: float
+    error: float
 
 
 @dataclass(frozen=True)
@@ -17,8 +26,6 @@ class Settings:
     physics: bool = True
     #: Let the speed vary in time (`solver/speed_in_time.py`).
     unsteady: bool = True
-    #: Register the scenes on one another; else their geolocation alone places them.
-    registration: bool = True
     #: Mask the edges of shadows, snow, cloud and fronts (`inputs/edges.py`).
     edges: bool = True
     #: Join the seasons by their clear scenes (`inputs/bare_ice.py`).
@@ -61,5 +68,10 @@ class Settings:
     lakes: bool = True
     #: Search each period for a surge (`change/events.py`).
     events: bool = True
+    #: Masks part the ice from the ground. Else any place without motion may be rock, and counts
+    #: fully (`solver/model.py`).
+    has_masks: bool = True
+    #: Registration of a pair whose block has too little ground of its own (`solver/model.py`).
+    known_shift: KnownShift | None = None
     #: Seed of the direction of each pair. Results differ by chance alone.
     seed: int = 0

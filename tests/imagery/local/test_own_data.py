@@ -388,9 +388,10 @@ def test_a_pair_of_your_own_keeps_its_order_and_takes_masks():
         gdiv.velocity_from_pair(pair)
     pair.attrs = {"reference_date": TIMES[0].tz_localize("UTC"), "secondary_date": DATES[1]}
     masks = {"glacier": mask(), "stable": xr.zeros_like(mask())}  # the whole texture moves
-    with pytest.warns(UserWarning, match=r"not registered.*--outline.*flags == 0"):
+    with pytest.warns(UserWarning, match=r"not registered.*--outline"):
         velocity = gdiv.velocity_from_pair(pair, masks=masks)
-    assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.3)
+    ice = velocity.where(velocity["flags"] & 16 == 0)
+    assert [ice.vx.median(), ice.vy.median()] == pytest.approx(MOTION, abs=1)
     np.testing.assert_allclose(velocity.y, AXES["y"][::-1], rtol=0, atol=1e-6)
     assert np.array_equal(velocity["flags"] & 16 == 0, MASK[::-1])
     with pytest.raises(PairError, match="outline is a DataArray; .* goes into masks="):

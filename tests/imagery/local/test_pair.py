@@ -159,6 +159,7 @@ def test_ambiguous_dates_are_rejected():
 
 
 @pytest.mark.parametrize(("epsg", "left", "top"), [(3413, 0, 0), (2056, 2640000, 1140000)])
+@pytest.mark.filterwarnings("ignore:these scenes show no motion")
 def test_any_projected_crs_is_accepted(epsg, left, top, tmp_path):
     values = np.random.default_rng(0).normal(size=(32, 32)).astype(np.float32)
     files = [
@@ -167,7 +168,7 @@ def test_any_projected_crs_is_accepted(epsg, left, top, tmp_path):
     ]
     pair = gdiv.open_pair(*files)
     assert pair.attrs["spacing"] == 15 and pair.rio.crs.to_epsg() == epsg
-    assert gdiv.velocity_from_pair(pair, "dis").rio.crs.to_epsg() == epsg
+    assert gdiv.velocity_from_pair(pair).rio.crs.to_epsg() == epsg
 
 
 VALUES = np.ones((80, 96), np.float32)
@@ -184,11 +185,12 @@ def test_images_that_do_not_overlap_are_rejected(tmp_path, change):
         gdiv.open_pair(first, second)
 
 
+@pytest.mark.filterwarnings("ignore:these scenes show no motion")
 def test_rendered_images_stay_marked_as_synthetic(files):
     with rasterio.open(files[1], "r+") as file:
         file.update_tags(SYNTHETIC="YES")
     pair = gdiv.open_pair(*files)
-    velocity = gdiv.velocity_from_pair(pair, "dis")
+    velocity = gdiv.velocity_from_pair(pair)
     assert pair.attrs["synthetic"] == velocity.attrs["synthetic"] == "true"
     assert velocity.attrs["title"].endswith("2020-08-01 to 2021-08-03 (synthetic images)")
 

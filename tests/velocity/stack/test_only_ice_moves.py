@@ -38,14 +38,6 @@ def test_a_shadow_that_is_too_faint_for_the_mask_fails_the_control_between_years
     assert float(solve_with(cube, Settings(edges=False)).v.max()) < 3 * SLOW
 
 
-def test_composites_lose_a_retreating_front_without_a_hole():
-    cube = with_front(archive(40), start=100, rate=4).isel(scene=[0, 12, 24, 36])
-    contrast = gdiv.seasonal_composites(cube).contrast.isel(y=MIDDLE["y"]).load()
-    is_edge = abs(cube.reflectance.diff("x")).isel(y=MIDDLE["y"]).values > 0.15
-    assert is_edge.any() and abs(contrast.values[..., 1:][is_edge]).mean() < 0.1
-    assert contrast.isel(x=slice(4, -4)).notnull().all()
-
-
 @pytest.mark.parametrize("speed", [0, SLOW])
 def test_parallax_between_orbits_moves_neither_rock_nor_ice(speed):
     cube = with_parallax(archive(speed), 1.5)

@@ -4,11 +4,12 @@ import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
-from gdiv.validation.benchmark.stacks import make_stack, pair_speed, stack_cases
+from twin_stack import make_firn_stack
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
 from gdiv.images.contrast import merge_bands
+from gdiv.images.textures import fractal_texture
 from gdiv.velocity.flags import has_flag
 from gdiv.velocity.stack.large import layout
 from gdiv.velocity.stack.product import StackError
@@ -55,16 +56,14 @@ def test_the_years_keep_the_correlation_length_of_the_errors(velocity):
     assert "correlation_length" not in velocity.attrs
 
 
-def test_a_pair_reads_the_same_ice_as_still_and_says_so(cube):
-    images = cube.reflectance.drop_vars(["time", "orbit"])
-    pair = xr.Dataset({"reference": images[0], "secondary": images[3], "glacier": cube.glacier})
-    pair = pair.assign_coords(map_scale=1.0).assign_attrs(
-        cube.attrs, reference_date=str(DATES[0]), secondary_date=str(DATES[3])
-    )
-    with pytest.warns(UserWarning, match="not registered"):
-        found = gdiv.velocity_from_pair(pair, "dis", min_quality=0).isel(MIDDLE)
-    still = has_flag(found["flags"], "stationary")
-    assert float(still.mean()) > 0.5 and float(found.v_error.where(still).min()) >= 7
+def test_ice_beyond_the_reach_of_annual_pairs_keeps_its_years_if_there_are_no_others():
+    moving = fractal_texture(256, 1.2, seed=1)
+    images = np.array([9 + np.roll(moving, 64 * year, 1) for year in range(2)], np.float32)
+    axes = {"y": -10.0 * np.arange(256), "x": 10.0 * np.arange(256), "time": DATES[[0, 3]]}
+    cube = xr.DataArray(images, axes, ("time", "y", "x"), attrs={"crs": "EPSG:32631"})
+    years = gdiv.annual_velocity(gdiv.velocity_from_stack(cube))
+    assert years.year.values.tolist() == [2021]
+    assert float(years.vx.median()) == pytest.approx(640, rel=0.01)
 
 
 @pytest.mark.core
@@ -165,9 +164,8 @@ def test_an_unusable_cube_raises_an_error_with_the_fix(cube, change, message):
 
 
 @pytest.mark.slow
-def test_on_the_twin_with_firn_a_pair_fails_and_the_stack_does_not():
-    assert not {c.family for c in stack_cases("dev")} & {c.family for c in stack_cases("test")}
-    cube, truth = make_stack(stack_cases("dev")[0], side=128)
-    true = float(np.hypot(truth.vx, truth.vy).where(cube.glacier).mean())
-    assert float(pair_speed(cube, "dis").where(cube.glacier).mean()) < 0.6 * true
+@pytest.mark.filterwarnings("ignore:these scenes show no motion")
+def test_on_the_twin_with_firn_one_layer_fails_and_two_do_not():
+    cube, true = make_firn_stack()
+    assert float(solve(cube, stationary=False).v.mean()) < 0.6 * true
     assert float(solve(cube).v.mean()) == pytest.approx(true, rel=0.1)

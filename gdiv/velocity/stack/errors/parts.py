@@ -139,9 +139,11 @@ def find_gaps(state: Solution, support: Support) -> Image:
 
 def drift_error(state: Solution) -> float:
     """Return the uniform velocity that the shifts of the scenes may hide, pixels per year."""
-    return (
-        0.0 if state.at_rest.any() else trend_of(state.stack.scenes, state.registration.shifts)[1]
-    )
+    if state.at_rest.any():
+        return 0.0
+    if state.is_placed:
+        return state.misplaced
+    return trend_of(state.stack.scenes, state.registration.shifts)[1]
 
 
 def suspect_drift(state: Solution) -> float:

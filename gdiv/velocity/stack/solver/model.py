@@ -98,6 +98,7 @@ class Solution:
     weights: Image  # (lags, cells) of the last step
     stiffness: float = 1.0  # factor of the prior on the ice
     misplaced: float = 0.0  # uniform velocity that misplaced seasons may add without ground
+    is_placed: bool = False  # the shifts were given, and stay
 
     @cached_property
     def still_ground(self) -> Mask:
@@ -216,8 +217,12 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
     """Begin with registered scenes and no motion."""
     scenes, cells = stack.scenes, stack.cells
     ground = drift.visible_ground(scenes)
-    pairs = [*stack.pairs, *stack.ties] if stack.settings.registration else []
+    known = stack.settings.known_shift if ground is None else None
+    pairs = [] if known else [*stack.pairs, *stack.ties]
     registration = find_registration(scenes, pairs, ground, stack.settings.view_maps)
+    if known:
+        shifts = np.outer([-0.5, 0.5], [known.right, known.down]) / scenes.spacing
+        registration = replace(registration, shifts=shifts)
     registered = registration.apply(scenes)
     velocity = np.zeros((cells.count, 2), np.float32)
     at_rest = stable_cells(stack) & (ground is not None)
@@ -234,7 +239,8 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
         at_rest,
         ground is not None,
         weights,
-        misplaced=0.0 if stack.settings.registration else trend_of(scenes, registration.shifts)[1],
+        misplaced=known.error / scenes.spacing / stack.interval if known else 0.0,
+        is_placed=known is not None,
     )
 
 
@@ -282,11 +288,12 @@ def take_step(
     Also return the mean length of the step on the ice, pixels. A step that `registers` uses up the
     registered scenes of the given state.
     """
-    registers &= state.stack.settings.registration
+    registers &= not state.is_placed
     evidence = _gather(state, pairs, registers, varies)
     has_ground = bool(state.still_ground.any())
     nearby = state.prior.local_speed(state.velocity, 0.0)
-    state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
+    if state.stack.settings.has_masks:
+        state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
     system = System(state, [state.weigh(each, lag) for lag, each in enumerate(evidence.lags)])
     before = state
     state = _improve_velocity(state, system)
