@@ -193,7 +193,8 @@ assert main(["sample"]) == main({command}) == 0
 assert (velocity.flags == 0).any()
 """
     done = run_with_the_core(wheel, tmp_path, code)
-    assert "speed: median" in done.stdout and (tmp_path / "velocity" / "map.png").is_file()
+    assert "speed: the trusted ice" in done.stdout
+    assert (tmp_path / "velocity" / "map.png").is_file()
 
 
 def test_the_extra_for_colab_accepts_the_packages_that_its_kernel_has_loaded():

@@ -12,7 +12,7 @@ __version__ = "0.7.0"
 #: Folder of the package.
 PACKAGE = Path(__file__).parents[1]
 #: Packages whose versions results may depend on.
-PACKAGES = ("numpy", "numba", "scipy", "rasterio", "xarray", "torch", "scikit-image")
+PACKAGES = ("numpy", "numba", "scipy", "rasterio", "xarray", "torch")
 
 
 def checkout() -> Path | None:

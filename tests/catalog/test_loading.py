@@ -94,7 +94,7 @@ MALFORMED = [
     (f"{P}.train_steps", 0, ["train_steps", "0", "greater than 0"]),
     (f"{P}.train_steps", 1.5, ["train_steps", "1.5", "integer"]),
     (f"{P}.matcher", ["dis"], ["unknown key matcher", "train_steps"]),
-    (f"{P}.chain.network", "smal", ["network", "'smal'", "'narrow' or 'paper'"]),
+    (f"{P}.chain.network", "tiny", ["network", "'tiny'", "'narrow' or 'paper'"]),
     (f"{P}.usable_scenes", [0], ["usable_scenes", "0", "greater than 0"]),
     ("glaciers", {}, ["glaciers", "at least 1"]),
     ("glaciers", ABSENT, ["glaciers", "missing", "sources"]),

@@ -53,7 +53,7 @@ def test_a_stored_catalog_opens_with_one_note_that_names_each_retired_key(use_ca
     ("right", "wrong", "message"),
     [
         ("matchers:", "matcher:", "unknown key matcher;"),
-        ("labels:", "lables:", "unknown key lables;"),
+        ("labels:", "lables:", "unknown key lables;"),  # codespell:ignore
         ("pixels", "pixel", "'narrow' or 'paper'"),
         ("train_steps: 600", "train_steps: 600\n    labels: paper", "unknown key labels;"),
     ],
