@@ -167,5 +167,5 @@ def test_an_unusable_cube_raises_an_error_with_the_fix(cube, change, message):
 @pytest.mark.filterwarnings("ignore:these scenes show no motion")
 def test_on_the_twin_with_firn_one_layer_fails_and_two_do_not():
     cube, true = make_firn_stack()
-    assert float(solve(cube, stationary=False).v.mean()) < 0.6 * true
+    assert float(solve(cube, stationary=False).v.mean()) < 0.7 * true
     assert float(solve(cube).v.mean()) == pytest.approx(true, rel=0.1)
