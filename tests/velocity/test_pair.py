@@ -96,11 +96,10 @@ def test_attributes_follow_cf_and_name_the_method(velocity):
     assert velocity.rio.crs.to_epsg() == 32632
 
 
-@pytest.mark.filterwarnings("ignore:the ice moves by less than")
-def test_a_coarsened_or_transposed_pair_has_the_same_velocity(pair):
-    velocity = gdiv.velocity_from_pair(pair.coarsen(x=2, y=2).mean().transpose("x", "y"))
-    window = {"x": slice(50, 80), "y": slice(45, 75)}
-    assert median_vector(velocity, window) == pytest.approx([30, -10], abs=1)
+def test_a_coarsened_or_transposed_pair_has_the_same_velocity():
+    coarse = open_stream(8).coarsen(x=2, y=2).mean().transpose("x", "y")
+    window = {"x": slice(50, 80), "y": slice(50, 78)}
+    assert median_vector(gdiv.velocity_from_pair(coarse), window) == pytest.approx([80, 0], abs=1)
 
 
 def test_a_pair_of_hours_keeps_its_times_and_is_in_metres_on_the_ground(pair):

@@ -112,7 +112,7 @@ def test_pixels_that_coincide_are_not_resampled(kind, tmp_path):
     assert np.allclose(study_images(tmp_path, grid=GRID)[2][1], pair.secondary)
 
 
-@pytest.mark.filterwarnings("ignore:these scenes show no motion")
+@pytest.mark.filterwarnings("ignore:(these scenes show no|stable ground could|every vector has)")
 def test_the_products_state_the_resampling(tmp_path):
     pair = gdiv.open_pair(*write_pair(tmp_path, (GRID, DEGREES)), outline=ICE)
     assert pair.attrs["resampled"].startswith("the secondary (pixels of EPSG:4326) once to")

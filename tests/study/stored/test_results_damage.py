@@ -80,18 +80,20 @@ def test_a_truncated_or_changed_table_is_detected(text, tmp_path):
 
 def test_a_damaged_result_is_named_with_the_notebook_that_makes_it(tmp_path):
     study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
-    table = pd.DataFrame({"side": [100.0], "blocks": [9], "ratio": [1.0]})
-    study.save("blocks", table)
-    path = study.path("blocks")
+    table = pd.DataFrame({"method": ["stack"], "rmse": [1.0], "misfit": [1.0]})
+    study.save("recipe-scores", table)
+    path = study.path("recipe-scores")
     record = {"06": {"measures": {f"data/{path.name}": measure_size(path)}}}
     (tmp_path / RECORD).write_text(json.dumps(record))
     assert f"data/{path.name}" in recorded_sizes(tmp_path)
-    assert len(study.open("blocks")) == 1
+    assert len(study.open("recipe-scores")) == 1
     path.write_text(path.read_text()[:10])
-    with pytest.raises(StudyError, match=r"'blocks' is damaged: it has 10 bytes .* --only 06"):
-        study.open("blocks")
-    study.save("blocks", pd.concat([table, table]))
-    assert len(study.open("blocks")) == 2, "a result saved by hand is not damaged"
+    with pytest.raises(
+        StudyError, match=r"'recipe-scores' is damaged: it has 10 bytes .* --only 06"
+    ):
+        study.open("recipe-scores")
+    study.save("recipe-scores", pd.concat([table, table]))
+    assert len(study.open("recipe-scores")) == 2, "a result saved by hand is not damaged"
 
 
 def test_damaged_claims_are_named_with_a_remedy(tmp_path):
