@@ -4,13 +4,21 @@ import benches  # noqa: F401
 import geopandas as gpd
 import matplotlib.pyplot as plt
 from matplotlib.axes import Axes
+from matplotlib.colors import Normalize
 from matplotlib.image import AxesImage
 from method_rows import open_glacier, stack_of
 from pictures import PUBLISHED, save_picture
 from stack_tables import GLACIERS
 
-from gdiv.figures.panels import draw_scale_bar, styled
-from gdiv.figures.velocity import draw_speed_and_stakes
+from gdiv.figures.panels import (
+    INK,
+    NO_VALUE,
+    SPEED,
+    draw_image,
+    draw_outline_patch,
+    draw_scale_bar,
+    styled,
+)
 from gdiv.validation.real_data.sets import fetch_stack
 
 __all__ = ["main"]
@@ -25,8 +33,12 @@ def _draw(axis: Axes, glacier: str, title: str) -> AxesImage:
     """Draw speed, flags and direction on the ice."""
     velocity = stack_of(open_glacier(glacier))
     outline = gpd.read_file(fetch_stack(glacier) / "outline.geojson").to_crs(32632)
-    no_stakes = gpd.GeoDataFrame({"speed": []}, geometry=[], crs=32632)
-    picture = draw_speed_and_stakes(axis, velocity.v, no_stakes, outline, title, LIMIT)
+    draw_outline_patch(axis, outline, color=NO_VALUE, zorder=-1)
+    picture = draw_image(axis, velocity.v.values, velocity.v, title, SPEED, Normalize(0, LIMIT))
+    draw_outline_patch(axis, outline, fill=False, edgecolor=INK, lw=0.4, zorder=2)
+    left, right, bottom, top = picture.get_extent()
+    axis.set(xlim=(left, right), ylim=(bottom, top), facecolor="white")
+    axis.spines[:].set_visible(False)
     flagged = (velocity["flags"] != 0) & velocity.v.notnull()
     pale = {"colors": "white", "alpha": 0.6, "zorder": 0.5}
     axis.contourf(velocity.x / 1000, velocity.y / 1000, flagged, [0.5, 1.5], **pale)

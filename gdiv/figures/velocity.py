@@ -11,7 +11,6 @@ import xarray as xr
 from matplotlib.axes import Axes
 from matplotlib.colors import BoundaryNorm, Normalize
 from matplotlib.figure import Figure
-from matplotlib.image import AxesImage
 from matplotlib.patches import Patch
 from matplotlib.ticker import AutoLocator
 
@@ -22,7 +21,6 @@ from gdiv.figures.panels import (
     METRES_PER_KM,
     MOVING_FRACTION,
     NO_DATA,
-    NO_VALUE,
     QUANTITY,
     SPEED,
     VERMILION,
@@ -236,7 +234,6 @@ def plot_mosaics(
     outline: gpd.GeoDataFrame,
     image: Image,
     max_speed: float,
-    notes: dict[str, str] | None = None,
 ) -> Figure:
     """Plot the stakes on a scene and the annual speed of each method (Figure 3).
 
@@ -250,8 +247,6 @@ def plot_mosaics(
         Scene for the first panel and below the maps.
     max_speed : float
         Upper colour limit in m/yr.
-    notes : dict of str to str, optional
-        Second line of the title, by name of the method.
 
     Returns
     -------
@@ -267,8 +262,6 @@ def plot_mosaics(
     norm = speed_norm([values.values for values in speeds.values()], max_speed)
     for axis, (name, values) in zip(axes[1:], speeds.items(), strict=True):
         title = method_label(name)
-        if notes and notes.get(name):
-            title = title.replace(", ", ",\n") + f"\n{notes[name]}"
         picture = draw_image(axis, values.values, grid, title, SPEED, norm, image)
         # Between the scene and the speed, so that it shows where the ice has no match.
         draw_outline_patch(axis, outline, zorder=0.5, **NO_MATCH)
@@ -285,25 +278,3 @@ def plot_mosaics(
     draw_colour_bar(figure, picture, axes, "speed (m/yr); hatched: no vector kept", "max")
     draw_scale_bar(axes[0], has_room_on_right(grid.values))
     return figure
-
-
-def draw_speed_and_stakes(
-    axis: Axes,
-    speed: xr.DataArray,
-    stakes: gpd.GeoDataFrame,
-    outline: gpd.GeoDataFrame,
-    title: str,
-    max_speed: float,
-) -> AxesImage:
-    """Draw one map of speed, and stakes as circles in the colour of their surveyed speed."""
-    norm = Normalize(0, max_speed)
-    draw_outline_patch(axis, outline, color=NO_VALUE, zorder=-1)
-    picture = draw_image(axis, speed.values, speed, title, SPEED, norm)
-    draw_outline_patch(axis, outline, fill=False, edgecolor=INK, lw=0.4, zorder=2)
-    points = stakes.to_crs(outline.crs).geometry
-    x, y = points.x / METRES_PER_KM, points.y / METRES_PER_KM
-    axis.scatter(x, y, 60, stakes.speed, cmap=SPEED, norm=norm, edgecolor="white", zorder=3)
-    left, right, bottom, top = picture.get_extent()
-    axis.set(xlim=(left, right), ylim=(bottom, top), facecolor="white")
-    axis.spines[:].set_visible(False)
-    return picture

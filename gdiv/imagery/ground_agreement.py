@@ -119,7 +119,7 @@ def register_on_agreeing_ground(
 
 
 def register_quickly(reference: Image, secondary: Image, stable: Mask, ice: Mask) -> Registration:
-    """The same before any matcher has run, with OpenCV's DIS on a window around the ice."""
+    """Register on the ground that agrees in a quick match by OpenCV's DIS, around the ice."""
     window = tuple(ice_window(ice, QUICK_SIDE).values())
     images, masks = (reference[window], secondary[window]), (stable[window], ice[window])
     is_whole = masks[0].shape == stable.shape

@@ -98,7 +98,7 @@ def _without_water(cube: xr.Dataset) -> xr.Dataset:
     return with_masks(cube, cube[["stable"] if "stable" in cube else []])
 
 
-def standardise_pair(pair: Any, masks: Masks | None = None, min_side: int = 2) -> xr.Dataset:
+def standardise_pair(pair: Any, masks: Masks | None, min_side: int) -> xr.Dataset:
     """Standardise a pair from `gdiv.open_pair`, or a cube of two scenes, as a cube."""
     if isinstance(pair, xr.Dataset) and all(role in pair for role in ROLES):
         pair = _as_cube(pair)

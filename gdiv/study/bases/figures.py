@@ -87,17 +87,15 @@ class StudyFigures(StudyClaims):
         joint = self.open(JOINT[0]).v.thin(max(self.grid.shape) // SAMPLED_SIDE + 1)
         return float(np.fmax(self.glacier.speed[1], joint.to_series().quantile(FAST_QUANTILE)))
 
-    def publish_map(self, view: Any, name: str | Path = "map.html", show: bool = True) -> None:
+    def publish_map(self, view: Any, name: str | Path) -> None:
         """Save an interactive map as one offline HTML file in ``products``.
 
         Parameters
         ----------
         view : bokeh.model.Model
             Map, from `gdiv.figures.interactive.arrange_map`.
-        name : str or pathlib.Path, optional
+        name : str or pathlib.Path
             Path of the file within that folder.
-        show : bool, optional
-            Whether a notebook shows it.
         """
         from gdiv.figures.interactive_page import embed_page, render_page
 
@@ -108,7 +106,7 @@ class StudyFigures(StudyClaims):
             partial.write_text(page, encoding="utf-8")
         self._note_written(f"products/{name}")
         print(f"published products/{name}, {path.stat().st_size / 1e6:.1f} MB")
-        if show and "ipykernel.zmqshell" in sys.modules:  # the kernel of a notebook
+        if "ipykernel.zmqshell" in sys.modules:  # the kernel of a notebook
             from IPython.display import display
 
             title = f"Interactive map: {self.subject}"

@@ -271,13 +271,8 @@ class StudyInputs(StoredStudy):
             print(f"motion against the slope is not flagged: {error}")
             return None
 
-    def stakes(self, year: int | None = None) -> gpd.GeoDataFrame:
+    def stakes(self) -> gpd.GeoDataFrame:
         """Read the stakes of the source, or otherwise those of the catalog.
-
-        Parameters
-        ----------
-        year : int, optional
-            Year of the survey, since stakes move; all surveys by default.
 
         Returns
         -------
@@ -285,8 +280,7 @@ class StudyInputs(StoredStudy):
             ``name``, ``year`` and ``speed`` (m/yr) of each stake.
         """
         self._lineage.use_file("stakes.geojson")
-        stakes = read_stakes(self.companion("stakes.geojson"), self.glacier)
-        return stakes if year is None else stakes[stakes.year == year]
+        return read_stakes(self.companion("stakes.geojson"), self.glacier)
 
     def _select_stakes(self) -> Selection:
         """Choose the stakes for the count, for every score and for every map."""

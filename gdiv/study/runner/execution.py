@@ -264,9 +264,9 @@ def read_notebook(path: Path) -> dict[str, Any]:
         return {"cells": []}
 
 
-def read_executed_parameters(folder: Path, number: str = "??") -> dict[str, Any]:
-    """Read the parameters with which a run has executed a notebook, by default its first."""
-    for path in sorted(folder.glob(f"notebooks/{number}_*.ipynb")):
+def read_executed_parameters(folder: Path) -> dict[str, Any]:
+    """Read the parameters with which a run has executed its first notebook."""
+    for path in sorted(folder.glob("notebooks/??_*.ipynb")):
         if papermill := read_notebook(path).get("metadata", {}).get("papermill"):
             return papermill.get("parameters", {})
     return {}

@@ -1,4 +1,4 @@
-"""The rules of the stack, each with a switch.
+"""The rules of the stack, each with a switch, and what a pair knows beforehand.
 
 `python bench/ablation.py` switches them off in turn, and prints the gain of each, beside
 the scatter between seeds and crops. A rule's thresholds stand in the module that is named here.

@@ -21,10 +21,11 @@ def shows_motion(velocity: xr.Dataset) -> bool:
     return int(is_trusted(velocity["flags"]).sum()) >= USABLE * max(int(ice.sum()), 1)
 
 
-def give_verdict(velocity: xr.Dataset, limit: float | None, fix: str = MORE_SCENES) -> str:
+def give_verdict(velocity: xr.Dataset, limit: float | None) -> str:
     """Say that a map is no result; empty if it shows motion or still ice."""
     if shows_motion(velocity) or velocity.attrs.get(STILL_KEY):
         return ""
+    fix = MORE_SCENES
     if limit is not None:
         fix = f"leave out max_speed= or --max-speed, or {fix}"
     return f"these scenes show no motion that a check confirms, so do not use the speeds; {fix}"
