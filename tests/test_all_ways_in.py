@@ -2,6 +2,7 @@
 
 import json
 import shutil
+from pathlib import Path
 
 import geopandas as gpd
 import numpy as np
@@ -10,6 +11,7 @@ import pytest
 import rioxarray
 import shapely
 import xarray as xr
+import yaml
 from small_world import locate, write_scene
 from stac_server import StacServer
 from two_layers import make_cube
@@ -191,7 +193,10 @@ def test_a_region_and_a_study_agree_with_a_folder(scenes, framed, monkeypatch):
     (row,) = pd.read_csv("region/summary.csv").itertuples()
     assert row.mean_speed == pytest.approx(expected[1]["speed"], abs=0.01)
 
-    monkeypatch.setenv(OWN_CATALOG, "region/glaciers.yaml")
+    catalog = yaml.safe_load(Path("region/glaciers.yaml").read_text(encoding="utf-8"))
+    catalog["glaciers"]["ice"]["years"] = {"train": [2020, 2021], "validation": [2021, 2022]}
+    Path("study.yaml").write_text(yaml.safe_dump(catalog), encoding="utf-8")
+    monkeypatch.setenv(OWN_CATALOG, "study.yaml")
     source = f"earth-search@{scenes.url}"
     options = ["--profile", "full", "--source", source, "-o", "study", "--only", "01,02"]
     assert main(["run", "ice", *options]) == 0

@@ -92,7 +92,8 @@ def test_the_saved_map_works_without_a_network(smoke, browser):
     page.mouse.move(*position)
     for label in ("speed (m/yr)", "error (m/yr)", "north (m/yr)"):
         page.get_by_text(label).and_(page.locator(".bk-tooltip-row-label")).first.wait_for()
-    assert float(page.locator(".bk-tooltip-row-value").first.inner_text()) > 10
+    shown, east, north, *_ = map(float, page.locator(".bk-tooltip-row-value").all_inner_texts())
+    assert north > 1 and shown == pytest.approx(np.hypot(east, north), abs=0.1), "it flows north"
     drawn = page.evaluate(SERIES_TITLE)
     assert "click the map" in drawn
     page.mouse.click(*position)

@@ -194,7 +194,7 @@ def test_an_interrupted_region_is_reported_and_resumed(scenes, tmp_path, monkeyp
     }  # fmt: skip
     catalog, region = tmp_path / "own.yaml", tmp_path / "region"
     catalog.write_text(yaml.safe_dump({"glaciers": {"test": entry}}))
-    command = ["region", str(catalog), "--source", str(own / "items.json"), "--matcher", "stack"]
+    command = ["region", str(catalog), "--source", str(own / "items.json")]
     command += ["--run", "-o", str(region)]
     glacier = region / "test"
 

@@ -96,7 +96,7 @@ def test_a_small_shift_in_pairs_of_weeks_counts_only_beside_fast_ice():
 def test_rock_holds_ice_back_at_its_side_but_not_at_its_front():
     ice = np.pad(np.ones((SIDE, SIDE), bool), 8)
     motion = np.stack([ice, 0 * ice]).astype(np.float32)
-    u, _ = labels._solve(np.zeros((5, *ice.shape), np.float32), motion, ice, 1.0)
+    u, _ = labels._solve(np.zeros((5, *ice.shape), np.float32), motion, ice)
     assert u[8, SIDE // 2] < 0.5 and u[SIDE // 2, SIDE + 7] > 0.95
 
 

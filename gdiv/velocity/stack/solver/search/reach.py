@@ -46,7 +46,7 @@ class Probes:
     factor: int = 3  # between the pixels of successive probes
     side: int = 30  # of the smallest image, pixels
     pairs: int = 32  # most of a lag class; a start needs no more
-    full: int = 9  # pairs whose cost at the usual reach any probe may have
+    full: int = 4  # pairs whose cost at the usual reach any probe may have
     area: float = 0.03  # part of the ice that must show a speed
     enough: int = 3  # pairs with which a lag class will show what a longer one has seen
 
