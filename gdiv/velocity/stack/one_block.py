@@ -7,6 +7,7 @@ from typing import NamedTuple
 import numpy as np
 from scipy import ndimage
 
+from gdiv.base.errors import counted
 from gdiv.images.arrays import Image, Mask, Series
 from gdiv.velocity.stack.change.events import find_events
 from gdiv.velocity.stack.change.months import measure_months
@@ -115,7 +116,7 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
 
     # 2. Registration and motion depend on each other, so a rough solution comes first. Long pairs
     # wait, since a rough velocity misses their motion.
-    report(f"registering {len(scenes.years)} scenes in {len(pairs)} pairs")
+    report(f"registering {len(scenes.years)} scenes in {counted(len(pairs), 'pair')}")
     state = register(stack, Timeline(problem.years, problem.seasons))
     report("searching")
     early = [pair for pair in pairs if pair.lag <= stack.main[-1].lag]
