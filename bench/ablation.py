@@ -15,8 +15,8 @@ import numpy as np
 from kept_results import kept_map
 from stack_cases import CASES, Score
 
-from gdiv.velocity.stack.product import solve_with
-from gdiv.velocity.stack.settings import Settings
+from gdiv.stack.product import solve_with
+from gdiv.stack.settings import Settings
 
 __all__ = ["RULES", "main", "score_case", "summarise"]
 

@@ -11,7 +11,7 @@ import numpy as np
 import numpy.typing as npt
 from scipy import ndimage
 
-from gdiv.images.arrays import Flow, Image
+from gdiv.pixels.arrays import Flow, Image
 
 __all__ = ["AUTORIFT", "autorift_with_gaps"]
 

@@ -16,10 +16,10 @@ from summer_means import Peer, match_summers
 import gdiv
 from gdiv.flow.inverse_search import to_bytes
 from gdiv.imagery.local.own_data import restore_order, standardise_cube
-from gdiv.images.arrays import Flow, Image
-from gdiv.images.contrast import local_contrast, merge_bands
-from gdiv.images.statistics import NORMAL_CONSISTENCY
-from gdiv.velocity.stack.inputs.pairs import SEASON
+from gdiv.pixels.arrays import Flow, Image
+from gdiv.pixels.contrast import local_contrast, merge_bands
+from gdiv.pixels.statistics import NORMAL_CONSISTENCY
+from gdiv.stack.pairing import SEASON
 
 __all__ = ["METHODS", "Method", "annual_pairs"]
 

@@ -25,9 +25,9 @@ from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.inverse_search import to_bytes
 from gdiv.flow.raft.prediction import predict_flow
 from gdiv.flow.training.recipe import new_network
-from gdiv.images.contrast import local_contrast
-from gdiv.images.median import median_filter
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.contrast import local_contrast
+from gdiv.pixels.median import median_filter
+from gdiv.pixels.textures import fractal_texture
 
 __all__ = ["find_slower", "main", "measure_ratios"]
 

@@ -11,8 +11,8 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import Glacier
 from gdiv.imagery.judging.pixels import judge_appearance, sample_glacier
 from gdiv.imagery.judging.verdicts import COARSENING
+from gdiv.stack.pairing import choose_pairs
 from gdiv.validation.real_data.sets import fetch_stack
-from gdiv.velocity.stack.inputs.pairs import choose_pairs
 
 __all__ = ["Ends", "clear_scenes", "open_glacier", "stack_of", "stack_pairs", "years_of"]
 

@@ -13,13 +13,13 @@ import numpy as np
 import xarray as xr
 
 from gdiv.imagery.local.own_data import restore_order, standardise_cube
-from gdiv.images.arrays import Flow, Image, Mask
-from gdiv.images.contrast import Neighbourhoods
-from gdiv.images.warping import warp_back
+from gdiv.pixels.arrays import Flow, Image, Mask
+from gdiv.pixels.cells import WINDOW
+from gdiv.pixels.contrast import Neighbourhoods
+from gdiv.pixels.warping import warp_back
+from gdiv.stack.product import describe_problem
+from gdiv.stack.scenes import Scenes
 from gdiv.velocity.joint.registered import register_scenes
-from gdiv.velocity.stack.inputs.cells import WINDOW
-from gdiv.velocity.stack.inputs.scenes import Scenes
-from gdiv.velocity.stack.product import describe_problem
 
 __all__ = ["Peer", "match_summers"]
 

@@ -16,8 +16,8 @@ Arrows = dict[str, set[str]]
 
 #: From the ground up. A room imports only rooms before it.
 ORDER = (
-    "base", "catalog", "images", "imagery", "twin", "flow", "velocity", "validation", "figures",
-    "accessor", "study", "command",
+    "base", "catalog", "pixels", "imagery", "twin", "flow", "velocity", "stack", "paper", "raft",
+    "validation", "figures", "accessor", "study", "command",
 )  # fmt: skip
 
 

@@ -5,7 +5,7 @@ import pandas as pd
 from scipy import ndimage
 from scipy.special import expit
 
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 
 def crowded_dates(summers=4, scenes=12):

@@ -44,7 +44,7 @@ def test_folders_of_tests_mirror_those_of_the_package():
     assert folders <= set(FOLDERS)
 
 
-@pytest.mark.parametrize("room", ["images", "flow"])
+@pytest.mark.parametrize("room", ["pixels", "flow"])
 def test_images_and_flow_work_on_arrays_only(room):
     for path in (ROOT / "gdiv" / room).rglob("*.py"):
         packages = {name.split(".")[0] for name in rooms.imported(path)}

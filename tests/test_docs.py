@@ -14,7 +14,7 @@ from places import ROOT
 from rasters import write_geotiff
 
 import gdiv
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 #: Pages whose examples need no cluster, and no package that gdiv does not install.
 PAGES = [

@@ -3,8 +3,8 @@
 import numpy as np
 from scipy import ndimage
 
-from gdiv.images.sampling import pixel_grid, sample_at
-from gdiv.images.textures import fractal_texture, smooth_field
+from gdiv.pixels.sampling import pixel_grid, sample_at
+from gdiv.pixels.textures import fractal_texture, smooth_field
 
 
 def shift_texture(u, v, size=160):

@@ -5,7 +5,7 @@ import json
 import numpy as np
 import rasterio
 
-from gdiv.images.sampling import pixel_grid, sample_at
+from gdiv.pixels.sampling import pixel_grid, sample_at
 from gdiv.twin.acquisitions import Clock, Distortion, Patterns
 from gdiv.twin.ice import advect
 

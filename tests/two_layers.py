@@ -7,7 +7,7 @@ import pandas as pd
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 DATES = pd.to_datetime(
     [f"{y}-{d}" for y in (2020, 2021, 2022) for d in ("07-20", "08-15", "09-10")]

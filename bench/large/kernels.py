@@ -14,17 +14,17 @@ import numpy as np
 from scipy import sparse
 
 from gdiv.base.parallel import single_blas_thread
-from gdiv.images.contrast import local_contrast
-from gdiv.images.textures import fractal_texture
-from gdiv.images.vectors import LANES
-from gdiv.velocity.stack.inputs.cells import CELL, PATCH, Cells, number_cells
-from gdiv.velocity.stack.inputs.pairs import ANNUAL, Pair
-from gdiv.velocity.stack.inputs.splines import PREFILTER, displace, spline_coefficients
-from gdiv.velocity.stack.solver.numerics.correlation import Correlator
-from gdiv.velocity.stack.solver.numerics.equations import Banded, Equations
-from gdiv.velocity.stack.solver.numerics.semi_global import sum_along_paths
-from gdiv.velocity.stack.solver.speed_factor_evidence import Nodes, measure_gradient
-from gdiv.velocity.stack.solver.stationary_layer import TERMS, Source, fit_pair, stationary_penalty
+from gdiv.pixels.cells import CELL, PATCH, Cells, number_cells
+from gdiv.pixels.contrast import local_contrast
+from gdiv.pixels.correlation import Correlator
+from gdiv.pixels.equations import Banded, Equations
+from gdiv.pixels.semi_global import sum_along_paths
+from gdiv.pixels.splines import PREFILTER, displace, spline_coefficients
+from gdiv.pixels.textures import fractal_texture
+from gdiv.pixels.tracing import LANES
+from gdiv.stack.pairing import ANNUAL, Pair
+from gdiv.stack.speed_in_time import Nodes, measure_gradient
+from gdiv.stack.two_layers import TERMS, Source, fit_pair, stationary_penalty
 
 #: Side of the images, and their true displacement (down, right), pixels.
 SIZE = 256

@@ -13,8 +13,8 @@ import xarray as xr
 from rasterio import features
 
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.images.arrays import Image
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.arrays import Image
+from gdiv.pixels.textures import fractal_texture
 
 GRID = rasterio.Affine(10, 0, 480_000, 0, -10, 5_200_000)
 EPSG = 32632

@@ -19,6 +19,7 @@ from gdiv.imagery.grid import grid_crs, with_crs
 from gdiv.imagery.local.folder import folder_of, read_folder
 from gdiv.imagery.local.folder_items import format_fates
 from gdiv.imagery.local.names import OTHER_BAND
+from gdiv.stack.summary import format_stack
 from gdiv.study.by_name import (
     describe_cube,
     load_planned,
@@ -33,7 +34,6 @@ from gdiv.study.stored.outputs import Context, holding, list_written
 from gdiv.study.stored.replaced import Replaced
 from gdiv.validation.other_map import OtherMap, fetch_mosaic, read_other_map
 from gdiv.velocity.derived.field import Field
-from gdiv.velocity.stack.summary import format_stack
 
 #: File with the verdict on each scene of an archive, and its columns.
 SCENES = "scenes_used.csv"

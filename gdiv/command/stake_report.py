@@ -11,10 +11,10 @@ import xarray as xr
 
 from gdiv.base.errors import counted
 from gdiv.imagery.files.locations import find_companion
+from gdiv.stack.product import annual_velocity
 from gdiv.validation.stake_files import StakeError, has_vectors, read_stake_file
 from gdiv.validation.stakes import COMPARED, STAKES, compare_with_stakes, score_stakes
 from gdiv.velocity.derived.headline import format_value
-from gdiv.velocity.stack.product import annual_velocity
 
 #: File of the comparison. Under the name of the stakes, it could replace them or be read as them.
 TABLE = "stakes_compared.csv"

@@ -36,7 +36,7 @@ from gdiv.figures.panels import (
     white_text,
 )
 from gdiv.figures.velocity import draw_flags
-from gdiv.images.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask
 from gdiv.velocity.derived.field import find_ice
 from gdiv.velocity.export import north_up
 from gdiv.velocity.flags import is_doubted

@@ -26,7 +26,7 @@ from gdiv.figures.panels import (
     styled,
     thin_image,
 )
-from gdiv.images.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask
 from gdiv.velocity.derived.areas import average_years, states_change
 from gdiv.velocity.derived.field import ProductError, find_ice
 from gdiv.velocity.export import north_up

@@ -16,7 +16,7 @@ from gdiv.figures.panels import (
     STRETCH,
     VERMILION,
 )
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 
 if TYPE_CHECKING:
     from bokeh.models import Column, ColumnDataSource, CustomJS, Tabs

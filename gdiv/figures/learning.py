@@ -25,7 +25,7 @@ from gdiv.figures.panels import (
     draw_pixel_scale,
     styled,
 )
-from gdiv.images.arrays import Flow
+from gdiv.pixels.arrays import Flow
 
 if TYPE_CHECKING:
     from gdiv.flow.training.scores import Sample

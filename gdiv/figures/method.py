@@ -8,7 +8,7 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from gdiv.figures.panels import BLUE, FIGURE_WIDTH, INK, QUANTITY, styled
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 
 #: Range of the colours of costs, standard deviations; chance seldom exceeds four.
 SCORES = (0, 7)

@@ -21,7 +21,7 @@ from gdiv.figures.panels import (
     draw_pixel_scale,
     styled,
 )
-from gdiv.images.arrays import Component, Image
+from gdiv.pixels.arrays import Component, Image
 
 ARC_POINTS = 30
 ARC_HEIGHT = 0.7  # of the spacing of rows, for a pair that spans all dates

@@ -28,7 +28,7 @@ from matplotlib.ticker import MaxNLocator, StrMethodFormatter
 from matplotlib.transforms import Affine2D, Bbox
 from shapely.geometry.polygon import orient
 
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 
 #: Width of most figures, inches: a column of a notebook or page.
 FIGURE_WIDTH = 7.4

@@ -38,7 +38,7 @@ from gdiv.figures.panels import (
     thin_image,
     white_text,
 )
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 
 if TYPE_CHECKING:
     from holoviews import Overlay

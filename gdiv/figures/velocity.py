@@ -38,7 +38,7 @@ from gdiv.figures.panels import (
     styled,
     thin_image,
 )
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
 
 SPEED_PERCENTILE = 98  # percentile of the speeds used as colour limit by default

@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from gdiv.images.arrays import Image, as_image
+from gdiv.pixels.arrays import Image, as_image
 
 #: Range of contrast whose squares and products stay well within float32.
 MIN_CONTRAST, MAX_CONTRAST = 1e-10, 1e10

@@ -15,7 +15,7 @@ from gdiv.imagery.grid import EAGER_PIXELS, LAYER_CHUNK, lazy_if_large
 from gdiv.imagery.stac.archive import open_service
 from gdiv.imagery.stac.assets import load_asset
 from gdiv.imagery.stac.items import PARTS, RESAMPLED
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 
 #: Optional file beside the scenes with the elevation of the ground, m.
 TERRAIN_FILE = "dem.tif"

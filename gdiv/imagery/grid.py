@@ -26,7 +26,7 @@ from pyproj import Proj, Transformer
 
 from gdiv.base.errors import check_limit
 from gdiv.catalog import Glacier
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 
 #: Pixels up to which a layer beside the scenes is held in memory (16 MB), and else its chunks.
 EAGER_PIXELS = 2**22

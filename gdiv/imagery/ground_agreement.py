@@ -14,8 +14,8 @@ from scipy.spatial import KDTree
 
 from gdiv.imagery.masks import ice_window
 from gdiv.imagery.shifts import MAX_SPREAD, MIN_BLOCKS, measure_shift
-from gdiv.images.arrays import Flow, Image, Mask, Series
-from gdiv.images.contrast import LIMIT, gaussian_blur, quick_contrast
+from gdiv.pixels.arrays import Flow, Image, Mask, Series
+from gdiv.pixels.contrast import LIMIT, gaussian_blur, quick_contrast
 
 #: Side of the cells over which the displacement is pooled, pixels: a quarter of that of a block.
 CELL = 16

@@ -12,7 +12,7 @@ from odc.geo.geobox import GeoBox
 from rasterio import features
 
 from gdiv.imagery.grid import grid_crs, pixel_centres
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 #: Distance from the ice at which stable ground begins, in metres (ten pixels of Sentinel-2). Ice
 #: beyond an old outline, shaded rims and mixed pixels are not stable.

@@ -11,7 +11,7 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import check_limit
 from gdiv.base.formats import with_scene_ids
 from gdiv.catalog import Glacier, Pairing
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 
 #: First processing baseline of Sentinel-2 with the Copernicus elevation model, of 30 March 2021.
 TERRAIN_BASELINE = "03.00"

@@ -29,7 +29,7 @@ from gdiv.base.formats import with_scene_ids
 from gdiv.base.parallel import load_in_task, map_tasks
 from gdiv.imagery.ground_agreement import describe_moving_ground, register_quickly
 from gdiv.imagery.shifts import MAX_SPREAD, MIN_BLOCKS, measure_shift as measure_shift
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 #: Pixels of all pairs that one machine registers at the same time, to limit memory.
 PARALLEL_PIXELS = 64_000_000

@@ -7,9 +7,9 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from gdiv.images.arrays import Image, Mask, as_image
-from gdiv.images.contrast import local_contrast
-from gdiv.images.statistics import nmad, pool_components
+from gdiv.pixels.arrays import Image, Mask, as_image
+from gdiv.pixels.contrast import local_contrast
+from gdiv.pixels.statistics import nmad, pool_components
 
 #: Side of a block in pixels; blocks overlap by half.
 BLOCK = 64

@@ -18,7 +18,7 @@ from gdiv.imagery.cube import CLASSES, load_numbers, scene_items
 from gdiv.imagery.fetching.by_place import RIM
 from gdiv.imagery.fetching.stack_cube import choose_bands, find_useless, most_scenes_of
 from gdiv.imagery.local.visibility import read_view
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 
 def select_useful(

@@ -4,15 +4,15 @@ import numpy as np
 import xarray as xr
 
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
+from gdiv.stack import STACK
 from gdiv.study.job import remove_checkpoints, solve_into
 from gdiv.study.study import Study
 from gdiv.study.useful_scenes import open_useful
 from gdiv.twin.truth import read_truth
 from gdiv.validation.mosaics import compare_with_truth, score_intervals, true_mosaic
 from gdiv.velocity.filters import stable_ground_velocity
-from gdiv.velocity.stack import STACK
-from gdiv.velocity.stack.large.tiled import TILE, fits_memory
+from gdiv.velocity.tiled import TILE, fits_memory
 
 
 def solve_stack(study: Study, lazy: bool = False) -> xr.Dataset:

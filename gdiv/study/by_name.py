@@ -21,14 +21,14 @@ from gdiv.imagery.inventory.finding import FoundGlacier, Place
 from gdiv.imagery.local.polygons import check_margin, draw_masks
 from gdiv.imagery.outlines import middle_of_years
 from gdiv.imagery.stac.items import MARKS, is_synthetic
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
+from gdiv.stack.product import velocity_from_stack
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.study.job import Solved, with_images, write_stack
 from gdiv.study.own_glacier import key_of
 from gdiv.study.stored.outputs import REPORT, Context, holding, save_product
 from gdiv.study.stored.replaced import Replaced
 from gdiv.velocity.periods import is_stack
-from gdiv.velocity.stack.product import velocity_from_stack
 
 #: Attributes of a cube that its velocity keeps.
 PROVENANCE = ("glacier_name", "rgi_id", "outline", "imagery", "scenes", "preview")

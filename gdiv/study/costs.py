@@ -6,7 +6,7 @@
 from typing import NamedTuple
 
 from gdiv.base.parallel import FEW_THREADS, count_cores
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 #: Assumed rate of a download, bytes per second; a modest line of 40 Mbit/s.
 DOWNLOAD_RATE = 5e6
@@ -66,7 +66,7 @@ def on_this_machine(seconds: float, threads: int = FEW_THREADS) -> float:
 
 def estimate_memory(ice: Mask, scenes: int, bands: int) -> float:
     """Estimate the peak memory, bytes, which the largest block decides."""
-    from gdiv.velocity.stack.large.layout import estimate_block, place_blocks  # loads Numba
+    from gdiv.stack.layout import estimate_block, place_blocks  # loads Numba
 
     blocks = (ice[place.window] for place in place_blocks(ice, scenes, bands))
     return (

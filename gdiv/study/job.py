@@ -19,18 +19,18 @@ import gdiv
 from gdiv.base.files import remove
 from gdiv.base.parallel import load_in_task
 from gdiv.figures.report.excerpt import clearest_summers
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
+from gdiv.pixels.windows import whole_of
+from gdiv.stack.assembly import ANNUAL
+from gdiv.stack.checkpoints import CHECKPOINTS, remove_blocks
+from gdiv.stack.covers import share_bare
+from gdiv.stack.summary import SUMMARISED, summarise_stack
 from gdiv.study.stored.outputs import Context, Writer, save_velocity
 from gdiv.study.stored.replaced import Replaced
+from gdiv.velocity import tiled
 from gdiv.velocity.export import STORE
 from gdiv.velocity.speeds import summarise_headline
-from gdiv.velocity.stack.checkpoints import CHECKPOINTS, remove_blocks
-from gdiv.velocity.stack.inputs.bare_ice import share_bare
-from gdiv.velocity.stack.large import tiled
-from gdiv.velocity.stack.large.layout import whole_of
-from gdiv.velocity.stack.large.tiled import list_tiles
-from gdiv.velocity.stack.maps.layers import ANNUAL
-from gdiv.velocity.stack.summary import SUMMARISED, summarise_stack
+from gdiv.velocity.tiled import list_tiles
 
 #: Pixels of each scene by which the background of a map is chosen; this bounds the memory.
 INSPECTED = 50_000

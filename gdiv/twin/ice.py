@@ -20,8 +20,8 @@ from scipy.interpolate import PchipInterpolator, make_interp_spline
 from scipy.spatial import cKDTree
 
 from gdiv.catalog import Branch, Glacier, TwinDescription
-from gdiv.images.arrays import Component, Image, Mask, Points, Series
-from gdiv.images.compilation import compile_kernel, inline_kernel
+from gdiv.pixels.arrays import Component, Image, Mask, Points, Series
+from gdiv.pixels.compilation import compile_kernel, inline_kernel
 from gdiv.twin.acquisitions import ICE_KEY, require_description, require_epsg
 
 #: Depth-averaged velocity relative to surface velocity, between 0.8 for pure deformation and 1 for

@@ -14,9 +14,9 @@ import numpy.typing as npt
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import Glacier, TwinConditions
-from gdiv.images.arrays import Component, Image, Mask, Series
-from gdiv.images.sampling import pixel_grid
-from gdiv.images.warping import interpolate, interpolate_spline
+from gdiv.pixels.arrays import Component, Image, Mask, Series
+from gdiv.pixels.sampling import pixel_grid
+from gdiv.pixels.warping import interpolate, interpolate_spline
 from gdiv.twin.acquisitions import SCENE_KEY, Acquisition, Distortion, require_description
 from gdiv.twin.ice import advect
 from gdiv.twin.surface import (

@@ -11,8 +11,8 @@ import numpy as np
 import numpy.typing as npt
 from scipy import ndimage
 
-from gdiv.images.arrays import Image, Mask
-from gdiv.images.textures import fractal_texture, smooth_field
+from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.textures import fractal_texture, smooth_field
 
 #: Bands of a scene, in this order.
 BANDS = ("blue", "green", "red", "nir")

@@ -15,8 +15,8 @@ from scipy import ndimage
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.imagery.stac.items import MARKS
-from gdiv.images.arrays import Image, Series
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.arrays import Image, Series
+from gdiv.pixels.textures import fractal_texture
 
 #: Rows and columns of a scene.
 SHAPE = (128, 176)

@@ -10,8 +10,8 @@ from scipy import ndimage
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import Front, Glacier
-from gdiv.images.arrays import Component, Image
-from gdiv.images.textures import fractal_texture, smooth_field
+from gdiv.pixels.arrays import Component, Image
+from gdiv.pixels.textures import fractal_texture, smooth_field
 from gdiv.twin.acquisitions import (
     FRONT_KEY,
     STANDING_KEY,

@@ -16,7 +16,7 @@ from gdiv.catalog.models import ItsLive
 from gdiv.imagery.files.quantities import SPEED, MapError, read_map
 from gdiv.imagery.files.rasters import open_raster
 from gdiv.imagery.grid import pixel_centres
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import format_value
 

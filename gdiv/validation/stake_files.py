@@ -27,7 +27,7 @@ from gdiv.imagery.files.locations import TABLE_SUFFIXES
 from gdiv.imagery.files.tables import Table, TableError, open_table, table_of_frame
 from gdiv.imagery.grid import Box, box_polygon
 from gdiv.imagery.outlines import VectorError, read_shapes
-from gdiv.images.arrays import Series
+from gdiv.pixels.arrays import Series
 from gdiv.validation.glamos import open_glamos
 
 #: Pairs of columns that may give the motion, in order of preference: velocity towards true east and

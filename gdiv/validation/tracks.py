@@ -13,7 +13,7 @@ import pandas as pd
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import listed
-from gdiv.images.statistics import nmad
+from gdiv.pixels.statistics import nmad
 from gdiv.validation.stake_files import survey_year
 
 #: Steps from which their scatter can be measured.

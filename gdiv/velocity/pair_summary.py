@@ -11,7 +11,6 @@ from gdiv.base.errors import counted
 from gdiv.imagery.local.image import ORBIT_ADVICE
 from gdiv.velocity.derived.headline import Headline
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
-from gdiv.velocity.pair import format_dates
 from gdiv.velocity.speeds import (
     UNITS,
     format_ground,
@@ -78,3 +77,10 @@ def _format_orbits(orbits: list[str]) -> str:
     if len(set(orbits)) > 1:
         return f"{names}. They cause false motion; use images of one orbit"
     return f"{names} for both images"
+
+
+def format_dates(reference_date: str, secondary_date: str) -> str:
+    """Format the ISO dates of a pair, with the time if both are on the same day."""
+    digits = 16 if reference_date[:10] == secondary_date[:10] else 10
+    start, end = (date[:digits].replace("T", " ") for date in (reference_date, secondary_date))
+    return f"{start} to {end}"

@@ -5,7 +5,7 @@ from typing import Any
 import numpy as np
 import xarray as xr
 
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import find_headline
 from gdiv.velocity.filters import stable_ground_velocity

@@ -21,7 +21,7 @@ from gdiv.base.parallel import (
     share_cores,
 )
 from gdiv.flow.raft.network import Raft
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 
 @pytest.mark.timeout(120)

@@ -12,7 +12,7 @@ from rasterio.transform import from_origin
 from rasters import write_geotiff
 
 from gdiv.command import main
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ from texture_pairs import shift_texture
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.inverse_search import search_patches
 from gdiv.flow.matching import local_correlation, rate_match
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 SOLVERS = [solve_horn_schunck, search_patches]
 TEXTURE = fractal_texture(64, 1.3, seed=0)

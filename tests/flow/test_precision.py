@@ -9,7 +9,7 @@ import gdiv
 from gdiv.flow.inverse_search import search_patches
 from gdiv.flow.matching import rate_match
 from gdiv.flow.precision import matchable_image
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 TEXTURE = fractal_texture(128, 1.3, seed=0).astype(float)
 IMAGES = TEXTURE[10:74, 10:74], TEXTURE[9:73, 8:72]

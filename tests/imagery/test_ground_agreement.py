@@ -10,7 +10,7 @@ from scipy import ndimage
 
 import gdiv
 from gdiv.imagery.ground_agreement import CELL, register_on_agreeing_ground
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 SIDE = 256
 TEXTURE = fractal_texture(SIDE, 1.2, seed=1)

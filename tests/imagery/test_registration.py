@@ -7,7 +7,7 @@ import xarray as xr
 from twin_scenes import true_displacement
 
 from gdiv.imagery import pairs, registration
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 from gdiv.twin.truth import read_truth
 
 

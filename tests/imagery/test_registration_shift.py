@@ -7,7 +7,7 @@ from real_sets import need_set
 from scipy import ndimage
 
 from gdiv.imagery import registration
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 
 def test_too_little_stable_ground_gives_no_shift():

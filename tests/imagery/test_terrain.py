@@ -8,7 +8,7 @@ from scipy import ndimage
 
 from gdiv.imagery import terrain
 from gdiv.imagery.local.own_data import standardise_cube
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 TEXTURE = fractal_texture(192, 1.2, seed=1)
 ROWS, COLUMNS = np.indices(TEXTURE.shape)

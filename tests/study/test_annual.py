@@ -21,7 +21,7 @@ from gdiv.imagery.cube import select_clear
 from gdiv.imagery.local.folder import describe_files
 from gdiv.imagery.local.folder_items import write_items
 from gdiv.imagery.useful import load_useful, select_useful
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 from gdiv.study import story
 from gdiv.study.annual import score_stack, solve_stack, stack_product
 from gdiv.study.own_glacier import describe_glacier

@@ -6,7 +6,7 @@ import xarray as xr
 from scipy import ndimage
 from twin_scenes import choose_clear_pair, read_asset, true_displacement
 
-from gdiv.images.contrast import local_contrast
+from gdiv.pixels.contrast import local_contrast
 from gdiv.twin.truth import read_truth, true_velocity, with_true_motion
 from gdiv.validation.mosaics import true_mosaic
 

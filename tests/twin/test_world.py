@@ -7,7 +7,7 @@ import pytest
 
 from gdiv.catalog import Front
 from gdiv.imagery.grid import study_grid
-from gdiv.images.sampling import pixel_grid
+from gdiv.pixels.sampling import pixel_grid
 from gdiv.twin.world import CalvingFront, World
 
 

@@ -9,7 +9,7 @@ from scipy import ndimage
 
 import gdiv
 from gdiv.flow.horn_schunck.solver import coarse_to_fine
-from gdiv.images.contrast import sobel_gradient
+from gdiv.pixels.contrast import sobel_gradient
 
 #: Northing below which the glacier flows south, by about three pixels per year.
 LOWER = 5_162_000

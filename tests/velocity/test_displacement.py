@@ -11,7 +11,7 @@ from velocity_fields import make_pair_table
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.inverse_search import search_patches
 from gdiv.imagery import pairs, registration
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 from gdiv.twin.truth import read_truth, with_true_motion
 from gdiv.velocity import displacement
 from gdiv.velocity.displacement import match_pairs

@@ -8,7 +8,7 @@ from velocity_fields import make_pair_table
 
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.inverse_search import search_patches
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 from gdiv.study.stored.writing import read_result, write_dataset
 from gdiv.velocity import displacement
 

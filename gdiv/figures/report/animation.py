@@ -9,7 +9,7 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.map_data import EMPTY
 from gdiv.figures.report.markup import Html, join, tag, to_base64
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.velocity.derived.field import Field, Points
 
 #: Distance between the rings, and their radius, pixels.

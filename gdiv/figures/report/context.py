@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import pandas as pd
 import xarray as xr
 
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.validation.other_map import OtherMap
 
 

@@ -7,13 +7,13 @@ from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task
 from gdiv.imagery.local.own_data import standardise_cube
+from gdiv.stack.covers import sample_places, share_bare
+from gdiv.stack.preparation import MIN_SIDE
+from gdiv.stack.product import describe_problem
 from gdiv.velocity.export import north_up
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint.frames import REMOVED, stationary_part
 from gdiv.velocity.joint.registered import register_scenes
-from gdiv.velocity.stack.inputs.bare_ice import sample_places, share_bare
-from gdiv.velocity.stack.preparation import MIN_SIDE
-from gdiv.velocity.stack.product import describe_problem
 
 #: Side of the excerpt, pixels; on a page, each is then large enough to be followed.
 SHOWN = 144

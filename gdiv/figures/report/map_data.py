@@ -13,7 +13,7 @@ from matplotlib import colormaps
 from gdiv.figures.change import largest_value
 from gdiv.figures.panels import QUANTITY, SIGNED, SPEED, scene_norm, speed_norm
 from gdiv.figures.report.markup import to_base64
-from gdiv.images.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.export import MAX_PACKED
 from gdiv.velocity.flags import DOUBTS, FLAGS

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from gdiv.flow.training.scores import Network, Sample, predict_samples
-from gdiv.images.arrays import Flow, Image
+from gdiv.pixels.arrays import Flow, Image
 
 #: Further shift to the right, pixels; no multiple of a cell, and within the motion of usual ice.
 SHIFT = 2

@@ -16,7 +16,7 @@ from typing import NamedTuple, TypeAlias
 
 import numpy as np
 
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 SETS = ("train", "validation", "test")
 SPLITS = ("random", "space", "date")

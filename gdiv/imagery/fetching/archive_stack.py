@@ -27,7 +27,7 @@ from gdiv.imagery.loading import load_scenes, open_layer
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.imagery.stac.assets import BAND_BYTES, SCL_SHADE, asset_bytes, classify
 from gdiv.imagery.stac.items import OVERVIEW, PARTS, RESAMPLED, is_synthetic, parts_of
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 Result = TypeVar("Result")
 #: Part of the scenes that may be unreadable. Archives have single damaged files; more point to the

@@ -21,7 +21,7 @@ from gdiv.imagery.judging.pixels import DARK_PERCENTILE, describe_failure
 from gdiv.imagery.stac.archive import SceneError
 from gdiv.imagery.stac.assets import read_asset, void_of_role
 from gdiv.imagery.stac.items import RESAMPLED, choose_offset, parse_item, parts_of, read_id
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 
 #: Folder in the user's cache, and the version of its files.
 FOLDER = "scenes"

@@ -12,7 +12,7 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.imagery.fetching.by_place import RIM
 from gdiv.imagery.files.reprojection import CHUNK, Window
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 #: Row and column of a square.
 Square: TypeAlias = tuple[int, int]

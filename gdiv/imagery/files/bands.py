@@ -22,7 +22,7 @@ from rasterio.io import DatasetReader
 from gdiv.base.files import short_message
 from gdiv.imagery.files.dates import date_in_name
 from gdiv.imagery.files.rasters import GridError, check_values, open_raster
-from gdiv.images.enlargement import ENLARGED, SIDE, measure_enlargement
+from gdiv.pixels.enlargement import ENLARGED, SIDE, measure_enlargement
 
 #: Common names of bands, and other words for them.
 COLOURS = ("blue", "green", "red", "nir", "swir1", "swir2", "pan")

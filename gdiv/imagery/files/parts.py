@@ -9,7 +9,7 @@ import numpy as np
 from shapely import Polygon, box
 
 from gdiv.imagery.files.rasters import is_void, open_raster
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 #: Tile of Sentinel-2 or HLS, or path and row of Landsat, in a name.
 TILE = re.compile(r"(?<![a-z0-9])(t?\d\d[c-x][a-z]{2}|\d{6})(?![a-z0-9])", re.I)

@@ -22,7 +22,7 @@ from gdiv.base.errors import FixableError, listed
 from gdiv.imagery.files.locations import bucket_options
 from gdiv.imagery.files.rasters import FILL_VALUES, exact_warp, open_raster
 from gdiv.imagery.grid import grid_crs
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 
 #: Metres, and years, by the pattern of a unit.
 LENGTHS = {

@@ -30,7 +30,7 @@ from gdiv.base.errors import FixableError
 from gdiv.imagery.files.connections import holding_connection
 from gdiv.imagery.files.locations import gdal_name, stored_file
 from gdiv.imagery.grid import SQUARE_TOLERANCE, grid_crs
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 #: Supported formats. Others, such as VRT, are text files that make GDAL read any file they name.
 DRIVERS = ["GTiff", "JP2OpenJPEG"]

@@ -29,7 +29,7 @@ from gdiv.imagery.files.locations import access_note
 from gdiv.imagery.files.signing import SigningError
 from gdiv.imagery.stac.assets import SCL_SHADE, classify, load_asset, read_asset
 from gdiv.imagery.stac.items import CROPPED, SceneItem, choose_offset
-from gdiv.images.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask
 
 #: Minimum number of scenes; of two that differ, either may be the obscured one.
 MIN_SCENES = 3

@@ -35,7 +35,7 @@ from gdiv.imagery.stac.items import (
     parts_of,
     read_id,
 )
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 #: Factor by which the grid is coarsened for inspecting pixels.
 COARSENING = 4

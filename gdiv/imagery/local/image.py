@@ -32,7 +32,7 @@ from gdiv.imagery.local.names import (
 from gdiv.imagery.local.own_grid import check_scale, place
 from gdiv.imagery.local.visibility import declared_voids, without_voids
 from gdiv.imagery.stac.items import orbit_in_path, read_orbit
-from gdiv.images.arrays import as_image
+from gdiv.pixels.arrays import as_image
 
 #: Attribute of an image from a file of several bands: whether a description chose the band.
 NEAR_INFRARED = "near_infrared"

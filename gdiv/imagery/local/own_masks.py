@@ -35,7 +35,7 @@ from gdiv.imagery.local.own_grid import (
 from gdiv.imagery.local.polygons import read_unstable, read_within
 from gdiv.imagery.local.visibility import declared_voids, unpack
 from gdiv.imagery.masks import ground_beyond, make_masks
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 
 #: A dataset or a dictionary of layers by their names in `ROLES`, or the ice alone.
 Masks: TypeAlias = Mapping[Any, Any] | xr.DataArray | gpd.GeoDataFrame | str | Path

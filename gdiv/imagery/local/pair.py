@@ -39,7 +39,7 @@ from gdiv.imagery.local.image import (
 from gdiv.imagery.local.names import find_images, look_up, read_date
 from gdiv.imagery.local.polygons import UNSTABLE_FILE, check_margin, draw_masks, read_within
 from gdiv.imagery.masks import MARGIN, SURROUNDINGS
-from gdiv.images.contrast import describe_weights, merge_bands
+from gdiv.pixels.contrast import describe_weights, merge_bands
 
 #: Hint for error messages about dates.
 HINT = 'give dates=("2020-08-03", "2021-08-08"), or --dates 2020-08-03 2021-08-08'

@@ -56,7 +56,7 @@ from gdiv.imagery.local.polygons import UNSTABLE_FILE, check_margin, draw_masks,
 from gdiv.imagery.local.visibility import classification_band
 from gdiv.imagery.masks import SURROUNDINGS
 from gdiv.imagery.stac.assets import read_classes
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 
 #: Bands that are added to the first by default, where all scenes have them at its resolution.
 FURTHER_BANDS = ("blue", "red")

@@ -22,7 +22,7 @@ from gdiv.imagery.elevation import TERRAIN_FILE, ElevationError, read_elevation
 from gdiv.imagery.files.locations import find_companions
 from gdiv.imagery.grid import grid_of_items, study_grid
 from gdiv.imagery.local.polygons import UNSTABLE_FILE
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.study.bases.storage import StoredStudy
 from gdiv.study.stored.results import result_path
 from gdiv.study.stored.uses import PIXELS

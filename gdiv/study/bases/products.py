@@ -48,10 +48,10 @@ class StudyProducts(StudyFigures):
         product : xarray.Dataset
             From `gdiv.study.annual.stack_product`.
         """
+        from gdiv.stack.checkpoints import CHECKPOINTS
+        from gdiv.stack.product import annual_velocity
         from gdiv.study.job import JOINED, Solved, remove_checkpoints, write_stack  # loads Numba
-        from gdiv.velocity.stack.checkpoints import CHECKPOINTS
-        from gdiv.velocity.stack.large.tiled import StoredMap
-        from gdiv.velocity.stack.product import annual_velocity
+        from gdiv.velocity.tiled import StoredMap
 
         surveys = compare_with_stakes(annual_velocity(product), self.stakes(), crs=self.glacier.crs)
         stakes = None if surveys.empty else surveys

@@ -16,11 +16,11 @@ from gdiv.imagery.grid import box_polygon, read_box, study_grid
 from gdiv.imagery.stac.archive import UnreachableError
 from gdiv.imagery.stac.assets import typical_bytes
 from gdiv.imagery.stac.items import parts_of
+from gdiv.stack.pairing import choose_pairs
 from gdiv.study.costs import Cost, estimate_stack
 from gdiv.study.opening import resolve_study
 from gdiv.study.region.groups import Group, group_glaciers
 from gdiv.study.study import Study
-from gdiv.velocity.stack.inputs.pairs import choose_pairs
 
 #: Reasons why a glacier cannot run: with any scenes, and with rendered scenes.
 ONE_DATE = "a stack needs readable scenes of two dates; widen the years or the season"

@@ -10,6 +10,7 @@ import xarray as xr
 
 from gdiv.base.errors import FixableError
 from gdiv.base.files import locked, read_record, remove_parts, write_json
+from gdiv.stack import STACK
 from gdiv.study.annual import stack_product
 from gdiv.study.job import Solved, write_stack
 from gdiv.study.region.ledger import Ledger
@@ -24,7 +25,6 @@ from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import find_headline
 from gdiv.velocity.export import write_shapes
 from gdiv.velocity.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within
-from gdiv.velocity.stack import STACK
 
 #: Notebooks whose methods the steps use.
 NOTEBOOKS = ("01", "02", "07", "11")

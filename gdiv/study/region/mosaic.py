@@ -9,12 +9,12 @@ import xarray as xr
 
 from gdiv.imagery.grid import with_crs
 from gdiv.imagery.stac.items import MARKS
-from gdiv.images.arrays import Series
+from gdiv.pixels.arrays import Series
+from gdiv.pixels.windows import Window, meet, overlap, within
 from gdiv.velocity.derived.field import find_ice
 from gdiv.velocity.flags import FLAGS
 from gdiv.velocity.products import CF_ATTRIBUTES
-from gdiv.velocity.stack.large.layout import Window, meet, overlap, within
-from gdiv.velocity.stack.large.tiled import (
+from gdiv.velocity.tiled import (
     StoredMap,
     Tile,
     blank_like,

@@ -16,6 +16,9 @@ from gdiv.imagery.fetching.archive_stack import NO_ICE
 from gdiv.imagery.local.own_data import standardise_cube
 from gdiv.imagery.masks import make_masks
 from gdiv.imagery.stac.archive import SceneError
+from gdiv.pixels.windows import within
+from gdiv.stack.product import describe_problem
+from gdiv.stack.seasons import Timeline
 from gdiv.study.job import remove_checkpoints, solve_into, with_background
 from gdiv.study.region.costs import ONE_DATE
 from gdiv.study.region.groups import Group
@@ -24,9 +27,6 @@ from gdiv.study.runner.freshness import Inputs, recipe_hash, signatures
 from gdiv.study.stored.outputs import Context
 from gdiv.study.stored.uses import OF_REGION
 from gdiv.study.study import Study
-from gdiv.velocity.stack.inputs.timeline import Timeline
-from gdiv.velocity.stack.large.layout import within
-from gdiv.velocity.stack.product import describe_problem
 
 
 def hash_inputs(study: Study) -> dict[str, str]:

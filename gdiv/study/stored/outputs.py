@@ -34,7 +34,7 @@ from gdiv.velocity.export import PRODUCT_FILES, write_product, write_zarr
 from gdiv.velocity.periods import is_stack
 
 if TYPE_CHECKING:
-    from gdiv.velocity.stack.large.tiled import StoredMap
+    from gdiv.velocity.tiled import StoredMap
 
 #: File of the record. It is not that of a run, because ``gdiv clean`` removes the folder of a run.
 CHECKSUMS = "checksums.json"

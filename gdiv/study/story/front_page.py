@@ -12,6 +12,7 @@ from gdiv.figures.report.map_data import collect_map
 from gdiv.figures.report.markup import Html, as_sentence, bullets, join, show_picture, tabulate, tag
 from gdiv.figures.report.page import SECTIONS, join_sections, write_page
 from gdiv.figures.report.sections import list_surveys, state_verdict
+from gdiv.stack.product import annual_velocity
 from gdiv.study.answer import ADVICE, NETWORK, STACK, choose_map, list_claims
 from gdiv.study.runner.execution import read_notebook
 from gdiv.study.runner.run import notebooks
@@ -22,7 +23,6 @@ from gdiv.study.study import Study
 from gdiv.study.summary import list_warnings
 from gdiv.study.tables import HEADINGS, join_intervals
 from gdiv.validation.stakes import compare_with_stakes
-from gdiv.velocity.stack.product import annual_velocity
 
 SCORED = (
     "Each map is the mean of the years that it has. Flagged vectors count, and a gap counts as no "

@@ -9,7 +9,8 @@ from scipy import ndimage
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import counted
 from gdiv.figures.method import Plane, plot_costs
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
+from gdiv.pixels.cells import PATCH
 from gdiv.study.story.pictures import show_speeds
 from gdiv.study.story.samples import sample_window
 from gdiv.study.study import Study
@@ -21,7 +22,6 @@ from gdiv.velocity.joint.dataset import SCENE, unit_speed
 from gdiv.velocity.joint.frames import DISTINCT
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.support import CONFIRMED
-from gdiv.velocity.stack.inputs.cells import PATCH
 
 #: A glacier of about 50 m/yr with an icefall that is six times as fast.
 ICEFALL = Tongue(seed=3, speed=5.0, icefall=5.0, snow=0.0, scenes=10)

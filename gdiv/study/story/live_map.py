@@ -11,6 +11,7 @@ from gdiv.base.errors import require_installed
 from gdiv.base.methods import method_label
 from gdiv.figures.interactive import MAP_OPTIONS, arrange_map, draw_background
 from gdiv.figures.panels import MOVING_FRACTION, SPEED, VERMILION
+from gdiv.stack.product import annual_velocity
 from gdiv.study.published import CHAIN, JOINT
 from gdiv.study.story.pictures import list_surveyed
 from gdiv.study.study import Study
@@ -18,7 +19,6 @@ from gdiv.twin.truth import read_truth
 from gdiv.validation.mosaics import true_mosaic
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.periods import is_stack
-from gdiv.velocity.stack.product import annual_velocity
 
 #: Cells of a layer, so that the saved page stays below 5 MB.
 MAX_CELLS = 60_000

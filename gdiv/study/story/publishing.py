@@ -4,6 +4,7 @@ import os
 from pathlib import Path
 
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
+from gdiv.stack.product import annual_velocity
 from gdiv.study.costs import LARGE
 from gdiv.study.published import JOINT
 from gdiv.study.stored.replaced import Replaced
@@ -11,7 +12,6 @@ from gdiv.study.stored.workspace import JOURNAL
 from gdiv.study.study import Study
 from gdiv.velocity.export import PRODUCT_FILES, write_geotiffs, write_product, write_zarr
 from gdiv.velocity.periods import with_own_period
-from gdiv.velocity.stack.product import annual_velocity
 
 #: Files of a product that hold its years.
 OF_YEARS = ("annual.zarr", "annual/*/*.tif")

@@ -11,12 +11,12 @@ from gdiv.base.errors import StudyError
 from gdiv.base.methods import method_label
 from gdiv.figures.rows import plot_speed_row
 from gdiv.imagery.local.stack import open_stack
+from gdiv.stack.product import velocity_from_stack
 from gdiv.study.stored.workspace import log_access
 from gdiv.study.study import Study
 from gdiv.twin.tongues import Tongue
 from gdiv.validation.real_data.sets import fetch_stack
 from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.stack.product import velocity_from_stack
 
 #: Swiss glaciers whose stacks have enough trusted ice for a score.
 SCORED = ("zmutt", "ischmeer", "rhone")

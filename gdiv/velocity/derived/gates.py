@@ -9,7 +9,7 @@ import shapely
 import xarray as xr
 
 from gdiv.base.errors import listed
-from gdiv.images.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask
 from gdiv.velocity.derived.field import Field, ProductError, each_period
 from gdiv.velocity.derived.shapes import (
     CHECK_PLACE,

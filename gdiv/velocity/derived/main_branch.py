@@ -15,7 +15,7 @@ import shapely
 from scipy import ndimage, sparse
 from scipy.sparse.csgraph import dijkstra
 
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.derived.shapes import CHECK_PLACE, Places, read_places
 

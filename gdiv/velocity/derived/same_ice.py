@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from gdiv.images.arrays import Image, Series
+from gdiv.pixels.arrays import Image, Series
 
 #: Relative change by which hidden ice may differ from the ice that is seen: that of a usual year.
 UNSEEN_CHANGE = 0.1

@@ -10,7 +10,7 @@ import shapely
 
 from gdiv.base.errors import listed
 from gdiv.imagery.outlines import Shapes, read_shapes
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.velocity.derived.field import Points, ProductError
 
 #: A file or a GeoDataFrame in any CRS, or one shape in the coordinates of the map.

@@ -11,7 +11,7 @@ import numpy as np
 import xarray as xr
 
 from gdiv.imagery.grid import with_crs
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.velocity.derived.field import Field, Points, ProductError
 from gdiv.velocity.periods import with_own_period
 from gdiv.velocity.standard_errors import median_resolution

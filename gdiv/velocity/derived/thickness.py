@@ -12,7 +12,7 @@ from gdiv.base.errors import listed
 from gdiv.base.files import redacted
 from gdiv.imagery.files.quantities import THICKNESS, THICKNESS_ERROR, VOIDS, read_map, resample_map
 from gdiv.imagery.local.visibility import unpack
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.velocity.derived.field import Field, ProductError
 
 #: Metres: one number, a raster file, or a map with a CRS.

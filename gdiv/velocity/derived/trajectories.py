@@ -8,7 +8,7 @@ import pandas as pd
 import shapely
 
 from gdiv.base.errors import listed
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.velocity.derived.field import Field, Points, ProductError
 from gdiv.velocity.derived.shapes import (
     CHECK_PLACE,

@@ -10,7 +10,7 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.imagery.elevation import read_elevation
 from gdiv.imagery.grid import grid_crs, pixel_centres, with_crs
-from gdiv.images.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask
 from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.exchange.model_grid import PROJECTION
 from gdiv.velocity.export import REPEATED_ATTRIBUTES

@@ -11,7 +11,7 @@ import xarray as xr
 from rasterio import features
 
 from gdiv.base.startup import return_freed_memory
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
 from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.derived.main_branch import SIGNIFICANT, find_centreline
 from gdiv.velocity.exchange.qgis_styles import style_hatching, style_lines, style_raster

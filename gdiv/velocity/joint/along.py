@@ -10,13 +10,24 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gdiv.images.arrays import Flow, Image, Mask
-from gdiv.images.compilation import compile_kernel, f32
-from gdiv.images.tracing import Array, Value, traced_kernel, traced_range, when
-from gdiv.images.vectors import LANES, REGISTER, divide, load_square, store, sum_each
+from gdiv.pixels.arrays import Flow, Image, Mask
+from gdiv.pixels.cells import CELL, Numbers, pool
+from gdiv.pixels.compilation import compile_kernel, f32
+from gdiv.pixels.splines import FRAME, read_moved, spline_coefficients
+from gdiv.pixels.tracing import (
+    LANES,
+    REGISTER,
+    Array,
+    Value,
+    divide,
+    load_square,
+    store,
+    sum_each,
+    traced_kernel,
+    traced_range,
+    when,
+)
 from gdiv.velocity.joint.frames import Frames, Pair
-from gdiv.velocity.stack.inputs.cells import CELL, Numbers, pool
-from gdiv.velocity.stack.inputs.splines import FRAME, read_moved, spline_coefficients
 
 
 class Products(NamedTuple):

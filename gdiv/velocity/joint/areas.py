@@ -8,7 +8,8 @@ from dask.base import compute
 from scipy import ndimage
 
 from gdiv.imagery.local.own_data import StackError
-from gdiv.images.arrays import Flow, Mask
+from gdiv.pixels.arrays import Flow, Mask
+from gdiv.pixels.cells import CELL, PATCH, pool
 from gdiv.velocity.joint.assessment import find_mapped
 from gdiv.velocity.joint.chunks import label_frames
 from gdiv.velocity.joint.dataset import (
@@ -25,7 +26,6 @@ from gdiv.velocity.joint.frames import DISTINCT
 from gdiv.velocity.joint.levels import Level
 from gdiv.velocity.joint.support import CONFIRMED
 from gdiv.velocity.joint.years import CHANGE
-from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
 
 #: Side of an area, and the pixels around it that its costs need.
 AREA, AREA_RIM = 320, 48

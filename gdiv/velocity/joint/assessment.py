@@ -10,14 +10,14 @@ import numpy as np
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.images.arrays import Flow, Image, Mask
+from gdiv.pixels.arrays import Flow, Image, Mask
+from gdiv.pixels.cells import CELL, WINDOW, distance_from, local_mean
+from gdiv.stack.assembly import Motion
 from gdiv.velocity.joint.dataset import Timing, to_flow
 from gdiv.velocity.joint.filling import fill_lost, mean_of_measured
 from gdiv.velocity.joint.frames import DISTINCT, SHORT
 from gdiv.velocity.joint.levels import SHORTER
 from gdiv.velocity.joint.support import CONFIRMED
-from gdiv.velocity.stack.inputs.cells import CELL, WINDOW, distance_from, local_mean
-from gdiv.velocity.stack.maps.surface import Motion
 
 
 @dataclass(frozen=True)

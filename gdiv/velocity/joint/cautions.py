@@ -7,7 +7,7 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import counted, listed
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
 from gdiv.velocity.flags import has_flag, is_trusted
 from gdiv.velocity.joint.assessment import DOUBTS, Estimate
 from gdiv.velocity.joint.dataset import Timing, unit_speed

@@ -10,7 +10,10 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task
-from gdiv.images.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.cells import CELL, PATCH, distance_from, pool
+from gdiv.pixels.windows import Window, overlap, within
+from gdiv.stack.product import with_crs_of
 from gdiv.velocity.joint.dataset import (
     Timing,
     list_images,
@@ -26,9 +29,6 @@ from gdiv.velocity.joint.search import search_levels
 from gdiv.velocity.joint.support import CHECKS, append_checks
 from gdiv.velocity.joint.windows import divide_evenly, map_windows
 from gdiv.velocity.products import layer_attributes
-from gdiv.velocity.stack.inputs.cells import CELL, PATCH, distance_from, pool
-from gdiv.velocity.stack.large.layout import Window, overlap, within
-from gdiv.velocity.stack.product import with_crs_of
 
 #: Pixels around a chunk beyond which the reach has ended, and votes and smoothing have faded.
 HALO = 144

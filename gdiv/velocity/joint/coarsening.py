@@ -6,11 +6,11 @@ import xarray as xr
 
 from gdiv.base.parallel import showing_progress
 from gdiv.base.startup import return_freed_memory
-from gdiv.images.arrays import Image
+from gdiv.pixels.arrays import Image
+from gdiv.pixels.cells import CELL, PATCH, pool
 from gdiv.velocity.joint.chunks import CHUNK
 from gdiv.velocity.joint.dataset import on_grid_of
 from gdiv.velocity.joint.support import CHECKS
-from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
 
 
 def average_cells(motion: xr.Dataset, frames: xr.Dataset) -> xr.Dataset:

@@ -14,10 +14,10 @@ from collections.abc import Sequence
 import numpy as np
 from scipy import sparse, spatial
 
-from gdiv.images.arrays import Image, Mask, Series
-from gdiv.images.compilation import compile_kernel
+from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.cells import PATCH, Numbers
+from gdiv.pixels.compilation import compile_kernel
 from gdiv.velocity.joint.frames import Pair
-from gdiv.velocity.stack.inputs.cells import PATCH, Numbers
 
 #: Half-width of the Lanczos kernel that interpolates between whole shifts, pixels.
 LOBES = 3

@@ -9,11 +9,11 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.imagery.local.own_data import StackError
-from gdiv.images.arrays import Flow, Image, Mask, Series
+from gdiv.pixels.arrays import Flow, Image, Mask, Series
+from gdiv.stack.scenes import Integers
+from gdiv.stack.seasons import Span, find_spans
 from gdiv.velocity.joint.frames import MAIN, SHORT, Frames, weigh_members
 from gdiv.velocity.joint.levels import Level, build_levels, choose_reaches, pair_scenes
-from gdiv.velocity.stack.inputs.scenes import Integers
-from gdiv.velocity.stack.inputs.seasons import Span, find_spans
 
 #: Dimension of the single scenes. Frames without it have only their top level.
 SCENE = "acquisition"

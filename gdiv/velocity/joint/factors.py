@@ -6,7 +6,7 @@ from functools import partial
 import numpy as np
 import xarray as xr
 
-from gdiv.images.arrays import Flow, Image, Series
+from gdiv.pixels.arrays import Flow, Image, Series
 from gdiv.velocity.joint.along import Along
 from gdiv.velocity.joint.assessment import DOUBTS, Estimate
 from gdiv.velocity.joint.chunks import map_levels

@@ -6,8 +6,8 @@ import cv2
 import numpy as np
 from scipy import ndimage
 
-from gdiv.images.arrays import Flow, Image, Mask
-from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
+from gdiv.pixels.arrays import Flow, Image, Mask
+from gdiv.pixels.cells import CELL, PATCH, pool
 
 
 def enlarge(layers: Image, factor: int) -> Image:

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from gdiv.images.arrays import Flow, Image, Mask
-from gdiv.velocity.stack.inputs.cells import blur, distance_from
+from gdiv.pixels.arrays import Flow, Image, Mask
+from gdiv.pixels.cells import blur, distance_from
 
 
 @dataclass(frozen=True)

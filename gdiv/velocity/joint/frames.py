@@ -10,10 +10,10 @@ from typing import NamedTuple, Self
 
 import numpy as np
 
-from gdiv.images.arrays import Image, Mask, Series
-from gdiv.images.contrast import Neighbourhoods
-from gdiv.velocity.stack.inputs.cells import WINDOW
-from gdiv.velocity.stack.inputs.scenes import Integers
+from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.cells import WINDOW
+from gdiv.pixels.contrast import Neighbourhoods
+from gdiv.stack.scenes import Integers
 
 #: Time within which scenes form one frame, intervals. Ice at ten pixels blurs by one.
 MERGED = 0.1

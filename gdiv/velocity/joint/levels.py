@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gdiv.images.arrays import Image, Series
+from gdiv.pixels.arrays import Image, Series
+from gdiv.stack.scenes import Integers
 from gdiv.velocity.joint.frames import MAIN, Frames, Pair, find_stationary, list_pairs
-from gdiv.velocity.stack.inputs.scenes import Integers
 
 #: Factor between the intervals of two levels. The last of `SCALES` has Sentinel-2's five days.
 SHORTER = 4

@@ -11,17 +11,16 @@ import xarray as xr
 from dask.delayed import delayed
 
 from gdiv.base.parallel import make_tasks
-from gdiv.images.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.cells import CELL, PATCH
+from gdiv.pixels.windows import Window, overlap, shape_of, whole_of, within
+from gdiv.stack.assembly import YX, Motion, Surface, with_years
 from gdiv.velocity.joint.assessment import Estimate, to_motion, unknown_variance
 from gdiv.velocity.joint.fields import continue_beyond, enlarge, pad_to_patches, to_pixels
 from gdiv.velocity.joint.frames import SHORT
 from gdiv.velocity.joint.windows import divide_evenly, join_windows, list_windows
 from gdiv.velocity.products import OF_SUMMER, layer_attributes
-from gdiv.velocity.stack.inputs.cells import CELL, PATCH
-from gdiv.velocity.stack.large.layout import Window, overlap, shape_of, whole_of, within
-from gdiv.velocity.stack.large.tiled import MAX_SHOWN
-from gdiv.velocity.stack.maps.layers import with_years
-from gdiv.velocity.stack.maps.surface import YX, Motion, Surface
+from gdiv.velocity.tiled import MAX_SHOWN
 
 #: Pixels around a chunk on which its interpolation depends, beside the paths of its vectors.
 SAMPLING_HALO = 4 * PATCH

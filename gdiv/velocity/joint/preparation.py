@@ -11,7 +11,14 @@ import xarray as xr
 from gdiv.base.parallel import load_in_task
 from gdiv.imagery.local.own_data import REVERSED, StackError, standardise_cube
 from gdiv.imagery.local.own_masks import Masks
-from gdiv.images.arrays import Image, Series
+from gdiv.pixels.arrays import Image, Series
+from gdiv.pixels.cells import CELL, distance_from
+from gdiv.pixels.windows import Window
+from gdiv.stack.drift import DRIFT
+from gdiv.stack.notes import name_lacks, name_moving_ground
+from gdiv.stack.preparation import MIN_SIDE, Problem
+from gdiv.stack.product import describe_problem, describe_scenes
+from gdiv.stack.scenes import Integers
 from gdiv.velocity.joint.dataset import SCENE
 from gdiv.velocity.joint.frames import (
     MAIN,
@@ -23,13 +30,6 @@ from gdiv.velocity.joint.frames import (
 from gdiv.velocity.joint.reach import find_reach, sample_places, score_dates, usual_interval
 from gdiv.velocity.joint.registered import register_cube
 from gdiv.velocity.joint.windows import map_windows
-from gdiv.velocity.stack.inputs.cells import CELL, distance_from
-from gdiv.velocity.stack.inputs.scenes import Integers
-from gdiv.velocity.stack.large.layout import Window
-from gdiv.velocity.stack.notes import name_lacks, name_moving_ground
-from gdiv.velocity.stack.preparation import MIN_SIDE, Problem
-from gdiv.velocity.stack.product import describe_problem, describe_scenes
-from gdiv.velocity.stack.solver.drift import DRIFT
 
 #: Scenes per orbit and summer from which pairs stay within their orbit. Registration leaves some
 #: parallax on thinned ice, but with fewer scenes the further pairs matter more.

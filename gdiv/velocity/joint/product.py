@@ -11,6 +11,11 @@ import xarray as xr
 
 from gdiv.base.errors import listed
 from gdiv.imagery.local.own_data import REVERSED, StackError, restore_order
+from gdiv.pixels.cells import WINDOW
+from gdiv.stack.notes import warn_of_notes
+from gdiv.stack.product import with_crs_of
+from gdiv.stack.seasons import time_coordinates
+from gdiv.stack.verdict import give_verdict
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint.assessment import Estimate, compare, judge
 from gdiv.velocity.joint.cautions import collect_notes
@@ -33,11 +38,6 @@ from gdiv.velocity.joint.rival_costs import rival_variance
 from gdiv.velocity.joint.support import CONFIRMED
 from gdiv.velocity.joint.years import Year, average_years, compare_years, judge_years
 from gdiv.velocity.periods import PERIODS
-from gdiv.velocity.stack.inputs.cells import WINDOW
-from gdiv.velocity.stack.inputs.seasons import time_coordinates
-from gdiv.velocity.stack.notes import warn_of_notes
-from gdiv.velocity.stack.product import with_crs_of
-from gdiv.velocity.stack.verdict import give_verdict
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH
 
 #: Distance over which errors are alike, pixels: the width of the neighbourhood that votes.

@@ -8,14 +8,14 @@ from typing import Any, NamedTuple
 import numpy as np
 from dask.base import compute
 
-from gdiv.images.arrays import Image, Mask, Series
+from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.cells import CELL, pool
+from gdiv.stack.scenes import Integers
 from gdiv.velocity.joint.fields import enlarge, to_cells
 from gdiv.velocity.joint.frames import DISTINCT, MAIN, MERGED, SHORT, TINY, merge_scenes
 from gdiv.velocity.joint.levels import MAX_REACH, MIN_REACH, SHORTER, Level
 from gdiv.velocity.joint.search import search_start
 from gdiv.velocity.joint.support import CONFIRMED, compare_with_reverse, measure_support
-from gdiv.velocity.stack.inputs.cells import CELL, pool
-from gdiv.velocity.stack.inputs.scenes import Integers
 
 #: Places of the sample, and their side in pixels.
 PLACES, SIDE = 8, 48

@@ -14,15 +14,16 @@ import xarray as xr
 import zarr
 
 from gdiv.base.parallel import has_cluster, load_in_task, showing_progress
-from gdiv.images.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.cells import distance_from
+from gdiv.pixels.windows import Window, shape_of
+from gdiv.stack.drift import visible_ground
+from gdiv.stack.layout import BUDGET, COPIES, FLOAT_BYTES
+from gdiv.stack.pairing import choose_pairs
+from gdiv.stack.preparation import Problem, prepare_block, to_contrast
+from gdiv.stack.registration import find_registration
+from gdiv.stack.scenes import SURROUNDINGS, Scenes
 from gdiv.velocity.joint.windows import map_windows
-from gdiv.velocity.stack.inputs.cells import distance_from
-from gdiv.velocity.stack.inputs.pairs import choose_pairs
-from gdiv.velocity.stack.inputs.scenes import SURROUNDINGS, Scenes
-from gdiv.velocity.stack.large.layout import BUDGET, COPIES, FLOAT_BYTES, Window, shape_of
-from gdiv.velocity.stack.preparation import Problem, prepare_block, to_contrast
-from gdiv.velocity.stack.solver.drift import visible_ground
-from gdiv.velocity.stack.solver.registration import find_registration
 
 #: Registered scenes up to this size stay in memory, bytes.
 KEPT = 5e8

@@ -3,17 +3,17 @@
 import numpy as np
 import xarray as xr
 
-from gdiv.images.arrays import Flow
+from gdiv.pixels.arrays import Flow
+from gdiv.pixels.cells import CELL, PATCH, pool
+from gdiv.pixels.correlation import Correlator
+from gdiv.stack.drift import drift_of_seasons
+from gdiv.stack.rivals import noise_of, rival_errors
+from gdiv.stack.search import SEARCH
 from gdiv.velocity.joint.chunks import map_levels
 from gdiv.velocity.joint.dataset import SCENE, Timing
 from gdiv.velocity.joint.frames import LONG, SHORT, list_pairs
 from gdiv.velocity.joint.labels import ENERGY
 from gdiv.velocity.joint.levels import Level
-from gdiv.velocity.stack.errors.rivals import noise_of, rival_errors
-from gdiv.velocity.stack.inputs.cells import CELL, PATCH, pool
-from gdiv.velocity.stack.solver.drift import drift_of_seasons
-from gdiv.velocity.stack.solver.numerics.correlation import Correlator
-from gdiv.velocity.stack.solver.search.start import SEARCH
 
 #: Most pairs that are correlated, which bounds the time.
 PAIRS = 16

@@ -11,13 +11,13 @@ import numpy as np
 from scipy import ndimage
 from scipy.special import softmax
 
-from gdiv.images.arrays import Flow, Image, Mask, Series
+from gdiv.pixels.arrays import Flow, Image, Mask, Series
+from gdiv.pixels.cells import CELL, PATCH, blur, pool
 from gdiv.velocity.joint.costs import lanczos_weights, sum_costs, window_of_cells
 from gdiv.velocity.joint.fields import enlarge, median_of_ice, to_cells
 from gdiv.velocity.joint.frames import MAIN, TINY, Frames
 from gdiv.velocity.joint.levels import SCALES, Level
 from gdiv.velocity.joint.support import CONFIRMED, measure_stillness, measure_support
-from gdiv.velocity.stack.inputs.cells import CELL, PATCH, blur, pool
 
 
 @dataclass(frozen=True)

@@ -8,12 +8,12 @@ from collections.abc import Iterator
 import numpy as np
 from scipy import ndimage
 
-from gdiv.images.arrays import Flow, Image
+from gdiv.pixels.arrays import Flow, Image
+from gdiv.pixels.cells import CELL, blur, local_mean, pool
 from gdiv.velocity.joint.along import Along
 from gdiv.velocity.joint.fields import continue_beyond, enlarge, to_cells
 from gdiv.velocity.joint.frames import REMOVED, TINY
 from gdiv.velocity.joint.levels import MAX_REACH, Level
-from gdiv.velocity.stack.inputs.cells import CELL, blur, local_mean, pool
 
 #: Sigma by which the motion is smoothed, so that it cannot follow noise, and of the check; cells.
 SMOOTHING, SIGMA_IN_CELLS = 1.0, 3.5

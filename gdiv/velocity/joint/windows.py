@@ -14,8 +14,8 @@ import dask.array as da
 import numpy as np
 
 from gdiv.base.parallel import make_tasks
-from gdiv.images.arrays import Image
-from gdiv.velocity.stack.large.layout import Window, overlap, shape_of, whole_of, within
+from gdiv.pixels.arrays import Image
+from gdiv.pixels.windows import Window, overlap, shape_of, whole_of, within
 
 
 def divide_evenly(shape: Sequence[int], largest: Sequence[int], step: int = 1) -> list[int]:

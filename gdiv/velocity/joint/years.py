@@ -13,14 +13,14 @@ import numpy as np
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.images.arrays import Mask
+from gdiv.pixels.arrays import Mask
+from gdiv.pixels.cells import CELL, WINDOW, distance_from, local_mean
 from gdiv.velocity.joint.assessment import DOUBTS, Estimate, compare, judge, select_patches
 from gdiv.velocity.joint.chunks import map_levels
 from gdiv.velocity.joint.coarsening import average_cells
 from gdiv.velocity.joint.factors import PEAK, find_factors
 from gdiv.velocity.joint.filling import FILLING
 from gdiv.velocity.joint.support import CHECKS, CONFIRMED, SIGMA_IN_CELLS, check_motion
-from gdiv.velocity.stack.inputs.cells import CELL, WINDOW, distance_from, local_mean
 
 
 @dataclass(frozen=True)

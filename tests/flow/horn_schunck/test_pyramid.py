@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from gdiv.flow.horn_schunck import pyramid
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ from texture_pairs import move_texture
 
 from gdiv.flow.horn_schunck.settings import Settings
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
-from gdiv.images.median import median_filter
+from gdiv.pixels.median import median_filter
 
 CLEAN = Settings(levels=5, weight=1, floor=0.3, median=1)
 #: The paper's solver without acceleration, with enough steps to converge.

@@ -9,7 +9,7 @@ from gdiv.flow.raft.prediction import predict_flow
 from gdiv.flow.training.loop import Training, sequence_loss, valid_pixels
 from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.flow.training.scores import score_network, score_zero_motion
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 
 def fingerprint(network):

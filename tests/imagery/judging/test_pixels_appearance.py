@@ -8,7 +8,7 @@ from real_sets import need_set
 from scipy import ndimage
 
 from gdiv.imagery.judging.pixels import judge_appearance, sample_glacier
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 SIDE = 96
 

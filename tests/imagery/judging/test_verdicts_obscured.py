@@ -10,7 +10,7 @@ from gdiv.catalog import Glacier, load_catalog
 from gdiv.imagery.best_pairs import choose_best_sets
 from gdiv.imagery.grid import grid_of_items
 from gdiv.imagery.local.folder_items import write_items
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 from gdiv.study.opening import resolve_source
 
 #: Snow-covered fraction of each synthetic scene.

@@ -14,7 +14,7 @@ from rasters import write_geotiff
 import gdiv
 from gdiv.imagery.files.rasters import PairError
 from gdiv.imagery.local.folder import FolderError, read_folder
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 
 pytestmark = pytest.mark.slow
 GRID = Affine(10, 0, 500_000, 0, -10, 5_090_000)

@@ -18,7 +18,7 @@ from gdiv.imagery.files.rasters import PairError
 from gdiv.imagery.grid import pixel_centres, with_crs
 from gdiv.imagery.local import own_grid
 from gdiv.imagery.local.own_data import restore_order, standardise_cube
-from gdiv.velocity.stack.product import StackError
+from gdiv.stack.product import StackError
 
 TIMES = pd.DatetimeIndex(DATES) + pd.Timedelta(hours=10)
 NUMBERS = np.stack([render(), render(moved=True)])

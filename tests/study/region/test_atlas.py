@@ -18,8 +18,8 @@ import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
 from gdiv.imagery.fetching.cached import CachedAsset
+from gdiv.stack.months import describe_months
 from gdiv.study.region import groups, member, running
-from gdiv.velocity.stack.change.months import describe_months
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 

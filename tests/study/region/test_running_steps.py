@@ -8,11 +8,11 @@ import xarray as xr
 
 from gdiv.command import main
 from gdiv.imagery.stac.archive import SceneError
+from gdiv.stack import blocks
 from gdiv.study.opening import open_study
 from gdiv.study.region import glacier, together
 from gdiv.study.stored.results import measure_size
 from gdiv.study.stored.run_record import write_run
-from gdiv.velocity.stack import blocks
 
 pytestmark = [pytest.mark.run, pytest.mark.usefixtures("blank_pictures")]
 

@@ -17,10 +17,10 @@ import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
+from gdiv.stack import layout
 from gdiv.study.region import running
 from gdiv.study.stored.outputs import check_outputs, holding, is_unfinished, save_product
 from gdiv.study.stored.replaced import Replaced
-from gdiv.velocity.stack.large import layout
 
 #: The command, which stops when its Zarr store lacks only its name.
 PAUSED = """

@@ -6,7 +6,7 @@ import rasterio
 from damage import DAMAGES, damaged, flip_bit
 
 from gdiv.command import main
-from gdiv.images.textures import fractal_texture
+from gdiv.pixels.textures import fractal_texture
 from gdiv.study.stored.outputs import check_outputs
 
 pytestmark = [pytest.mark.push, pytest.mark.usefixtures("blank_pictures")]

@@ -8,9 +8,9 @@ import xarray as xr
 from known_flow import CENTRE, line, make_channel, with_years
 
 import gdiv
+from gdiv.stack.product import StackError
 from gdiv.velocity.derived.field import ProductError
 from gdiv.velocity.derived.headline import format_area, format_value
-from gdiv.velocity.stack.product import StackError
 
 GATE = line((0, -400), (0, 400))
 FLUX = 40 * 600 * 100

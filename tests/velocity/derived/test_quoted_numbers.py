@@ -8,13 +8,13 @@ import xarray as xr
 from known_flow import line, make_channel, point, with_years
 
 import gdiv
+from gdiv.stack.statement import Errors, with_change
+from gdiv.stack.verdict import give_verdict
 from gdiv.study.stored.outputs import recording_outputs
 from gdiv.study.stored.replaced import Replaced
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import find_headline
 from gdiv.velocity.flags import DOUBTS, FLAGS, share_flagged
-from gdiv.velocity.stack.change.statement import Errors, with_change
-from gdiv.velocity.stack.verdict import give_verdict
 
 GATE = line((0, -450), (0, 450))
 FLUX = 40 * 600 * 100

@@ -1,1 +1,0 @@
-"""Operations on arrays of pixels, in NumPy and, in `gdiv.images.tensors`, in PyTorch."""

@@ -1,0 +1,109 @@
+"""Cubic B-splines of the scenes.
+
+Cheaper interpolation smooths noise most at half pixels, which pulls slow ice towards that motion.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+import cv2
+import numpy as np
+
+from gdiv.pixels.arrays import Image
+from gdiv.pixels.tracing import (
+    REGISTER,
+    ROW,
+    Array,
+    Value,
+    dot,
+    fill,
+    join,
+    load,
+    load_square,
+    shuffle,
+    split,
+    store_square,
+    traced_kernel,
+    traced_range,
+    when,
+    where,
+)
+
+Taps = Sequence[Value]
+#: Coefficients along an axis that one pixel needs, and that a square of pixels needs.
+TAPS = 4
+SPAN = ROW + TAPS - 1
+#: Pixels without data around an image, so that a cell can reach over its edge.
+FRAME = 2 * ROW
+# The inverse of the spline's kernel (1, 4, 1) / 6 decays by this factor per pixel.
+POLE = 3**0.5 - 2
+PREFILTER = (3**0.5 * POLE ** np.abs(np.arange(-6, 7))).astype(np.float32)
+
+
+def spline_coefficients(image: Image) -> Image:
+    """Compute the coefficients of the spline through the pixels of an image."""
+    return np.asarray(cv2.sepFilter2D(image, cv2.CV_32F, PREFILTER, PREFILTER), np.float32)
+
+
+def spline_weights(t: Value) -> Taps:
+    """Weigh the four coefficients around a point that lies `t` pixels beyond the second."""
+    s = 1 - t
+    before, after = s * s * s * (1 / 6), t * t * t * (1 / 6)
+    near = 2 / 3 + t * t * (0.5 * t - 1)
+    return before, near, 1 - before - near - after, after
+
+
+def spline_slopes(t: Value) -> Taps:
+    """Differentiate `spline_weights`."""
+    s = 1 - t
+    before, after = -0.5 * s * s, 0.5 * t * t
+    near = t * (1.5 * t - 2)
+    return before, near, 0 - before - near - after, after
+
+
+def interpolate_down(spline: Array, position: Value, down: Taps) -> list[Value]:
+    """Interpolate a square a fraction below a position; give one square for each tap across."""
+    width = spline.shape[1]
+    starts = [position + row * width - 1 for row in range(-1, SPAN - 1)]
+    lines = [load(spline, start, REGISTER) for start in starts[:-1]]
+    # A register has one value more than the span, which could lie beyond the end of the image.
+    last = load(spline, starts[-1] - 1, REGISTER)
+    lines.append(shuffle(last, last, [*range(1, REGISTER), 0]))
+    weights = [fill(tap, REGISTER) for tap in down]
+    a, b, c, d = (dot(weights, lines[row : row + TAPS]) for row in range(ROW))
+    upper, lower = join(a, b), join(c, d)
+    square = [REGISTER * row + column for row in range(ROW) for column in range(ROW)]
+    return [shuffle(upper, lower, (n + tap for n in square)) for tap in range(TAPS)]
+
+
+def displace(image: Image, field: Image) -> Image:
+    """Read each cell of an image beyond its place by a field (rows, columns, 2); 0 is no data."""
+    padded: Any = cv2.copyMakeBorder(image, FRAME, FRAME, FRAME, FRAME, cv2.BORDER_CONSTANT)
+    out = np.zeros(np.multiply(field.shape[:2], ROW), np.float32)
+    _displace(padded, spline_coefficients(padded), np.ascontiguousarray(field, np.float32), out)
+    return out[: len(image), : image.shape[1]]
+
+
+@traced_kernel
+def _displace(image: Array, spline: Array, field: Array, out: Array) -> None:
+    height, width = image.shape
+    for row in traced_range(0, field.shape[0]):
+        for column in traced_range(0, field.shape[1]):
+            left, top = FRAME + ROW * column, FRAME + ROW * row
+            u, v = field[row, column, 0], field[row, column, 1]
+            fits_across = (u >= 1 - left) & (u < width - ROW - 1 - left)
+            with when(fits_across & (v >= 1 - top) & (v < height - ROW - 1 - top)):
+                moved = read_moved(image, spline, top * width + left, u, v)
+                store_square(out, ROW * (row * out.shape[1] + column), moved)
+
+
+def read_moved(
+    image: Array, spline: Array, here: Value, u: Value, v: Value, step: Any = 0
+) -> Value:
+    """Read the square at a position plus a `step`, displaced by (u, v); 0 is no data."""
+    (right, u), (down, v) = split(u), split(v)
+    here, width = here + step, image.shape[1]
+    there = here + down * width + right
+    values = dot(spline_weights(u), interpolate_down(spline, there, spline_weights(v)))
+    nearest = there + (v >= 0.5) * width + (u >= 0.5)
+    return where(load_square(image, here) * load_square(image, nearest) == 0, 0, values)

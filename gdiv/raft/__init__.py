@@ -1,0 +1,1 @@
+"""RAFT: both networks, their tiles, one training loop, weights and prediction."""

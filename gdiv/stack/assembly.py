@@ -1,0 +1,227 @@
+"""Assemble the maps of a stack in a window: the mean, its rates of change, and the years.
+
+The blocks have their motion in pixels per year. `Surface` turns it into velocities on the ground.
+"""
+
+import math
+from collections.abc import Sequence
+from functools import partial
+from typing import Any, NamedTuple
+
+import cv2
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.base.parallel import load_in_task
+from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.sampling import pixel_grid
+from gdiv.pixels.windows import Window, overlap, whole_of, within
+from gdiv.stack.averaging import Periods
+from gdiv.stack.blending import Blend
+from gdiv.stack.blocks import Blocks
+from gdiv.stack.history import Period, Rate
+from gdiv.stack.lakes import NEVER
+from gdiv.stack.notes import Departure
+from gdiv.stack.one_block import Block
+from gdiv.stack.seasons import Span
+from gdiv.velocity.filters import SMOOTHING, find_slope, is_uphill
+from gdiv.velocity.flags import GCOS_THRESHOLD, HALF, flag_pixels, is_trusted
+from gdiv.velocity.products import layer_attributes
+from gdiv.velocity.standard_errors import speed_error
+
+YX = ("y", "x")
+#: Sigmas at which SciPy ends the Gaussian that smooths the elevation.
+TRUNCATION = 4
+#: Part of the speed that two standard errors must also exceed for the flag ``uncertain``. The limit
+#: in m/yr alone would flag all of an outlet that is known to a twentieth.
+UNCERTAIN = 0.25
+#: Error of the position of a margin, pixels; it lies anywhere in its pixel, and the error of a cell
+#: is too coarse to show that.
+MISPLACED = 1 / 3
+
+
+class Motion(NamedTuple):
+    """Maps of one period."""
+
+    velocity: Image  # (2, H, W); pixels per year, to the right and down
+    sigma: Image
+    pairs: Image
+    filled: Mask
+    stationary: Mask
+    missing: Mask
+
+
+class Surface:
+    """The ice, the scale and the slope in a window of a cube, which is north up."""
+
+    def __init__(self, cube: xr.Dataset, window: Window) -> None:
+        spacing = float(cube.attrs["spacing"])
+        self.ice: Mask = _read(cube.glacier, window)
+        scale = _read(cube.map_scale, window) if "map_scale" in cube.coords else 1
+        #: Size of each pixel on the ground.
+        self.metres = np.broadcast_to(spacing / scale, self.ice.shape).astype(np.float32)
+        self.corner = np.array([window[1].start, window[0].start], np.float32)[:, None, None]
+        self._slope = None
+        if "elevation" in cube:
+            reach = math.ceil(TRUNCATION * SMOOTHING / spacing) + 1
+            wide = overlap(window, whole_of(cube.glacier.shape), reach)
+            self._slope = find_slope(_read(cube.elevation, wide), spacing)[:, *within(window, wide)]
+
+    def to_velocity(self, motion: Motion, travel: float, fill: bool) -> xr.Dataset:
+        """Make the variables of a period whose vectors follow the ice for `travel` years."""
+        right, down = along_paths(motion.velocity, self.ice, travel, self.corner)
+        hidden = motion.missing | (motion.filled & (not fill))
+        scale = np.where(hidden, np.float32(np.nan), self.metres)
+        shear = np.hypot(*np.gradient(np.where(self.ice, motion.velocity, 0), axis=(1, 2)))
+        sigma = np.maximum(motion.sigma, MISPLACED * np.nan_to_num(shear) * self.ice)
+        layers = {"vx": right, "vy": -down, "vx_error": sigma[0], "vy_error": sigma[1]}
+        velocity = xr.Dataset({name: (YX, scale * values) for name, values in layers.items()})
+        velocity["v"] = np.hypot(velocity.vx, velocity.vy)
+        least = np.minimum(velocity.vx_error, velocity.vy_error)  # a zero vector has no direction
+        velocity["v_error"] = np.maximum(speed_error(velocity), least)
+        pairs = np.fmax(motion.pairs, 0) * ~motion.missing
+        velocity["count"] = (YX, pairs.round().astype(np.int16))
+        for name in velocity:
+            velocity[name].attrs = layer_attributes(str(name))
+        uphill = None if self._slope is None else is_uphill(velocity, self._slope)
+        masks = self.ice, motion.filled, motion.stationary
+        ice, filled, stationary = (xr.DataArray(mask, dims=YX) for mask in masks)
+        limit = (UNCERTAIN * velocity.v).clip(GCOS_THRESHOLD)
+        velocity["flags"] = flag_pixels(
+            velocity, ice, uphill, limit, filled=filled, stationary=stationary
+        )
+        return velocity
+
+
+def _read(layer: xr.DataArray, window: Window) -> Any:
+    return np.asarray(load_in_task(layer.data[window]))
+
+
+def along_paths(velocity: Image, ice: Mask, travel: float, corner: Image) -> Image:
+    """Give each pixel the mean velocity of the ice that starts there: that halfway along."""
+    field = np.where(ice, velocity, np.float32(np.nan))
+    known = np.isfinite(field)
+    channels = np.dstack(list(field))
+    # Positions count from the corner of the whole grid, so that every window rounds them alike.
+    starts = corner + pixel_grid((ice.shape[0], ice.shape[1]), np.float32)
+    for _ in range(2):  # the place halfway depends on the velocity there
+        x, y = np.float32(travel / 2) * np.where(known, velocity, 0) + starts - corner
+        sampled = cv2.remap(channels, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+        halfway = np.moveaxis(sampled, -1, 0)
+        velocity = np.where(known & np.isfinite(halfway), halfway, velocity)
+    return velocity
+
+
+#: Variables that exist for each year as well.
+ANNUAL = ("vx", "vy", "v", "vx_error", "vy_error", "v_error", "v_change_error", "count", "flags")
+RESOLUTION = {"units": "m", "long_name": "wavelength of which half the amplitude is kept"}
+CHANGE_ERROR = {"units": "meter/year", "long_name": "uncertainty that the years do not share"}
+#: Units and meaning of each rate of a `History`.
+RATES = {
+    "v_trend": ("trend", "meter/year^2", "linear trend of the speed"),
+    "v_seasonal": ("cycle", "meter/year", "speed of summer minus that of winter"),
+}
+
+
+class Layers:
+    """Maps of a stack in a window of its cube."""
+
+    def __init__(
+        self, blocks: Blocks, periods: Periods, cube: xr.Dataset, fill: bool, window: Window
+    ) -> None:
+        # The path of a vector may leave the window.
+        wide = overlap(window, whole_of(cube.glacier.shape), math.ceil(periods.longest) + 1)
+        self._inner = within(window, wide)
+        self._axes = {axis: cube[axis].values[span] for axis, span in zip(YX, window, strict=True)}
+        self._dates = pd.DatetimeIndex(cube.time.values)
+        self._periods = periods
+        self._blend = Blend(blocks.over(wide), wide)
+        self._surface = Surface(cube, wide)
+        self._to_velocity = partial(self._surface.to_velocity, travel=periods.travel, fill=fill)
+        self._filled = self._blend.mask(lambda block: block.assessment.filled)
+        self._stationary = self._blend.mask(lambda block: block.assessment.stationary)
+
+    def assemble(self) -> tuple[xr.Dataset, list[Departure]]:
+        """Assemble the mean and the years; add where each year departs from the mean flow."""
+        velocity = self._mean()
+        years, departures = zip(*map(self._year, self._periods.spans), strict=True)
+        velocity = with_years(velocity, years)
+        axes = {axis: (axis, values, layer_attributes(axis)) for axis, values in self._axes.items()}
+        coordinates = axes | self._periods.coordinates(self._dates)
+        rows, columns = self._inner
+        return velocity.isel(y=rows, x=columns).assign_coords(coordinates), list(departures)
+
+    def _mean(self) -> xr.Dataset:
+        blend, surface = self._blend, self._surface
+        motion = Motion(
+            velocity=blend.vectors(self._periods.mean_velocity, shaped=True),
+            sigma=blend.vectors(self._periods.mean_error),
+            pairs=blend.numbers(lambda block: block.assessment.pairs),
+            filled=self._filled,
+            stationary=self._stationary,
+            missing=blend.lost(NEVER - 1),
+        )
+        mean = self._to_velocity(motion)
+        resolution = blend.lengths(lambda block: block.assessment.resolution) * surface.metres
+        mean["resolution"] = (YX, np.where(surface.ice, resolution, np.nan), RESOLUTION)
+        for name in RATES:
+            self._add_rate(mean, name)
+        return mean
+
+    def _add_rate(self, mean: xr.Dataset, name: str) -> None:
+        kind, units, text = RATES[name]
+
+        def rate(block: Block) -> Rate:
+            return getattr(self._periods.history(block), kind)
+
+        carried = is_trusted(mean["flags"])
+        scale = np.where(carried, self._surface.metres, np.float32(np.nan))
+        value = scale * self._blend.lengths(lambda block: rate(block).value, shaped=True)
+        error = scale * self._blend.lengths(lambda block: rate(block).error, shaped=True)
+        relative = mean.v_error.values / mean.v.values.clip(1e-6)
+        mean[name] = (YX, value, {"units": units, "long_name": text})
+        attributes = {"units": units, "long_name": f"uncertainty (1 sigma) of the {text}"}
+        mean[f"{name}_error"] = (YX, np.hypot(error, relative * value), attributes)
+
+    def _year(self, span: Span) -> tuple[xr.Dataset, Departure]:
+        blend, periods = self._blend, self._periods
+
+        def own(block: Block) -> Period:
+            return periods.history(block).periods[span]
+
+        pairs = blend.numbers(lambda block: own(block).pairs)
+        missing = blend.lost(span[1]) | ~(pairs >= HALF)
+        doubted = blend.mask(lambda block: own(block).doubted) & ~missing
+        event = blend.mask(lambda block: own(block).measured) & ~missing
+        motion = Motion(
+            velocity=blend.vectors(lambda block: own(block).apply(block.velocity), shaped=True),
+            sigma=blend.vectors(partial(periods.period_error, span)),
+            pairs=pairs,
+            filled=(self._filled | doubted) & ~event,
+            stationary=self._stationary & ~event,
+            missing=missing,
+        )
+        year = self._to_velocity(motion)
+        on_ice = self._surface.metres * blend.lengths(partial(periods.change_error, span))
+        change = np.where(self._surface.ice, on_ice, year.v_error)
+        year["v_change_error"] = (YX, change + 0 * year.v.values, CHANGE_ERROR)
+        surging = blend.mask(lambda block: own(block).surging) & ~missing
+        rows, columns = np.nonzero(surging[self._inner])
+        return year, Departure(
+            doubted=int(doubted[self._inner].sum()),
+            measured=len(rows),
+            x=float(self._axes["x"][columns].sum()),
+            y=float(self._axes["y"][rows].sum()),
+            speed=float(np.nansum(year.v.values[self._inner][rows, columns])),
+        )
+
+
+def with_years(mean: xr.Dataset, years: Sequence[xr.Dataset]) -> xr.Dataset:
+    """Add the maps of each year to their mean."""
+    velocity = mean.copy()
+    for name in ANNUAL:
+        attributes = {"long_name": f"{name} of each year"} | years[0][name].attrs
+        values = np.stack([year[name].values for year in years])
+        velocity[f"annual_{name}"] = (("time", *YX), values, attributes)
+    return velocity

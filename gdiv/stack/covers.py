@@ -1,0 +1,161 @@
+"""Tell bare ice from what covers it: cloud, snow and shadow.
+
+Cloud and snow are brighter than the ice below them, and shadows are darker. A place therefore
+counts as bare while it is about as bright as in its darker scenes. Images without these covers,
+such as hillshades and radar, all rank alike.
+
+The edge of a cover, a front or a lake moves steadily and recurs in every summer, so every check
+would confirm its motion. Local contrast makes it look like texture. But it divides two areas, it is
+many times stronger than the texture around it, and unlike a moraine, the bare surface does not have
+it in that place. Such edges are masked.
+"""
+
+from dataclasses import dataclass
+from typing import Any
+
+import cv2
+import numpy as np
+import numpy.typing as npt
+
+from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.cells import CELL, pool, quantile_of_scenes
+from gdiv.pixels.contrast import log_brightness
+from gdiv.stack.scenes import THINNING, Integers
+
+
+@dataclass(frozen=True)
+class Bare:
+    """Limits of a bare place and of a clear scene."""
+
+    quantile: float = 0.2  # of the brightness of a place; fewer scenes have it in shadow
+    factor: float = 1.5  # of the brightness around that; snow has over two, shadow below a half
+    share: float = 0.7  # of the bare ice in the best scene of its season, for a clear scene
+    fewest: int = 8  # clear scenes of a season; with fewer, the stack has no choice
+    beyond: float = 0.02  # part of the ice without a clear scene; masked edges leave less
+    snow: float = 2.5  # brightness over that of the ground; bare ice has up to 2, and snow 3 to 5
+    sample: int = 5000  # pixels that are inspected
+
+
+BARE = Bare()
+
+
+def sample_places(images: Image, area: Mask) -> Image:
+    """Read some places that are spread evenly over an area, as (scenes, places)."""
+    rows, columns = np.nonzero(area)
+    step = len(rows) // BARE.sample + 1
+    return images[:, rows[::step], columns[::step]]
+
+
+def share_bare(brightness: Image) -> Series:
+    """Compute the share of some places that each scene shows bare, given (scenes, places)."""
+    return _is_bare(brightness).mean(1)
+
+
+def find_clear(brightness: Image, seasons: Integers) -> Mask:
+    """Find the scenes that show nearly as many places bare as the best of their season."""
+    is_bare, has_data = _is_bare(brightness), np.isfinite(brightness)
+    clear = np.zeros(len(seasons), bool)
+    for season in np.unique(seasons):
+        own = seasons == season
+        clear[own] = _are_best(is_bare[own])
+        # Ice beyond the swath of the best scenes needs others.
+        beyond = has_data[own].any(0) & ~has_data[own & clear].any(0)
+        if beyond.mean() > BARE.beyond:
+            clear[own] |= _are_best(is_bare[own][:, beyond])
+    return clear
+
+
+def _is_bare(brightness: Image) -> Mask:
+    usual = quantile_of_scenes(brightness, BARE.quantile)
+    return (brightness < usual * BARE.factor) & (brightness > usual / BARE.factor)
+
+
+def _are_best(is_bare: Mask) -> Mask:
+    shares = is_bare.mean(1)
+    best = np.sort(shares)[-BARE.fewest :]
+    return shares >= min(best[0], BARE.share * best[-1])
+
+
+def is_snowy(images: Image, ice: Mask, ground: Mask) -> bool:
+    """Check that most of the ice is under snow even in its darker scenes."""
+    on_ice, beside = (
+        np.nanmedian(quantile_of_scenes(sample_places(images, area), BARE.quantile))
+        for area in (ice, ground)
+    )
+    return bool(on_ice > BARE.snow * beside)
+
+
+#: Logarithms of the brightness, or their differences, in the unit of `Edges`; zero is no data.
+Levels = npt.NDArray[np.uint8]
+
+
+@dataclass(frozen=True)
+class Edges:
+    """A *step* is the range of the logarithm of the brightness in a window, without fine detail."""
+
+    window: int = 5  # side, pixels; it holds the half-shadow of a ridge
+    weakest: float = 0.3  # step of an edge; bare ice has about 0.1, a snow line or a shadow 1
+    stronger: float = 3.0  # factor by which an edge exceeds the usual step around it
+    around: int = 9  # side of that area, cells; a front wanders over less than half of it
+    margin: int = 1  # beside an edge, pixels; the filters of the contrast reach that far
+    unit: float = 0.025  # of the levels; a byte then spans a factor of 600
+    scenes: int = 40  # that show what is usual
+
+
+EDGES = Edges()
+WINDOW = np.ones((EDGES.window,) * 2, np.uint8)
+#: Level of the usual brightness, and of no difference. Shadows reach farther from it than snow.
+MIDDLE = 150
+
+
+def mask_passing_edges(images: Image) -> None:
+    """Set the passing edges in the brightness (scenes, H, W) to NaN."""
+    shown = [image for image in images if np.isfinite(image).any()]
+    sample = shown[:: len(shown) // EDGES.scenes + 1]
+    pixels = (image[np.isfinite(image)][::THINNING] for image in sample)
+    usual = np.median([np.median(log_brightness(each)) for each in pixels])
+    levels = [_to_levels(image, usual) for image in sample]
+    bare = _bare_surface(levels)
+    limit = np.maximum(EDGES.weakest / EDGES.unit, EDGES.stronger * _usual_step(levels))
+    margin = np.ones((2 * EDGES.margin + 1,) * 2, np.uint8)
+    for image in shown:
+        level = _to_levels(image, usual)
+        departure = (level.astype(np.int16) - bare + MIDDLE).clip(1, 255).astype(np.uint8)
+        departure *= (level > 0) & (bare > 0)
+        is_edge = np.minimum(_measure_steps(level), _measure_steps(departure)) > limit
+        image[cv2.dilate(is_edge.astype(np.uint8), margin) > 0] = np.nan
+
+
+def _to_levels(image: Image, usual: float) -> Levels:
+    level = (log_brightness(image) - np.float32(usual)) / np.float32(EDGES.unit) + MIDDLE
+    return np.fmax(level.clip(1, 255), 0).astype(np.uint8)
+
+
+def _bare_surface(levels: list[Levels]) -> Levels:
+    """Take the level that each pixel has in its darker scenes, a few rows at a time."""
+    parts = zip(*(np.array_split(level, len(levels)) for level in levels), strict=True)
+    known = (np.where(part, part, np.float32(np.nan)) for part in parts)
+    bare = np.vstack([quantile_of_scenes(each, BARE.quantile) for each in known])
+    return np.nan_to_num(bare).astype(np.uint8)
+
+
+def _measure_steps(level: Levels) -> Levels:
+    """Measure the step around each pixel; the median removes detail, but keeps edges sharp."""
+    valid = level > 0
+    areas = cv2.medianBlur(np.where(valid, level, cv2.dilate(level, WINDOW)), EDGES.window)
+    high: Any = cv2.dilate(areas * valid, WINDOW)
+    low: Any = cv2.erode(np.where(valid, areas, np.uint8(255)), WINDOW)
+    return (high - low) * valid
+
+
+def _usual_step(levels: list[Levels]) -> Image:
+    """Take the median of the steps in time, and then around each pixel."""
+    with np.errstate(invalid="ignore"):
+        steps = (_measure_steps(each).astype(np.float32) for each in levels)
+        shown = (pool(each > 0, CELL) for each in levels)
+        cells = [pool(step, CELL) / part for step, part in zip(steps, shown, strict=True)]
+    own = quantile_of_scenes(np.stack(cells), 0.5)
+    own[np.isnan(own)] = np.nanmedian(own)
+    usual = cv2.medianBlur(own.round().astype(np.uint8), EDGES.around).astype(np.float32)
+    height, width = levels[0].shape
+    return np.asarray(cv2.resize(usual, None, fx=CELL, fy=CELL), np.float32)[:height, :width]

@@ -1,0 +1,115 @@
+"""Find motion that all scenes confirm, but that is not the flow of the ice.
+
+- The cliffs of a wasting snout melt back in every year. Their paths end inside the glacier, where
+  the true flow arrives from the other side.
+- The edges of a wasting tongue creep inwards. They are too slow to leave their place, so
+  `covers.py` does not mask them. But along the motion, texture gets brighter as often as darker,
+  while an edge does only one of the two.
+- If a pond drains or a gap opens, all scenes of the next summer share that change. Held-out scenes
+  then confirm whichever motion fits it by chance, as a small island within still ice.
+"""
+
+from dataclasses import dataclass
+
+import numpy as np
+from scipy import ndimage
+
+from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.cells import CELL, ICE, WINDOW, Cells, Numbers, distance_from
+from gdiv.pixels.contrast import log_brightness
+from gdiv.stack.scenes import Brightness
+from gdiv.stack.solver import Solution
+from gdiv.stack.support import WINDOW_AREA
+from gdiv.velocity.flags import HALF
+
+#: Step of a path, cells; rounding would bend a shorter one.
+STEP = 2.5
+#: Doublings of a path; it then crosses any block.
+DOUBLINGS = 9
+#: Distance from its end at which the heading of a path is taken, pixels; nearer, both flows mix.
+APPROACH = 4 * WINDOW
+#: Cosine between two headings below which they oppose each other; tributaries join at less.
+OPPOSED = -0.5
+
+
+def find_counterflow(cells: Cells, velocity: Image) -> Mask:
+    """Find the cells whose paths end against the main flow that arrives there."""
+    ice = cells.ice
+    speed = np.hypot(*velocity.T)
+    heading = velocity / (speed[:, None] + 1e-9)
+    following = _next_cells(cells, heading)
+    is_end = np.bincount(_path_ends(following), minlength=cells.count) > 0
+    is_near = CELL * cells.pick(distance_from(cells.to_grid(is_end)))[ice] < APPROACH
+    arrivals = _path_ends(np.where(is_near, np.arange(len(following)), following))
+
+    # Each path counts by the speed at its start, so a large glacier outweighs its snout.
+    flux = np.bincount(arrivals, speed[ice], cells.count)
+    main = cells.smooth(flux[:, None] * heading, 2 * APPROACH)
+    is_opposed = (heading * main).sum(1) < OPPOSED * np.hypot(*main.T)
+    flagged = np.zeros(cells.count, bool)
+    flagged[ice] = is_opposed[arrivals]
+    return flagged
+
+
+def _next_cells(cells: Cells, heading: Image) -> Numbers:
+    """Take one step from each cell of the ice; a path slides along the margin."""
+    ahead = (cells.places + STEP * heading[:, ::-1])[cells.ice]
+    rows, columns = ahead.round().astype(int).clip(0, np.subtract(cells.zones.shape, 1)).T
+    nearest = ndimage.distance_transform_edt(cells.zones != ICE, return_indices=True)[1]
+    return cells.numbers[*nearest[:, rows, columns]]
+
+
+def _path_ends(following: Numbers) -> Numbers:
+    for _ in range(DOUBLINGS):
+        following = following[following]
+    return following
+
+
+@dataclass(frozen=True)
+class SlowEdges:
+    """Limits of an edge that stays near its place."""
+
+    motion: float = 1.0  # pixels in the main interval; a faster edge soon leaves its place
+    # Squared slopes of one sign minus those of the other, over their sum: three times as much. The
+    # texture of real glaciers has 0.1 to 0.2.
+    one_sided: float = 0.5
+    scenes: int = 16  # that are inspected
+
+
+SLOW_EDGES = SlowEdges()
+
+
+def find_slow_edges(given: Brightness, state: Solution) -> Mask:
+    """Find the slow cells in which the brightness only rises or only falls along the motion."""
+    cells, velocity = state.stack.cells, state.velocity
+    speed = np.hypot(*velocity.T)
+    heading = cells.to_pixels(velocity / (speed[:, None] + 1e-9))
+    signed, total = np.zeros((2, *given.ice.shape), np.float32)
+    for image in given.images[:: -(-len(given.images) // SLOW_EDGES.scenes)]:
+        down, right = np.gradient(log_brightness(np.where(given.ice, image, np.nan)))
+        slope = right * heading[..., 0] + down * heading[..., 1]
+        slope[np.isnan(slope)] = 0
+        signed += slope * np.abs(slope)
+        total += slope * slope
+    signed, total = (cells.smooth(cells.average(each), WINDOW) for each in (signed, total))
+    stays = cells.smooth(speed, WINDOW) * state.stack.interval < SLOW_EDGES.motion
+    return cells.ice & stays & (np.abs(signed) > SLOW_EDGES.one_sided * total)
+
+
+#: Area over which the windows spread one change, pixels.
+SMALL = 2 * WINDOW_AREA
+#: Support that many pairs of one or two years do not reach at the best of all false motions.
+BEYOND_CHANCE = 8.0
+
+
+def find_islands(cells: Cells, measured: Mask, stationary: Mask, support: Image) -> Mask:
+    """Find the small, weakly supported groups of `measured` cells among `stationary` ones."""
+    groups = cells.pick(ndimage.label(cells.to_grid(measured & cells.ice), np.ones((3, 3)))[0])
+    sizes = np.bincount(groups)[1:]
+    is_small = (CELL**2 * sizes < SMALL) & (sizes < HALF * cells.ice.sum())
+    still_around = cells.smooth(stationary, WINDOW, ~measured)
+    flagged = np.zeros(cells.count, bool)
+    for number in 1 + np.flatnonzero(is_small):
+        own = groups == number
+        flagged[own] = still_around[own].mean() > HALF and np.median(support[own]) < BEYOND_CHANCE
+    return flagged

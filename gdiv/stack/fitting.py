@@ -1,0 +1,193 @@
+"""Fit many pairs for one velocity, and weigh each lag class where it shows motion."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cached_property, lru_cache
+
+import numpy as np
+
+from gdiv.base.parallel import in_parallel
+from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.cells import Cells
+from gdiv.pixels.equations import Equations
+from gdiv.stack.pairing import (
+    ANNUAL,
+    LAG_CLASSES,
+    Pair,
+    Pairs,
+    main_pairs,
+    typical_interval,
+)
+from gdiv.stack.prior import Valley, find_valley
+from gdiv.stack.registration import PLACEMENT, orbits_are_separable
+from gdiv.stack.scenes import Scenes
+from gdiv.stack.seasons import Span
+from gdiv.stack.settings import Settings
+from gdiv.stack.two_layers import Fit, Source, fit_pair, stationary_penalty
+
+
+@dataclass(frozen=True)
+class Weighing:
+    """How much each pair and each lag class counts."""
+
+    #: Motion beyond which a pair is not used if there are shorter ones, pixels; paths bend, and
+    #: cells deform.
+    farthest: float = 45.0
+    #: Sigma of the window in which the scores of a lag class are averaged, pixels.
+    window: float = 5.0
+    #: Squared mean score at which a lag class counts half; chance gives a single pair 0.5.
+    chance: float = 0.3
+    #: Weight of the main pairs where no pair shows motion, as on still ice.
+    floor: float = 0.2
+    #: Motion from which the score of a pair counts fully, pixels.
+    full_motion: float = 1.6
+    #: Motion of the ice nearby from which a pair without a score has no weight, pixels.
+    lasting: float = 8.0
+    #: Motion up to which the two layers mix, pixels.
+    mixed: float = 1.5
+
+
+LAGS = Weighing()
+
+
+class Stack:
+    """What stays the same while a block is solved."""
+
+    def __init__(self, scenes: Scenes, pairs: Pairs, settings: Settings, ties: Pairs = ()) -> None:
+        self.scenes = scenes  # as they were given
+        self.pairs = pairs
+        self.ties = ties  # further pairs, which only register their scenes
+        self.settings = settings
+        self.cells = Cells(scenes.ice, scenes.seen)
+        self.penalty = stationary_penalty(self.cells, settings.stationary)
+        self.main = main_pairs(pairs)
+        #: Those of them that span a change of the terrain model between two seasons.
+        self.annual_ties = [pair for pair in ties if pair.lag >= ANNUAL]
+        # Beside such ties, the dates say nothing: a new terrain model always comes with new years.
+        in_one_view = [
+            scenes.orbits[pair.first] == scenes.orbits[pair.second] for pair in self.main
+        ]
+        #: The maps of the orbits cannot absorb motion.
+        self.separable = (
+            bool(np.mean(in_one_view) >= PLACEMENT.separable)
+            if self.annual_ties
+            else orbits_are_separable(scenes)
+        )
+        #: Typical interval of the main pairs, years.
+        self.interval = typical_interval(self.main)
+        #: The same of each lag class; zero if it has no pair.
+        lags = [[pair for pair in pairs if pair.lag == lag] for lag in range(len(LAG_CLASSES))]
+        self.intervals = np.array([typical_interval(each) if each else 0 for each in lags])
+
+    @cached_property
+    def valley(self) -> Valley:
+        """The shape of the ice before its flow is known, with walls on all sides."""
+        return find_valley(self.cells, self.scenes.spacing)
+
+    def span_of(self, pair: Pair) -> Span:
+        """Name the earlier and the later season of a pair."""
+        first, last = sorted(int(self.scenes.seasons[n]) for n in pair[:2])
+        return first, last
+
+    @cached_property
+    def tied_spans(self) -> set[Span]:
+        """The periods whose pairs all span a change of the terrain model."""
+        return set(map(self.span_of, self.annual_ties)) - set(map(self.span_of, self.pairs))
+
+    def carrying_interval(self, lags: list[Equations]) -> Image:
+        """Average the intervals of each cell by the information of their lag classes, years."""
+        information = np.array([lag.information for lag in lags])
+        return (self.intervals @ information + 1e-9 * self.interval) / (information.sum(0) + 1e-9)
+
+    def fit(
+        self,
+        registered: Scenes,
+        pairs: Pairs,
+        velocity: Image,
+        chosen: Mask,
+        terms: int,
+        leads: Image | None = None,
+    ) -> Iterator[tuple[Pair, Fit]]:
+        """Fit the layers of some pairs in the `chosen` cells, for a velocity in pixels per year."""
+        speed = np.hypot(*velocity.T)
+        shortest = min(pair.lag for pair in self.pairs)
+        splines, seasons = registered.splines, registered.seasons.tolist()
+
+        def seasons_left_out(pair: Pair) -> tuple[int, ...]:
+            # Within a season, the other scene shows the stationary layer best.
+            own = [seasons[pair.first], seasons[pair.second]] if pair.lag >= ANNUAL else seasons
+            return tuple(sorted(set(own)))
+
+        @lru_cache(maxsize=4)
+        def mean_without(seasons: tuple[int, ...]) -> Source:
+            return Source(*registered.mean_and_spline(seasons))
+
+        def fit(pair: Pair) -> tuple[Pair, Fit]:
+            first = registered.images[pair.first]
+            second = Source(registered.images[pair.second], splines[pair.second])
+            mean = mean_without(seasons_left_out(pair))
+            near = chosen & ((speed * abs(pair.interval) <= LAGS.farthest) | (pair.lag == shortest))
+            motion = follow_ice(velocity, leads, pair)
+            return pair, fit_pair(
+                first, second, mean, motion, near, self.cells, self.penalty, terms
+            )
+
+        return in_parallel(fit, sorted(pairs, key=seasons_left_out))
+
+
+def follow_ice(velocity: Image, leads: Image | None, pair: Pair) -> Image:
+    """Follow the ice from one date of a pair to the other, by the velocity halfway along its path.
+
+    `leads` (scenes, cells) are the years by which it is ahead of steady flow (`seasons.py`).
+    """
+    years = np.float32(pair.interval) + (
+        0 if leads is None else leads[pair.second] - leads[pair.first]
+    )
+    return np.stack([years * each for each in velocity.T], 1)
+
+
+@dataclass
+class Scores:
+    """Mean score of the pairs of each lag class, in each patch."""
+
+    total: Image  # (lags, patches)
+    count: Image
+
+    @classmethod
+    def zeros(cls, cells: Cells) -> "Scores":
+        """Begin without any pair."""
+        return cls(*np.zeros((2, len(LAG_CLASSES), len(cells.patches)), np.float32))
+
+    def add(self, pair: Pair, fit: Fit) -> None:
+        """Add a pair."""
+        self.total[pair.lag] += fit.score
+        self.count[pair.lag] += 1
+
+    def weights(self, stack: Stack, velocity: Image, local: Image) -> Image:
+        """Weigh each lag class, (lags, cells), by the part of its fit that is no chance.
+
+        A pair that has lost its texture still correlates by chance, which holds the velocity where
+        it is; the longer the interval, the more firmly.
+        """
+        cells = stack.cells
+        of_patches = self.total / self.count.clip(1)
+        score = cells.smooth(of_patches.T[cells.patch], LAGS.window).T.clip(0)
+        # Below a pixel, a moved scene also helps to average the noise of a stationary layer.
+        motion = np.outer(stack.intervals, np.hypot(*velocity.T))
+        distinct = (motion / LAGS.full_motion).clip(0, 1) ** 2
+        shown = distinct * score**2 / (score**2 + LAGS.chance)
+
+        is_short = np.arange(len(LAG_CLASSES)) <= max(pair.lag for pair in stack.main)
+        floor = LAGS.floor * np.outer(is_short, (1 - shown.max(0)) ** 2)
+        # Ice among fast ice is not still because its texture does not last.
+        floor /= 1 + (np.outer(stack.intervals, local) / LAGS.lasting) ** 4
+        weights = np.maximum(shown, floor)
+
+        if stack.settings.short_pairs:
+            # The precision of a pair grows with the square of its interval, so even a small weight
+            # would let long pairs overrule short ones that show the motion more clearly.
+            within = (distinct * score)[:ANNUAL].max(0)
+            between = score[ANNUAL:].max(0).clip(1e-3)
+            lasts = 1 / (1 + (within / between) ** 4)
+            weights[ANNUAL:] *= lasts
+        return np.where(cells.ice, weights, 1)

@@ -1,0 +1,191 @@
+"""The velocity of each period of a block, its trend and its cycle, with errors of change.
+
+An error of change leaves out what all periods share, which cancels in their differences.
+"""
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import numpy as np
+
+from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.stack.assessment import FLAGGING
+from gdiv.stack.events import Event
+from gdiv.stack.seasons import Kind, Span
+from gdiv.stack.solver import Solution
+from gdiv.stack.speed_in_time import VARIATION, WHOLE
+from gdiv.stack.support import CHECK_WINDOW, Support
+
+
+@dataclass(frozen=True)
+class Stating:
+    """Limits within which a period or a rate is stated."""
+
+    #: Score that a period should reach in a place, and the part of it below which it is in doubt.
+    expected: float = 3.0
+    missed: float = 0.45
+    #: Speed factor above the usual one from which a period is named in a warning.
+    surge: float = 0.6
+    #: Error relative to the spread of the prior above which a value would mostly repeat the prior.
+    carried: float = 0.3
+    #: Largest relative error of a cycle that is given; most glaciers vary by less than twice that.
+    roughest: float = 0.15
+    #: Part of the mean speed that a winter may lack; a cycle that nearly stops the ice has
+    #: diverged.
+    stopped: float = 0.8
+
+
+STATING = Stating()
+
+
+class Period(NamedTuple):
+    """Properties of each cell in one period; velocities are in pixels per year."""
+
+    speed_factor: Image
+    extra: Image  # (cells, 2); velocity of an event
+    error: Image  # of the speed factor
+    extra_error: Image  # of the event
+    warp: float  # false motion of warped scenes, which may hide a change
+    mean_error: float  # of the speed factor of all ice
+    pairs: Image  # number of those that measure it
+    measured: Mask  # by the search for events
+    surging: Mask  # an event, or far faster than the other periods
+    doubted: Mask  # its pairs do not show its motion
+
+    def apply(self, velocity: Image) -> Image:
+        """Turn the velocity of the model into that of this period."""
+        return velocity * self.speed_factor[:, None] + self.extra
+
+
+class Rate(NamedTuple):
+    """A change of the speed of each cell, with its error; NaN if the scenes cannot carry it."""
+
+    value: Image
+    error: Image
+    mean_error: float  # of all ice, relative to its speed
+
+
+class History(NamedTuple):
+    """Either the years or the summers of a block."""
+
+    periods: dict[Span, Period]
+    trend: Rate  # pixels per year, per year
+    cycle: Rate  # summer minus winter, pixels per year
+
+
+def trace_history(
+    state: Solution,
+    support: Support,
+    counts: dict[Span, Image],
+    events: dict[Span, Event],
+    spans: list[Span],
+) -> History:
+    """Describe some periods; `counts` has the pairs between every two seasons in each cell."""
+    speed_factor, timeline = state.speed_factor, state.speed_factor.timeline
+    nothing = np.zeros(state.stack.cells.count, np.float32)
+    calm = Event(np.zeros_like(state.velocity), nothing, nothing > 0, nothing > 0)
+    pairs = [_count_pairs(span, counts) + nothing for span in spans]
+    seen = np.array([each[state.stack.cells.ice].any() for each in pairs]) + 1e-9
+    speed_factors = np.array([timeline.speed_factors(span) for span in spans])
+    changes = speed_factors - np.average(speed_factors, 0, seen)
+    total_speed = np.hypot(*state.velocity[state.stack.cells.ice].T).sum() + 1e-9
+    total_speed += sum(np.hypot(*events.get(n, calm).extra.T).sum() for n in spans) / len(spans)
+    # Warped scenes add the same false motion to slow and to fast ice.
+    warp = 2**0.5 * VARIATION.season_error[speed_factor.is_adrift] * (len(spans) > 1)
+    usual_speed_factor = np.median(speed_factors @ speed_factor.amounts.T, 0)
+    # Where the mean is unknown, as in an icefall, an event may be the usual motion.
+    shown = support.fitted > STATING.expected
+    is_known = shown | (np.hypot(*state.velocity.T) * state.stack.interval < FLAGGING.still)
+    periods = {}
+    for span, own, change, count in zip(spans, speed_factors, changes, pairs, strict=True):
+        event = events.get(span, calm)
+        periods[span] = Period(
+            speed_factor=(1 + speed_factor.amounts @ own).clip(0).astype(np.float32),
+            extra=event.extra,
+            error=speed_factor.error(change).astype(np.float32),
+            extra_error=event.error,
+            warp=float(warp / np.ptp(timeline.ends(span)).clip(0.1)),
+            mean_error=float(
+                np.hypot(speed_factor.error_of_mean(change), event.error.sum() / total_speed)
+            ),
+            pairs=count,
+            measured=event.measured,
+            surging=is_known
+            & (
+                event.measured
+                | (speed_factor.amounts @ own - usual_speed_factor > STATING.surge) & shown
+            ),
+            doubted=(event.doubted | _is_missed(state, support, span)) & ~event.measured,
+        )
+
+    times = np.array([timeline.ends(span).mean() for span in spans])
+    times = (times - np.average(times, weights=seen)) * (seen > 1)
+    slope = times / (times @ times) if np.sum(seen > 1) > 1 else 0 * times
+    trend = _rate(state, slope @ speed_factors)
+    for weight, period in zip(slope.tolist(), periods.values(), strict=True):
+        usual = state.velocity * period.speed_factor[:, None]
+        trend.value[:] += weight * (np.hypot(*(usual + period.extra).T) - np.hypot(*usual.T))
+        trend.error[:] = np.hypot(trend.error, weight * np.hypot(period.extra_error, period.warp))
+    unsure = np.linalg.norm(slope * [events.get(span, calm).error.sum() for span in spans])
+    trend = trend._replace(mean_error=float(np.hypot(trend.mean_error, unsure / total_speed)))
+    summers = (timeline.kinds == Kind.SUMMER) / len(timeline.seasons) / (1 - timeline.summer)
+    cycle = _rate(state, (timeline.kinds == Kind.CYCLE) + summers)
+    cycle.error[:] = np.hypot(
+        cycle.error, VARIATION.sun_error[speed_factor.is_adrift] / timeline.summer
+    )
+    if (
+        spans[0][0] == spans[0][1] or cycle.mean_error > STATING.roughest
+    ):  # summers alone show no winter
+        cycle.value[:] = np.nan
+    cycle.value[timeline.summer * cycle.value > STATING.stopped * np.hypot(*state.velocity.T)] = (
+        np.nan
+    )
+    for event in events.values():
+        cycle.value[event.measured | event.doubted] = np.nan
+    return History(periods, trend, cycle)
+
+
+def _rate(state: Solution, weights: Series) -> Rate:
+    """Turn a weighted sum of the modes into a change of the speed."""
+    speed_factor = state.speed_factor
+    spread = np.linalg.norm(WHOLE[speed_factor.is_adrift, speed_factor.timeline.kinds] * weights)
+    error = speed_factor.whole.variance(weights)[0] ** 0.5
+    is_carried = (
+        0 < error < max(STATING.carried * spread, abs(speed_factor.whole.amounts[0] @ weights) / 3)
+    )
+    speed = np.hypot(*state.velocity.T) * (1 if is_carried else np.nan)
+    value, errors = (
+        speed * np.array([speed_factor.amounts @ weights, speed_factor.error(weights)])
+    ).astype("f4")
+    return Rate(value, errors, speed_factor.error_of_mean(weights))
+
+
+def _count_pairs(span: Span, counts: dict[Span, Image]) -> Image:
+    """Count the pairs that span a period, if any joins its own seasons.
+
+    Where the texture does not last a year, the pairs within both of its summers stand in.
+    """
+    none = np.zeros(1, np.float32)
+    direct = counts.get(span, none)
+    first, last = (counts.get((season, season), none) for season in span)
+    spanning = direct
+    if span[0] < span[1]:
+        around = (
+            count for ends, count in counts.items() if ends[0] <= span[0] and span[1] <= ends[1]
+        )
+        spanning = sum(around, none)
+    return np.where(direct > 0, spanning, (first + last) * (first * last > 0))
+
+
+def _is_missed(state: Solution, support: Support, span: Span) -> Mask:
+    """Find where the pairs of a period support its motion far less than those of others do."""
+    stack, cells = state.stack, state.stack.cells
+    own = [pair for pair in stack.pairs if stack.span_of(pair) == span]
+    if span in stack.tied_spans:
+        return cells.ice
+    lags = {pair.lag for pair in own}
+    alike = [pair for pair in stack.pairs if pair.lag in lags]
+    share = np.sqrt(support.count(own) / (support.count(alike) + 1e-6))
+    scores = np.column_stack([support.score(own), share * support.score(alike)])
+    found, expected = cells.smooth(scores, CHECK_WINDOW).T
+    return cells.ice & (expected > STATING.expected) & (found < STATING.missed * expected)

@@ -1,0 +1,344 @@
+"""Velocity of a glacier from all scenes of a cube, with errors, flags and years."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import pyproj
+import xarray as xr
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.files import replacing
+from gdiv.base.home import expand_home
+from gdiv.base.installation import __version__
+from gdiv.imagery.files.bands import find_band
+from gdiv.imagery.grid import with_crs
+from gdiv.imagery.local.image import SYNTHETIC_MARK
+from gdiv.imagery.local.own_data import StackError, restore_order, standardise_cube
+from gdiv.imagery.local.own_masks import Masks
+from gdiv.imagery.stac.items import MARKS
+from gdiv.pixels.contrast import describe_weights
+from gdiv.pixels.windows import Window, meet, whole_of
+from gdiv.stack import STACK
+from gdiv.stack.assembly import ANNUAL, Layers
+from gdiv.stack.averaging import Periods
+from gdiv.stack.blocks import Blocks, report
+from gdiv.stack.months import describe_months
+from gdiv.stack.notes import (
+    Departure,
+    collect_notes,
+    name_lacks,
+    warn_of_notes,
+)
+from gdiv.stack.pairing import LAG_CLASSES
+from gdiv.stack.preparation import MIN_SIDE, Problem
+from gdiv.stack.seasons import name_seasons
+from gdiv.stack.settings import Settings
+from gdiv.stack.statement import with_change
+from gdiv.stack.verdict import give_verdict, shows_motion, state_stillness, withhold_motion
+from gdiv.velocity.export import require_replaceable
+from gdiv.velocity.periods import PERIODS, complete_years, is_stack, own_periods, with_own_period
+from gdiv.velocity.products import CF_ATTRIBUTES
+from gdiv.velocity.standard_errors import CORRELATION_LENGTH, stated_length
+from gdiv.velocity.tiled import StoredMap, Tile, list_tiles, write_tiles
+
+#: Part of the information from which a lag class is named.
+NAMED = 0.03
+#: Maps on which the statements about the whole stack rest.
+JUDGED = (
+    "flags", "v", "vx", "vy", "v_trend", "v_trend_error", "v_seasonal", "annual_v", "annual_count",
+    "v_error",
+)  # fmt: skip
+
+
+def velocity_from_stack(
+    cube: xr.Dataset | xr.DataArray,
+    masks: Masks | None = None,
+    *,
+    max_speed: float | None = None,
+    fill: bool = True,
+    stationary: bool = True,
+    physics: bool = True,
+    steady: bool = False,
+    checkpoints: str | Path | None = None,
+    store: str | Path | None = None,
+) -> xr.Dataset:
+    """Compute the velocity of a glacier from all of its scenes at once.
+
+    Shading and crevasse fields that stay in place are separated from the texture that moves, which
+    a single pair cannot do. Scenes need no screening, registration or stable ground, and may be
+    from several orbits. The ice chooses the intervals; three or more summers work best.
+
+    Parameters
+    ----------
+    cube : xarray.Dataset or xarray.DataArray
+        From `gdiv.open_stack` or `gdiv.load_cube`, or your own, as from stackstac or odc-stac; it
+        may be lazy. It needs a date for each scene, coordinates of the pixels and their CRS, and
+        ``orbit`` if there are several. Bands are a dimension or variables. See "Your own cubes" in
+        the guide to your own scenes.
+    masks : xarray.Dataset, xarray.DataArray, geopandas.GeoDataFrame, path or dict, optional
+        The ice alone, or ``glacier``, ``stable`` and ``unstable`` ground and ``elevation`` by name,
+        on any grid; by default those in the cube. Each is optional. Without ``glacier``, every
+        pixel with data counts as ice, unless it is stable.
+    max_speed : float, optional
+        Limit of the search, m/yr. By default it widens as far as the ice moves.
+    fill : bool, optional
+        Keep the vectors that come from the prior. They have the flag ``filled``.
+    stationary : bool, optional
+        Model the layer that stays in place; switch it off only to see its effect.
+    physics : bool, optional
+        Expect ice to be slow at a wall and to keep its flux; else only smooth.
+    steady : bool, optional
+        Take the flow to be the same at all times; switch it on only to see what time adds.
+    checkpoints : str or pathlib.Path, optional
+        Folder in which each solved block is stored. A later call reuses the blocks that have the
+        same pixels, masks, options and code. Delete the folder when you have saved the result.
+    store : str or pathlib.Path, optional
+        Zarr store to which the maps are written tile by tile, for areas that exceed the memory.
+        The result is then lazy. An existing store is replaced once the new one is complete.
+
+    Returns
+    -------
+    xarray.Dataset
+        ``vx``, ``vy`` (along the axes of the map), the speed ``v`` and their errors in m/yr,
+        ``count``, ``flags`` and the ``resolution`` in m, as the mean of all years, on the ice and
+        up to 40 pixels around it.
+        As for an annual pair, a vector is the mean velocity of the ice that starts at its pixel.
+        ``annual_vx`` and the like have each year along ``time`` (see `annual_velocity`), and
+        ``glacier_speed`` its mean. ``v_trend`` is in m/yr per year, and ``v_seasonal`` is summer
+        minus winter. The attributes ``change`` and ``seasons`` state both in words.
+
+    Raises
+    ------
+    StackError
+        If the cube lacks a variable, a second date or ice with data.
+
+    Warns
+    -----
+    UserWarning
+        If the scenes cannot carry a result, or an assumption fails. The attributes ``verdict`` and
+        ``notes`` keep these texts.
+
+    Examples
+    --------
+    >>> cube = gdiv.open_stack("scenes", outline="glacier.gpkg")  # doctest: +SKIP
+    >>> gdiv.velocity_from_stack(cube).gdiv.to_geotiff("velocity")  # doctest: +SKIP
+    """
+    cube = standardise_cube(cube, masks, MIN_SIDE)
+    settings = Settings(stationary=stationary, physics=physics, unsteady=not steady)
+    velocity = solve_cube(
+        cube, settings, max_speed=max_speed, fill=fill, checkpoints=checkpoints, store=store
+    )
+    warn_of_notes(velocity)
+    return with_crs_of(restore_order(velocity, cube), cube)
+
+
+def solve_cube(
+    cube: xr.Dataset,
+    settings: Settings,
+    *,
+    max_speed: float | None = None,
+    fill: bool = True,
+    checkpoints: str | Path | None = None,
+    store: str | Path | None = None,
+) -> xr.Dataset:
+    """Solve a standard cube on its own grid, without warnings; see `velocity_from_stack`."""
+    folder = Path(expand_home(checkpoints)) if checkpoints else None
+    if store is None:
+        return SolvedStack(cube, settings, max_speed, fill, folder).load()
+    store = Path(expand_home(store))
+    require_replaceable(store)
+    store.parent.mkdir(parents=True, exist_ok=True)
+    with TemporaryDirectory(dir=store.parent) as scratch, replacing(store) as partial:
+        SolvedStack(cube, settings, max_speed, fill, folder or Path(scratch)).write(partial)
+    return xr.open_zarr(store, decode_coords="all")
+
+
+class SolvedStack:
+    """The solved blocks of a standard cube, whose maps go to the memory or to a store."""
+
+    def __init__(
+        self,
+        cube: xr.Dataset,
+        settings: Settings,
+        max_speed: float | None = None,
+        fill: bool = True,
+        folder: Path | None = None,
+    ) -> None:
+        if max_speed is not None and not 0 < max_speed < np.inf:
+            raise StackError(f"the largest speed must be above 0 m/yr, got {max_speed:g}")
+        problem = describe_problem(cube, max_speed, settings)
+        self.cube = cube
+        self._max_speed = max_speed
+        self._fill = fill
+        self._ice = cube.glacier.values
+        stable = cube.stable.values if "stable" in cube else np.zeros_like(self._ice)
+        self.blocks = Blocks(cube.reflectance.data, self._ice, stable, problem, folder)
+        self.periods = Periods(self.blocks, problem)
+        self._attributes = _describe(cube, self.periods, problem, max_speed)
+        grounds = [each.moving_ground for each in self.periods.findings]
+        self._lacks = name_lacks(problem, bool(np.isfinite(grounds).any()))
+        self._departures = np.zeros((len(self.periods.spans), len(Departure._fields)))
+
+    def load(self) -> xr.Dataset:
+        """Assemble all maps in memory."""
+        velocity = self._assemble(whole_of(self._ice.shape))
+        return self._judge(velocity if shows_motion(velocity) else self._withhold(velocity))
+
+    def write(self, path: Path) -> None:
+        """Write all maps to a new Zarr store, tile by tile."""
+        report("joining the blocks")
+        write_tiles(self._each_tile(), self.cube.y.values, self.cube.x.values, path)
+        stored = StoredMap(path)
+        sample = stored.sample(JUDGED)
+        if not shows_motion(sample):
+            stored.change_tiles(self._withhold)
+            sample = stored.sample(JUDGED)
+        stored.update(self._judge(sample))
+
+    def _withhold(self, velocity: xr.Dataset) -> xr.Dataset:
+        return withhold_motion(velocity, self._fill)
+
+    def _assemble(self, window: Window) -> xr.Dataset:
+        layers = Layers(self.blocks, self.periods, self.cube, self._fill, window)
+        velocity, departures = layers.assemble()
+        self._departures += departures
+        return velocity
+
+    def _each_tile(self) -> Iterator[Tile]:
+        for window in list_tiles(self._ice.shape):
+            is_solved = any(meet(window, place.window) for place in self.blocks.places)
+            if is_solved or self._ice[window].any():
+                # The series of a tile only reserve the place for those of all ice.
+                tile = self._with_change(self._assemble(window))
+                tile.attrs = {}
+                yield window, with_crs_of(tile, self.cube)
+
+    def _with_change(self, velocity: xr.Dataset) -> xr.Dataset:
+        return with_change(velocity, self.periods.errors, self.periods.timeline.summer)
+
+    def _judge(self, velocity: xr.Dataset) -> xr.Dataset:
+        """Add the series, the verdict and the notes to all pixels, or to a sample of them."""
+        departures = map(Departure._make, self._departures)
+        by_year = dict(zip(velocity.year.values.tolist(), departures, strict=True))
+        pixels = int(np.count_nonzero(self._ice))
+        findings = self.periods.findings
+        velocity = self._with_change(velocity).assign_attrs(self._attributes)
+        if all(each.is_still for each in findings):
+            velocity.attrs |= state_stillness(velocity)
+        velocity.attrs["verdict"] = give_verdict(velocity, self._max_speed)
+        spacing = self.cube.attrs["spacing"]
+        notes = collect_notes(velocity, findings, self._max_speed, by_year, pixels, spacing)
+        return velocity.assign_attrs(notes="\n".join(notes + self._lacks))
+
+
+def with_crs_of(velocity: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
+    """Give a result the CRS of its standard cube, if that has one."""
+    return with_crs(velocity, cube.attrs["crs"]) if cube.attrs.get("crs") else velocity
+
+
+def solve_with(cube: xr.Dataset, settings: Settings) -> xr.Dataset:
+    """Solve a cube with other settings, in memory and without warnings; for ablations."""
+    cube = standardise_cube(cube, None, MIN_SIDE)
+    return with_crs_of(restore_order(solve_cube(cube, settings), cube), cube)
+
+
+def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
+    """Select the velocity of each year from that of a stack.
+
+    Parameters
+    ----------
+    velocity : xarray.Dataset
+        From `velocity_from_stack`, or its Zarr store.
+
+    Returns
+    -------
+    xarray.Dataset
+        ``vx``, ``vy``, ``v``, their errors, ``count`` and ``flags`` along ``year``, that in which
+        the later summer ends, with the mean dates ``start`` and ``end`` of both summers; for
+        `gdiv.compare_with_stakes`. A year has no value where no pair measured it. Compare
+        years by ``v_change_error``, which leaves out the errors that they share.
+    """
+    if not is_stack(velocity):
+        if own_periods(velocity) is not None and "year" in velocity.coords:
+            return velocity  # the years of a stack already
+        raise StackError(
+            "this velocity has no years; pass the whole result of gdiv.velocity_from_stack"
+        )
+    velocity = velocity if "time" in velocity.dims else complete_years(velocity)
+    names = {f"annual_{name}": name for name in ANNUAL if f"annual_{name}" in velocity}
+    velocity = velocity.set_coords([name for name in ["spatial_ref"] if name in velocity])
+    if length := stated_length(velocity):
+        velocity = velocity.assign_attrs({CORRELATION_LENGTH: length})
+    return with_own_period(velocity[list(names)].rename(names).swap_dims(time="year"))
+
+
+def describe_problem(
+    cube: xr.Dataset, max_speed: float | None = None, settings: Settings | None = None
+) -> Problem:
+    """Read the times, orbits and pixel size of a cube from `standardise_cube`."""
+    dates = pd.DatetimeIndex(cube.time.values)
+    years = ((dates - dates[0]) / pd.Timedelta(days=DAYS_PER_YEAR)).to_numpy()
+    latitude = None
+    if crs := cube.attrs.get("crs"):
+        to_degrees = pyproj.Transformer.from_crs(crs, 4326, always_xy=True)
+        latitude = to_degrees.transform(float(cube.x.mean()), float(cube.y.mean()))[1]
+    spacing = float(cube.attrs["spacing"])
+    limit = (max_speed or np.inf) / spacing
+    seasons = name_seasons(dates, latitude)
+    infrared = find_band([str(name) for name in cube.band.values], "nir")
+    return Problem(
+        years=years,
+        seasons=seasons,
+        orbits=cube.orbit.values,
+        spacing=spacing,
+        limit=limit,
+        settings=settings or Settings(),
+        first=(dates[0].dayofyear - 1) / DAYS_PER_YEAR,
+        terrains=cube.terrain.values,
+        infrared=infrared - 1 if infrared else None,
+    )
+
+
+def describe_scenes(cube: xr.Dataset, method: str) -> dict[str, Any]:
+    """Make the attributes that state the scenes of a standard cube."""
+    dates = pd.DatetimeIndex(cube.time.values)
+    is_synthetic = SYNTHETIC_MARK in cube.attrs
+    first, last = f"{dates[0]:%Y-%m-%d}", f"{dates[-1]:%Y-%m-%d}"
+    kind = " (synthetic images)" if is_synthetic else ""
+    return {
+        **CF_ATTRIBUTES,
+        "title": f"Surface velocity from {method} of {len(dates)} scenes, {first} to {last}{kind}",
+        "date_start": first,
+        "date_end": last,
+        "source": f"gdiv {__version__}",
+        "scene_dates": " ".join(dates.strftime("%Y-%m-%d")),
+        "relative_orbits": " ".join(str(orbit or "unknown") for orbit in cube.orbit.values),
+        **{name: cube.attrs[name] for name in ["resampled"] if name in cube.attrs},
+        **(MARKS if is_synthetic else {}),
+    }
+
+
+def _describe(
+    cube: xr.Dataset, periods: Periods, problem: Problem, max_speed: float | None
+) -> dict[str, Any]:
+    """Attributes that state the scenes, and what was chosen for them."""
+    findings = periods.findings
+    parts = zip(LAG_CLASSES, periods.lags, strict=True)
+    lags = [f"{lag.name} {100 * part:.0f} %" for lag, part in parts if part >= NAMED]
+    searched = problem.spacing * max(each.searched for each in findings)
+    return describe_scenes(cube, "a stack") | {
+        "matcher": STACK,
+        PERIODS: len(periods.spans),
+        "pairs": max(each.pairs for each in findings),
+        "intervals": ", ".join(lags),
+        "held_out_score": round(float(np.mean([each.confirmation for each in findings])), 1),
+        "solved_pixel": problem.spacing * max(each.factor for each in findings),
+        "bands": describe_weights(cube.band.values, np.mean([each.bands for each in findings], 0)),
+        "max_speed": float(max_speed or round(searched)),
+        "travel_years": periods.travel,
+        **describe_months([each.months for each in findings]),
+    }

@@ -1,0 +1,260 @@
+"""Place the scenes on one another: a shift per scene, and a map of false motion per orbit.
+
+A shift that grows with time looks like a uniform velocity. `drift.py` separates
+the two; the steps here leave the trend of the shifts as it is.
+"""
+
+from dataclasses import dataclass, replace
+
+import numpy as np
+from scipy import ndimage, sparse
+from scipy.sparse import csgraph
+
+from gdiv.base.parallel import in_parallel
+from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.cells import CELL, PATCH, Cells, blur, number_cells, pool, spread
+from gdiv.pixels.correlation import Correlator, find_peaks
+from gdiv.pixels.equations import Equations, block_diagonal, solve_field
+from gdiv.pixels.splines import displace
+from gdiv.stack.pairing import Pair, Pairs
+from gdiv.stack.prior import CURVATURES, SLOPES, differences
+from gdiv.stack.scenes import Integers, Scenes
+
+#: Shifts between two scenes that are tried, pixels.
+SHIFTS = np.arange(-5.0, 6.0)
+
+
+@dataclass(frozen=True)
+class Placement:
+    """Expected errors of the scenes, and limits of their correction."""
+
+    #: Expected shift of a scene, pixels; Sentinel-2's before 2021.
+    shift_spread: float = 0.5
+    #: Shift at which a peak of the correlation counts half, pixels. Ground that moves has its own
+    #: peak.
+    likely_shift: float = 2.5
+    #: Error of a pair's shift that no number of pixels removes, and the misfit of a false one,
+    #: pixels.
+    shift_floor: float = 0.05
+    misfit: float = 0.7
+    #: Weight of the shift of a pair per unit of its correlation above chance, 1 / pixel.
+    precision: int = 200
+    chance: float = 0.02
+    #: Standard errors beyond which a trend of the shifts is taken for motion of the ice.
+    implausible: float = 3.0
+    #: Sigma of the window of an orbit's first map, patches.
+    map_window: float = 2.0
+    #: Pairs of that map, the shortest first; the solver refines it with all.
+    map_pairs: int = 64
+    #: Weight of the smoothness of an orbit's map, and its longest step, pixels.
+    map_smoothness: float = 300.0
+    map_step: float = 0.7
+    #: Part of a step that is taken. The velocity corrects the same misfit in the same step, and
+    #: both together would overshoot.
+    damping: float = 0.7
+    #: Part of the variance of the dates that must lie within orbits to tell their maps from motion.
+    separable: float = 0.25
+
+
+PLACEMENT = Placement()
+
+
+@dataclass(frozen=True)
+class Registration:
+    """Where scenes show a point, relative to its place; pixels, to the right and down."""
+
+    shifts: Series  # (scenes, 2)
+    maps: Image  # (orbits, rows, columns, 2) of patches; that of the first orbit is zero
+
+    def apply(self, scenes: Scenes, out: Image | None = None) -> Scenes:
+        """Resample the scenes, so that a point that stays has one position in all."""
+        everywhere = np.ones(self.maps.shape[1:3], bool)
+        grid = tuple(-(-side // CELL) for side in scenes.ice.shape)
+        fields = [spread(each, everywhere, PATCH // CELL, grid) for each in self.maps]
+        images = np.empty_like(scenes.images) if out is None else out
+
+        def resample(scene: int) -> None:
+            field, shift = fields[scenes.orbits[scene]], self.shifts[scene].astype(np.float32)
+            images[scene] = displace(scenes.images[scene], field + np.tile(shift, (grid[1], 1)))
+
+        list(in_parallel(resample, range(len(images))))
+        return replace(scenes, images=images)
+
+
+def orbits_are_separable(scenes: Scenes) -> bool:
+    """Check that pairs within orbits fix the velocity, so that a map cannot absorb it."""
+    within = _deviations(scenes.years, _indicators(scenes.orbits))
+    return bool(within.var() >= PLACEMENT.separable * scenes.years.var())
+
+
+def find_registration(
+    scenes: Scenes, pairs: Pairs, ground: Mask | None, mapped: bool = True
+) -> Registration:
+    """Register the scenes of each orbit on the `ground`, or else on the ice; then the orbits."""
+    maps = np.zeros((scenes.orbits.max() + 1, *pool(scenes.ice, PATCH).shape, 2), np.float32)
+    within = [pair for pair in pairs if scenes.orbits[pair.first] == scenes.orbits[pair.second]]
+    shifts = _find_shifts(scenes, within, scenes.ice if ground is None else ground)
+    registration = Registration(_without_motion(scenes, shifts) if ground is None else shifts, maps)
+    target = scenes.seen if orbits_are_separable(scenes) else ground
+    if len(maps) > 1 and target is not None:
+        registered = registration.apply(scenes)
+        for known, orbit in _chain_orbits(scenes.orbits, pairs):
+            maps[orbit] = maps[known] + _find_map(registered, pairs, known, orbit, target)
+    if not mapped:
+        maps[:] = np.median(maps, (1, 2), keepdims=True)
+    return registration
+
+
+def _trust(pair: Pair) -> float:
+    """Weight of a pair; the ice moves little in a short interval."""
+    return 1 / (1 + 10 * abs(pair.interval))
+
+
+def _correlate(images: Correlator, first: int, second: int, patches: Mask) -> Image:
+    volume = np.zeros((patches.sum(), len(SHIFTS), len(SHIFTS)), np.float32)
+    images.add(volume, first, second, SHIFTS)
+    return volume
+
+
+def _find_shifts(scenes: Scenes, pairs: Pairs, target: Mask) -> Series:
+    """Shifts of the scenes that explain the peaks of most pairs."""
+    unit = np.eye(len(scenes.years))
+    patches = pool(target, PATCH) > 0
+    images = Correlator(lambda n: scenes.images[n] * target, patches)
+    likely = 1 / (1 + (SHIFTS**2 + SHIFTS[:, None] ** 2) / PLACEMENT.likely_shift**2)
+
+    def measure(pair: Pair) -> Series:
+        mean = _correlate(images, pair.first, pair.second, patches).mean(0)
+        best = np.unravel_index((mean * likely).argmax(), mean.shape)
+        distance = np.abs(np.indices(mean.shape) - np.reshape(best, (2, 1, 1))).max(0)
+        shift, height = find_peaks(np.where(distance <= 2, mean, 0))
+        return np.append(
+            shift,
+            PLACEMENT.precision * max(float(height) - PLACEMENT.chance, 0) * _trust(pair) ** 0.5,
+        )
+
+    measured = np.reshape(list(in_parallel(measure, pairs)), (-1, 3))
+    peaks, precision = measured[:, :2], measured[:, 2]
+    rows = np.reshape([unit[j] - unit[i] for i, j, *_ in pairs], (-1, len(unit)))
+    weights = precision**2
+    for _ in range(6):  # pairs that have locked onto the moving layer lose their weight
+        matrix = rows.T * weights @ rows + unit / PLACEMENT.shift_spread**2
+        shifts = np.linalg.solve(matrix, rows.T * weights @ peaks)
+        weights = (
+            precision**2 / (1 + ((rows @ shifts - peaks) ** 2).sum(1) / PLACEMENT.misfit**2) ** 2
+        )
+    return shifts
+
+
+def _without_motion(scenes: Scenes, shifts: Series) -> Series:
+    """Remove the motion that registering on the ice has put into the shifts.
+
+    A trend shows that pairs have locked onto the moving layer. Those of some years may not have,
+    so the geolocation alone then places the seasons.
+    """
+    passes = _indicators(scenes.orbits * (np.ptp(scenes.seasons) + 1) + scenes.seasons)
+    orbits = _indicators(scenes.orbits)
+
+    def explained(years: Series) -> Series:
+        return np.outer(years, years @ shifts / max(float(years @ years), 1e-12))
+
+    def follows(years: Series) -> bool:
+        return bool(
+            np.linalg.norm(explained(years)) > PLACEMENT.implausible * PLACEMENT.shift_spread
+        )
+
+    within = _deviations(scenes.years, passes)
+    # No pair has joined two orbits, so each may have locked onto another layer.
+    locked = orbits @ list(map(follows, orbits.T * _deviations(scenes.years - within, orbits))) > 0
+    shifts = shifts - explained(within if follows(within) else within * locked)
+    return np.where(locked[:, None], _deviations(shifts.T, passes).T, shifts)
+
+
+def _deviations(years: Series, groups: Series) -> Series:
+    """Subtract the mean of each group; `groups` are from `_indicators`."""
+    return years - (years @ groups / groups.sum(0)) @ groups.T
+
+
+def _chain_orbits(orbits: Integers, pairs: Pairs) -> list[tuple[int, int]]:
+    """Lead from the first orbit to the others, along the links that have the best pairs."""
+    links = np.zeros((orbits.max() + 1,) * 2)
+    for pair in pairs:
+        links[orbits[pair.first], orbits[pair.second]] -= _trust(pair)
+    tree = csgraph.minimum_spanning_tree(links + links.T)
+    order, before = csgraph.breadth_first_order(tree, 0, directed=False)
+    return [(int(before[orbit]), int(orbit)) for orbit in order[1:]]
+
+
+def _find_map(scenes: Scenes, pairs: Pairs, known: int, orbit: int, target: Mask) -> Image:
+    """False motion of an orbit against a `known` one, from errors of the elevation model."""
+    patches = pool(target, PATCH) > 0
+    images = Correlator(lambda n: scenes.images[n] * target, patches)
+    total = np.zeros((*patches.shape, len(SHIFTS), len(SHIFTS)), np.float32)
+    joining = [pair for pair in pairs if {*scenes.orbits[list(pair[:2])]} == {known, orbit}]
+    for pair in sorted(joining, key=_trust)[-PLACEMENT.map_pairs :]:
+        i, j = sorted(pair[:2], key=lambda scene: scenes.orbits[scene] == orbit)
+        total[patches] += _trust(pair) * np.maximum(_correlate(images, i, j, patches), 0) ** 2
+    shifts, heights = find_peaks(np.sqrt(blur(total, PLACEMENT.map_window).clip(0)))
+    weight = np.maximum(heights, 0)[..., None] ** 2 * patches[..., None]
+    mean = (weight * shifts).sum((0, 1)) / max(weight.sum(), 1e-9)
+    shifts = np.where(patches[..., None], shifts, mean)
+    # Patches that disagree with their surroundings lose their weight.
+    weight *= np.exp(-((shifts - ndimage.median_filter(shifts, (7, 7, 1))) ** 2).sum(-1))[..., None]
+    floor = 0.01 * weight.mean() + 1e-9
+    return (blur(weight * shifts, PLACEMENT.map_window) + floor * mean) / (
+        blur(weight, PLACEMENT.map_window) + floor
+    )
+
+
+def solve_shifts(scenes: Scenes, offsets: dict[Pair, Equations]) -> Series:
+    """Find the changes of the shifts of the scenes that best explain those of the pairs."""
+    count = len(scenes.years)
+    limited = Equations(
+        np.array([each.limited(PLACEMENT.shift_floor).values for each in offsets.values()])
+    )
+    unit = np.eye(count)
+    rows = sparse.kron(np.array([unit[j] - unit[i] for i, j, *_ in offsets]), np.eye(2), "csr")
+    matrix = (
+        rows.T @ block_diagonal(limited.matrix) @ rows
+        + np.eye(2 * count) / PLACEMENT.shift_spread**2
+    )
+    right = rows.T @ limited.right.ravel()
+    changes, gauge = np.linalg.solve(matrix, right).reshape(-1, 2), _gauge(scenes)
+    return PLACEMENT.damping * (changes - gauge @ np.linalg.lstsq(gauge, changes, rcond=None)[0])
+
+
+def trend_of(scenes: Scenes, shifts: Series) -> tuple[Series, float]:
+    """Fit the trend of some shifts, pixels per year; add the error that chance gives it."""
+    gauge = _gauge(scenes)
+    fitted = np.linalg.lstsq(gauge, shifts, rcond=None)[0]
+    scatter = max(float(np.std(shifts - gauge @ fitted)), PLACEMENT.shift_spread)
+    return fitted[-1], scatter / float(np.linalg.norm(gauge[:, -1]))
+
+
+def solve_maps(maps: Image, equations: list[Equations], cells: Cells) -> Image:
+    """Improve the maps of the orbits; patches without data copy the nearest with data."""
+    maps = maps.copy()
+    places = tuple(cells.patches[:, 1:].T)
+    seen = np.zeros(maps.shape[1:3], bool)
+    seen[places] = True
+    nearest = ndimage.distance_transform_edt(~seen, return_distances=False, return_indices=True)
+    numbers = number_cells(seen)
+    for field, own in zip(maps[1:], equations[1:], strict=True):
+        smoothness = differences(numbers, seen.astype(np.uint8), SLOPES + CURVATURES)
+        rows = PLACEMENT.map_smoothness**0.5 * sparse.kron(smoothness, np.eye(2), "csr")
+        joined = np.zeros((seen.sum(), 5))
+        np.add.at(joined, numbers[places], own.values)  # ice and ground may share a place
+        step = solve_field(Equations(joined), rows, field[seen])
+        field[seen] += step.clip(-PLACEMENT.map_step, PLACEMENT.map_step)
+        field[:] = field[tuple(nearest)]
+    return maps
+
+
+def _indicators(groups: Integers) -> Series:
+    return (groups[:, None] == np.unique(groups)).astype(float)
+
+
+def _gauge(scenes: Scenes) -> Series:
+    """Patterns of shifts that belong to the maps of the orbits and, last, to the velocity."""
+    groups = scenes.orbits * orbits_are_separable(scenes)
+    return np.column_stack([_indicators(groups), scenes.years - scenes.years.mean()])

@@ -1,0 +1,139 @@
+"""Divide the scenes into seasons and years, and list the ways in which the speed may vary in time.
+
+The *speed factor* is the speed over its mean. Its integral minus the time is the *lead*: the
+years by which the ice is ahead of steady flow. A *mode* is one pattern of the lead, with an
+unknown amount.
+"""
+
+from enum import IntEnum
+from itertools import pairwise
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.pixels.arrays import Series
+from gdiv.stack.scenes import Integers
+
+#: Seasons whose pairs measure a period: two successive ones, or twice the same.
+Span = tuple[int, int]
+#: Latitude south of which the summer spans the new year, degrees.
+SOUTHERN = -23.4
+#: Start of the year after which a season is named, as a part of the calendar year. A southern
+#: summer begins in October, and has the name of the year in which it ends.
+NORTHERN_START, SOUTHERN_START = 0.0, -3 / 12
+#: Gap between the days of the year that have a scene from which it counts as the winter, years.
+WINTER = 0.2
+#: Month of the middle of the southern winter.
+JULY = 7
+#: Fewer seasons cannot show what stays in place, apart from what moves.
+ENOUGH_SEASONS = 3
+
+
+def name_seasons(dates: pd.DatetimeIndex, latitude: float | None) -> Integers:
+    """Give each scene the year of its season.
+
+    Seasons are divided in the longest part of the year without a scene; with scenes of all months,
+    in the middle of the winter.
+    """
+    is_southern = latitude is not None and latitude < SOUTHERN
+    start = SOUTHERN_START if is_southern else NORTHERN_START
+    years = dates.year.to_numpy() + (dates.dayofyear.to_numpy() - 0.5) / (DAYS_PER_YEAR + 1) - start
+    phases = np.sort(years % 1)
+    gaps = np.diff(phases, append=phases[0] + 1)
+    if gaps.max() < WINTER:
+        return (dates.year + is_southern * (dates.month >= JULY)).to_numpy(np.int64)
+    numbers = np.floor(years - phases[gaps.argmax()] - gaps.max() / 2)
+    return (numbers + np.floor(np.mean(years - numbers))).astype(np.int64)
+
+
+def find_spans(seasons: Integers, within: bool) -> list[Span]:
+    """List the periods between successive seasons, or `within` each."""
+    found = np.unique(seasons).tolist()
+    return [(season, season) for season in found] if within else list(pairwise(found))
+
+
+def dates_of(span: Span, dates: pd.DatetimeIndex, seasons: Integers) -> pd.DatetimeIndex:
+    """Return the start and the end of a period: mean dates of two seasons, or the ends of one."""
+    first, last = (dates[seasons == season] for season in span)
+    ends = [first.min(), last.max()] if span[0] == span[1] else [first.mean(), last.mean()]
+    return pd.DatetimeIndex(ends).round("min")
+
+
+def time_coordinates(
+    spans: list[Span], dates: pd.DatetimeIndex, seasons: Integers
+) -> dict[str, Any]:
+    """Make the coordinates along ``time`` of some periods."""
+    ends = [dates_of(span, dates, seasons) for span in spans]
+    start, end = (pd.DatetimeIndex(each) for each in zip(*ends, strict=True))
+    labels = np.array([last for _, last in spans], np.int32)
+    return {
+        "time": ("time", start + (end - start) / 2, {"standard_name": "time", "axis": "T"}),
+        "start": ("time", start, {"long_name": "start of the year"}),
+        "end": ("time", end, {"long_name": "end of the year"}),
+        "time_bounds": (("time", "bounds"), np.column_stack([start, end])),
+        "year": ("time", labels, {"long_name": "year"}),
+    }
+
+
+#: Length of the summer, years: the part of the year that has scenes, within these limits.
+SUMMER = (0.2, 0.4)
+#: Waves within the summer; scenes of a few years show no finer ones.
+WAVES = 3
+
+
+class Kind(IntEnum):
+    """Groups of modes whose amounts have one spread."""
+
+    TREND = 0  # the speed factor rises by one from the first scene to the last
+    CYCLE = 1  # every summer is faster than the winter by one
+    YEAR = 2  # one year is faster than the others
+    SUMMER = 3  # one summer is faster, and the winters beside it make up for that
+    WAVE = 4  # every summer has faster and slower weeks, which would otherwise tilt the cycle
+
+
+class Timeline:
+    """The modes of scenes at some times, in years since the first."""
+
+    def __init__(self, years: Series, seasons: Integers) -> None:
+        self.seasons = np.unique(seasons)
+        self._times = {n: years[seasons == n] for n in self.seasons.tolist()}
+        self.middles = np.array([each.mean() for each in self._times.values()])
+        self._length = max(float(np.ptp(years)), 1.0)
+        phases = years - seasons
+        self._midsummer = (phases.min() + phases.max()) / 2
+        #: Length of the summer, years.
+        self.summer = float(np.clip(np.ptp(phases), *SUMMER))
+        self.kinds = np.repeat(list(Kind), [1, 1, len(self.seasons) - 1, len(self.seasons), WAVES])
+
+    def leads(self, years: Series, seasons: Integers) -> Series:
+        """Compute the lead of each mode at some times, (times, modes)."""
+        middles = self.middles
+        trend = (years - (middles[0] + middles[-1]) / 2) ** 2 / (2 * self._length)
+        phase = (years - self._midsummer + 0.5) % 1 - 0.5
+        cycle = phase.clip(-self.summer / 2, self.summer / 2) - self.summer * phase
+        starts, ends = middles[:-1].copy(), middles[1:].copy()
+        shares = (ends - starts) / max(np.ptp(middles), 1e-9)
+        starts[:1], ends[-1:] = -np.inf, np.inf
+        annual = years[:, None].clip(starts, ends) - np.outer(years, shares)
+        summers = (years[:, None] - middles) * (seasons[:, None] == self.seasons)
+        return np.column_stack([trend, cycle, annual, summers, self._waves(phase)])
+
+    def _waves(self, phase: Series) -> Series:
+        """Compute leads that vanish at both ends of the summer; shorter waves are weaker."""
+        numbers = 1 + np.arange(WAVES)
+        angles = np.pi * np.outer((phase / self.summer + 0.5).clip(0, 1), numbers)
+        return self.summer / np.pi * np.sin(angles) / numbers**2
+
+    def ends(self, span: Span) -> Series:
+        """Return the start and the end of a period, as `dates_of` does in dates."""
+        first, last = (self._times[season] for season in span)
+        if span[0] == span[1]:
+            return np.array([first.min(), last.max() + 1e-6])
+        return np.array([first.mean(), last.mean()])
+
+    def speed_factors(self, span: Span) -> Series:
+        """Compute the mean speed factor of each mode in a period."""
+        ends = self.ends(span)
+        return np.diff(self.leads(ends, np.array(span)), axis=0)[0] / np.ptp(ends)

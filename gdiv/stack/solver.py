@@ -1,0 +1,400 @@
+"""One model of all scenes of a stack, and its solver.
+
+The local contrast of scene ``i`` at time ``t[i]`` is::
+
+    I[i](x + s[i] + o(x)) = m[i](x) M(x - V(x) (t[i] + lead(x, t[i]))) + a[i](x) S(x) + noise[i](x)
+
+``M`` is a layer that moves with the ice (crevasses, debris, dirt on firn) at the mean velocity
+``V``. The lead is the time by which the ice is ahead of steady flow (`speed_in_time.py`).
+``S`` is a layer that stays: shading of bumps, crevasse fields that open again in place, the snow
+line. ``s`` is the shift of the scene, and ``o`` the fixed false motion of its orbit; with another
+terrain model, an orbit counts as a new one. The strengths ``m`` and ``a`` and the noise vary with
+scene and place, so cloud and fresh snow need no mask.
+
+The layers are never formed. For a pair, the model implies that one scene is a local weighted sum of
+the other scene and of the mean of the other seasons, each taken both moved and in place
+(`two_layers.py`). The solver minimises what these sums leave unexplained in
+all pairs, plus a prior, by Gauss-Newton steps. `one_block.py` has the stages around these steps.
+"""
+
+import logging
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+import numpy as np
+
+from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.cells import CELL, GROUND, pool
+from gdiv.pixels.equations import Equations, factorise
+from gdiv.stack import drift
+from gdiv.stack.fitting import Scores, Stack
+from gdiv.stack.pairing import LAG_CLASSES, Pair, Pairs
+from gdiv.stack.prior import Prior, favoured_factor, restore_speed
+from gdiv.stack.registration import (
+    Registration,
+    find_registration,
+    solve_maps,
+    solve_shifts,
+    trend_of,
+)
+from gdiv.stack.scenes import Scenes
+from gdiv.stack.seasons import Span, Timeline
+from gdiv.stack.speed_in_time import Gradient, Nodes, SpeedFactor, measure_gradient
+from gdiv.stack.support import Support
+from gdiv.stack.two_layers import STILL_X, TERMS, Fit
+
+#: Part of the information across a wall that is dropped; the rest keeps a solution.
+RIM = 0.99
+report = logging.getLogger(__name__).info
+
+
+@dataclass(frozen=True)
+class Stepping:
+    """Limits of the Gauss-Newton steps."""
+
+    #: Mean step at which the solver stops, pixels: a fraction of the error of a clear stack.
+    tolerance: float = 0.03
+    #: Most steps of one call, since ice without texture wanders with its noise.
+    most: int = 5
+    #: Factor of a step, which falls short because noise adds to the gradients.
+    stride: float = 1.3
+    #: Longest step in the pairs that carry a cell, pixels; the linearisation holds no farther.
+    longest: float = 0.8
+    #: Motion from which the two layers are separated with certainty, pixels.
+    apart: float = 3.0
+    #: Smallest local speed of the prior, pixels in the main interval; less would freeze a slow
+    #: start.
+    slowest: float = 1.0
+    #: Sigma of the window that gives the direction of the flow, pixels.
+    flow_window: float = 12.0
+    #: Support by which a search must exceed a solution to replace it; on still ice, neither has
+    #: any.
+    better: float = 0.5
+    #: Range of the factor of the prior. Real scenes share errors that the images would take for
+    #: detail of the flow, so they always ask for less. Clear scenes of a uniform flow ask for about
+    #: seven.
+    stiffness: tuple[float, float] = (0.5, 8.0)
+
+
+STEPS = Stepping()
+
+
+@dataclass(frozen=True)
+class Solution:
+    """State of the solver."""
+
+    stack: Stack
+    prior: Prior
+    registration: Registration
+    registered: Scenes
+    velocity: Image  # (cells, 2); pixels per year, to the right and down
+    speed_factor: SpeedFactor
+    at_rest: Mask  # cells of ground on which the scenes are registered; perhaps none
+    had_ground: bool  # there was enough stable ground to try
+    weights: Image  # (lags, cells) of the last step
+    stiffness: float = 1.0  # factor of the prior on the ice
+    misplaced: float = 0.0  # uniform velocity that misplaced seasons may add without ground
+    is_placed: bool = False  # the shifts were given, and stay
+
+    @cached_property
+    def still_ground(self) -> Mask:
+        """The cells against which the speed factor is measured; perhaps none."""
+        if self.had_ground:
+            return self.at_rest
+        little = self.stack.cells.average(self.stack.scenes.stable) > 0
+        return drift.little_ground_at_rest(self.velocity, little, self.stack.interval)
+
+    @property
+    def front(self) -> Image:
+        """From 0 to 1, where the ice flows into the rim of its outline."""
+        valley = self.prior.valley
+        outward = (self.velocity * valley.normal).sum(1) / (np.hypot(*self.velocity.T) + 1e-9)
+        return valley.rim * outward**2
+
+    def weigh(self, equations: Equations, lag: int) -> Equations:
+        """Weigh the equations of a lag class for the velocity."""
+        if not self.stack.intervals[lag]:
+            return equations
+        return self.along_margin(equations).weighted(self.weights[lag])
+
+    def along_margin(self, equations: Equations) -> Equations:
+        """Drop the information across a wall.
+
+        Where ice melts back inside its outline, its edge moves inwards in every year. Near a
+        wall, the images therefore give only the motion along it.
+        """
+        valley = self.prior.valley
+        if not (self.stack.settings.physics and self.stack.settings.rims):
+            return equations
+        free = RIM * valley.rim
+        return equations.without(valley.normal, free)
+
+    def velocity_in(self, span: Span) -> Image:
+        """Compute the mean velocity of a period."""
+        speed_factor = 1 + self.speed_factor.amounts @ self.speed_factor.timeline.speed_factors(
+            span
+        )
+        return self.velocity * speed_factor.astype(np.float32)[:, None]
+
+    def fit(self, pairs: Pairs, terms: int) -> Iterator[tuple[Pair, Fit]]:
+        """Fit some pairs in all cells."""
+        chosen = self.stack.cells.zone > 0
+        return self.stack.fit(
+            self.registered, pairs, self.velocity, chosen, terms, self.speed_factor.leads
+        )
+
+    def support(self, pairs: Pairs) -> Support:
+        """Compare the motion of the ice with its reverse."""
+        ice, leads = self.stack.cells.ice, self.speed_factor.leads
+        return Support(self.stack, self.registered, pairs, self.velocity, ice, self.weights, leads)
+
+    def local_speed(self) -> Image:
+        """Estimate the scale of the velocity in each cell, for the prior."""
+        speed = self.prior.local_speed(self.velocity, STEPS.slowest / self.stack.interval)
+        return speed / np.where(self.stack.cells.ice, self.stiffness**0.5, 1)
+
+
+class System:
+    """The weighted equations of each lag class, joined with the prior and solved."""
+
+    def __init__(self, state: Solution, lags: list[Equations]) -> None:
+        self.lags = lags
+        self.equations = sum(lags[1:], lags[0])
+        self.rows = state.prior.rows(state.local_speed())
+        self.penalty = self.rows.T @ self.rows
+        self.solver = factorise(self.equations, self.penalty)
+        #: Mean interval of the pairs of each cell, weighted by their information, years.
+        self.interval = state.stack.carrying_interval(lags)
+        right = self.equations.right.ravel() - self.penalty @ state.velocity.ravel()
+        self.step = self.solver.solve(right).reshape(-1, 2)
+        self.optimum = state.velocity + self.step
+
+
+@dataclass
+class Evidence:
+    """Normal equations of some pairs for each group of unknowns."""
+
+    lags: list[Equations]  # velocity of each cell
+    scores: Scores
+    maps: list[Equations]  # of each orbit and patch
+    moving: Equations  # uniform velocity of the moving layer
+    staying: Equations  # and of the stationary one
+    offsets: dict[Pair, Equations] = field(default_factory=dict)
+    gradients: dict[Pair, Gradient] = field(default_factory=dict)  # on the speed factor
+
+
+def converge(
+    state: Solution,
+    pairs: Pairs,
+    tolerance: float = STEPS.tolerance,
+    *,
+    registers: bool = True,
+    varies: bool = False,
+) -> Solution:
+    """Take Gauss-Newton steps until the ice changes by less than the `tolerance`, pixels."""
+    for _ in range(STEPS.most):
+        state, change = take_step(state, pairs, registers, varies)
+        if change < tolerance:
+            break
+    return state
+
+
+def refine(state: Solution, scenes: Scenes, pairs: Pairs, start: Image) -> Image:
+    """Solve the velocity of one period from its own pairs of registered scenes."""
+    stack = Stack(state.stack.scenes, pairs, state.stack.settings)
+    speed_factor = SpeedFactor.steady(state.speed_factor.timeline, scenes, state.speed_factor.nodes)
+    state = replace(
+        state, stack=stack, registered=scenes, velocity=start, speed_factor=speed_factor
+    )
+    return converge(state, pairs, registers=False).velocity
+
+
+def register(stack: Stack, timeline: Timeline) -> Solution:
+    """Begin with registered scenes and no motion."""
+    scenes, cells = stack.scenes, stack.cells
+    ground = drift.visible_ground(scenes)
+    known = stack.settings.known_shift if ground is None else None
+    pairs = [] if known else [*stack.pairs, *stack.ties]
+    registration = find_registration(scenes, pairs, ground, stack.settings.view_maps)
+    if known:
+        shifts = np.outer([-0.5, 0.5], [known.right, known.down]) / scenes.spacing
+        registration = replace(registration, shifts=shifts)
+    registered = registration.apply(scenes)
+    velocity = np.zeros((cells.count, 2), np.float32)
+    at_rest = stable_cells(stack) & (ground is not None)
+    prior = Prior(cells, stack.valley, stack.settings.physics)
+    weights = np.ones((len(LAG_CLASSES), cells.count), np.float32)
+    speed_factor = SpeedFactor.steady(timeline, scenes, Nodes(cells, velocity))
+    return Solution(
+        stack,
+        prior,
+        registration,
+        registered,
+        velocity,
+        speed_factor,
+        at_rest,
+        ground is not None,
+        weights,
+        misplaced=known.error / scenes.spacing / stack.interval if known else 0.0,
+        is_placed=known is not None,
+    )
+
+
+def stable_cells(stack: Stack) -> Mask:
+    """Find the cells that lie wholly on the ground that was given as stable."""
+    return stack.cells.pick(pool(stack.scenes.stable, CELL) == 1)
+
+
+def _find_rest(stack: Stack, velocity: Image, registration: Registration) -> Mask:
+    trend = trend_of(stack.scenes, registration.shifts)
+    return drift.ground_at_rest(velocity, stable_cells(stack), stack.interval, *trend)
+
+
+def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
+    """Take the velocity of a search, except where the `judges` favour the present one."""
+    stack, cells = state.stack, state.stack.cells
+    flow = cells.smooth(found, STEPS.flow_window)
+    start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
+    if stack.settings.warm_start and judges:
+        new = Support(stack, state.registered, judges, start, cells.ice).fitted
+        old = Support(stack, state.registered, judges, state.velocity, cells.ice).fitted
+        is_better = cells.smooth(new - old, STEPS.flow_window / 2) > STEPS.better
+        start = np.where(is_better[:, None], start, state.velocity)
+    speed_factor = SpeedFactor.steady(state.speed_factor.timeline, stack.scenes, Nodes(cells, flow))
+    velocity = np.where(cells.ice[:, None], start, state.velocity).astype(np.float32)
+    return replace(state, velocity=velocity, speed_factor=speed_factor)
+
+
+def take_step(
+    state: Solution, pairs: Pairs, registers: bool = True, varies: bool = False
+) -> tuple[Solution, float]:
+    """Take one Gauss-Newton step of the velocity, and perhaps of registration and speed factor.
+
+    Also return the mean length of the step on the ice, pixels. A step that `registers` uses up the
+    registered scenes of the given state.
+    """
+    registers &= not state.is_placed
+    evidence = _gather(state, pairs, registers, varies)
+    has_ground = bool(state.still_ground.any())
+    nearby = state.prior.local_speed(state.velocity, 0.0)
+    if state.stack.settings.has_masks:
+        state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
+    system = System(state, [state.weigh(each, lag) for lag, each in enumerate(evidence.lags)])
+    before = state
+    state = _improve_velocity(state, system)
+    if varies:
+        state = replace(
+            state, speed_factor=state.speed_factor.improved(evidence.gradients, has_ground)
+        )
+    if registers:
+        state = _improve_registration(state, evidence, system)
+    motion = np.hypot(*(state.velocity - before.velocity).T) * system.interval
+    in_time = np.hypot(*state.velocity.T) * (
+        state.speed_factor.leads - before.speed_factor.leads
+    ).std(0)
+    motion = np.hypot(motion, in_time)
+    return state, float(motion[state.stack.cells.ice].mean())
+
+
+def _improve_registration(state: Solution, evidence: Evidence, system: System) -> Solution:
+    shifts = state.registration.shifts + solve_shifts(state.stack.scenes, evidence.offsets)
+    maps = solve_maps(state.registration.maps, evidence.maps, state.stack.cells)
+    if not state.stack.settings.view_maps:
+        maps[:] = np.median(maps, (1, 2), keepdims=True)
+    state = _remove_drift(replace(state, registration=Registration(shifts, maps)), evidence, system)
+    # The callers of the solver would otherwise keep two earlier copies of all scenes alive.
+    memory = state.registered.give_up()
+    return replace(state, registered=state.registration.apply(state.stack.scenes, memory))
+
+
+def _improve_velocity(state: Solution, system: System) -> Solution:
+    """Take the step of the velocity, and let the images choose the weight of the prior."""
+    stack, ice = state.stack, state.stack.cells.ice
+    step = system.step
+    if stack.settings.restored_speed:
+        step = restore_speed(stack.cells, system.equations, state.velocity, step)
+    equations, on_ice = system.equations.weighted(ice), system.optimum * ice[:, None]
+    factor = favoured_factor(equations, system.rows, system.solver, on_ice, state.stiffness)
+    length = np.hypot(*step.T) * system.interval
+    stride = np.clip(STEPS.longest / np.maximum(length, 1e-6), 1, STEPS.stride)
+    return replace(
+        state,
+        velocity=(state.velocity + stride[:, None] * step).astype(np.float32),
+        stiffness=float(np.clip(factor, *STEPS.stiffness)),
+    )
+
+
+def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Solution:
+    """Move the uniform velocity that is no motion of the ice into the shifts of the scenes."""
+    stack, velocity, registration = state.stack, state.velocity, state.registration
+    at_rest = _find_rest(stack, velocity, registration) if state.at_rest.any() else state.at_rest
+    error = 0.0
+    if at_rest.any():
+        uniform = np.median(velocity[at_rest], 0)
+        velocity = velocity - uniform
+    else:
+        walls, response = drift.gradient_of_walls(
+            system.equations, system.penalty, system.solver, system.optimum, stack.interval
+        )
+        anchors = drift.gradient_of_layer(evidence.moving, evidence.staying, stack.interval)
+        if not state.had_ground and (still := state.still_ground).any():
+            anchors += drift.gradient_of_ground(velocity[still], stack.interval)
+        trend, trend_error = trend_of(stack.scenes, registration.shifts)
+        error = drift.error_of_drift(anchors, stack.scenes, trend_error)
+        total = anchors + walls.weighted(stack.settings.wall_drift)
+        uniform = drift.drift_without_ground(total, trend, trend_error)
+        velocity = (velocity - response @ uniform).astype(np.float32)
+    years = stack.scenes.years - stack.scenes.years.mean()
+    registration = replace(registration, shifts=registration.shifts + np.outer(years, uniform))
+    return replace(
+        state, registration=registration, velocity=velocity, at_rest=at_rest, misplaced=error
+    )
+
+
+def _gather(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evidence:
+    stack, cells, orbits = state.stack, state.stack.cells, state.stack.scenes.orbits
+    uniform = Equations.zeros(dtype=float)
+    total = Evidence(
+        lags=[Equations.zeros((cells.count,))] * len(LAG_CLASSES),
+        scores=Scores.zeros(cells),
+        maps=[Equations.zeros((len(cells.patches),))] * len(state.registration.maps),
+        moving=uniform,
+        staying=uniform,
+    )
+    speed = np.hypot(*state.velocity.T)
+    patch_speed = cells.patch_mean(speed)
+    # Ice that was faster in one year would otherwise shift that year's scenes.
+    anchors = cells.patch_mean(state.at_rest) > 0 if state.at_rest.any() else patch_speed >= 0
+    still = cells.patch_mean(state.still_ground) > 0
+    on_ground, separable = cells.patches[:, 0] == GROUND, stack.separable
+    # The edge of a snout retreats along the flow, and at its own rate.
+    weights = (state.weights * (1 - state.front)).astype(np.float32)
+    ties = set(stack.ties if registers else ())
+    for pair, fit in state.fit([*pairs, *sorted(ties)], TERMS if registers or varies else STILL_X):
+        i, j, interval, lag = pair
+        if pair not in ties:
+            total.lags[lag] += fit.moving.chain(interval)
+            total.scores.add(pair, fit)
+        if varies and pair not in ties:
+            if still.any():
+                anchor = fit.both.total(still)
+            else:
+                anchor = fit.staying.total(patch_speed * abs(interval) > STEPS.apart / 2)
+            total.gradients[pair] = measure_gradient(
+                fit.moving, anchor, state.velocity, weights[lag], pair, state.speed_factor.nodes
+            )
+        if not registers:
+            continue
+        total.offsets[pair] = fit.both.total(anchors)
+        total.moving += fit.moving.total(speed * abs(interval) > STEPS.apart).chain(interval)
+        total.staying += fit.staying.total(patch_speed * abs(interval) > STEPS.apart).chain(
+            interval
+        )
+        if orbits[i] != orbits[j]:
+            own = fit.both
+            if not separable:  # the moving layer would put the motion of the ice into the map
+                own = own.weighted(on_ground) + fit.staying.weighted(~on_ground)
+            total.maps[orbits[j]] += own
+            total.maps[orbits[i]] += own.chain(-1)
+    return total

@@ -1,0 +1,319 @@
+"""The speed factor f in ``v(x, t) = f(x, t) V(x)``, with as much freedom as the scenes carry.
+
+The amount of each mode of `Timeline` is a sum over three scales: all ice, a reach of the glacier,
+and a band along the flow. The images choose the spread of each kind of mode on each scale, so a
+steady glacier stays steady. Ice hardly changes its direction; the same fit across the flow
+therefore measures the noise.
+"""
+
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Any, NamedTuple, Self
+
+import numpy as np
+from scipy import sparse, spatial
+
+from gdiv.pixels.arrays import Image, Series
+from gdiv.pixels.cells import CELL, Cells, Numbers
+from gdiv.pixels.compilation import f32, in_place_kernel
+from gdiv.pixels.equations import Equations
+from gdiv.stack.pairing import ANNUAL, LAG_CLASSES, Pair
+from gdiv.stack.scenes import Scenes
+from gdiv.stack.seasons import Kind, Timeline
+
+#: Side of a node, cells. The scenes of one year show nothing smaller.
+NODE = 4
+#: Motion from which a pair begins to count, within a season and between seasons, pixels; it counts
+#: fully with one pixel more. Below, the two layers mix, which would read as a slow summer.
+SEPARATE = (2.0, 0.3)
+# Sums of a node: right and left side of the lead, the same across the flow, and the coupling of the
+# lead to a shift of the scene.
+GRADIENT, WEIGHT, CROSS_GRADIENT, CROSS_WEIGHT, SHIFT_X, SHIFT_Y = range(6)
+
+
+class Nodes:
+    """Squares of ice on which the speed factor is solved."""
+
+    def __init__(self, cells: Cells, velocity: Image) -> None:
+        places = cells.places[cells.ice]
+        #: Node of each cell of the ice.
+        self.of_cell = np.unique(places // NODE, axis=0, return_inverse=True)[1]
+        points = CELL * places[:, ::-1].astype(float)
+        self.centres = self._average(points)
+        self.flow = self._average(velocity[cells.ice])
+        self.count = len(self.centres)
+        self._tree = spatial.KDTree(self.centres)
+        near = spatial.KDTree(points).sparse_distance_matrix(
+            self._tree, 1.5 * NODE * CELL, output_type="ndarray"
+        )
+        taps = np.exp(-2.5 * (near["v"] / (NODE * CELL)) ** 2)
+        taps /= np.bincount(near["i"], taps)[near["i"]]
+        #: Matrix that interpolates to the cells; the ground gets zero.
+        self.to_cells = sparse.csr_array((taps, (near["i"], near["j"])), (cells.count, self.count))
+
+    def _average(self, values: Series | Image) -> Series:
+        sums = np.column_stack([np.bincount(self.of_cell, each) for each in values.T])
+        return sums / np.bincount(self.of_cell)[:, None]
+
+    def windows(self, along: float, across: float) -> sparse.csr_array:
+        """Make the matrix that adds nodes under a Gaussian along the flow; sigmas are in pixels."""
+        near = self._tree.sparse_distance_matrix(self._tree, 2.5 * along, output_type="ndarray")
+        i, j = near["i"], near["j"]
+        flow = self.flow[i] + self.flow[j]
+        ahead = ((self.centres[j] - self.centres[i]) * flow).sum(1) / (np.hypot(*flow.T) + 1e-9)
+        taps = np.exp(-((ahead / along) ** 2 + (near["v"] ** 2 - ahead**2) / across**2) / 2)
+        kept = taps > 0.03
+        return sparse.csr_array((taps[kept], (i[kept], j[kept])), (self.count, self.count))
+
+
+class Gradient(NamedTuple):
+    """Equations of one pair for a change of its lead."""
+
+    whole: Series  # right and left side on all ice, whatever the shift between the scenes
+    nodes: Image  # (nodes, 4), from `GRADIENT` to `CROSS_WEIGHT`; what that change and shift leave
+
+
+def measure_gradient(
+    moving: Equations,
+    anchor: Equations,
+    velocity: Image,
+    weights: Image,
+    pair: Pair,
+    nodes: Nodes,
+) -> Gradient:
+    """Project the equations of each cell on its velocity.
+
+    A shift between the scenes imitates a change of speed, as far as the `anchor` leaves it free.
+    """
+    sums, shift = np.zeros((nodes.count, 6), np.float32), anchor.values.astype(float)
+    limits = f32(abs(pair.interval)), f32(SEPARATE[pair.lag >= ANNUAL])
+    _project(moving.values, velocity, weights, *limits, nodes.of_cell, sums, shift)
+    total = sums.sum(0, float)
+    freedom, coupling = np.linalg.inv(Equations(shift).matrix + np.eye(2)), total[SHIFT_X:]
+    gradient = total[GRADIENT] - coupling @ freedom @ Equations(shift).right
+    weight = max(total[WEIGHT] - coupling @ freedom @ coupling, 1e-6)
+    step = freedom @ (Equations(shift).right - coupling * gradient / weight)
+    sums[:, GRADIENT] -= sums[:, WEIGHT] * gradient / weight + sums[:, SHIFT_X:] @ step
+    return Gradient(np.array([gradient, weight]), sums[:, :SHIFT_X].copy())
+
+
+@in_place_kernel
+def _project(
+    equations: Image,
+    velocity: Image,
+    weights: Image,
+    interval: f32,
+    separate: f32,
+    nodes: Numbers,
+    sums: Image,
+    shift: Series,
+) -> None:
+    for cell in range(len(nodes)):
+        u, v, node = velocity[cell, 0], velocity[cell, 1], nodes[cell]
+        apart = np.sqrt(u * u + v * v) * interval - separate
+        if apart > 0:
+            weight = weights[cell] * min(apart, 1)
+            xx, xy, yy = equations[cell, 0], equations[cell, 1], equations[cell, 2]
+            x, y = equations[cell, 3], equations[cell, 4]
+            sums[node, GRADIENT] += weight * (u * x + v * y)
+            sums[node, WEIGHT] += weight * (u * u * xx + 2 * u * v * xy + v * v * yy)
+            sums[node, CROSS_GRADIENT] += weight * (u * y - v * x)
+            sums[node, CROSS_WEIGHT] += weight * (v * v * xx - 2 * u * v * xy + u * u * yy)
+            sums[node, SHIFT_X] += weight * (u * xx + v * xy)
+            sums[node, SHIFT_Y] += weight * (u * xy + v * yy)
+            for k in range(5):
+                shift[k] += weight * equations[cell, k]
+
+
+#: Sigmas of the windows of a reach and of a band, along and across the flow, pixels.
+SCALES = ((48.0, 48.0), (32.0, 9.0))
+#: Smallest spread of each `Kind` on all ice, with and without stable ground. The trend is nearly
+#: free, so that its value comes from the images; so is the cycle, if ground can show it.
+WHOLE = np.array([[0.5, 0.5, 0.03, 0.02, 0.03], [0.5, 0.1, 0.03, 0.02, 0.03]])
+#: The same on each smaller scale: what may change unseen, and so enters the errors.
+LOCAL = np.array([0.03, 0.02, 0.01, 0.01, 0.01])
+
+
+@dataclass(frozen=True)
+class Variation:
+    """Expected changes of the speed, and the false motions that imitate them."""
+
+    #: Spread from which the choice begins and the largest one, and the rounds of the choice.
+    first_spread: float = 0.1
+    largest_spread: float = 1.0
+    rounds: int = 5
+    #: Degrees of freedom of the local prior, a Student's t: a place that changes much may do so.
+    freedom: float = 3.0
+    #: False motion that all scenes of a season share, with and without stable ground, pixels.
+    season_error: tuple[float, float] = (0.03, 0.1)
+    #: The same within every summer. Without ground, scenes rest on shading, which follows the sun:
+    #: real Alpine stacks then show up to 0.3 pixels, of either sign.
+    sun_error: tuple[float, float] = (0.08, 0.4)
+    #: False motion of all pairs of a lag class, pixels.
+    lag_error: float = 0.1
+    #: Smallest false motion of one scene, pixels.
+    scene_error: float = 0.02
+    #: Smallest factor by which the equations overstate their precision.
+    redundancy: float = 3.0
+
+
+VARIATION = Variation()
+
+
+class Estimate(NamedTuple):
+    """Amounts of the modes on one scale."""
+
+    amounts: Series  # (nodes, modes); one node for all ice
+    covariance: Series  # (nodes, modes, modes)
+
+    def variance(self, weights: Series) -> Series:
+        """Compute the variance of a weighted sum of the amounts, in each node."""
+        return (self.covariance @ weights @ weights).clip(0)
+
+
+@dataclass(frozen=True)
+class SpeedFactor:
+    """The speed factor in each cell."""
+
+    timeline: Timeline
+    scenes: Scenes
+    nodes: Nodes
+    windows: list[Any]
+    whole: Estimate
+    local: list[Estimate]
+    is_adrift: int = 0  # 1 without stable ground; selects from the pairs of settings
+
+    @classmethod
+    def steady(cls, timeline: Timeline, scenes: Scenes, nodes: Nodes) -> Self:
+        """Begin without any change."""
+        nothing = np.zeros((1, len(timeline.kinds)))
+        whole = Estimate(nothing, np.zeros((1, nothing.size, nothing.size)))
+        local = Estimate(nothing.repeat(nodes.count, 0), whole.covariance)
+        windows = [nodes.windows(*scale) for scale in SCALES]
+        return cls(timeline, scenes, nodes, windows, whole, [local] * len(SCALES))
+
+    @cached_property
+    def _modes(self) -> Series:
+        return self.timeline.leads(self.scenes.years, self.scenes.seasons)
+
+    @cached_property
+    def amounts(self) -> Series:
+        """Amount of each mode in each cell, (cells, modes)."""
+        return self.nodes.to_cells @ sum(each.amounts for each in [self.whole, *self.local])
+
+    @cached_property
+    def leads(self) -> Image:
+        """The years by which the ice is ahead of steady flow, (scenes, cells)."""
+        return (self._modes @ self.amounts.T).astype(np.float32)
+
+    def error(self, weights: Series) -> Series:
+        """Compute the error of ``amounts @ weights`` in each cell."""
+        variance = sum(each.variance(weights) for each in [self.whole, *self.local])
+        return np.sqrt(self.nodes.to_cells @ np.broadcast_to(variance, self.nodes.count))
+
+    def error_of_mean(self, weights: Series) -> float:
+        """Compute the error of its mean over all ice."""
+        variance = self.whole.variance(weights)[0]
+        for window, each in zip(self.windows, self.local, strict=True):
+            variance += each.variance(weights).mean() * window.mean()
+        return float(np.sqrt(variance))
+
+    def improved(self, gradients: dict[Pair, Gradient], has_ground: bool) -> Self:
+        """Take a Gauss-Newton step, from the largest scale to the smallest."""
+        first, second = np.array([pair[:2] for pair in gradients]).T
+        modes = self._modes[second] - self._modes[first]
+        intervals = np.array([pair.interval for pair in gradients])
+        gradient, weight, cross_gradient, cross_weight = np.array(
+            [each.nodes for each in gradients.values()]
+        ).T
+        local = []
+        for window, before in zip(self.windows, self.local, strict=True):
+            gradient = gradient + weight * (before.amounts @ modes.T)
+            along = _normal(window, gradient, weight, modes, intervals)
+            across = _normal(window, cross_gradient, cross_weight, modes, intervals)
+            noise = _redundancy(*across)
+            found, false = (
+                _fit(a / noise, b / noise, self.timeline.kinds, LOCAL) for a, b in (along, across)
+            )
+            scatter = false.amounts.T @ false.amounts / self.nodes.count
+            local.append(Estimate(found.amounts, found.covariance + scatter))
+            gradient -= weight * (found.amounts @ modes.T)
+        speed = np.sqrt(np.average((self.nodes.flow**2).sum(1), weights=weight.sum(1) + 1e-9))
+        whole = self._fit_whole(gradients, modes, max(speed, 1e-3), has_ground)
+        return replace(self, whole=whole, local=local, is_adrift=int(not has_ground))
+
+    def _fit_whole(
+        self, gradients: dict[Pair, Gradient], modes: Series, speed: float, has_ground: bool
+    ) -> Estimate:
+        """Fit the modes on all ice, together with false motions that many pairs share."""
+        first, second, intervals, lags = map(np.array, zip(*gradients, strict=True))
+        gradient, weight = (
+            np.array([each.whole for each in gradients.values()]).T / VARIATION.redundancy
+        )
+        gradient += weight * (modes @ self.whole.amounts[0])
+        unit, timeline = np.eye(len(self._modes)), self.timeline
+        scenes = unit[second] - unit[first]
+        seasons = self.scenes.seasons
+        false = np.column_stack(
+            [
+                VARIATION.season_error[not has_ground]
+                * scenes
+                @ (seasons[:, None] == timeline.seasons),
+                VARIATION.sun_error[not has_ground]
+                * scenes
+                @ (self.scenes.years - seasons)
+                / timeline.summer,
+                VARIATION.lag_error * np.sign(intervals)[:, None] * np.eye(len(LAG_CLASSES))[lags],
+            ]
+        )
+        rows = np.column_stack([modes, scenes / speed, false / speed, intervals])
+        # The scenes are one more kind; the other false motions and the mean have a spread of one.
+        kinds = np.repeat(len(Kind) + np.arange(2), [len(unit), false.shape[1] + 1])
+        lowest = np.append(
+            WHOLE[int(not has_ground)], [VARIATION.scene_error, VARIATION.largest_spread]
+        )
+        matrix, right = rows.T * weight @ rows, gradient @ rows
+        found = _fit(matrix[None], right[None], np.append(timeline.kinds, kinds), lowest)
+        count = len(timeline.kinds)
+        return Estimate(found.amounts[:, :count], found.covariance[:, :count, :count])
+
+
+def _normal(
+    window: Any, gradient: Series, weight: Series, modes: Series, intervals: Series
+) -> tuple[Series, Series]:
+    """Form the normal equations of the modes in each window, whatever its mean speed."""
+    rows = np.column_stack([intervals, modes])
+    count = rows.shape[1]
+    products = (rows[:, None] * rows[..., None]).reshape(len(rows), -1)
+    matrix = (window @ (weight @ products)).reshape(-1, count, count)
+    right = window @ (gradient @ rows)
+    shared = matrix[:, 1:, 0] / (matrix[:, :1, 0] + 1e-6)
+    matrix = matrix[:, 1:, 1:] - shared[..., None] * matrix[:, :1, 1:]
+    return matrix, right[:, 1:] - shared * right[:, :1]
+
+
+def _redundancy(matrix: Series, right: Series) -> float:
+    """Measure how far equations whose solution should be zero overstate their precision."""
+    softened = matrix + np.eye(right.shape[1]) * VARIATION.redundancy / VARIATION.first_spread**2
+    inverse = np.linalg.inv(softened)
+    found = np.einsum("ni,nij,nj", right, inverse, right)
+    return max(float(found / ((inverse * matrix).sum() + 1e-9)), VARIATION.redundancy)
+
+
+def _fit(matrix: Series, right: Series, kinds: Any, lowest: Series) -> Estimate:
+    """Solve normal equations in each node, with the spread of each kind that they favour.
+
+    At that spread, the squared amounts equal its square times the number that the images determine.
+    """
+    member = np.eye(len(lowest))[kinds]
+    variance = np.maximum(lowest, VARIATION.first_spread)[None] ** 2
+    for _ in range(VARIATION.rounds):
+        prior = variance[:, kinds]
+        covariance = np.linalg.inv(matrix + np.eye(len(kinds)) / prior[..., None])
+        amounts = (covariance @ right[..., None])[..., 0]
+        determined = (1 - np.einsum("nii->ni", covariance) / prior) @ member
+        squares = amounts**2 @ member
+        typical = squares.sum(0) / (determined.sum(0) + 1e-3)
+        variance = (VARIATION.freedom * typical + squares) / (VARIATION.freedom + determined)
+        variance = variance.clip(lowest**2, VARIATION.largest_spread**2)
+    return Estimate(amounts, covariance)

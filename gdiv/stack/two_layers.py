@@ -1,0 +1,319 @@
+"""Fit the moving and the stationary layer to one pair, and linearise the fit in each cell.
+
+A cell of 4 x 4 pixels is one vector, and so are 16 products, or one product of 8 patches.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.cells import CELL, Cells
+from gdiv.pixels.equations import Equations
+from gdiv.pixels.splines import interpolate_down, spline_slopes, spline_weights
+from gdiv.pixels.tracing import (
+    LANES,
+    REGISTER,
+    Array,
+    Number,
+    Value,
+    Variable,
+    absolute,
+    accumulate,
+    divide,
+    dot,
+    fill,
+    join,
+    lane,
+    load,
+    load_square,
+    maximum,
+    minimum,
+    prefetch,
+    split,
+    store,
+    sum_each,
+    traced_kernel,
+    traced_range,
+    when,
+    where,
+)
+
+#: Penalty of the stationary layer where slow motion makes it look like the moving one. What rock
+#: shows belongs to its material; part of what ice shows is shading.
+ON_GROUND, ON_ICE = 10.0, 0.15
+#: Penalty that takes a predictor out of the fit.
+WITHOUT = 1e9
+#: Energy of a patch below which nothing is fitted: a fortieth of the typical one.
+FLOOR = 0.64
+#: Independent pixels of a window per pixel of a patch: ten patches count, and neighbours correlate.
+INDEPENDENT = 5.0
+#: Slope per central difference. With 0.5, the steps of a shift overshoot on fine texture.
+SLOPE = 0.7
+# Terms of a pixel: the first scene, its four predictors, and the gradients of two of them.
+FIRST, MOVED, STILL, MEAN, MEAN_MOVED, MOVED_X, MOVED_Y, STILL_X, STILL_Y = range(9)
+FITTED, TERMS = 5, 9
+#: All pairs of terms, and the position of their product in a list that begins with the pixel count.
+FACTORS = [(p, q) for p in range(TERMS) for q in range(p + 1)]
+PRODUCT = 1 + np.array(
+    [[FACTORS.index((max(p, q), min(p, q))) for q in range(TERMS)] for p in range(TERMS)]
+)
+#: Length of that list. Its first vector is for the fit, and its second for the moving layer.
+PRODUCTS = 3 * LANES
+#: Rows of a fit around its four strengths: the weight of a pixel, and the squared score.
+WEIGHT, SCORE = FIRST, FITTED
+#: Pixels by which rows are fetched ahead; a dozen cells take longer than a read from memory.
+AHEAD = 12 * CELL
+
+
+class Source(NamedTuple):
+    """An image that predicts another."""
+
+    image: Image
+    spline: Image
+
+
+class Fit(NamedTuple):
+    """Normal equations for shifts in pixels, and the evidence for the motion."""
+
+    moving: Equations  # of each cell, for a shift of the moving layer
+    staying: Equations  # of each patch, for a shift of the stationary layer
+    both: Equations  # of each patch, for a shift of the second scene
+    score: Image  # of each patch; standard score of what the motion explains beyond standing still
+    seen: Mask  # cells with data in both scenes
+
+
+def stationary_penalty(cells: Cells, stationary: bool) -> Image:
+    """Penalty of each patch. Without `stationary`, it is infinite."""
+    penalty = cells.patch_mean(np.where(cells.ice, ON_ICE, ON_GROUND))
+    return penalty if stationary else np.full_like(penalty, np.inf)
+
+
+def fit_pair(
+    first: Image,
+    second: Source,
+    mean: Source,
+    motion: Image,
+    chosen: Mask,
+    cells: Cells,
+    penalty: Image,
+    terms: int = TERMS,
+) -> Fit:
+    """Predict a scene from another and from the mean of other seasons, each moved and still.
+
+    `motion` (cells, 2) is the displacement of the ice that passes each of the `chosen` cells
+    halfway. Fewer `terms` are faster: `STILL_X` omits the equations of the patches, and `FITTED`
+    all equations.
+    """
+    _, of_patches, seen = products = (
+        np.empty((cells.count, LANES), np.float32),
+        np.zeros((len(penalty), PRODUCTS), np.float32),
+        np.zeros(cells.count, bool),
+    )
+    images = first, *second, *mean, cells.zone_image
+    motion = np.ascontiguousarray(motion, np.float32)
+    _sum_products(*images, motion, chosen, cells.places, cells.zone, cells.patch, terms, *products)
+    windows = np.zeros((LANES, len(penalty) + LANES), np.float32)
+    layers = np.zeros((FITTED + 1, windows.shape[1]), np.float32)
+    around = cells.windows
+    _add_windows(of_patches, around.indptr, around.indices, around.data, windows)
+    _fit_layers(windows, np.concatenate([penalty, np.ones(LANES, np.float32)]), layers)
+    moving = np.zeros((cells.count * (terms > FITTED), 5), np.float32)
+    staying, both = np.empty((2, len(penalty) * (terms == TERMS), 5), np.float32)
+    _linearise(*products, cells.patch, layers, moving, staying, both)
+    score = np.copysign(np.sqrt(layers[SCORE]), layers[MOVED])[: len(penalty)]
+    return Fit(Equations(moving), Equations(staying), Equations(both), score, seen)
+
+
+@traced_kernel
+def _sum_products(
+    first: Array,
+    second: Array,
+    spline: Array,
+    mean: Array,
+    mean_spline: Array,
+    zones: Array,
+    motion: Array,
+    chosen: Array,
+    places: Array,
+    zone: Array,
+    patch: Array,
+    count: Value,
+    of_cells: Array,
+    of_patches: Array,
+    seen: Array,
+) -> None:
+    """Sum the products of the first `count` terms over the pixels of each cell and patch."""
+    width = first.shape[1]
+    for cell, here, there, u, v in _locate_cells(motion, chosen, places, *first.shape):
+        # Successive cells take turns at the rows, since four of them share a line of the cache.
+        coming = AHEAD + cell % CELL * width
+        for image in (first, second, mean, zones):
+            prefetch(image, here + coming)
+        for image in (spline, mean_spline):  # the cells above have read their first rows
+            prefetch(image, there + coming + 2 * width)
+
+        nearest = there + (v >= 0.5) * width + (u >= 0.5)
+        target = load_square(first, here)
+        valid = where(target * load_square(second, nearest) == 0, 0, fill(1))
+        for position in (here, nearest):
+            valid = where(load_square(zones, position) == zone[cell], valid, 0)
+
+        across, down = spline_weights(u), spline_weights(v)
+        mean_moved = dot(across, interpolate_down(mean_spline, there, down))
+        squares = interpolate_down(spline, there, down)
+        still = load_square(second, here)
+        terms = [target, dot(across, squares), still, load_square(mean, here), mean_moved]
+        at, for_fit = patch[cell] * PRODUCTS, _multiply(valid, terms, 0)
+        accumulate(of_patches, at, for_fit)
+        seen[cell] = lane(for_fit, 0) > 0
+        with when(count > FITTED):
+            terms.append(dot(spline_slopes(u), squares))
+            terms.append(dot(across, interpolate_down(spline, there, spline_slopes(v))))
+            for step in (1, width):
+                ahead, behind = load_square(second, here + step), load_square(second, here - step)
+                terms.append(SLOPE * (ahead - behind))
+            for_moving = _multiply(valid, terms, LANES)
+            store(of_cells, cell * LANES, for_moving)
+            with when(count == TERMS):
+                accumulate(of_patches, at + LANES, for_moving)
+                accumulate(of_patches, at + 2 * LANES, _multiply(valid, terms, 2 * LANES))
+
+
+def _locate_cells(
+    motion: Array, chosen: Array, places: Array, height: Value, width: Value
+) -> Iterator[tuple[Value, Value, Value, Value, Value]]:
+    """Loop over the chosen cells that lie within both scenes.
+
+    Give each cell, its positions in the two scenes, and the fractions of its motion.
+    """
+    for cell in traced_range(0, chosen.shape[0]):
+        u, v = motion[cell, 0], motion[cell, 1]
+        with when((chosen[cell] > 0) & (absolute(u) < width) & (absolute(v) < height)):
+            # The first scene is read at whole pixels, half of the motion upstream.
+            left = places[cell, 1] * CELL + split(0.5 - 0.5 * u)[0]
+            top = places[cell, 0] * CELL + split(0.5 - 0.5 * v)[0]
+            (right, u), (down, v) = split(u), split(v)
+            x, y = left + right, top + down
+            in_first = (left > 0) & (top > 0) & (left + CELL < width) & (top + CELL < height)
+            in_second = (x > 0) & (y > 0) & (x + CELL + 1 < width) & (y + CELL + 1 < height)
+            with when(in_first & in_second):
+                yield cell, top * width + left, y * width + x, u, v
+
+
+def _multiply(valid: Value, terms: Sequence[Value], start: int) -> Value:
+    """Sum over the valid pixels the 16 entries of the list of products that begin at `start`."""
+    halves = [divide(each, REGISTER) for each in (*(valid * term for term in terms), valid)]
+    wanted = [(-1, -1), *FACTORS][start : start + LANES]  # valid times valid counts the pixels
+    low, high = (
+        sum_each([dot(halves[p], halves[q]) for p, q in part])
+        for part in (wanted[:REGISTER], wanted[REGISTER:])
+    )
+    return join(low, high)
+
+
+@traced_kernel
+def _add_windows(
+    products: Array, starts: Array, others: Array, weights: Array, windows: Array
+) -> None:
+    """Add the products around each patch with data into its column of `windows`."""
+    for patch in traced_range(0, products.shape[0]):
+        with when(products[patch, 0] > 0):
+            total = Variable(fill(0))
+            for n in traced_range(starts[patch], starts[patch + 1]):
+                total += weights[n] * load(products, others[n] * PRODUCTS)
+            for row in range(LANES):
+                windows[row, patch] = lane(total, row)
+
+
+@traced_kernel
+def _fit_layers(windows: Array, penalty: Array, layers: Array) -> None:
+    """Fit the window of each patch, and fill its column of `layers`."""
+    n = windows.shape[1]
+    for at in traced_range(0, n - LANES, REGISTER):
+        sums = [load(windows, at + row * n, REGISTER) for row in range(LANES)]
+        for row, values in _fit_windows(sums, load(penalty, at, REGISTER)).items():
+            store(layers, at + row * n, values)
+
+
+def _fit_windows(sums: Sequence[Value], penalty: Value) -> dict[int, Value]:
+    """Compute the rows of a fit from the list of products; each lane is one window."""
+    pixels = sums[0]
+    floor = FLOOR * (0.25 + pixels / 85)  # about FLOOR for the 64 of a full patch
+    at_rest = _regress(sums, (floor, WITHOUT, floor, floor, WITHOUT))
+    energy = sums[PRODUCT[MOVED, MOVED]] + floor
+    alike = maximum(sums[PRODUCT[MOVED, STILL]] / energy, 1e-3)
+    ridge = minimum(floor + penalty * energy * alike * alike, WITHOUT)
+    still = _regress(sums, (floor, floor, ridge, ridge, ridge)).strengths[STILL]
+    fit = _regress(sums, (floor, floor, where(still < 0, WITHOUT, ridge), ridge, ridge))
+    weight = pixels / (fit.left + floor)
+    # The moved mean also matches the first scene, whatever the second shows.
+    gain = minimum(at_rest.left - fit.left, fit.only_moved)
+    return fit.strengths | {WEIGHT: weight, SCORE: INDEPENDENT * weight * maximum(gain, 0)}
+
+
+class _Regression(NamedTuple):
+    strengths: dict[int, Value]  # by predictor
+    left: Value  # energy of the residual
+    only_moved: Value  # energy that no predictor but `MOVED` explains
+
+
+def _regress(sums: Sequence[Value], ridge: Sequence[Number]) -> _Regression:
+    """Regress the first scene on its predictors; the `ridge` raises the energy of each term."""
+    matrix = {(p, q): sums[PRODUCT[p, q]] for p, q in FACTORS if p < FITTED}
+    for p in range(FITTED):
+        matrix[p, p] += ridge[p]
+    # Gaussian elimination, from the last predictor.
+    ratios = {}
+    for pivot in reversed(range(MOVED, FITTED)):
+        inverse = 1 / matrix[pivot, pivot]
+        for p in range(pivot):
+            ratios[pivot, p] = inverse * matrix[pivot, p]
+            for q in range(p + 1):
+                matrix[p, q] -= ratios[pivot, p] * matrix[pivot, q]
+    strengths: dict[int, Value] = {}
+    for p in range(MOVED, FITTED):
+        strengths[p] = ratios[p, FIRST] - sum(ratios[p, q] * strengths[q] for q in strengths)
+    return _Regression(strengths, matrix[FIRST, FIRST], strengths[MOVED] * matrix[MOVED, FIRST])
+
+
+@traced_kernel
+def _linearise(
+    of_cells: Array,
+    of_patches: Array,
+    seen: Array,
+    patches: Array,
+    layers: Array,
+    moving: Array,
+    staying: Array,
+    both: Array,
+) -> None:
+    """Form the normal equations of a `Fit`."""
+    for cell in traced_range(0, moving.shape[0]):
+        fit = [layers[row, patches[cell]] for row in range(FITTED)]
+        with when((seen[cell] > 0) & (fit[MOVED] > 0)):
+            products = {LANES + n: of_cells[cell, n] for n in range(LANES)}
+            _form_equations(products, fit, {MOVED_X: fit[MOVED]}, moving, cell)
+    for patch in traced_range(0, both.shape[0]):
+        fit = [layers[row, patch] for row in range(FITTED)]
+        products = {n: of_patches[patch, n] for n in range(LANES, PRODUCTS)}
+        still = {STILL_X: fit[STILL]}
+        _form_equations(products, fit, still, staying, patch)
+        _form_equations(products, fit, still | {MOVED_X: maximum(fit[MOVED], 0)}, both, patch)
+
+
+def _form_equations(
+    products: dict[int, Value], fit: list[Value], shifted: dict[int, Value], out: Array, row: Value
+) -> None:
+    """Write the equations for a shift of some layers, given as gradient along x and strength."""
+
+    def times_gradient(term: int, axis: int) -> Value:
+        return dot(shifted.values(), (products[PRODUCT[term, x + axis]] for x in shifted))
+
+    for column, (p, q) in enumerate([(0, 0), (0, 1), (1, 1)]):
+        curvature = dot(shifted.values(), (times_gradient(x + p, q) for x in shifted))
+        out[row, column] = fit[WEIGHT] * curvature
+    for axis in range(2):
+        predicted = dot(fit[MOVED:], (times_gradient(term, axis) for term in range(MOVED, FITTED)))
+        out[row, 3 + axis] = fit[WEIGHT] * (times_gradient(FIRST, axis) - predicted)

@@ -1,0 +1,219 @@
+"""Velocity between two images: the stack of two scenes, and the doubts that only a pair has."""
+
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.imagery.files.rasters import PairError
+from gdiv.imagery.ground_agreement import Registration, describe_moving_ground, register_quickly
+from gdiv.imagery.local.image import SYNTHETIC_MARK
+from gdiv.imagery.local.own_data import ROLES, restore_order, standardise_pair
+from gdiv.imagery.local.own_masks import Masks
+from gdiv.imagery.shifts import MAX_SHIFT, MAX_SPREAD, MIN_BLOCKS
+from gdiv.pixels.arrays import Image
+from gdiv.pixels.contrast import merge_bands
+from gdiv.pixels.enlargement import measure_enlargement, without_blocks
+from gdiv.stack.notes import CYCLE, FEW_SUMMERS, NO_GROUND, NO_ORBITS, warn_of_notes
+from gdiv.stack.preparation import MIN_SIDE
+from gdiv.stack.product import solve_cube, with_crs_of
+from gdiv.stack.registration import PLACEMENT
+from gdiv.stack.settings import KnownShift, Settings
+from gdiv.velocity import tiled
+from gdiv.velocity.export import STORE
+from gdiv.velocity.flags import flag_pixels, has_flag
+from gdiv.velocity.pair_summary import format_dates
+from gdiv.velocity.periods import PERIODS, STATEMENTS
+
+#: Variables of a pair; the years and the rates of change of a stack need more scenes.
+LAYERS = ["v", "vx", "vy", "v_error", "vx_error", "vy_error", "flags", "resolution"]
+NO_MASKS = (
+    "the images are not registered, so all vectors may share the shift between them, and slow ones "
+    "are flagged; pass an outline or stable ground: outline= or stable= of open_pair, or --outline "
+    "or --stable"
+)
+ALL_FLAGGED = "every vector has the flag {flag}, so flags == 0 selects none"
+#: Notes of a stack that hold for nearly every pair.
+USUAL = (FEW_SUMMERS, NO_ORBITS, CYCLE)
+
+
+def velocity_from_pair(
+    pair: xr.Dataset | xr.DataArray, *, masks: Masks | None = None, max_speed: float | None = None
+) -> xr.Dataset:
+    """Compute the velocity between the two images of a pair.
+
+    The pair is solved as a stack of two scenes, and registered on its stable ground. Without an
+    outline or stable ground, the images stay where their geolocation puts them.
+
+    Parameters
+    ----------
+    pair : xarray.Dataset or xarray.DataArray
+        Pair from `gdiv.open_pair`, or a cube of two scenes, as for `gdiv.velocity_from_stack`.
+    masks : xarray.Dataset, xarray.DataArray, geopandas.GeoDataFrame, path or dict, optional
+        Ice and stable ground, as for `gdiv.velocity_from_stack`; by default those in the pair.
+    max_speed : float, optional
+        Limit of the search, m/yr. By default it widens as far as the ice moves.
+
+    Returns
+    -------
+    xarray.Dataset
+        On ``(y, x)``, with CF attributes and the CRS: ``vx``, ``vy`` (along the axes of the map),
+        the speed ``v`` and their errors (1 sigma) in m/yr, the ``resolution`` in m, and
+        ``flags``, which are 0 on ice whose velocity is not in doubt. The vectors cover the ice and
+        up to 40 pixels around it.
+
+    Raises
+    ------
+    PairError
+        If the cube has more than two scenes, or an image has only one value.
+
+    Warns
+    -----
+    UserWarning
+        If the images cannot carry a result, or some stable ground moves. The attributes
+        ``verdict`` and ``notes`` keep these texts.
+
+    Examples
+    --------
+    A texture that moves five pixels to the right within one year:
+
+    >>> from affine import Affine
+    >>> from odc.geo.geobox import GeoBox
+    >>> import gdiv
+    >>> from gdiv.pixels.textures import fractal_texture
+    >>> texture = fractal_texture(160, 1.3, seed=0)
+    >>> grid = GeoBox((128, 128), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
+    >>> pair = gdiv.open_pair(
+    ...     texture[16:144, 16:144], texture[16:144, 11:139],
+    ...     geobox=grid, dates=("2020-08-01", "2021-08-01"),
+    ... )
+    >>> velocity = velocity_from_pair(pair)
+    >>> round(float(velocity.vx.median())), velocity.vx.attrs["units"]
+    (50, 'meter/year')
+    """
+    if not isinstance(pair, xr.Dataset | xr.DataArray):
+        raise TypeError("velocity_from_pair needs a pair from gdiv.open_pair(reference, secondary)")
+    cube = standardise_pair(pair, masks, MIN_SIDE).load()
+    _check_images(cube)
+
+    # 1. The stack knows moving ground by its steady motion, which two scenes cannot show.
+    ground = _find_ground(cube)
+    if ground:
+        cube["stable"] = cube.stable.copy(data=ground.ground)
+
+    # 2. Solve. Two scenes show no change in time.
+    shift = _choose_shift(ground, cube.attrs["spacing"])
+    settings = Settings(unsteady=False, has_masks=ground is not None, known_shift=shift)
+    velocity = _solve_mean(cube, settings, max_speed)
+
+    # 3. No further scene corrects a failed registration, or the false motion between two orbits.
+    notes = [note for note in velocity.attrs["notes"].splitlines() if note not in USUAL]
+    if ground is None:
+        notes = [NO_MASKS if note == NO_GROUND else note for note in notes]
+    elif shift:
+        notes = [note for note in notes if note != NO_GROUND]
+    if ground and ground.moving:
+        is_enough = ground.shift["blocks"] >= MIN_BLOCKS
+        notes.append(describe_moving_ground(ground.moving, ground.is_ambiguous, is_enough))
+        velocity.attrs["moving_ground"] = ground.moving
+    failure = _describe_failure(ground, is_needed=NO_GROUND not in notes) if ground else ""
+    notes += [failure] if failure else []
+    is_unregistered = bool(ground and (failure or ground.is_ambiguous))
+    has_two_orbits = len(set(cube.orbit.values) - {0}) > 1
+    doubts = {"unregistered": is_unregistered, "other_orbit": has_two_orbits}
+    velocity["flags"] = _flag_pair(velocity, doubts)
+    notes += [ALL_FLAGGED.format(flag=name) for name, applies in doubts.items() if applies]
+
+    velocity.attrs |= _describe_period(cube) | {"notes": "\n".join(notes)}
+    warn_of_notes(velocity)
+    return with_crs_of(restore_order(velocity, cube), cube)
+
+
+def _check_images(cube: xr.Dataset) -> None:
+    for role, image in zip(ROLES, cube.reflectance.values, strict=True):
+        if np.isnan(image).all():
+            raise PairError(f"the {role} has no pixel with data; check its no-data value")
+        if np.nanmin(image) == np.nanmax(image):
+            raise PairError(f"the {role} has the same value in all pixels; check its file and band")
+
+
+def _find_ground(cube: xr.Dataset) -> Registration | None:
+    """Find the stable ground that agrees with itself, and its shift; None without any ground."""
+    if "stable" not in cube or not cube.stable.any():
+        return None
+    images, _ = merge_bands(cube.reflectance.values)
+    reference, secondary = map(_without_repeated_pixels, images)
+    return register_quickly(reference, secondary, cube.stable.values, cube.glacier.values)
+
+
+def _without_repeated_pixels(image: Image) -> Image:
+    """Smooth an image that was enlarged, since its blocks would match at whole shifts."""
+    enlargement = measure_enlargement(image)
+    return without_blocks(image, enlargement) if enlargement > 1 else image
+
+
+def _choose_shift(ground: Registration | None, spacing: float) -> KnownShift | None:
+    """Choose the shift for ice that has too little ground beside it; None lets the stack seek one.
+
+    Without masks, the stack could as well take the ice for the ground, so the geolocation counts.
+    """
+    if ground is None:
+        return KnownShift(0.0, 0.0, spacing * PLACEMENT.shift_spread * 2**0.5)
+    if ground.is_doubtful:
+        return None
+    right, down = ground.shift["shift_x"], ground.shift["shift_y"]
+    error = float(np.hypot(ground.shift["shift_spread"], PLACEMENT.shift_floor))
+    return KnownShift(spacing * right, spacing * down, spacing * error)
+
+
+def _solve_mean(cube: xr.Dataset, settings: Settings, max_speed: float | None) -> xr.Dataset:
+    """Solve the stack, and keep its mean map. All maps of a large one would fill the memory."""
+    with TemporaryDirectory() as scratch:
+        is_large = len(LAYERS) * cube.glacier.size > tiled.MAX_VALUES
+        store = Path(scratch) / STORE if is_large else None
+        stack = solve_cube(cube, settings, max_speed=max_speed, store=store)
+        velocity = stack[LAYERS].load()
+    for name in (PERIODS, *STATEMENTS, "relative_trend", "relative_trend_error"):
+        velocity.attrs.pop(name, None)
+    return velocity
+
+
+def _describe_failure(ground: Registration, is_needed: bool) -> str:
+    """Describe why the ground does not register the images; empty if it does.
+
+    Too few blocks are a failure only if the stack relied on the ground. Otherwise its errors
+    include the shift.
+    """
+    blocks, spread = ground.shift["blocks"], ground.shift["shift_spread"]
+    if spread > MAX_SPREAD:
+        cause = (
+            f"the shifts of its blocks have a spread of {spread:.2f} px, above {MAX_SPREAD} px, as "
+            "between rotated or distorted images"
+        )
+    elif blocks < MIN_BLOCKS and is_needed:
+        cause = (
+            f"{blocks} of its blocks could be matched within {MAX_SHIFT:g} px, and {MIN_BLOCKS} "
+            "are needed. If the ground is narrow, try a smaller margin"
+        )
+    else:
+        return ""
+    return f"stable ground could not be registered: {cause}. docs/pair.md shows how to align images"
+
+
+def _flag_pair(velocity: xr.Dataset, doubts: dict[str, bool]) -> xr.DataArray:
+    """Add the doubts about a whole pair to the flags. One pair is not too few for a pair."""
+    flags = velocity["flags"]
+    names = [name for name in flags.attrs["flag_meanings"].split() if name != "few_pairs"]
+    known = {name: has_flag(flags, name) for name in names}
+    known |= {name: velocity.vx.notnull() & applies for name, applies in doubts.items()}
+    return flag_pixels(velocity, None, **known)
+
+
+def _describe_period(cube: xr.Dataset) -> dict[str, str]:
+    """State the dates with their time, since a pair may span only hours."""
+    start, end = (date.isoformat() for date in pd.DatetimeIndex(cube.time.values))
+    kind = " (synthetic images)" if SYNTHETIC_MARK in cube.attrs else ""
+    title = f"Surface velocity from two images, {format_dates(start, end)}{kind}"
+    return {"title": title, "date_start": start, "date_end": end}

@@ -1,1 +1,0 @@
-"""Velocity in time: the search per period, each period, and the trend."""

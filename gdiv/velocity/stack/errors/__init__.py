@@ -1,1 +1,0 @@
-"""The standard errors and the flags of a solution."""

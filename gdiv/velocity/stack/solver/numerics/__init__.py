@@ -1,1 +1,0 @@
-"""Correlation, semi-global matching and linear equations, as the solver needs them."""

@@ -1,1 +1,0 @@
-"""What is known of the flow without any texture: walls, smoothness and continuity."""

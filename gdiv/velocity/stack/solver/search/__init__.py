@@ -1,1 +1,0 @@
-"""The search for the velocity from which the solver starts."""

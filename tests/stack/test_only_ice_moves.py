@@ -1,0 +1,105 @@
+"""Shadows, parallax and fronts move steadily too, and must not pass for ice."""
+
+import numpy as np
+import pandas as pd
+import pytest
+from passing_things import crowded_dates, with_front, with_parallax, with_shadow
+from two_layers import MIDDLE, make_cube
+
+import gdiv
+from gdiv.stack.product import solve_with
+from gdiv.stack.settings import Settings
+from gdiv.twin.tongues import Tongue
+
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
+#: Speed of the ice, m/yr; less than a pixel per year.
+SLOW = 8
+
+
+def archive(speed, **options):
+    return make_cube(speed, 0.5, crowded_dates(), masked=False, second=1, **options)
+
+
+def largest_error(velocity, truth, window=MIDDLE):
+    part = velocity.isel(window)
+    return float(np.hypot(part.vx - truth, part.vy).max())
+
+
+def test_the_shadow_of_a_ridge_is_no_ice():
+    cube = with_shadow(archive(SLOW))
+    velocity = gdiv.velocity_from_stack(cube)
+    assert largest_error(velocity, SLOW) < 2 and not velocity["flags"].isel(MIDDLE).any()
+    unprotected = solve_with(cube, Settings(edges=False, season_control=False))
+    assert largest_error(unprotected, SLOW) > 100
+
+
+def test_a_shadow_that_is_too_faint_for_the_mask_fails_the_control_between_years():
+    cube = with_shadow(archive(SLOW))
+    assert float(solve_with(cube, Settings(edges=False)).v.max()) < 3 * SLOW
+
+
+@pytest.mark.parametrize("speed", [0, SLOW])
+def test_parallax_between_orbits_moves_neither_rock_nor_ice(speed):
+    cube = with_parallax(archive(speed), 1.5)
+    velocity = gdiv.velocity_from_stack(cube)
+    assert largest_error(velocity, speed) < 2 and not velocity.verdict
+    assert np.nanpercentile(velocity.v.values[cube.stable], 95) < 2
+
+
+def test_a_retreating_front_does_not_flow_up_the_glacier():
+    cube = with_front(archive(SLOW), start=100, rate=4)
+    velocity, above = gdiv.velocity_from_stack(cube), MIDDLE | {"x": slice(30, 84)}
+    assert largest_error(velocity, SLOW, above) < 2
+    assert (velocity["flags"].isel(above) == 0).mean() > 0.8
+    assert velocity.vx.where(velocity["flags"] == 0).min() > -1
+    assert solve_with(cube, Settings(edges=False)).vx.min() < -20
+
+
+def test_a_faint_front_that_creeps_for_decades_is_flagged():
+    dates = pd.to_datetime([f"{year}-08-20" for year in range(2000, 2024)])
+    cube = make_cube(0, 0.5, dates, masked=False, second=1)
+    noise = np.random.default_rng(0).normal(0.4, 0.002, cube.reflectance.shape)
+    cube["reflectance"] = cube.reflectance.where(~cube.glacier, noise)
+    cube = with_front(cube, start=70, rate=0.3)
+    rules = {"edges": False, "counterflow": False, "slow_edges": False}
+    assert (solve_with(cube, Settings(**rules))["flags"] == 0).any()
+    flagged = solve_with(cube, Settings(**rules | {"slow_edges": True}))
+    assert (flagged["flags"] != 0).all()
+
+
+def test_a_fast_patch_does_not_spoil_the_slow_ice_far_from_it():
+    cube, fast = archive(SLOW, width=240), archive(900, width=240)
+    cube["reflectance"][..., 190:] = fast.reflectance[..., 190:]
+    velocity, far = gdiv.velocity_from_stack(cube), MIDDLE | {"x": slice(30, 110)}
+    assert float(velocity.vx.isel(far).mean()) == pytest.approx(SLOW, abs=1)
+    assert float(velocity.v_error.isel(far).median()) < SLOW / 2
+
+
+def test_lag_classes_that_contradict_each_other_are_flagged():
+    slow, fast = (make_cube(n, 0, crowded_dates(), masked=False, second=1) for n in (40, -700))
+    is_ice = slow.glacier.values
+    both = slow.reflectance * np.where(is_ice, fast.reflectance.values[:, ::-1] / 0.4, 1)
+    cube = slow.assign(reflectance=both)
+    assert (gdiv.velocity_from_stack(cube)["flags"].isel(MIDDLE) != 0).mean() > 0.9
+    assert (solve_with(cube, Settings(disputes=False))["flags"].isel(MIDDLE) == 0).mean() > 0.5
+
+
+@pytest.mark.parametrize("factor", [1, 1.8])
+def test_a_surge_within_one_season_is_named(factor):
+    dates = pd.date_range("2021-06-01", periods=12, freq="10D")
+    days = (dates - dates[0]).days.to_numpy()
+    clock = dates[0] + pd.to_timedelta(days + (factor - 1) * (days - 55).clip(0), "D")
+    cube = make_cube(900, 0.3, clock, masked=False, second=1).assign_coords(time=("scene", dates))
+    assert ("not steady within 2021" in gdiv.velocity_from_stack(cube).notes) == (factor > 1)
+
+
+def test_a_short_icefall_is_fast_flagged_or_uncertain():
+    tongue = Tongue(icefall=3, snow=0, speed=3)
+    cube, truth = tongue.render(), np.hypot(*tongue.truth(1))
+
+    def share_silent(settings):
+        velocity = solve_with(cube, settings)
+        is_slow = (velocity.v + 3 * velocity.v_error < truth) & (velocity["flags"] == 0)
+        return is_slow.values[truth > 70].mean()
+
+    assert share_silent(Settings()) < 0.1 < share_silent(Settings(icefalls=False))
