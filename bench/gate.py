@@ -23,11 +23,11 @@ from scipy import ndimage
 
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
 from gdiv.flow.inverse_search import to_bytes
-from gdiv.flow.raft.prediction import predict_flow
-from gdiv.flow.training.recipe import new_network
 from gdiv.pixels.contrast import local_contrast
 from gdiv.pixels.median import median_filter
 from gdiv.pixels.textures import fractal_texture
+from gdiv.raft.pair_prediction import predict_flow
+from gdiv.raft.pair_recipe import new_network
 
 __all__ = ["find_slower", "main", "measure_ratios"]
 

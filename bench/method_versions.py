@@ -34,7 +34,7 @@ def _hash_scripts(*names: str) -> str:
 
 
 METHODS = {
-    "joint": Method("6", "velocity/joint/* flow/raft/joint.py flow/raft/planes.py", "stack"),
+    "joint": Method("6", "velocity/joint/* raft/joint_network.py raft/planes.py", "stack"),
     "registration": Method(
         "", "*/stack/inputs/* */stack/solver/registration.py */stack/solver/drift.py */layout.py"
     ),

@@ -29,9 +29,9 @@ import gdiv
 from gdiv.base.files import read_record, write_json
 from gdiv.base.installation import versions
 from gdiv.catalog import Chain
-from gdiv.flow.training.loop import Training, sequence_loss, valid_pixels
-from gdiv.flow.training.recipe import new_network, training_config
 from gdiv.imagery.grid import study_grid
+from gdiv.raft.pair_recipe import new_network, training_config
+from gdiv.raft.training import Training, sequence_loss, valid_pixels
 from gdiv.twin.sample_pair import ACQUISITIONS, GLACIER
 from gdiv.twin.scenes import render_acquisitions
 from gdiv.twin.tongues import Tongue

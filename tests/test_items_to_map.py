@@ -9,8 +9,8 @@ from places import ROOT
 from stac_server import StacServer
 
 import gdiv
-from gdiv.flow.training.loop import Training, sequence_loss, valid_pixels
-from gdiv.flow.training.recipe import new_network, training_config
+from gdiv.raft.pair_recipe import new_network, training_config
+from gdiv.raft.training import Training, sequence_loss, valid_pixels
 from gdiv.twin.truth import read_truth
 from gdiv.velocity import chain
 from gdiv.velocity.flags import is_trusted

@@ -28,7 +28,7 @@ from gdiv.figures.panels import (
 from gdiv.pixels.arrays import Flow
 
 if TYPE_CHECKING:
-    from gdiv.flow.training.scores import Sample
+    from gdiv.raft.pair_scores import Sample
 
 LINE_STYLES = ("--", ":", "-.")
 DIFFERENCE_SCALE = 3  # the last colour of a difference is three times the largest RMS
@@ -120,7 +120,7 @@ def plot_tiles(
     matplotlib.figure.Figure
         One row per sample. The label below the last panel gives the RMS difference.
     """
-    from gdiv.flow.training.scores import rms_differences  # the other figures need no PyTorch
+    from gdiv.raft.pair_scores import rms_differences  # the other figures need no PyTorch
 
     differences = rms_differences(predictions, samples, factor)
     largest = DIFFERENCE_SCALE * np.nanmax(differences)

@@ -7,7 +7,7 @@ from gdiv.base.errors import StudyError
 from gdiv.base.memory import memory_limit
 from gdiv.base.parallel import count_cores
 from gdiv.catalog import Profile
-from gdiv.flow.raft.config import PRESETS
+from gdiv.raft.layers import PRESETS
 from gdiv.study import costs
 
 #: Seconds of one core per pixel of a sample, by preset; for tiles of 64 px on an AMD EPYC.

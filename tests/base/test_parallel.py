@@ -20,8 +20,8 @@ from gdiv.base.parallel import (
     run_tasks,
     share_cores,
 )
-from gdiv.flow.raft.network import Raft
 from gdiv.pixels.textures import fractal_texture
+from gdiv.raft.paper_network import Raft
 
 
 @pytest.mark.timeout(120)

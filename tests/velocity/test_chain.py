@@ -9,10 +9,10 @@ from velocity_fields import make_pair_table
 
 from gdiv.catalog import Chain, load_catalog
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
-from gdiv.flow.raft.prediction import predict_flow
 from gdiv.pixels.contrast import sobel_gradient
 from gdiv.pixels.textures import fractal_texture
 from gdiv.pixels.warping import remove_motion
+from gdiv.raft.pair_prediction import predict_flow
 from gdiv.velocity import chain
 
 ICE = np.zeros((96, 256), bool)

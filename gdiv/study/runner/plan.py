@@ -202,10 +202,10 @@ def training_device(profile: Profile, train_on_cpu: bool = False) -> str:
     Returns
     -------
     {"cuda", "mps", "cpu"}
-        Device, from `gdiv.flow.training.device.choose_device`.
+        Device, from `gdiv.raft.device.choose_device`.
     """
     with requires("train", "training"):
-        from gdiv.flow.training.device import choose_device
+        from gdiv.raft.device import choose_device
     device = choose_device()
     if device == "cpu" and not train_on_cpu and estimate_trainings(profile) > MAX_CPU_SECONDS:
         raise StudyError(

@@ -96,7 +96,7 @@ def read_result(path: Location, kind: Kind) -> Any:
         content = json.loads(file.read_text(encoding="utf-8"))
         return content["features"] if kind == "items" else content
     with requires("train", f"reading {file.name}"):
-        from gdiv.flow.raft.checkpoints import load_weights
+        from gdiv.raft.weights import load_weights
     return load_weights(file)[0]
 
 
@@ -150,7 +150,7 @@ def write_result(
     elif kind == "items":
         write_json(file, {"type": "FeatureCollection", "features": value})
     else:
-        from gdiv.flow.raft.checkpoints import save_weights
+        from gdiv.raft.weights import save_weights
 
         save_weights(value, file, **card)
 

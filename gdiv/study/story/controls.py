@@ -7,8 +7,8 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.flow.raft.joint import set_by_hand
 from gdiv.imagery.local.own_data import StackError
+from gdiv.raft.joint_network import set_by_hand
 from gdiv.study.story.paper_years import SOLVER, list_years, open_years, select_matched
 from gdiv.study.story.recipes import open_scenes
 from gdiv.study.story.samples import sample_window

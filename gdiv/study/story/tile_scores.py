@@ -8,10 +8,9 @@ import xarray as xr
 
 import gdiv
 from gdiv import figures
-from gdiv.flow.raft.network import Raft
-from gdiv.flow.training.controls import run_controls
-from gdiv.flow.training.samples import Samples
-from gdiv.flow.training.scores import rms_differences
+from gdiv.raft.pair_samples import Samples
+from gdiv.raft.pair_scores import rms_differences, run_controls
+from gdiv.raft.paper_network import Raft
 from gdiv.study.story.samples import sample_window
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth, with_true_motion

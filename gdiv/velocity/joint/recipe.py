@@ -11,7 +11,7 @@ from gdiv.imagery.local.own_masks import Masks
 from gdiv.velocity import joint
 
 if TYPE_CHECKING:  # it loads PyTorch
-    from gdiv.flow.raft.joint import JointRaft
+    from gdiv.raft.joint_network import JointRaft
 
 
 def velocity_from_raft(
@@ -61,7 +61,7 @@ def velocity_from_raft(
     >>> gdiv.velocity_from_raft(cube).gdiv.to_geotiff("velocity")  # doctest: +SKIP
     """
     require_installed("train", "training RAFT", "torch")
-    from gdiv.flow.training.device import choose_device
+    from gdiv.raft.device import choose_device
 
     if steps < 1:
         raise ValueError(f"the training needs at least one step, got steps={steps}")

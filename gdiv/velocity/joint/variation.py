@@ -6,7 +6,7 @@ import numpy as np
 import torch.nn.functional as F
 from torch import Tensor
 
-from gdiv.flow.raft.joint import FINE_STEP, Costs
+from gdiv.raft.joint_network import FINE_STEP, Costs
 
 #: Share of the tiles with a further motion, so that no place has a fixed one; its limit in pixels.
 SHIFTED, SHIFT = 0.15, 3

@@ -51,7 +51,7 @@ def test_only_a_long_training_on_the_cpu_needs_consent(monkeypatch):
         training_device(FULL)
     assert training_device(FULL, train_on_cpu=True) == "cpu"
     assert training_device(FULL.model_copy(update={"train_steps": 20})) == "cpu"
-    monkeypatch.setattr("gdiv.flow.training.device.choose_device", lambda: "cuda")
+    monkeypatch.setattr("gdiv.raft.device.choose_device", lambda: "cuda")
     assert training_device(FULL) == "cuda"
 
 

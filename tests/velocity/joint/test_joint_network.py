@@ -10,7 +10,7 @@ import torch
 import xarray as xr
 from two_layers import DATES, MIDDLE, make_cube
 
-from gdiv.flow.raft.joint import JointRaft
+from gdiv.raft.joint_network import JointRaft
 from gdiv.velocity import joint
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.joint import learning, tiles

@@ -10,7 +10,7 @@ from real_sets import need_set
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
-from gdiv.flow.raft.joint import set_by_hand
+from gdiv.raft.joint_network import set_by_hand
 from gdiv.twin.tongues import Tongue
 from gdiv.velocity import joint
 from gdiv.velocity.flags import is_trusted

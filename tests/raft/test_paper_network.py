@@ -8,18 +8,14 @@ import torch
 from small_networks import TINY, MovedTextures, make_network, train
 from texture_pairs import shift_texture
 
-from gdiv.flow.raft import prediction
-from gdiv.flow.raft.config import PRESETS, RaftConfig
-from gdiv.flow.raft.costs import AllPairsCosts
-from gdiv.flow.raft.encoders import Encoder
-from gdiv.flow.raft.network import Raft
-from gdiv.flow.raft.prediction import predict_flow
-from gdiv.flow.raft.update import Update, Upsampling
-from gdiv.flow.training import tiles
-from gdiv.flow.training.loop import sequence_loss
-from gdiv.flow.training.recipe import new_network, training_config
-from gdiv.flow.training.samples import Samples
-from gdiv.flow.training.scores import score_network
+from gdiv.raft import pair_prediction as prediction, pair_tiles as tiles
+from gdiv.raft.layers import PRESETS, RaftConfig, Update, Upsampling
+from gdiv.raft.pair_prediction import predict_flow
+from gdiv.raft.pair_recipe import new_network, training_config
+from gdiv.raft.pair_samples import Samples
+from gdiv.raft.pair_scores import score_network
+from gdiv.raft.paper_network import AllPairsCosts, Encoder, Raft
+from gdiv.raft.training import sequence_loss
 
 
 @pytest.fixture(scope="module")

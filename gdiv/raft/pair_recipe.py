@@ -1,13 +1,65 @@
-"""Initial weights with which the update of a RAFT sees the slopes of its costs.
+"""The recipe by which a RAFT learns from labels, starting with random weights."""
 
-Six layers lie between the costs and the flow. With random weights, finding a way through them takes
-a quarter of a short training. Here some channels of each layer pass on the slopes instead. The last
-layer stays zero, so the untrained network still finds no motion.
-"""
+from dataclasses import replace
 
 import torch
 
-from gdiv.flow.raft.network import Raft
+from gdiv.raft.layers import PRESETS
+from gdiv.raft.paper_network import Raft
+from gdiv.raft.training import TrainConfig
+
+#: Largest learning rate of each preset, chosen on synthetic twins.
+RATES = {"narrow": 2e-3, "paper": 5e-4}
+#: Points of a learning curve.
+VALIDATIONS = 25
+
+
+def new_network(preset: str, seed: int = 0, refinements: int | None = None) -> Raft:
+    """Make a network with random weights.
+
+    Parameters
+    ----------
+    preset : {"narrow", "paper"}
+        Sizes of the network, from `gdiv.raft.layers.PRESETS`.
+    seed : int, optional
+        Seed of the weights; other random numbers are not affected.
+    refinements : int, optional
+        Updates of the flow; by default those of the preset.
+
+    Returns
+    -------
+    Raft
+        The untrained network.
+    """
+    sizes = PRESETS[preset]
+    with torch.random.fork_rng(devices=[]):
+        torch.default_generator.manual_seed(seed)
+        network = Raft(replace(sizes, iterations=refinements or sizes.iterations))
+    if preset == "narrow":  # the paper's network trains long enough without this
+        pass_on_slopes(network)
+    return network
+
+
+def training_config(
+    steps: int, batch: int = 4, seed: int = 0, preset: str = "narrow"
+) -> TrainConfig:
+    """Choose the settings of a training from random weights.
+
+    Parameters
+    ----------
+    steps, batch, seed : int
+        As in `gdiv.raft.training.TrainConfig`.
+    preset : {"narrow", "paper"}, optional
+        Preset of the network, which determines the learning rate.
+
+    Returns
+    -------
+    TrainConfig
+        Settings with about 25 validations.
+    """
+    every = max(steps // VALIDATIONS, 1)
+    return TrainConfig(steps, batch, RATES[preset], seed=seed, validate_every=every)
+
 
 #: Sigmas of the slopes, cells: the first locates a peak nearby, the second leads to a distant one.
 SIGMAS = (0.8, 2.0)

@@ -5,11 +5,11 @@ import pytest
 import torch
 from small_networks import MovedTextures, train
 
-from gdiv.flow.raft.prediction import predict_flow
-from gdiv.flow.training.loop import Training, sequence_loss, valid_pixels
-from gdiv.flow.training.recipe import new_network, training_config
-from gdiv.flow.training.scores import score_network, score_zero_motion
 from gdiv.pixels.textures import fractal_texture
+from gdiv.raft.pair_prediction import predict_flow
+from gdiv.raft.pair_recipe import new_network, training_config
+from gdiv.raft.pair_scores import score_network, score_zero_motion
+from gdiv.raft.training import Training, sequence_loss, valid_pixels
 
 
 def fingerprint(network):

@@ -11,7 +11,7 @@ from typing import TypeVar
 import torch
 
 from gdiv.base.errors import FixableError
-from gdiv.flow.raft.network import Raft
+from gdiv.raft.paper_network import Raft
 
 #: Environment variable that overrides the choice of the device.
 DEVICE_VARIABLE = "GDIV_DEVICE"

@@ -2,7 +2,7 @@
 
 Samples are drawn by their numbers with ``draw(numbers)``, which returns images ``(B, 2 C, H, W)``
 (the bands of the reference and then of the secondary, NaN no data) and flows ``(B, 2, H, W)``, NaN
-where unknown. `gdiv.flow.training.samples` cuts them from scenes. Samples are checked before the
+where unknown. `gdiv.raft.pair_samples` cuts them from scenes. Samples are checked before the
 training, which may take hours.
 """
 
@@ -20,12 +20,11 @@ from tqdm import tqdm
 
 from gdiv.base.files import hash_parts
 from gdiv.base.home import expand_home
-from gdiv.flow.raft.checkpoints import read_progress, resume, save_state
-from gdiv.flow.raft.retired import check_runnable
-from gdiv.flow.training.device import supports_bfloat16
-from gdiv.flow.training.samples import Samples
-from gdiv.flow.training.scores import Network, Sample, score_network
 from gdiv.pixels.tensors import stays_inside
+from gdiv.raft.device import supports_bfloat16
+from gdiv.raft.pair_samples import Samples
+from gdiv.raft.pair_scores import Network, Sample, score_network
+from gdiv.raft.weights import check_runnable, read_progress, resume, save_state
 
 #: Offset between the first samples of consecutive seeds; larger than any run.
 SEED_STRIDE = 10**9
@@ -104,7 +103,7 @@ class Training:
         Safetensors file, written at every validation and every two minutes. The same run resumes
         from it. The file of another run is kept under another name, with a warning.
     device : str, optional
-        Device to train on; `gdiv.flow.training.device.choose_device` finds the fastest.
+        Device to train on; `gdiv.raft.device.choose_device` finds the fastest.
     title : str, optional
         Title of a progress bar on standard output; by default there is none.
     inputs : sequence of arrays and str, optional

@@ -8,12 +8,12 @@ import pytest
 import torch
 from small_networks import TINY, MovedTextures, make_network, train
 
-from gdiv.flow.raft.checkpoints import save_state
-from gdiv.flow.training import loop
-from gdiv.flow.training.loop import TrainConfig, Training, sequence_loss, valid_pixels
-from gdiv.flow.training.recipe import new_network
-from gdiv.flow.training.samples import MovingSamples
-from gdiv.flow.training.tiles import Tile
+from gdiv.raft import training as loop
+from gdiv.raft.pair_recipe import new_network
+from gdiv.raft.pair_samples import MovingSamples
+from gdiv.raft.pair_tiles import Tile
+from gdiv.raft.training import TrainConfig, Training, sequence_loss, valid_pixels
+from gdiv.raft.weights import save_state
 
 
 @pytest.mark.run

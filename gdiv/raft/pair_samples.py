@@ -1,7 +1,7 @@
 """Training samples that are cut from the scenes on demand.
 
 Tiles are never stored. When the images are rotated or mirrored, the vectors are as well.
-Batches have the form that `gdiv.flow.training.loop` describes.
+Batches have the form that `gdiv.raft.training` describes.
 """
 
 from collections.abc import Sequence
@@ -15,8 +15,8 @@ import torch
 import torch.nn.functional as F
 from torch.utils.data import default_collate
 
-from gdiv.flow.training.scores import Sample
-from gdiv.flow.training.tiles import Tile
+from gdiv.raft.pair_scores import Sample
+from gdiv.raft.pair_tiles import Tile
 
 #: Weight of a label beside its length in pixels, so that a slow glacier has samples too.
 MIN_WEIGHT = 0.02

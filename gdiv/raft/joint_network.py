@@ -20,8 +20,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from gdiv.flow.raft.config import RaftConfig
-from gdiv.flow.raft.planes import (
+from gdiv.raft.layers import RaftConfig, Update, Upsampling
+from gdiv.raft.planes import (
     TINY,
     Neighbourhoods,
     read_squares,
@@ -30,7 +30,6 @@ from gdiv.flow.raft.planes import (
     standardise,
     sum_windows,
 )
-from gdiv.flow.raft.update import Update, Upsampling
 
 #: Step of the costs of slow motion, pixels.
 FINE_STEP = 0.5

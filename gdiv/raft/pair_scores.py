@@ -6,9 +6,9 @@ from typing import TypeAlias
 import numpy as np
 import torch
 
-from gdiv.flow.raft.joint import JointRaft
-from gdiv.flow.raft.network import Raft
 from gdiv.pixels.arrays import Flow, Image
+from gdiv.raft.joint_network import JointRaft
+from gdiv.raft.paper_network import Raft
 
 #: Number of samples predicted at once, which takes two thirds of the time of one by one.
 BATCH = 6
@@ -89,3 +89,48 @@ def rms_differences(
         squared = np.sum((compared - flow) ** 2, axis=0)
         differences.append(float(np.sqrt(np.nanmean(squared))) * factor)
     return differences
+
+
+#: Further shift to the right, pixels; no multiple of a cell, and within the motion of usual ice.
+SHIFT = 2
+
+
+def share_of_motion(flows: Sequence[Flow], samples: Sequence[Sample]) -> float:
+    """Slope of some flows against those of the samples, on their known pixels; 1 is all of it."""
+    labels = np.array([label for _, label in samples])
+    known = np.isfinite(labels) & np.isfinite(flows)
+    return float((np.array(flows) * labels)[known].sum() / (labels[known] ** 2).sum())
+
+
+def run_controls(network: Network, samples: Sequence[Sample]) -> dict[str, float]:
+    """Find the share of the motion in the samples as they are, and in changed ones.
+
+    Parameters
+    ----------
+    network : Raft
+        The trained network, on the CPU.
+    samples : sequence of tuple
+        Tiles of one size: two images ``(2, H, W)`` and their label ``(2, H, W)``.
+
+    Returns
+    -------
+    dict
+        A network that measures has 0 for ``identical``, minus its ``share`` for ``reversed``, and 1
+        for ``shifted``, the part of a further shift that it finds.
+    """
+    first, second = np.split(np.array([pair for pair, _ in samples]), 2, axis=1)
+    labels = [label for _, label in samples]
+
+    def predict(reference: Image, secondary: Image) -> list[Flow]:
+        pairs = np.concatenate([reference, secondary], axis=1)
+        pairs = np.where(np.isfinite(pairs).all(1, keepdims=True), pairs, np.float32("nan"))
+        return predict_samples(network, list(zip(pairs, labels, strict=True)))
+
+    found = predict(first, second)
+    change = np.subtract(predict(first, np.roll(second, SHIFT, axis=-1)), found)[:, 0]
+    return {
+        "share": share_of_motion(found, samples),
+        "identical": share_of_motion(predict(first, first), samples),
+        "reversed": share_of_motion(predict(second, first), samples),
+        "shifted": float(change[np.isfinite(labels).all(1)].mean() / SHIFT),
+    }

@@ -10,8 +10,8 @@ from gdiv.base.conventions import MAX_BRIGHTNESS
 from gdiv.base.parallel import without_nested_threads
 from gdiv.flow.blocks import blend_blocks
 from gdiv.flow.precision import torch_in_float32
-from gdiv.flow.raft.network import Raft
-from gdiv.flow.raft.retired import check_runnable
+from gdiv.raft.paper_network import Raft
+from gdiv.raft.weights import check_runnable
 
 #: Side of a block and of its halo, pixels. The memory of the costs grows with the fourth power of
 #: the side.

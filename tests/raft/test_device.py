@@ -13,11 +13,10 @@ from torch.utils._python_dispatch import TorchDispatchMode
 from velocity_fields import make_pair_table
 
 from gdiv.catalog import Chain
-from gdiv.flow.raft import prediction
-from gdiv.flow.training import device, loop
-from gdiv.flow.training.device import DeviceError, choose_device, supports_bfloat16
-from gdiv.flow.training.loop import Muon
-from gdiv.flow.training.recipe import new_network, training_config
+from gdiv.raft import device, pair_prediction as prediction, training as loop
+from gdiv.raft.device import DeviceError, choose_device, supports_bfloat16
+from gdiv.raft.pair_recipe import new_network, training_config
+from gdiv.raft.training import Muon
 from gdiv.velocity.chain import predict_pairs
 
 

@@ -6,7 +6,7 @@ import torch
 from texture_pairs import shift_texture
 
 from gdiv.flow.horn_schunck.solver import solve_horn_schunck
-from gdiv.flow.training.controls import run_controls
+from gdiv.raft.pair_scores import run_controls
 
 
 class Measuring(torch.nn.Module):

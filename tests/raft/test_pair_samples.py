@@ -6,8 +6,8 @@ import torch
 from texture_pairs import shift_texture
 
 from gdiv.flow.inverse_search import search_patches
-from gdiv.flow.training import tiles
-from gdiv.flow.training.samples import MovingSamples, Samples, rotate
+from gdiv.raft import pair_tiles as tiles
+from gdiv.raft.pair_samples import MovingSamples, Samples, rotate
 
 
 def test_samples_are_a_pure_function_of_their_numbers():

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gdiv.flow.training.scores import rms_differences, score_flows
+from gdiv.raft.pair_scores import rms_differences, score_flows
 
 
 def test_rms_differences_use_pixels_with_a_label():

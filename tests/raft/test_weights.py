@@ -10,10 +10,10 @@ from safetensors.torch import load_file, save_file
 from small_networks import TINY, make_network
 
 from gdiv.catalog import Chain
-from gdiv.flow.raft import checkpoints
-from gdiv.flow.raft.joint import JointRaft
-from gdiv.flow.raft.prediction import predict_flow
-from gdiv.flow.training.loop import TrainConfig, Training
+from gdiv.raft import weights as checkpoints
+from gdiv.raft.joint_network import JointRaft
+from gdiv.raft.pair_prediction import predict_flow
+from gdiv.raft.training import TrainConfig, Training
 from gdiv.velocity import chain, joint
 
 #: Sizes that earlier releases stored with every RAFT, with the values of a network that still runs.

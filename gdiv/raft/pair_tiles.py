@@ -1,6 +1,6 @@
 """Lists of training tiles, and their division into training, validation and test.
 
-A tile is an index and never stored; `gdiv.flow.training.samples` cuts its pixels. Three splits:
+A tile is an index and never stored; `gdiv.raft.pair_samples` cuts its pixels. Three splits:
 
 - "random" assigns any tile to any set, so that tiles of different sets show the same ice. The paper
   does not state its split.

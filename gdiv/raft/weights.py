@@ -8,20 +8,20 @@ import warnings
 from collections.abc import Sequence
 from dataclasses import asdict, fields
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 import torch
 from safetensors import safe_open
 from safetensors.torch import save
 
+from gdiv.base.errors import FixableError
 from gdiv.base.files import free_name, replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.base.home import expanding_home
 from gdiv.flow.precision import torch_in_float32
-from gdiv.flow.raft.config import RaftConfig
-from gdiv.flow.raft.joint import JointConfig, JointRaft
-from gdiv.flow.raft.network import Raft
-from gdiv.flow.raft.retired import REMEDY, RetiredNetwork, is_retired
+from gdiv.raft.joint_network import JointConfig, JointRaft
+from gdiv.raft.layers import RaftConfig
+from gdiv.raft.paper_network import Raft
 
 
 @expanding_home
@@ -201,3 +201,53 @@ def _write(tensors: dict[str, torch.Tensor], path: Path, metadata: dict[str, str
     with replacing(path) as partial:
         # `save_file` makes files that other users cannot read.
         partial.write_bytes(save(tensors, metadata | {FORMAT_KEY: str(FORMAT)}))
+
+
+#: Sizes that switch on such layers in a RAFT for single pairs.
+SWITCHES = ("reach", "first_flow", "fine", "errors")
+#: What a user can do instead.
+REMEDY = (
+    "train a new network with gdiv.velocity_from_raft or in a study, or run this one with the "
+    "release of gdiv that stored it"
+)
+
+
+class RetiredNetworkError(FixableError, ValueError):
+    """A network is to predict, but gdiv no longer has its layers."""
+
+    def __init__(self, message: str = f"gdiv no longer has the layers of this network; {REMEDY}"):
+        super().__init__(message)
+
+
+class RetiredNetwork(torch.nn.Module):
+    """The `sizes` and the tensors of such a network. They can be read and saved, but not run."""
+
+    def __init__(self, sizes: dict[str, Any], tensors: dict[str, torch.Tensor]):
+        super().__init__()
+        self.sizes = sizes
+        for key, tensor in tensors.items():
+            *path, name = key.split(".")
+            owner: torch.nn.Module = self
+            for part in path:
+                if not hasattr(owner, part):
+                    owner.add_module(part, torch.nn.Module())
+                owner = owner.get_submodule(part)
+            owner.register_parameter(name, torch.nn.Parameter(tensor, requires_grad=False))
+
+    def forward(self, *inputs: Any, **options: Any) -> NoReturn:
+        """Refuse to predict."""
+        raise RetiredNetworkError
+
+
+def is_retired(sizes: dict[str, Any]) -> bool:
+    """Check whether the stored sizes of a network describe layers that gdiv no longer has."""
+    if sizes.get("joint"):  # it has ignored the switches among its sizes
+        return False
+    is_pretrained = "learned_features" in sizes
+    return is_pretrained or sizes.get("stride") == 2 or any(map(sizes.get, SWITCHES))
+
+
+def check_runnable(network: torch.nn.Module) -> None:
+    """Raise a `RetiredNetworkError` for a `RetiredNetwork`, before any work is planned with it."""
+    if isinstance(network, RetiredNetwork):
+        raise RetiredNetworkError

@@ -1,1 +1,0 @@
-"""RAFT: the network, its parts and its weights."""

@@ -1,1 +1,0 @@
-"""Training of RAFT: samples, drawn pairs, losses and the training loop."""

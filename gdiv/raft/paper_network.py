@@ -1,0 +1,194 @@
+"""RAFT: recurrent refinement of a flow from the costs of all pairs of cells.
+
+`Raft.forward` follows Teed and Deng (2020, doi:10.1007/978-3-030-58536-5_24):
+
+1. An encoder turns each cell of both images into features, and another gives the reference's
+   context (`encoders.py`).
+2. The features of all pairs of cells are compared (`costs.py`).
+3. The flow starts at zero. A GRU looks up the costs around it, and refines it (`update.py`).
+4. Each pixel takes a convex combination of the cells around it (`update.py`).
+
+`config.py` has the sizes.
+
+Shapes: B batch, C channels, H x W pixels, h x w cells. Flows and positions are (column, row).
+"""
+
+import torch
+import torch.nn.functional as F
+from torch import nn
+
+from gdiv.pixels.tensors import local_contrast, pixel_grid, sample
+from gdiv.raft.layers import PRESETS, RaftConfig, Update, Upsampling
+
+#: Root mean square of a feature with `cosines`; the costs then have about unit spread.
+FEATURE_SIZE = 0.6
+#: Images are padded to sides divisible by this, which `gdiv.pixels.tensors.blur` needs.
+MIN_PADDED_SIDE = 8
+
+
+class Raft(nn.Module):
+    """Network that predicts the flow between two images."""
+
+    def __init__(self, config: RaftConfig = PRESETS["narrow"]):
+        super().__init__()
+        self.config = config
+        inputs = config.channels * len(config.contrast)
+        sizes = (config.narrow, config.stride, config.blocks, config.norm)
+        self.matching = Encoder(inputs, config.features, *sizes)
+        self.context = Encoder(inputs, 2 * config.hidden, *sizes)
+        self.update = Update(config)
+        self.upsampling = Upsampling(config)
+        # This is three times faster for few channels.
+        self.to(memory_format=torch.channels_last)  # type: ignore[call-overload]
+
+    def forward(self, reference: torch.Tensor, secondary: torch.Tensor) -> list[torch.Tensor]:
+        """Predict flows ``(B, 2, H, W)`` in pixels from float32 ``(B, C, H, W)``; NaN is no data.
+
+        Training returns one flow per refinement, evaluation only the last.
+        """
+        config = self.config
+        height, width = reference.shape[-2:]
+        reference, secondary = self._to_contrast(reference), self._to_contrast(secondary)
+        first, second = self.matching(torch.cat([reference, secondary])).chunk(2)
+        if config.cosines:
+            length = FEATURE_SIZE * config.features**0.5
+            first, second = (length * local_unit_features(each) for each in (first, second))
+        costs = AllPairsCosts(first, second, config.radius, config.levels)
+        state, context = self.context(reference).split(config.hidden, dim=1)
+        state = torch.tanh(state)
+        gates = self.update.prepare(torch.relu(context))
+        flow = costs.no_flow()
+        flows = []
+        for refinement in range(config.iterations):
+            # As in the original, gradients reach earlier refinements through the state only.
+            flow = flow.detach()
+            state, flow = self.update(state, gates, costs.lookup(flow), flow)
+            if self.training or refinement == config.iterations - 1:
+                fine = self.upsampling(config.stride * flow.float(), state)
+                flows.append(fine[..., :height, :width])
+        return flows
+
+    def _to_contrast(self, image: torch.Tensor) -> torch.Tensor:
+        """Pad an image to whole cells of the coarsest level, and compute its local contrast."""
+        height, width = image.shape[-2:]
+        side = max(self.config.stride * 2 ** (self.config.levels - 1), MIN_PADDED_SIDE)
+        padded = F.pad(image, (0, -width % side, 0, -height % side), value=float("nan"))
+        # Contrast is a difference of large numbers, for which bfloat16 does not suffice.
+        with torch.autocast(image.device.type, enabled=False):
+            return local_contrast(padded, self.config.contrast)
+
+
+class Encoder(nn.Sequential):
+    """Residual blocks from ``(B, inputs, H, W)`` to ``(B, outputs, H / stride, W / stride)``.
+
+    `RaftConfig` has the sizes.
+    """
+
+    def __init__(
+        self, inputs: int, outputs: int, narrow: int, stride: int, blocks: int, norm: bool
+    ):
+        depth = 3 if stride == 8 else 2
+        widths = [narrow, narrow * 3 // 2, narrow * 2][:depth]
+        layers: list[nn.Module] = [
+            nn.Conv2d(inputs, narrow, 7, 2, 3),
+            _normalisation(narrow, norm),
+            nn.ReLU(inplace=True),
+        ]
+        previous = narrow
+        for index, width in enumerate(widths):
+            # The first convolution has halved the resolution already.
+            halves = index > 0
+            layers.append(_Residual(previous, width, 2 if halves else 1, norm))
+            layers += [_Residual(width, width, 1, norm) for _ in range(blocks - 1)]
+            previous = width
+        super().__init__(*layers, nn.Conv2d(previous, outputs, 1))
+
+
+def _normalisation(channels: int, norm: bool) -> nn.Module:
+    """Instance normalisation; unlike ``InstanceNorm2d``, it keeps channels last in memory."""
+    return nn.GroupNorm(channels, channels, affine=False) if norm else nn.Identity()
+
+
+class _Residual(nn.Module):
+    """Two convolutions with a shortcut; `norm` normalises each channel of each image."""
+
+    def __init__(self, inputs: int, outputs: int, stride: int, norm: bool):
+        super().__init__()
+        self.body = nn.Sequential(
+            nn.Conv2d(inputs, outputs, 3, stride, 1),
+            _normalisation(outputs, norm),
+            nn.ReLU(inplace=True),
+            nn.Conv2d(outputs, outputs, 3, 1, 1),
+            _normalisation(outputs, norm),
+            nn.ReLU(inplace=True),
+        )
+        same = inputs == outputs and stride == 1
+        # On processors with AVX-512, oneDNN crashes in the gradient of a strided 1 x 1 convolution
+        # whose channels do not fill a register of 16. Thinning the pixels first is equivalent.
+        self.thinning = stride if inputs < 16 else 1
+        self.skip = (
+            nn.Identity() if same else nn.Conv2d(inputs, outputs, 1, stride // self.thinning)
+        )
+
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        thinned = x[..., :: self.thinning, :: self.thinning]
+        return (self.skip(thinned) + self.body(x)).relu_()
+
+
+#: Side of the square over which features are centred, cells; half of a small training tile.
+NEARBY = 9
+
+
+class AllPairsCosts:
+    """Dot products of each cell's features with those of all cells of the secondary.
+
+    Each cell has one plane per level: the products, and their means over 2 x 2, 4 x 4, ... cells.
+    """
+
+    def __init__(self, first: torch.Tensor, second: torch.Tensor, radius: int, levels: int):
+        self.radius = radius
+        batch, features, rows, columns = first.shape
+        self.shape = (batch, rows, columns)
+        first = first / features**0.5
+        # From fine to coarse, each ``(B h w, 1, h / 2^level, w / 2^level)``.
+        self.planes: list[torch.Tensor] = []
+        for level in range(levels):
+            # The mean of products is the product with the mean, which is far faster to compute.
+            coarse = F.avg_pool2d(second, 2**level)
+            products = torch.einsum("bchw,bcij->bhwij", first, coarse)
+            self.planes.append(products.reshape(-1, 1, *coarse.shape[2:]).float())
+
+    def _origin(self) -> torch.Tensor:
+        """Position of zero displacement on the plane of each cell, ``(B, 2, h, w)``."""
+        batch, rows, columns = self.shape
+        return pixel_grid(rows, columns, self.planes[0].device).expand(batch, -1, -1, -1)
+
+    def no_flow(self) -> torch.Tensor:
+        """Zero displacement, ``(B, 2, h, w)``."""
+        return torch.zeros_like(self._origin())
+
+    def lookup(self, flow: torch.Tensor) -> torch.Tensor:
+        """Read ``(B, planes (2 radius + 1)^2, h, w)`` around a flow in cells; zero off a plane."""
+        batch, rows, columns = self.shape
+        center = (flow.float() + self._origin()).permute(0, 2, 3, 1).reshape(-1, 2, 1, 1)
+        side = 2 * self.radius + 1
+        window = pixel_grid(side, side, flow.device) - self.radius
+        costs = []
+        for level, plane in enumerate(self.planes):
+            # Average pooling moves the centres of cells: position p of the finest plane is
+            # (p + 0.5) / 2^level - 0.5 of a coarser one.
+            coarse_center = center / 2**level + (0.5 / 2**level - 0.5)
+            window_costs = sample(plane, coarse_center, offset=window)
+            costs.append(window_costs.view(batch, rows, columns, -1))
+        joined = torch.cat(costs, dim=-1) if len(costs) > 1 else costs[0]
+        return joined.permute(0, 3, 1, 2)
+
+
+def local_unit_features(features: torch.Tensor) -> torch.Tensor:
+    """Subtract the mean of the nearby cells from features, and scale each cell to unit length."""
+    # With channels last, CUDA's gradient ignores the padding up to PyTorch 2.13 (its issue 188344).
+    # Without a gradient, that order is several times as fast.
+    order = torch.contiguous_format if features.requires_grad else torch.channels_last
+    ordered = features.float().contiguous(memory_format=order)
+    mean = F.avg_pool2d(ordered, NEARBY, 1, NEARBY // 2, count_include_pad=False)
+    return F.normalize(features.float() - mean, dim=1)
