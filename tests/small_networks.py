@@ -44,7 +44,7 @@ class MovedTextures:
 
 def train(network, *arguments, **options):
     """Run the loop of a `Training`; return its history without the times, which vary."""
-    training = Training(network, *arguments, **options)
+    training = Training(network, *arguments, **({"title": ""} | options))
     for pair, flow in training:
         training.update(sequence_loss(training.predict(pair), flow, valid_pixels(pair, flow)))
     return [{key: row[key] for key in ("step", "loss", "validation")} for row in training.history]

@@ -1,52 +1,45 @@
-"""Training loop: a frozen configuration, and the steps for a loop of your own.
+"""The training loop of both networks.
 
-Samples are drawn by their numbers with ``draw(numbers)``, which returns images ``(B, 2 C, H, W)``
-(the bands of the reference and then of the secondary, NaN no data) and flows ``(B, 2, H, W)``, NaN
-where unknown. `gdiv.raft.pair_samples` cuts them from scenes. Samples are checked before the
-training, which may take hours.
+    training = Training(network, draw, TrainConfig(steps=500), "checkpoint.safetensors")
+    for inputs, target in training:
+        flows = training.predict(inputs)
+        training.update(sequence_loss(flows, target))
+
+The inputs of the paper's RAFT are images ``(B, 2 C, H, W)``: the bands of the reference and then of
+the secondary, NaN no data. Those of the joint RAFT are its `Costs`. A target is a flow
+``(B, 2, H, W)`` in pixels, NaN where it is unknown.
 """
 
 import math
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from copy import deepcopy
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeAlias
 
 import numpy as np
 import torch
+from torch.utils.data import default_collate
 from tqdm import tqdm
 
-from gdiv.base.files import hash_parts
 from gdiv.base.home import expand_home
 from gdiv.pixels.tensors import stays_inside
-from gdiv.raft.device import supports_bfloat16
-from gdiv.raft.pair_samples import Samples
-from gdiv.raft.pair_scores import Network, Sample, score_network
-from gdiv.raft.weights import check_runnable, read_progress, resume, save_state
+from gdiv.raft.device import choose_device, supports_bfloat16
+from gdiv.raft.optimiser import Muon, load_checkpoint, read_progress, set_aside, write_checkpoint
+from gdiv.raft.weights import check_runnable
 
 #: Offset between the first samples of consecutive seeds; larger than any run.
 SEED_STRIDE = 10**9
 #: The learning rate warms up over one in this many steps, as in RAFT (Teed and Deng 2020).
 WARM_UP = 20
 #: Maximum time between checkpoints, which is the work that an interruption loses, seconds.
-CHECKPOINT_SECONDS = 120.0
-#: Batches from all over a run by which a checkpoint recognises its samples.
-CHECKED_BATCHES = 8
-#: Images and flows of samples by their numbers; a pure function.
-Draw: TypeAlias = Callable[[Sequence[int]], tuple[torch.Tensor, torch.Tensor]]
-#: Momentum of Muon.
-MOMENTUM = 0.9
-#: Root mean square of an update, in learning rates; twice that of AdamW (Liu et al. 2025,
-#: arXiv:2502.16982). Chosen on the twin of Argentière.
-UPDATE_SIZE = 0.4
-#: Coefficients and number of the Newton-Schulz iterations of Jordan et al. (2024).
-COEFFICIENTS = (3.4445, -4.775, 2.0315)
-ITERATIONS = 5
-#: Layers with at most this many outputs or inputs touch flows or images, and are left to AdamW.
-FEW_OUTPUTS = 8
-FEW_INPUTS = 2
+CHECKPOINT_SECONDS = 20.0
+#: Relative differences that another processor can cause: in sums of samples, and in a loss.
+SUM_ROUNDING, LOSS_ROUNDING = 1e-5, 1e-3
+#: Inputs of a network, and their target.
+Batch: TypeAlias = tuple[Any, torch.Tensor]
 
 
 @dataclass(frozen=True)
@@ -83,118 +76,113 @@ class TrainConfig:
 
 
 class Training:
-    """The batches of a training, for a loop of your own that validates, saves and resumes.
+    """The batches of a training, for a loop of your own that validates and resumes.
 
-    Iterating yields the images ``(B, 2 C, H, W)`` and flows ``(B, 2, H, W)`` of each remaining
-    step, on the device. Call `update` once per batch. Afterwards the network is in evaluation mode.
+    Iterating yields the inputs and the target of each remaining step, on the device. Call `update`
+    once per batch.
 
     Parameters
     ----------
-    network : Raft
-        Network with initial weights, also when a run is resumed. It is moved to `device`.
+    network : torch.nn.Module
+        Either RAFT, with its initial weights, also when a training is resumed.
     draw : callable
-        Returns samples by number. It must be a pure function of the numbers, so that a resumed run
-        draws the same samples as an uninterrupted one.
-    validation : sequence of (pair, flow)
-        Samples ``(2 C, H, W)`` and ``(2, H, W)`` that are scored at every validation.
+        Returns the inputs and the target of a batch from the numbers of its samples. It must be a
+        pure function, so that a resumed training draws the same samples as an uninterrupted one.
     config : TrainConfig
         Settings.
-    checkpoint : path
-        Safetensors file, written at every validation and every two minutes. The same run resumes
-        from it. The file of another run is kept under another name, with a warning.
+    checkpoint : path, optional
+        Safetensors file from which an interrupted training resumes, if its settings, initial
+        weights, samples and loss are unchanged. Otherwise that file is kept under another name,
+        with a warning. A finished training removes its checkpoint, so save its weights.
+    validation : sequence of (inputs, target), optional
+        Single samples, without the axis of the batch, that are scored at every validation.
     device : str, optional
-        Device to train on; `gdiv.raft.device.choose_device` finds the fastest.
+        Device to train on; by default a GPU if there is one.
     title : str, optional
-        Title of a progress bar on standard output; by default there is none.
-    inputs : sequence of arrays and str, optional
-        Data and settings from which the samples are made. They and `config` then identify the
-        checkpoint, so that it also resumes on a machine that rounds the samples and the random
-        weights differently. By default, the initial weights and the samples identify it.
+        Title of the progress bar; empty for none.
 
     Attributes
     ----------
+    network : torch.nn.Module
+        The given network. After the loop it is trained, on the CPU, and in evaluation mode.
     history : list of dict
-        One row per validation: ``step``; ``loss`` (mean since the last validation) and
-        ``validation`` (mean end-point error) in pixels; ``seconds`` of CPU time so far.
+        One row per validation: ``step``; ``loss`` (mean since the last row) and ``validation``
+        (mean end-point error, NaN without samples) in pixels; ``seconds`` of CPU time so far.
     step : int
         Number of steps done.
 
     Raises
     ------
     ValueError
-        If samples have the wrong form, or the first batch has nothing to learn from.
+        If samples have the wrong form, the first batch has nothing to learn from, or `checkpoint`
+        names a file of another kind.
     """
 
     def __init__(
         self,
-        network: Network,
-        draw: Draw,
-        validation: Sequence[Sample],
+        network: torch.nn.Module,
+        draw: Callable[[Sequence[int]], Batch],
         config: TrainConfig,
-        checkpoint: str | Path,
-        device: str = "cpu",
-        title: str = "",
-        inputs: Sequence[Any] = (),
+        checkpoint: str | Path | None = None,
+        *,
+        validation: Iterable[tuple[Any, Any]] = (),
+        device: str | None = None,
+        title: str = "Training RAFT",
     ):
         check_runnable(network)
-        self._network = network.to(device)
-        self._score = self._scorer(validation)
         self._draw = draw
         self._config = config
-        self._path = Path(expand_home(checkpoint))
-        self._device = device
+        self._validation = [default_collate([sample]) for sample in validation]
+        _check_samples(network, self._draw_batch(0), self._validation)
+
         self._title = title
-        self._optimiser = Muon(network.parameters(), lr=config.rate, weight_decay=config.decay)
-        self._check_samples()
-        self._run = hash_inputs([str(config), str(network.config), *(inputs or self._list_data())])
-        self.step, self.history = resume(network, self._optimiser, self._run, self._path, device)
-        if self.step:  # the identity cannot include every sample
-            print(
-                f"note: {self.step} of {config.steps} steps are taken from the checkpoint "
-                f"{self._path.name}; if the samples have changed, remove it"
-            )
-        self._losses, self._seconds = read_progress(self._path) if self.step else ([], 0.0)
-        self._bf16 = config.bf16 and supports_bfloat16(device)
+        self._device = device or choose_device()
+        self._bf16 = config.bf16 and supports_bfloat16(self._device)
+        self._initial_weights = deepcopy(network.float().cpu().state_dict())
+        self.network = network.to(self._device)
+        self._start()
 
-    def __iter__(self) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
-        """Yield the batch of each remaining step; validate and save between them."""
-        config = self._config
-        self._network.train()
-        saved = time.monotonic()
-        origin = time.process_time() - self._seconds
-        for step in _steps(self.step, config.steps, self._title):
-            for group in self._optimiser.param_groups:
-                group["lr"] = learning_rate(step, config)
-            pair, flow = self._draw_batch(step)
-            yield pair.to(self._device), flow.to(self._device)
-            if self.step != step + 1:
-                raise RuntimeError("call training.update(loss) once for each batch")
-            self._seconds = time.process_time() - origin
-            is_due = config.validate_every > 0 and self.step % config.validate_every == 0
-            if is_due or self.step == config.steps:
-                self._validate()
-                saved = time.monotonic()
-            elif time.monotonic() - saved > CHECKPOINT_SECONDS:
-                self._save()
-                saved = time.monotonic()
-        self._network.eval()
+        self._path = None if checkpoint is None else Path(expand_home(checkpoint))
+        if self._path is not None and self._path.exists():
+            self._resume(self._path)
 
-    def predict(self, pair: torch.Tensor) -> list[torch.Tensor]:
+    def __iter__(self) -> Iterator[Batch]:
+        """Yield the batch of each remaining step, and validate between them."""
+        steps, every = self._config.steps, self._config.validate_every
+        self.network.train()
+        self._saved = time.monotonic()
+        options = {"unit": "step", "mininterval": 1, "file": sys.stdout, "disable": not self._title}
+        with tqdm(desc=self._title, total=steps, initial=self.step, **options) as bar:
+            while self.step < steps:
+                began = time.process_time()
+                self._batch = self._draw_batch(self.step)
+                yield self._to_device(self._batch)
+                if self._batch is not None:
+                    raise RuntimeError("call training.update(loss) once for each batch")
+                self._seconds += time.process_time() - began
+                if self._losses and (self.step == steps or (every and self.step % every == 0)):
+                    self._validate()
+                bar.update(self.step - bar.n)
+        self.network.cpu().eval()
+        if self._path is not None:
+            self._path.unlink(missing_ok=True)
+
+    def predict(self, inputs: Any) -> list[torch.Tensor]:
         """Run the network on a batch.
 
         Parameters
         ----------
-        pair : torch.Tensor, shape (B, 2 C, H, W)
-            Bands of the reference and then of the secondary.
+        inputs : torch.Tensor or Costs
+            From the loop.
 
         Returns
         -------
         list of torch.Tensor, shape (B, 2, H, W)
             Flow after each refinement, in pixels.
         """
+        arguments = inputs.chunk(2, dim=1) if isinstance(inputs, torch.Tensor) else [inputs]
         with torch.autocast(torch.device(self._device).type, torch.bfloat16, enabled=self._bf16):
-            flows: list[torch.Tensor] = self._network(*self._arguments(pair))
-        return flows
+            return list(self.network(*arguments))
 
     def update(self, loss: torch.Tensor) -> None:
         """Compute the gradient of a loss, clip it, and update the weights.
@@ -204,66 +192,120 @@ class Training:
         loss : torch.Tensor
             Loss of the current batch.
         """
+        batch, self._batch = self._batch, None
+        if batch is None:
+            raise RuntimeError("call training.update(loss) once for each batch")
+        value = loss.item()
+        if self._path is not None:
+            # A resumed training repeats the step of its checkpoint, which reveals a changed loss.
+            expected, self._expected_loss = self._expected_loss, None
+            if expected is not None and not math.isclose(value, expected, rel_tol=LOSS_ROUNDING):
+                set_aside(self._path)
+                self._start()
+                return
+            self._save_if_due(self._path, value)
+            self._sums = self._sums + _sum_batch(batch)
+
+        for group in self._optimiser.param_groups:
+            group["lr"] = learning_rate(self.step, self._config)
         self._optimiser.zero_grad()
         loss.backward()
-        torch.nn.utils.clip_grad_norm_(self._network.parameters(), self._config.clip)
+        torch.nn.utils.clip_grad_norm_(self.network.parameters(), self._config.clip)
         self._optimiser.step()
-        self._losses.append(loss.item())
+        self._losses.append(value)
         self.step += 1
 
-    def _arguments(self, pair: Any) -> Sequence[Any]:
-        return tuple(pair.chunk(2, dim=1))
+    def _start(self) -> None:
+        """Set the state before the first step."""
+        self.network.load_state_dict(self._initial_weights)
+        self._optimiser = Muon(self.network.parameters(), self._config.rate, self._config.decay)
+        self.step = 0
+        self.history: list[dict[str, float]] = []
+        self._losses: list[float] = []  # since the last validation
+        self._seconds = 0.0
+        self._sums = np.zeros(2)  # of all inputs and all targets so far
+        self._batch: Batch | None = None  # until its update
+        self._expected_loss: float | None = None
 
-    def _scorer(self, validation: Any) -> Callable[[], float]:
-        samples = as_samples(validation, 2 * self._network.config.channels)
-        return lambda: score_network(self._network, samples, self._device)
+    def _identify(self, sums: Iterable[float]) -> tuple[str, list[float]]:
+        """Describe the training by its settings, and by sums of its weights and its samples."""
+        settings = f"{self._config} {self.network.config}"
+        return settings, [*map(_sum_magnitudes, self._initial_weights.values()), *sums]
 
-    def _draw_batch(self, step: int) -> tuple[torch.Tensor, torch.Tensor]:
+    def _save_if_due(self, path: Path, loss: float) -> None:
+        """Write the state before the current step, after a validation or enough time."""
+        follows_validation = self.step > 0 and not self._losses
+        if follows_validation or time.monotonic() - self._saved > CHECKPOINT_SECONDS:
+            settings, sums = self._identify(self._sums)
+            progress = {"settings": settings, "sums": sums, "step": self.step, "loss": loss}
+            progress |= {"history": self.history, "losses": self._losses, "seconds": self._seconds}
+            write_checkpoint(path, self.network, self._optimiser, progress)
+            self._saved = time.monotonic()
+
+    def _resume(self, path: Path) -> None:
+        """Continue from a checkpoint, if this training would have reached the same state."""
+        progress = read_progress(path)
+        if progress.get("settings") != self._identify([])[0]:
+            return set_aside(path)
+        batches = map(self._draw_batch, range(progress["step"]))
+        sums = sum(map(_sum_batch, batches), np.zeros(2))
+        if not np.allclose(self._identify(sums)[1], progress["sums"], SUM_ROUNDING, 0):
+            return set_aside(path)
+        load_checkpoint(path, self.network, self._optimiser)
+        self.step, self.history = progress["step"], progress["history"]
+        self._losses, self._seconds = progress["losses"], progress["seconds"]
+        self._sums, self._expected_loss = sums, progress["loss"]
+
+    def _draw_batch(self, step: int) -> Batch:
         first = self._config.seed * SEED_STRIDE + step * self._config.batch
         return self._draw(range(first, first + self._config.batch))
 
-    def _check_samples(self) -> None:
-        check_batch(self._draw_batch(0), self._config.batch, 2 * self._network.config.channels)
+    def _to_device(self, batch: Batch) -> Batch:
+        inputs, target = (each.float() if torch.is_tensor(each) else each for each in batch)
+        return inputs.to(self._device), target.to(self._device)
 
-    def _list_data(self) -> list[Any]:
-        """List the initial weights, some batches, and all labels if `draw` is of `Samples`."""
-        tensors = list(self._network.state_dict().values())
-        for step in np.unique(np.linspace(0, self._config.steps - 1, CHECKED_BATCHES, dtype=int)):
-            tensors += self._draw_batch(int(step))
-        if isinstance(source := getattr(self._draw, "__self__", None), Samples):
-            tensors.append(source.labels)
-        return [each.detach().cpu().numpy() for each in tensors]
-
+    @torch.no_grad()
     def _validate(self) -> None:
-        row = {
-            "step": self.step,
-            "loss": float(np.mean(self._losses)),
-            "validation": self._score(),
-            "seconds": self._seconds,
-        }
-        self._losses.clear()
-        self.history.append(row)
-        self._save()
-
-    def _save(self) -> None:
-        state = self._network, self._optimiser, self._run, self.history
-        save_state(*state, self._path, self._losses, self._seconds)
+        """Add a row to the history."""
+        self.network.eval()
+        errors = [
+            (self.predict(inputs)[-1] - target).norm(dim=1).nanmean().item()
+            for inputs, target in map(self._to_device, self._validation)
+        ]
+        self.network.train()
+        row = {"step": self.step, "loss": float(np.mean(self._losses)), "seconds": self._seconds}
+        self.history.append(row | {"validation": torch.tensor(errors).nanmean().item()})
+        self._losses = []
 
 
-def hash_inputs(inputs: Iterable[Any]) -> str:
-    """Hash texts and arrays of numbers; processors differ in the sign that they give to NaN."""
-    hashes = []
-    for each in inputs:
-        content = each if isinstance(each, str) else np.nan_to_num(each, nan=np.inf).tobytes()
-        hashes.append(hash_parts(content))
-    return hash_parts(*hashes)
+def _sum_batch(batch: Batch) -> list[float]:
+    """Sum the inputs and the target; unlike a hash, these sums bear another rounding."""
+    inputs, target = batch
+    parts = [inputs] if torch.is_tensor(inputs) else inputs
+    return [sum(map(_sum_magnitudes, parts)), _sum_magnitudes(target)]
 
 
-def _steps(start: int, end: int, title: str) -> Iterable[int]:
-    steps = range(start, end)
-    if not title:
-        return steps
-    return tqdm(steps, title, end, initial=start, unit="step", mininterval=1, file=sys.stdout)
+def _sum_magnitudes(values: torch.Tensor) -> float:
+    return values.float().nan_to_num(0, 0, 0).abs_().sum().item()
+
+
+def _check_samples(network: Any, first: Batch, validation: list[Batch]) -> None:
+    """Check the form of the samples before the training, which may take hours."""
+    inputs, target = first
+    if torch.is_tensor(inputs):
+        bands = 2 * network.config.channels
+        for pair, flow in (first, *validation):
+            if pair.shape[1:2] != (bands,) or flow.shape != (len(pair), 2, *pair.shape[2:]):
+                raise ValueError(
+                    f"each sample must have images ({bands}, H, W) and displacements (2, H, W), "
+                    f"got {tuple(pair.shape[1:])} and {tuple(flow.shape[1:])}"
+                )
+    learned = valid_pixels(inputs, target) if torch.is_tensor(inputs) else target.isfinite()
+    if not learned.any():
+        raise ValueError(
+            "no pixel of the first batch has data in both images and a displacement, in pixels, "
+            "that stays inside the frame"
+        )
 
 
 def learning_rate(step: int, config: TrainConfig) -> float:
@@ -276,7 +318,7 @@ def learning_rate(step: int, config: TrainConfig) -> float:
 def sequence_loss(
     flows: list[torch.Tensor],
     truth: torch.Tensor,
-    valid: torch.Tensor,
+    valid: torch.Tensor | None = None,
     gamma: float = 0.8,
 ) -> torch.Tensor:
     """L1 distance of every refinement from the truth, with larger weights for later ones.
@@ -289,8 +331,8 @@ def sequence_loss(
         The refinements in pixels, the best one last.
     truth : torch.Tensor, shape (B, 2, H, W)
         True flow in pixels. Values where `valid` is False are ignored, and may be NaN.
-    valid : torch.Tensor, shape (B, H, W)
-        Boolean, True for pixels to include.
+    valid : torch.Tensor, shape (B, H, W), optional
+        Boolean, True for pixels to include; by default all whose `truth` is finite.
     gamma : float, optional
         Weight of a refinement relative to the next. A smaller value stresses the last ones.
 
@@ -299,7 +341,7 @@ def sequence_loss(
     torch.Tensor
         Weighted sum of the mean distances, in pixels.
     """
-    mask = valid[:, None]
+    mask = (truth.isfinite().all(1) if valid is None else valid)[:, None]
     target = torch.where(mask, truth, 0)
     count = mask.sum().clamp(min=1)
     loss = torch.zeros((), device=truth.device)
@@ -326,83 +368,3 @@ def valid_pixels(pair: torch.Tensor, flow: torch.Tensor) -> torch.Tensor:
         True where both images have data and the displacement stays inside the frame.
     """
     return stays_inside(flow) & pair.isfinite().all(1)
-
-
-def as_samples(samples: Sequence[Sample], bands: int) -> list[Sample]:
-    """Check validation samples and convert them to float32; `bands` counts those of both images."""
-    arrays = [
-        (np.asarray(pair, np.float32), np.asarray(flow, np.float32)) for pair, flow in samples
-    ]
-    for pair, flow in arrays:
-        size = arrays[0][0].shape[1:]
-        if pair.shape != (bands, *size) or flow.shape != (2, *size):
-            raise ValueError(
-                f"validation must have images ({bands}, H, W) and displacements (2, H, W) of one "
-                f"size, got {pair.shape} and {flow.shape}"
-            )
-    return arrays
-
-
-def check_batch(batch: Sequence[torch.Tensor], count: int, bands: int) -> None:
-    """Check that a batch has `count` samples of `bands` bands, and a pixel to learn from."""
-    shapes = [tuple(part.shape) for part in batch]
-    size = shapes[0][2:]
-    alike = shapes == [(count, bands, *size), (count, 2, *size)]
-    if not alike or any(part.dtype != torch.float32 for part in batch):
-        raise ValueError(
-            f"draw must return float32 tensors, images (B, {bands}, H, W) and displacements "
-            f"(B, 2, H, W) for B numbers, got {shapes} of "
-            f"{', '.join(str(part.dtype) for part in batch)}"
-        )
-    if not valid_pixels(*batch).any():
-        raise ValueError(
-            "no pixel of the first batch has data in both images and a displacement, in pixels, "
-            "that stays inside the frame"
-        )
-
-
-class Muon(torch.optim.AdamW):
-    """Muon (Jordan et al. 2024) for hidden convolutions, and AdamW for the other weights.
-
-    Muon orthogonalises the momentum before each update. ``torch.optim.Muon`` takes only matrices,
-    needs a second optimiser, and always computes in bfloat16, which is slow on most CPUs.
-    """
-
-    def __init__(self, params: Iterable[torch.Tensor], lr: float, weight_decay: float):
-        super().__init__(params, lr=lr, weight_decay=weight_decay, foreach=True)
-
-    @torch.no_grad()
-    def step(self, closure: Any = None) -> Any:
-        """Update all weights that have a gradient; a closure is not supported."""
-        for group in self.param_groups:
-            for weight in filter(_is_hidden, group["params"]):
-                state = self.state[weight]
-                if not state:  # AdamW expects a step in each state that it loads
-                    state.update(step=torch.zeros(()), exp_avg=torch.zeros_like(weight))
-                state["exp_avg"].lerp_(weight.grad, 1 - MOMENTUM)
-                nesterov = weight.grad.lerp(state["exp_avg"], MOMENTUM)
-                update = _orthogonalise(nesterov.flatten(1)).reshape(weight.shape)
-                weight.mul_(1 - group["lr"] * group["weight_decay"])
-                weight.add_(update, alpha=-group["lr"] * UPDATE_SIZE)
-                weight.grad = None  # so that AdamW skips it
-        return super().step()
-
-
-def _is_hidden(weight: torch.Tensor) -> bool:
-    if weight.ndim != 4 or weight.grad is None:
-        return False
-    return weight.shape[0] > FEW_OUTPUTS and weight.shape[1] > FEW_INPUTS
-
-
-def _orthogonalise(matrix: torch.Tensor) -> torch.Tensor:
-    """Make the singular values of a matrix about equal, with elements of about unit size."""
-    rows, columns = matrix.shape
-    if rows > columns:
-        return _orthogonalise(matrix.T).T
-    linear, cubic, quintic = COEFFICIENTS
-    matrix = matrix / matrix.norm().clamp(min=1e-12)
-    for _ in range(ITERATIONS):
-        gram = matrix @ matrix.T
-        polynomial = torch.addmm(gram, gram, gram, beta=cubic, alpha=quintic)
-        matrix = torch.addmm(matrix, polynomial, matrix, beta=linear)
-    return matrix * float(columns**0.5)

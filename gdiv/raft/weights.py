@@ -1,11 +1,10 @@
-"""Weights and training states as safetensors, which are never unpickled.
+"""Weights of both networks as safetensors, which are never unpickled.
 
 A weights file contains the sizes of its network and a card that documents its training.
 """
 
 import json
 import warnings
-from collections.abc import Sequence
 from dataclasses import asdict, fields
 from pathlib import Path
 from typing import Any, NoReturn
@@ -15,7 +14,7 @@ from safetensors import safe_open
 from safetensors.torch import save
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import free_name, replacing
+from gdiv.base.files import replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.base.home import expanding_home
 from gdiv.flow.precision import torch_in_float32
@@ -23,15 +22,23 @@ from gdiv.raft.joint_network import JointConfig, JointRaft
 from gdiv.raft.layers import RaftConfig
 from gdiv.raft.paper_network import Raft
 
+#: Sizes that switch on such layers in a RAFT for single pairs.
+SWITCHES = ("reach", "first_flow", "fine", "errors")
+#: What a user can do instead.
+REMEDY = (
+    "train a new network with gdiv.velocity_from_raft or in a study, or run this one with the "
+    "release of gdiv that stored it"
+)
+
 
 @expanding_home
-def save_weights(network: Raft, path: str | Path, **card: Any) -> None:
+def save_weights(network: torch.nn.Module, path: str | Path, **card: Any) -> None:
     """Write the weights of a network as safetensors.
 
     Parameters
     ----------
-    network : Raft
-        Network on any device.
+    network : torch.nn.Module
+        Either RAFT, on any device.
     path : path
         File to write, completely or not at all. Its folder is created.
     **card
@@ -47,13 +54,12 @@ def save_weights(network: Raft, path: str | Path, **card: Any) -> None:
     """
     sizes = network.sizes if isinstance(network, RetiredNetwork) else asdict(network.config)
     metadata = {"config": json.dumps(sizes), "card": json.dumps(card)}
-    tensors = {key: value.contiguous().cpu() for key, value in network.state_dict().items()}
-    _write(tensors, Path(path), metadata)
+    write_tensors(Path(path), network.state_dict(), metadata)
 
 
 @torch_in_float32()
 @expanding_home
-def load_weights(path: str | Path) -> tuple[Raft, dict[str, Any]]:
+def load_weights(path: str | Path) -> tuple[Any, dict[str, Any]]:
     """Load a network that `save_weights` wrote.
 
     Parameters
@@ -63,7 +69,7 @@ def load_weights(path: str | Path) -> tuple[Raft, dict[str, Any]]:
 
     Returns
     -------
-    network : Raft
+    network : torch.nn.Module
         In evaluation mode, on the CPU.
     card : dict
         Documentation of the training.
@@ -122,94 +128,13 @@ def _select_fields(sizes: dict[str, Any], config: type[RaftConfig]) -> dict[str,
     return {key: tuple(size) if isinstance(size, list) else size for key, size in selected.items()}
 
 
-def save_state(
-    network: torch.nn.Module,
-    optimiser: torch.optim.Optimizer,
-    run: str,
-    history: list[dict[str, float]],
-    path: Path,
-    losses: Sequence[float],
-    seconds: float,
-) -> None:
-    """Write the state from which `resume` continues a run; `run` is its identity.
-
-    `losses` are those since the last validation, and `seconds` is the CPU time so far.
-    """
-    tensors = {f"network.{key}": value.contiguous() for key, value in network.state_dict().items()}
-    for index, state in optimiser.state_dict()["state"].items():
-        for key, value in state.items():
-            tensors[f"optimiser.{index}.{key}"] = torch.as_tensor(value).contiguous()
-    metadata = {"run": run, "history": json.dumps(history), "losses": json.dumps(list(losses))}
-    _write(tensors, path, metadata | {"seconds": str(seconds)})
-
-
-def read_progress(path: Path) -> tuple[list[float], float]:
-    """Read the `losses` and `seconds` that `save_state` wrote."""
-    with safe_open(path, "pt") as file:
-        metadata = file.metadata()
-    return list(json.loads(metadata.get("losses", "[]"))), float(metadata.get("seconds", 0))
-
-
-def resume(
-    network: torch.nn.Module, optimiser: torch.optim.Optimizer, run: str, path: Path, device: str
-) -> tuple[int, list[dict[str, float]]]:
-    """Load the state of a run; return the steps done and the history, 0 and empty without one.
-
-    The state of another run is kept under another name, with a warning.
-    """
-    if not path.exists():
-        return 0, []
-    try:
-        with safe_open(path, "pt") as file:
-            metadata = file.metadata()
-            same_run = metadata["run"] == run
-        history = json.loads(metadata["history"])
-        losses, _ = read_progress(path)
-    except Exception as error:  # a folder, other tensors, or no safetensors at all
-        raise ValueError(f"{path} is not the checkpoint of a training; use another file") from error
-    check_format(metadata.get(FORMAT_KEY), path)
-    if not same_run:
-        kept = free_name(path.with_stem(f"{path.stem}-replaced"))
-        path.rename(kept)
-        warnings.warn(
-            f"{path.name} is from another run (other settings, initial weights, samples or "
-            f"release) and is kept as {kept.name}",
-            stacklevel=3,
-        )
-        return 0, []
-    state = optimiser.state_dict()
-    weights = {}
-    with safe_open(path, "pt") as file:
-        for key in file.keys():
-            # AdamW counts its steps on the CPU, whatever the device.
-            value = file.get_tensor(key).to("cpu" if key.endswith(".step") else device)
-            owner, name = key.split(".", maxsplit=1)
-            if owner == "network":
-                weights[name] = value
-            else:
-                index, name = name.split(".")
-                state["state"].setdefault(int(index), {})[name] = value
-    network.load_state_dict(weights)
-    optimiser.load_state_dict(state)
-    validated = int(history[-1]["step"]) if history else 0
-    return validated + len(losses), history
-
-
-def _write(tensors: dict[str, torch.Tensor], path: Path, metadata: dict[str, str]) -> None:
+def write_tensors(path: Path, tensors: dict[str, torch.Tensor], metadata: dict[str, str]) -> None:
     """Write a safetensors file, completely or not at all."""
+    tensors = {name: value.contiguous().cpu() for name, value in tensors.items()}
     path.parent.mkdir(parents=True, exist_ok=True)
     with replacing(path) as partial:
         # `save_file` makes files that other users cannot read.
         partial.write_bytes(save(tensors, metadata | {FORMAT_KEY: str(FORMAT)}))
-
-
-#: Sizes that switch on such layers in a RAFT for single pairs.
-SWITCHES = ("reach", "first_flow", "fine", "errors")
-#: What a user can do instead.
-REMEDY = (
-    "train a new network with gdiv.velocity_from_raft or in a study, or run this one with the "
-    "release of gdiv that stored it"
-)
 
 
 class RetiredNetworkError(FixableError, ValueError):

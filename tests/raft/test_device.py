@@ -15,8 +15,8 @@ from velocity_fields import make_pair_table
 from gdiv.catalog import Chain
 from gdiv.raft import device, pair_prediction as prediction, training as loop
 from gdiv.raft.device import DeviceError, choose_device, supports_bfloat16
+from gdiv.raft.optimiser import Muon
 from gdiv.raft.pair_recipe import new_network, training_config
-from gdiv.raft.training import Muon
 from gdiv.velocity.chain import predict_pairs
 
 
@@ -72,8 +72,9 @@ def test_training_uses_bfloat16_only_where_it_is_native(monkeypatch, tmp_path, c
     monkeypatch.setattr(torch.cuda, "get_device_properties", lambda _: card)
     network = make_network()
     monkeypatch.setattr(network, "to", lambda _: network)
-    arguments = (network, MovedTextures().draw, [], loop.TrainConfig(), tmp_path / "state")
-    assert loop.Training(*arguments, "cuda:0")._bf16 == native
+    arguments = (network, MovedTextures().draw, loop.TrainConfig(), tmp_path / "state")
+    training = loop.Training(*arguments)
+    assert training._device == "cuda" and training._bf16 == native
     assert not supports_bfloat16("mps") and not supports_bfloat16("cpu")
 
 
@@ -89,9 +90,9 @@ def test_drawing_and_training_need_no_float64_which_mps_lacks(tmp_path):
 
     with Watch():
         config = loop.TrainConfig(steps=1, batch=2)
-        train(make_network(), MovedTextures().draw, [], config, tmp_path / "state")
+        train(make_network(), MovedTextures().draw, config, tmp_path / "state")
         config = training_config(1, 2)
-        train(new_network("narrow"), MovedTextures().draw, [], config, tmp_path / "s")
+        train(new_network("narrow"), MovedTextures().draw, config, tmp_path / "s")
     assert not doubles
 
 

@@ -1,158 +1,227 @@
 """The training loop: learning, resuming, checks of samples, losses."""
 
+import subprocess
+import sys
 from dataclasses import replace
-from itertools import islice
+from pathlib import Path
 
 import numpy as np
 import pytest
 import torch
+from safetensors.torch import save_file
 from small_networks import TINY, MovedTextures, make_network, train
 
 from gdiv.raft import training as loop
+from gdiv.raft.joint_network import Costs, JointRaft
 from gdiv.raft.pair_recipe import new_network
-from gdiv.raft.pair_samples import MovingSamples
-from gdiv.raft.pair_tiles import Tile
-from gdiv.raft.training import TrainConfig, Training, sequence_loss, valid_pixels
-from gdiv.raft.weights import save_state
+from gdiv.raft.training import TrainConfig, Training, sequence_loss
+from gdiv.raft.weights import load_weights, save_weights
+
+DRAW = MovedTextures(size=32).draw
+#: The checkpoints of these settings hold two and four steps.
+SHORT = TrainConfig(steps=6, batch=1, rate=2e-3, validate_every=2)
+
+
+@pytest.fixture
+def path(tmp_path):
+    return tmp_path / "state"
+
+
+def learn(training, loss=sequence_loss, killed_at=None):
+    """Run the loop, or leave it as an exception would; return the number of batches."""
+    for count, (inputs, target) in enumerate(training, 1):  # noqa: B007
+        if training.step == killed_at:
+            break
+        training.update(loss(training.predict(inputs), target))
+    return count
+
+
+def penalised(flows, target):
+    return sequence_loss(flows, target) + 100 * flows[-1].abs().mean()
+
+
+def are_equal(first, second):
+    return all(map(torch.equal, first.parameters(), second.parameters()))
+
+
+def make_joint_network():
+    torch.manual_seed(0)
+    return JointRaft()
+
+
+def draw_costs(numbers):
+    torch.manual_seed(numbers[0])
+    planes = (torch.rand(len(numbers), 4, 4, side, side).half() for side in (9, 15, 15))
+    return Costs(*planes, torch.ones(len(numbers), 32, 32) > 0), torch.ones(len(numbers), 2, 32, 32)
 
 
 @pytest.mark.run
-def test_training_overfits_four_tiles(tmp_path):
+def test_training_overfits_four_tiles():
     """The error falls below a tenth of a pixel."""
     samples = MovedTextures(reach=5).samples(4)
     batch = MovedTextures(reach=5).draw(range(4))
     config = TrainConfig(steps=150, batch=4, rate=3e-3, validate_every=150)
-    history = train(new_network("narrow"), lambda _: batch, samples, config, tmp_path / "state")
+    history = train(new_network("narrow"), lambda _: batch, config, validation=samples)
     assert history[-1]["validation"] < 0.1
 
 
-def test_a_single_validation_follows_the_last_step(tmp_path):
-    config = TrainConfig(steps=3, batch=2, validate_every=0)
-    history = train(make_network(), MovedTextures().draw, [], config, tmp_path / "s")
-    assert [row["step"] for row in history] == [3]
+def test_a_single_validation_follows_the_last_step():
+    history = train(make_network(), DRAW, TrainConfig(steps=3, batch=2, validate_every=0))
+    assert [row["step"] for row in history] == [3] and np.isnan(history[0]["validation"])
 
 
-def learn(training, steps):
-    """Take some steps and stop, as a process does that is killed before its next update."""
-    for pair, flow in islice(training, steps):
-        training.update(sequence_loss(training.predict(pair), flow, valid_pixels(pair, flow)))
+@pytest.mark.parametrize("kind", [(make_network, DRAW), (make_joint_network, draw_costs)])
+@pytest.mark.parametrize(("seconds", "resumed_at"), [(-1, 3), (1000, 2)])
+def test_an_interrupted_training_resumes_with_the_same_result(
+    path, monkeypatch, capsys, kind, seconds, resumed_at
+):
+    """Checkpoints follow the validations and the clock, without changing weights or history."""
+    make, draw = kind
+    monkeypatch.setattr(loop, "CHECKPOINT_SECONDS", seconds)
+    validation = [(draw([9])[0][0], draw([9])[1][0])] if draw is DRAW else []
+    whole = Training(make(), draw, SHORT, validation=validation)
+    learn(whole)
+    learn(Training(make(), draw, SHORT, path, validation=validation), killed_at=4)
+    capsys.readouterr()
+
+    resumed = Training(make(), draw, SHORT, path, validation=validation)
+    assert learn(resumed) == 6 - resumed_at
+    assert are_equal(whole.network, resumed.network) and not are_equal(whole.network, make())
+    rows = [[row | {"seconds": 0} for row in each.history] for each in (whole, resumed)]
+    np.testing.assert_equal(*rows)
+    bar = capsys.readouterr().out.split("\r")
+    assert f" {resumed_at}/6 " in bar[1] and " 6/6 " in bar[-1]
 
 
-@pytest.mark.parametrize("change", ["weights", "sizes", "rate", "samples", "later samples"])
-def test_another_run_restarts_and_keeps_the_checkpoint(change, tmp_path):
-    network, draw, config = make_network(), MovedTextures().draw, TrainConfig(steps=3, batch=1)
-    train(make_network(), draw, [], config, tmp_path / "state")
-    assert Training(make_network(), draw, [], config, tmp_path / "state").step == 3
+@pytest.mark.slow
+def test_a_killed_process_resumes_with_the_same_weights(path):
+    script = f"""
+import os, sys
+sys.path[:0] = [{str(Path(__file__).parent)!r}, {str(Path(__file__).parents[1])!r}]
+from test_training import DRAW, SHORT, Training, make_network, penalised
+training = Training(make_network(), DRAW, SHORT, {str(path)!r})
+for inputs, target in training:
+    if training.step == 5:
+        os.kill(os.getpid(), 9)
+    training.update(penalised(training.predict(inputs), target))
+"""
+    assert subprocess.run([sys.executable, "-c", script], capture_output=True).returncode
+    whole, resumed = (Training(make_network(), DRAW, SHORT, each) for each in (None, path))
+    assert (learn(whole, penalised), learn(resumed, penalised)) == (6, 2)
+    assert are_equal(whole.network, resumed.network)
 
-    def draw_later(numbers):
-        return MovedTextures(seed=9 if numbers[0] else 2).draw(numbers)
 
+def test_a_finished_training_leaves_no_checkpoint_so_another_loss_gives_other_weights(path):
+    networks = make_network(), make_network()
+    for network, loss in zip(networks, (sequence_loss, penalised), strict=True):
+        assert learn(Training(network, DRAW, SHORT, path), loss) == 6
+        assert not list(path.parent.iterdir()) and not network.training
+    assert not are_equal(*networks)
+
+
+def test_a_loss_that_changes_after_an_interruption_restarts_the_training(path):
+    learn(Training(make_network(), DRAW, SHORT, path), killed_at=3)
+    fresh, changed = (Training(make_network(), DRAW, SHORT, each) for each in (None, path))
+    learn(fresh, penalised)
+    with pytest.warns(UserWarning, match="another run"):
+        learn(changed, penalised)
+    assert are_equal(fresh.network, changed.network) and len(changed.history) == 3
+
+
+@pytest.mark.parametrize("change", ["weights", "sizes", "rate", "images", "one label"])
+def test_another_run_restarts_and_keeps_the_checkpoint(change, path):
+    learn(Training(make_network(), DRAW, SHORT, path), killed_at=3)
+    network = make_network(replace(TINY, iterations=3) if change == "sizes" else TINY)
+    config = replace(SHORT, rate=1e-3) if change == "rate" else SHORT
     if change == "weights":
         network.context[0].weight.data *= 2
-    elif change == "sizes":
-        network = make_network(replace(TINY, iterations=3))
-    elif change == "rate":
-        config = replace(config, rate=1e-3)
+
+    def draw(numbers):
+        pair, flow = DRAW(numbers)
+        if change == "one label" and numbers[0] == 1:
+            flow[0, 0, 9, 9] += 5
+        return 2 * pair if change == "images" else pair, flow
+
+    with pytest.warns(UserWarning, match="another run"):
+        assert Training(network, draw, config, path).step == 0
+    assert path.with_name("state-replaced").exists()
+
+
+def test_a_training_resumes_on_a_machine_that_rounds_differently(path):
+    learn(Training(make_network(), DRAW, SHORT, path), killed_at=3)
+
+    def draw(numbers):
+        return tuple(each * (1 + 2e-7) for each in DRAW(numbers))
+
+    assert learn(Training(make_network(), draw, SHORT, path)) == 4
+
+
+def test_the_checkpoint_of_an_earlier_release_is_kept_and_not_resumed(path):
+    save_file({"network.weight": torch.zeros(1)}, path, {"run": "6c1f", "history": "[]"})
+    stored = path.read_bytes()
+    with pytest.warns(UserWarning, match="another run"):
+        assert learn(Training(make_network(), DRAW, SHORT, path)) == 6
+    assert path.with_name("state-replaced").read_bytes() == stored
+
+
+@pytest.mark.parametrize("kind", ["weights", "text", "damaged record", "folder"])
+def test_another_file_in_place_of_the_checkpoint_is_refused_and_untouched(kind, path):
+    if kind == "weights":
+        save_weights(make_network(), path)
+    elif kind == "damaged record":
+        save_file({"network.weight": torch.zeros(1)}, path, {"run": '{"losses": [0.3,'})
     else:
-        draw = MovedTextures(seed=9).draw if change == "samples" else draw_later
-    with pytest.warns(UserWarning, match="another run"):
-        assert Training(network, draw, [], config, tmp_path / "state").step == 0
-    assert (tmp_path / "state-replaced").exists()
+        path.write_text("my notes")
+    stored = path.read_bytes()
+    with pytest.raises(ValueError, match="not the checkpoint of a training; use another file"):
+        Training(make_network(), DRAW, SHORT, path.parent if kind == "folder" else path)
+    assert path.read_bytes() == stored
 
 
-def test_a_changed_label_restarts_the_training_even_if_no_checked_batch_has_it(tmp_path):
-    pair, flow = MovedTextures().sample(0)
-    tiles = [Tile(0, 0, 0, 0, "train")]
-    reliable = np.ones((1, 64, 64), bool)
-    samples = MovingSamples(pair, [(0, 1)], flow[None], tiles, 32, reliable=reliable)
-    rest = [], TrainConfig(steps=1, batch=1), tmp_path / "state"
-    train(make_network(), samples.draw, *rest)
-    samples.labels[..., 60, 60] += 1
-    with pytest.warns(UserWarning, match="another run"):
-        assert Training(make_network(), samples.draw, *rest).step == 0
+def test_a_checkpoint_is_not_taken_for_weights(path):
+    learn(Training(make_network(), DRAW, SHORT, path), killed_at=3)
+    with pytest.raises(ValueError, match="it is the checkpoint of a training"):
+        load_weights(path)
 
 
-def test_named_inputs_identify_a_run_however_its_samples_are_rounded(tmp_path):
-    labels, config = np.arange(4.0), TrainConfig(steps=1, batch=1)
-
-    def begin(reach, inputs):
-        draw = MovedTextures(reach=reach).draw
-        return Training(make_network(), draw, [], config, tmp_path / "state", inputs=inputs)
-
-    learn(begin(3, [labels, "sobel"]), None)
-    assert begin(3.0001, [labels, "sobel"]).step == 1
-    for inputs in ([labels + 1, "sobel"], [labels + 1, "none"]):
-        with pytest.warns(UserWarning, match="another run"):
-            training = begin(3, inputs)
-        assert training.step == 0
-        learn(training, None)
+def test_a_batch_without_an_update_is_an_error():
+    with pytest.raises(RuntimeError, match="once for each batch"):
+        list(Training(make_network(), DRAW, SHORT))
 
 
-def test_the_checkpoint_of_an_earlier_release_is_kept_and_not_resumed(tmp_path):
-    network = make_network()
-    optimiser = torch.optim.AdamW(network.parameters())
-    run = '{"train": {"steps": 1}, "from": "its seed"}'
-    save_state(network, optimiser, run, [{"step": 1}], tmp_path / "state", [], 0)
-    stored = (tmp_path / "state").read_bytes()
-    with pytest.warns(UserWarning, match="another run"):
-        training = Training(network, MovedTextures().draw, [], TrainConfig(1), tmp_path / "state")
-    assert training.step == 0 and (tmp_path / "state-replaced").read_bytes() == stored
-
-
-def test_different_seeds_draw_different_samples(tmp_path):
+def test_different_seeds_draw_different_samples():
     drawn = {1: [], 2: []}
     for seed, numbers in drawn.items():
 
         def draw(requested, numbers=numbers):
             numbers.extend(requested)
-            return MovedTextures().draw(requested)
+            return DRAW(requested)
 
-        config = TrainConfig(steps=1, batch=2, validate_every=1, seed=seed)
-        history = train(
-            make_network(),
-            draw,
-            MovedTextures().samples(1),
-            config,
-            tmp_path / f"{seed}.safetensors",
-        )
-        assert np.isfinite(history[0]["loss"])
-    assert not set(drawn[1]) & set(drawn[2])
+        train(make_network(), draw, TrainConfig(steps=1, batch=2, seed=seed))
+    assert drawn[1] and not set(drawn[1]) & set(drawn[2])
 
 
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        (lambda pair, flow: (pair.double(), flow), "float32 tensors, .* of torch.float64"),
-        (lambda pair, flow: (pair, flow[:, :1]), "displacements .B, 2, H, W. for B numbers, got"),
-        (lambda pair, flow: (torch.cat([pair] * 3, 1), flow), r"images \(B, 2, H, W\) .* 6, 64"),
+        (lambda pair, flow: (pair, flow[:, :1]), r"displacements \(2, H, W\), got .* \(1, 32, 32"),
+        (lambda pair, flow: (torch.cat([pair] * 3, 1), flow), r"images \(2, H, W\) .* \(6, 32"),
         (lambda pair, flow: (pair, flow * np.nan), "no pixel of the first batch"),
         (lambda pair, flow: (pair * np.nan, flow), "no pixel of the first batch"),
         (lambda pair, flow: (pair, flow + 100), "no pixel of the first batch"),
     ],
 )
-def test_unusable_samples_are_rejected_before_training(change, message, tmp_path):
-    pairs = MovedTextures()
-    config = TrainConfig(steps=1, batch=2, bf16=False)
+def test_unusable_samples_are_rejected_before_training(change, message):
     with pytest.raises(ValueError, match=message):
-        train(
-            make_network(),
-            lambda numbers: change(*pairs.draw(numbers)),
-            [],
-            config,
-            tmp_path / "s.safetensors",
-        )
+        Training(make_network(), lambda numbers: change(*DRAW(numbers)), SHORT)
 
 
-def test_validation_samples_are_checked_before_training(tmp_path):
-    pairs = MovedTextures()
-    config = TrainConfig(steps=1, batch=2)
-    ((pair, flow),) = pairs.samples(1)
-    arguments = make_network(), pairs.draw
-    with pytest.raises(ValueError, match=r"validation must have .* got \(2, 64, 64\) and \(64, 64"):
-        train(*arguments, [(pair, flow[0])], config, tmp_path / "state")
+def test_validation_samples_are_checked_before_training():
+    ((pair, flow),) = MovedTextures().samples(1)
+    with pytest.raises(ValueError, match=r"got \(2, 64, 64\) and \(64, 64"):
+        Training(make_network(), DRAW, SHORT, validation=[(pair, flow[0])])
     tensors = [(torch.from_numpy(pair).double(), torch.from_numpy(flow))]
-    device = torch.device("cpu")
-    history = train(*arguments, tensors, config, tmp_path / "state", device)
+    history = train(make_network(), DRAW, SHORT, validation=tensors, device=torch.device("cpu"))
     assert np.isfinite(history[0]["validation"])
 
 
@@ -163,25 +232,6 @@ def test_the_learning_rate_warms_up_and_decays_to_zero():
     assert rates[9:] == sorted(rates[9:], reverse=True) and rates[-1] < 1e-3
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("killed_at", "seconds"), [(2, -1), (5, -1), (3, 120)])
-def test_a_killed_training_resumes_with_the_same_result(
-    tmp_path, monkeypatch, capsys, killed_at, seconds
-):
-    """Checkpoints follow the validations and the clock, without changing weights or history."""
-    config = TrainConfig(steps=6, batch=1, validate_every=3)
-    arguments = MovedTextures().draw, MovedTextures(seed=9).samples(1), config
-    whole, resumed = make_network(), make_network()
-    history = train(whole, *arguments, tmp_path / "whole")
-    assert [row["step"] for row in history] == [3, 6]
-    monkeypatch.setattr(loop, "CHECKPOINT_SECONDS", seconds)
-    learn(Training(make_network(), *arguments, tmp_path / "state"), killed_at + 1)
-    assert train(resumed, *arguments, tmp_path / "state", title="a") == history
-    assert all(map(torch.equal, whole.parameters(), resumed.parameters()))
-    bar = capsys.readouterr().out.split("\r")
-    assert f" {killed_at}/6 " in bar[1] and " 6/6 " in bar[-1]
-
-
 def test_the_loss_ignores_pixels_without_a_label():
     truth = torch.zeros(1, 2, 4, 4)
     truth[..., 0] = float("nan")
@@ -189,3 +239,4 @@ def test_the_loss_ignores_pixels_without_a_label():
     flow = torch.ones(1, 2, 4, 4)
     assert float(sequence_loss([flow], truth, valid)) == pytest.approx(2)
     assert float(sequence_loss([flow, flow], truth, valid, gamma=0.5)) == pytest.approx(3)
+    assert float(sequence_loss([flow], truth)) == pytest.approx(2)

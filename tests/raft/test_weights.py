@@ -10,11 +10,11 @@ from safetensors.torch import load_file, save_file
 from small_networks import TINY, make_network
 
 from gdiv.catalog import Chain
-from gdiv.raft import weights as checkpoints
+from gdiv.raft import weights
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.pair_prediction import predict_flow
 from gdiv.raft.training import TrainConfig, Training
-from gdiv.velocity import chain, joint
+from gdiv.velocity import chain
 
 #: Sizes that earlier releases stored with every RAFT, with the values of a network that still runs.
 FORMER = {"fine": 0, "windows": [3, 5, 9], "reach": 0, "first_flow": False, "errors": False}
@@ -24,21 +24,11 @@ TENSORS = {"sharpness": torch.tensor(2.7), "update.head.0.weight": torch.arange(
 
 def test_saved_weights_load_unchanged(tmp_path):
     network = make_network().eval()
-    checkpoints.save_weights(network, tmp_path / "w.safetensors", steps=1)
-    loaded, card = checkpoints.load_weights(tmp_path / "w.safetensors")
+    weights.save_weights(network, tmp_path / "w.safetensors", steps=1)
+    loaded, card = weights.load_weights(tmp_path / "w.safetensors")
     assert card == {"steps": 1} and loaded.config == TINY
     pair = np.random.default_rng(0).normal(size=(2, 40, 40)).astype(np.float32)
     assert np.array_equal(predict_flow(network, *pair), predict_flow(loaded, *pair))
-
-
-def test_saved_weights_are_not_replaced_by_a_checkpoint(tmp_path):
-    network = make_network()
-    path = tmp_path / "new" / "mine.safetensors"
-    checkpoints.save_weights(network, path)
-    optimiser = torch.optim.AdamW(network.parameters())
-    for other in (path, path.parent):
-        with pytest.raises(ValueError, match="is not the checkpoint of a training"):
-            checkpoints.resume(network, optimiser, "run", other, "cpu")
 
 
 @pytest.mark.parametrize(
@@ -46,7 +36,7 @@ def test_saved_weights_are_not_replaced_by_a_checkpoint(tmp_path):
 )
 def test_invalid_weights_raise_an_error(tmp_path, fault):
     path = tmp_path / "bad.safetensors"
-    checkpoints.save_weights(make_network(), path)
+    weights.save_weights(make_network(), path)
     whole = path.read_bytes()
     if fault == "missing":
         path.unlink()
@@ -62,23 +52,7 @@ def test_invalid_weights_raise_an_error(tmp_path, fault):
             {k: v.contiguous() for k, v in make_network().state_dict().items()}, path, metadata
         )
     with pytest.raises(ValueError, match="holds no gdiv weights"):
-        checkpoints.load_weights(path)
-
-
-def test_a_checkpoint_is_not_taken_for_weights(tmp_path):
-    network = make_network()
-    optimiser = torch.optim.AdamW(network.parameters())
-    checkpoints.save_state(network, optimiser, "run", [], tmp_path / "state", [], 0)
-    with pytest.raises(ValueError, match="it is the checkpoint of a training"):
-        checkpoints.load_weights(tmp_path / "state")
-
-
-def test_damaged_progress_is_not_taken_for_a_new_training(tmp_path):
-    network, path = make_network(), tmp_path / "state.safetensors"
-    weights = {f"network.{name}": each.contiguous() for name, each in network.state_dict().items()}
-    save_file(weights, path, {"run": "run", "history": "[]", "losses": "[0.3,"})
-    with pytest.raises(ValueError, match="use another file"):
-        checkpoints.resume(network, torch.optim.AdamW(network.parameters()), "run", path, "cpu")
+        weights.load_weights(path)
 
 
 def store(path, sizes, tensors):
@@ -92,13 +66,13 @@ def test_stored_networks_whose_layers_remain_still_run(tmp_path):
     network = make_network(replace(TINY, cosines=False))
     sizes = asdict(network.config) | FORMER
     del sizes["cosines"]
-    loaded, _ = checkpoints.load_weights(store(tmp_path / "pairs", sizes, network.state_dict()))
+    loaded, _ = weights.load_weights(store(tmp_path / "pairs", sizes, network.state_dict()))
     pair = np.random.default_rng(0).normal(size=(2, 40, 40))
     assert np.array_equal(predict_flow(loaded, *pair), predict_flow(network, *pair))
 
     network = JointRaft()
     sizes = asdict(network.config) | FORMER | {"reach": 4, "first_flow": True}
-    loaded, _ = checkpoints.load_weights(store(tmp_path / "joint", sizes, network.state_dict()))
+    loaded, _ = weights.load_weights(store(tmp_path / "joint", sizes, network.state_dict()))
     assert isinstance(loaded, JointRaft) and loaded.config == network.config
 
 
@@ -109,17 +83,17 @@ def retired(request, tmp_path):
     if request.param:
         sizes = asdict(TINY) | FORMER | request.param
     with pytest.warns(UserWarning, match="cannot predict.*state_dict") as caught:
-        network, card = checkpoints.load_weights(store(tmp_path / "retired", sizes, TENSORS))
+        network, card = weights.load_weights(store(tmp_path / "retired", sizes, TENSORS))
     assert [each.filename for each in caught] == [__file__] and card == {"data": "a glacier"}
     return network
 
 
 def test_a_network_whose_layers_are_gone_keeps_its_tensors_and_sizes(retired, tmp_path):
     torch.testing.assert_close(dict(retired.state_dict()), TENSORS)
-    checkpoints.save_weights(retired, tmp_path / "again")
+    weights.save_weights(retired, tmp_path / "again")
     torch.testing.assert_close(load_file(tmp_path / "again"), TENSORS)
     with pytest.warns(UserWarning, match="cannot predict"):
-        assert checkpoints.load_weights(tmp_path / "again")[0].sizes == retired.sizes
+        assert weights.load_weights(tmp_path / "again")[0].sizes == retired.sizes
 
 
 def test_a_network_whose_layers_are_gone_refuses_to_run_and_names_the_remedy(retired, tmp_path):
@@ -128,9 +102,7 @@ def test_a_network_whose_layers_are_gone_refuses_to_run_and_names_the_remedy(ret
         lambda: retired(*images),
         lambda: predict_flow(retired, *images.numpy()),
         lambda: chain.predict_pairs(None, None, Chain(), retired),
-        lambda: joint.predict_frames(None, retired),
-        lambda: joint.control_network(None, None, retired),
-        lambda: Training(retired, None, [], TrainConfig(), tmp_path / "state"),
+        lambda: Training(retired, None, TrainConfig(), tmp_path / "state"),
     ]
     for use in uses:
         with pytest.raises(ValueError, match="no longer has the layers.*velocity_from_raft"):
