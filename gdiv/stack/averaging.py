@@ -16,6 +16,8 @@ from gdiv.stack.preparation import Problem
 from gdiv.stack.seasons import Span, Timeline, find_spans, time_coordinates
 from gdiv.stack.statement import Errors
 
+#: Percentile of the speed that stands for the fast ice.
+FAST = 95
 #: Speed up to which vectors and periods span a year, pixels per year; faster ice has no such pairs.
 ANNUAL_REACH = 60
 #: Relative error where only short pairs measure. They show the summer instead of the year, and such
@@ -48,8 +50,11 @@ class Periods:
                 "no two scenes of different dates show the ice; check the size and place of the "
                 "outline, the band and the no-data value"
             )
-        is_fast = np.percentile(np.hstack([each.speeds for each in digests]), 95) > ANNUAL_REACH
-        interval = float(np.median(np.hstack([each.intervals for each in digests])))
+        measured = np.hstack([each.speeds for each in digests])
+        fast = np.percentile(measured, FAST)
+        is_fast = fast > ANNUAL_REACH
+        # Over the longer intervals of slow ice, the fast ice would cross much of the glacier.
+        interval = float(np.median(np.hstack([each.intervals for each in digests])[measured >= fast]))
         has_short_pairs = any(each.lags[:ANNUAL].any() for each in digests)
         self._within = bool(is_fast and has_short_pairs) or np.unique(problem.seasons).size == 1
         self._seasons = problem.seasons

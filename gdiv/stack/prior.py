@@ -31,6 +31,11 @@ OUTLINE_WINDOW = 6.0
 WIDTH_WINDOW = 8.0
 #: Width of the rim in which the edge of the ice may retreat, m, and at most in half-widths.
 RIM, RIM_PART = 120.0, 0.5
+#: Cosine between the flow and the normal from which the ice crosses a margin: 45 degrees.
+CROSSING = 0.7
+#: Motion across a margin that makes it a front, pixels in the main interval. A snout on land and
+#: the edge that melts back from it stay below that.
+OPEN = 3.0
 
 
 class Valley(NamedTuple):
@@ -44,8 +49,7 @@ class Valley(NamedTuple):
 
 
 def find_valley(cells: Cells, spacing: float) -> Valley:
-    """Describe the ice with a sheared margin on all sides; the frame is no margin."""
-    ice = cells.pixels == ICE
+    """Describe the ice with a wall on all sides; the frame is no margin."""
     continued = _continue_into_frame(cells.pixels)
     depth = np.minimum(distance_from(~continued), 1e3)
     down, right = np.gradient(
@@ -53,15 +57,37 @@ def find_valley(cells: Cells, spacing: float) -> Valley:
     )
     normal = -cells.pick(np.stack([right, down], -1))
     normal /= np.maximum(np.hypot(*normal.T), 1e-9)[:, None]
-    widest = max(WIDEST / spacing, WIDEST_PIXELS)
-    inside = np.minimum(depth - 0.5, widest) * ice
-    half_width = np.where(cells.ice, _half_width(inside, cells, widest), widest)
-    widths = cells.to_pixels(half_width)
-    across = np.where(ice, 1 - inside / widths, 0).clip(0, 1)
-    profile = (1 - (1 - SLIP) * across**GLEN).astype(np.float32)
+    half_width, profile = _between_walls(cells, ~continued, spacing)
     reach = np.minimum(RIM / spacing, RIM_PART * half_width)
     rim = (2 - 2 * cells.average(depth) / (1.3 * reach)).clip(0, 1) * cells.ice
     return Valley(half_width, cells.average(profile), normal, profile, rim)
+
+
+def open_fronts(valley: Valley, cells: Cells, spacing: float, motion: Image) -> Valley:
+    """Remove the walls that a `motion` (cells, 2) crosses, as at a calving front or a cut."""
+    outward = np.abs((motion * valley.normal).sum(1))
+    is_front = cells.ice & (outward > OPEN) & (outward > CROSSING * np.hypot(*motion.T))
+    is_front &= valley.rim > 0
+    if not is_front.any():
+        return valley
+    nearest = ndimage.distance_transform_edt(cells.zones != ICE, return_indices=True)[1]
+    beyond_front = cells.to_grid(is_front)[*nearest].repeat(CELL, 0).repeat(CELL, 1)
+    height, width = cells.pixels.shape
+    walls = ~(_continue_into_frame(cells.pixels) | beyond_front[:height, :width])
+    half_width, profile = _between_walls(cells, walls, spacing)
+    return valley._replace(
+        half_width=half_width, profile=cells.average(profile), pixel_profile=profile
+    )
+
+
+def _between_walls(cells: Cells, walls: Mask, spacing: float) -> tuple[Image, Image]:
+    """Find the half-width at each cell, and the profile of Glen's law at each pixel."""
+    ice = cells.pixels == ICE
+    widest = max(WIDEST / spacing, WIDEST_PIXELS)
+    inside = np.minimum(distance_from(walls) - 0.5, widest) * ice
+    half_width = np.where(cells.ice, _half_width(inside, cells, widest), widest)
+    across = np.where(ice, 1 - inside / cells.to_pixels(half_width), 0).clip(0, 1)
+    return half_width, (1 - (1 - SLIP) * across**GLEN).astype(np.float32)
 
 
 def _continue_into_frame(zones: Zones) -> Mask:

@@ -30,7 +30,7 @@ from gdiv.pixels.equations import Equations, factorise
 from gdiv.stack import drift
 from gdiv.stack.fitting import Scores, Stack
 from gdiv.stack.pairing import LAG_CLASSES, Pair, Pairs
-from gdiv.stack.prior import Prior, favoured_factor, restore_speed
+from gdiv.stack.prior import Prior, favoured_factor, open_fronts, restore_speed
 from gdiv.stack.registration import (
     Registration,
     find_registration,
@@ -255,6 +255,8 @@ def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
     """Take the velocity of a search, except where the `judges` favour the present one."""
     stack, cells = state.stack, state.stack.cells
     flow = cells.smooth(found, STEPS.flow_window)
+    valley = open_fronts(stack.valley, cells, stack.scenes.spacing, flow * stack.interval)
+    state = replace(state, prior=Prior(cells, valley, stack.settings.physics))
     start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
     if stack.settings.warm_start and judges:
         new = Support(stack, state.registered, judges, start, cells.ice).fitted
