@@ -5,12 +5,12 @@ outline does not. Without such ground, the stationary layer and the slow walls t
 """
 
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask, Series
-from gdiv.pixels.cells import CELL, pool
+from gdiv.pixels.cells import CELL, Cells, pool
 from gdiv.pixels.equations import Equations
 from gdiv.stack.prior import WEIGHTS
 from gdiv.stack.registration import PLACEMENT
@@ -27,8 +27,14 @@ class Drift:
     agreement: float = 0.4
     #: Smallest part of the ground that must agree.
     majority: float = 0.3
-    #: Drift at which a group of agreeing ground counts half, in errors of the trend of the shifts.
-    unlikely: float = 4.0
+    #: Sigma of the window in which the noise of the ground averages out, pixels.
+    window: float = 12.0
+    #: Smallest difference at which two such averages are told apart, pixels in the main interval.
+    resolved: float = 0.1
+    #: Odds that the geolocation of the scenes has a trend far beyond its usual errors.
+    misplaced: float = 0.1
+    #: Places of the ground that are compared with each other.
+    sample: int = 400
     #: Strength of a stationary layer, relative to the moving one, below which it may be mere noise.
     faint: float = 0.02
     #: Error of the drift from the stationary layer, pixels in the main interval. Shading follows
@@ -40,6 +46,10 @@ class Drift:
 
 
 DRIFT = Drift()
+#: Degrees of freedom of the errors of the geolocation, a Student's t.
+FREEDOM = 4
+#: Steps towards a peak of the density.
+CLIMBS = 5
 
 
 def visible_ground(scenes: Scenes) -> Mask | None:
@@ -47,23 +57,50 @@ def visible_ground(scenes: Scenes) -> Mask | None:
     return scenes.stable if (pool(scenes.stable, CELL) == 1).sum() >= DRIFT.min_ground else None
 
 
-def ground_at_rest(
-    velocity: Image, ground: Mask, interval: float, trend: Series, trend_error: float
-) -> Mask:
-    """Find the largest group of cells that move alike, and that the scenes' geolocation favours.
+class Rest(NamedTuple):
+    """The ground that does not move; velocities are in pixels per year."""
 
-    The result is empty if too few agree. `trend` is that of the shifts, pixels per year.
+    cells: Mask  # empty if too few agree
+    drift: Series  # its velocity in the registered scenes
+    error: float  # which covers any other ground that could be the one at rest
+
+
+def find_rest(
+    cells: Cells, velocity: Image, ground: Mask, interval: float, trend: Series, trend_error: float
+) -> Rest:
+    """Find the ground that moves most alike, and that the scenes' geolocation favours.
+
+    Rock has one velocity, whereas slow ice beside the outline has many. `trend` is that of the
+    shifts; against the geolocation, ground at rest moves by no more than its error.
     """
-    own = velocity[ground]
-    candidates = own[:: len(own) // 200 + 1]
-    agree = np.linalg.norm(own - candidates[:, None], axis=-1) * interval < DRIFT.agreement
-    likely = 1 / (1 + ((candidates + trend) ** 2).sum(1) / (DRIFT.unlikely * trend_error) ** 2)
-    best = agree[(agree.sum(1) * likely).argmax()]
-    # Twice as wide around its middle, so that the group includes the tails of its noise.
-    group = np.hypot(*(own - np.median(own[best], 0)).T) * interval < 2 * DRIFT.agreement
-    at_rest = np.zeros_like(ground)
-    at_rest[ground] = group & (group.sum() >= max(DRIFT.majority * len(own), DRIFT.min_ground / 2))
-    return at_rest
+    # 1. Measure how much of the ground moves like each place of a sample.
+    smooth = cells.smooth(velocity, DRIFT.window, ground)[ground]
+    noise = np.median(np.hypot(*(velocity[ground] - smooth).T))
+    width = max(float(noise), DRIFT.resolved / interval)
+    sample = smooth[:: len(smooth) // DRIFT.sample + 1]
+
+    def likeness(middle: Image) -> Image:
+        return np.exp(-((sample - middle) ** 2).sum(-1) / (2 * width**2))
+
+    density = likeness(sample[:, None]).mean(1)
+
+    # 2. The geolocation chooses between the peaks of that density, but does not move them.
+    plausible = (1 + ((sample + trend) ** 2).sum(1) / (FREEDOM * trend_error**2)) ** -(
+        FREEDOM / 2 + 1
+    )
+    best = (density * (plausible + DRIFT.misplaced)).argmax()
+    drift = sample[best]
+    for _ in range(CLIMBS):
+        drift = np.average(sample, 0, likeness(drift))
+
+    # 3. Any other ground that is as uniform and as plausible widens the error.
+    odds = density * np.minimum(plausible, plausible[best])
+    error = np.sqrt(np.average(((sample - drift) ** 2).mean(1), weights=odds))
+
+    # Twice the agreement, so that the ground at rest includes the tails of its noise.
+    at_rest = ground & (np.hypot(*(velocity - drift).T) * interval < 2 * DRIFT.agreement)
+    is_enough = at_rest.sum() >= max(DRIFT.majority * ground.sum(), DRIFT.min_ground / 2)
+    return Rest(at_rest & is_enough, drift, float(error))
 
 
 def little_ground_at_rest(velocity: Image, ground: Mask, interval: float) -> Mask:

@@ -39,11 +39,14 @@ def find_neighbours(scenes: Scenes, pairs: Pairs, plan: Plan, settings: Settings
     drift, _ = trend_of(scenes, registration.shifts)
     if np.hypot(*drift) * interval > SEARCH.clear / 2:  # the scenes may have been registered on ice
         registration = find_registration(scenes, pairs, None)
+        drift, _ = trend_of(scenes, registration.shifts)
     registered = registration.apply(scenes)
     searcher = Searcher(registered, outside, settings.stationary)
     found = searcher.search(searched, plan.reach[plan.lag])
     velocity = to_cells(found.velocity, searcher.patches, cells)
-    moves = cells.ice & (np.hypot(*velocity.T) * interval > SEARCH.clear)
+    # In scenes that are registered on slow ice, the rock moves, but not against the geolocation.
+    speed = np.minimum(np.hypot(*velocity.T), np.hypot(*(velocity + drift).T))
+    moves = cells.ice & (speed * interval > SEARCH.clear)
 
     judges = [pair for pair in pairs if pair.lag <= searched[-1].lag]
     # Without ground, the orbits are not registered well enough to judge slow motion.

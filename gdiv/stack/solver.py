@@ -94,7 +94,7 @@ class Solution:
     had_ground: bool  # there was enough stable ground to try
     weights: Image  # (lags, cells) of the last step
     stiffness: float = 1.0  # factor of the prior on the ice
-    misplaced: float = 0.0  # uniform velocity that misplaced seasons may add without ground
+    misplaced: float = 0.0  # uniform velocity that the shifts of the scenes may hide
     is_placed: bool = False  # the shifts were given, and stay
 
     @cached_property
@@ -246,11 +246,6 @@ def stable_cells(stack: Stack) -> Mask:
     return stack.cells.pick(pool(stack.scenes.stable, CELL) == 1)
 
 
-def _find_rest(stack: Stack, velocity: Image, registration: Registration) -> Mask:
-    trend = trend_of(stack.scenes, registration.shifts)
-    return drift.ground_at_rest(velocity, stable_cells(stack), stack.interval, *trend)
-
-
 def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
     """Take the velocity of a search, except where the `judges` favour the present one."""
     stack, cells = state.stack, state.stack.cells
@@ -330,11 +325,16 @@ def _improve_velocity(state: Solution, system: System) -> Solution:
 def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Solution:
     """Move the uniform velocity that is no motion of the ice into the shifts of the scenes."""
     stack, velocity, registration = state.stack, state.velocity, state.registration
-    at_rest = _find_rest(stack, velocity, registration) if state.at_rest.any() else state.at_rest
-    error = 0.0
+    trend, trend_error = trend_of(stack.scenes, registration.shifts)
+    at_rest = state.at_rest
     if at_rest.any():
-        uniform = np.median(velocity[at_rest], 0)
-        velocity = velocity - uniform
+        of_seasons = drift.drift_of_seasons(stack.scenes.years, stack.scenes.seasons)
+        geolocation = trend, max(trend_error, of_seasons)
+        at_rest, uniform, error = drift.find_rest(
+            stack.cells, velocity, stable_cells(stack), stack.interval, *geolocation
+        )
+    if at_rest.any():
+        velocity = (velocity - uniform).astype(np.float32)
     else:
         walls, response = drift.gradient_of_walls(
             system.equations, system.penalty, system.solver, system.optimum, stack.interval
@@ -342,7 +342,6 @@ def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Soluti
         anchors = drift.gradient_of_layer(evidence.moving, evidence.staying, stack.interval)
         if not state.had_ground and (still := state.still_ground).any():
             anchors += drift.gradient_of_ground(velocity[still], stack.interval)
-        trend, trend_error = trend_of(stack.scenes, registration.shifts)
         error = drift.error_of_drift(anchors, stack.scenes, trend_error)
         total = anchors + walls.weighted(stack.settings.wall_drift)
         uniform = drift.drift_without_ground(total, trend, trend_error)
