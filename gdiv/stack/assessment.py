@@ -6,17 +6,16 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.pixels.cells import CELL, WINDOW
+from gdiv.pixels.cells import CELL
 from gdiv.pixels.equations import Equations
-from gdiv.stack.covers import is_snowy
 from gdiv.stack.cross_validation import Check
 from gdiv.stack.false_motion import find_counterflow, find_islands, find_slow_edges
-from gdiv.stack.pairing import ANNUAL, LAG_CLASSES, Pairs, at_most, is_crowded
-from gdiv.stack.prior import SLIP
+from gdiv.stack.pairing import ANNUAL, LAG_CLASSES
 from gdiv.stack.rivals import may_be_misplaced, rival_variance
 from gdiv.stack.scenes import Brightness
-from gdiv.stack.seasons import ENOUGH_SEASONS, Span
+from gdiv.stack.seasons import Span
 from gdiv.stack.solver import Solution, System
+from gdiv.stack.stillness import STAYING, correlate_in_place, measure_stillness
 from gdiv.stack.support import SUPPORT, Support
 from gdiv.stack.two_layers import STILL_X
 from gdiv.stack.variances import (
@@ -27,21 +26,17 @@ from gdiv.stack.variances import (
     variance_parts,
 )
 from gdiv.stack.verdict import USABLE
-from gdiv.velocity.flags import HALF
 
 
 @dataclass(frozen=True)
 class Flagging:
     """Limits of the flags; scores are standard scores."""
 
-    still: float = 0.5  # motion below which ice counts as still, pixels in its pairs
     # Errors of the drift within which motion may be a stationary layer in misplaced scenes. All
     # pairs would support that, also those that were held out.
     drifts: float = 4.0
     likely: float = 1.6  # score of the fitted pairs that suffices if the held-out scenes agree
     confirmed: float = 0.8  # their score for that
-    lasts: float = 0.2  # correlation in place of still ice; cloud and fresh snow have none
-    lasting_pairs: int = 24  # main pairs that measure it
     counts: float = 0.02  # weight from which a pair counts in a cell
 
 
@@ -59,6 +54,7 @@ class Assessment(NamedTuple):
     interval: Image  # of the pairs that carry the cell, years
     lags: Image  # (lags, cells); their parts of the information
     is_still: bool  # all ice together is measured as still
+    slips: tuple[int, ...]  # seasons before which ice that is otherwise still has moved
 
     @property
     def trusted(self) -> Mask:
@@ -78,11 +74,11 @@ def assess(
     count = np.sum(list(counts.values()), 0)
 
     middle = np.hypot(*state.velocity.T) / state.prior.valley.profile
-    unseen = FLAGGING.still / np.maximum(interval, stack.interval)
+    unseen = STAYING.motion / np.maximum(interval, stack.interval)
     slowest = np.maximum(unseen, FLAGGING.drifts * drift_error(state))
-    is_slow = cells.ice & ((middle < slowest) | (state.prior.valley.profile < SLIP / 2))
+    is_slow = cells.ice & (middle < slowest)
     is_slow |= cells.ice & may_be_misplaced(state)
-    stationary = is_slow & (_correlation_in_place(state, stack.main) > FLAGGING.lasts)
+    stationary = is_slow & (correlate_in_place(state, stack.main) > STAYING.lasts)
     measured = _is_supported(state, support, check) & ~is_slow
     if stack.settings.slow_edges:
         measured &= ~find_slow_edges(given, state)
@@ -90,11 +86,11 @@ def assess(
         measured &= ~find_islands(cells, measured, stationary, support.fitted)
     filled = (cells.ice & ~stationary & ~measured) | (count == 0)
     # Scenes that would show a motion bound that of the still ice, also beside some that moves.
-    is_bounded = is_measured_still(given, state, stationary)
+    is_bounded, slips, creep = measure_stillness(given, state, stationary)
     is_still = is_bounded and measured[cells.ice].mean() < USABLE
-    variance = parts.sum(1) + fixed_variance(state, measured | (stationary & is_bounded))
+    variance = parts.sum(1) + creep + fixed_variance(state, measured | (stationary & is_bounded))
     longest = max(pair.lag for pair in stack.pairs)
-    staying = _correlation_in_place(state, [pair for pair in stack.pairs if pair.lag == longest])
+    staying = correlate_in_place(state, [pair for pair in stack.pairs if pair.lag == longest])
     variance += held_back_variance(state, staying) + rivals * measured[:, None]
     variance = np.maximum(variance, state.misplaced**2)  # misplaced seasons are a rival too
 
@@ -109,6 +105,7 @@ def assess(
         interval=interval,
         lags=information / (information.sum(0) + 1e-12),
         is_still=bool(is_still),
+        slips=slips,
     ), counts
 
 
@@ -121,18 +118,6 @@ def _is_supported(state: Solution, support: Support, check: Check) -> Mask:
     if state.stack.settings.counterflow:
         supported &= ~find_counterflow(cells, state.velocity)
     return supported & check.passed
-
-
-def _correlation_in_place(state: Solution, pairs: Pairs) -> Image:
-    """Correlate some pairs without any motion, around each cell."""
-    cells, images = state.stack.cells, state.registered.images
-    product, energy = np.zeros((2, *images.shape[1:]), np.float32)
-    for pair in at_most(pairs, FLAGGING.lasting_pairs):
-        own = images[pair.first] * images[pair.second]
-        product += own
-        energy += images[pair.first] ** 2 * (own != 0)
-    product, energy = (cells.smooth(cells.average(each), WINDOW) for each in (product, energy))
-    return product / (energy + 1e-6)
 
 
 def _gather(state: Solution) -> tuple[System, Image, dict[Span, Image]]:
@@ -161,17 +146,3 @@ def _gather(state: Solution) -> tuple[System, Image, dict[Span, Image]]:
     lags = [state.weigh(each, lag) for lag, each in enumerate(lags)]
     gradients = np.array([state.along_margin(each).right for each in by_scene])
     return System(state, lags), gradients, counts
-
-
-def is_measured_still(given: Brightness, state: Solution, stationary: Mask) -> bool:
-    """Check that most of the ice is `stationary`, in scenes that would show its motion.
-
-    Scenes that cannot show a motion also have a pattern that lasts in place. Stillness is evidence
-    only if the scenes are many, span years, and show bare ice beside stable ground.
-    """
-    stack = state.stack
-    has_scenes = is_crowded(given.seasons) and np.unique(given.seasons).size >= ENOUGH_SEASONS
-    is_registered = state.at_rest.any() and stack.separable
-    if not (has_scenes and is_registered and stationary[stack.cells.ice].mean() > HALF):
-        return False
-    return not is_snowy(given.images, given.ice, stack.scenes.stable)

@@ -54,7 +54,8 @@ class Periods:
         fast = np.percentile(measured, FAST)
         is_fast = fast > ANNUAL_REACH
         # Over the longer intervals of slow ice, the fast ice would cross much of the glacier.
-        interval = float(np.median(np.hstack([each.intervals for each in digests])[measured >= fast]))
+        intervals = np.hstack([each.intervals for each in digests])
+        interval = float(np.median(intervals[measured >= fast]))
         has_short_pairs = any(each.lags[:ANNUAL].any() for each in digests)
         self._within = bool(is_fast and has_short_pairs) or np.unique(problem.seasons).size == 1
         self._seasons = problem.seasons

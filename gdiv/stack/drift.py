@@ -151,9 +151,11 @@ def drift_without_ground(total: Equations, trend: Series, trend_error: float) ->
 def drift_of_seasons(years: Series, seasons: Integers) -> float:
     """Compute the uniform velocity that misplaced seasons imitate, as a sigma in pixels per year.
 
-    The scenes of a season share most of their shift, so only further seasons reduce this. It is
-    zero for a single season.
+    The scenes of a season share most of their shift, so only further seasons reduce this. A single
+    season counts as its two halves, whose shading differs with the sun.
     """
+    if not np.ptp(seasons):
+        seasons = (years > (years.min() + years.max()) / 2).astype(np.int64)
     middles = np.array([years[seasons == each].mean() for each in np.unique(seasons)])
     lever = float(np.linalg.norm(middles - middles.mean()))
     return PLACEMENT.shift_spread / lever if lever else 0.0

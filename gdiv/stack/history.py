@@ -9,11 +9,11 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask, Series
-from gdiv.stack.assessment import FLAGGING
 from gdiv.stack.events import Event
 from gdiv.stack.seasons import Kind, Span
 from gdiv.stack.solver import Solution
 from gdiv.stack.speed_in_time import VARIATION, WHOLE
+from gdiv.stack.stillness import STAYING
 from gdiv.stack.support import CHECK_WINDOW, Support
 
 
@@ -95,7 +95,7 @@ def trace_history(
     usual_speed_factor = np.median(speed_factors @ speed_factor.amounts.T, 0)
     # Where the mean is unknown, as in an icefall, an event may be the usual motion.
     shown = support.fitted > STATING.expected
-    is_known = shown | (np.hypot(*state.velocity.T) * state.stack.interval < FLAGGING.still)
+    is_known = shown | (np.hypot(*state.velocity.T) * state.stack.interval < STAYING.motion)
     periods = {}
     for span, own, change, count in zip(spans, speed_factors, changes, pairs, strict=True):
         event = events.get(span, calm)

@@ -62,6 +62,7 @@ class Findings(NamedTuple):
     months: Series | None  # relative speeds and their errors
     spurts: tuple[Spurt, ...]  # changes within a season
     is_still: bool  # the ice is measured as still
+    slips: tuple[int, ...]  # seasons before which it has moved all the same
 
 
 class Block(NamedTuple):
@@ -178,6 +179,7 @@ def _describe(problem: Problem, prepared: Prepared, stages: _Stages, plan: Plan)
         months=measure_months(state, problem.first) if varies and speeds.size else None,
         spurts=find_spurts(state) if varies else (),
         is_still=assessment.is_still,
+        slips=assessment.slips,
     )
     return Block(
         cells=stack.cells,

@@ -132,7 +132,8 @@ def may_be_misplaced(state: Solution) -> bool:
     scenes, velocity = state.stack.scenes, state.velocity[state.stack.cells.ice]
     speed = np.sqrt((velocity**2).sum(1).mean())
     drift = drift_of_seasons(scenes.years, scenes.seasons)
-    return not state.still_ground.any() and bool(speed < SUPPORT.likely * drift)
+    is_anchored = state.still_ground.any() or state.is_placed
+    return not is_anchored and bool(speed < SUPPORT.likely * drift)
 
 
 def _score_all_lags(state: Solution, steps: Series) -> tuple[Image, Image]:
