@@ -3,7 +3,7 @@
 As in the original, the flow starts at zero, a GRU looks up the costs around it and refines it, and
 a convex combination of cells gives the pixels. It differs in four ways:
 
-- The costs compare pixels, not learned features (`gdiv.velocity.joint.costs`). They have steps of
+- The costs compare pixels, not learned features (`gdiv.raft.joint_costs`). They have steps of
   one pixel, not of one cell, and end at a reach.
 - The pyramid of the lookup is a set of ever wider Gaussian windows.
 - Each window proposes a step to its centre of mass, as do the slope of the costs and the

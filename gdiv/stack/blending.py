@@ -36,7 +36,7 @@ class _Piece:
         common = overlap(place.window, window)
         self.source = within(common, place.window)
         self.target = within(common, window)
-        self.fade = _fade(place.frame)[within(common, place.frame)]
+        self.fade = fade_frame(place.frame)[within(common, place.frame)]
         self.cell_profile = block.cells.average(block.profile)
         self.zones = list(self._find_zones(shape_of(window)))
 
@@ -114,7 +114,7 @@ class Blend:
             return (total / weights).reshape(self._shape)
 
 
-def _fade(frame: Window) -> Image:
+def fade_frame(frame: Window) -> Image:
     """Weights that fall smoothly to zero across the overlap of two blocks."""
     steps = (np.arange(1, side + 1) for side in shape_of(frame))
     rows, columns = (np.minimum(each, each[::-1]).clip(0, 2 * HALO) for each in steps)

@@ -41,7 +41,7 @@ from gdiv.stack.statement import with_change
 from gdiv.stack.verdict import give_verdict, shows_motion, state_stillness, withhold_motion
 from gdiv.velocity.export import require_replaceable
 from gdiv.velocity.periods import PERIODS, complete_years, is_stack, own_periods, with_own_period
-from gdiv.velocity.products import CF_ATTRIBUTES
+from gdiv.velocity.products import CF_ATTRIBUTES, REPEATS_LABEL
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH, stated_length
 from gdiv.velocity.tiled import StoredMap, Tile, list_tiles, write_tiles
 
@@ -269,7 +269,8 @@ def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
             "this velocity has no years; pass the whole result of gdiv.velocity_from_stack"
         )
     velocity = velocity if "time" in velocity.dims else complete_years(velocity)
-    names = {f"annual_{name}": name for name in ANNUAL if f"annual_{name}" in velocity}
+    layers = *ANNUAL, REPEATS_LABEL
+    names = {f"annual_{name}": name for name in layers if f"annual_{name}" in velocity}
     velocity = velocity.set_coords([name for name in ["spatial_ref"] if name in velocity])
     if length := stated_length(velocity):
         velocity = velocity.assign_attrs({CORRELATION_LENGTH: length})

@@ -1,0 +1,70 @@
+"""Controls that tell whether a joint RAFT measures motion, or remembers its glacier.
+
+A network that remembers answers from the look of a place. It then finds motion in identical
+frames, keeps its direction when time is reversed, and overlooks a further shift.
+"""
+
+import numpy as np
+
+from gdiv.pixels.arrays import Image
+from gdiv.pixels.cells import CELL, distance_from
+from gdiv.pixels.splines import displace
+from gdiv.raft.joint_costs import Frames
+from gdiv.raft.joint_labels import Labels
+from gdiv.raft.joint_network import JointRaft
+from gdiv.raft.joint_prediction import read_frames
+from gdiv.raft.joint_training import KEPT_COSTS, choose_sample
+from gdiv.raft.weights import check_runnable
+
+#: Further shift to the right, pixels; no multiple of a cell, and within the motion of usual ice.
+SHIFT = 2
+#: Share of the largest sample of a training on which the controls run.
+CONTROLLED = 0.25
+#: Width of the ice around that sample which the network reads too, pixels.
+CONTEXT = 48
+
+
+def control_network(labels: Labels, network: JointRaft) -> dict[str, float]:
+    """Find the share of the labels' motion in the frames as they are, and in changed ones.
+
+    Parameters
+    ----------
+    labels, network : Labels, torch.nn.Module
+        As in `gdiv.predict_frames`. Of a large glacier, a sample of the trusted ice counts.
+
+    Returns
+    -------
+    dict
+        A network that measures has 0 for ``identical``, minus its ``share`` for ``reversed``, and 1
+        for ``shifted``, the part of a further shift that it finds.
+    """
+    check_runnable(network)
+    sample = choose_sample(labels, CONTROLLED * KEPT_COSTS)
+    parts = []
+    for block, label in sample.read(labels):
+        known = np.isfinite(label[0])
+        frames = block._replace(ice=block.ice & (distance_from(known) <= CONTEXT))
+        cases = frames, _freeze(frames), frames._replace(time=-frames.time), _shift(frames)
+        flows = [label, *(read_frames(network, each, sample.reach) for each in cases)]
+        parts.append([each[:, known] for each in flows])
+    label, plain, identical, backwards, shifted = np.concatenate(parts, -1)
+    scale = max(float((label**2).sum()), 1e-12)
+    found = {"share": plain, "identical": identical, "reversed": backwards}
+    shares = {name: float((flow * label).sum() / scale) for name, flow in found.items()}
+    return shares | {"shifted": float((shifted - plain)[0].mean() / SHIFT)}
+
+
+def _freeze(frames: Frames) -> Frames:
+    same = np.repeat(frames.contrast[:1], len(frames.time), 0)
+    return frames._replace(contrast=same, stationary=same)
+
+
+def _shift(frames: Frames) -> Frames:
+    further = SHIFT * (frames.time - frames.time.mean())
+    cells = [side // CELL for side in frames.ice.shape]
+
+    def move(images: Image) -> Image:
+        fields = (np.full((*cells, 2), [-right, 0], np.float32) for right in further)
+        return np.stack([displace(*each) for each in zip(images, fields, strict=True)])
+
+    return frames._replace(contrast=move(frames.contrast), stationary=move(frames.stationary))

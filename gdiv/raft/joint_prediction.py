@@ -1,0 +1,269 @@
+"""The map of a joint RAFT, in the form of the stack's.
+
+The network's vector is the stack's plus their difference d, which is zero where the network cannot
+read the ice. Each year is the stack's year plus d, and each error is
+
+    sigma^2 = sigma_stack^2 + mean of d^2 nearby.
+"""
+
+import math
+from functools import partial
+from itertools import product
+from typing import Any, NamedTuple
+
+import numpy as np
+import torch
+import xarray as xr
+
+from gdiv.base.parallel import stream_tasks, without_nested_threads
+from gdiv.imagery.local.own_data import restore_order
+from gdiv.pixels.arrays import Flow, Image
+from gdiv.pixels.cells import PATCH, local_mean, spread
+from gdiv.pixels.windows import Window, overlap, whole_of, within
+from gdiv.raft.device import on_fastest_device, one_thread_on_mps
+from gdiv.raft.joint_costs import Frames
+from gdiv.raft.joint_labels import Labels, Lesson
+from gdiv.raft.joint_network import Costs, JointRaft
+from gdiv.raft.joint_tiles import Volume
+from gdiv.raft.weights import check_runnable
+from gdiv.stack.assembly import UNCERTAIN, along_paths
+from gdiv.stack.averaging import Periods
+from gdiv.stack.blending import fade_frame
+from gdiv.stack.notes import warn_of_notes
+from gdiv.stack.one_block import Block
+from gdiv.velocity.flags import DOUBT_BITS, FLAGS, GCOS_THRESHOLD, has_flag
+from gdiv.velocity.products import REPEATS_LABEL
+from gdiv.velocity.standard_errors import speed_error
+
+#: Name of the method in results.
+JOINT_RAFT = "joint-raft"
+#: Most costs that the network reads at once. It holds eight copies, which then take 0.6 GB.
+MAX_COSTS = 2e7
+#: Cells around a window beyond which the network's neighbourhoods have faded.
+HALO = 12
+#: Sigma of the window in which the distance from the labels is measured, pixels.
+NEARBY = 5.0
+#: Weight of the label from which a vector is no longer the network's own.
+BORROWED = 0.1
+#: Share of the labels' motion below which a network has not learned to measure.
+LEARNED = 0.5
+#: Share of the ice from which a note names the repeated labels.
+NOTED = 0.01
+REPEATED = {
+    "long_name": "ice that the network cannot read, whose vector is wholly or partly the stack's",
+    "units": "1",
+}
+YEARS = "the years, the trend and the seasons are the stack's, around the network's mean"
+
+
+class _Reading(NamedTuple):
+    """The network's result in one block."""
+
+    layers: Image  # (5, H, W): d to the right and down in pixels per year, its sizes, `repeated`
+    found: float  # sum of the products of the network's motion and the trusted labels
+    taught: float  # sum of the squares of these labels
+
+
+def predict_frames(labels: Labels, network: JointRaft) -> xr.Dataset:
+    """Map a glacier with a joint RAFT, which reads the frames of all years at once.
+
+    Parameters
+    ----------
+    labels : Labels
+        From `gdiv.label_frames`, of any glacier. They give the network its registered frames, the
+        interval of their pairs, and how far to look.
+    network : torch.nn.Module
+        From `gdiv.JointTraining` or `gdiv.load_weights`. It runs on a GPU if there is one.
+
+    Returns
+    -------
+    xarray.Dataset
+        As from `gdiv.velocity_from_stack`, but only on the ice. It has the stack's flags, and
+        errors that include the distance from the stack. ``repeats_label`` is 1 on ice that is too
+        fast for the network or surges, where the vector is the stack's. The years (see
+        `gdiv.annual_velocity`) differ from the mean as the stack's do.
+
+    Raises
+    ------
+    TypeError
+        If the arguments are of another kind.
+    ValueError
+        If gdiv no longer has the layers of the network.
+
+    Warns
+    -----
+    UserWarning
+        If the stack warns, or the network finds less than half of its motion. The attributes
+        ``verdict`` and ``notes`` keep these texts.
+
+    Examples
+    --------
+    >>> network, card = gdiv.load_weights("mine.safetensors")  # doctest: +SKIP
+    >>> velocity = gdiv.predict_frames(gdiv.label_frames(cube), network)  # doctest: +SKIP
+    """
+    check_runnable(network)
+    if not isinstance(labels, Labels) or not isinstance(network, JointRaft):
+        raise TypeError(
+            "predict_frames takes the result of gdiv.label_frames and a joint RAFT; "
+            "gdiv.velocity_from_raft(cube, network=...) applies either kind of RAFT to a cube"
+        )
+    difference, share = _read_blocks(labels, network)
+    stack = labels.velocity
+    repeated = float(difference[REPEATS_LABEL].sum() / labels.stack.cube.glacier.sum())
+    if stack.chunks:
+        difference = difference.chunk(stack.vx.chunksizes)
+
+    # 1. Nothing but the ice is mapped.
+    ice = ~has_flag(stack["flags"], "outside_outline").variable
+    velocity = stack.copy()
+    for name, layer in stack.items():
+        if "x" in layer.dims and layer.dtype.kind == "f":
+            _replace(velocity, str(name), layer.variable.where(ice))
+
+    # 2. The mean and the years move by the same difference.
+    has_learned = share >= LEARNED
+    for prefix in ("", "annual_"):
+        _add_difference(velocity, prefix, difference, has_learned)
+        shape = velocity[f"{prefix}flags"].sizes
+        marks = difference[REPEATS_LABEL].variable.astype(np.int16).set_dims(dict(shape))
+        velocity[prefix + REPEATS_LABEL] = marks.dims, marks.data, REPEATED
+
+    velocity.attrs = _describe(stack.attrs, share, repeated)
+    warn_of_notes(velocity)
+    return velocity
+
+
+def _read_blocks(labels: Labels, network: JointRaft) -> tuple[xr.Dataset, float]:
+    """Join the differences of all blocks in m/yr; add the share of the motion that is found."""
+    cube, blocks = labels.stack.cube, labels.stack.blocks
+    layers = np.zeros((5, *cube.glacier.shape), np.float32)
+    weights = np.zeros(cube.glacier.shape, np.float32)
+    found = taught = 0.0
+    work = partial(_read_block, network, labels.stack.periods)
+    for number, reading in stream_tasks(work, blocks, "raft"):
+        window, frame = blocks.places[number]
+        weight = fade_frame(frame)[within(window, frame)] * np.isfinite(reading.layers[0])
+        layers[:, *window] += weight * np.nan_to_num(reading.layers)
+        weights[window] += weight
+        found += reading.found
+        taught += reading.taught
+    np.divide(layers, weights, out=layers, where=weights > 0)
+    layers[:4] *= cube.attrs["spacing"] / np.asarray(cube.coords.get("map_scale", 1))
+    layers[1] *= -1  # rows run south
+    maps = dict(zip(("vx", "vy", "vx_error", "vy_error"), layers, strict=False))
+    maps[REPEATS_LABEL] = (layers[4] > BORROWED) & cube.glacier.values
+    difference = xr.Dataset({name: (("y", "x"), each) for name, each in maps.items()})
+    return restore_order(difference, cube), found / taught if taught else 1.0
+
+
+def _read_block(network: JointRaft, periods: Periods, block: Block) -> _Reading:
+    lesson = Lesson(block, periods)
+    label, ice = lesson.flow, lesson.ice
+    flow = read_frames(network, lesson.merge_frames(), lesson.reach)
+    tested = lesson.trusted & (lesson.repeated <= BORROWED)
+    found, taught = (float((each * label)[:, tested].sum()) for each in (flow, label))
+    flow += lesson.repeated * (label - flow)
+
+    # As in the stack, a vector is the mean over the path of the ice that starts at its pixel.
+    corner = np.zeros((2, 1, 1), np.float32)
+    own, given = (
+        along_paths(each / np.float32(lesson.interval), ice, periods.travel, corner)
+        for each in (flow, label)
+    )
+    factor = block.findings.factor
+    difference = factor * (own - given)
+    sizes = [np.sqrt(local_mean(each**2, ice, NEARBY)) for each in difference]
+    layers = [
+        spread(each, ice, factor, block.ice.shape)
+        for each in (*difference, *sizes, lesson.repeated)
+    ]
+    return _Reading(np.stack(layers), found, taught)
+
+
+def read_frames(network: JointRaft, frames: Frames, reach: int) -> Flow:
+    """Predict the motion (2, H, W) in pixels per interval, in windows that fit the memory."""
+    volume = Volume(frames, reach)
+    cells = whole_of(volume.numbers.shape)
+    flow = np.zeros((2, *frames.ice.shape), np.float32)
+    for window in _list_windows(volume.numbers.shape, reach):
+        if frames.ice[_to_pixels(window)].any():
+            wide = overlap(window, cells, HALO)
+            inner = _to_pixels(within(window, wide))
+            flow[:, *_to_pixels(window)] = _run(network, volume.cut(wide))[:, *inner]
+    return flow
+
+
+def _list_windows(shape: tuple[int, ...], reach: int) -> list[Window]:
+    """Divide a grid of cells into windows whose costs fit the memory, with their halos."""
+    most = MAX_COSTS / (2 * reach + 1) ** 2
+    if math.prod(shape) <= most:
+        return [whole_of(shape)]
+    side = int(math.sqrt(most)) - 2 * HALO
+    rows, columns = ([slice(n, min(n + side, end)) for n in range(0, end, side)] for end in shape)
+    return list(product(rows, columns))
+
+
+def _to_pixels(cells: Window) -> Window:
+    rows, columns = (slice(PATCH * each.start, PATCH * each.stop) for each in cells)
+    return rows, columns
+
+
+def _run(network: JointRaft, costs: Costs) -> Flow:
+    with one_thread_on_mps(), without_nested_threads(), torch.no_grad():
+        network = on_fastest_device(network)
+        batch = Costs._make(each[None] for each in costs).to(network.trust.weight.device)
+        return np.asarray(network(batch)[-1][0].cpu())
+
+
+def _replace(velocity: xr.Dataset, name: str, values: xr.Variable) -> None:
+    """Give a variable new values, and keep its attributes and its type."""
+    layer = velocity[name].variable
+    velocity[name] = layer.copy(data=values.transpose(*layer.dims).data.astype(layer.dtype))
+
+
+def _add_difference(
+    velocity: xr.Dataset, prefix: str, difference: xr.Dataset, has_learned: bool
+) -> None:
+    """Change the vectors, the errors and the flags of the mean or of the years."""
+    own: dict[str, Any] = {}
+    for name in ("vx", "vy"):
+        error = f"{name}_error"
+        own[name] = velocity[prefix + name].variable + difference[name].variable
+        own[error] = np.hypot(velocity[prefix + error].variable, difference[error].variable)
+    least = np.minimum(own["vx_error"], own["vy_error"])  # a zero vector has no direction
+    own["v_error"] = np.maximum(speed_error(xr.Dataset(own)).variable, least)
+    own["v"] = np.hypot(own["vx"], own["vy"])
+
+    flags = velocity[f"{prefix}flags"].variable
+    added = {
+        "no_vector": own["v"].isnull(),
+        "uncertain": 2 * own["v_error"] > (UNCERTAIN * own["v"]).clip(GCOS_THRESHOLD),
+        "filled": (flags & DOUBT_BITS == 0) & own["v"].notnull() & (not has_learned),
+    }
+    for name, where in added.items():
+        flags = flags | FLAGS[name] * where
+    for name, values in (own | {"flags": flags}).items():
+        _replace(velocity, prefix + name, values)
+
+
+def _describe(stack: dict[Any, Any], share: float, repeated: float) -> dict[Any, Any]:
+    """Adapt the stack's attributes, given the shares of its motion and of the repeated ice."""
+    verdict, notes = stack["verdict"], stack["notes"].splitlines()
+    if share < LEARNED and not verdict:
+        verdict = (
+            f"the network finds only {100 * max(share, 0):.0f} % of the motion of its labels, so "
+            "do not use the speeds; train it for more steps (in a study, the parameter "
+            "joint_steps, which the profile smoke keeps very low)"
+        )
+    if repeated >= NOTED:
+        notes.append(
+            f"{100 * repeated:.0f} % of the ice is too fast for the network or surges, so the map "
+            f"repeats the stack there; the variable {REPEATS_LABEL} marks it"
+        )
+    return stack | {
+        "title": stack["title"].replace("a stack", "a joint RAFT"),
+        "matcher": JOINT_RAFT,
+        "comment": YEARS,
+        "verdict": verdict,
+        "notes": "\n".join(notes),
+    }

@@ -1,0 +1,98 @@
+"""From a cube to the map of a RAFT in one call; this module imports without PyTorch."""
+
+import os
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import xarray as xr
+
+from gdiv.base.errors import require_installed
+from gdiv.imagery.local.own_masks import Masks
+from gdiv.raft.joint_labels import label_frames
+
+if TYPE_CHECKING:
+    from torch.nn import Module
+
+
+def velocity_from_raft(
+    cube: xr.Dataset | xr.DataArray,
+    masks: Masks | None = None,
+    *,
+    max_speed: float | None = None,
+    steps: int = 500,
+    seed: int = 0,
+    checkpoint: str | Path | None = None,
+    network: "Module | str | Path | None" = None,
+) -> xr.Dataset:
+    """Train a RAFT on the stack of a glacier, or take a trained one, and map the glacier with it.
+
+    The network trains and runs on a GPU if there is one. To keep it, use the three steps of this
+    function: `gdiv.label_frames`, `gdiv.JointTraining` and `gdiv.predict_frames`. For a velocity
+    to quote, use `gdiv.velocity_from_stack`.
+
+    Parameters
+    ----------
+    cube, masks, max_speed : xarray.Dataset, xarray.Dataset, float
+        As in `gdiv.velocity_from_stack`.
+    steps : int, optional
+        Updates of the weights; 500 take about a minute on one core.
+    seed : int, optional
+        Seed of the weights and the tiles.
+    checkpoint : str or pathlib.Path, optional
+        File from which an interrupted training resumes. A finished training removes it.
+    network : torch.nn.Module, str or pathlib.Path, optional
+        A trained RAFT of either recipe, or its file from `gdiv.save_weights`. It may be of another
+        glacier. Nothing is trained then, so `steps`, `seed` and `checkpoint` have no effect.
+
+    Returns
+    -------
+    xarray.Dataset
+        As from `gdiv.predict_frames`: ``vx``, ``vy``, ``v``, their errors in m/yr, ``flags`` and
+        ``repeats_label``, on the ice. A RAFT of the paper's recipe gives the mean of the clear
+        annual pairs, without flags.
+
+    Raises
+    ------
+    StackError
+        If fewer than two scenes show the ice.
+    ValueError
+        If `network` is no RAFT that gdiv can run.
+
+    Warns
+    -----
+    UserWarning
+        If an assumption fails. The attributes ``verdict`` and ``notes`` keep these texts.
+
+    Examples
+    --------
+    >>> cube = gdiv.open_stack("scenes", outline="glacier.gpkg")  # doctest: +SKIP
+    >>> gdiv.velocity_from_raft(cube).gdiv.to_geotiff("velocity")  # doctest: +SKIP
+    >>> gdiv.velocity_from_raft(cube, network="mine.safetensors")  # doctest: +SKIP
+    """
+    require_installed("train", "RAFT", "torch")
+    from gdiv.raft.joint_network import JointRaft
+    from gdiv.raft.joint_prediction import predict_frames
+    from gdiv.raft.joint_training import JointTraining
+    from gdiv.raft.paper_network import Raft
+    from gdiv.raft.weights import check_runnable, load_weights
+
+    if network is None:
+        if steps < 1:  # before the stack takes its time
+            raise ValueError(f"the training needs at least one step, got steps={steps}")
+        labels = label_frames(cube, masks, max_speed=max_speed)
+        return predict_frames(labels, JointTraining(labels, checkpoint, steps, seed).run())
+
+    trained, card = (
+        load_weights(network) if isinstance(network, str | os.PathLike) else (network, {})
+    )
+    check_runnable(trained)
+    if isinstance(trained, JointRaft):
+        return predict_frames(label_frames(cube, masks, max_speed=max_speed), trained)
+    if isinstance(trained, Raft):
+        from gdiv.raft.pair_prediction import map_with_pairs
+
+        return map_with_pairs(cube, masks, trained, card)
+    raise ValueError(
+        "network must be a RAFT or the path of its weights, such as gdiv.load_weights(path)[0]; "
+        f"got a {type(network).__name__}"
+    )

@@ -1,0 +1,199 @@
+"""Train the joint RAFT on the ice that the stack trusts."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+import torch
+
+from gdiv.imagery.local.own_data import StackError
+from gdiv.pixels.arrays import Flow, Mask
+from gdiv.pixels.cells import PATCH, pool
+from gdiv.raft.joint_costs import Frames
+from gdiv.raft.joint_labels import Labels, Lesson
+from gdiv.raft.joint_network import JointRaft
+from gdiv.raft.joint_tiles import Tiles
+from gdiv.raft.training import TrainConfig, Training, sequence_loss
+
+#: Steps, tiles per step, learning rate, and weight of a refinement relative to the next. Chosen on
+#: whole maps; twice the steps gain less than another seed changes.
+STEPS, BATCH, RATE, GAMMA = 500, 2, 2e-3, 0.4
+#: Points of the learning curve, and the tiles of each.
+VALIDATIONS, MONITORED = 10, 8
+#: Side of the squares from which the sample of a large glacier is chosen, pixels.
+SQUARE = 320
+#: Costs of one selection of frames that are kept for the training; 200 MB with all selections.
+KEPT_COSTS = 1.2e7
+
+
+class JointTraining(Training):
+    """The training of a joint RAFT on one glacier, as a loop over batches of costs and labels.
+
+    The network learns from the ice that the stack trusts, and of a large glacier from a sample
+    that ranges from its slowest to its fastest ice.
+
+    Parameters
+    ----------
+    labels : Labels
+        From `gdiv.label_frames`.
+    checkpoint : path, optional
+        File from which an interrupted training resumes. A finished training removes it.
+    steps : int, optional
+        Updates of the weights; 500 take about a minute on one core.
+    seed : int, optional
+        Seed of the weights and the tiles.
+    device : str, optional
+        Device to train on; by default a GPU if there is one.
+    title : str, optional
+        Title of the progress bar; empty for none.
+
+    Attributes
+    ----------
+    network : torch.nn.Module
+        It starts from random weights, and finds no motion before the first step. After the loop,
+        pass it to `gdiv.predict_frames` and `gdiv.save_weights`.
+    history : list of dict
+        The ``loss`` and the ``validation`` in pixels at ten of the steps. The validation tiles lie
+        all over the ice, and are learned too.
+
+    Raises
+    ------
+    StackError
+        If all ice is too fast for the network.
+
+    Examples
+    --------
+    >>> training = gdiv.JointTraining(gdiv.label_frames(cube))  # doctest: +SKIP
+    >>> for costs, target in training:  # doctest: +SKIP
+    ...     training.update(training.loss(training.predict(costs), target))
+    >>> gdiv.save_weights(training.network, "mine.safetensors")  # doctest: +SKIP
+    """
+
+    network: JointRaft
+
+    def __init__(
+        self,
+        labels: Labels,
+        checkpoint: str | Path | None = None,
+        steps: int = STEPS,
+        seed: int = 0,
+        device: str | None = None,
+        title: str = "Training RAFT",
+    ):
+        if not isinstance(labels, Labels):
+            raise TypeError(
+                f"labels must come from gdiv.label_frames, got a {type(labels).__name__}"
+            )
+        if steps < 1:
+            raise ValueError(f"the training needs at least one step, got steps={steps}")
+        sample = choose_sample(labels)
+        tiles = Tiles(sample.read(labels), sample.reach, seed)
+        with torch.random.fork_rng(devices=[]):
+            torch.default_generator.manual_seed(seed)
+            network = JointRaft()
+        every = max(steps // VALIDATIONS, 1)
+        config = TrainConfig(steps, BATCH, RATE, seed=seed, validate_every=every)
+        validation = tiles.spread(MONITORED)
+        super().__init__(
+            network,
+            tiles.draw,
+            config,
+            checkpoint,
+            validation=validation,
+            device=device,
+            title=title,
+        )
+
+    def loss(self, flows: list[torch.Tensor], target: torch.Tensor) -> torch.Tensor:
+        """Compute RAFT's loss, the distance of every refinement from the labels.
+
+        Parameters
+        ----------
+        flows, target : list of torch.Tensor, torch.Tensor
+            From `predict`, and from the loop.
+
+        Returns
+        -------
+        torch.Tensor
+            The loss for `update`.
+        """
+        return sequence_loss(flows, target, gamma=GAMMA)
+
+    def run(self) -> JointRaft:
+        """Run the usual loop.
+
+        Returns
+        -------
+        torch.nn.Module
+            The trained network.
+        """
+        for costs, target in self:
+            self.update(self.loss(self.predict(costs), target))
+        return self.network
+
+
+class Square(NamedTuple):
+    """A part of a block with labels."""
+
+    speed: float  # mean of the labels, pixels per interval
+    pixels: float  # that have a label
+    block: int
+    row: int
+    column: int
+
+
+class Sample(NamedTuple):
+    """The ice from which the network learns."""
+
+    squares: list[Square]
+    reach: int
+    is_trusted: bool  # else the stack trusts no ice that the network can read
+
+    def read(self, labels: Labels) -> Iterator[tuple[Frames, Flow]]:
+        """Yield the frames of each block of the sample, and its labels with NaN elsewhere."""
+        for number, lesson in enumerate(labels.lessons()):
+            chosen = np.zeros_like(lesson.ice)
+            for square in self.squares:
+                if square.block == number:
+                    top, left = SQUARE * square.row, SQUARE * square.column
+                    chosen[top : top + SQUARE, left : left + SQUARE] = True
+            if chosen.any():
+                chosen &= _find_learned(lesson, self.is_trusted)
+                yield lesson.merge_frames(), np.where(chosen, lesson.flow, np.float32("nan"))
+
+
+def choose_sample(labels: Labels, kept_costs: float = KEPT_COSTS) -> Sample:
+    """Choose the trusted ice, or without any all ice; thin it out if its costs are too many."""
+    for is_trusted in (True, False):
+        squares, reach = [], 0
+        for number, lesson in enumerate(labels.lessons()):
+            if own := _list_squares(lesson, number, is_trusted):
+                squares += own
+                reach = max(reach, lesson.reach)
+        if squares:
+            costs = sum(each.pixels for each in squares) * ((2 * reach + 1) / PATCH) ** 2
+            count = int(np.clip(len(squares) * kept_costs / costs, 1, len(squares)))
+            fastest_first = sorted(squares, reverse=True)
+            ranks = np.linspace(0, len(squares) - 1, count).round().astype(int)
+            return Sample([fastest_first[rank] for rank in ranks], reach, is_trusted)
+    raise StackError(
+        "all ice moves farther between its scenes than the network can see; add scenes that are "
+        "closer in time, or use gdiv.velocity_from_stack"
+    )
+
+
+def _list_squares(lesson: Lesson, block: int, is_trusted: bool) -> list[Square]:
+    learned = _find_learned(lesson, is_trusted)
+    shares = pool(learned, SQUARE)
+    speeds = pool(np.where(learned, np.hypot(*lesson.flow), 0), SQUARE)
+    return [
+        Square(speeds[row, column] / share, share * SQUARE**2, block, row, column)
+        for (row, column), share in np.ndenumerate(shares)
+        if share > 0
+    ]
+
+
+def _find_learned(lesson: Lesson, is_trusted: bool) -> Mask:
+    is_reached = abs(lesson.flow).max(0) <= lesson.reach
+    return is_reached & (lesson.trusted if is_trusted else lesson.ice)
