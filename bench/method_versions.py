@@ -34,14 +34,15 @@ def _hash_scripts(*names: str) -> str:
 
 
 METHODS = {
-    "joint": Method("6", "velocity/joint/* raft/joint_network.py raft/planes.py", "stack"),
+    "joint": Method("7", "raft/joint_* raft/planes.py", "stack training"),
     "registration": Method(
-        "", "*/stack/inputs/* */stack/solver/registration.py */stack/solver/drift.py */layout.py"
+        "",
+        """stack/scenes.py stack/covers.py stack/lakes.py stack/pairing.py stack/seasons.py
+        stack/preparation.py stack/registration.py stack/drift.py stack/layout.py""",
     ),
-    "stack": Method(
-        "3", "velocity/stack/* images/tracing.py images/vectors.py", "registration maps"
-    ),
-    "paper": Method("3", "velocity/chain.py velocity/displacement.py flow/*", "maps"),
+    "stack": Method("4", "stack/* pixels/tracing.py", "registration maps"),
+    "paper": Method("4", "paper/* raft/pair_* raft/paper_network.py", "maps training"),
+    "training": Method("", "raft/*"),
     "tongues": Method("1", "twin/tongues.py"),
     "twin": Method("1", "twin/*"),
     "stakes": Method("1", "validation/stake* validation/tracks.py"),
@@ -53,7 +54,7 @@ METHODS = {
         "stack paper joint twin stakes loading",
     ),
     "maps": Method("", "velocity/*"),
-    "images": Method("", "images/* base/conventions.py imagery/ground_agreement.py", ""),
+    "images": Method("", "pixels/* base/conventions.py imagery/ground_agreement.py", ""),
     "loading": Method("3", "imagery/*"),
     # The peers. OpenCV's version counts among the libraries; autoRIFT has its own environment.
     "dis": Method("", ""),

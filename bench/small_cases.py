@@ -37,7 +37,7 @@ from gdiv.twin.scenes import render_acquisitions
 from gdiv.twin.tongues import Tongue
 from gdiv.twin.truth import read_truth
 from gdiv.validation.stakes import score_stakes
-from gdiv.velocity import chain, joint
+from gdiv.velocity import chain
 
 __all__ = ["CASES", "find_faults", "is_exact", "main", "measure"]
 
@@ -88,13 +88,10 @@ def _paper() -> Arrays:
 
 
 def _joint() -> Arrays:
-    frames = joint.prepare_frames(_cube()).compute()
-    labels = joint.label_frames(frames).compute()
-    with tempfile.TemporaryDirectory() as folder:
-        training = joint.JointTraining(frames, labels, Path(folder, "raft.safetensors"), STEPS)
-        for costs, label in training:
-            training.update(training.loss(training.predict(costs), label))
-    return _maps(joint.assess_motion(frames, labels)) | {"loss": training.history[-1]["validation"]}
+    labels = gdiv.label_frames(_cube())
+    training = gdiv.JointTraining(labels, steps=STEPS, device="cpu", title="")
+    velocity = gdiv.predict_frames(labels, training.run())
+    return _maps(velocity) | {"loss": training.history[-1]["validation"]}
 
 
 def _twin() -> Arrays:

@@ -17,9 +17,9 @@ from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.pixels.cells import WINDOW
 from gdiv.pixels.contrast import Neighbourhoods
 from gdiv.pixels.warping import warp_back
+from gdiv.stack.preparation import register_scenes
 from gdiv.stack.product import describe_problem
 from gdiv.stack.scenes import Scenes
-from gdiv.velocity.joint.registered import register_scenes
 
 __all__ = ["Peer", "match_summers"]
 
@@ -49,7 +49,7 @@ def match_summers(match: Peer, cube: xr.Dataset) -> xr.Dataset:
     cube = standardise_cube(cube)
     ice = cube.glacier.values
     stable = cube.stable.values if "stable" in cube else np.zeros_like(ice)
-    scenes = register_scenes(describe_problem(cube), cube.reflectance.values, ice, stable).scenes
+    scenes = register_scenes(describe_problem(cube), cube.reflectance.values, ice, stable)
     summers = [_average_summer(scenes, season, ice) for season in np.unique(scenes.seasons)]
     summers = [summer for summer in summers if np.isfinite(summer.contrast).any()]
 

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 import xarray as xr
+from scipy import ndimage
 
 from gdiv.base.parallel import stream_tasks, without_nested_threads
 from gdiv.imagery.local.own_data import restore_order
@@ -162,7 +163,6 @@ def _read_block(network: JointRaft, periods: Periods, block: Block) -> _Reading:
     flow = read_frames(network, lesson.merge_frames(), lesson.reach)
     tested = lesson.trusted & (lesson.repeated <= BORROWED)
     found, taught = (float((each * label)[:, tested].sum()) for each in (flow, label))
-    flow += lesson.repeated * (label - flow)
 
     # As in the stack, a vector is the mean over the path of the ice that starts at its pixel.
     corner = np.zeros((2, 1, 1), np.float32)
@@ -170,12 +170,15 @@ def _read_block(network: JointRaft, periods: Periods, block: Block) -> _Reading:
         along_paths(each / np.float32(lesson.interval), ice, periods.travel, corner)
         for each in (flow, label)
     )
+    halfway = np.indices(ice.shape) + periods.travel / 2 * np.nan_to_num(given[::-1])
+    ahead = ndimage.map_coordinates(lesson.repeated, halfway, order=1)
+    repeated = np.maximum(lesson.repeated, ahead).clip(0, 1)
+
     factor = block.findings.factor
-    difference = factor * (own - given)
+    difference = factor * (1 - repeated) * (own - given)
     sizes = [np.sqrt(local_mean(each**2, ice, NEARBY)) for each in difference]
     layers = [
-        spread(each, ice, factor, block.ice.shape)
-        for each in (*difference, *sizes, lesson.repeated)
+        spread(each, ice, factor, block.ice.shape) for each in (*difference, *sizes, repeated)
     ]
     return _Reading(np.stack(layers), found, taught)
 

@@ -18,6 +18,7 @@ from gdiv.base.errors import listed
 from gdiv.catalog import Glacier
 from gdiv.validation.stake_files import has_vectors, surveyed_ends
 from gdiv.validation.stakes import MIN_OVERLAP, MIN_SITES, to_pixels
+from gdiv.velocity.products import REPEATS_LABEL
 
 YEAR = pd.Timedelta(days=DAYS_PER_YEAR)
 
@@ -104,7 +105,7 @@ def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame) -> pd.DataFram
         axis: xr.DataArray((sites[axis] - sites[f"v{axis}"].fillna(0) * travel / 2).to_numpy())
         for axis in ("x", "y")
     }
-    names = [name for name in ("vx", "vy", "v_error") if name in velocity]
+    names = [name for name in ("vx", "vy", "v_error", REPEATS_LABEL) if name in velocity]
     sampled = velocity[names].sel(starts, method="nearest").compute()
     vx, vy = np.nan_to_num([sampled.vx.values, sampled.vy.values])
 
@@ -112,6 +113,8 @@ def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame) -> pd.DataFram
     table["error"] = sampled.v_error.values if "v_error" in sampled else np.nan
     of_speeds = abs(table.estimated - table.measured)
     table["residual"] = np.hypot(vx - sites.vx, vy - sites.vy).fillna(of_speeds)
+    if REPEATS_LABEL in sampled:
+        table[REPEATS_LABEL] = sampled[REPEATS_LABEL].values
     return table.astype(float)
 
 

@@ -9,7 +9,6 @@ from scipy import ndimage
 import gdiv
 from gdiv.stack.drift import drift_of_seasons
 from gdiv.stack.rivals import noise_of, rival_errors
-from gdiv.velocity import joint
 from gdiv.velocity.flags import is_trusted
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
@@ -94,11 +93,6 @@ def render(surface, speed, summers=4, misplaced=None):
     return xr.Dataset(layers, axes, {"crs": "EPSG:32632"})
 
 
-def labels(cube):
-    frames = joint.prepare_frames(cube).compute()
-    return joint.assess_motion(frames, joint.label_frames(frames).compute())
-
-
 def judge(velocity, speed):
     """Return the inner ice that is trusted, and that is also wrong by three sigma, as shares."""
     trusted = np.asarray(is_trusted(velocity["flags"]))
@@ -107,35 +101,29 @@ def judge(velocity, speed):
     return trusted[INNER].mean(), (trusted & wrong.values)[INNER].mean()
 
 
-BOTH = pytest.mark.parametrize("method", [gdiv.velocity_from_stack, labels])
-
-
 @pytest.mark.slow
 @pytest.mark.push
-@BOTH
-def test_the_error_covers_the_motion_along_streaks(method):
+def test_the_error_covers_the_motion_along_streaks():
     across, angle = texture(1), np.radians(25)
     cube = render(lambda y, x, _: across(y * np.cos(angle) + x * np.sin(angle), 0 * x), 45)
-    trusted, silent = judge(method(cube), 45)
+    trusted, silent = judge(gdiv.velocity_from_stack(cube), 45)
     assert trusted > 0.5 and silent < 0.02
 
 
 @pytest.mark.slow
 @pytest.mark.push
-@BOTH
-def test_ordinary_texture_keeps_a_small_error(method):
+def test_ordinary_texture_keeps_a_small_error():
     surface = texture(1)
-    velocity = method(render(lambda y, x, _: surface(y, x), 45))
+    velocity = gdiv.velocity_from_stack(render(lambda y, x, _: surface(y, x), 45))
     assert judge(velocity, 45) == (1, 0)
     assert np.median(velocity.v_error.values[INNER]) < 5
 
 
 @pytest.mark.slow
-@BOTH
-def test_without_ground_the_error_covers_misplaced_seasons(method):
+def test_without_ground_the_error_covers_misplaced_seasons():
     surface = texture(1)
     cube = render(lambda y, x, _: surface(y, x), 30, summers=2, misplaced=1.4)
-    trusted, silent = judge(method(cube), 30)
+    trusted, silent = judge(gdiv.velocity_from_stack(cube), 30)
     assert trusted > 0.9 and silent < 0.02
 
 
@@ -144,15 +132,6 @@ def test_still_ice_in_misplaced_seasons_is_no_result():
     surface = texture(1)
     cube = render(lambda y, x, _: surface(y, x), 0, summers=2, misplaced=1.6)
     assert "do not use the speeds" in gdiv.velocity_from_stack(cube).attrs["verdict"]
-
-
-@pytest.mark.slow
-def test_the_error_covers_slow_ice_that_a_merged_peak_reads_at_half_its_speed():
-    surface = texture(1)
-    frames = joint.prepare_frames(render(lambda y, x, _: surface(y, x), 20, summers=2)).compute()
-    motion = joint.label_frames(frames).compute()
-    trusted, silent = judge(joint.assess_motion(frames, motion.assign(vx=motion.vx / 2)), 20)
-    assert trusted > 0.9 and silent < 0.02
 
 
 @pytest.mark.slow

@@ -7,13 +7,12 @@ from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task
 from gdiv.imagery.local.own_data import standardise_cube
+from gdiv.raft.joint_costs import REMOVED, stationary_part
 from gdiv.stack.covers import sample_places, share_bare
-from gdiv.stack.preparation import MIN_SIDE
+from gdiv.stack.preparation import MIN_SIDE, register_scenes
 from gdiv.stack.product import describe_problem
 from gdiv.velocity.export import north_up
 from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.joint.frames import REMOVED, stationary_part
-from gdiv.velocity.joint.registered import register_scenes
 
 #: Side of the excerpt, pixels; on a page, each is then large enough to be followed.
 SHOWN = 144
@@ -51,9 +50,8 @@ def _average_summers(cube: xr.Dataset) -> xr.Dataset | None:
     ice = cube.glacier.values
     stable = cube.stable.values if "stable" in cube else np.zeros_like(ice)
     bare = share_bare(sample_places(bands[:, 0], ice))
-    if not (registered := register_scenes(problem, bands, ice, stable)):
+    if (scenes := register_scenes(problem, bands, ice, stable)) is None:
         return None
-    scenes = registered.scenes
 
     dates = pd.DatetimeIndex(cube.time.values)
     seasons = np.unique(problem.seasons).tolist()

@@ -6,6 +6,7 @@ from gdiv.base.errors import counted
 from gdiv.base.formats import is_early_stack
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.markup import Html, bullets, join, tag
+from gdiv.velocity.products import REPEATS_LABEL
 
 PAPER = (
     "Tlhomole, J. B., Piggott, M. D. and Hughes, G. O. (2023). Deep Glacier Image Velocimetry: "
@@ -33,6 +34,11 @@ IN_TIME = (
     "estimated from the images; a separate search finds motion that no such factor explains, "
     "such as a surge."
 )
+OF_NETWORK = (
+    "A RAFT network then read the registered scenes. The map is the network's, except where the "
+    "layer repeats_label marks ice that it cannot read. The flags, and the departure of each year "
+    "from the mean, are those of the first solution; the errors include the distance between both."
+)
 #: Attributes with choices of the method, and their sentences.
 CHOICES = {
     "bands": "Bands and their weights: {}.",
@@ -52,6 +58,7 @@ def describe_methods(contents: Contents) -> Html:
         f"The surface velocity was measured with {software}, which extends the work of Tlhomole "
         "et al. (2023).",
         _describe_stack(attributes) if is_solved_at_once else _describe_pairs(attributes),
+        *([OF_NETWORK] if REPEATS_LABEL in contents.velocity else []),
         *(text.format(attributes[name]) for name, text in CHOICES.items() if attributes.get(name)),
         f"The grid has pixels of {field.spacing:g} m in {field.crs.name}.",
     ]
@@ -78,7 +85,7 @@ def _describe_stack(attributes: dict[Any, Any]) -> str:
 
 
 def _describe_pairs(attributes: dict[Any, Any]) -> str:
-    """Describe a joint map, or a map from composites or pairs that an earlier release stored."""
+    """Describe a map that an earlier release stored: a joint one, of composites or of pairs."""
     matcher = f" with the matcher {attributes['matcher']}" if "matcher" in attributes else ""
     if "reach" in attributes:
         return (
