@@ -76,7 +76,7 @@ def test_the_map_has_its_files_and_its_report(velocity, tmp_path):
     assert "v.tif" in [path.name for path in velocity.gdiv.to_geotiff(tmp_path)]
     stored = xr.open_zarr(velocity.gdiv.to_zarr(tmp_path / "v.zarr"), consolidated=False)
     np.testing.assert_array_equal(stored.vx, velocity.vx)
-    velocity.gdiv.report(tmp_path / "report.html")
+    velocity.gdiv.to_report(tmp_path / "report.html")
     assert "A RAFT network then read" in (tmp_path / "report.html").read_text("utf-8")
 
 
