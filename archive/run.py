@@ -28,7 +28,7 @@ from gdiv import annual_velocity, load_catalog, open_study
 from gdiv.base.errors import FixableError
 from gdiv.base.files import read_record, write_json
 from gdiv.study.claims import read_claims
-from gdiv.study.published import CHAIN, JOINT
+from gdiv.study.published import CHAIN, JOINT_MAPS
 from gdiv.study.runner.plan import plan_run
 from gdiv.study.stored.cluster import environment
 from gdiv.study.study import Study
@@ -129,7 +129,8 @@ def check_result(study: Study, traffic: dict[str, Traffic], estimate: float) -> 
         ),
         f"all {surveys} surveys of stakes count": claims["stakes.stack.surveys"] == surveys,
         "the solver and the network of both recipes each have a mosaic": all(
-            bool(study.open(f"mosaic-{name}").vx.notnull().any()) for name in (*CHAIN, *JOINT)
+            bool(study.open(name).vx.notnull().any())
+            for name in (*(f"mosaic-{each}" for each in CHAIN), *JOINT_MAPS.values())
         ),
         f"gdiv search estimated {estimate / 1e6:.1f} MB of images, within 30 %": (
             abs(estimate - read) <= ESTIMATE_TOLERANCE * read

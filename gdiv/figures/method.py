@@ -1,4 +1,4 @@
-"""Figures that explain the method: planes of costs, and the parts of RAFT."""
+"""A diagram of the parts of RAFT."""
 
 from collections.abc import Sequence
 from typing import Any, NamedTuple
@@ -10,10 +10,6 @@ from matplotlib.figure import Figure
 from gdiv.figures.panels import BLUE, FIGURE_WIDTH, INK, QUANTITY, styled
 from gdiv.pixels.arrays import Image
 
-#: Range of the colours of costs, standard deviations; chance seldom exceeds four.
-SCORES = (0, 7)
-#: Colour of a mark on them.
-MARK = "#56E9E9"
 #: Text and position of each part of RAFT.
 PARTS = {
     "reference": ("reference\nimage", 0, 1),
@@ -37,38 +33,6 @@ ARROWS = (
     ("unit", "flow"),
     ("flow", "lookup"),
 )
-
-
-class Plane(NamedTuple):
-    """The costs of one place."""
-
-    title: str
-    costs: Image  # (down, right), with no motion in the middle
-    step: float  # between two motions, m/yr
-    velocity: tuple[float, float]  # that is marked, east and north in m/yr
-
-
-@styled()
-def plot_costs(rows: Sequence[Sequence[Plane]], marked: str) -> Figure:
-    """Plot planes of costs in their own standard deviations; `marked` names their velocity."""
-    shape, size = (len(rows), len(rows[0])), (FIGURE_WIDTH, 2.3 * len(rows) + 0.6)
-    figure, axes = plt.subplots(*shape, figsize=size, squeeze=False, layout="compressed")
-    planes = (plane for row in rows for plane in row)
-    for axis, (title, costs, step, velocity) in zip(axes.flat, planes, strict=True):
-        edge = step * len(costs) / 2
-        scores = (costs - costs.mean()) / (costs.std() or 1)
-        picture = axis.imshow(scores, QUANTITY, clim=SCORES, extent=(-edge, edge, -edge, edge))
-        axis.autoscale(False)
-        ring = axis.scatter(*velocity, 260, facecolor="none", edgecolor=MARK, linewidth=1.3)
-        if np.abs(velocity).max() > edge:
-            axis.text(0, 0.8 * edge, "motion beyond the reach", color=MARK, ha="center", size=8)
-        axis.set_title(title, fontsize=9)
-        axis.tick_params(labelsize=7)
-    plt.setp(axes[-1], xlabel="east (m/yr)")
-    plt.setp(axes[:, 0], ylabel="north (m/yr)")
-    figure.colorbar(picture, ax=axes, label="correlation (standard deviations)", extend="both")
-    figure.legend([ring], [marked], loc="outside lower center", markerscale=0.6)
-    return figure
 
 
 @styled()

@@ -103,7 +103,7 @@ def predict_frames(labels: Labels, network: JointRaft) -> xr.Dataset:
     >>> velocity = gdiv.predict_frames(gdiv.label_frames(cube), network)  # doctest: +SKIP
     """
     check_runnable(network)
-    if not isinstance(labels, Labels) or not isinstance(network, JointRaft):
+    if not all(map(isinstance, (labels, network), (Labels, JointRaft))):
         raise TypeError(
             "predict_frames takes the result of gdiv.label_frames and a joint RAFT; "
             "gdiv.velocity_from_raft(cube, network=...) applies either kind of RAFT to a cube"

@@ -188,7 +188,7 @@ def _list_squares(lesson: Lesson, block: int, is_trusted: bool) -> list[Square]:
     shares = pool(learned, SQUARE)
     speeds = pool(np.where(learned, np.hypot(*lesson.flow), 0), SQUARE)
     return [
-        Square(speeds[row, column] / share, share * SQUARE**2, block, row, column)
+        Square(float(speeds[row, column] / share), float(share * SQUARE**2), block, row, column)
         for (row, column), share in np.ndenumerate(shares)
         if share > 0
     ]

@@ -5,14 +5,35 @@ import xarray as xr
 
 from gdiv.imagery.grid import GRID_MAPPING, with_crs
 from gdiv.pixels.arrays import Mask
+from gdiv.raft.joint_labels import Labels, label_frames
 from gdiv.stack import STACK
-from gdiv.study.job import remove_checkpoints, solve_into
+from gdiv.stack.checkpoints import CHECKPOINTS
+from gdiv.stack.notes import warn_of_notes
+from gdiv.study.job import find_store
+from gdiv.study.stored.results import await_result
 from gdiv.study.study import Study
 from gdiv.study.useful_scenes import open_useful
 from gdiv.twin.truth import read_truth
 from gdiv.validation.mosaics import compare_with_truth, score_intervals, true_mosaic
 from gdiv.velocity.filters import stable_ground_velocity
 from gdiv.velocity.tiled import TILE, fits_memory
+
+
+def solve_labels(study: Study) -> Labels:
+    """Solve the stack of a study for the joint RAFT; later calls reuse its blocks.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study whose notebook 02 has saved the masks.
+
+    Returns
+    -------
+    gdiv.raft.joint_labels.Labels
+        As from `gdiv.label_frames`; a map that exceeds the memory is lazy.
+    """
+    cube = open_useful(study)
+    return label_frames(cube, checkpoints=study.folder / CHECKPOINTS, store=find_store(study.folder, cube))
 
 
 def solve_stack(study: Study, lazy: bool = False) -> xr.Dataset:
@@ -33,15 +54,14 @@ def solve_stack(study: Study, lazy: bool = False) -> xr.Dataset:
     xarray.Dataset
         As from `gdiv.velocity_from_stack`, with ``vx`` and ``vy`` (m/yr) on ``(y, x)``.
     """
-    cube = open_useful(study, "the stack", colours=True)
-    names = {"scenes": " ".join(cube.scene.values.tolist())}
-    solved = solve_into(study.folder, cube, names)
-    if lazy and solved.stored:
-        velocity = solved.velocity.chunk(y=2 * TILE, x=2 * TILE)
-    else:
-        velocity = solved.velocity.compute()
-        remove_checkpoints(study.folder)
-    return velocity
+    await_result("joint-labels")  # whose blocks are reused
+    labels = solve_labels(study)
+    names = labels.stack.cube.scene.values.tolist()
+    velocity = labels.velocity.drop_encoding().assign_attrs(scenes=" ".join(names))
+    warn_of_notes(velocity)
+    if lazy and velocity.chunks:
+        return velocity.chunk(y=2 * TILE, x=2 * TILE)
+    return velocity.compute()
 
 
 def stack_product(study: Study, lazy: bool = False) -> xr.Dataset:

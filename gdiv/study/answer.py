@@ -9,12 +9,10 @@ from gdiv.study.claims import Claims
 from gdiv.study.published import JOINT
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import MOSTLY_DOUBTED, Headline, find_headline
-from gdiv.velocity.flags import HALF, is_trusted
+from gdiv.velocity.flags import HALF
 
 STACK, NETWORK = "stack", JOINT[1]
-#: The network's map is quoted only if it has this many times the trusted ice of the stack.
-MORE_ICE = 2
-#: Advice and its reason, by the map that is chosen.
+#: Advice and its reason, by the map that is chosen; only earlier releases have chosen the network.
 ADVICE = {
     STACK: (
         "Quote the stack, which fits one model to all scenes.",
@@ -24,19 +22,10 @@ ADVICE = {
         "Quote the joint RAFT.",
         "The stack, which is the usual choice, confirms far less motion in these scenes.",
     ),
-    None: ("Quote no map of this study.", "Neither the stack nor the joint RAFT has a result."),
+    None: ("Quote no map of this study.", "The stack has no result, and the joint RAFT learns from it."),
 }
 #: Claims that name the chosen map.
 CHOSEN = {STACK: "answer.is_stack", NETWORK: "answer.is_network"}
-
-
-def choose_map(maps: Mapping[str, xr.Dataset]) -> str | None:
-    """Name the map to quote. The stakes take no part in this, so that they remain a test."""
-    usable = [name for name in (STACK, NETWORK) if not maps[name].attrs.get("verdict")]
-    if len(usable) < 2:
-        return next(iter(usable), None)
-    areas = {name: is_trusted(maps[name]["flags"].compute()).sum() for name in usable}
-    return NETWORK if areas[NETWORK] > MORE_ICE * areas[STACK] else STACK
 
 
 def list_claims(quoted: str | None, field: Field) -> dict[str, float]:

@@ -25,9 +25,7 @@ pairs.after_low: ["px", "lowest spread of a pair after registration"]
 pairs.after_high: ["px", "highest spread of a pair after registration"]
 
 # 03, Horn-Schunck labels
-joint.scenes: ["scenes", "of the joint recipe"]
-joint.frames: ["1", "frames of the joint recipe"]
-joint.reach: ["px", "motion in one interval up to which the joint RAFT learns"]
+joint.scenes: ["scenes", "of the stack and the joint RAFT"]
 joint.labels: ["m/yr", "median speed of the joint labels"]
 
 # 04, training RAFT
@@ -61,6 +59,9 @@ means.*.tongue: ["m/yr", "{row}: the same error at the lower sites"]
 means.*.firn: ["m/yr", "{row}: the same error at the upper sites"]
 means.*.test: ["m/yr", "{row}: the same error at the test sites"]
 means.*.unflagged: ["1", "{row}: fraction of the ice without a flag"]
+means.*.repeated: ["1", "{row}: fraction of the ice on which it repeats its labels"]
+means.*.own_rmse: ["m/yr", "{row}: RMSE without that ice"]
+means.*.own_at_stakes: ["m/yr", "{row}: mean error at the stakes without that ice"]
 gains.*.at_stakes: ["m/yr", "{row}: mean of its solver's error minus its own, stake by stake"]
 gains.*.at_stakes_low: ["m/yr", "{row}: lower end of the 95 % interval of that gain"]
 gains.*.at_stakes_high: ["m/yr", "{row}: upper end of the 95 % interval of that gain"]
@@ -77,20 +78,16 @@ recipes.*.unflagged: ["1", "{row}: fraction of the ice without a flag"]
 joint.error: ["m/yr", "joint RAFT: median stated error of the speed"]
 
 # 08, effect of the choices
-rungs.*.rmse: ["m/yr", "{row}: RMSE of the mean of all years, on the ice of notebook 08"]
+rungs.*.rmse: ["m/yr", "{row}: RMSE of the mean of all years, on all ice"]
 rungs.*.at_stakes: ["m/yr", "{row}: mean error of that map at the stakes"]
 rungs.*.at_stakes_low: ["m/yr", "{row}: lower end of its 95 % interval"]
 rungs.*.at_stakes_high: ["m/yr", "{row}: upper end of its 95 % interval"]
 rungs.*.tongue: ["m/yr", "{row}: the same error at the lower sites"]
 rungs.*.firn: ["m/yr", "{row}: the same error at the upper sites"]
 rungs.*.test: ["m/yr", "{row}: the same error at the test sites"]
-ladder.*.rmse: ["m/yr", "{row}: RMSE against the truth on all ice"]
-ladder.*.misfit: ["m/yr", "{row}: mean absolute difference from the stakes"]
-ladder.*.unflagged: ["1", "{row}: fraction of the ice without a flag"]
 
 # 09, other glaciers
 second.*.error: ["m/yr", "{row}: mean distance from the reference of a second glacier"]
-second.*.error_of_year: ["m/yr", "{row}: the same with the scenes of one year"]
 
 # 11, the whole stack
 stakes.*.sites: ["1", "{row}: number of stakes in the measured years"]
@@ -119,7 +116,6 @@ stack.trend_error: ["%", "stack: standard error of that change"]
 stack.peak: ["m/yr", "stack: highest speed on the centreline"]
 stack.peak_distance: ["km", "stack: its distance from the head of the centreline"]
 stack.speed: ["m/yr", "stack: median speed on the glacier"]
-stack.disputed: ["1", "fraction of the ice that the stack and the joint RAFT trust on which they differ beyond their errors"]
 answer.is_stack: ["1", "1 if the map to quote is the stack, else 0"]
 answer.is_network: ["1", "1 if the map to quote is the joint RAFT, else 0"]
 answer.speed: ["m/yr", "map to quote: mean speed of its trusted ice"]

@@ -25,7 +25,7 @@ CORE_EXPONENT = 0.7
 MAX_CORES = 16
 #: Processor time, seconds: of all kernels with their figures, and of one step of the joint RAFT.
 FIXED_SECONDS, STEP_SECONDS = 70.0, 0.08
-#: The same per pixel of ice: for the joint recipe, and in each of its scenes.
+#: The same per pixel of ice: for the maps of the joint RAFT, and in each of their scenes.
 ICE_SECONDS, SCENE_SECONDS = 340e-6, 6e-6
 #: The same per pixel of the samples on which the networks learn, and their most pixels of ice.
 SAMPLE_SECONDS, SAMPLED = 400e-6, 0.8e6

@@ -80,17 +80,23 @@ class Solved(NamedTuple):
         return self._replace(shown=self.shown.assign_attrs(notes=text))
 
 
+def find_store(folder: Path, cube: xr.Dataset) -> Path | None:
+    """Name the temporary store for the maps of a cube; None if they fit the memory."""
+    # The mean and the periods between the years.
+    maps = len(ANNUAL) * np.unique(cube.time.dt.year).size
+    if maps * cube.glacier.size <= tiled.MAX_VALUES:
+        return None
+    return folder / CHECKPOINTS / JOINED / STORE
+
+
 def solve_into(
     folder: Path, cube: xr.Dataset, attributes: dict[str, Any], **options: Any
 ) -> Solved:
     """Solve a north-up cube with checkpoints in a locked folder, and add `attributes`."""
     checkpoints = folder / CHECKPOINTS
-    # The mean and the periods between the years.
-    maps = len(ANNUAL) * np.unique(cube.time.dt.year).size
-    if maps * cube.glacier.size <= tiled.MAX_VALUES:
+    if (path := find_store(folder, cube)) is None:
         velocity = gdiv.velocity_from_stack(cube, checkpoints=checkpoints, **options)
         return Solved.of(velocity.assign_attrs(attributes), cube.get("stable"))
-    path = checkpoints / JOINED / STORE
     remove(path.parent)
     gdiv.velocity_from_stack(cube, checkpoints=checkpoints, store=path, **options)
     stored = tiled.StoredMap(path)

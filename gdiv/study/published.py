@@ -23,6 +23,8 @@ PLACEHOLDER = re.compile(r"\{([\w.-]+):([^}]+)\}")
 CHAIN = ("paper-horn-schunck", "paper-raft")
 #: The same for the joint recipe.
 JOINT = ("joint-labels", "joint-raft")
+#: The results that hold their maps.
+JOINT_MAPS = {"joint-labels": "joint-labels", "joint-raft": "mosaic-joint-raft"}
 #: Printed speed at three stakes from September 2020 to September 2021, m/yr. The paper does not
 #: state their positions.
 STAKES = pd.DataFrame(
@@ -117,6 +119,8 @@ def errors_at_gps() -> pd.DataFrame:
     scores = "at_stakes", "at_stakes_low", "at_stakes_high", *GROUPS["rhone"]
     rows = []
     for method, given, key in methods:
+        if f"{key}.at_stakes" not in claims:
+            continue
         mean, low, high, *groups = (f"{claims[f'{key}.{score}']['value']:.1f}" for score in scores)
         rows.append((method, given, f"{mean} ({low} to {high})", *groups))
     columns = ["method", "input", "all 12 sites", "tongue", "firn", "6 test sites"]

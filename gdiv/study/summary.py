@@ -22,11 +22,10 @@ SCORES = {
     "firn": ("upper", "sites", "{:.1f}"),
     "test": ("test", "sites", "{:.1f}"),
     "unflagged": ("ice without", "a flag", "{:.0%}"),
+    "repeated": ("repeats", "labels", "{:.0%}"),
 }
 #: Rows of the table, in the order of the notebooks.
 METHODS = ("zero", *CHAIN, *JOINT, "stack")
-#: Share of the ice on which two maps must disagree for a note: twice that of chance.
-DISPUTED = 0.01
 #: Sentences share a line up to this number of characters.
 WIDTH = 88
 
@@ -49,7 +48,7 @@ def summarise_run(claims: Claims) -> str:
 
 
 def list_warnings(folder: Path) -> list[str]:
-    """List the verdicts and the notes of the two final maps of a run, and their dispute."""
+    """List the verdicts and the notes of the two final maps of a run."""
     maps_of: dict[str, list[str]] = {}
     for name, label in {"mosaic-joint-raft": "the joint RAFT", "stack": "the stack"}.items():
         with suppress(OSError, ValueError):  # the run may lack that map
@@ -64,19 +63,7 @@ def list_warnings(folder: Path) -> list[str]:
             "note on the paper's recipe: its seasons have no suitable pair, so it has the best "
             "there are; notebook 02 names them"
         )
-    if dispute := describe_dispute(values.get("stack.disputed", 0)):
-        notes.append(f"note on both maps: {dispute}; notebook 11 shows where")
     return notes
-
-
-def describe_dispute(share: float) -> str:
-    """State the share of their trusted ice on which the final maps disagree, unless it is tiny."""
-    if not share >= DISPUTED:
-        return ""
-    return (
-        f"the stack and the joint RAFT differ by more than their errors on {100 * share:.0f} % of "
-        "the ice that both trust, so at least one of them is wrong there"
-    )
 
 
 def _describe_scenes(values: dict[str, float]) -> Iterator[str]:
@@ -84,7 +71,7 @@ def _describe_scenes(values: dict[str, float]) -> Iterator[str]:
         note = " They are synthetic, not satellite data." if "scenes.synthetic" in values else ""
         used, found = values["scenes.used"], values["scenes.found"]
         joint = values.get("joint.scenes", used)
-        more = f" (joint recipe: {joint:.0f})" if joint != used else ""
+        more = f" (the stack: {joint:.0f})" if joint != used else ""
         yield f"Scenes: {used:.0f} of {found:.0f} are usable{more}.{note}"
 
 

@@ -1,4 +1,4 @@
-"""Open the one cube of a study as the joint recipe and the stack need it."""
+"""Open the one cube of a study as the stack needs it."""
 
 import xarray as xr
 
@@ -16,9 +16,9 @@ def open_masks(study: Study) -> xr.Dataset:
     return masks
 
 
-def open_useful(study: Study, method: str, colours: bool) -> xr.Dataset:
-    """Open every useful scene without its clouds, and print how many the `method` gets."""
+def open_useful(study: Study) -> xr.Dataset:
+    """Open every useful scene without its clouds, and print their number."""
     masks = open_masks(study)
-    cube = to_reflectance(study.open("all-scenes"), study.source, colours)
-    print(f"{method} has {counted(cube.sizes['scene'], 'scene')} in {', '.join(cube.band.values)}")
+    cube = to_reflectance(study.open("all-scenes"), study.source, colours=True)
+    print(f"the stack has {counted(cube.sizes['scene'], 'scene')} in {', '.join(cube.band.values)}")
     return with_masks(cube, masks).assign_attrs(crs=study.glacier.crs)

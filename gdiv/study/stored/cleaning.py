@@ -21,6 +21,7 @@ from gdiv.study.stored.run_record import CLAIMS, DESCRIPTION, RECORD, REPLACED, 
 #: Records and unfinished work, which have no measure. The record of the run goes last.
 BOOKKEEPING = (
     *(lineage.FOLDER, "data/*.part", "data/*.journal.json", "notebooks/*.part", "twin.part", ASIDE),
+    *(".blocks/*.npz", ".blocks/joined"),  # of the stack
     *(CLAIMS, DESCRIPTION, STORAGE, LOCK, SPARE, RECORD),
 )
 #: Checkpoints, also unfinished ones and those of other settings that a training has set aside.

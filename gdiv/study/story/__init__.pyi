@@ -1,19 +1,12 @@
 from .beginning import another_run as another_run, begin_notebook as begin_notebook
-from .controls import map_controls as map_controls
-from .dispute import show_dispute as show_dispute
 from .front_page import publish_page as publish_page
-from .lessons import (
-    show_costs as show_costs,
-    show_levels as show_levels,
-    show_refinements as show_refinements,
-)
 from .live_map import open_layers as open_layers, show_map as show_map
 from .mean_maps import open_means as open_means, score_means as score_means
 from .paper_years import match_other_years as match_other_years
 from .pictures import show_speeds as show_speeds, show_verdicts as show_verdicts
 from .publishing import publish_joint as publish_joint
 from .recipes import (
-    open_scenes as open_scenes,
+    open_labels as open_labels,
     save_mosaics as save_mosaics,
     score_maps as score_maps,
 )

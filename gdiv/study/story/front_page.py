@@ -13,7 +13,8 @@ from gdiv.figures.report.markup import Html, as_sentence, bullets, join, show_pi
 from gdiv.figures.report.page import SECTIONS, join_sections, write_page
 from gdiv.figures.report.sections import list_surveys, state_verdict
 from gdiv.stack.product import annual_velocity
-from gdiv.study.answer import ADVICE, NETWORK, STACK, choose_map, list_claims
+from gdiv.study.answer import ADVICE, STACK, list_claims
+from gdiv.study.job import remove_checkpoints
 from gdiv.study.runner.execution import read_notebook
 from gdiv.study.runner.run import notebooks
 from gdiv.study.stored.page import FRONT_PAGE, PAGE_RESULT
@@ -26,9 +27,11 @@ from gdiv.validation.stakes import compare_with_stakes
 
 SCORED = (
     "Each map is the mean of the years that it has. Flagged vectors count, and a gap counts as no "
-    "motion. Brackets are 95 % intervals. A few stakes cannot rank close methods. The stack uses "
-    "up to three bands, and every other method one."
+    "motion. Brackets are 95 % intervals. A few stakes cannot rank close methods. The paper's "
+    "methods use one band, and the others up to three."
 )
+#: Scores that are shown in per cent.
+SHARES = ("unflagged", "repeated")
 UNSCORED = "This study has no stakes, so no field measurement confirms its maps."
 IN_JUPYTERLAB = "JupyterLab does not follow the links of this page. There, use its file browser."
 
@@ -46,21 +49,17 @@ def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
         From `score_means`.
     """
     wait_for_earlier()  # their products are linked
-    network = study.open(f"mosaic-{NETWORK}").assign_attrs(study.marks)
-    maps = {STACK: stack, NETWORK: network}
-    quoted = choose_map(maps)
-    shown = load_overview(maps[quoted or STACK])
+    remove_checkpoints(study.folder)  # no notebook needs the stack's blocks any more
+    quoted = None if stack.attrs.get("verdict") else STACK
+    shown = load_overview(stack)
     scene = stack.v.copy(data=study.background()).sel(y=shown.y.values, x=shown.x.values)
 
-    # The verdict states the notes of its own map. A dispute between both maps belongs there too.
-    warnings = list_warnings(study.folder)
-    disputes = [each for each in warnings if each.startswith("note on both")]
-    own = [*shown.attrs.get("notes", "").splitlines(), *disputes]
-    others = [each for each in warnings if not each.endswith(tuple(own))]
-    years = annual_velocity(maps[quoted or STACK])
-    surveys = compare_with_stakes(years, study.stakes(), crs=study.glacier.crs)
+    # The verdict states the notes of its own map.
+    own = tuple(shown.attrs.get("notes", "").splitlines())
+    others = [each for each in list_warnings(study.folder) if not each.endswith(own)]
+    surveys = compare_with_stakes(annual_velocity(stack), study.stakes(), crs=study.glacier.crs)
     credits = f"Scenes: {study.source.label}.", study.note
-    context = Context(image=scene.values, stakes=surveys, notes=disputes, credits=credits)
+    context = Context(image=scene.values, stakes=surveys, credits=credits)
     contents = Contents(shown, context)
     bodies = {
         "The methods compared": _show_scores(study, scores),
@@ -72,12 +71,11 @@ def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
     bodies |= {title: write(contents) for title, write in report.items()}
     advice, reason = ADVICE[quoted]
     lead = tag("p", tag("b", advice), " ", reason, class_="lead")
-    method = "joint RAFT" if quoted == NETWORK else STACK
     texts: dict[str, Any] = {
         "name": study.subject,
         "title": "A study of its surface velocity, made with gdiv",
         "verdict": join(lead, state_verdict(contents)),
-        "caption": f"This map and the report below are those of the {method}.",
+        "caption": "This map and the report below are those of the stack.",
         "sections": join_sections(bodies),
     }
     data = collect_map(contents.field, contents.line, contents.context.image)
@@ -90,13 +88,13 @@ def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
 
 
 def _show_scores(study: Study, scores: pd.DataFrame) -> Html:
-    table = join_intervals(scores.assign(unflagged=100 * scores.unflagged))
+    table = join_intervals(scores.assign(**{name: 100 * scores[name] for name in SHARES}))
     table = table.dropna(how="all").dropna(axis=1, how="all")
 
     def format_cell(column: str, value: Any) -> str:
         if isinstance(value, str):
             return value.replace(" ", "\N{NO-BREAK SPACE}")
-        return "–" if pd.isna(value) else format(value, ".0f" if column == "unflagged" else ".1f")
+        return "–" if pd.isna(value) else format(value, ".0f" if column in SHARES else ".1f")
 
     rows = [
         [method_label(str(name)), *map(format_cell, table.columns, row)]

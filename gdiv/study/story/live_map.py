@@ -12,7 +12,7 @@ from gdiv.base.methods import method_label
 from gdiv.figures.interactive import MAP_OPTIONS, arrange_map, draw_background
 from gdiv.figures.panels import MOVING_FRACTION, SPEED, VERMILION
 from gdiv.stack.product import annual_velocity
-from gdiv.study.published import CHAIN, JOINT
+from gdiv.study.published import CHAIN, JOINT, JOINT_MAPS
 from gdiv.study.story.pictures import list_surveyed
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
@@ -66,7 +66,9 @@ def open_layers(study: Study, stack: xr.Dataset | None = None) -> dict[str, xr.D
 def _open_maps(study: Study, stack: xr.Dataset | None) -> dict[str, xr.Dataset]:
     masks, step = study.open("masks").load(), _step(study)
     maps = {} if stack is None else {"stack": stack}
-    maps |= {name: study.open(f"mosaic-{name}") for name in (*JOINT[::-1], *CHAIN[::-1])}
+    joint = JOINT[::-1] if stack is None else JOINT[1:]  # the labels are the stack
+    maps |= {name: study.open(JOINT_MAPS[name]) for name in joint}
+    maps |= {name: study.open(f"mosaic-{name}") for name in CHAIN[::-1]}
     if (truth := read_truth(study.companions, masks)) is not None:
         true = true_mosaic(maps[JOINT[1]], truth).assign_attrs(maps[JOINT[1]].attrs)
         maps["truth"] = true.assign(v_error=0 * true.vx, flags=xr.zeros_like(true.vx, np.int16))

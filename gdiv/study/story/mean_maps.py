@@ -7,19 +7,21 @@ import xarray as xr
 
 from gdiv.figures.stakes import plot_stakes
 from gdiv.study.costs import LARGE
-from gdiv.study.published import CHAIN, JOINT, paper_stakes
+from gdiv.study.published import CHAIN, JOINT, JOINT_MAPS, paper_stakes
 from gdiv.study.story.paper_years import average_years, open_years
 from gdiv.study.story.recipes import score_ice, with_zero_motion
 from gdiv.study.study import Study
 from gdiv.validation.real_data.gps import GROUPS
 from gdiv.validation.sites import average_residuals, compare_with_sites
 from gdiv.velocity.chain import average_pairs
+from gdiv.velocity.products import REPEATS_LABEL
 
 #: Columns of `score_means`, in order.
 SCORES = [
     *("rmse", "rmse_low", "rmse_high"),
     *("at_stakes", "at_stakes_low", "at_stakes_high"),
     *("tongue", "firn", "test", "unflagged"),
+    *("repeated", "own_rmse", "own_at_stakes"),
 ]
 
 
@@ -47,7 +49,7 @@ def open_means(study: Study, by_year: bool = False) -> dict[str, xr.Dataset]:
         else:
             mean = average_years(list(mosaics.values()))
             maps[method] = mean.load() if mean.v.size <= LARGE else mean
-    return maps if by_year else maps | {name: study.open(f"mosaic-{name}") for name in JOINT}
+    return maps if by_year else maps | {name: study.open(JOINT_MAPS[name]) for name in JOINT}
 
 
 def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") -> pd.DataFrame:
@@ -71,7 +73,9 @@ def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") 
         For each map: the ``rmse`` if the truth is known, and the mean error ``at_stakes``, in
         m/yr with 95 % intervals; and the ``unflagged`` part of the ice. The error is that of the
         vectors where the surveys have a direction. The Rhone Glacier also has the errors at its
-        lower sites (``tongue``), at its upper ones (``firn``), and at its ``test`` sites.
+        lower sites (``tongue``), at its upper ones (``firn``), and at its ``test`` sites. If the
+        joint RAFT has ``repeated`` its labels on a part of the ice, ``own_rmse`` and
+        ``own_at_stakes`` leave that part out.
     """
     whole = with_zero_motion(maps)
     scores = score_ice(study, whole).reindex(columns=SCORES)
@@ -79,7 +83,10 @@ def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") 
     compared = {name: compare_with_sites(each, sites) for name, each in whole.items()}
     for name, table in compared.items():
         errors = average_residuals(table.residual, GROUPS.get(study.key, {}))
+        if REPEATS_LABEL in table:
+            errors["own_at_stakes"] = table.residual[table[REPEATS_LABEL] == 0].mean()
         scores.update(pd.DataFrame(errors, [name]))
+    scores.loc[~(scores.repeated > 0), "repeated":] = float("nan")  # the other columns suffice
     for note in notes if figure else ():
         print(f"stakes {note}")
     if figure and len(compared.pop("zero")):
@@ -92,9 +99,11 @@ def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") 
 
 def _record_gains(study: Study, compared: Mapping[str, pd.DataFrame]) -> None:
     """Compare each network with its teacher stake by stake, which is sharper than two intervals."""
-    gains = {
-        network: average_residuals(compared[teacher].residual - compared[network].residual, {})
-        for teacher, network in (CHAIN, JOINT)
-        if {teacher, network} <= compared.keys()
-    }
+    gains = {}
+    for teacher, network in (CHAIN, JOINT):
+        if {teacher, network} <= compared.keys():
+            gain = compared[teacher].residual - compared[network].residual
+            if REPEATS_LABEL in compared[network]:
+                gain = gain[compared[network][REPEATS_LABEL] == 0]
+            gains[network] = average_residuals(gain, {})
     study.record_rows("gains", pd.DataFrame(gains).T)

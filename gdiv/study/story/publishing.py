@@ -35,13 +35,12 @@ def publish_joint(study: Study, packed: bool = False) -> Path:
     product = study.open(f"mosaic-{JOINT[1]}").drop_encoding()
     if product.v.size <= LARGE:
         product = product.load()
-    scenes = study.open("joint-frames").scene_id
     product = with_crs(product.drop_vars(GRID_MAPPING), study.glacier.crs)
     product.attrs.pop("written", None)
     product.attrs |= study.provenance() | {
         "title": f"Surface velocity from the joint RAFT: {study.subject}",
         "matcher": JOINT[1],
-        "scenes": " ".join(scenes.values.tolist()),
+        "scenes": study.open("joint-labels").attrs["scenes"],
     }
     annual = annual_velocity(product)
     folder = study.folder / "products"

@@ -6,6 +6,8 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.imagery.clouds import with_masks
+from gdiv.raft.joint_labels import Labels
+from gdiv.study.annual import solve_labels
 from gdiv.study.published import CHAIN
 from gdiv.study.study import Study
 from gdiv.study.useful_scenes import open_masks, open_useful
@@ -14,34 +16,29 @@ from gdiv.validation.mosaics import compare_with_truth, score_intervals, true_mo
 from gdiv.validation.stakes import compare_with_stakes, score_matchers
 from gdiv.velocity.chain import average_pairs
 from gdiv.velocity.flags import is_trusted
+from gdiv.velocity.products import REPEATS_LABEL
 
 #: Scores of `score_maps`, in order.
 SCORES = ["rmse", "rmse_low", "rmse_high", "compared", "misfit", "vector_misfit", "unflagged"]
 
 
-def open_scenes(study: Study, every: bool = False) -> xr.Dataset:
-    """Open the cube of a study with all that the joint recipe can use.
+def open_labels(study: Study) -> Labels:
+    """Open the stack that notebook 03 has solved, with its registered scenes.
+
+    Notebook 11 removes these scenes at its end; the stack is then solved again.
 
     Parameters
     ----------
     study : gdiv.study.study.Study
-        Study that has the results of notebook 02.
-    every : bool, optional
-        Take every scene that shows some of the ice, as the stack does. Otherwise the cube has only
-        the clear scenes of the paper's recipe.
+        Study that has the results of notebook 03.
 
     Returns
     -------
-    xarray.Dataset
-        The lazy cube with its masks, processing baselines and, if known, the ``elevation``.
+    gdiv.raft.joint_labels.Labels
+        As from `gdiv.label_frames`.
     """
-    if every:
-        return open_useful(study, "the joint recipe", colours=False)
-    cube = with_masks(study.open("cube"), open_masks(study))
-    used = study.open("scenes").query("verdict == 'use'").set_index("id")
-    baselines = pd.to_numeric(used.baseline[cube.scene.values.tolist()], errors="coerce")
-    cube = cube.assign_coords(baseline=("scene", baselines.to_numpy(float)))
-    return cube.assign_attrs(crs=study.glacier.crs)
+    study.open("joint-labels")  # so that whatever is made of them follows their changes
+    return solve_labels(study)
 
 
 def save_mosaics(study: Study) -> None:
@@ -80,12 +77,16 @@ def score_maps(study: Study, maps: Mapping[str, xr.Dataset]) -> pd.DataFrame:
     surveys = study._select_stakes().surveys
     year, crs = study.glacier.years.validation[-1], study.glacier.crs
     at_stakes = pd.concat(
-        compare_with_stakes(each[["vx", "vy"]], surveys, year, crs).assign(matcher=name)
+        compare_with_stakes(_select_scored(each), surveys, year, crs).assign(matcher=name)
         for name, each in whole.items()
     )
     scores = score_matchers(at_stakes).reindex(index=list(whole), columns=SCORES).astype(float)
     scores.update(score_ice(study, whole))
     return scores
+
+
+def _select_scored(velocity: xr.Dataset) -> xr.Dataset:
+    return velocity[[name for name in ("vx", "vy", REPEATS_LABEL) if name in velocity]].compute()
 
 
 def with_zero_motion(maps: Mapping[str, xr.Dataset]) -> dict[str, xr.Dataset]:
@@ -109,8 +110,10 @@ def score_ice(study: Study, maps: Mapping[str, xr.Dataset]) -> pd.DataFrame:
         row = {}
         if "flags" in each:
             row["unflagged"] = float(is_trusted(each["flags"].compute())[ice].mean())
+        if REPEATS_LABEL in each:
+            row["repeated"] = float(each[REPEATS_LABEL].values[ice].mean())
         if truth is not None:
-            inputs = each[["vx", "vy"]], true_mosaic(each, truth), ice
+            inputs = _select_scored(each), true_mosaic(each, truth), ice
             row |= compare_with_truth(*inputs) | score_intervals(*inputs)
         rows.append(row)
     return pd.DataFrame(rows, list(maps), dtype=float)

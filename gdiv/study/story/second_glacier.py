@@ -1,6 +1,5 @@
 """A second glacier for the joint RAFT of a study, with a reference that it has not seen."""
 
-import warnings
 from collections.abc import Mapping
 from typing import Any
 
@@ -11,7 +10,7 @@ from gdiv.base.errors import StudyError
 from gdiv.base.methods import method_label
 from gdiv.figures.rows import plot_speed_row
 from gdiv.imagery.local.stack import open_stack
-from gdiv.stack.product import velocity_from_stack
+from gdiv.raft.joint_labels import Labels, label_frames
 from gdiv.study.stored.workspace import log_access
 from gdiv.study.study import Study
 from gdiv.twin.tongues import Tongue
@@ -28,8 +27,8 @@ FASTEST = 0.99
 TONGUE = Tongue(seed=9, speed=5.0, half_width=36.0, angle=2.8, scenes=3)
 
 
-def open_second_glacier(name: str = "") -> tuple[xr.Dataset, xr.Dataset]:
-    """Open the scenes of a glacier for the joint RAFT of a study to map.
+def open_second_glacier(name: str = "") -> tuple[Labels, xr.Dataset]:
+    """Solve the stack of a glacier for the joint RAFT of a study to map.
 
     Parameters
     ----------
@@ -39,30 +38,29 @@ def open_second_glacier(name: str = "") -> tuple[xr.Dataset, xr.Dataset]:
 
     Returns
     -------
-    cube : xarray.Dataset
-        The near infrared of its scenes, and a ``title``.
+    labels : gdiv.raft.joint_labels.Labels
+        Its solved stack, as from `gdiv.label_frames`.
     reference : xarray.Dataset
-        ``vx`` and ``vy`` of the ice that is scored, and a ``title``. It is the true motion of the
-        tongue, and the stack of a real glacier where that is trusted and exceeds 10 m/yr.
+        ``vx`` and ``vy`` of the ice that is scored. It is the true motion of the tongue, and the
+        stack of a real glacier where that is trusted and exceeds 10 m/yr. The attributes ``title``
+        and ``glacier`` name the reference and its glacier.
     """
     if not name:
         cube = TONGUE.render()
         vx, vy = (cube.glacier.copy(data=part) for part in TONGUE.truth(1))
         truth = xr.Dataset({"vx": vx, "vy": vy}).where(cube.glacier)
-        title = "Synthetic tongue, not satellite data."
-        return cube.assign_attrs(title=title), truth.assign_attrs(title="the true motion")
+        glacier = "Synthetic tongue, not satellite data."
+        return label_frames(cube), truth.assign_attrs(title="the true motion", glacier=glacier)
     if name not in SCORED:
         raise StudyError(
             f"second must be one of {', '.join(SCORED)}, or empty for a synthetic tongue; "
             f"got {name!r}"
         )
-    cube = open_stack(fetch_stack(name)).load()
-    with warnings.catch_warnings(action="ignore"):  # the flags select the reference
-        stack = velocity_from_stack(cube)
+    labels = label_frames(open_stack(fetch_stack(name)).load())
+    stack = labels.velocity
     reference = stack[["vx", "vy"]].where(is_trusted(stack["flags"]) & (stack.v > MOVING))
-    title = f"{name.title()} Glacier. Contains modified Copernicus Sentinel data."
-    cube = cube.sel(band=["B08"]).assign_attrs(title=title)
-    return cube, reference.drop_attrs().assign_attrs(title="the stack")
+    glacier = f"{name.title()} Glacier. Contains modified Copernicus Sentinel data."
+    return labels, reference.drop_attrs().assign_attrs(title="the stack", glacier=glacier)
 
 
 def open_networks(study: Study) -> dict[str, Any]:
@@ -76,7 +74,7 @@ def open_networks(study: Study) -> dict[str, Any]:
     Returns
     -------
     dict
-        The argument ``network`` of `gdiv.velocity.joint.predict_frames` by the name of its method.
+        The argument ``network`` of `gdiv.predict_frames` by the name of its method.
         It is empty until notebook 04 has run.
     """
     try:
