@@ -78,12 +78,12 @@ def _paper() -> Arrays:
     labels = chain.label_pairs(images, pd.DataFrame([pair]), steps).load()
     tiles = chain.cut_tiles(images, labels, ice, profile)["train"]
     network = new_network(steps.network)
-    with tempfile.TemporaryDirectory() as folder:
-        settings = training_config(STEPS, 2, 0, steps.network), Path(folder, "network.safetensors")
-        training = Training(network, tiles.draw, tiles.spread(2), *settings, device="cpu")
-        for batch, flow in training:
-            refinements = training.predict(batch)
-            training.update(sequence_loss(refinements, flow, valid_pixels(batch, flow)))
+    config = training_config(STEPS, 2, 0, steps.network)
+    options = {"validation": tiles.spread(2), "device": "cpu", "title": ""}
+    training = Training(network, tiles.draw, config, **options)
+    for batch, flow in training:
+        refinements = training.predict(batch)
+        training.update(sequence_loss(refinements, flow, valid_pixels(batch, flow)))
     return _maps(chain.average_pairs(labels).load()) | {"loss": training.history[-1]["validation"]}
 
 

@@ -31,7 +31,7 @@ RECIPES = {
     "comparison": Recipe(
         ["make .venv/autorift", "python bench/comparison.py"],
         "bench-comparison.json",
-        "stack joint dis autorift loading",
+        "stack dis autorift loading",
         SWISS,
     ),
     "stack": Recipe(

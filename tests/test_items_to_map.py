@@ -60,8 +60,7 @@ def test_labels_map_the_twin_and_a_network_learns_from_them(cube, pairs, twin, s
     untrained = score_network()
     tiles = chain.cut_tiles(images, labels, ice, DEMO)
     config = training_config(STEPS, DEMO.batch, 0, DEMO.chain.network)
-    samples = tiles["train"].draw, tiles["validation"].spread(2)
-    training = Training(network, *samples, config, tmp_path / "network.safetensors")
+    training = Training(network, tiles["train"].draw, config, tmp_path / "network.safetensors")
     for batch, flow in training:
         refinements = training.predict(batch)
         training.update(sequence_loss(refinements, flow, valid_pixels(batch, flow)))

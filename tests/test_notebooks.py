@@ -185,13 +185,13 @@ def test_the_map_has_one_tab_per_method_and_one_scale_for_maps_and_stakes(smoke,
     page, _, errors = watch_page(browser, width=1300, height=1000)
     page.goto((smoke / "products" / "stack" / "map.html").as_uri())
     page.locator(".bk-tab").first.wait_for()
-    recipes = [f"{a}, {b}" for b in ("joint", "paper's method") for a in ("RAFT", "Horn-Schunck")]
+    recipes = ["RAFT, joint", "RAFT, paper's method", "Horn-Schunck, paper's method"]
     assert page.locator(".bk-tab").all_inner_texts() == ["Stack", *recipes, "truth"]
     scales = page.evaluate(
         """[...Bokeh.documents[0].all_models].filter(each => each.palette?.[0] == "#440154")
         .map(each => `${each.low} ${each.high}`)"""
     )
-    assert len(scales) == 12
+    assert len(scales) == 10
     assert len(set(scales)) == 1
     assert not errors
     page.close()

@@ -41,9 +41,7 @@ MADE_OF = {
     "scenes": ("items",),
     "cube": ("items", "scenes"),
     "pairs": ("cube",),
-    "joint-frames": ("cube",),
-    "joint-labels": ("joint-frames",),
-    "joint-year-labels": ("joint-frames",),
+    "joint-labels": ("cube",),
     "paper-labels": ("pairs",),
     "history": ("paper-labels",),
 }
@@ -63,7 +61,7 @@ def _read_own_input(study, name):
         return _read_pixel(study.open("items"))
     if name == "scenes":
         return round(study.outline().area.sum())
-    if name == "joint-frames":
+    if name == "joint-labels":
         return np.nanmax(study.elevation_on(study.grid))
     return {"pairs": study.profile.max_pairs, "history": study.profile.train_steps}.get(name)
 

@@ -1,14 +1,11 @@
 """A diagram of the parts of RAFT."""
 
-from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 import matplotlib.pyplot as plt
-import numpy as np
 from matplotlib.figure import Figure
 
-from gdiv.figures.panels import BLUE, FIGURE_WIDTH, INK, QUANTITY, styled
-from gdiv.pixels.arrays import Image
+from gdiv.figures.panels import BLUE, FIGURE_WIDTH, INK, styled
 
 #: Text and position of each part of RAFT.
 PARTS = {

@@ -100,10 +100,10 @@ def load_useful(
     return cube
 
 
-def to_reflectance(numbers: xr.Dataset, source: Source, colours: bool) -> xr.Dataset:
-    """Make the cube of `gdiv.open_stack` from the useful scenes, with or without red and blue."""
+def to_reflectance(numbers: xr.Dataset, source: Source) -> xr.Dataset:
+    """Make the cube of `gdiv.open_stack` from the useful scenes."""
     numbers = numbers.isel(scene=numbers.useful.values)
-    bands = numbers.attrs["bands"].split() if colours else [source.image]
+    bands = numbers.attrs["bands"].split()
     images = numbers[bands].to_dataarray("band").transpose("scene", "band", "y", "x")
     images = images * np.float32(source.scale) + numbers.offset.astype(np.float32)
     images.attrs = {"units": "1"}

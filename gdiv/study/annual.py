@@ -33,7 +33,9 @@ def solve_labels(study: Study) -> Labels:
         As from `gdiv.label_frames`; a map that exceeds the memory is lazy.
     """
     cube = open_useful(study)
-    return label_frames(cube, checkpoints=study.folder / CHECKPOINTS, store=find_store(study.folder, cube))
+    return label_frames(
+        cube, checkpoints=study.folder / CHECKPOINTS, store=find_store(study.folder, cube)
+    )
 
 
 def solve_stack(study: Study, lazy: bool = False) -> xr.Dataset:

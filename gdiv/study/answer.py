@@ -1,9 +1,6 @@
 """The one answer of a study: the map to quote and its mean speed."""
 
-from collections.abc import Mapping
-
 import numpy as np
-import xarray as xr
 
 from gdiv.study.claims import Claims
 from gdiv.study.published import JOINT
@@ -22,7 +19,10 @@ ADVICE = {
         "Quote the joint RAFT.",
         "The stack, which is the usual choice, confirms far less motion in these scenes.",
     ),
-    None: ("Quote no map of this study.", "The stack has no result, and the joint RAFT learns from it."),
+    None: (
+        "Quote no map of this study.",
+        "The stack has no result, and the joint RAFT learns from it.",
+    ),
 }
 #: Claims that name the chosen map.
 CHOSEN = {STACK: "answer.is_stack", NETWORK: "answer.is_network"}

@@ -19,6 +19,6 @@ def open_masks(study: Study) -> xr.Dataset:
 def open_useful(study: Study) -> xr.Dataset:
     """Open every useful scene without its clouds, and print their number."""
     masks = open_masks(study)
-    cube = to_reflectance(study.open("all-scenes"), study.source, colours=True)
+    cube = to_reflectance(study.open("all-scenes"), study.source)
     print(f"the stack has {counted(cube.sizes['scene'], 'scene')} in {', '.join(cube.band.values)}")
     return with_masks(cube, masks).assign_attrs(crs=study.glacier.crs)

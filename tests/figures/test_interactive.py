@@ -59,8 +59,8 @@ def test_the_map_of_the_stack_opens_with_the_stack_and_shows_its_years(smoke, br
     page.goto(path.as_uri())
     tabs = page.locator(".bk-tab")
     tabs.first.wait_for()
-    leading = ["Stack", "RAFT, joint", "Horn-Schunck, joint", "RAFT, paper's method"]
-    assert tabs.all_inner_texts()[:4] == leading
+    leading = ["Stack", "RAFT, joint", "RAFT, paper's method"]
+    assert tabs.all_inner_texts()[:3] == leading
     box = page.locator(".bk-Canvas").first.bounding_box()
     page.mouse.click(box["x"] + 0.45 * box["width"], box["y"] + 0.5 * box["height"])
     page.wait_for_function(f"{SERIES_TITLE}.includes('Stack: speed')")
@@ -77,7 +77,7 @@ def test_the_saved_map_works_without_a_network(smoke, browser):
     tabs = page.locator(".bk-tab")
     tabs.first.wait_for()
     names = tabs.all_inner_texts()
-    assert names[:3] == ["RAFT, joint", "Horn-Schunck, joint", "RAFT, paper's method"]
+    assert names[:3] == ["RAFT, joint", "Labels, joint", "RAFT, paper's method"]
     assert names[-1] == "truth"
     speed = page.locator(".bk-Canvas").first
     box = speed.bounding_box()
@@ -101,7 +101,7 @@ def test_the_saved_map_works_without_a_network(smoke, browser):
         f"{SERIES_TITLE}.includes('RAFT, joint: ') && {SERIES_TITLE}.includes(' E, ')"
     )
     tabs.nth(1).press("Enter")
-    page.wait_for_function(f"{SERIES_TITLE}.includes('Horn-Schunck, joint: ')")
+    page.wait_for_function(f"{SERIES_TITLE}.includes('Labels, joint: ')")
     page.locator(".noUi-handle").focus()
     page.keyboard.press("Home")
     page.wait_for_function(f"{MAPS}.tabs[0].child.renderers[1].glyph.global_alpha.value == 0")

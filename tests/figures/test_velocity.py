@@ -61,7 +61,7 @@ IMAGE = np.random.default_rng(0).normal(size=(40, 40))
 def test_mosaics_follow_the_scene_and_its_stakes():
     speeds = {"joint-labels": make_map(), "joint-raft": make_map()}
     figure = plot_mosaics(speeds, make_stakes(), make_outline(), IMAGE, 50)
-    assert titles_of(figure.axes[:3]) == ["scene and stakes", "Horn-Schunck, joint", "RAFT, joint"]
+    assert titles_of(figure.axes[:3]) == ["scene and stakes", "Labels, joint", "RAFT, joint"]
     first, _ = figure.axes[0].collections[-1].get_offsets().tolist()
     assert first == pytest.approx([340.15, 5089.8], abs=1e-3), "kilometres"
     for no_stakes in (None, make_stakes()[:0]):

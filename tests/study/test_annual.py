@@ -2,7 +2,6 @@
 
 import shutil
 from dataclasses import replace
-from functools import partial
 
 import geopandas as gpd
 import numpy as np
@@ -22,8 +21,7 @@ from gdiv.imagery.local.folder import describe_files
 from gdiv.imagery.local.folder_items import write_items
 from gdiv.imagery.useful import load_useful, select_useful
 from gdiv.pixels.textures import fractal_texture
-from gdiv.study import story
-from gdiv.study.annual import score_stack, solve_stack, stack_product
+from gdiv.study.annual import score_stack, solve_labels, solve_stack, stack_product
 from gdiv.study.own_glacier import describe_glacier
 from gdiv.study.stored.run_record import read_run, write_run
 from gdiv.study.story.paper_years import SOLVER, list_years, name_result, open_years
@@ -160,7 +158,7 @@ def test_a_study_that_lacks_a_result_names_the_notebook_that_makes_it(study, tmp
     write_run(study.folder, read_run(study.folder) | {f"0{n}": {} for n in range(1, 5)})
     for name in ("all-scenes", f"year-2020-{SOLVER}"):
         shutil.rmtree(study.path(name))
-    for method in (solve_stack, partial(story.open_scenes, every=True)):
+    for method in (solve_stack, solve_labels):
         with pytest.raises(StudyError, match=r"no 'all-scenes' yet; run notebook 02"):
             method(study)
     with pytest.raises(StudyError, match=r"no 'year-2020-.*' yet; run notebook 05"):

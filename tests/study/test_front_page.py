@@ -12,25 +12,13 @@ from browsing import needs_chromium, watch_page
 from gdiv import load_catalog, open_study
 from gdiv.command import main, studies
 from gdiv.study import story
-from gdiv.study.answer import choose_map, list_claims, state_answer
+from gdiv.study.answer import list_claims, state_answer
 from gdiv.study.claims import change_claims, read_claims
 from gdiv.study.runner.run import notebooks
 from gdiv.study.story.paper_years import list_years
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import find_headline
 from gdiv.velocity.flags import FLAGS
-
-
-@pytest.mark.parametrize(
-    ("stack", "network", "quoted"),
-    [(6, 9, "stack"), (2, 9, "joint-raft"), (0, 1, "joint-raft"), (1, 0, "stack"), (0, 0, None)],
-)
-def test_the_stack_is_quoted_unless_it_confirms_far_less(stack, network, quoted):
-    def trusting(pixels):
-        flags = np.where(np.arange(10) < pixels, 0, FLAGS["filled"])
-        return xr.Dataset({"flags": ("x", flags)}, attrs={"verdict": "" if pixels else "no motion"})
-
-    assert choose_map({"stack": trusting(stack), "joint-raft": trusting(network)}) == quoted
 
 
 def field_with_speed(trusted):

@@ -44,7 +44,7 @@ def test_a_name_is_enough_and_other_years_leave_no_stale_number(small_world, tmp
     options = [word for pair in given.items() for word in ("-p", *pair)]
     subprocess.run([sys.executable, "-m", "papermill", first, "out.ipynb", *options], check=True)
     with pytest.raises(StudyError, match=r"out of date.*run notebook 02"):
-        story.begin_notebook("05", given).open("joint-frames")
+        story.begin_notebook("05", given).open("joint-labels")
 
 
 @pytest.mark.run

@@ -42,11 +42,11 @@ def test_the_speeds_of_the_paper_have_one_row_per_stake_and_method():
 
 def test_sentences_whose_claims_a_run_lacks_are_omitted():
     text = """The error is {training.zero-motion.truth:.1f} px. The ice moves by
-        {joint.reach:.1f} px, not 0.5 px. No claim."""
-    claims = {"joint.reach": {"value": 3.04}}
+        {pairs.shift:.1f} px, not 0.5 px. No claim."""
+    claims = {"pairs.shift": {"value": 3.04}}
     assert fill_in_claims(text, claims) == "The ice moves by 3.0 px, not 0.5 px. No claim."
-    with pytest.raises(StudyError, match="no claim 'joint.rech'"):
-        fill_in_claims("{joint.rech:.1f}", claims)
+    with pytest.raises(StudyError, match="no claim 'pairs.shft'"):
+        fill_in_claims("{pairs.shft:.1f}", claims)
 
 
 def test_a_percentage_has_a_space_before_its_sign():

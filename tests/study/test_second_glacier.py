@@ -6,13 +6,13 @@ import pytest
 from gdiv import open_study
 from gdiv.base.errors import StudyError
 from gdiv.study import story
-from gdiv.velocity import joint
 
 
+@pytest.mark.slow
 def test_the_reference_of_the_synthetic_glacier_is_its_motion():
-    cube, reference = story.open_second_glacier()
-    labels = joint.label_frames(joint.prepare_frames(cube))
-    assert "Synthetic" in cube.title
+    solved, reference = story.open_second_glacier()
+    labels = solved.velocity
+    assert "Synthetic" in reference.glacier
     assert np.hypot(reference.vx, reference.vy).mean() > 25
     assert np.hypot(labels.vx - reference.vx, labels.vy - reference.vy).mean() < 5
 

@@ -5,12 +5,10 @@ from collections.abc import Mapping
 import pandas as pd
 import xarray as xr
 
-from gdiv.imagery.clouds import with_masks
 from gdiv.raft.joint_labels import Labels
 from gdiv.study.annual import solve_labels
 from gdiv.study.published import CHAIN
 from gdiv.study.study import Study
-from gdiv.study.useful_scenes import open_masks, open_useful
 from gdiv.twin.truth import read_truth
 from gdiv.validation.mosaics import compare_with_truth, score_intervals, true_mosaic
 from gdiv.validation.stakes import compare_with_stakes, score_matchers

@@ -87,7 +87,7 @@ def test_the_study_runs_end_to_end(smoke):
         assert claims[f"means.{method}.rmse"] < 0.4 * claims["means.zero.rmse"], method
     assert abs(claims["stack.along"]) < 10
     figures = ["site", "timeline", "motion", "pairs", "sobel", "schedule", "learning", "tiles"]
-    for name in (*figures, "joint", "recipes", "ladder", "stack"):
+    for name in (*figures, "joint", "recipes", "controls", "stack"):
         for suffix in ("png", "svg"):
             assert (smoke / "figures" / f"{name}.{suffix}").stat().st_size > 5000
     images = [f"{name}.tif" for name in ("v", "vx", "vy", "v_error")]

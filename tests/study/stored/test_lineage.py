@@ -14,7 +14,7 @@ from gdiv.study.stored.failed_reads import find_unread
 from gdiv.study.stored.lineage import Lineage, record_of
 from gdiv.study.stored.uses import select_results
 
-STEPS = {"01": ("", "scenes"), "02": ("scenes", "cube"), "03": ("cube", "joint-frames")}
+STEPS = {"01": ("", "scenes"), "02": ("scenes", "cube"), "03": ("cube", "joint-labels")}
 
 
 def notebook(number, catalog="first"):
@@ -39,17 +39,17 @@ def test_the_first_notebook_to_repeat_is_named_until_none_is_left(folder):
     run(folder, "01", "other")
     for number in ("02", "03"):
         with pytest.raises(StudyError, match=f"run notebook {number} again"):
-            notebook("04").use(folder, Path("joint-frames"))
+            notebook("04").use(folder, Path("joint-labels"))
         run(folder, number, "other")
-    notebook("04").use(folder, Path("joint-frames"))
+    notebook("04").use(folder, Path("joint-labels"))
 
 
 def test_a_change_that_is_undone_outdates_nothing(folder):
     run(folder, "01", "other")
     run(folder, "01")
     reader = notebook("04")
-    reader.use(folder, Path("joint-frames"))
-    assert reader.stamps == {"joint-frames": "first"}
+    reader.use(folder, Path("joint-labels"))
+    assert reader.stamps == {"joint-labels": "first"}
 
 
 def test_an_open_notebook_cannot_write_after_its_input_was_replaced(folder):
@@ -62,13 +62,13 @@ def test_an_open_notebook_cannot_write_after_its_input_was_replaced(folder):
 
 def test_an_edited_catalog_stops_a_notebook(folder):
     with pytest.raises(StudyError, match="years changed; run notebook 01"):
-        notebook("04", "edited").use(folder, Path("joint-frames"))
+        notebook("04", "edited").use(folder, Path("joint-labels"))
 
 
 def test_a_program_still_opens_a_stale_result_with_a_warning(folder):
     run(folder, "02", "other")
     with pytest.warns(UserWarning, match="run notebook 03"):
-        Lineage().use(folder, Path("joint-frames"))
+        Lineage().use(folder, Path("joint-labels"))
 
 
 def test_a_failed_read_is_kept_for_the_next_run_and_many_stop_it():
