@@ -19,15 +19,13 @@ import numpy as np
 import torch
 from large.kernels import SHIFT, SIZE, list_kernels
 from large.revisions import ROOT, extracted
-from scipy import ndimage
 
-from gdiv.flow.horn_schunck.solver import solve_horn_schunck
-from gdiv.flow.inverse_search import to_bytes
+from gdiv.paper import solve_horn_schunck
 from gdiv.pixels.contrast import local_contrast
-from gdiv.pixels.median import median_filter
+from gdiv.pixels.matching import to_bytes
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.pair_prediction import predict_flow
-from gdiv.raft.pair_recipe import new_network
+from gdiv.raft.paper_network import new_network
 
 __all__ = ["find_slower", "main", "measure_ratios"]
 
@@ -69,10 +67,6 @@ def _calls() -> dict[str, tuple[Call, Call]]:
     convolution = torch.nn.Conv2d(CHANNELS, CHANNELS, 3, padding=1)
     features = torch.rand(1, CHANNELS, SIZE, SIZE)
     return {
-        "median of 9 x 9 / scipy": (
-            lambda: median_filter(reference, 9),
-            lambda: ndimage.median_filter(reference, 9),
-        ),
         "the paper's Horn-Schunck / DIS of OpenCV": (
             lambda: solve_horn_schunck(reference, secondary),
             lambda: dis.calc(*grey, None),

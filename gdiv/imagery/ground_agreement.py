@@ -6,7 +6,7 @@ each move as one piece. Orthoimages are nearly aligned, so the large group neare
 for rock. Where that choice is open, the pair is registered but in doubt.
 """
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import cv2
 import numpy as np
@@ -15,7 +15,8 @@ from scipy.spatial import KDTree
 from gdiv.imagery.masks import ice_window
 from gdiv.imagery.shifts import MAX_SPREAD, MIN_BLOCKS, measure_shift
 from gdiv.pixels.arrays import Flow, Image, Mask, Series
-from gdiv.pixels.contrast import LIMIT, gaussian_blur, quick_contrast
+from gdiv.pixels.contrast import gaussian_blur, quick_contrast
+from gdiv.pixels.matching import search_patches
 
 #: Side of the cells over which the displacement is pooled, pixels: a quarter of that of a block.
 CELL = 16
@@ -137,19 +138,14 @@ def register_quickly(reference: Image, secondary: Image, stable: Mask, ice: Mask
 def _quick_flow(reference: Image, secondary: Image) -> Flow:
     """Displacement in pixels; NaN where the images do not correlate along it."""
     first, second = (np.nan_to_num(quick_contrast(each)) for each in (reference, secondary))
-    levels = [np.uint8(np.rint(127.5 * (1 + each / LIMIT))) for each in (first, second)]
-    matcher: Any = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
-    matcher.setFinestScale(0)
-    matcher.setVariationalRefinementIterations(0)
-    matcher.setPatchStride(CELL // 2 - 2)
-    flow = matcher.calc(*levels, None)
-    places = flow + np.indices(first.shape, np.float32)[::-1].transpose(1, 2, 0)
+    flow = search_patches(first, second)
+    places = (flow + np.indices(first.shape, np.float32)[::-1]).transpose(1, 2, 0)
     moved = cv2.remap(second, places, None, cv2.INTER_LINEAR)  # type: ignore[call-overload]
     both, own, other = (
         gaussian_blur(each, CELL / 4) for each in (first * moved, first**2, moved**2)
     )
     is_matched = both > MATCHED * np.sqrt(own * other) + 1e-6
-    return np.where(is_matched, flow.transpose(2, 0, 1), np.float32("nan"))
+    return np.where(is_matched, flow, np.float32("nan"))
 
 
 def describe_moving_ground(moving: float, is_ambiguous: bool, is_enough: bool = True) -> str:

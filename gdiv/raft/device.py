@@ -2,10 +2,11 @@
 
 import os
 import warnings
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from copy import deepcopy
 from functools import cache
-from threading import RLock
+from threading import Lock, RLock
 from typing import TypeVar
 
 import torch
@@ -19,6 +20,9 @@ DEVICE_VARIABLE = "GDIV_DEVICE"
 TRIAL_SIDE = 64
 Module = TypeVar("Module", bound=torch.nn.Module)
 _MPS = RLock()
+#: PyTorch's default type as each running call found it. All threads share that default.
+_defaults: list[torch.dtype] = []
+_lock = Lock()
 
 
 class DeviceError(FixableError, RuntimeError):
@@ -77,7 +81,7 @@ def _trial_step(device: str) -> None:
         images = torch.rand(2, 1, 1, TRIAL_SIDE, TRIAL_SIDE).to(device)
     with torch.enable_grad():
         network(*images)[-1].sum().backward()
-    synchronise(device)
+    getattr(torch, device).synchronize()  # a GPU reports its errors late
 
 
 def supports_bfloat16(device: str | torch.device) -> bool:
@@ -92,6 +96,14 @@ def supports_bfloat16(device: str | torch.device) -> bool:
         return torch.cuda.is_bf16_supported(including_emulation=False)
 
 
-def synchronise(device: str) -> None:
-    """Wait until "cuda", "mps" or "cpu" has finished its queued work."""
-    getattr(torch, device).synchronize()
+@contextmanager
+def torch_in_float32() -> Iterator[None]:
+    """Make float32 the default type of PyTorch, until the last thread leaves."""
+    with _lock:
+        _defaults.append(torch.get_default_dtype())
+        torch.set_default_dtype(torch.float32)
+    try:
+        yield
+    finally:
+        with _lock:
+            torch.set_default_dtype(_defaults.pop())

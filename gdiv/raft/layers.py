@@ -1,10 +1,22 @@
-"""The recurrent update of the flow in cells, and its upsampling to pixels."""
+"""The sizes of a RAFT, and the layers that both networks share: the update and the upsampling.
+
+The preset ``paper`` has the sizes of Teed and Deng (2020), since the paper that this study follows
+states none. ``narrow`` is that design at a size that learns in minutes on a CPU.
+"""
 
 from dataclasses import dataclass
 
 import torch
 import torch.nn.functional as F
 from torch import nn
+
+#: Channels of the motion features that hold the flow itself.
+FLOW_CHANNELS = 2
+#: Factor of the upsampling's weights before the softmax, which balances their gradients (Teed and
+#: Deng 2020).
+MASK_SCALE = 0.25
+#: Minimum bilinear weight before the logarithm, so that no combination is excluded.
+MIN_BILINEAR = 0.01
 
 
 @dataclass(frozen=True)
@@ -56,15 +68,6 @@ PRESETS = {
         cosines=False,
     ),
 }
-
-
-#: Channels of the motion features that hold the flow itself.
-FLOW_CHANNELS = 2
-#: Factor of the upsampling's weights before the softmax, which balances their gradients (Teed and
-#: Deng 2020).
-MASK_SCALE = 0.25
-#: Minimum bilinear weight before the logarithm, so that no combination is excluded.
-MIN_BILINEAR = 0.01
 
 
 class Update(nn.Module):

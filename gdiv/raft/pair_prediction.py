@@ -1,15 +1,16 @@
 """The flow between two images of any size, block by block."""
 
+from collections.abc import Callable
 from functools import partial
 
 import numpy as np
-import numpy.typing as npt
 import torch
 
 from gdiv.base.conventions import MAX_BRIGHTNESS
 from gdiv.base.parallel import without_nested_threads
-from gdiv.flow.blocks import blend_blocks
-from gdiv.flow.precision import torch_in_float32
+from gdiv.paper.displacement import block_windows
+from gdiv.pixels.arrays import Flow, Image
+from gdiv.raft.device import torch_in_float32
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
 
@@ -28,10 +29,10 @@ RIM = 8
 @torch_in_float32()
 def predict_flow(
     network: Raft,
-    reference: npt.NDArray[np.floating],
-    secondary: npt.NDArray[np.floating],
+    reference: Image,
+    secondary: Image,
     tile: int | None = None,
-) -> npt.NDArray[np.float32]:
+) -> Flow:
     """Predict the displacement between two images.
 
     Parameters
@@ -79,9 +80,7 @@ def predict_flow(
     return flow
 
 
-def _predict_block(
-    network: Raft, reference: npt.NDArray[np.float32], secondary: npt.NDArray[np.float32]
-) -> npt.NDArray[np.float32]:
+def _predict_block(network: Raft, reference: Image, secondary: Image) -> Flow:
     """Flow between two images of at most 1.5 blocks a side, as in `predict_flow`."""
     flow = np.zeros((2, *reference.shape[-2:]), np.float32)
     if np.isnan(reference).all():  # as in most tiles of a masked scene
@@ -97,11 +96,39 @@ def _predict_block(
     return flow
 
 
-def _around_data(
-    reference: npt.NDArray[np.float32], secondary: npt.NDArray[np.float32]
-) -> tuple[slice, ...]:
+def _around_data(reference: Image, secondary: Image) -> tuple[slice, ...]:
     """Find the rectangle in which either image has data; it begins with a whole cell."""
     *_, rows, columns = np.nonzero(np.isfinite(reference) | np.isfinite(secondary))
     return tuple(
         slice(max(each.min() // RIM - 1, 0) * RIM, each.max() + 1 + RIM) for each in (rows, columns)
     )
+
+
+def blend_blocks(
+    predict: Callable[[Image, Image], Flow],
+    reference: Image,
+    secondary: Image,
+    block: int,
+    halo: int,
+) -> Flow:
+    """Predict a flow block by block, and fade between the blocks across their halos.
+
+    A network that compares or normalises its whole input gives each block another answer, however
+    deep the halo is. Blocks that were only cut would leave seams.
+    """
+    weights = np.zeros(reference.shape[-2:], np.float32)
+    total = np.zeros((2, *weights.shape), np.float32)
+    for window in block_windows(weights.shape, block, halo):
+        rows, columns = window.outer
+        flow = predict(reference[..., rows, columns], secondary[..., rows, columns])
+        weight = np.outer(*(_fade(length, 2 * halo) for length in flow.shape[1:]))
+        total[:, rows, columns] += weight * flow
+        weights[rows, columns] += weight
+    return total / weights
+
+
+def _fade(length: int, overlap: int) -> Image:
+    """Make weights that rise smoothly from both ends; two that overlap add up to one."""
+    positions = np.arange(length, dtype=np.float32) + 0.5
+    from_end = np.minimum(positions, length - positions).clip(max=overlap)
+    return np.sin(np.pi / 2 * from_end / overlap) ** 2

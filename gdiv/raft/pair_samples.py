@@ -4,22 +4,103 @@ Tiles are never stored. When the images are rotated or mirrored, the vectors are
 Batches have the form that `gdiv.raft.training` describes.
 """
 
+import warnings
 from collections.abc import Sequence
 from copy import copy
 from functools import cache
-from typing import Any
+from typing import Any, TypeAlias
 
 import numpy as np
-import numpy.typing as npt
 import torch
 import torch.nn.functional as F
+import xarray as xr
 from torch.utils.data import default_collate
 
-from gdiv.raft.pair_scores import Sample
-from gdiv.raft.pair_tiles import Tile
+from gdiv.base.formats import STATED_CHAIN, with_scene_ids
+from gdiv.catalog import Profile
+from gdiv.pixels.arrays import Flow, Image, Layers, Mask
+from gdiv.raft.pair_tiles import SETS, Tile, largest_tile_size, list_tiles
 
 #: Weight of a label beside its length in pixels, so that a slow glacier has samples too.
 MIN_WEIGHT = 0.02
+#: Pixels of the images around a held-out tile that the network sees, as it does in a whole scene.
+MARGIN = 16
+#: Minimum quality of a label whose length counts in the weight of a training tile.
+MIN_RELIABLE = 0.5
+#: A pair ``(2 C, H, W)``, the bands of the reference and then of the secondary, NaN no data; and
+#: its flow ``(2, H, W)`` in pixels, NaN where unknown.
+Sample: TypeAlias = tuple[Image, Flow]
+
+
+def cut_tiles(
+    images: xr.Dataset, labels: xr.Dataset, ice: Mask, profile: Profile
+) -> dict[str, "Samples"]:
+    """Cut overlapping tiles, and divide them into training, validation and test.
+
+    Parameters
+    ----------
+    images, labels : xarray.Dataset
+        From `gdiv.paper.prepare_images` and `gdiv.paper.label_pairs`.
+    ice : ndarray of bool, shape (H, W)
+        True on the glacier. A small glacier gets smaller tiles.
+    profile : gdiv.catalog.Profile
+        Settings; ``tile``, ``seed``, and ``split``, ``mask``, ``rotations`` and ``shifts`` of its
+        chain apply.
+
+    Returns
+    -------
+    dict of str to Samples
+        ``"train"``, ``"validation"`` and ``"test"``. Training draws tiles in proportion to their
+        reliable motion. The others have labels only on ice, and 16 pixels of images around them.
+    """
+    chain = profile.chain
+    position = {str(name): index for index, name in enumerate(with_scene_ids(images).scene.values)}
+    names = zip(labels.reference.values.tolist(), labels.secondary.values.tolist(), strict=True)
+    scenes = [(position[reference], position[secondary]) for reference, secondary in names]
+    split = chain.split
+    try:
+        size = largest_tile_size(scenes, ice, profile.tile, split)
+    except ValueError:
+        split, size = "random", largest_tile_size(scenes, ice, profile.tile, "random")
+        warnings.warn(
+            f"the ice or the scenes do not suffice for the split {chain.split}, so "
+            "the tiles are divided at random; those of the test then show ice that was learned",
+            stacklevel=2,
+        )
+    tiles = list_tiles(scenes, ice, size, split, profile.seed)
+    tiles = [tile for tile in tiles if chain.rotations or not tile.turns]
+    train, *held_out = ([tile for tile in tiles if tile.set == name] for name in SETS)
+
+    pixels, flows = images.reflectance.values, _with_shifts(labels)
+    reliable = labels.quality.values >= MIN_RELIABLE
+    arguments = pixels, scenes, flows, train, size, profile.seed
+    moving = MovingSamples(
+        *arguments, reliable=reliable, mirror=chain.rotations, shifts=chain.shifts
+    )
+    moving.card = {
+        STATED_CHAIN: labels.attrs.get(STATED_CHAIN, chain.model_dump_json()),
+        "tile": size,
+    }
+    on_ice = flows if chain.mask == "before" else np.where(ice, flows, np.float32("nan"))
+    others = (Samples(pixels, scenes, on_ice, part, size, margin=MARGIN) for part in held_out)
+    return dict(zip(SETS, [moving, *others], strict=True))
+
+
+def true_tiles(samples: "Samples", motion: xr.Dataset | None) -> "Samples | None":
+    """Replace the labels of tiles by the true motion of a twin, if there is one."""
+    if motion is None:
+        return None
+    exact = copy(samples)
+    exact.labels = torch.from_numpy(_with_shifts(motion))
+    exact.labels[samples.labels.isnan()] = torch.nan
+    return exact
+
+
+def _with_shifts(displacement: xr.Dataset) -> Layers:
+    """Load the displacement between the images as a network gets them, ``(pair, 2, H, W)``."""
+    u = displacement.u + displacement.shift_x
+    v = displacement.v + displacement.shift_y
+    return np.stack([u.values, v.values], axis=1, dtype=np.float32)
 
 
 class Samples:
@@ -32,9 +113,9 @@ class Samples:
 
     def __init__(
         self,
-        images: npt.NDArray[np.float32],
+        images: Layers,
         scenes: Sequence[tuple[int, int]],
-        labels: npt.NDArray[np.float32],
+        labels: Layers,
         tiles: list[Tile],
         size: int,
         seed: int = 0,
@@ -63,12 +144,6 @@ class Samples:
         if 2 * len(set(places[::step])) <= min(count, len(set(places))):
             order.sort(key=places.__getitem__)  # the step meets the same places in every pair
         return [self[index] for index in order[::step]]
-
-    def with_labels(self, labels: npt.NDArray[np.float32]) -> "Samples":
-        """Make samples of the same images and tiles with other labels."""
-        samples = copy(self)
-        samples.labels = torch.from_numpy(labels)
-        return samples
 
     def _cut(
         self, index: int, mirrored: bool = False, right: int = 0, down: int = 0
@@ -103,12 +178,11 @@ class MovingSamples(Samples):
     each axis, so that the look of a place does not tell its motion.
     """
 
-    def __init__(
-        self, *arguments: Any, reliable: npt.NDArray[np.bool_], mirror: bool = True, shifts: int = 0
-    ):
+    def __init__(self, *arguments: Any, reliable: Mask, mirror: bool = True, shifts: int = 0):
         super().__init__(*arguments)
         self.mirror = mirror
         self.shifts = shifts
+        self.card: dict[str, Any] = {}  # for the network that learns from these samples
 
         @cache
         def weigh(pair: int, row: int, column: int) -> float:

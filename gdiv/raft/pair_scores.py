@@ -1,34 +1,37 @@
-"""Errors of a network on samples, and of the baseline of zero motion."""
+"""Scores of the paper's RAFT on tiles, and controls that tell whether it measures motion.
+
+A network that remembers its glacier answers from the look of a place. It then finds motion in two
+identical images, keeps its direction when they are exchanged, and overlooks a further shift.
+"""
 
 from collections.abc import Sequence
-from typing import TypeAlias
 
 import numpy as np
+import pandas as pd
 import torch
 
 from gdiv.pixels.arrays import Flow, Image
-from gdiv.raft.joint_network import JointRaft
+from gdiv.raft.pair_samples import Sample, Samples
 from gdiv.raft.paper_network import Raft
 
 #: Number of samples predicted at once, which takes two thirds of the time of one by one.
 BATCH = 6
-#: What can be trained and scored.
-Network: TypeAlias = Raft | JointRaft
-#: A pair ``(2 C, H, W)``, the bands of the reference and then of the secondary, NaN no data; and
-#: its flow ``(2, H, W)`` in pixels, NaN where unknown.
-Sample: TypeAlias = tuple[Image, Flow]
+#: Approximate number of scored test tiles.
+TEST_TILES = 24
+#: Further shift to the right, pixels; no multiple of a cell, and within the motion of usual ice.
+SHIFT = 2
 
 
 @torch.no_grad()
-def predict_samples(network: Network, samples: Sequence[Sample], device: str = "cpu") -> list[Flow]:
+def predict_samples(network: Raft, samples: Sequence[Sample]) -> list[Flow]:
     """Predict the flow ``(2, H, W)`` of samples of one shape; the network keeps its mode."""
     training = network.training
     network.eval()
     flows: list[Flow] = []
     for first in range(0, len(samples), BATCH):
         pairs = np.stack([pair for pair, _ in samples[first : first + BATCH]])
-        reference, secondary = torch.from_numpy(pairs).to(device).chunk(2, dim=1)
-        flows += list(network(reference, secondary)[-1].cpu().numpy())
+        reference, secondary = torch.from_numpy(pairs).chunk(2, dim=1)
+        flows += list(network(reference, secondary)[-1].numpy())
     network.train(training)
     return flows
 
@@ -43,11 +46,6 @@ def score_flows(flows: Sequence[Flow], samples: Sequence[Sample]) -> float:
     return float(np.mean(errors)) if errors else float("nan")
 
 
-def score_network(network: Network, samples: Sequence[Sample], device: str = "cpu") -> float:
-    """Mean end-point error of a network on `device` over samples, in pixels."""
-    return score_flows(predict_samples(network, samples, device), samples)
-
-
 def score_zero_motion(samples: Sequence[Sample]) -> float:
     """Score of a network that predicts zero everywhere, in pixels.
 
@@ -59,7 +57,7 @@ def score_zero_motion(samples: Sequence[Sample]) -> float:
     Returns
     -------
     float
-        Mean of the samples' mean displacements: the baseline of `score_network`.
+        Mean of the samples' mean displacements: the baseline of a learning curve.
     """
     return score_flows([np.zeros_like(flow) for _, flow in samples], samples)
 
@@ -67,22 +65,7 @@ def score_zero_motion(samples: Sequence[Sample]) -> float:
 def rms_differences(
     predictions: Sequence[Flow], samples: Sequence[Sample], factor: float
 ) -> list[float]:
-    """Root mean square difference of predicted flows from the flows of samples.
-
-    Parameters
-    ----------
-    predictions : sequence of ndarray, shape (2, H, W)
-        Predicted flow of each sample, in pixels.
-    samples : sequence of (pair, flow)
-        As for `score_flows`.
-    factor : float
-        Velocity of a displacement of one pixel, in m/yr.
-
-    Returns
-    -------
-    list of float
-        One difference per sample, in m/yr, over the pixels whose flow in the sample is finite.
-    """
+    """RMS difference from the label of each sample, times the `factor` of m/yr per pixel."""
     differences = []
     for prediction, (_, flow) in zip(predictions, samples, strict=True):
         compared = np.where(np.isfinite(flow), prediction, np.nan)
@@ -91,8 +74,26 @@ def rms_differences(
     return differences
 
 
-#: Further shift to the right, pixels; no multiple of a cell, and within the motion of usual ice.
-SHIFT = 2
+def score_held_out(network: Raft, labelled: Samples, exact: Samples | None) -> pd.DataFrame:
+    """Score a network, zero motion and the labels on the same held-out pixels.
+
+    The columns are mean distances in pixels from the ``labels`` and from the ``truth`` of the
+    `exact` tiles; ``truth_low`` and ``truth_high`` are those of the best and the worst tile.
+    """
+    labels = labelled.spread(TEST_TILES)
+    truths = [] if exact is None else exact.spread(TEST_TILES)
+    flows: dict[str, list[Flow]] = {
+        "zero motion": [np.zeros_like(label) for _, label in labels],
+        "the labels themselves": [label for _, label in labels],
+        "trained on labels": predict_samples(network, labels),
+    }
+    rows = {}
+    for name, predicted in flows.items():
+        tiles = zip(predicted, truths, strict=False)
+        errors = pd.Series([score_flows([flow], [truth]) for flow, truth in tiles], dtype=float)
+        rows[name] = [score_flows(predicted, labels), errors.mean(), errors.min(), errors.max()]
+    columns = ["labels", "truth", "truth_low", "truth_high"]
+    return pd.DataFrame.from_dict(rows, orient="index", columns=columns)
 
 
 def share_of_motion(flows: Sequence[Flow], samples: Sequence[Sample]) -> float:
@@ -102,7 +103,7 @@ def share_of_motion(flows: Sequence[Flow], samples: Sequence[Sample]) -> float:
     return float((np.array(flows) * labels)[known].sum() / (labels[known] ** 2).sum())
 
 
-def run_controls(network: Network, samples: Sequence[Sample]) -> dict[str, float]:
+def run_controls(network: Raft, samples: Sequence[Sample]) -> dict[str, float]:
     """Find the share of the motion in the samples as they are, and in changed ones.
 
     Parameters

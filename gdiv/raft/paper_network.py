@@ -3,15 +3,17 @@
 `Raft.forward` follows Teed and Deng (2020, doi:10.1007/978-3-030-58536-5_24):
 
 1. An encoder turns each cell of both images into features, and another gives the reference's
-   context (`encoders.py`).
-2. The features of all pairs of cells are compared (`costs.py`).
-3. The flow starts at zero. A GRU looks up the costs around it, and refines it (`update.py`).
-4. Each pixel takes a convex combination of the cells around it (`update.py`).
+   context.
+2. The features of all pairs of cells are compared.
+3. The flow starts at zero. A GRU looks up the costs around it, and refines it.
+4. Each pixel takes a convex combination of the cells around it.
 
-`config.py` has the sizes.
+`layers.py` has the sizes, and the steps 3 and 4, which the joint RAFT shares.
 
 Shapes: B batch, C channels, H x W pixels, h x w cells. Flows and positions are (column, row).
 """
+
+from dataclasses import replace
 
 import torch
 import torch.nn.functional as F
@@ -24,6 +26,14 @@ from gdiv.raft.layers import PRESETS, RaftConfig, Update, Upsampling
 FEATURE_SIZE = 0.6
 #: Images are padded to sides divisible by this, which `gdiv.pixels.tensors.blur` needs.
 MIN_PADDED_SIDE = 8
+#: Side of the square over which features are centred, cells; half of a small training tile.
+NEARBY = 9
+#: Sigmas of the slopes, cells: the first locates a peak nearby, the second leads to a distant one.
+SIGMAS = (0.8, 2.0)
+#: Factor of the random weights in the channels of the slopes, which they would otherwise drown.
+DAMPING = 0.2
+#: Makes up for the update gate, which is half open before training.
+GATE = 2.0
 
 
 class Raft(nn.Module):
@@ -135,10 +145,6 @@ class _Residual(nn.Module):
         return (self.skip(thinned) + self.body(x)).relu_()
 
 
-#: Side of the square over which features are centred, cells; half of a small training tile.
-NEARBY = 9
-
-
 class AllPairsCosts:
     """Dot products of each cell's features with those of all cells of the secondary.
 
@@ -192,3 +198,74 @@ def local_unit_features(features: torch.Tensor) -> torch.Tensor:
     ordered = features.float().contiguous(memory_format=order)
     mean = F.avg_pool2d(ordered, NEARBY, 1, NEARBY // 2, count_include_pad=False)
     return F.normalize(features.float() - mean, dim=1)
+
+
+def new_network(preset: str, seed: int = 0, refinements: int | None = None) -> Raft:
+    """Make a network with random weights.
+
+    Parameters
+    ----------
+    preset : {"narrow", "paper"}
+        Sizes of the network, from `gdiv.raft.layers.PRESETS`.
+    seed : int, optional
+        Seed of the weights; other random numbers are not affected.
+    refinements : int, optional
+        Updates of the flow; by default those of the preset.
+
+    Returns
+    -------
+    Raft
+        The untrained network.
+    """
+    sizes = PRESETS[preset]
+    with torch.random.fork_rng(devices=[]):
+        torch.default_generator.manual_seed(seed)
+        network = Raft(replace(sizes, iterations=refinements or sizes.iterations))
+    if preset == "narrow":  # the paper's network trains long enough without this
+        _pass_on_slopes(network)
+    return network
+
+
+@torch.no_grad()
+def _pass_on_slopes(network: Raft) -> None:
+    """Let the first channels of each layer of the update pass on the slopes of the costs.
+
+    Six layers lie between the costs and the flow. With random weights, finding a way through them
+    takes a quarter of a short training. The last layer stays zero, so there is still no motion.
+    """
+    config, weights = network.config, network.update.state_dict()
+    slopes = _slope_filters(config.radius, config.levels)
+    count = len(slopes)
+    # Behind a ReLU, a number with a sign takes two channels.
+    split = torch.kron(torch.eye(count), torch.tensor([[1.0], [-1.0]]))
+    mean = torch.full((3, 3), 1 / 9)
+    centre = torch.zeros(3, 3)
+    centre[1, 1] = GATE
+
+    weights["costs.0.weight"][: 2 * count, :, 0, 0] = split @ slopes
+    weights["costs.0.bias"][: 2 * count] = 0
+    layers = (  # name, first input, mixing of the channels, kernel
+        ("costs.2", 0, split @ split.T, mean),
+        ("motion.0", 0, split @ split.T, mean),
+        ("candidate.0", config.hidden, split.T, mean),
+        ("head.0", 0, split, centre),
+    )
+    for name, first, mixing, kernel in layers:
+        outputs, inputs = mixing.shape
+        own = weights[f"{name}.weight"][:outputs].mul_(DAMPING)
+        own[:, first : first + inputs] += mixing[..., None, None] * kernel
+        if f"{name}.bias" in weights:
+            weights[f"{name}.bias"][:outputs] = 0
+
+
+def _slope_filters(radius: int, levels: int) -> torch.Tensor:
+    """Derivatives of Gaussians along both axes of each level's window, ``(slopes, costs)``."""
+    steps = torch.arange(-radius, radius + 1.0)
+    rows, columns = torch.meshgrid(steps, steps, indexing="ij")
+    filters = [
+        (axis * torch.exp(-(rows**2 + columns**2) / (2 * sigma**2))).flatten()
+        for sigma in SIGMAS
+        for axis in (columns, rows)
+    ]
+    window = torch.nn.functional.normalize(torch.stack(filters))
+    return torch.kron(torch.eye(levels), window)

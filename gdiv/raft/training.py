@@ -38,6 +38,10 @@ WARM_UP = 20
 CHECKPOINT_SECONDS = 20.0
 #: Relative differences that another processor can cause: in sums of samples, and in a loss.
 SUM_ROUNDING, LOSS_ROUNDING = 1e-5, 1e-3
+#: Largest learning rate of each preset of the paper's RAFT, chosen on synthetic twins.
+RATES = {"narrow": 2e-3, "paper": 5e-4}
+#: Points of a learning curve.
+VALIDATIONS = 25
 #: Inputs of a network, and their target.
 Batch: TypeAlias = tuple[Any, torch.Tensor]
 
@@ -73,6 +77,27 @@ class TrainConfig:
     seed: int = 0
     validate_every: int = 50
     bf16: bool = True
+
+
+def training_config(
+    steps: int, batch: int = 4, seed: int = 0, preset: str = "narrow"
+) -> TrainConfig:
+    """Choose the settings of a training of the paper's RAFT.
+
+    Parameters
+    ----------
+    steps, batch, seed : int
+        As in `TrainConfig`.
+    preset : {"narrow", "paper"}, optional
+        Preset of the network, which determines the learning rate.
+
+    Returns
+    -------
+    TrainConfig
+        Settings with about 25 validations.
+    """
+    every = max(steps // VALIDATIONS, 1)
+    return TrainConfig(steps, batch, RATES[preset], seed=seed, validate_every=every)
 
 
 class Training:
@@ -141,10 +166,25 @@ class Training:
         self._initial_weights = deepcopy(network.float().cpu().state_dict())
         self.network = network.to(self._device)
         self._start()
+        # Samples can state how their images were prepared, which every later use must repeat.
+        stated = getattr(getattr(draw, "__self__", None), "card", {})
+        vars(network)["card"] = getattr(network, "card", {}) | stated
 
         self._path = None if checkpoint is None else Path(expand_home(checkpoint))
         if self._path is not None and self._path.exists():
             self._resume(self._path)
+
+    def _start(self) -> None:
+        """Set the state before the first step."""
+        self.network.load_state_dict(self._initial_weights)
+        self._optimiser = Muon(self.network.parameters(), self._config.rate, self._config.decay)
+        self.step = 0
+        self.history: list[dict[str, float]] = []
+        self._losses: list[float] = []  # since the last validation
+        self._seconds = 0.0
+        self._sums = np.zeros(2)  # of all inputs and all targets so far
+        self._batch: Batch | None = None  # until its update
+        self._expected_loss: float | None = None
 
     def __iter__(self) -> Iterator[Batch]:
         """Yield the batch of each remaining step, and validate between them."""
@@ -155,9 +195,9 @@ class Training:
         with tqdm(desc=self._title, total=steps, initial=self.step, **options) as bar:
             while self.step < steps:
                 began = time.process_time()
-                self._batch = self._draw_batch(self.step)
-                yield self._to_device(self._batch)
-                if self._batch is not None:
+                batch = self._batch = self._draw_batch(self.step)
+                yield self._to_device(batch)
+                if self._batch is batch:
                     raise RuntimeError("call training.update(loss) once for each batch")
                 self._seconds += time.process_time() - began
                 if self._losses and (self.step == steps or (every and self.step % every == 0)):
@@ -214,18 +254,6 @@ class Training:
         self._optimiser.step()
         self._losses.append(value)
         self.step += 1
-
-    def _start(self) -> None:
-        """Set the state before the first step."""
-        self.network.load_state_dict(self._initial_weights)
-        self._optimiser = Muon(self.network.parameters(), self._config.rate, self._config.decay)
-        self.step = 0
-        self.history: list[dict[str, float]] = []
-        self._losses: list[float] = []  # since the last validation
-        self._seconds = 0.0
-        self._sums = np.zeros(2)  # of all inputs and all targets so far
-        self._batch: Batch | None = None  # until its update
-        self._expected_loss: float | None = None
 
     def _identify(self, sums: Iterable[float]) -> tuple[str, list[float]]:
         """Describe the training by its settings, and by sums of its weights and its samples."""

@@ -17,7 +17,7 @@ from gdiv.base.errors import FixableError
 from gdiv.base.files import replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.base.home import expanding_home
-from gdiv.flow.precision import torch_in_float32
+from gdiv.raft.device import torch_in_float32
 from gdiv.raft.joint_network import JointConfig, JointRaft
 from gdiv.raft.layers import RaftConfig
 from gdiv.raft.paper_network import Raft
@@ -32,7 +32,7 @@ REMEDY = (
 
 
 @expanding_home
-def save_weights(network: torch.nn.Module, path: str | Path, **card: Any) -> None:
+def save_weights(network: Any, path: str | Path, **card: Any) -> None:
     """Write the weights of a network as safetensors.
 
     Parameters
@@ -42,7 +42,8 @@ def save_weights(network: torch.nn.Module, path: str | Path, **card: Any) -> Non
     path : path
         File to write, completely or not at all. Its folder is created.
     **card
-        Documentation of the training: numbers, strings, and lists and dictionaries of them.
+        Documentation of the training: numbers, strings, and lists and dictionaries of them. It
+        adds to the card that the network has from its training or from `load_weights`.
 
     Examples
     --------
@@ -53,6 +54,7 @@ def save_weights(network: torch.nn.Module, path: str | Path, **card: Any) -> Non
     {'data': 'my glacier'}
     """
     sizes = network.sizes if isinstance(network, RetiredNetwork) else asdict(network.config)
+    card = getattr(network, "card", {}) | card
     metadata = {"config": json.dumps(sizes), "card": json.dumps(card)}
     write_tensors(Path(path), network.state_dict(), metadata)
 
@@ -106,7 +108,8 @@ def load_weights(path: str | Path) -> tuple[Any, dict[str, Any]]:
             f"tensors are in state_dict(). To map a glacier, {REMEDY}",
             stacklevel=4,  # beyond the two decorators
         )
-    return network.eval(), json.loads(metadata.get("card", "{}"))
+    network.card = json.loads(metadata.get("card", "{}"))
+    return network.eval(), dict(network.card)
 
 
 def _build_network(sizes: dict[str, Any], tensors: dict[str, torch.Tensor]) -> torch.nn.Module:

@@ -13,11 +13,12 @@ from torch.utils._python_dispatch import TorchDispatchMode
 from velocity_fields import make_pair_table
 
 from gdiv.catalog import Chain
-from gdiv.raft import device, pair_prediction as prediction, training as loop
+from gdiv.raft import device, pair_maps, training as loop
 from gdiv.raft.device import DeviceError, choose_device, supports_bfloat16
 from gdiv.raft.optimiser import Muon
-from gdiv.raft.pair_recipe import new_network, training_config
-from gdiv.velocity.chain import predict_pairs
+from gdiv.raft.pair_maps import predict_pairs
+from gdiv.raft.paper_network import new_network
+from gdiv.raft.training import training_config
 
 
 def imitate(monkeypatch, *gpus, broken=()):
@@ -104,7 +105,7 @@ def test_a_given_network_matches_on_the_gpu_and_stays_where_it_is(monkeypatch):
         used.append(network(*images)[-1].device.type)
         return reference, secondary
 
-    monkeypatch.setattr(prediction, "predict_flow", predict)
+    monkeypatch.setattr(pair_maps, "predict_flow", predict)
     monkeypatch.setattr(torch, "autocast", lambda *_, **__: nullcontext())  # "meta" has none
     network = new_network("narrow")
     images = ("scene", "y", "x"), torch.rand(2, 64, 64).numpy()

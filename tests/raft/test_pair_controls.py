@@ -5,7 +5,7 @@ import pytest
 import torch
 from texture_pairs import shift_texture
 
-from gdiv.flow.horn_schunck.solver import solve_horn_schunck
+from gdiv.paper import solve_horn_schunck
 from gdiv.raft.pair_scores import run_controls
 
 

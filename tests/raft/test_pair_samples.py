@@ -5,7 +5,7 @@ import pytest
 import torch
 from texture_pairs import shift_texture
 
-from gdiv.flow.inverse_search import search_patches
+from gdiv.paper import solve_horn_schunck
 from gdiv.raft import pair_tiles as tiles
 from gdiv.raft.pair_samples import MovingSamples, Samples, rotate
 
@@ -30,7 +30,7 @@ def test_rotation_and_mirroring_of_images_rotate_the_vectors():
     for turns in range(4):
         for mirrored in (False, True):
             images, turned = rotate(pair, flow, turns, mirrored)
-            found = np.median(search_patches(*images.numpy()), axis=(1, 2))
+            found = np.median(solve_horn_schunck(*images.numpy()), axis=(1, 2))
             assert found == pytest.approx(turned[:, 0, 0].tolist(), abs=0.1)
     # A step to the right becomes a step up.
     assert rotate(pair, flow, 1)[1][:, 0, 0].tolist() == [-2, -3]

@@ -11,11 +11,10 @@ from texture_pairs import shift_texture
 from gdiv.raft import pair_prediction as prediction, pair_tiles as tiles
 from gdiv.raft.layers import PRESETS, RaftConfig, Update, Upsampling
 from gdiv.raft.pair_prediction import predict_flow
-from gdiv.raft.pair_recipe import new_network, training_config
 from gdiv.raft.pair_samples import Samples
-from gdiv.raft.pair_scores import score_network
-from gdiv.raft.paper_network import AllPairsCosts, Encoder, Raft
-from gdiv.raft.training import sequence_loss
+from gdiv.raft.pair_scores import predict_samples
+from gdiv.raft.paper_network import AllPairsCosts, Encoder, Raft, new_network
+from gdiv.raft.training import sequence_loss, training_config
 
 
 @pytest.fixture(scope="module")
@@ -23,7 +22,7 @@ def network(tmp_path_factory):
     """A network that has learned to follow a few pixels of motion."""
     network = new_network("narrow")
     checkpoint = tmp_path_factory.mktemp("network") / "state"
-    train(network, MovedTextures(48, reach=4).draw, [], training_config(200), checkpoint)
+    train(network, MovedTextures(48, reach=4).draw, training_config(200), checkpoint)
     return network
 
 
@@ -86,7 +85,7 @@ def test_images_with_several_bands_are_learned_and_predicted():
     samples = Samples(images, [(0, 1)], flow[None], [tiles.Tile(0, 0, 0, 0, "train")], 64)
     assert samples[0][0].shape == (6, 64, 64) and np.array_equal(samples[0][0][3:], images[1])
     network = Raft(replace(TINY, channels=3))
-    assert np.isfinite(score_network(network, [samples[0]]))
+    assert np.isfinite(predict_samples(network, [samples[0]])).all()
     assert predict_flow(network, *images)[:, whole].shape == (2, 64 * 64)
 
 

@@ -13,7 +13,7 @@ from small_networks import TINY, MovedTextures, make_network, train
 
 from gdiv.raft import training as loop
 from gdiv.raft.joint_network import Costs, JointRaft
-from gdiv.raft.pair_recipe import new_network
+from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import TrainConfig, Training, sequence_loss
 from gdiv.raft.weights import load_weights, save_weights
 

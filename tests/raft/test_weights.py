@@ -12,9 +12,9 @@ from small_networks import TINY, make_network
 from gdiv.catalog import Chain
 from gdiv.raft import weights
 from gdiv.raft.joint_network import JointRaft
+from gdiv.raft.pair_maps import predict_pairs
 from gdiv.raft.pair_prediction import predict_flow
 from gdiv.raft.training import TrainConfig, Training
-from gdiv.velocity import chain
 
 #: Sizes that earlier releases stored with every RAFT, with the values of a network that still runs.
 FORMER = {"fine": 0, "windows": [3, 5, 9], "reach": 0, "first_flow": False, "errors": False}
@@ -101,7 +101,7 @@ def test_a_network_whose_layers_are_gone_refuses_to_run_and_names_the_remedy(ret
     uses = [
         lambda: retired(*images),
         lambda: predict_flow(retired, *images.numpy()),
-        lambda: chain.predict_pairs(None, None, Chain(), retired),
+        lambda: predict_pairs(None, None, Chain(), retired),
         lambda: Training(retired, None, TrainConfig(), tmp_path / "state"),
     ]
     for use in uses:

@@ -6,12 +6,14 @@ import xarray as xr
 from scipy import ndimage
 from velocity_fields import make_pair_table
 
-from gdiv.flow.horn_schunck.solver import solve_horn_schunck
-from gdiv.flow.inverse_search import search_patches
+from gdiv.catalog import Chain
+from gdiv.paper import displacement, solve_horn_schunck
+from gdiv.paper.displacement import block_windows
+from gdiv.paper.procedure import _match_quickly as match_quickly
 from gdiv.pixels.textures import fractal_texture
 from gdiv.study.stored.writing import read_result, write_dataset
-from gdiv.velocity import displacement
 
+REGISTERED = Chain(registration=True)
 SIZE = 600
 PAIRS = make_pair_table(0.4, -0.3)
 
@@ -56,15 +58,15 @@ def find_no_motion(reference, secondary):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("solve", "alike"), [(solve_horn_schunck, 0.05), (search_patches, 0.1)])
+@pytest.mark.parametrize(("solve", "alike"), [(solve_horn_schunck, 0.05), (match_quickly, 0.1)])
 def test_blocks_give_the_displacement_of_the_whole_pair(solve, alike, scene, small_blocks):
     """99 % of the pixels agree."""
     data, u, _ = scene
-    blocks = displacement.match_pairs(data, PAIRS, solve)
+    blocks = displacement.match_pairs(data, PAIRS, REGISTERED, solve)
     assert len(blocks.chunks["y"]) == 2
     blocks = blocks.compute()
     displacement.LARGE = SIZE * SIZE
-    whole = displacement.match_pairs(data, PAIRS, solve)
+    whole = displacement.match_pairs(data, PAIRS, REGISTERED, solve)
     assert len(whole.chunks["y"]) == 1
     whole = whole.compute()
     assert set(blocks.data_vars) == set(whole.data_vars) and blocks.attrs == whole.attrs
@@ -88,7 +90,9 @@ def test_a_block_reads_only_the_chunks_of_its_window(scene, small_blocks):
 
     images = data.reflectance.data
     watched = data.reflectance.copy(data=images.map_blocks(record, meta=images._meta))
-    lazy = displacement.match_pairs(data.assign(reflectance=watched), PAIRS, find_no_motion)
+    lazy = displacement.match_pairs(
+        data.assign(reflectance=watched), PAIRS, REGISTERED, find_no_motion
+    )
     lazy.u[0, :256, :256].compute()
     assert set(read) == {(0, 0), (0, 1), (1, 0), (1, 1)}, "of 3 x 3 chunks"
 
@@ -96,7 +100,7 @@ def test_a_block_reads_only_the_chunks_of_its_window(scene, small_blocks):
 @pytest.mark.slow
 def test_blocks_are_stored_as_they_finish(scene, small_blocks, tmp_path, monkeypatch):
     data, *_ = scene
-    lazy = displacement.match_pairs(data, PAIRS, find_no_motion)
+    lazy = displacement.match_pairs(data, PAIRS, REGISTERED, find_no_motion)
     write_dataset(lazy, tmp_path / "small.zarr", 32632)
     assert read_result(tmp_path / "small.zarr", "dataset").u.data.chunksize == (1, SIZE, SIZE)
     monkeypatch.setattr("gdiv.study.stored.writing.MAX_SMALL", displacement.LARGE)
@@ -124,13 +128,15 @@ def test_an_interrupted_pair_resumes_with_the_missing_blocks(
         matched.append(arguments[-1])
         return match_block(*arguments)
 
-    expected = displacement.match_pairs(data, PAIRS, find_no_motion).compute()
+    expected = displacement.match_pairs(data, PAIRS, REGISTERED, find_no_motion).compute()
     monkeypatch.setattr(displacement, "_match_block", counting)
     monkeypatch.setattr("dask.system.cpu_count", lambda: 1)
     path = tmp_path / "pairs.zarr"
     with pytest.raises(KeyboardInterrupt):
-        write_dataset(displacement.match_pairs(data, PAIRS, find_no_motion), path, 32632)
-    write_dataset(displacement.match_pairs(data, PAIRS, find_no_motion), path, 32632)
+        write_dataset(
+            displacement.match_pairs(data, PAIRS, REGISTERED, find_no_motion), path, 32632
+        )
+    write_dataset(displacement.match_pairs(data, PAIRS, REGISTERED, find_no_motion), path, 32632)
     assert len(matched) == 4, "each of the 2 x 2 blocks once"
     stored = read_result(path, "dataset")
     for name in expected:
@@ -142,7 +148,7 @@ def test_an_interrupted_pair_resumes_with_the_missing_blocks(
 def test_changed_pairs_are_stored_with_all_their_values(change, scene, small_blocks, tmp_path):
     data, _, stable = scene
     pairs = PAIRS.loc[[0, 0]].reset_index(drop=True)
-    lazy = displacement.match_pairs(data, pairs, find_no_motion)
+    lazy = displacement.match_pairs(data, pairs, REGISTERED, find_no_motion)
     if change == "crop":
         lazy = lazy.isel(y=slice(7, 500), x=slice(30, 400))
     else:
@@ -151,3 +157,28 @@ def test_changed_pairs_are_stored_with_all_their_values(change, scene, small_blo
     stored = read_result(tmp_path / "pairs.zarr", "dataset")
     for name, expected in lazy.compute().variables.items():
         np.testing.assert_array_equal(stored[name].values, expected.values, name)
+
+
+@pytest.mark.parametrize("shape", [(64, 64), (100, 65), (30, 200)])
+def test_blocks_cover_each_pixel_once(shape):
+    covered = np.zeros(shape, int)
+    for window in block_windows(shape, block=32, halo=8):
+        covered[window.inner] += 1
+    assert (covered == 1).all()
+
+
+def test_the_kept_part_of_a_window_is_its_block():
+    image = np.arange(100 * 70).reshape(100, 70)
+    for window in block_windows(image.shape, block=32, halo=8):
+        assert np.array_equal(image[window.outer][window.kept], image[window.inner])
+
+
+def test_halos_end_at_the_frame():
+    first, *_, last = block_windows((96, 96), block=32, halo=8)
+    assert first.outer == (slice(0, 40), slice(0, 40))
+    assert last.outer == (slice(56, 96), slice(56, 96))
+
+
+def test_short_remainders_extend_the_last_block():
+    for side, ends in {70: [32, 70], 79: [32, 79], 80: [32, 64, 80], 10: [10]}.items():
+        assert [window.inner[0].stop for window in block_windows((side,), 32, 8)] == ends

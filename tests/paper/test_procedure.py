@@ -7,13 +7,16 @@ import xarray as xr
 from small_networks import make_network
 from velocity_fields import make_pair_table
 
+from gdiv import paper
 from gdiv.catalog import Chain, load_catalog
-from gdiv.flow.horn_schunck.solver import solve_horn_schunck
+from gdiv.paper import solve_horn_schunck
 from gdiv.pixels.contrast import sobel_gradient
+from gdiv.pixels.matching import warp_back
 from gdiv.pixels.textures import fractal_texture
-from gdiv.pixels.warping import remove_motion
+from gdiv.raft.pair_maps import predict_pairs
 from gdiv.raft.pair_prediction import predict_flow
-from gdiv.velocity import chain
+from gdiv.raft.pair_samples import cut_tiles, true_tiles
+from gdiv.raft.pair_scores import score_held_out
 
 ICE = np.zeros((96, 256), bool)
 ICE[8:-8] = True
@@ -33,8 +36,8 @@ def cube():
 
 @pytest.fixture(scope="module")
 def labelled(cube):
-    images = chain.prepare_images(cube, ICE, PAPER)
-    labels = chain.label_pairs(images, PAIRS, PAPER)
+    images = paper.prepare_images(cube, ICE, PAPER)
+    labels = paper.label_pairs(images, PAIRS, PAPER)
     assert images.reflectance.chunks and labels.u.chunks, "both are lazy"
     return images, labels.compute()
 
@@ -42,7 +45,7 @@ def labelled(cube):
 def cut(labelled, **steps):
     smoke = load_catalog().profiles["smoke"]
     profile = smoke.model_copy(update={"chain": Chain(**steps)})
-    return chain.cut_tiles(*labelled, ICE, profile)
+    return cut_tiles(*labelled, ICE, profile)
 
 
 def test_the_profile_paper_has_the_default_steps_and_the_demo_those_of_a_short_training():
@@ -62,11 +65,11 @@ def test_the_profile_paper_has_the_default_steps_and_the_demo_those_of_a_short_t
 )
 def test_scenes_are_filtered_without_seams_and_then_masked(cube, name, expected):
     whole = expected(cube.reflectance.values[1])
-    masked = chain.prepare_images(cube, ICE, Chain(filter=name)).reflectance.values[1]
+    masked = paper.prepare_images(cube, ICE, Chain(filter=name)).reflectance.values[1]
     np.testing.assert_array_equal(masked, np.where(ICE, whole, np.nan))
-    zeros = chain.prepare_images(cube, ICE, Chain(filter=name, mask="zeros")).reflectance.values[1]
+    zeros = paper.prepare_images(cube, ICE, Chain(filter=name, mask="zeros")).reflectance.values[1]
     np.testing.assert_array_equal(zeros, np.where(ICE, whole, 0))
-    kept = chain.prepare_images(cube, ICE, Chain(filter=name, mask="after")).reflectance.values[1]
+    kept = paper.prepare_images(cube, ICE, Chain(filter=name, mask="after")).reflectance.values[1]
     np.testing.assert_array_equal(kept, whole)
 
 
@@ -74,7 +77,7 @@ def test_labels_find_the_motion_and_are_registered_only_on_request(labelled):
     images, labels = labelled
     assert float(labels.u.median()) == pytest.approx(2, abs=0.05)
     assert np.isnan(labels.u.values[0][~ICE]).all()
-    registered = chain.label_pairs(images, PAIRS, Chain(registration=True))
+    registered = paper.label_pairs(images, PAIRS, Chain(registration=True))
     np.testing.assert_allclose(registered.u, labels.u - 0.5)
 
 
@@ -83,7 +86,7 @@ def test_the_plain_mean_keeps_vectors_of_any_quality(labelled):
     wrong = labels.assign(u=labels.u + 4, quality=0 * labels.quality)
     both = xr.concat([labels, wrong], "pair")
     per_pixel = 10 / labels.years.item()
-    mean = chain.average_pairs(both)
+    mean = paper.average_pairs(both)
     assert float(mean.vx.median()) == pytest.approx(4 * per_pixel, rel=0.03)
 
 
@@ -101,7 +104,7 @@ def test_the_mean_is_of_the_components_in_metres_on_the_ground():
     u = [[[3, 3, np.nan]], [[-1.5, np.nan, np.nan]]]
     v = [[[4, 4, np.nan]], [[2, 9, np.nan]]]
     pairs = make_displacement(u=u, v=v).assign_coords(map_scale=(("y", "x"), [[1.1] * 3]))
-    lazy = chain.average_pairs(pairs.rio.write_crs(32632).chunk(pair=1))
+    lazy = paper.average_pairs(pairs.rio.write_crs(32632).chunk(pair=1))
     assert lazy.v.chunks and lazy.v.dtype == np.float32 and lazy.rio.crs == 32632
     mean = lazy.isel(y=0).compute()
     np.testing.assert_allclose(1.1 * mean.vx, [0, 30, np.nan], atol=1e-4)
@@ -112,13 +115,12 @@ def test_the_mean_is_of_the_components_in_metres_on_the_ground():
     assert mean.longest_years == 1 and mean.synthetic == "true"
 
 
-def test_labels_are_the_displacement_between_the_images_as_they_are():
-    images = ("scene", "y", "x"), np.zeros((3, 1, 3))
-    cube = xr.Dataset({"reflectance": images}, {"scene": ["b", "other", "a"]})
-    labels = make_displacement(u=np.full((2, 1, 3), 3), v=np.full((2, 1, 3), 4))
-    _, scenes, flows = chain.training_arrays(cube, labels)
-    assert scenes == [(2, 0), (2, 0)]
-    assert flows[0, :, 0, 0].tolist() == [3.5, 3.75]
+def test_tiles_have_the_displacement_between_the_images_as_they_are(labelled):
+    images, labels = labelled
+    registered = paper.label_pairs(images, PAIRS, Chain(registration=True))
+    train = cut((images.isel(scene=[1, 0]), registered))["train"]
+    assert train.scenes == [(1, 0)]
+    np.testing.assert_allclose(train.labels[:, 0], labels.u, atol=1e-6)
 
 
 def test_long_labels_of_low_quality_do_not_attract_the_training(labelled):
@@ -146,17 +148,17 @@ def test_held_out_rows_are_scored_on_the_same_pixels(labelled):
     labels = labelled[1]
     test = cut(labelled, split="space")["test"]
     motion = labels.assign(u=xr.full_like(labels.u, 3), v=xr.zeros_like(labels.v))
-    table = chain.score_held_out(make_network(), test, chain.true_tiles(test, motion))
+    table = score_held_out(make_network(), test, true_tiles(test, motion))
     assert table.loc["zero motion", ["labels", "truth"]].tolist() == pytest.approx([2, 3], abs=0.1)
     own = table.loc["the labels themselves"]
     assert own.labels == 0 and own.truth == pytest.approx(1, abs=0.1)
-    unknown = chain.score_held_out(make_network(), test, chain.true_tiles(test, None))
+    unknown = score_held_out(make_network(), test, true_tiles(test, None))
     assert unknown.truth.isna().all() and unknown.labels.equals(table.labels)
 
 
 def test_pairs_are_predicted_by_the_given_network(labelled):
     images, network = labelled[0], make_network()
-    matched = chain.predict_pairs(images, PAIRS, PAPER, network).u.values[0]
+    matched = predict_pairs(images, PAIRS, PAPER, network).u.values[0]
     expected = predict_flow(network, *images.reflectance.values)[0]
     assert np.isfinite(matched[ICE]).mean() > 0.8
     np.testing.assert_array_equal(matched, np.where(np.isnan(matched), np.nan, expected))
@@ -166,7 +168,7 @@ def test_snow_elsewhere_does_not_change_the_labels_of_a_dark_tongue():
     texture = fractal_texture(256, 1.3, seed=0).astype(np.float32)[:96]
     flow = np.zeros((2, 96, 256), np.float32)
     flow[0, 30:66] = 2 * np.hanning(36)[:, None]
-    pair = np.stack([remove_motion(flow, texture), texture])
+    pair = np.stack([warp_back(texture, *flow)[0], texture])
     for light in (1, np.where(np.arange(256) > 180, 40, 1)):
         u, _ = solve_horn_schunck(*(pair * light))
         assert u[40:56, 20:100].mean() / flow[0, 40:56].mean() == pytest.approx(1, abs=0.1)
@@ -176,5 +178,5 @@ def test_a_pair_without_visible_texture_is_left_out(cube):
     cloudy = cube.isel(scene=[0, 1, 1]).assign_coords(scene=["a", "b", "c"]).compute()
     cloudy.reflectance[2] = fractal_texture(256, 1.3, seed=5)[:96]
     pairs = PAIRS.iloc[[0, 0]].assign(secondary=["c", "b"])
-    assert chain.screen_pairs(cloudy, ICE, pairs, PAPER).secondary.tolist() == ["b"]
-    assert len(chain.screen_pairs(cloudy, ICE, pairs, Chain(min_texture=0))) == 2
+    assert paper.screen_pairs(cloudy, ICE, pairs, PAPER).secondary.tolist() == ["b"]
+    assert len(paper.screen_pairs(cloudy, ICE, pairs, Chain(min_texture=0))) == 2

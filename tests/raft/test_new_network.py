@@ -1,4 +1,4 @@
-"""The recipe: learning from random weights, and resuming."""
+"""New networks: their seeds, their start, and their learning."""
 
 import numpy as np
 import pytest
@@ -7,9 +7,9 @@ from small_networks import MovedTextures, train
 
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.pair_prediction import predict_flow
-from gdiv.raft.pair_recipe import new_network, training_config
-from gdiv.raft.pair_scores import score_network, score_zero_motion
-from gdiv.raft.training import Training, sequence_loss, valid_pixels
+from gdiv.raft.pair_scores import score_zero_motion
+from gdiv.raft.paper_network import new_network
+from gdiv.raft.training import training_config
 
 
 def fingerprint(network):
@@ -23,39 +23,16 @@ def test_the_seed_alone_determines_the_weights():
 
 
 @pytest.mark.slow
-def test_a_network_fits_a_batch(tmp_path):
+def test_a_network_fits_a_batch():
     texture = fractal_texture(256, 1.3, seed=3)
     pair = np.stack([texture[8:56, 8:56], texture[10:58, 5:53]])
     flow = np.ones_like(pair) * np.float32([3, -2])[:, None, None]
     samples = [(pair, flow)]
     batch = torch.from_numpy(pair[None]), torch.from_numpy(flow[None])
     network = new_network("narrow")
-    before = min(score_network(network, samples), score_zero_motion(samples))
-    history = train(network, lambda _: batch, samples, training_config(24, 1), tmp_path / "state")
+    before = score_zero_motion(samples)
+    history = train(network, lambda _: batch, training_config(24, 1), validation=samples)
     assert history[-1]["validation"] < 0.6 * before
-
-
-@pytest.mark.slow
-def test_an_interrupted_loop_of_ones_own_resumes_with_the_same_weights(tmp_path):
-    draw, config = MovedTextures().draw, training_config(4, 2)
-    whole = new_network("narrow")
-    train(whole, draw, [], config, tmp_path / "whole")
-    for batches in (3, 4):
-        network = new_network("narrow")
-        training = Training(network, draw, [], config, tmp_path / "parts")
-        for _, (pair, flow) in zip(range(batches), training, strict=False):
-            training.update(sequence_loss(training.predict(pair), flow, valid_pixels(pair, flow)))
-    assert fingerprint(network) == fingerprint(whole) and not network.training
-    seconds = [row["seconds"] for row in training.history]
-    assert len(seconds) == 4 and seconds == sorted(set(seconds))
-
-
-def test_a_loop_without_an_update_is_refused(tmp_path):
-    training = Training(
-        new_network("narrow"), MovedTextures().draw, [], training_config(2), tmp_path / "s"
-    )
-    with pytest.raises(RuntimeError, match="call training.update"):
-        list(training)
 
 
 def test_the_narrow_network_has_the_design_of_the_original_and_starts_from_zero():

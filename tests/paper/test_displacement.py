@@ -8,13 +8,15 @@ import xarray as xr
 from distributed import Client, LocalCluster
 from velocity_fields import make_pair_table
 
-from gdiv.flow.horn_schunck.solver import solve_horn_schunck
-from gdiv.flow.inverse_search import search_patches
+from gdiv.catalog import Chain
 from gdiv.imagery import pairs, registration
+from gdiv.paper import displacement, solve_horn_schunck
+from gdiv.paper.displacement import match_pairs
+from gdiv.paper.procedure import _match_quickly as match_quickly
 from gdiv.pixels.textures import fractal_texture
 from gdiv.twin.truth import read_truth, with_true_motion
-from gdiv.velocity import displacement
-from gdiv.velocity.displacement import match_pairs
+
+REGISTERED = Chain(registration=True)
 
 
 def make_cube(side):
@@ -27,13 +29,20 @@ def make_cube(side):
 
 def test_matching_no_pair_raises_an_error():
     with pytest.raises(ValueError, match="no pair to match"):
-        match_pairs(xr.Dataset(), pd.DataFrame({"reference": []}), search_patches)
+        match_pairs(xr.Dataset(), pd.DataFrame({"reference": []}), REGISTERED, match_quickly)
+
+
+def test_scenes_that_are_too_small_are_rejected():
+    with pytest.raises(ValueError, match="at least 12 pixels per side"):
+        match_pairs(make_cube(8), make_pair_table(0, 0), REGISTERED, match_quickly)
 
 
 def test_each_pair_has_its_own_scenes_and_shift():
     table = pd.concat([make_pair_table(0.3, -0.2), make_pair_table(0, 0.5)])
     table = table.assign(reference=["a", "b"], secondary=["b", "a"])
-    found = match_pairs(make_cube(48), table, solve_horn_schunck).load().median(("y", "x"))
+    found = (
+        match_pairs(make_cube(48), table, REGISTERED, solve_horn_schunck).load().median(("y", "x"))
+    )
     assert found.u.values == pytest.approx([1.7, -2], abs=0.05)
     assert found.v.values == pytest.approx([0.2, -0.5], abs=0.05)
 
@@ -42,9 +51,14 @@ def test_a_displacement_keeps_the_grid_and_the_synthetic_mark():
     cube = make_cube(24).rio.write_crs(32632).assign_attrs(synthetic="true", written="today")
     scale = xr.full_like(cube.reflectance.isel(scene=0, drop=True), 1.1).chunk()
     cube = cube.assign_coords(map_scale=scale, orbit=("scene", [65, 108]))
-    found = match_pairs(cube, make_pair_table(0, 0), search_patches)
+    found = match_pairs(cube, make_pair_table(0, 0), REGISTERED, match_quickly)
     assert list(found) == ["u", "v", "quality"] and "orbit" not in found.coords
-    assert found.attrs == {"spacing": 10.0, "synthetic": "true"} and found.rio.crs == 32632
+    assert found.attrs == {
+        "spacing": 10.0,
+        "synthetic": "true",
+        "chain": REGISTERED.model_dump_json(),
+    }
+    assert found.rio.crs == 32632
     assert found.map_scale.chunks is None, "a lazy coordinate would not be stored"
 
 
@@ -56,11 +70,11 @@ def test_only_the_pixels_within_a_mask_are_matched(monkeypatch, large):
 
     def solve(reference, secondary):
         shapes.append(reference.shape)
-        return search_patches(reference, secondary)
+        return solve_horn_schunck(reference, secondary)
 
     monkeypatch.setattr(displacement, "LARGE", large)
     monkeypatch.setattr(displacement, "BLOCK", 160)
-    arguments = make_cube(320), make_pair_table(0, 0), solve
+    arguments = make_cube(320), make_pair_table(0, 0), REGISTERED, solve
     found = match_pairs(*arguments, within).isel(pair=0).load()
     assert (found.u.notnull() == within).all() and (found.quality.values[~within] == 0).all()
     assert np.abs(found.u - 2).max() < 0.1
@@ -82,7 +96,7 @@ def test_labels_do_not_depend_on_chunks_or_workers(matched):
     data, table = matched
 
     def labels(**chunks):
-        return match_pairs(data.chunk(chunks), table, solve_horn_schunck)
+        return match_pairs(data.chunk(chunks), table, REGISTERED, solve_horn_schunck)
 
     results = [
         labels(scene=1, y=64, x=50).compute(scheduler="threads", num_workers=2),
@@ -94,7 +108,9 @@ def test_labels_do_not_depend_on_chunks_or_workers(matched):
         Client(cluster),
     ):
         results.append(labels(scene=3).compute())
-        results.append(match_pairs(data.chunk().persist(), table, solve_horn_schunck).compute())
+        results.append(
+            match_pairs(data.chunk().persist(), table, REGISTERED, solve_horn_schunck).compute()
+        )
     assert np.isfinite(results[0].u).any()
     for name in results[0].data_vars:
         for other in results[1:]:
@@ -105,7 +121,7 @@ def test_matching_is_lazy_and_recovers_the_motion_of_the_ice(matched, twin, twin
     data, table = matched
     chunked = data.assign(reflectance=data.reflectance.variable.chunk({"scene": 1}))
     with dask.config.set(scheduler=lambda *_, **__: pytest.fail("pixels were read")):
-        lazy = match_pairs(chunked, table, solve_horn_schunck)
+        lazy = match_pairs(chunked, table, REGISTERED, solve_horn_schunck)
     found = lazy.isel(pair=[0]).load()
     true = with_true_motion(read_truth(twin_folder, found), found)
     ice = twin["masks"].glacier.values

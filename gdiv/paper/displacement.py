@@ -1,24 +1,27 @@
 """Displacement of the pairs of a cube, with one Dask task per pair.
 
 A large pair has one task per block instead. Each task reads only its own window of the two scenes,
-so that only a few blocks are in memory, regardless of the size of the scenes.
+so that only a few blocks are in memory, regardless of the size of the scenes. A pixel influences
+its surroundings, so the window has a halo, without which the blocks would leave seams.
 """
 
+from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any
+from itertools import pairwise, product
+from typing import Any, NamedTuple, TypeAlias
 
 import dask.array as da
 import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.base.formats import with_scene_ids
+from gdiv.base.formats import STATED_CHAIN, with_scene_ids
 from gdiv.base.parallel import load_in_task, make_tasks
-from gdiv.flow.blocks import BlockWindow, block_windows
-from gdiv.flow.matching import Solver, rate_match
-from gdiv.pixels.arrays import Layers, Mask
+from gdiv.catalog import Chain
+from gdiv.pixels.arrays import Component, Flow, Image, Layers, Mask
+from gdiv.pixels.matching import rate_match
 
-#: Units and names of the variables, in the order of `gdiv.flow.matching.Match`.
+#: Units and names of the variables, in the order of `rate_match`.
 LAYERS = {
     "u": {"units": "pixel", "long_name": "displacement along columns"},
     "v": {"units": "pixel", "long_name": "displacement along rows"},
@@ -34,37 +37,42 @@ LARGE = 2000 * 2000
 #: and of the cells of RAFT. For motion of up to 60 px, a wider halo does not reduce the errors.
 BLOCK = 1024
 HALO = 64
+#: Minimum side of a scene in pixels, required by OpenCV's DIS.
+MIN_SIDE = 12
+#: Takes the reference and the secondary, and returns ``u`` and ``v`` in pixels.
+Solver: TypeAlias = Callable[[Image, Image], tuple[Component, Component] | Flow]
+
+
+class BlockWindow(NamedTuple):
+    """Slices of one block, each a pair for rows and columns."""
+
+    inner: tuple[slice, ...]  # the block in the image
+    outer: tuple[slice, ...]  # the block and its halo in the image, cut at the frame
+    kept: tuple[slice, ...]  # the block in the window `outer`
+
+
+def block_windows(shape: tuple[int, ...], block: int, halo: int) -> Iterator[BlockWindow]:
+    """Cut an image into blocks, row by row; a remainder below half a block joins the last."""
+    axes = []
+    for side in shape:
+        edges = [0, *range(block, side - (block - 1) // 2, block), side]
+        spans = []
+        for start, stop in pairwise(edges):
+            first, last = max(start - halo, 0), min(stop + halo, side)
+            kept = slice(start - first, stop - first)
+            spans.append((slice(start, stop), slice(first, last), kept))
+        axes.append(spans)
+    return (BlockWindow(*zip(*spans, strict=True)) for spans in product(*axes))
 
 
 def match_pairs(
-    cube: xr.Dataset, pairs: pd.DataFrame, solve: Solver, within: Mask | None = None
+    cube: xr.Dataset, pairs: pd.DataFrame, chain: Chain, solve: Solver, within: Mask | None = None
 ) -> xr.Dataset:
     """Match every pair, lazily; the result does not depend on the chunks of the cube.
 
-    Parameters
-    ----------
-    cube : xarray.Dataset
-        ``reflectance`` with dimensions ``(scene, y, x)``, from `gdiv.load_cube`.
-    pairs : pandas.DataFrame
-        Pair table with ``shift_x`` and ``shift_y``, from `gdiv.register_pairs`.
-    solve : callable
-        Takes two images, and returns ``u`` and ``v``.
-    within : ndarray of bool, shape (H, W), optional
-        Match only these pixels, such as those of `gdiv.imagery.masks.around_ice`. The others get no
-        vector, and blocks without any take no time.
-
-    Returns
-    -------
-    xarray.Dataset
-        Float32 ``(pair, y, x)``: ``u`` and ``v`` in pixels, without the registration shift, and
-        ``quality``, the local correlation from 0 to 1. Coordinates: ``reference`` and ``secondary``
-        (scene ids), their dates, ``days``, ``years``, the subtracted ``shift_x`` and ``shift_y``
-        (pixel), and the ``map_scale`` of the cube.
-
-    Raises
-    ------
-    ValueError
-        If there is no pair, or `within` has another shape than the scenes.
+    The arguments are as in `gdiv.paper.label_pairs`. The result has the float32 `LAYERS` along
+    ``(pair, y, x)``, and the columns of the pairs as coordinates. With ``chain.registration``, the
+    displacement is without the shift of each pair. Blocks without a pixel `within` take no time.
     """
     if not len(pairs):
         raise ValueError(
@@ -75,6 +83,10 @@ def match_pairs(
     wanted = np.ones(shape, bool) if within is None else np.asarray(within, bool)
     if wanted.shape != shape:
         raise ValueError(f"within has the shape {wanted.shape}, but the scenes have {shape}")
+    if min(shape) < MIN_SIDE:
+        raise ValueError(f"scenes must have at least {MIN_SIDE} pixels per side, got {shape}")
+    if not chain.registration:
+        pairs = pairs.assign(shift_x=0.0, shift_y=0.0)
 
     # The tasks load the scenes themselves. As their inputs, whole scenes would stay in memory.
     ends = zip(pairs.reference, pairs.secondary, strict=True)
@@ -93,6 +105,7 @@ def match_pairs(
     # A lazy coordinate would not be stored with the pairs.
     grid = images.coords.to_dataset().drop_dims("scene").compute().coords
     attributes = {name: cube.attrs[name] for name in INHERITED if cube.attrs.get(name)}
+    attributes[STATED_CHAIN] = chain.model_dump_json()
     return xr.Dataset(layers, {**grid, **_pair_coordinates(pairs)}, attributes)
 
 
@@ -112,7 +125,8 @@ def _match_block(
     if wanted[window.kept].any():
         box = _find_box(wanted)
         reference, secondary = load_in_task(scenes[pair][:, *window.outer][:, *box])
-        layers[:, *box] = rate_match(reference, secondary, solve)
+        flow = np.asarray(solve(reference, secondary), np.float32)
+        layers[:, *box] = rate_match(reference, secondary, flow)
     layers[:, ~wanted] = NO_VECTOR[:, None]
     own = layers[:, *window.kept].copy()
     own[:2] -= shifts[pair, :, None, None]

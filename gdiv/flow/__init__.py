@@ -1,1 +1,0 @@
-"""Displacement between two images: Horn-Schunck, RAFT and its training."""

@@ -1,1 +1,0 @@
-"""Multi-level Horn-Schunck optical flow."""

@@ -1,0 +1,163 @@
+"""Apply a trained RAFT of the paper's recipe: to chosen pairs, or to any cube."""
+
+import warnings
+from functools import partial
+
+import numpy as np
+import pandas as pd
+import pyproj
+import xarray as xr
+from tqdm.dask import TqdmCallback
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.formats import STATED_CHAIN
+from gdiv.catalog import Chain
+from gdiv.catalog.retired import read_stored_chain
+from gdiv.imagery.files.bands import find_band
+from gdiv.imagery.grid import with_crs
+from gdiv.imagery.local.own_data import StackError, restore_order, standardise_cube
+from gdiv.imagery.local.own_masks import Masks
+from gdiv.imagery.registration import register_pairs
+from gdiv.paper import average_pairs, prepare_images, screen_pairs
+from gdiv.paper.displacement import MIN_SIDE, match_pairs
+from gdiv.pixels.arrays import Flow, Image
+from gdiv.raft.device import on_fastest_device, one_thread_on_mps
+from gdiv.raft.pair_prediction import predict_flow
+from gdiv.raft.paper_network import Raft
+from gdiv.raft.weights import check_runnable
+
+#: Side of the paper's tiles, pixels.
+TILE = 256
+#: Pairs that are screened and matched at most; the paper's profiles have 12 to 170.
+MAX_PAIRS = 60
+#: A clear scene has data on this share of the ice that the best scene shows.
+CLEAR = 0.5
+#: Largest difference of an annual pair from a year, days.
+SEASON_DAYS = 45
+#: Without annual pairs, the intervals within this factor of the nearest to a year count.
+INTERVAL_FACTOR = 1.5
+#: Months with the least snow, north and south of the equator.
+NORTHERN_SUMMER, SOUTHERN_SUMMER = (7, 8, 9), (1, 2, 3)
+#: Note of every map; the Rhone Glacier is an example.
+CAUTION = (
+    "a map from single pairs has no errors or flags, and is far too slow where shading stays in "
+    "place or the ice moves by many pixels; for a velocity to quote, use gdiv.velocity_from_stack"
+)
+
+
+def map_with_pairs(
+    cube: xr.Dataset | xr.DataArray, masks: Masks | None, network: Raft
+) -> xr.Dataset:
+    """Map any cube as `gdiv.paper.average_pairs` does, without errors or flags.
+
+    The network's card gives the steps of its training; without one, those of the paper apply.
+    """
+    check_runnable(network)
+    card = getattr(network, "card", {})
+    chain = read_stored_chain(card[STATED_CHAIN]) if STATED_CHAIN in card else Chain()
+
+    # 1. The network reads one band: the near infrared, or else the first.
+    standard = standardise_cube(cube, masks, MIN_SIDE)
+    band = find_band([str(name) for name in standard.band.values], "nir") or 1
+    scenes = standard.isel(band=band - 1, drop=True)
+    scenes = scenes.assign_coords(scene=np.arange(scenes.sizes["scene"]).astype(str))
+    ice = scenes.glacier.values
+
+    # 2. Choose pairs that show the texture of the ice.
+    pairs = screen_pairs(scenes, ice, list_annual_pairs(scenes), chain)
+    if chain.registration:
+        pairs = _register(scenes, pairs)
+
+    # 3. Match them, and average their components.
+    images = prepare_images(scenes, ice, chain)
+    matched = predict_pairs(images, pairs, chain, network, card.get("tile", TILE))
+    on_ice = matched[["u", "v"]].where(scenes.glacier.variable)
+    with TqdmCallback(desc=f"RAFT on {len(pairs)} pairs", unit="task", mininterval=1):
+        velocity = restore_order(average_pairs(on_ice).compute(), standard)
+    velocity.attrs["notes"] = CAUTION
+    warnings.warn(CAUTION, stacklevel=3)
+    return with_crs(velocity, standard.attrs["crs"]) if standard.attrs.get("crs") else velocity
+
+
+def list_annual_pairs(scenes: xr.Dataset) -> pd.DataFrame:
+    """List pairs of clear summer scenes of one orbit, a year apart, or the nearest that exist."""
+    dates, orbits = pd.DatetimeIndex(scenes.time.values), scenes.orbit.values
+    shown = (scenes.reflectance.notnull() & scenes.glacier).sum(("y", "x")).values
+    first, second = np.triu_indices(len(dates), 1)
+    days = ((dates[second] - dates[first]) / pd.Timedelta(days=1)).to_numpy()
+    clear = np.minimum(shown[first], shown[second]) / max(shown.max(), 1)
+    kept = (days >= 0.5) & (clear > 0)
+    if not kept.any():
+        raise StackError("fewer than two dates show the ice; add scenes, or check the outline")
+
+    def prefer(wanted: np.ndarray) -> np.ndarray:
+        return kept & wanted if (kept & wanted).any() else kept
+
+    kept = prefer(clear >= CLEAR)
+    kept = prefer(abs(days - DAYS_PER_YEAR) <= SEASON_DAYS)
+    mismatch = abs(np.log(days.clip(0.5) / DAYS_PER_YEAR))
+    kept = prefer(mismatch <= mismatch[kept].min() + np.log(INTERVAL_FACTOR))
+    is_summer = dates.month.isin(SOUTHERN_SUMMER if _is_southern(scenes) else NORTHERN_SUMMER)
+    kept = prefer(is_summer[first] & is_summer[second])
+    kept = prefer(orbits[first] == orbits[second])
+
+    # Among equally clear pairs, chance spreads the choice over all years.
+    shuffled = np.random.default_rng(0).permutation(np.flatnonzero(kept))
+    best = shuffled[np.argsort(-clear[shuffled].round(1), kind="stable")]
+    chosen = np.sort(best[:MAX_PAIRS])
+    pairs = pd.DataFrame({"days": days[chosen], "years": days[chosen] / DAYS_PER_YEAR})
+    for role, numbers in (("reference", first[chosen]), ("secondary", second[chosen])):
+        pairs[role] = scenes.scene.values[numbers]
+        pairs[f"{role}_date"] = dates[numbers]
+    return pairs
+
+
+def _is_southern(scenes: xr.Dataset) -> bool:
+    if not scenes.attrs.get("crs"):
+        return False
+    to_degrees = pyproj.Transformer.from_crs(scenes.attrs["crs"], 4326, always_xy=True)
+    return bool(to_degrees.transform(float(scenes.x.mean()), float(scenes.y.mean()))[1] < 0)
+
+
+def _register(scenes: xr.Dataset, pairs: pd.DataFrame) -> pd.DataFrame:
+    """Measure the shift of each pair on stable ground; a cube without any counts as aligned."""
+    if "stable" not in scenes or not scenes.stable.any():
+        return pairs.assign(shift_x=0.0, shift_y=0.0)
+    unclassified = scenes.assign(snow=xr.zeros_like(scenes.reflectance, bool))
+    pairs = register_pairs(unclassified, pairs, scenes, aligned=True, keep_best=True)
+    return pairs[pairs.verdict == "use"]
+
+
+def predict_pairs(
+    images: xr.Dataset,
+    pairs: pd.DataFrame,
+    chain: Chain,
+    network: Raft,
+    tile: int = TILE,
+) -> xr.Dataset:
+    """Match every pair with a network, lazily.
+
+    Parameters
+    ----------
+    images, pairs, chain : xarray.Dataset, pandas.DataFrame, gdiv.catalog.Chain
+        As in `gdiv.paper.label_pairs`.
+    network : Raft
+        The trained network. It matches on a GPU where there is one.
+    tile : int, optional
+        Side of its training tiles, in pixels. A network that normalises its features over the
+        whole input, as the preset ``paper`` does, is given tiles of this size.
+
+    Returns
+    -------
+    xarray.Dataset
+        As from `gdiv.paper.label_pairs`.
+    """
+    check_runnable(network)
+    predict = partial(_predict, network, tile if network.config.norm else None)
+    return match_pairs(images, pairs, chain, predict).assign_attrs(matcher="paper-raft")
+
+
+def _predict(network: Raft, tile: int | None, reference: Image, secondary: Image) -> Flow:
+    """Predict within a task, since only the worker that runs it can choose its device."""
+    with one_thread_on_mps():
+        return predict_flow(on_fastest_device(network), reference, secondary, tile)
