@@ -25,6 +25,7 @@ from torch.utils.data import default_collate
 from tqdm import tqdm
 
 from gdiv.base.home import expand_home
+from gdiv.pixels.arrays import Series
 from gdiv.pixels.tensors import stays_inside
 from gdiv.raft.device import choose_device, supports_bfloat16
 from gdiv.raft.optimiser import Muon, load_checkpoint, read_progress, set_aside, write_checkpoint
@@ -182,7 +183,7 @@ class Training:
         self.history: list[dict[str, float]] = []
         self._losses: list[float] = []  # since the last validation
         self._seconds = 0.0
-        self._sums = np.zeros(2)  # of all inputs and all targets so far
+        self._sums: Series = np.zeros(2)  # of all inputs and all targets so far
         self._batch: Batch | None = None  # until its update
         self._expected_loss: float | None = None
 
@@ -306,11 +307,11 @@ class Training:
         self._losses = []
 
 
-def _sum_batch(batch: Batch) -> list[float]:
+def _sum_batch(batch: Batch) -> Series:
     """Sum the inputs and the target; unlike a hash, these sums bear another rounding."""
     inputs, target = batch
     parts = [inputs] if torch.is_tensor(inputs) else inputs
-    return [sum(map(_sum_magnitudes, parts)), _sum_magnitudes(target)]
+    return np.array([sum(map(_sum_magnitudes, parts)), _sum_magnitudes(target)])
 
 
 def _sum_magnitudes(values: torch.Tensor) -> float:
