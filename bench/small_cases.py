@@ -26,18 +26,19 @@ from method_versions import ROOT
 from threadpoolctl import threadpool_limits
 
 import gdiv
+from gdiv import paper
 from gdiv.base.files import read_record, write_json
 from gdiv.base.installation import versions
 from gdiv.catalog import Chain
 from gdiv.imagery.grid import study_grid
-from gdiv.raft.pair_recipe import new_network, training_config
-from gdiv.raft.training import Training, sequence_loss, valid_pixels
+from gdiv.raft.pair_samples import cut_tiles
+from gdiv.raft.paper_network import new_network
+from gdiv.raft.training import Training, sequence_loss, training_config, valid_pixels
 from gdiv.twin.sample_pair import ACQUISITIONS, GLACIER
 from gdiv.twin.scenes import render_acquisitions
 from gdiv.twin.tongues import Tongue
 from gdiv.twin.truth import read_truth
 from gdiv.validation.stakes import score_stakes
-from gdiv.velocity import chain
 
 __all__ = ["CASES", "find_faults", "is_exact", "main", "measure"]
 
@@ -74,9 +75,9 @@ def _paper() -> Arrays:
     pair = {end: end for end in cube.scene.values} | {"days": 365, "years": 1.0}
     pair |= {f"{end}_date": cube.time.sel(scene=end).values[()] for end in cube.scene.values}
     ice = cube.glacier.values
-    images = chain.prepare_images(cube, ice, steps).compute()
-    labels = chain.label_pairs(images, pd.DataFrame([pair]), steps).load()
-    tiles = chain.cut_tiles(images, labels, ice, profile)["train"]
+    images = paper.prepare_images(cube, ice, steps).compute()
+    labels = paper.label_pairs(images, pd.DataFrame([pair]), steps).load()
+    tiles = cut_tiles(images, labels, ice, profile)["train"]
     network = new_network(steps.network)
     config = training_config(STEPS, 2, 0, steps.network)
     options = {"validation": tiles.spread(2), "device": "cpu", "title": ""}
@@ -84,7 +85,7 @@ def _paper() -> Arrays:
     for batch, flow in training:
         refinements = training.predict(batch)
         training.update(sequence_loss(refinements, flow, valid_pixels(batch, flow)))
-    return _maps(chain.average_pairs(labels).load()) | {"loss": training.history[-1]["validation"]}
+    return _maps(paper.average_pairs(labels).load()) | {"loss": training.history[-1]["validation"]}
 
 
 def _joint() -> Arrays:

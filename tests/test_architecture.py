@@ -15,7 +15,7 @@ from gdiv.imagery.files.rasters import CONDA_DRIVERS
 sys.path.insert(0, str(ROOT / "docs"))
 import rooms
 
-#: Packages that only rooms above `flow` and `images` may import: those two take arrays.
+#: Packages that only rooms above `pixels` may import, since it takes arrays.
 FILES_AND_TABLES = {"xarray", "dask", "pandas", "geopandas", "rasterio", "stackstac", "rioxarray"}
 FOLDERS = sorted(path.parent.relative_to(ROOT) for path in (ROOT / "gdiv").rglob("__init__.py"))
 
@@ -44,9 +44,8 @@ def test_folders_of_tests_mirror_those_of_the_package():
     assert folders <= set(FOLDERS)
 
 
-@pytest.mark.parametrize("room", ["pixels", "flow"])
-def test_images_and_flow_work_on_arrays_only(room):
-    for path in (ROOT / "gdiv" / room).rglob("*.py"):
+def test_pixels_works_on_arrays_only():
+    for path in (ROOT / "gdiv" / "pixels").rglob("*.py"):
         packages = {name.split(".")[0] for name in rooms.imported(path)}
         assert not packages & FILES_AND_TABLES, path.name
 

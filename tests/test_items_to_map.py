@@ -9,10 +9,12 @@ from places import ROOT
 from stac_server import StacServer
 
 import gdiv
-from gdiv.raft.pair_recipe import new_network, training_config
-from gdiv.raft.training import Training, sequence_loss, valid_pixels
+from gdiv import paper
+from gdiv.raft.pair_maps import predict_pairs
+from gdiv.raft.pair_samples import cut_tiles
+from gdiv.raft.paper_network import new_network
+from gdiv.raft.training import Training, sequence_loss, training_config, valid_pixels
 from gdiv.twin.truth import read_truth
-from gdiv.velocity import chain
 from gdiv.velocity.flags import is_trusted
 
 pytestmark = [pytest.mark.slow, pytest.mark.core]
@@ -48,17 +50,17 @@ def score(twin, twin_folder):
 
 def test_labels_map_the_twin_and_a_network_learns_from_them(cube, pairs, twin, score, tmp_path):
     ice = twin["masks"].glacier.values
-    images = chain.prepare_images(cube, ice, DEMO.chain).compute()
-    inputs = images, chain.screen_pairs(cube, ice, pairs, DEMO.chain), DEMO.chain
-    labels = chain.label_pairs(*inputs).compute()
-    assert score(chain.average_pairs(labels)) < 0.6  # this is the fastest ice
+    images = paper.prepare_images(cube, ice, DEMO.chain).compute()
+    inputs = images, paper.screen_pairs(cube, ice, pairs, DEMO.chain), DEMO.chain
+    labels = paper.label_pairs(*inputs).compute()
+    assert score(paper.average_pairs(labels)) < 0.6  # this is the fastest ice
 
     def score_network():
-        return score(chain.average_pairs(chain.predict_pairs(*inputs, network)))
+        return score(paper.average_pairs(predict_pairs(*inputs, network)))
 
     network = new_network(DEMO.chain.network)
     untrained = score_network()
-    tiles = chain.cut_tiles(images, labels, ice, DEMO)
+    tiles = cut_tiles(images, labels, ice, DEMO)
     config = training_config(STEPS, DEMO.batch, 0, DEMO.chain.network)
     training = Training(network, tiles["train"].draw, config, tmp_path / "network.safetensors")
     for batch, flow in training:

@@ -28,7 +28,7 @@ from gdiv.figures.panels import (
 from gdiv.pixels.arrays import Flow
 
 if TYPE_CHECKING:
-    from gdiv.raft.pair_scores import Sample
+    from gdiv.raft.pair_samples import Sample
 
 LINE_STYLES = ("--", ":", "-.")
 DIFFERENCE_SCALE = 3  # the last colour of a difference is three times the largest RMS

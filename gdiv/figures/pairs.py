@@ -89,7 +89,7 @@ def plot_pyramid(
     ----------
     levels : iterable of tuple of ndarray
         Local contrast of the reference, ``u`` and ``v`` of each level, the coarsest first, in
-        pixels of the level, from `gdiv.flow.horn_schunck.solver.coarse_to_fine`.
+        pixels of the level, from `gdiv.paper.coarse_to_fine`.
     shape : tuple of int
         Rows and columns of the full image. Padding of the levels beyond it is cut off.
     max_displacement : float

@@ -61,7 +61,7 @@ def local_contrast(image: Image, sigma: float = 5.0) -> Image:
     The variance is computed around the mean at each pixel. `gdiv.pixels.tensors.local_contrast` is
     the same operation for the network. Horn-Schunck instead normalises each pyramid level by the
     local variance of the image after removing its local mean
-    (`gdiv.flow.horn_schunck.pyramid.level_contrast`). The two are not interchangeable: weights
+    (`gdiv.paper.horn_schunck`). The two are not interchangeable: weights
     trained with one yield a 40 % larger error with the other.
     """
     image = np.asarray(image, np.float32)

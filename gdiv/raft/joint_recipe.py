@@ -48,8 +48,8 @@ def velocity_from_raft(
     -------
     xarray.Dataset
         As from `gdiv.predict_frames`: ``vx``, ``vy``, ``v``, their errors in m/yr, ``flags`` and
-        ``repeats_label``, on the ice. A RAFT of the paper's recipe gives the mean of the clear
-        annual pairs, without flags.
+        ``repeats_label``, on the ice. A RAFT of the paper's recipe gives the mean of clear
+        annual pairs in one band, without errors or flags, and has no use for `max_speed`.
 
     Raises
     ------
@@ -73,6 +73,7 @@ def velocity_from_raft(
     from gdiv.raft.joint_network import JointRaft
     from gdiv.raft.joint_prediction import predict_frames
     from gdiv.raft.joint_training import JointTraining
+    from gdiv.raft.pair_maps import map_with_pairs
     from gdiv.raft.paper_network import Raft
     from gdiv.raft.weights import check_runnable, load_weights
 
@@ -82,16 +83,12 @@ def velocity_from_raft(
         labels = label_frames(cube, masks, max_speed=max_speed)
         return predict_frames(labels, JointTraining(labels, checkpoint, steps, seed).run())
 
-    trained, card = (
-        load_weights(network) if isinstance(network, str | os.PathLike) else (network, {})
-    )
+    trained = load_weights(network)[0] if isinstance(network, str | os.PathLike) else network
     check_runnable(trained)
     if isinstance(trained, JointRaft):
         return predict_frames(label_frames(cube, masks, max_speed=max_speed), trained)
     if isinstance(trained, Raft):
-        from gdiv.raft.pair_prediction import map_with_pairs
-
-        return map_with_pairs(cube, masks, trained, card)
+        return map_with_pairs(cube, masks, trained)
     raise ValueError(
         "network must be a RAFT or the path of its weights, such as gdiv.load_weights(path)[0]; "
         f"got a {type(network).__name__}"

@@ -20,6 +20,7 @@ from gdiv.raft import joint_labels, joint_prediction
 from gdiv.raft.joint_controls import control_network
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.joint_training import choose_sample
+from gdiv.raft.paper_network import new_network
 from gdiv.stack import layout
 from gdiv.twin.tongues import Tongue
 from gdiv.validation.stakes import score_stakes
@@ -95,6 +96,14 @@ def test_saved_weights_map_a_speed_that_no_label_had(network, tmp_path):
     other = gdiv.velocity_from_raft(render(-60), network=tmp_path / "mine.safetensors")
     middle = other.isel(MIDDLE)
     assert np.hypot(middle.vx + 60, middle.vy).mean() < 9 and not middle.repeats_label.any()
+
+
+def test_the_same_call_applies_a_network_of_the_papers_recipe(tmp_path):
+    gdiv.save_weights(new_network("narrow"), tmp_path / "pairs.safetensors")
+    cube = render(40, dates=DATES[[0, 3]])
+    with pytest.warns(UserWarning, match="no errors or flags"):
+        velocity = gdiv.velocity_from_raft(cube, network=str(tmp_path / "pairs.safetensors"))
+    assert (velocity["count"].isel(MIDDLE) == 1).all() and "flags" not in velocity
 
 
 def test_the_network_passes_its_controls(labels, network):

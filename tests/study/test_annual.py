@@ -14,6 +14,7 @@ import yaml
 from rasters import write_geotiff
 
 import gdiv
+from gdiv import paper
 from gdiv.base.errors import StudyError
 from gdiv.imagery.best_pairs import choose_best_sets
 from gdiv.imagery.cube import select_clear
@@ -26,7 +27,6 @@ from gdiv.study.own_glacier import describe_glacier
 from gdiv.study.stored.run_record import read_run, write_run
 from gdiv.study.story.paper_years import SOLVER, list_years, name_result, open_years
 from gdiv.validation.stakes import score_stakes
-from gdiv.velocity import chain
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 
@@ -73,9 +73,9 @@ def study(tmp_path_factory):
     cube = study.open("cube").load()
     study.save("pairs", gdiv.register_pairs(cube, choose_best_sets(scenes, glacier), masks))
     steps = study.profile.chain
-    images = chain.prepare_images(cube, ice, steps)
+    images = paper.prepare_images(cube, ice, steps)
     for year, own in list_years(study).items():
-        study.save(name_result(SOLVER, year, own), chain.label_pairs(images, own, steps))
+        study.save(name_result(SOLVER, year, own), paper.label_pairs(images, own, steps))
     return study
 
 
@@ -101,7 +101,7 @@ def at_centre(velocity):
 
 @pytest.mark.slow
 def test_each_year_of_the_papers_recipe_has_its_own_velocity(study):
-    years = {year: chain.average_pairs(each) for year, each in open_years(study, SOLVER).items()}
+    years = {year: paper.average_pairs(each) for year, each in open_years(study, SOLVER).items()}
     assert list(years) == [2019, 2020, 2021]
     speeds = [float(at_centre(each).vx) for each in years.values()]
     assert speeds == pytest.approx([10, 20, 30], abs=1)

@@ -11,7 +11,7 @@ from gdiv import open_study
 from gdiv.base.errors import StudyError
 from gdiv.base.formats import STATED_CHAIN
 from gdiv.command import main
-from gdiv.raft.pair_recipe import new_network
+from gdiv.raft.paper_network import new_network
 from gdiv.study.settings import PairingError
 from gdiv.study.stored.results import find_result
 

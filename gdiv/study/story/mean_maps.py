@@ -6,6 +6,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.figures.stakes import plot_stakes
+from gdiv.paper import average_pairs
 from gdiv.study.costs import LARGE
 from gdiv.study.published import CHAIN, JOINT, JOINT_MAPS, paper_stakes
 from gdiv.study.story.paper_years import average_years, open_years
@@ -13,7 +14,6 @@ from gdiv.study.story.recipes import score_ice, with_zero_motion
 from gdiv.study.study import Study
 from gdiv.validation.real_data.gps import GROUPS
 from gdiv.validation.sites import average_residuals, compare_with_sites
-from gdiv.velocity.chain import average_pairs
 from gdiv.velocity.products import REPEATS_LABEL
 
 #: Columns of `score_means`, in order.

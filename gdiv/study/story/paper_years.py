@@ -4,10 +4,11 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv import paper
+from gdiv.raft.pair_maps import predict_pairs
 from gdiv.study.costs import LARGE
 from gdiv.study.published import CHAIN
 from gdiv.study.study import Study
-from gdiv.velocity import chain
 
 SOLVER, NETWORK = CHAIN
 #: Least side of the tiles that the network maps, as in notebook 05. Smaller ones are mostly halo.
@@ -59,7 +60,7 @@ def match_other_years(study: Study) -> None:
         return
     cube, steps = study.open("cube"), study.profile.chain
     ice = study.open("masks").glacier.values
-    images = chain.prepare_images(cube, ice, steps)
+    images = paper.prepare_images(cube, ice, steps)
     tile = max(study.profile.tile, MIN_TILE)
     for year, pairs in list_years(study).items():
         if pairs.set[0] == "validation":
@@ -67,10 +68,10 @@ def match_other_years(study: Study) -> None:
         if pairs.set[0] == "train":  # notebook 03 has screened and solved these
             clear = select_matched(pairs, study.open("paper-labels"))
         else:
-            clear = chain.screen_pairs(cube, ice, pairs, steps)
-            solved = chain.label_pairs(images, clear, steps)
+            clear = paper.screen_pairs(cube, ice, pairs, steps)
+            solved = paper.label_pairs(images, clear, steps)
             study.save(name_result(SOLVER, year, pairs), solved)
-        predicted = chain.predict_pairs(images, clear, steps, study.open("weights"), tile)
+        predicted = predict_pairs(images, clear, steps, study.open("weights"), tile)
         study.save(name_result(NETWORK, year, pairs), predicted)
 
 

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 import pandas as pd
 import xarray as xr
 
+from gdiv.paper import average_pairs
 from gdiv.raft.joint_labels import Labels
 from gdiv.study.annual import solve_labels
 from gdiv.study.published import CHAIN
@@ -12,7 +13,6 @@ from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
 from gdiv.validation.mosaics import compare_with_truth, score_intervals, true_mosaic
 from gdiv.validation.stakes import compare_with_stakes, score_matchers
-from gdiv.velocity.chain import average_pairs
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.products import REPEATS_LABEL
 

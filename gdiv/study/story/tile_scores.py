@@ -8,13 +8,12 @@ import xarray as xr
 
 import gdiv
 from gdiv import figures
-from gdiv.raft.pair_samples import Samples
-from gdiv.raft.pair_scores import rms_differences, run_controls
+from gdiv.raft.pair_samples import Samples, true_tiles
+from gdiv.raft.pair_scores import rms_differences, run_controls, score_held_out
 from gdiv.raft.paper_network import Raft
 from gdiv.study.story.samples import sample_window
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth, with_true_motion
-from gdiv.velocity import chain
 
 #: Tiles of the controls, and those of the paper's Figure 2.
 CONTROLLED, SHOWN = 12, 3
@@ -30,7 +29,7 @@ def score_tiles(study: Study, network: Raft, sets: Mapping[str, Samples]) -> pd.
     network : torch.nn.Module
         The trained network, on the CPU.
     sets : mapping
-        From `gdiv.velocity.chain.cut_tiles`, of the whole grid or of its `sample_window`.
+        From `gdiv.raft.pair_samples.cut_tiles`, of the whole grid or of its `sample_window`.
 
     Returns
     -------
@@ -41,8 +40,8 @@ def score_tiles(study: Study, network: Raft, sets: Mapping[str, Samples]) -> pd.
     motion = with_true_motion(read_truth(study.companions, study.open("cube")), labels)
     if motion is not None and test.labels.shape[-2:] != labels.u.shape[-2:]:
         motion = motion.isel(sample_window(study))
-    exact = chain.true_tiles(test, motion)
-    table = chain.score_held_out(network, test, exact)
+    exact = true_tiles(test, motion)
+    table = score_held_out(network, test, exact)
     table = table.rename(index={"trained on labels": "on labels, from random weights"})
     study.save("training", table.reset_index(names="network"))
     study.record_rows("training", table)

@@ -21,12 +21,12 @@ from gdiv.catalog import Chain
 from gdiv.command import main
 from gdiv.imagery.grid import study_grid
 from gdiv.imagery.outlines import read_outline
+from gdiv.paper import average_pairs, label_pairs, prepare_images
 from gdiv.study.opening import open_study
 from gdiv.study.stored import cluster
 from gdiv.study.stored.cluster import ADDRESS, connect, use_cluster
 from gdiv.study.stored.writing import read_result, write_dataset
 from gdiv.twin.scenes import render_twin
-from gdiv.velocity.chain import average_pairs, label_pairs, prepare_images
 
 pytestmark = [pytest.mark.enable_socket, pytest.mark.timeout(600)]
 

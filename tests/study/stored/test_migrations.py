@@ -18,9 +18,9 @@ from gdiv.base.files import write_json
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError
 from gdiv.catalog import Chain
 from gdiv.command import main
+from gdiv.paper import average_pairs, label_pairs
 from gdiv.pixels.textures import fractal_texture
 from gdiv.study.stored.results import measure_size
-from gdiv.velocity.chain import average_pairs, label_pairs
 
 pytestmark = pytest.mark.push
 
