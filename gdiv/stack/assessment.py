@@ -80,6 +80,9 @@ def assess(
     is_slow |= cells.ice & may_be_misplaced(state)
     stationary = is_slow & (correlate_in_place(state, stack.main) > STAYING.lasts)
     measured = _is_supported(state, support, check) & ~is_slow
+    counterflow = find_counterflow(cells, state.velocity, stack.scenes.spacing)
+    if stack.settings.counterflow:
+        measured &= ~counterflow.flagged
     if stack.settings.slow_edges:
         measured &= ~find_slow_edges(given, state)
     if stack.settings.islands:
@@ -92,6 +95,7 @@ def assess(
     longest = max(pair.lag for pair in stack.pairs)
     staying = correlate_in_place(state, [pair for pair in stack.pairs if pair.lag == longest])
     variance += held_back_variance(state, staying) + rivals * measured[:, None]
+    variance = np.maximum(variance, (counterflow.error / 2) ** 2)  # two sigma cover it
     variance = np.maximum(variance, state.misplaced**2)  # misplaced seasons are a rival too
 
     resolution = find_resolution(state, system)
@@ -115,8 +119,6 @@ def _is_supported(state: Solution, support: Support, check: Check) -> Mask:
     fitted = cells.smooth(support.fitted, 2 * CELL)
     supported = (fitted > FLAGGING.likely) & (check.local > FLAGGING.confirmed)
     supported |= (fitted > SUPPORT.certain) & (check.local > 0)
-    if state.stack.settings.counterflow:
-        supported &= ~find_counterflow(cells, state.velocity)
     return supported & check.passed
 
 

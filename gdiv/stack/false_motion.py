@@ -1,7 +1,7 @@
 """Find motion that all scenes confirm, but that is not the flow of the ice.
 
-- The cliffs of a wasting snout melt back in every year. Their paths end inside the glacier, where
-  the true flow arrives from the other side.
+- The cliffs of a wasting snout melt back in every year. Their paths end inside the glacier, against
+  or across the true flow that arrives there.
 - The edges of a wasting tongue creep inwards. They are too slow to leave their place, so
   `covers.py` does not mask them. But along the motion, texture gets brighter as often as darker,
   while an edge does only one of the two.
@@ -10,13 +10,15 @@
 """
 
 from dataclasses import dataclass
+from typing import NamedTuple
 
 import numpy as np
 from scipy import ndimage
 
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.pixels.cells import CELL, ICE, WINDOW, Cells, Numbers, distance_from
+from gdiv.pixels.cells import CELL, ICE, WINDOW, Cells, Numbers
 from gdiv.pixels.contrast import log_brightness
+from gdiv.stack.prior import CROSSING
 from gdiv.stack.scenes import Brightness
 from gdiv.stack.solver import Solution
 from gdiv.stack.support import WINDOW_AREA
@@ -30,25 +32,46 @@ DOUBLINGS = 9
 APPROACH = 4 * WINDOW
 #: Cosine between two headings below which they oppose each other; tributaries join at less.
 OPPOSED = -0.5
+#: Part of a window that must cross the flow for its middle to be flagged too.
+MIXED = 0.2
+#: Speed at which the cliffs under debris melt back, m/yr, as on the Zmutt Glacier.
+MELT = 10.0
 
 
-def find_counterflow(cells: Cells, velocity: Image) -> Mask:
-    """Find the cells whose paths end against the main flow that arrives there."""
+class Counterflow(NamedTuple):
+    """Motion that does not follow the main flow to its end."""
+
+    flagged: Mask
+    error: Image  # (cells, 2); pixels per year
+
+
+def find_counterflow(cells: Cells, velocity: Image, spacing: float) -> Counterflow:
+    """Compare the motion near the end of each path with the main flow that arrives there."""
+    # 1. Follow each path until it comes near an end.
     ice = cells.ice
     speed = np.hypot(*velocity.T)
     heading = velocity / (speed[:, None] + 1e-9)
     following = _next_cells(cells, heading)
     is_end = np.bincount(_path_ends(following), minlength=cells.count) > 0
-    is_near = CELL * cells.pick(distance_from(cells.to_grid(is_end)))[ice] < APPROACH
-    arrivals = _path_ends(np.where(is_near, np.arange(len(following)), following))
+    distance = cells.distance_from(is_end)
+    is_near = ice & (distance < APPROACH)
+    arrivals = _path_ends(np.where(is_near[ice], np.arange(len(following)), following))
 
-    # Each path counts by the speed at its start, so a large glacier outweighs its snout.
+    # 2. Each path counts by the speed at its start, so a large glacier outweighs its snout.
     flux = np.bincount(arrivals, speed[ice], cells.count)
     main = cells.smooth(flux[:, None] * heading, 2 * APPROACH)
-    is_opposed = (heading * main).sum(1) < OPPOSED * np.hypot(*main.T)
-    flagged = np.zeros(cells.count, bool)
-    flagged[ice] = is_opposed[arrivals]
-    return flagged
+    main /= np.hypot(*main.T)[:, None] + 1e-9
+    cosine = (heading * main).sum(1)
+
+    # 3. A path that arrives against that flow is false as a whole, one that crosses it only there.
+    is_false = is_near & (cosine < CROSSING) & main.any(1)
+    is_false[ice] |= (cosine < OPPOSED)[arrivals]
+    flagged = cells.smooth(is_false, WINDOW) > MIXED
+
+    # 4. A smaller motion across the flow may be melting cliffs too.
+    across = np.abs(velocity - (speed * cosine)[:, None] * main).clip(0, MELT / spacing)
+    nearness = ice * (2 - distance / APPROACH).clip(0, 1)
+    return Counterflow(flagged, nearness[:, None] * across)
 
 
 def _next_cells(cells: Cells, heading: Image) -> Numbers:

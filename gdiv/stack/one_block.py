@@ -34,7 +34,6 @@ from gdiv.stack.solver import (
     report,
     stable_cells,
     start_from,
-    take_step,
 )
 from gdiv.stack.support import SUPPORT, Support
 from gdiv.stack.variances import suspect_drift
@@ -120,17 +119,20 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     report("searching")
     early = [pair for pair in pairs if pair.lag <= stack.main[-1].lag]
     found = find_start(stack, state.registered, early, plan.reach, REACH.pairs[0])
-    state = converge(start_from(state, found), early, ROUGH)
+    state = start_from(state, found)
 
-    # 3. The scenes are now registered well enough to show faint texture.
-    report("searching again")
-    reach = adapted(plan.reach, stack, state.velocity, limit)
-    found = find_start(stack, state.registered, pairs, reach, REACH.pairs[1])
-    state = start_from(state, found, at_most(early, REACH.pairs[0]))
+    # 3. The scenes are then registered well enough to show faint texture. Two scenes have only one
+    # shift, which the rough solution does not improve.
+    reach = plan.reach
+    if len(scenes.years) > 2:
+        state = converge(state, early, ROUGH)
+        report("searching again")
+        reach = adapted(plan.reach, stack, state.velocity, limit)
+        found = find_start(stack, state.registered, pairs, reach, REACH.pairs[1])
+        state = start_from(state, found, at_most(early, REACH.pairs[0]))
 
     # 4. Solve all pairs, and let the speed vary in time.
     report("solving")
-    state, _ = take_step(state, pairs, varies=settings.unsteady)
     state = converge(state, pairs, varies=settings.unsteady)
 
     # 5. The check and the errors change no vector.
