@@ -31,7 +31,7 @@ from gdiv.velocity.derived.areas import average_years, states_change
 from gdiv.velocity.derived.field import ProductError, find_ice
 from gdiv.velocity.export import north_up
 from gdiv.velocity.flags import HALF, is_doubted, is_trusted
-from gdiv.velocity.periods import is_stack
+from gdiv.velocity.periods import PART_OF_YEAR, is_stack
 
 #: Size of a graph, longer side of a map, and room for its labels; inches. They are small, so that
 #: the text can be read on a phone.
@@ -220,6 +220,7 @@ def mark_dates(axis: Axis) -> None:
 
 
 def draw_title(axis: Axes, title: str, velocity: xr.Dataset) -> None:
-    """Write a title, which states if the scenes are synthetic."""
+    """Write a title, which states if the speeds are of seasons, or the scenes synthetic."""
+    title += f", within the {part}" if (part := velocity.attrs.get(PART_OF_YEAR)) else ""
     mark = " (synthetic images)" if velocity.attrs.get("synthetic") == "true" else ""
     axis.set_title(title + mark, **TITLE)

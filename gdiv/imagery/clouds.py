@@ -74,7 +74,8 @@ def _find_overcast(views: xr.Variable, times: pd.DatetimeIndex) -> xr.Variable:
         [each.sum(("y", "x")) for each in (views > UNKNOWN, views == HIDDEN)]
     )
     clear = pd.Series(1 - hidden.values / known.values.clip(1))
-    ranks = clear.groupby(times.year).rank(method="first", ascending=False)
+    # A date without any class, such as an empty one, takes none of those places.
+    ranks = clear.where(known.values > 0).groupby(times.year).rank(method="first", ascending=False)
     return xr.Variable("scene", ((clear < OVERCAST) & (ranks > MIN_SCENES)).to_numpy())
 
 

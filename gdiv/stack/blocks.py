@@ -4,13 +4,10 @@ import logging
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from typing import Any
 
-import dask.array as da
 import numpy as np
-from dask.base import optimize
 
-from gdiv.base.parallel import load_in_task, single_blas_thread, stream_tasks
+from gdiv.base.parallel import single_blas_thread, stream_tasks
 from gdiv.base.startup import return_freed_memory
 from gdiv.imagery.local.own_data import StackError
 from gdiv.pixels.arrays import Image, Mask
@@ -19,51 +16,52 @@ from gdiv.stack.checkpoints import list_blocks, name_block, read_block, write_bl
 from gdiv.stack.layout import Place, place_blocks
 from gdiv.stack.one_block import Block, solve_block
 from gdiv.stack.preparation import Problem
+from gdiv.stack.screening import ScreenedCube, cut_window, read_scenes
 
-#: Scenes that are read at once. Their chunks may be much larger than the block.
-BATCH = 4
 report = logging.getLogger(__name__).info
 
 
 class Part:
     """The input of a block. Dask does not look into it, so only its own task reads its pixels."""
 
-    def __init__(self, images: Any, ice: Mask, stable: Mask, window: Window) -> None:
-        self.images = images[:, :, *window]
-        if isinstance(images, da.Array):  # without the tasks of all other blocks
-            (self.images,) = optimize(self.images)
+    def __init__(self, scenes: ScreenedCube, ice: Mask, stable: Mask, window: Window) -> None:
+        self.images = cut_window(scenes.images, window)
+        self.read = scenes.take(window)
+        self.screen = scenes.screen
         self.ice = ice[window]
         self.stable = stable[window]
+        #: The scenes that have lost some pixels as copies; known after `load`.
+        self.has_copies = np.zeros(scenes.screen.used.sum(), bool)
 
     def load(self) -> tuple[Image, Mask, Mask]:
-        """Read the scenes, a few at a time."""
-        if isinstance(self.images, np.ndarray):
-            return np.asarray(self.images, np.float32), self.ice, self.stable
-        images = np.empty(self.images.shape, np.float32)
-        batch = max(BATCH, getattr(self.images, "chunksize", [0])[0])
-        for first in range(0, len(images), batch):
-            images[first : first + batch] = load_in_task(self.images[first : first + batch])
+        """Read the scenes without their copies, and keep no reference to them."""
+        images = self.read.pop() if self.read else read_scenes(self.images)
+        images, self.has_copies = self.screen.apply(images, self.ice, self.stable)
         return images, self.ice, self.stable
 
 
 class Blocks:
-    """The solved blocks of images (scenes, bands, H, W), which may be lazy.
+    """The solved blocks of some scenes, which may be lazy.
 
     With a `folder`, they stay there, and only missing ones are solved. The client stores them, so
     workers need no access to it.
     """
 
     def __init__(
-        self, images: Any, ice: Mask, stable: Mask, problem: Problem, folder: Path | None
+        self, scenes: ScreenedCube, ice: Mask, stable: Mask, problem: Problem, folder: Path | None
     ) -> None:
-        places = place_blocks(ice, *images.shape[:2])
+        places = place_blocks(ice, *scenes.images.shape[:2])
         stored = list_blocks(folder) if folder else {}
         work = partial(_solve_missing, problem, set(stored) if folder else None)
-        parts = (Part(images, ice, stable, place.window) for place in places)
+        parts = (Part(scenes, ice, stable, place.window) for place in places)
         if len(places) > 1:
             report(f"solving {len(places)} blocks")
         kept: dict[int, Block | Path] = {}
-        for done, (number, (name, block)) in enumerate(stream_tasks(work, parts, "stack"), 1):
+        #: The scenes that have lost some pixels as copies.
+        self.has_copies = np.zeros(scenes.cube.sizes["scene"], bool)
+        for done, (number, result) in enumerate(stream_tasks(work, parts, "stack"), 1):
+            name, block, has_copies = result
+            self.has_copies |= has_copies
             if name in stored:
                 kept[number] = stored[name]
             elif block is not None:
@@ -95,15 +93,15 @@ def _load(kept: Block | Path) -> Block:
 
 def _solve_missing(
     problem: Problem, stored: set[str] | None, part: Part
-) -> tuple[str, Block | None]:
+) -> tuple[str, Block | None, Mask]:
     """Name a block, and solve it unless it is stored. Without a store it needs no name."""
     # The list hands over the only reference, so that the solver can free the bands.
     loaded = [part.load()]
     name = "" if stored is None else name_block(problem, *loaded[0])
     if stored and name in stored:
-        return name, None
+        return name, None, part.has_copies
     return_freed_memory()  # of the threads that have read the scenes
     with single_blas_thread():  # on busy cores, its threads spin for longer than they work
         block = solve_block(problem, loaded.pop())
     return_freed_memory()
-    return name, block
+    return name, block, part.has_copies

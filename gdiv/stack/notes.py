@@ -13,9 +13,9 @@ from gdiv.stack.one_block import Findings
 from gdiv.stack.preparation import Problem
 from gdiv.stack.seasons import ENOUGH_SEASONS
 from gdiv.stack.variances import ERRORS
-from gdiv.stack.verdict import shows_motion
+from gdiv.stack.verdict import NO_DATA_CURE, name_lack_of_data, share_without_data, shows_motion
 from gdiv.velocity.derived.same_ice import LARGE_GAP, hidden_shares
-from gdiv.velocity.flags import has_flag, is_trusted, share_flagged
+from gdiv.velocity.flags import HALF, has_flag, is_trusted, share_flagged
 from gdiv.velocity.speeds import format_speed
 
 #: Notes on what the scenes lack.
@@ -104,6 +104,8 @@ def collect_notes(
     ice = ~has_flag(velocity["flags"], "outside_outline").values
     notes = []
     is_usable = shows_motion(velocity)  # else the verdict warns of all speeds
+    if (empty := share_without_data(velocity)) > HALF and not velocity.attrs["verdict"]:
+        notes.append(f"{name_lack_of_data(empty)}; {NO_DATA_CURE}")
     fastest = np.maximum(abs(velocity.vx), abs(velocity.vy)).values[ice]
     if limit is not None and np.mean(fastest > 0.9 * limit) > NOTED.near_limit:
         notes.append(

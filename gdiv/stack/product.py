@@ -35,12 +35,21 @@ from gdiv.stack.notes import (
 )
 from gdiv.stack.pairing import LAG_CLASSES
 from gdiv.stack.preparation import MIN_SIDE, Problem
-from gdiv.stack.seasons import name_seasons
+from gdiv.stack.screening import ScreenedCube
+from gdiv.stack.seasons import name_part_of_year, name_seasons
 from gdiv.stack.settings import Settings
 from gdiv.stack.statement import with_change
 from gdiv.stack.verdict import give_verdict, shows_motion, state_stillness, withhold_motion
 from gdiv.velocity.export import require_replaceable
-from gdiv.velocity.periods import PERIODS, complete_years, is_stack, own_periods, with_own_period
+from gdiv.velocity.periods import (
+    PART_OF_YEAR,
+    PERIODS,
+    complete_years,
+    is_stack,
+    name_part_in,
+    own_periods,
+    with_own_period,
+)
 from gdiv.velocity.products import CF_ATTRIBUTES, REPEATS_LABEL
 from gdiv.velocity.standard_errors import CORRELATION_LENGTH, stated_length
 from gdiv.velocity.tiled import StoredMap, Tile, list_tiles, write_tiles
@@ -50,7 +59,7 @@ NAMED = 0.03
 #: Maps on which the statements about the whole stack rest.
 JUDGED = (
     "flags", "v", "vx", "vy", "v_trend", "v_trend_error", "v_seasonal", "annual_v", "annual_count",
-    "v_error",
+    "v_error", "count",
 )  # fmt: skip
 
 
@@ -78,7 +87,8 @@ def velocity_from_stack(
         From `gdiv.open_stack` or `gdiv.load_cube`, or your own, as from stackstac or odc-stac; it
         may be lazy. It needs a date for each scene, coordinates of the pixels and their CRS, and
         ``orbit`` if there are several. Bands are a dimension or variables. See "Your own cubes" in
-        the guide to your own scenes.
+        the guide to your own scenes. Dates without data, and pixels that repeat another date, are
+        left out.
     masks : xarray.Dataset, xarray.DataArray, geopandas.GeoDataFrame, path or dict, optional
         The ice alone, or ``glacier``, ``stable`` and ``unstable`` ground and ``elevation`` by name,
         on any grid; by default those in the cube. Each is optional. Without ``glacier``, every
@@ -109,12 +119,14 @@ def velocity_from_stack(
         As for an annual pair, a vector is the mean velocity of the ice that starts at its pixel.
         ``annual_vx`` and the like have each year along ``time`` (see `annual_velocity`), and
         ``glacier_speed`` its mean. ``v_trend`` is in m/yr per year, and ``v_seasonal`` is summer
-        minus winter. The attributes ``change`` and ``seasons`` state both in words.
+        minus winter. The attributes ``change`` and ``seasons`` state both in words. With one
+        season, or ice too fast for annual pairs, all speeds are those within the seasons; the
+        title and the attribute ``part_of_year`` then say so.
 
     Raises
     ------
     StackError
-        If the cube lacks a variable, a second date or ice with data.
+        If the cube lacks a variable, or two dates that show the ice and are no copies.
 
     Warns
     -----
@@ -170,17 +182,20 @@ class SolvedStack:
     ) -> None:
         if max_speed is not None and not 0 < max_speed < np.inf:
             raise StackError(f"the largest speed must be above 0 m/yr, got {max_speed:g}")
-        problem = describe_problem(cube, max_speed, settings)
-        self.cube = cube
         self._max_speed = max_speed
         self._fill = fill
         self._ice = cube.glacier.values
         stable = cube.stable.values if "stable" in cube else np.zeros_like(self._ice)
-        self.blocks = Blocks(cube.reflectance.data, self._ice, stable, problem, folder)
+        scenes = ScreenedCube(cube, self._ice, stable)
+        #: The scenes that were solved: those of the given cube without empty dates and copies.
+        self.cube = cube = scenes.cube
+        problem = describe_problem(cube, max_speed, settings)
+        self.blocks = Blocks(scenes, self._ice, stable, problem, folder)
         self.periods = Periods(self.blocks, problem)
         self._attributes = _describe(cube, self.periods, problem, max_speed)
         grounds = [each.moving_ground for each in self.periods.findings]
         self._lacks = name_lacks(problem, bool(np.isfinite(grounds).any()))
+        self._lacks += scenes.name_copies(self.blocks.has_copies)
         self._departures = np.zeros((len(self.periods.spans), len(Departure._fields)))
 
     def load(self) -> xr.Dataset:
@@ -283,13 +298,9 @@ def describe_problem(
     """Read the times, orbits and pixel size of a cube from `standardise_cube`."""
     dates = pd.DatetimeIndex(cube.time.values)
     years = ((dates - dates[0]) / pd.Timedelta(days=DAYS_PER_YEAR)).to_numpy()
-    latitude = None
-    if crs := cube.attrs.get("crs"):
-        to_degrees = pyproj.Transformer.from_crs(crs, 4326, always_xy=True)
-        latitude = to_degrees.transform(float(cube.x.mean()), float(cube.y.mean()))[1]
     spacing = float(cube.attrs["spacing"])
     limit = (max_speed or np.inf) / spacing
-    seasons = name_seasons(dates, latitude)
+    seasons = name_seasons(dates, _find_latitude(cube))
     infrared = find_band([str(name) for name in cube.band.values], "nir")
     return Problem(
         years=years,
@@ -302,6 +313,13 @@ def describe_problem(
         terrains=cube.terrain.values,
         infrared=infrared - 1 if infrared else None,
     )
+
+
+def _find_latitude(cube: xr.Dataset) -> float | None:
+    if not (crs := cube.attrs.get("crs")):
+        return None
+    to_degrees = pyproj.Transformer.from_crs(crs, 4326, always_xy=True)
+    return float(to_degrees.transform(float(cube.x.mean()), float(cube.y.mean()))[1])
 
 
 def describe_scenes(cube: xr.Dataset, method: str) -> dict[str, Any]:
@@ -331,7 +349,11 @@ def _describe(
     parts = zip(LAG_CLASSES, periods.lags, strict=True)
     lags = [f"{lag.name} {100 * part:.0f} %" for lag, part in parts if part >= NAMED]
     searched = problem.spacing * max(each.searched for each in findings)
-    return describe_scenes(cube, "a stack") | {
+    scenes = describe_scenes(cube, "a stack")
+    dates = pd.DatetimeIndex(cube.time.values)
+    if part := name_part_of_year(periods.spans, dates, problem.seasons, _find_latitude(cube)):
+        scenes |= {PART_OF_YEAR: part, "title": name_part_in(scenes["title"], part)}
+    return scenes | {
         "matcher": STACK,
         PERIODS: len(periods.spans),
         "pairs": max(each.pairs for each in findings),

@@ -29,6 +29,10 @@ WINTER = 0.2
 JULY = 7
 #: Fewer seasons cannot show what stays in place, apart from what moves.
 ENOUGH_SEASONS = 3
+#: Months in which a season counts as a summer, north and south of the tropics.
+NORTHERN_SUMMER, SOUTHERN_SUMMER = (5, 6, 7, 8, 9, 10), (11, 12, 1, 2, 3, 4)
+#: Part of its days that must lie in them.
+MOSTLY = 0.75
 
 
 def name_seasons(dates: pd.DatetimeIndex, latitude: float | None) -> Integers:
@@ -61,6 +65,23 @@ def dates_of(span: Span, dates: pd.DatetimeIndex, seasons: Integers) -> pd.Datet
     return pd.DatetimeIndex(ends).round("min")
 
 
+def name_part_of_year(
+    spans: list[Span], dates: pd.DatetimeIndex, seasons: Integers, latitude: float | None
+) -> str:
+    """Name periods within seasons "summer" or "season"; empty if they leave out no winter."""
+    if spans[0][0] != spans[0][1]:
+        return ""
+    ends = [dates_of(span, dates, seasons) for span in spans]
+    days = np.median([(end - start).days for start, end in ends])
+    if days > (1 - WINTER) * DAYS_PER_YEAR:
+        return ""
+    if latitude is None or abs(latitude) < abs(SOUTHERN):
+        return "season"
+    months = np.hstack([pd.date_range(start, end).month for start, end in ends])
+    is_warm = np.isin(months, NORTHERN_SUMMER if latitude > 0 else SOUTHERN_SUMMER)
+    return "summer" if is_warm.mean() > MOSTLY else "season"
+
+
 def time_coordinates(
     spans: list[Span], dates: pd.DatetimeIndex, seasons: Integers
 ) -> dict[str, Any]:
@@ -68,10 +89,11 @@ def time_coordinates(
     ends = [dates_of(span, dates, seasons) for span in spans]
     start, end = (pd.DatetimeIndex(each) for each in zip(*ends, strict=True))
     labels = np.array([last for _, last in spans], np.int32)
+    period = "season" if spans[0][0] == spans[0][1] else "year"
     return {
         "time": ("time", start + (end - start) / 2, {"standard_name": "time", "axis": "T"}),
-        "start": ("time", start, {"long_name": "start of the year"}),
-        "end": ("time", end, {"long_name": "end of the year"}),
+        "start": ("time", start, {"long_name": f"start of the {period}"}),
+        "end": ("time", end, {"long_name": f"end of the {period}"}),
         "time_bounds": (("time", "bounds"), np.column_stack([start, end])),
         "year": ("time", labels, {"long_name": "year"}),
     }

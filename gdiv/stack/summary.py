@@ -11,11 +11,11 @@ from gdiv.stack.cross_validation import FOLDS
 from gdiv.velocity.derived.areas import states_change
 from gdiv.velocity.derived.headline import Headline, format_value
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
-from gdiv.velocity.periods import as_selected, complete_years
+from gdiv.velocity.periods import PART_OF_YEAR, as_selected, complete_years
 from gdiv.velocity.speeds import UNITS, format_ground, summarise_speeds
 
 #: Attributes that a summary repeats, unless they are missing or empty.
-SCENES = ("date_start", "date_end", "matcher", "bands", "pairs")
+SCENES = ("date_start", "date_end", PART_OF_YEAR, "matcher", "bands", "pairs")
 CHOICES = ("verdict", "resampled", "intervals", "max_speed", "solved_pixel")
 CHANGES = ("change", "seasons", "months")
 #: Maps that a summary reads.
@@ -95,7 +95,10 @@ def _state_speeds(summary: dict[str, Any]) -> list[str]:
         return changes
     headline = Headline(**summary["trusted_ice"])
     years = [f"{year} {format_value(*each)}" for year, each in summary["glacier_speed"].items()]
-    by_year = f"mean speed by year, of the same ice, with errors of change: {', '.join(years)} m/yr"
+    by_year = (
+        f"mean speed by {summary.get(PART_OF_YEAR, 'year')}, of the same ice, with errors of "
+        f"change: {', '.join(years)} m/yr"
+    )
     return [
         f"speed: {headline.state_speed()}",
         *([by_year] if len(years) > 1 else []),

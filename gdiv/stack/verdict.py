@@ -4,11 +4,30 @@ import numpy as np
 import xarray as xr
 
 from gdiv.velocity.derived.headline import STILL_KEY
-from gdiv.velocity.flags import FLAGS, has_flag, is_trusted
+from gdiv.velocity.flags import FLAGS, HALF, has_flag, is_trusted
 
 #: Part of the ice without a flag below which a map shows no usable motion. Chance confirms less.
 USABLE = 0.1
 MORE_SCENES = "add clear scenes of late summer: more years for slow ice, days apart for fast ice"
+OTHER_PAIR = (
+    "add clear scenes for a stack, or choose two under a similar sun: years apart for slow ice, "
+    "days apart for fast ice"
+)
+NO_DATA_CURE = (
+    "check that no mask of cloud or snow removes the ice, and check the no-data value, the band "
+    "and the place of the outline"
+)
+#: Cause and cure where a flag takes most of the confirmed motion.
+LATER_DOUBTS = {
+    "against_slope": (
+        "the ice moves, but uphill",
+        "check the order of the dates, and the elevation model",
+    ),
+    "uncertain": (
+        "the ice moves, but by too few pixels for its errors",
+        "use scenes that are further apart in time, or have finer pixels",
+    ),
+}
 #: Maps that only trusted ice has, and those that a filled vector lacks if it is left out.
 RATES = ("v_trend", "v_trend_error", "v_seasonal", "v_seasonal_error")
 VECTORS = ("vx", "vy", "v", "vx_error", "vy_error", "v_error", "v_change_error")
@@ -22,13 +41,51 @@ def shows_motion(velocity: xr.Dataset) -> bool:
 
 
 def give_verdict(velocity: xr.Dataset, limit: float | None) -> str:
-    """Say that a map is no result; empty if it shows motion or still ice."""
+    """Say why a map is no result, and its cure; empty if it shows motion or still ice."""
     if shows_motion(velocity) or velocity.attrs.get(STILL_KEY):
         return ""
-    fix = MORE_SCENES
+    cause, cure = _find_cause(velocity, limit)
+    return f"{cause}, so do not use the speeds; {cure}"
+
+
+def share_without_data(velocity: xr.Dataset) -> float:
+    """Compute the part of the ice on which no pair has data."""
+    ice = ~has_flag(velocity["flags"], "outside_outline")
+    is_empty = has_flag(velocity["flags"], "no_vector") & ~has_flag(velocity["flags"], "filled")
+    if "count" in velocity:
+        is_empty |= velocity["count"] == 0
+    return int((ice & is_empty).sum()) / max(int(ice.sum()), 1)
+
+
+def name_lack_of_data(share: float) -> str:
+    """State a part of the ice without data."""
+    return f"{100 * share:.0f} % of the ice has no data in any pair of scenes"
+
+
+def _find_cause(velocity: xr.Dataset, limit: float | None) -> tuple[str, str]:
+    """Name the first step at which the ice is lost, and its cure."""
+    flags = velocity["flags"]
+    ice = ~has_flag(flags, "outside_outline")
+
+    # 1. The scenes must show the ice.
+    if (share := share_without_data(velocity)) > HALF:
+        return name_lack_of_data(share), NO_DATA_CURE
+
+    # 2. A motion that the check confirms may have been doubted afterwards.
+    confirmed = ice & velocity.vx.notnull()
+    confirmed &= ~has_flag(flags, "filled") & ~has_flag(flags, "stationary")
+    if confirmed.sum() >= USABLE * ice.sum():
+        for name, finding in LATER_DOUBTS.items():
+            if (confirmed & has_flag(flags, name)).sum() > HALF * confirmed.sum():
+                return finding
+
+    # 3. Else the scenes do not show the motion.
+    cure = MORE_SCENES
+    if len(velocity.attrs.get("scene_dates", "").split()) == 2:
+        cure = OTHER_PAIR
     if limit is not None:
-        fix = f"leave out max_speed= or --max-speed, or {fix}"
-    return f"these scenes show no motion that a check confirms, so do not use the speeds; {fix}"
+        cure = f"leave out max_speed= or --max-speed, or {cure}"
+    return "these scenes show no motion that a check confirms", cure
 
 
 def state_stillness(velocity: xr.Dataset) -> dict[str, str | float]:

@@ -7,6 +7,7 @@ while attributes still describe the dataset from which it was made.
 
 import re
 import warnings
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
@@ -34,6 +35,8 @@ MAX_GAPS = 0.1
 AVERAGED = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
 #: Attribute with the number of years in the mean of a stack.
 PERIODS = "periods"
+#: Attribute of speeds within seasons, which are no annual means: "summer", or else "season".
+PART_OF_YEAR = "part_of_year"
 #: Attributes that hold only for all years together, and their beginning after a selection.
 STATEMENTS = ("change", "seasons", "months")
 OF_ALL_YEARS = "in all years of the stack, not only the selected ones: "
@@ -135,6 +138,23 @@ def period_attributes(start: pd.Timestamp, end: pd.Timestamp) -> dict[str, str]:
 def format_period(start: pd.Timestamp, end: pd.Timestamp) -> str:
     """Format a period as text, such as "2020-08-15 to 2021-08-15"."""
     return " to ".join(period_attributes(start, end).values()).replace("T", " ")
+
+
+def name_part_in(title: str, part: str) -> str:
+    """Begin a title with a part of the year, as in "Summer surface velocity"."""
+    adjective = {"summer": "Summer", "season": "Seasonal"}.get(part)
+    return f"{adjective} {title[:1].lower()}{title[1:]}" if adjective else title
+
+
+def state_part_of_year(attributes: Mapping[Any, Any]) -> str | None:
+    """State the seasons of a map with their dates; None if its speeds are those of years."""
+    if not (part := attributes.get(PART_OF_YEAR)):
+        return None
+    if "date_start" not in attributes:
+        return f"the {part}s"
+    start, end = (pd.Timestamp(attributes[name]) for name in ("date_start", "date_end"))
+    plural = "s" * (attributes.get(PERIODS, 1) > 1 or end - start > pd.Timedelta(days=365))
+    return f"the {part}{plural} from {format_period(start, end)}"
 
 
 def without_period(velocity: xr.Dataset) -> xr.Dataset:

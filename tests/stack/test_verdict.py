@@ -4,13 +4,15 @@ import json
 
 import numpy as np
 import pytest
+import xarray as xr
 from passing_things import crowded_dates
 from two_layers import make_cube
 
 import gdiv
 from gdiv.stack.summary import format_stack
+from gdiv.stack.verdict import give_verdict
 from gdiv.study.job import solve_into
-from gdiv.velocity.flags import has_flag, is_trusted
+from gdiv.velocity.flags import FLAGS, has_flag, is_trusted
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
@@ -60,3 +62,29 @@ def test_a_pattern_that_stays_is_no_still_ice_if_the_scenes_could_not_show_motio
         cube["reflectance"] = cube.reflectance.where(cube.glacier, cube.reflectance / 4)
     velocity = gdiv.velocity_from_stack(cube)
     assert velocity.verdict and "still_below" not in velocity.attrs
+
+
+@pytest.mark.parametrize("lack", ["masked", "one scene"])
+def test_ice_without_data_is_named_as_the_cause(tmp_path, lack):
+    cube = make_cube(masked=False)
+    shown = abs(cube.y - cube.y.mean()) > 345
+    shown = shown | (cube.scene == 4) if lack == "one scene" else shown
+    cube["reflectance"] = cube.reflectance.where(shown)
+    verdict = gdiv.velocity_from_stack(cube, store=tmp_path / "velocity.zarr").verdict
+    assert "of the ice has no data" in verdict and "add clear scenes" not in verdict
+
+
+def test_a_result_on_a_part_of_the_ice_names_the_rest():
+    cube = make_cube(standing=0.3, masked=False, width=200)
+    cube["reflectance"] = cube.reflectance.where(cube.x < cube.x[70])
+    velocity = gdiv.velocity_from_stack(cube)
+    assert not velocity.verdict and "% of the ice has no data" in velocity.notes
+
+
+@pytest.mark.parametrize(
+    ("flag", "cure"), [("against_slope", "elevation model"), ("uncertain", "further apart")]
+)
+def test_a_confirmed_motion_that_is_doubted_later_has_its_own_cure(flag, cure):
+    flags = xr.DataArray(np.full(100, FLAGS[flag]))
+    verdict = give_verdict(xr.Dataset({"flags": flags, "vx": 40.0 + 0 * flags}), None)
+    assert cure in verdict and "no motion" not in verdict and "add clear scenes" not in verdict

@@ -38,6 +38,8 @@ def clearest_summers(cube: xr.Dataset, stack: xr.Dataset) -> xr.DataArray | None
     nearby = trusted * ndimage.gaussian_filter(clarity, sigma, mode="constant")
     row, column = np.unravel_index(nearby.argmax(), trusted.shape)
     centre = {"y": float(stack.y[row]), "x": float(stack.x[column])}
+    is_solved = cube.time.dt.strftime("%Y-%m-%d").isin(stack.attrs["scene_dates"].split())
+    cube = cube.isel(scene=is_solved.values)
     cube = cube.isel(scene=np.unique(np.linspace(0, cube.sizes["scene"] - 1, SCENES, dtype=int)))
     summers = _average_summers(standardise_cube(_around(cube, centre, REGISTERED), None, MIN_SIDE))
     return None if summers is None else north_up(_around(summers, centre, SHOWN)).texture

@@ -20,7 +20,7 @@ from gdiv.validation.stakes import COMPARED, score_stakes
 from gdiv.velocity.derived.areas import average_years, states_change
 from gdiv.velocity.derived.headline import MOSTLY_DOUBTED, find_headline, format_value
 from gdiv.velocity.flags import HALF, describe_doubts, share_flagged
-from gdiv.velocity.periods import PERIODS, format_period, is_stack
+from gdiv.velocity.periods import PART_OF_YEAR, PERIODS, format_period, is_stack
 from gdiv.velocity.standard_errors import median_resolution
 
 SYNTHETIC = "The images are synthetic. These numbers describe no real glacier."
@@ -87,7 +87,9 @@ def _state_result(contents: Contents) -> Html:
         facts.append(
             f"Variations shorter than about {float(f'{resolution:.2g}'):g} m are smoothed."
         )
-    if is_stack(velocity):
+    if part := velocity.attrs.get(PART_OF_YEAR):
+        facts.append(f"All speeds are those within a {part}, also where a year is named.")
+    elif is_stack(velocity):
         facts.append("A year is named after the summer in which it ends.")
     facts.append("Every ± is one standard error.")
     evidence = tag("p", EVIDENCE) if is_stack(velocity) else ""

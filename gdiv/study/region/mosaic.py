@@ -13,6 +13,7 @@ from gdiv.pixels.arrays import Series
 from gdiv.pixels.windows import Window, meet, overlap, within
 from gdiv.velocity.derived.field import find_ice
 from gdiv.velocity.flags import FLAGS
+from gdiv.velocity.periods import PART_OF_YEAR
 from gdiv.velocity.products import CF_ATTRIBUTES
 from gdiv.velocity.tiled import (
     StoredMap,
@@ -100,9 +101,12 @@ def _describe(glaciers: list[dict[Any, Any]]) -> dict[str, Any]:
     last = max(each["date_end"] for each in glaciers)
     is_synthetic = any(each.get("synthetic") == "true" for each in glaciers)
     travels = {each["travel_years"] for each in glaciers}
+    title = f"Mosaic of the mean surface velocity, from scenes of {first} to {last}"
+    if parts := [each[PART_OF_YEAR] for each in glaciers if PART_OF_YEAR in each]:
+        title += f"; within the {parts[0]} for {len(parts)} of {len(glaciers)} glaciers"
     return {
         **CF_ATTRIBUTES,
-        "title": f"Mosaic of the mean surface velocity, from scenes of {first} to {last}",
+        "title": title,
         "date_start": first,
         "date_end": last,
         **{

@@ -8,6 +8,7 @@ import numpy as np
 from gdiv.velocity.derived.areas import average_ice
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.flags import HALF, has_flag
+from gdiv.velocity.periods import state_part_of_year
 from gdiv.velocity.standard_errors import stated_length
 
 #: Percentile of the speeds that stands for the fast ice.
@@ -31,6 +32,7 @@ class Headline(NamedTuple):
     area: float  # of all ice, km²
     rough: float  # share of the trusted ice whose error exceeds half its speed
     below: float | None = None  # limit of the speed, if these numbers are of still ice
+    during: str | None = None  # the seasons, if the speeds are not those of whole years
 
     def state_speed(self, subject: str = "ice") -> str:
         """Give the mean, and name its ice."""
@@ -41,10 +43,12 @@ class Headline(NamedTuple):
                 f"its texture in place, and moves by less than {format_value(self.below)} m/yr on "
                 "average"
             )
+        season = f"in {self.during}, " if self.during else ""
+        caution = "; its annual mean may differ" if self.during else ""
         return (
-            f"the trusted {subject} ({part}) moves at "
+            f"{season}the trusted {subject} ({part}) moves at "
             f"{format_value(self.speed, self.error)} m/yr on average, and its fastest "
-            f"{100 - FAST} % at more than {format_value(self.fast)} m/yr"
+            f"{100 - FAST} % at more than {format_value(self.fast)} m/yr{caution}"
         )
 
     def state_errors(self) -> str:
@@ -76,6 +80,7 @@ def find_headline(field: Field) -> Headline | None:
         area=float(mean["area"] / share),
         rough=float(np.mean(errors > HALF * speeds)),
         below=below,
+        during=state_part_of_year(field.dataset.attrs),
     )
 
 
