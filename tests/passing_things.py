@@ -35,6 +35,7 @@ def with_front(cube, start, rate):
     years = (cube.time - cube.time[0]).dt.days.values[:, None, None] / 365.25
     is_rock = expit(2 * (columns + ragged_line(len(rows))[rows] - start + rate * years))
     rock = 0.12 * np.exp(0.1 * fractal_texture(512, 0.8, 7)[: len(rows), : rows.shape[1]])
+    rock = rock * np.random.default_rng(0).normal(1, 0.001, is_rock.shape)  # else it is a copy
     images = cube.reflectance + is_rock * cube.glacier.values * (rock - cube.reflectance)
     return cube.assign(reflectance=images.astype(np.float32))
 

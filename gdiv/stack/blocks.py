@@ -5,8 +5,6 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
-import numpy as np
-
 from gdiv.base.parallel import single_blas_thread, stream_tasks
 from gdiv.base.startup import return_freed_memory
 from gdiv.imagery.local.own_data import StackError
@@ -16,7 +14,7 @@ from gdiv.stack.checkpoints import list_blocks, name_block, read_block, write_bl
 from gdiv.stack.layout import Place, place_blocks
 from gdiv.stack.one_block import Block, solve_block
 from gdiv.stack.preparation import Problem
-from gdiv.stack.screening import ScreenedCube, cut_window, read_scenes
+from gdiv.stack.screening import Losses, ScreenedCube, cut_window, read_scenes
 
 report = logging.getLogger(__name__).info
 
@@ -30,13 +28,12 @@ class Part:
         self.screen = scenes.screen
         self.ice = ice[window]
         self.stable = stable[window]
-        #: The scenes that have lost some pixels as copies; known after `load`.
-        self.has_copies = np.zeros(scenes.screen.used.sum(), bool)
+        self.losses = Losses()  # known after `load`
 
     def load(self) -> tuple[Image, Mask, Mask]:
         """Read the scenes without their copies, and keep no reference to them."""
         images = self.read.pop() if self.read else read_scenes(self.images)
-        images, self.has_copies = self.screen.apply(images, self.ice, self.stable)
+        images, self.losses = self.screen.apply(images, self.ice, self.stable)
         return images, self.ice, self.stable
 
 
@@ -57,11 +54,10 @@ class Blocks:
         if len(places) > 1:
             report(f"solving {len(places)} blocks")
         kept: dict[int, Block | Path] = {}
-        #: The scenes that have lost some pixels as copies.
-        self.has_copies = np.zeros(scenes.cube.sizes["scene"], bool)
+        self.losses = Losses()
         for done, (number, result) in enumerate(stream_tasks(work, parts, "stack"), 1):
-            name, block, has_copies = result
-            self.has_copies |= has_copies
+            name, block, losses = result
+            self.losses = self.losses.plus(losses)
             if name in stored:
                 kept[number] = stored[name]
             elif block is not None:
@@ -93,15 +89,15 @@ def _load(kept: Block | Path) -> Block:
 
 def _solve_missing(
     problem: Problem, stored: set[str] | None, part: Part
-) -> tuple[str, Block | None, Mask]:
+) -> tuple[str, Block | None, Losses]:
     """Name a block, and solve it unless it is stored. Without a store it needs no name."""
     # The list hands over the only reference, so that the solver can free the bands.
     loaded = [part.load()]
     name = "" if stored is None else name_block(problem, *loaded[0])
     if stored and name in stored:
-        return name, None, part.has_copies
+        return name, None, part.losses
     return_freed_memory()  # of the threads that have read the scenes
     with single_blas_thread():  # on busy cores, its threads spin for longer than they work
         block = solve_block(problem, loaded.pop())
     return_freed_memory()
-    return name, block, part.has_copies
+    return name, block, part.losses

@@ -13,7 +13,7 @@ from gdiv.stack.one_block import Findings
 from gdiv.stack.preparation import Problem
 from gdiv.stack.seasons import ENOUGH_SEASONS
 from gdiv.stack.variances import ERRORS
-from gdiv.stack.verdict import NO_DATA_CURE, name_lack_of_data, share_without_data, shows_motion
+from gdiv.stack.verdict import NO_DATA_CURE, name_lack_of_data, shows_motion
 from gdiv.velocity.derived.same_ice import LARGE_GAP, hidden_shares
 from gdiv.velocity.flags import HALF, has_flag, is_trusted, share_flagged
 from gdiv.velocity.speeds import format_speed
@@ -85,6 +85,11 @@ def name_moving_ground(share: float) -> list[str]:
     return [note] if share > NOTED.moving_ground else []
 
 
+def name_hidden_ice(share: float) -> list[str]:
+    """List the note on a share of the ice that fewer than two scenes show, if it is most."""
+    return [f"{name_lack_of_data(share)}; {NO_DATA_CURE}"] if share > HALF else []
+
+
 def warn_of_notes(velocity: xr.Dataset) -> None:
     """Issue the verdict and every note of a result, which its report shows too."""
     for text in filter(None, [velocity.attrs["verdict"], *velocity.attrs["notes"].splitlines()]):
@@ -104,8 +109,6 @@ def collect_notes(
     ice = ~has_flag(velocity["flags"], "outside_outline").values
     notes = []
     is_usable = shows_motion(velocity)  # else the verdict warns of all speeds
-    if (empty := share_without_data(velocity)) > HALF and not velocity.attrs["verdict"]:
-        notes.append(f"{name_lack_of_data(empty)}; {NO_DATA_CURE}")
     fastest = np.maximum(abs(velocity.vx), abs(velocity.vy)).values[ice]
     if limit is not None and np.mean(fastest > 0.9 * limit) > NOTED.near_limit:
         notes.append(

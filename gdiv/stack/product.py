@@ -30,6 +30,7 @@ from gdiv.stack.months import describe_months
 from gdiv.stack.notes import (
     Departure,
     collect_notes,
+    name_hidden_ice,
     name_lacks,
     warn_of_notes,
 )
@@ -59,7 +60,7 @@ NAMED = 0.03
 #: Maps on which the statements about the whole stack rest.
 JUDGED = (
     "flags", "v", "vx", "vy", "v_trend", "v_trend_error", "v_seasonal", "annual_v", "annual_count",
-    "v_error", "count",
+    "v_error",
 )  # fmt: skip
 
 
@@ -195,7 +196,7 @@ class SolvedStack:
         self._attributes = _describe(cube, self.periods, problem, max_speed)
         grounds = [each.moving_ground for each in self.periods.findings]
         self._lacks = name_lacks(problem, bool(np.isfinite(grounds).any()))
-        self._lacks += scenes.name_copies(self.blocks.has_copies)
+        self._lacks += scenes.name_copies(self.blocks.losses.has_copies)
         self._departures = np.zeros((len(self.periods.spans), len(Departure._fields)))
 
     def load(self) -> xr.Dataset:
@@ -244,9 +245,11 @@ class SolvedStack:
         velocity = self._with_change(velocity).assign_attrs(self._attributes)
         if all(each.is_still for each in findings):
             velocity.attrs |= state_stillness(velocity)
-        velocity.attrs["verdict"] = give_verdict(velocity, self._max_speed)
+        hidden = self.blocks.losses.hidden / self.blocks.losses.ice
+        velocity.attrs["verdict"] = give_verdict(velocity, self._max_speed, hidden)
         spacing = self.cube.attrs["spacing"]
         notes = collect_notes(velocity, findings, self._max_speed, by_year, pixels, spacing)
+        notes += [] if velocity.attrs["verdict"] else name_hidden_ice(hidden)
         return velocity.assign_attrs(notes="\n".join(notes + self._lacks))
 
 

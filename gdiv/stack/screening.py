@@ -30,14 +30,27 @@ BATCH = 4
 COPIES_CURE = "use each scene once, with its own date, and leave its gaps empty"
 
 
+class Losses(NamedTuple):
+    """The data that some blocks lack."""
+
+    has_copies: Any = False  # for each used scene, whether it has lost pixels as copies
+    hidden: int = 0  # pixels of ice that fewer than two scenes show
+    ice: int = 0  # all pixels of ice
+
+    def plus(self, other: "Losses") -> "Losses":
+        """Add the losses of another block."""
+        has_copies = self.has_copies | other.has_copies
+        return Losses(has_copies, self.hidden + other.hidden, self.ice + other.ice)
+
+
 class Screen(NamedTuple):
     """The scenes that have data. Those that are not `used` still reveal their copies in others."""
 
     years: Series
     used: Mask
 
-    def apply(self, images: Image, ice: Mask, stable: Mask) -> tuple[Image, Mask]:
-        """Select the used images (scenes, bands, H, W) without copies; mark those that had any."""
+    def apply(self, images: Image, ice: Mask, stable: Mask) -> tuple[Image, Losses]:
+        """Select the used images (scenes, bands, H, W) of a block, without their copies."""
         kept = _select(images, self.used)
         positions = np.cumsum(self.used) - 1
         has_copies = np.zeros(len(kept), bool)
@@ -46,7 +59,8 @@ class Screen(NamedTuple):
                 kept = kept.copy() if kept is images else kept  # they may be the user's
                 kept[scene, copy.band][copy.pixels] = np.nan
                 has_copies[scene] = True
-        return kept, has_copies
+        shown = sum(np.isfinite(scene).any(0).astype(np.uint16) for scene in kept)
+        return kept, Losses(has_copies, int(np.sum(ice & (shown < 2))), int(ice.sum()))
 
 
 class ScreenedCube:

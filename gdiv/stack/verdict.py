@@ -40,21 +40,15 @@ def shows_motion(velocity: xr.Dataset) -> bool:
     return int(is_trusted(velocity["flags"]).sum()) >= USABLE * max(int(ice.sum()), 1)
 
 
-def give_verdict(velocity: xr.Dataset, limit: float | None) -> str:
-    """Say why a map is no result, and its cure; empty if it shows motion or still ice."""
+def give_verdict(velocity: xr.Dataset, limit: float | None, hidden: float = 0.0) -> str:
+    """Say why a map is no result, and its cure; empty if it shows motion or still ice.
+
+    `hidden` is the part of the ice that fewer than two scenes show, if that is known.
+    """
     if shows_motion(velocity) or velocity.attrs.get(STILL_KEY):
         return ""
-    cause, cure = _find_cause(velocity, limit)
+    cause, cure = _find_cause(velocity, limit, hidden)
     return f"{cause}, so do not use the speeds; {cure}"
-
-
-def share_without_data(velocity: xr.Dataset) -> float:
-    """Compute the part of the ice on which no pair has data."""
-    ice = ~has_flag(velocity["flags"], "outside_outline")
-    is_empty = has_flag(velocity["flags"], "no_vector") & ~has_flag(velocity["flags"], "filled")
-    if "count" in velocity:
-        is_empty |= velocity["count"] == 0
-    return int((ice & is_empty).sum()) / max(int(ice.sum()), 1)
 
 
 def name_lack_of_data(share: float) -> str:
@@ -62,13 +56,14 @@ def name_lack_of_data(share: float) -> str:
     return f"{100 * share:.0f} % of the ice has no data in any pair of scenes"
 
 
-def _find_cause(velocity: xr.Dataset, limit: float | None) -> tuple[str, str]:
+def _find_cause(velocity: xr.Dataset, limit: float | None, hidden: float) -> tuple[str, str]:
     """Name the first step at which the ice is lost, and its cure."""
     flags = velocity["flags"]
     ice = ~has_flag(flags, "outside_outline")
 
     # 1. The scenes must show the ice.
-    if (share := share_without_data(velocity)) > HALF:
+    unseen = ice & has_flag(flags, "no_vector") & ~has_flag(flags, "filled")
+    if (share := max(hidden, int(unseen.sum()) / max(int(ice.sum()), 1))) > HALF:
         return name_lack_of_data(share), NO_DATA_CURE
 
     # 2. A motion that the check confirms may have been doubted afterwards.

@@ -87,9 +87,8 @@ def test_further_blocks_are_read_only_for_scenes_without_ice_so_far():
 
 
 def test_added_dates_do_not_take_the_places_of_the_clearest_scenes():
-    classes = xr.full_like(IMAGES, 11).where(
-        (IMAGES.time.dt.year != 2021) | (IMAGES.x < 500_050), 9
-    )
+    is_clear = (IMAGES.time.dt.year != 2021) | (IMAGES.x < 500_050)
+    classes = xr.full_like(IMAGES, 11).where(is_clear, 9)
     cube = xr.Dataset({"nir": IMAGES, "scl": classes}, attrs=CUBE.attrs)
     assert dates_of(cube.reindex(time=REGULAR)) == dates_of(cube) == DATES.tolist()
 
@@ -117,8 +116,8 @@ def test_a_scene_that_is_left_out_still_reveals_its_copies_in_others():
     images = IMAGES.copy(deep=True)
     images[3], images[4, :, :70] = images[2].values, images[2, :, :70].values
     scenes = screen(images)
-    kept, has_copies = scenes.screen.apply(scenes.images, MASKS.glacier.values, MASKS.stable.values)
-    assert len(kept) == 7 and has_copies.nonzero()[0].tolist() == [2]
+    kept, losses = scenes.screen.apply(scenes.images, MASKS.glacier.values, MASKS.stable.values)
+    assert len(kept) == 7 and losses.has_copies.nonzero()[0].tolist() == [2]
     assert np.isnan(kept[2, 0, :, :70]).all() and np.isfinite(kept[2, 0, :, 70:]).all()
 
 

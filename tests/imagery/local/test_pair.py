@@ -161,9 +161,9 @@ def test_ambiguous_dates_are_rejected():
 @pytest.mark.parametrize(("epsg", "left", "top"), [(3413, 0, 0), (2056, 2640000, 1140000)])
 @pytest.mark.filterwarnings("ignore:these scenes show no motion")
 def test_any_projected_crs_is_accepted(epsg, left, top, tmp_path):
-    values = np.random.default_rng(0).normal(size=(32, 32)).astype(np.float32)
+    values = np.random.default_rng(0).normal(9, size=(2, 32, 32)).astype(np.float32)
     files = [
-        write_image(tmp_path / f"{year}-08-01.tif", values, left, top, 15.0, epsg)
+        write_image(tmp_path / f"{year}-08-01.tif", values[year - 2020], left, top, 15.0, epsg)
         for year in (2020, 2021)
     ]
     pair = gdiv.open_pair(*files)
@@ -189,6 +189,7 @@ def test_images_that_do_not_overlap_are_rejected(tmp_path, change):
 def test_rendered_images_stay_marked_as_synthetic(files):
     with rasterio.open(files[1], "r+") as file:
         file.update_tags(SYNTHETIC="YES")
+        file.write(np.flip(file.read()))  # a copy of the first would be refused
     pair = gdiv.open_pair(*files)
     velocity = gdiv.velocity_from_pair(pair)
     assert pair.attrs["synthetic"] == velocity.attrs["synthetic"] == "true"
