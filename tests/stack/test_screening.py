@@ -145,3 +145,17 @@ def test_ice_with_data_on_one_date_is_refused_at_once():
     images = IMAGES.where(~MASKS.glacier | (IMAGES.time == DATES[1]))
     with pytest.raises(StackError, match=r"no data.* all dates but 2020-08-15.*mask"):
         gdiv.velocity_from_stack(images, MASKS)
+
+
+@pytest.mark.slow
+def test_raft_leaves_out_the_same_dates_and_names_one_summer():
+    pytest.importorskip("torch")
+    dates = pd.date_range("2017-06-26", periods=8, freq="15D")
+    cube = make_cube(200, 0.3, dates, masked=False, second=1)
+    images = cube.reflectance.swap_dims(scene="time").assign_attrs(CUBE.attrs)
+    added = pd.to_datetime(["2016-08-01", "2018-08-01"])
+    images = images.reindex(time=dates.union(added), method="ffill")
+    velocity = gdiv.velocity_from_raft(images, MASKS, steps=2)
+    assert velocity.scene_dates.split() == dates[:-1].strftime("%Y-%m-%d").tolist()
+    assert "2017-10-09, 2018-08-01" in velocity.notes
+    assert velocity.part_of_year == "summer" and velocity.title.startswith("Summer")
