@@ -86,6 +86,17 @@ class Cells:
         return (np.bincount(self.patch, values) / np.bincount(self.patch)).astype(np.float32)
 
     @cached_property
+    def from_knots(self) -> Any:
+        """Matrix that interpolates to the cells from knots, which lie a patch apart in each zone."""
+        first, part = np.divmod((self.places + 0.5) * CELL / PATCH + 0.5, 1)
+        corners = np.indices((2, 2)).reshape(2, 1, -1)
+        rows, columns = first.T.astype(np.intp)[..., None] + corners
+        weights = np.abs(1 - corners - part.T[..., None]).prod(0)
+        keys = (self.zone[:, None] * (rows.max() + 1) + rows) * (columns.max() + 1) + columns
+        knots = np.unique(keys.ravel(), return_inverse=True)[1]
+        return sparse.csr_array((weights.ravel(), (np.arange(self.count).repeat(4), knots)))
+
+    @cached_property
     def windows(self) -> Any:
         """Matrix that adds the patches of the same zone around each, with Gaussian weights."""
         reach = 2

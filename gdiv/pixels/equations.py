@@ -91,28 +91,41 @@ class Banded:
         rows, columns = self._place[lower.row], self._place[lower.col]
         band = np.zeros((np.abs(rows - columns).max() + 1, len(order)), order="F")
         band[np.abs(rows - columns), np.minimum(rows, columns)] = lower.data
-        factor = linalg.cholesky_banded(band, True, lower=True, check_finite=False)
-        self._factor = factor.astype(np.float32)  # each right side reads all of it
+        self._factor = linalg.cholesky_banded(band, True, lower=True, check_finite=False)
 
     def solve(self, right: Any) -> Any:
         """Solve for one right side, or for each column."""
-        sides = right[self._order].astype(np.float32)
+        sides = right[self._order]
         solved = linalg.cho_solve_banded((self._factor, True), sides, check_finite=False)
-        return solved[self._place].astype(right.dtype)
+        return solved[self._place]
+
+
+class Subspace:
+    """Solutions of some equations among the weighted sums of the columns of a `basis`."""
+
+    def __init__(self, equations: Equations, penalty: Any, basis: Any) -> None:
+        self._basis, self._transposed = basis, basis.T.tocsr()
+        self._factor = factorise(self._transposed @ (_join(equations, penalty) @ basis))
+
+    def solve(self, right: Any) -> Any:
+        """Solve for one right side, or for each column."""
+        return self._basis @ self._factor.solve(self._transposed @ right)
 
 
 def solve_field(equations: Equations, rows: Any, field: Any) -> Any:
     """Compute the Gauss-Newton step of a field (cells, 2) whose `rows` are penalised."""
     penalty = rows.T @ rows
     right = equations.right.ravel() - penalty @ field.ravel()
-    return factorise(equations, penalty).solve(right).reshape(-1, 2)
+    return factorise(_join(equations, penalty)).solve(right).reshape(-1, 2)
 
 
-def factorise(equations: Equations, penalty: Any) -> Any:
-    """Factorise the sum of the equations of some cells and a penalty; the result has ``solve``."""
-    matrix = sparse.csr_array(
-        penalty + block_diagonal(equations.matrix + RIDGE * np.eye(2)).tocsr()
-    )
+def _join(equations: Equations, penalty: Any) -> Any:
+    return sparse.csr_array(penalty + block_diagonal(equations.matrix).tocsr())
+
+
+def factorise(matrix: Any) -> Any:
+    """Factorise a sparse matrix of normal equations; the result has ``solve``."""
+    matrix = sparse.csr_array(matrix + RIDGE * sparse.eye_array(matrix.shape[0]))
     entries = sparse.tril(matrix)
 
     def width(order: Any) -> int:

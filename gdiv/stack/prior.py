@@ -185,6 +185,12 @@ class Prior:
         self._rows = sparse.vstack(rows, "csr")
         self._rows.eliminate_zeros()
         self._means = _mean_of_rows(self._rows)
+        #: The velocity is a sum of these columns. The rows would smooth anything finer away, and a
+        #: quarter of the unknowns is solved many times faster.
+        self.basis = sparse.kron(
+            sparse.diags_array(self.valley.profile) @ cells.from_knots, np.eye(2), "csr"
+        )
+        self.basis.eliminate_zeros()
 
     def _divergence(self, along_x: Any, along_y: Any) -> Any:
         divergence = sparse.kron(along_x, [[1, 0]]) + sparse.kron(along_y, [[0, 1]])

@@ -26,7 +26,7 @@ import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, GROUND, pool
-from gdiv.pixels.equations import Equations, factorise
+from gdiv.pixels.equations import Equations, Subspace
 from gdiv.stack import drift
 from gdiv.stack.fitting import Scores, Stack
 from gdiv.stack.pairing import LAG_CLASSES, Pair, Pairs
@@ -56,7 +56,9 @@ class Stepping:
     #: Mean step at which the solver stops, pixels: a fraction of the error of a clear stack.
     tolerance: float = 0.03
     #: Most steps of one call, since ice without texture wanders with its noise.
-    most: int = 5
+    most: int = 6
+    #: The same for two scenes, whose single pair has more noise to follow.
+    most_of_pair: int = 3
     #: Factor of a step, which falls short because noise adds to the gradients.
     stride: float = 1.3
     #: Longest step in the pairs that carry a cell, pixels; the linearisation holds no farther.
@@ -163,12 +165,12 @@ class System:
         self.equations = sum(lags[1:], lags[0])
         self.rows = state.prior.rows(state.local_speed())
         self.penalty = self.rows.T @ self.rows
-        self.solver = factorise(self.equations, self.penalty)
+        self.solver = Subspace(self.equations, self.penalty, state.prior.basis)
         #: Mean interval of the pairs of each cell, weighted by their information, years.
         self.interval = state.stack.carrying_interval(lags)
-        right = self.equations.right.ravel() - self.penalty @ state.velocity.ravel()
-        self.step = self.solver.solve(right).reshape(-1, 2)
-        self.optimum = state.velocity + self.step
+        at_rest = self.equations.after(-state.velocity)
+        self.optimum = self.solver.solve(at_rest.right.ravel()).reshape(-1, 2)
+        self.step = self.optimum - state.velocity
 
 
 @dataclass
@@ -193,7 +195,8 @@ def converge(
     varies: bool = False,
 ) -> Solution:
     """Take Gauss-Newton steps until the ice changes by less than the `tolerance`, pixels."""
-    for _ in range(STEPS.most):
+    is_pair = len(state.stack.scenes.years) == 2
+    for _ in range(STEPS.most_of_pair if is_pair else STEPS.most):
         state, change = take_step(state, pairs, registers, varies)
         if change < tolerance:
             break
@@ -251,7 +254,8 @@ def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
     stack, cells = state.stack, state.stack.cells
     flow = cells.smooth(found, STEPS.flow_window)
     valley = open_fronts(stack.valley, cells, stack.scenes.spacing, flow * stack.interval)
-    state = replace(state, prior=Prior(cells, valley, stack.settings.physics))
+    if valley is not state.prior.valley:
+        state = replace(state, prior=Prior(cells, valley, stack.settings.physics))
     start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
     if stack.settings.warm_start and judges:
         new = Support(stack, state.registered, judges, start, cells.ice).fitted

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.pixels.cells import CELL
+from gdiv.pixels.cells import CELL, PATCH
 from gdiv.stack.fitting import LAGS
 from gdiv.stack.pairing import ANNUAL
 from gdiv.stack.prior import WEIGHTS
@@ -195,4 +195,4 @@ def find_resolution(state: Solution, system: System) -> Image:
     # At the wave number k per cell, curvature * k^4 + slope * k^2 equals the information.
     root = np.sqrt(WEIGHTS.slope**2 + 4 * curvature * information.clip(0))
     number = np.sqrt((root - WEIGHTS.slope).clip(1e-9) / (2 * curvature))
-    return (2 * np.pi * CELL / number).clip(2 * CELL, max(cells.pixels.shape))
+    return (2 * np.pi * CELL / number).clip(2 * PATCH, max(cells.pixels.shape))

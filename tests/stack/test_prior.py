@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from gdiv.pixels.cells import Cells
-from gdiv.pixels.equations import Equations, factorise
+from gdiv.pixels.equations import Equations, Subspace
 from gdiv.stack.prior import Prior, favoured_factor, find_valley
 
 
@@ -57,5 +57,5 @@ def test_only_clear_images_of_a_smooth_flow_stiffen_the_prior(information, low, 
     prior = Prior(cells, find_valley(cells, 10), physics=True)
     rows, velocity = prior.rows(np.ones(cells.count)), np.outer(prior.valley.profile, [1, 0])
     equations = Equations(np.tile([information, 0, information, 0, 0], (cells.count, 1)))
-    solver = factorise(equations, rows.T @ rows)
+    solver = Subspace(equations, rows.T @ rows, prior.basis)
     assert low < favoured_factor(equations, rows, solver, velocity) < high
