@@ -48,7 +48,16 @@ def test_every_declared_version_has_a_case_and_every_numerical_file_a_method():
     declared = {name for name, method in METHODS.items() if method.version and method.files}
     assert declared - {"study"} == {case.split()[0] for case in small_cases.CASES}
     files = [path.relative_to(ROOT / "gdiv").as_posix() for path in (ROOT / "gdiv").rglob("*.*")]
-    rooms = ("images/", "imagery/", "flow/", "velocity/", "twin/", "validation/")
+    rooms = (
+        "pixels/",
+        "imagery/",
+        "stack/",
+        "paper/",
+        "raft/",
+        "velocity/",
+        "twin/",
+        "validation/",
+    )
     assert all(find_owner(file) for file in files if file.startswith(rooms))
     for name, method in METHODS.items():
         for pattern in method.files.split():

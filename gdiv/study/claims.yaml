@@ -88,6 +88,7 @@ rungs.*.test: ["m/yr", "{row}: the same error at the test sites"]
 
 # 09, other glaciers
 second.*.error: ["m/yr", "{row}: mean distance from the reference of a second glacier"]
+second.*.error_of_year: ["m/yr", "{row}: the same with the scenes of one year"]
 
 # 11, the whole stack
 stakes.*.sites: ["1", "{row}: number of stakes in the measured years"]
