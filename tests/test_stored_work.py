@@ -16,6 +16,7 @@ import yaml
 from real_sets import need_set
 from stack_folder import write_folder
 from tiny_study import NUMBERS, TinyStudy
+from two_layers import MIDDLE, make_cube
 
 import gdiv
 from gdiv.base.errors import StudyError
@@ -143,6 +144,16 @@ def test_weights_open_with_all_their_tensors(release, unpack):
     assert paths
     for path in paths:
         assert_same_numbers(gdiv.load_weights(path)[0], path)
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize("release", ["d31caabc", "8ab3afa0"])
+def test_a_stored_joint_raft_still_measures(release, unpack):
+    (path,) = unpack(release).rglob("joint-weights.safetensors")
+    cube = make_cube(masked=False, standing=0.5)
+    velocity = gdiv.velocity_from_raft(cube, network=path).isel(MIDDLE)
+    assert float(velocity.vx.median()) == pytest.approx(40, rel=0.15)
+    assert not velocity.repeats_label.any()
 
 
 @pytest.mark.parametrize("release", STUDIES)

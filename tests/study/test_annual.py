@@ -22,6 +22,8 @@ from gdiv.imagery.local.folder import describe_files
 from gdiv.imagery.local.folder_items import write_items
 from gdiv.imagery.useful import load_useful, select_useful
 from gdiv.pixels.textures import fractal_texture
+from gdiv.raft.joint_network import set_by_hand
+from gdiv.study import story
 from gdiv.study.annual import score_stack, solve_labels, solve_stack, stack_product
 from gdiv.study.own_glacier import describe_glacier
 from gdiv.study.stored.run_record import read_run, write_run
@@ -142,6 +144,20 @@ def test_the_stack_has_scenes_that_pairs_drop_and_names_a_damaged_one(
     assert product.attrs["scenes"] == "scene_20180801 scene_20190801 scene_20200801"
     assert float(at_centre(product).vx) == pytest.approx(15, abs=2)
     assert not list(tmp_path.glob("cache/gdiv/scenes/*"))
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_a_large_study_solves_its_stack_once_and_keeps_its_maps_lazy(study, tmp_path, monkeypatch):
+    study = copy_study(study, tmp_path)
+    monkeypatch.setattr("gdiv.study.job.tiled.MAX_VALUES", 10_000)
+    study.save("joint-labels", solve_stack(study, lazy=True))
+    monkeypatch.setattr("gdiv.stack.blocks.solve_block", None)
+    velocity = gdiv.predict_frames(story.open_labels(study), set_by_hand())
+    assert velocity.vx.chunks
+    study.save("mosaic-joint-raft", velocity)
+    assert float(at_centre(study.open("mosaic-joint-raft")).vx) == pytest.approx(20, abs=3)
+    assert float(at_centre(solve_stack(study)).vx) == pytest.approx(20, abs=1)
 
 
 @pytest.mark.slow
