@@ -44,10 +44,17 @@ def folder(tmp_path_factory):
         shutil.copy(folder / name, folder / "scenes")
 
     shutil.copytree(folder / "scenes", folder / "my-scenes")
+    shutil.copytree(folder / "scenes", folder / "other-scenes")
 
     ice = shapely.box(EAST + 600, NORTH - 2400, EAST + 2400, NORTH - 600)
     gate = shapely.LineString([(EAST + 1500, NORTH - 2400), (EAST + 1500, NORTH - 600)])
-    shapes = {"glacier": ice, "tongue": ice.buffer(-500), "gate": gate, "flowline": gate}
+    shapes = {
+        "glacier": ice,
+        "other": ice,
+        "tongue": ice.buffer(-500),
+        "gate": gate,
+        "flowline": gate,
+    }
     for name, shape in shapes.items():
         gpd.GeoDataFrame(geometry=[shape], crs=32632).to_file(folder / f"{name}.gpkg")
 

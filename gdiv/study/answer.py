@@ -34,6 +34,7 @@ def list_claims(quoted: str | None, field: Field) -> dict[str, float]:
     if headline and headline.below is not None:  # the speeds of still ice are noise
         headline = headline._replace(speed=np.nan, error=np.nan, fast=np.nan)
     values = {f"answer.{name}": getattr(headline, name, None) for name in Headline._fields}
+    values["answer.is_seasonal"] = 1.0 if values.pop("answer.during") else None
     known = {key: np.nan if value is None else value for key, value in values.items()}
     return known | {key: float(name == quoted) for name, key in CHOSEN.items()}
 
@@ -47,6 +48,7 @@ def state_answer(claims: Claims, subject: str = "ice") -> str:
     if "answer.share" not in values:
         return f"{advice} {reason}"
     headline = Headline._make(values.get(f"answer.{name}", np.nan) for name in Headline._fields)
-    headline = headline._replace(below=values.get("answer.below"))
+    during = "the seasons of its scenes" if values.get("answer.is_seasonal") else None
+    headline = headline._replace(below=values.get("answer.below"), during=during)
     doubt = [MOSTLY_DOUBTED] if headline.share < HALF else []
     return " ".join([advice, f"In it, {headline.state_speed(subject)}.", *doubt, reason])

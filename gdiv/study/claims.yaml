@@ -119,6 +119,7 @@ stack.peak_distance: ["km", "stack: its distance from the head of the centreline
 stack.speed: ["m/yr", "stack: median speed on the glacier"]
 answer.is_stack: ["1", "1 if the map to quote is the stack, else 0"]
 answer.is_network: ["1", "1 if the map to quote is the joint RAFT, else 0"]
+answer.is_seasonal: ["1", "1 if its speeds are those of a part of the year"]
 answer.speed: ["m/yr", "map to quote: mean speed of its trusted ice"]
 answer.error: ["m/yr", "map to quote: standard error of that mean"]
 answer.fast: ["m/yr", "map to quote: speed that the fastest 5 % of that ice exceed"]

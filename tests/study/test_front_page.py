@@ -49,6 +49,11 @@ def test_the_answer_has_the_mean_of_the_trusted_ice(trusted, is_warned):
     assert state_answer(claims_of("joint-raft", field)).startswith("Quote the joint RAFT.")
 
 
+def test_the_answer_names_speeds_of_a_part_of_the_year():
+    summer = Field(field_with_speed(30).dataset.assign_attrs(part_of_year="summer"))
+    assert "In it, in the seasons of its scenes, the" in state_answer(claims_of("stack", summer))
+
+
 def test_a_speed_without_a_known_error_is_still_stated():
     claims = claims_of("stack", field_with_speed(30))
     del claims["answer.error"]

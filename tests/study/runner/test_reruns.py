@@ -75,11 +75,11 @@ def test_only_a_run_by_hand_that_changes_something_is_undone(tiny):
 
 
 def test_one_cell_that_is_repeated_outdates_the_next(tiny):
-    study = tiny.begin("02")
-    study.save("cube", study.open("cube").assign_attrs(text="other"))
-    with pytest.raises(StudyError, match="'cube' changed; run notebook 02"):
-        tiny.begin("03").open("pairs")
-    tiny.begin("03").open("scenes")
+    study = tiny.begin("01")
+    study.save("items", [item | {"text": "other"} for item in study.open("items")])
+    with pytest.raises(StudyError, match="'items' changed; run notebook 01"):
+        tiny.begin("02").open("scenes")
+    tiny.begin("02").open("items")
 
 
 def test_a_result_that_a_program_has_put_in_place_is_used(tiny, capsys):
