@@ -8,6 +8,7 @@ import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from functools import partial
 from importlib.machinery import PathFinder
 from itertools import islice
 from operator import call
@@ -116,10 +117,8 @@ def in_parallel(function: Callable[[Item], Result], items: Sequence[Item]) -> It
 
     A task of Dask uses only its own thread, because Dask runs one on each core.
     """
-    import cv2
-
-    threads = min(cv2.getNumThreads(), count_cores(), FEW_THREADS, len(items))
-    if threads < 2 or threading.current_thread() is not threading.main_thread():
+    threads = _own_threads(len(items))
+    if threads < 2:
         yield from map(function, items)
         return
     with _reused_pool(threads) as pool:
@@ -128,6 +127,23 @@ def in_parallel(function: Callable[[Item], Result], items: Sequence[Item]) -> It
             waiting.append(pool.submit(function, item))
             yield waiting.pop(0).result()
         yield from (each.result() for each in waiting)
+
+
+def side_by_side(*jobs: Callable[[], Any]) -> list[Any]:
+    """Run a few long jobs on the threads of `in_parallel`; each job then uses only its own."""
+    threads = _own_threads(len(jobs))
+    if threads < 2:
+        return [job() for job in jobs]
+    with _reused_pool(threads) as pool:
+        return list(pool.map(call, jobs))
+
+
+def _own_threads(items: int) -> int:
+    import cv2
+
+    if threading.current_thread() is not threading.main_thread():
+        return 1
+    return min(cv2.getNumThreads(), count_cores(), FEW_THREADS, items)
 
 
 def showing_progress(title: str) -> AbstractContextManager[Any]:
@@ -227,24 +243,29 @@ def run_tasks(
 def stream_tasks(
     function: Callable[[Item], Result], items: Iterable[Item], name: str
 ) -> Iterator[tuple[int, Result]]:
-    """Yield the number and the result of each item as it ends, with few of either in memory.
+    """Make a Dask task of each item, and yield its number and its result as it ends.
 
-    Without a cluster, the items run one after the other in this thread, and may use all cores.
+    Few items and results are in memory at once. Without a cluster, the tasks run one after the
+    other in this thread, and each may use all cores.
     """
+    # Inside `partial`, Dask does not search an item for lazy arrays.
+    graph = (
+        delayed(partial(function, item))(dask_key_name=f"{name}-{uuid4().hex}") for item in items
+    )
     client = _client()
     if client is None or not has_cluster():
-        yield from enumerate(map(function, items))
+        yield from enumerate(task.compute(scheduler=get_sync) for task in graph)
         return
     from distributed import as_completed
 
-    waiting = enumerate(items)
+    waiting = enumerate(graph)
     running: dict[Any, int] = {}
     finished = as_completed(loop=client.loop)
     try:
         while True:
             # Each thread has its next task at hand, also on workers that have joined since.
-            for number, item in islice(waiting, max(2 * count_threads() - len(running), 0)):
-                task = client.submit(function, item, key=f"{name}-{uuid4().hex}")
+            for number, lazy in islice(waiting, max(2 * count_threads() - len(running), 0)):
+                task = client.compute(lazy)
                 running[task] = number
                 finished.add(task)
             if not running:

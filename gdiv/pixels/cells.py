@@ -87,7 +87,7 @@ class Cells:
 
     @cached_property
     def from_knots(self) -> Any:
-        """Matrix that interpolates to the cells from knots, which lie a patch apart in each zone."""
+        """Matrix that interpolates to the cells from knots, a patch apart in each zone."""
         first, part = np.divmod((self.places + 0.5) * CELL / PATCH + 0.5, 1)
         corners = np.indices((2, 2)).reshape(2, 1, -1)
         rows, columns = first.T.astype(np.intp)[..., None] + corners

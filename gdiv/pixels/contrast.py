@@ -7,7 +7,7 @@ spread. It keeps the texture that moves with the ice and removes most of the eff
 
 from collections.abc import Iterable
 from functools import partial
-from itertools import pairwise
+from itertools import compress, pairwise
 from typing import Any
 
 import cv2
@@ -15,6 +15,7 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.base.conventions import MAX_BRIGHTNESS
+from gdiv.base.parallel import in_parallel
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.enlargement import ENLARGED, measure_enlargement
 
@@ -177,16 +178,18 @@ def merge_bands(images: Image) -> tuple[Image, Series]:
     bands = sample.swapaxes(0, 1)
     sizes = np.array([np.median([measure_enlargement(image) for image in band]) for band in bands])
     is_fine = sizes < ENLARGED * sizes.min()
-    scores = np.array(
-        [_score(band) if fine else 0 for band, fine in zip(bands, is_fine, strict=True)]
-    )
+    scores = np.zeros(len(bands))
+    scores[is_fine] = list(in_parallel(_score, list(compress(bands, is_fine))))
     weights = scores / scores.sum() if scores.any() else np.eye(len(scores))[is_fine.argmax()]
     merged = np.full(images[:, 0].shape, np.nan, np.float32)
-    for out, scene in zip(merged, images, strict=True):
-        shown = np.flatnonzero(np.isfinite(scene).any((1, 2)) * weights)
+
+    def merge(number: int) -> None:
+        shown = np.flatnonzero(np.isfinite(images[number]).any((1, 2)) * weights)
         if shown.size:
-            logs = [log_brightness(band) for band in scene[shown]]
-            out[:] = np.exp(np.average(logs, 0, weights[shown].astype(np.float32)))
+            logs = [log_brightness(band) for band in images[number, shown]]
+            merged[number] = np.exp(np.average(logs, 0, weights[shown].astype(np.float32)))
+
+    list(in_parallel(merge, range(len(images))))
     return merged, weights
 
 

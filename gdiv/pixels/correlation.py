@@ -3,7 +3,7 @@
 A *volume* has a value for each patch and candidate, with the axes (patch, down, right).
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from itertools import product
 from typing import Any
@@ -12,6 +12,7 @@ import cv2
 import numpy as np
 from scipy import sparse
 
+from gdiv.base.parallel import in_parallel
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import PATCH, Numbers, number_cells, pool
 from gdiv.pixels.compilation import f32
@@ -98,12 +99,24 @@ class Correlator:
         flat = volume.reshape(len(volume), -1)
         _add(flat, own, padded, self._numbers, starts, taps, *weights, *work)
 
-    def total(self, pairs: Iterable[Any], speeds: Series, square: float) -> Image:
-        """Sum some pairs (first, second, interval) in a wide window, less the median of each."""
-        volume = np.zeros((self._numbers.max() + 1, len(speeds), len(speeds)), np.float32)
-        for first, second, interval, *_ in pairs:
-            self.add(volume, first, second, speeds * interval, square)
-        volume = add_neighbours(volume, self._numbers)
+    def sum_pairs(self, pairs: Sequence[Any], speeds: Series, square: float) -> Image:
+        """Sum some pairs (first, second, interval) at some speeds, in a wide window."""
+
+        def correlate(part: Sequence[Any]) -> Image:
+            volume = np.zeros((self._numbers.max() + 1, len(speeds), len(speeds)), np.float32)
+            for first, second, interval, *_ in part:
+                self.add(volume, first, second, speeds * interval, square)
+            return volume
+
+        # Always two parts, so that the sum does not depend on the number of threads.
+        volume, *others = in_parallel(correlate, [pairs[::2], pairs[1::2]][: 1 + (len(pairs) > 1)])
+        for other in others:
+            volume += other
+        return add_neighbours(volume, self._numbers)
+
+    def total(self, pairs: Sequence[Any], speeds: Series, square: float) -> Image:
+        """Return `sum_pairs`, less the median of each patch."""
+        volume = self.sum_pairs(pairs, speeds, square)
         volume -= np.median(volume[:, ::3, ::3], (1, 2), keepdims=True)
         return volume
 

@@ -13,7 +13,7 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.base.parallel import load_in_task
+from gdiv.base.parallel import load_in_task, side_by_side
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.sampling import pixel_grid
 from gdiv.pixels.windows import Window, overlap, whole_of, within
@@ -144,8 +144,9 @@ class Layers:
 
     def assemble(self) -> tuple[xr.Dataset, list[Departure]]:
         """Assemble the mean and the years; add where each year departs from the mean flow."""
-        velocity = self._mean()
-        years, departures = zip(*map(self._year, self._periods.spans), strict=True)
+        each_year = (partial(self._year, span) for span in self._periods.spans)
+        velocity, *found = side_by_side(self._mean, *each_year)
+        years, departures = zip(*found, strict=True)
         velocity = with_years(velocity, years)
         axes = {axis: (axis, values, layer_attributes(axis)) for axis, values in self._axes.items()}
         coordinates = axes | self._periods.coordinates(self._dates)

@@ -62,23 +62,54 @@ class Assessment(NamedTuple):
         return ~(self.filled | self.stationary)
 
 
-def assess(
-    given: Brightness, state: Solution, support: Support, check: Check
-) -> tuple[Assessment, dict[Span, Image]]:
-    """Assess a solution, and count the pairs between every two seasons in each cell."""
-    stack, cells = state.stack, state.stack.cells
+class Measures(NamedTuple):
+    """The part of an assessment that needs no held-out scenes."""
+
+    support: Support
+    variance: Image  # (cells, 2); (pixels per year)^2
+    rivals: Image  # the same of other motions that fit as well
+    counts: dict[Span, Image]  # pairs between every two seasons, in each cell
+    resolution: Image
+    interval: Image
+    lags: Image
+
+
+def measure_solution(state: Solution) -> Measures:
+    """Fit all pairs once more, to find how firmly they hold the solution."""
+    stack = state.stack
+    support = state.support(stack.pairs)
     rivals = rival_variance(state)  # before the equations take their memory
     system, gradients, counts = _gather(state)
+    longest = max(pair.lag for pair in stack.pairs)
+    staying = correlate_in_place(state, [pair for pair in stack.pairs if pair.lag == longest])
     parts = variance_parts(state, system, gradients, support)
-    interval = system.interval
-    count = np.sum(list(counts.values()), 0)
+    information = np.array([lag.information for lag in system.lags])
+    return Measures(
+        support=support,
+        variance=parts.sum(1) + held_back_variance(state, staying),
+        rivals=rivals,
+        counts=counts,
+        resolution=find_resolution(state, system),
+        interval=system.interval,
+        lags=information / (information.sum(0) + 1e-12),
+    )
 
+
+def assess(given: Brightness, state: Solution, measures: Measures, check: Check) -> Assessment:
+    """Flag each cell, and complete its errors."""
+    stack, cells = state.stack, state.stack.cells
+    support, interval = measures.support, measures.interval
+    count = np.sum(list(measures.counts.values()), 0)
+
+    # 1. Ice is stationary if it is too slow to measure, but keeps its texture.
     middle = np.hypot(*state.velocity.T) / state.prior.valley.profile
     unseen = STAYING.motion / np.maximum(interval, stack.interval)
     slowest = np.maximum(unseen, FLAGGING.drifts * drift_error(state))
     is_slow = cells.ice & (middle < slowest)
     is_slow |= cells.ice & may_be_misplaced(state)
     stationary = is_slow & (correlate_in_place(state, stack.main) > STAYING.lasts)
+
+    # 2. It is measured if the scenes confirm its motion, and that motion is a flow of ice.
     measured = _is_supported(state, support, check) & ~is_slow
     counterflow = find_counterflow(cells, state.velocity, stack.scenes.spacing)
     if stack.settings.counterflow:
@@ -88,29 +119,27 @@ def assess(
     if stack.settings.islands:
         measured &= ~find_islands(cells, measured, stationary, support.fitted)
     filled = (cells.ice & ~stationary & ~measured) | (count == 0)
-    # Scenes that would show a motion bound that of the still ice, also beside some that moves.
+
+    # 3. Scenes that would show a motion bound that of the still ice, also beside some that moves.
     is_bounded, slips, creep = measure_stillness(given, state, stationary)
     is_still = is_bounded and measured[cells.ice].mean() < USABLE
-    variance = parts.sum(1) + creep + fixed_variance(state, measured | (stationary & is_bounded))
-    longest = max(pair.lag for pair in stack.pairs)
-    staying = correlate_in_place(state, [pair for pair in stack.pairs if pair.lag == longest])
-    variance += held_back_variance(state, staying) + rivals * measured[:, None]
+
+    # 4. The ice that is neither measured nor bounded may move like the rest.
+    variance = measures.variance + creep + measures.rivals * measured[:, None]
+    variance += fixed_variance(state, measured | (stationary & is_bounded))
     variance = np.maximum(variance, (counterflow.error / 2) ** 2)  # two sigma cover it
     variance = np.maximum(variance, state.misplaced**2)  # misplaced seasons are a rival too
-
-    resolution = find_resolution(state, system)
-    information = np.array([lag.information for lag in system.lags])
     return Assessment(
         sigma=np.sqrt(variance),
         pairs=count,
         filled=filled,
         stationary=stationary,
-        resolution=resolution,
+        resolution=measures.resolution,
         interval=interval,
-        lags=information / (information.sum(0) + 1e-12),
+        lags=measures.lags,
         is_still=bool(is_still),
         slips=slips,
-    ), counts
+    )
 
 
 def _is_supported(state: Solution, support: Support, check: Check) -> Mask:

@@ -11,12 +11,14 @@ it in that place. Such edges are masked.
 """
 
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 import cv2
 import numpy as np
 import numpy.typing as npt
 
+from gdiv.base.parallel import in_parallel
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, pool, quantile_of_scenes
 from gdiv.pixels.contrast import log_brightness
@@ -114,16 +116,19 @@ def mask_passing_edges(images: Image) -> None:
     sample = shown[:: len(shown) // EDGES.scenes + 1]
     pixels = (image[np.isfinite(image)][::THINNING] for image in sample)
     usual = np.median([np.median(log_brightness(each)) for each in pixels])
-    levels = [_to_levels(image, usual) for image in sample]
+    levels = list(in_parallel(partial(_to_levels, usual=usual), sample))
     bare = _bare_surface(levels)
     limit = np.maximum(EDGES.weakest / EDGES.unit, EDGES.stronger * _usual_step(levels))
     margin = np.ones((2 * EDGES.margin + 1,) * 2, np.uint8)
-    for image in shown:
+
+    def mask(image: Image) -> None:
         level = _to_levels(image, usual)
         departure = (level.astype(np.int16) - bare + MIDDLE).clip(1, 255).astype(np.uint8)
         departure *= (level > 0) & (bare > 0)
         is_edge = np.minimum(_measure_steps(level), _measure_steps(departure)) > limit
         image[cv2.dilate(is_edge.astype(np.uint8), margin) > 0] = np.nan
+
+    list(in_parallel(mask, shown))
 
 
 def _to_levels(image: Image, usual: float) -> Levels:

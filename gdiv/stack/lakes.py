@@ -10,6 +10,7 @@ import cv2
 import numpy as np
 from scipy import ndimage
 
+from gdiv.base.parallel import in_parallel
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.contrast import DETAIL, local_contrast
 from gdiv.stack.scenes import Integers
@@ -47,7 +48,7 @@ WATER = Water()
 
 def find_lost_ice(band: Image, ice: Mask, seasons: Integers) -> Integers:
     """Find the season from which each pixel is water; a `band` of near infrared shows it best."""
-    water = np.array([_find_water(image, ice) for image in band])
+    water = np.array(list(in_parallel(lambda image: _find_water(image, ice), list(band))))
     lost = np.full(ice.shape, NEVER, np.int16)
     lasting = ice.copy()
     for season in np.unique(seasons)[::-1]:

@@ -60,6 +60,11 @@ def estimate_block(ice: Mask, scenes: int, bands: int) -> int:
     return _bytes(ice, _depth(scenes, bands))
 
 
+def holds_second_search(ice: Mask, scenes: int) -> bool:
+    """Check that a block leaves enough of the budget for two searches of its ice at once."""
+    return estimate_block(ice, scenes, 1) + PIXEL_BYTES * int(ice.sum()) <= BUDGET
+
+
 def _depth(scenes: int, bands: int) -> int:
     return scenes * max(SCENE_BYTES, FLOAT_BYTES * (bands + COPIES))
 

@@ -143,6 +143,11 @@ def collect_notes(
             "most ice seems still: it may be slow, or the scenes show only what stays in place; "
             "add scenes of late summer, or of more years"
         )
+    if slips := sorted({year for each in findings for year in each.slips}):
+        notes.append(
+            f"the ice stays in place in most years, but not in {', '.join(map(str, slips))}, as in "
+            "a slip; to map that, solve the summers before and after it alone"
+        )
     tied = {last for each in findings for first, last in each.tied if last - first == 1}
     if hidden := [year for year in differing if year in tied and differing[year].doubted]:
         notes.append(

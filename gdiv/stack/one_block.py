@@ -8,14 +8,16 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.base.errors import counted
+from gdiv.base.parallel import side_by_side
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, Cells, coarsen
-from gdiv.stack.assessment import Assessment, assess
+from gdiv.stack.assessment import Assessment, Measures, assess, measure_solution
 from gdiv.stack.cross_validation import Check, cross_validate
-from gdiv.stack.events import find_events
+from gdiv.stack.events import Event, find_events
 from gdiv.stack.fitting import Stack
 from gdiv.stack.history import History, trace_history
 from gdiv.stack.lakes import NEVER
+from gdiv.stack.layout import holds_second_search
 from gdiv.stack.months import Spurt, find_spurts, measure_months
 from gdiv.stack.pairing import at_most
 from gdiv.stack.preparation import Prepared, Problem, prepare_block, to_contrast
@@ -84,10 +86,10 @@ class _Stages(NamedTuple):
     """Results of the stages."""
 
     state: Solution
-    support: Support
+    measures: Measures
     check: Check
     assessment: Assessment
-    counts: dict[Span, Image]  # pairs between every two seasons, in each cell
+    events: dict[Span, Event]
 
 
 def solve_block(problem: Problem, block: tuple[Image, Mask, Mask]) -> Block | None:
@@ -135,11 +137,17 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     report("solving")
     state = converge(state, pairs, varies=settings.unsteady)
 
-    # 5. The check and the errors change no vector.
-    report("checking the solution with scenes that are held out")
-    support = state.support(pairs)
-    check = cross_validate(state, reach)
-    return _Stages(state, support, check, *assess(given, state, support, check))
+    # 5. Check the solution, measure its errors, and search each period for a surge. None of these
+    # changes the solution, so they run side by side if the memory holds a second search.
+    report("checking the solution with scenes that are held out, and searching each year")
+    jobs = (
+        partial(cross_validate, state, reach),
+        partial(measure_solution, state),
+        partial(find_events, state, limit) if settings.unsteady and settings.events else dict,
+    )
+    has_room = holds_second_search(scenes.ice, len(scenes.years))
+    check, measures, events = side_by_side(*jobs) if has_room else [job() for job in jobs]
+    return _Stages(state, measures, check, assess(given, state, measures, check), events)
 
 
 def _exceeds(stages: _Stages, plan: Plan, finest: Plan) -> bool:
@@ -151,13 +159,11 @@ def _exceeds(stages: _Stages, plan: Plan, finest: Plan) -> bool:
 
 def _describe(problem: Problem, prepared: Prepared, stages: _Stages, plan: Plan) -> Block:
     """Add the periods and the findings to a solution."""
-    state, support, check, assessment, counts = stages
+    state, measures, check, assessment, events = stages
     given, lost = prepared.given, prepared.lost
     settings, stack, factor = problem.settings, state.stack, plan.factor
-    report("searching each summer and year")
     varies = settings.unsteady
-    events = find_events(state, problem.limit / factor) if varies and settings.events else {}
-    trace = partial(trace_history, state, support, counts, events)
+    trace = partial(trace_history, state, measures.support, measures.counts, events)
     spans = find_spans(problem.seasons, False)
 
     outlined = coarsen(given.ice, factor) > 0

@@ -14,6 +14,7 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.files import replacing
 from gdiv.base.home import expand_home
 from gdiv.base.installation import __version__
+from gdiv.base.parallel import single_blas_thread
 from gdiv.imagery.files.bands import find_band
 from gdiv.imagery.grid import with_crs
 from gdiv.imagery.local.image import SYNTHETIC_MARK
@@ -187,7 +188,8 @@ class SolvedStack:
         self._fill = fill
         self._ice = cube.glacier.values
         stable = cube.stable.values if "stable" in cube else np.zeros_like(self._ice)
-        scenes = ScreenedCube(cube, self._ice, stable)
+        with single_blas_thread():
+            scenes = ScreenedCube(cube, self._ice, stable)
         #: The scenes that were solved: those of the given cube without empty dates and copies.
         self.cube = cube = scenes.cube
         problem = describe_problem(cube, max_speed, settings)

@@ -13,12 +13,11 @@ from typing import Any, NamedTuple
 import cv2
 import numpy as np
 
-from gdiv.base.parallel import in_parallel
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, PATCH, blur, number_cells, pool
 from gdiv.pixels.compilation import f32
 from gdiv.pixels.contrast import VARIANCE
-from gdiv.pixels.correlation import Correlator, add_neighbours
+from gdiv.pixels.correlation import Correlator
 from gdiv.pixels.semi_global import sum_along_paths
 from gdiv.stack.pairing import ANNUAL, Pairs, at_most, typical_interval
 from gdiv.stack.scenes import Scenes
@@ -125,18 +124,7 @@ class Searcher:
 
     def _scores(self, pairs: Pairs, speeds: Series) -> Image:
         """Standard score of the correlation of all pairs, for each patch and velocity."""
-        square = SEARCH.square * (len(pairs) > 1)
-
-        def correlate(part: Pairs) -> Image:
-            volume = np.zeros((self.patches.sum(), len(speeds), len(speeds)), np.float32)
-            for i, j, interval, *_ in part:
-                self._moving.add(volume, i, j, speeds * interval, square=square)
-            return volume
-
-        # Always two parts, so that the sum does not depend on the number of threads.
-        total = add_neighbours(
-            np.add(*in_parallel(correlate, [pairs[::2], pairs[1::2]])), self._numbers
-        )
+        total = self._moving.sum_pairs(pairs, speeds, SEARCH.square * (len(pairs) > 1))
         every = max(len(speeds) // 13, 2)
         sample = np.sort(total[:, ::every, ::every].reshape(len(total), -1))
         middle = sample[:, [sample.shape[1] // 2]]
