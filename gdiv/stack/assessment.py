@@ -111,7 +111,7 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
 
     # 2. It is measured if the scenes confirm its motion, and that motion is a flow of ice.
     measured = _is_supported(state, support, check) & ~is_slow
-    counterflow = find_counterflow(cells, state.velocity, stack.scenes.spacing)
+    counterflow = find_counterflow(cells, state.velocity, stack.interval)
     if stack.settings.counterflow:
         measured &= ~counterflow.flagged
     if stack.settings.slow_edges:

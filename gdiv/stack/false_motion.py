@@ -34,8 +34,9 @@ APPROACH = 4 * WINDOW
 OPPOSED = -0.5
 #: Part of a window that must cross the flow for its middle to be flagged too.
 MIXED = 0.2
-#: Speed at which the cliffs under debris melt back, m/yr, as on the Zmutt Glacier.
-MELT = 10.0
+#: Motion up to which melting cliffs can set the direction, pixels in the main interval. Those of
+#: the Zmutt Glacier retreat by about one.
+MELT = 1.5
 
 
 class Counterflow(NamedTuple):
@@ -45,7 +46,7 @@ class Counterflow(NamedTuple):
     error: Image  # (cells, 2); pixels per year
 
 
-def find_counterflow(cells: Cells, velocity: Image, spacing: float) -> Counterflow:
+def find_counterflow(cells: Cells, velocity: Image, interval: float) -> Counterflow:
     """Compare the motion near the end of each path with the main flow that arrives there."""
     # 1. Follow each path until it comes near an end.
     ice = cells.ice
@@ -53,8 +54,7 @@ def find_counterflow(cells: Cells, velocity: Image, spacing: float) -> Counterfl
     heading = velocity / (speed[:, None] + 1e-9)
     following = _next_cells(cells, heading)
     is_end = np.bincount(_path_ends(following), minlength=cells.count) > 0
-    distance = cells.distance_from(is_end)
-    is_near = ice & (distance < APPROACH)
+    is_near = ice & (cells.distance_from(is_end) < APPROACH)
     arrivals = _path_ends(np.where(is_near[ice], np.arange(len(following)), following))
 
     # 2. Each path counts by the speed at its start, so a large glacier outweighs its snout.
@@ -63,15 +63,16 @@ def find_counterflow(cells: Cells, velocity: Image, spacing: float) -> Counterfl
     main /= np.hypot(*main.T)[:, None] + 1e-9
     cosine = (heading * main).sum(1)
 
-    # 3. A path that arrives against that flow is false as a whole, one that crosses it only there.
-    is_false = is_near & (cosine < CROSSING) & main.any(1)
-    is_false[ice] |= (cosine < OPPOSED)[arrivals]
-    flagged = cells.smooth(is_false, WINDOW) > MIXED
+    # 3. A path that arrives against that flow is false wherever it does not follow it. Slow motion
+    # across the flow is false only near the end, since a faster lobe may spread.
+    may_be_melt = is_near & (speed * interval < MELT) & main.any(1)
+    flagged = cells.smooth(may_be_melt & (cosine < CROSSING), WINDOW) > MIXED
+    is_astray = (heading[ice] * main[arrivals]).sum(1) < CROSSING
+    flagged[ice] |= is_astray & (cosine < OPPOSED)[arrivals]
 
-    # 4. A smaller motion across the flow may be melting cliffs too.
-    across = np.abs(velocity - (speed * cosine)[:, None] * main).clip(0, MELT / spacing)
-    nearness = ice * (2 - distance / APPROACH).clip(0, 1)
-    return Counterflow(flagged, nearness[:, None] * across)
+    # 4. At a smaller angle, the motion across the flow still counts as an error.
+    across = np.abs(velocity - (speed * cosine)[:, None] * main)
+    return Counterflow(flagged, cells.smooth(may_be_melt, WINDOW)[:, None] * across)
 
 
 def _next_cells(cells: Cells, heading: Image) -> Numbers:

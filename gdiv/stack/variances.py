@@ -34,7 +34,7 @@ class Scales:
 
     #: Weight of the prior at which these factors hold. Images that ask for less, as real ones do,
     #: have a rougher flow or errors that their scenes share.
-    usual_stiffness: float = 2.0
+    usual_stiffness: float = 1.7
     #: Error across the flow relative to that along it, where the support is weak.
     across: float = 0.5
     #: Error relative to the speed, since real ice is not steady and pairs sample its time unevenly.
