@@ -114,6 +114,13 @@ def _pad_to_patches(layers: Any) -> Any:
 class Labels:
     """A solved stack with its registered scenes, from `gdiv.label_frames`.
 
+    Parameters
+    ----------
+    cube : xarray.Dataset
+        A standard cube.
+    max_speed, folder, store : float, pathlib.Path, pathlib.Path
+        The options of `gdiv.label_frames`, or None; `folder` is its ``checkpoints``.
+
     Attributes
     ----------
     velocity : xarray.Dataset

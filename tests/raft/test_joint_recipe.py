@@ -136,7 +136,7 @@ def test_one_call_trains_and_leaves_no_checkpoint(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
-def test_wrong_arguments_are_refused_with_their_cure(labels, network):
+def test_wrong_arguments_are_refused_with_their_remedy(labels, network):
     with pytest.raises(ValueError, match="at least one step"):
         gdiv.velocity_from_raft(None, steps=0)
     with pytest.raises(ValueError, match=r"load_weights\(path\)\[0\]"):
@@ -198,8 +198,8 @@ def test_ice_beyond_the_reach_repeats_the_labels_and_is_scored_apart(icefall, ne
     with rasterio.open(tmp_path / "repeats_label.tif") as file:
         np.testing.assert_array_equal(file.read(1), repeated)
 
-    spoilt = velocity.assign(vx=velocity.vx + 100 * velocity.repeats_label)
-    scores = gdiv.compare_with_truth(spoilt, velocity, ice)
+    degraded = velocity.assign(vx=velocity.vx + 100 * velocity.repeats_label)
+    scores = gdiv.compare_with_truth(degraded, velocity, ice)
     assert scores["own_rmse"] == 0 < scores["rmse"]
     assert scores["repeated"] == pytest.approx(repeated[ice].mean())
 
@@ -282,6 +282,14 @@ def test_blocks_give_one_lazy_map_and_a_sample_of_the_labels(
     assert lazy.annual_vx.chunks
     for name in ("vx", "v_error", "flags", "annual_vy", "repeats_label"):
         np.testing.assert_allclose(lazy[name], whole[name], atol=0.01)
+
+
+def test_a_cluster_gives_the_same_map(velocity, network):
+    from distributed import Client
+
+    with Client(n_workers=1, threads_per_worker=1, dashboard_address=None, host="127.0.0.1"):
+        remote = gdiv.velocity_from_raft(render(40), network=network)
+    np.testing.assert_allclose(remote.vx, velocity.vx, atol=0.05)
 
 
 def test_the_blocks_wait_on_disk_only_as_long_as_their_labels(monkeypatch, tmp_path):

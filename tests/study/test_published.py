@@ -45,8 +45,8 @@ def test_sentences_whose_claims_a_run_lacks_are_omitted():
         {pairs.shift:.1f} px, not 0.5 px. No claim."""
     claims = {"pairs.shift": {"value": 3.04}}
     assert fill_in_claims(text, claims) == "The ice moves by 3.0 px, not 0.5 px. No claim."
-    with pytest.raises(StudyError, match="no claim 'pairs.shft'"):
-        fill_in_claims("{pairs.shft:.1f}", claims)
+    with pytest.raises(StudyError, match="no claim 'pairs.shiff'"):
+        fill_in_claims("{pairs.shiff:.1f}", claims)
 
 
 def test_a_percentage_has_a_space_before_its_sign():

@@ -12,15 +12,13 @@ from gdiv.study.study import Study
 CLOSE_UP, BARE = 100, 0.3
 
 
-def sample_window(study: Study, pixels: int | None = None) -> dict[str, slice]:
+def sample_window(study: Study) -> dict[str, slice]:
     """Choose the part of a study for experiments that would take too long on a large glacier.
 
     Parameters
     ----------
     study : gdiv.study.study.Study
         Study that has its ``masks``.
-    pixels : int, optional
-        Most pixels of the part, in place of the limits below.
 
     Returns
     -------
@@ -29,8 +27,7 @@ def sample_window(study: Study, pixels: int | None = None) -> dict[str, slice]:
         and otherwise the square of 1,024 pixels with the most ice.
     """
     ice = study.open("masks").glacier.values
-    limit, side = (pixels, math.isqrt(pixels)) if pixels else (LARGE, SAMPLE_SIDE)
-    return ice_window(ice, side if ice.size > limit else max(ice.shape))
+    return ice_window(ice, SAMPLE_SIDE if ice.size > LARGE else max(ice.shape))
 
 
 def find_bare_ice(study: Study) -> dict[str, slice]:
