@@ -3,6 +3,7 @@
 A *volume* has a value for each patch and candidate, with the axes (patch, down, right).
 """
 
+import math
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from itertools import product
@@ -11,6 +12,7 @@ from typing import Any
 import cv2
 import numpy as np
 from scipy import sparse
+from scipy.interpolate import CubicSpline
 
 from gdiv.base.parallel import in_parallel
 from gdiv.pixels.arrays import Image, Mask, Series
@@ -44,6 +46,8 @@ NEIGHBOUR = 0.6
 #: Energy that is added to a window, relative to the typical one; else a window with little data
 #: reaches a high correlation by chance.
 FLOOR = 0.04
+#: Step between shifts from which a correlation can be interpolated, pixels.
+RESOLVED = 0.7
 #: Rows of shifts that are summed at once, one per register. Eight sums keep two multipliers busy
 #: that each take four cycles.
 ROWS = 8
@@ -115,10 +119,19 @@ class Correlator:
         return add_neighbours(volume, self._numbers)
 
     def total(self, pairs: Sequence[Any], speeds: Series, square: float) -> Image:
-        """Return `sum_pairs`, less the median of each patch."""
-        volume = self.sum_pairs(pairs, speeds, square)
+        """Return `sum_pairs`, less the median of each patch.
+
+        Short pairs hardly differ between neighbouring speeds, so they are summed at fewer.
+        """
+        longest = max((abs(interval) for _, _, interval, *_ in pairs), default=0.0)
+        needed = 2 * max(math.ceil(speeds[-1] * longest / RESOLVED), 3) + 1
+        fewer = np.linspace(speeds[0], speeds[-1], min(needed, len(speeds)))
+        volume = self.sum_pairs(pairs, fewer, square)
         volume -= np.median(volume[:, ::3, ::3], (1, 2), keepdims=True)
-        return volume
+        if len(fewer) == len(speeds):
+            return volume
+        weights = CubicSpline(fewer, np.eye(len(fewer)))(speeds).astype(np.float32)
+        return weights @ (volume @ weights.T.copy())
 
 
 def _with_scale(image: Image, patches: Mask) -> tuple[Image, Any]:

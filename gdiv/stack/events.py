@@ -50,8 +50,10 @@ class Events:
     refined: float = 0.5
     #: Cells of the smallest event: about one window of the fit.
     smallest: int = 60
-    #: Difference from the mean motion that the speed factor cannot follow, pixels.
+    #: Difference from the mean motion that the speed factor cannot follow, pixels; and its least
+    #: part of the speed nearby, since the mean misses the margins of fast ice by pixels too.
     beyond: float = 1.2
+    relative: float = 0.15
     #: Cosine between an event and the mean flow, and the error of that flow, pixels per year.
     aligned: float = 0.95
     undirected: float = 0.2
@@ -220,12 +222,14 @@ class _Search:
         cells, searcher, interval = self._cells, self._searcher, typical_interval(pairs)
         fastest = min(EVENTS.reach[pairs[0].lag == ANNUAL] / interval, self.limit)
         nothing = expected, np.zeros(cells.count, bool)
+        nearby = self._state.prior.local_speed(expected, 0.0)
+        least = np.maximum(EVENTS.beyond / interval, EVENTS.relative * nearby)
 
         def differs(velocity: Image) -> Mask:
             # Shadows and snow lines move in any direction; ice that moves keeps its own.
             along = (velocity * expected).sum(1) / (np.hypot(*velocity.T) + 1e-9)
             ahead = along >= EVENTS.aligned * np.hypot(*expected.T) - EVENTS.undirected
-            apart = np.hypot(*(velocity - expected).T) * interval > EVENTS.beyond
+            apart = np.hypot(*(velocity - expected).T) > least
             return cells.ice & ahead & apart & (np.hypot(*velocity.T) * interval > SEARCH.distinct)
 
         if guide is None:

@@ -140,10 +140,10 @@ def follow_ice(velocity: Image, leads: Image | None, pair: Pair) -> Image:
 
     `leads` (scenes, cells) are the years by which it is ahead of steady flow (`seasons.py`).
     """
-    years = np.float32(pair.interval) + (
-        0 if leads is None else leads[pair.second] - leads[pair.first]
-    )
-    return np.stack([years * each for each in velocity.T], 1)
+    if leads is None:
+        return np.float32(pair.interval) * velocity
+    years = np.float32(pair.interval) + leads[pair.second] - leads[pair.first]
+    return years.repeat(2).reshape(-1, 2) * velocity  # several times faster than broadcasting
 
 
 @dataclass

@@ -26,6 +26,8 @@ class Stating:
     missed: float = 0.45
     #: Speed factor above the usual one from which a period is named in a warning.
     surge: float = 0.6
+    #: Part of the usual speed by which an event must differ to be named too.
+    departs: float = 0.25
     #: Error relative to the spread of the prior above which a value would mostly repeat the prior.
     carried: float = 0.3
     #: Largest relative error of a cycle that is given; most glaciers vary by less than twice that.
@@ -92,15 +94,21 @@ def trace_history(
     total_speed += sum(np.hypot(*events.get(n, calm).extra.T).sum() for n in spans) / len(spans)
     # Warped scenes add the same false motion to slow and to fast ice.
     warp = 2**0.5 * VARIATION.season_error[speed_factor.is_adrift] * (len(spans) > 1)
-    usual_speed_factor = np.median(speed_factors @ speed_factor.amounts.T, 0)
+    usual_factor = 1 + np.median(speed_factors @ speed_factor.amounts.T, 0)
+    speed = np.hypot(*state.velocity.T)
     # Where the mean is unknown, as in an icefall, an event may be the usual motion.
     shown = support.fitted > STATING.expected
-    is_known = shown | (np.hypot(*state.velocity.T) * state.stack.interval < STAYING.motion)
+    is_known = shown | (speed * state.stack.interval < STAYING.motion)
     periods = {}
     for span, own, change, count in zip(spans, speed_factors, changes, pairs, strict=True):
         event = events.get(span, calm)
+        factor = (1 + speed_factor.amounts @ own).clip(0).astype(np.float32)
+        # On fast ice, an event of a pixel or two only corrects the speed factor.
+        departure = np.hypot(*(state.velocity * (factor - usual_factor)[:, None] + event.extra).T)
+        departs = event.measured & (departure > STATING.departs * usual_factor * speed)
+        is_faster = factor - usual_factor > STATING.surge
         periods[span] = Period(
-            speed_factor=(1 + speed_factor.amounts @ own).clip(0).astype(np.float32),
+            speed_factor=factor,
             extra=event.extra,
             error=speed_factor.error(change).astype(np.float32),
             extra_error=event.error,
@@ -110,11 +118,7 @@ def trace_history(
             ),
             pairs=count,
             measured=event.measured,
-            surging=is_known
-            & (
-                event.measured
-                | (speed_factor.amounts @ own - usual_speed_factor > STATING.surge) & shown
-            ),
+            surging=is_known & (departs | is_faster & shown),
             doubted=(event.doubted | _is_missed(state, support, span)) & ~event.measured,
         )
 

@@ -36,7 +36,7 @@ class Limits:
     widest: float = 36.0  # the cost grows with its square
     margin: float = 1.25  # factor over the speed that was found
     joining: float = 24.0  # up to which longer pairs join the second search
-    pairs: tuple[int, int] = (48, 96)  # most of a lag class, in the first and the second search
+    pairs: tuple[int, int] = (32, 96)  # most of a lag class, in the first and the second search
 
 
 @dataclass(frozen=True)

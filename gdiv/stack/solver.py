@@ -20,10 +20,11 @@ all pairs, plus a prior, by Gauss-Newton steps. `one_block.py` has the stages ar
 import logging
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 
 import numpy as np
 
+from gdiv.base.parallel import side_by_side
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, GROUND, pool
 from gdiv.pixels.equations import Equations, Subspace
@@ -275,43 +276,47 @@ def take_step(
     Also return the mean length of the step on the ice, pixels. A step that `registers` uses up the
     registered scenes of the given state.
     """
+    # 1. Fit all pairs, and let their scores weigh the lag classes.
     registers &= not state.is_placed
     evidence = _gather(state, pairs, registers, varies)
-    has_ground = bool(state.still_ground.any())
-    nearby = state.prior.local_speed(state.velocity, 0.0)
     if state.stack.settings.has_masks:
+        nearby = state.prior.local_speed(state.velocity, 0.0)
         state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
-    system = System(state, [state.weigh(each, lag) for lag, each in enumerate(evidence.lags)])
-    before = state
-    state = _improve_velocity(state, system)
-    if varies:
-        state = replace(
-            state, speed_factor=state.speed_factor.improved(evidence.gradients, has_ground)
-        )
+
+    # 2. Each group of unknowns takes its own step.
+    before, has_ground = state, bool(state.still_ground.any())
+    (state, system), speed_factor, registration = side_by_side(
+        partial(_improve_velocity, before, evidence),
+        partial(before.speed_factor.improved, evidence.gradients, has_ground),
+        partial(_improve_registration, before, evidence),
+    )
+    state = replace(state, speed_factor=speed_factor, registration=registration)
+
+    # 3. Part the uniform velocity from the shifts, and resample the scenes.
     if registers:
-        state = _improve_registration(state, evidence, system)
-    motion = np.hypot(*(state.velocity - before.velocity).T) * system.interval
-    in_time = np.hypot(*state.velocity.T) * (
-        state.speed_factor.leads - before.speed_factor.leads
-    ).std(0)
-    motion = np.hypot(motion, in_time)
-    return state, float(motion[state.stack.cells.ice].mean())
+        state = _remove_drift(state, evidence, system)
+        # The callers of the solver would otherwise keep two earlier copies of all scenes alive.
+        memory = state.registered.give_up()
+        state = replace(state, registered=state.registration.apply(state.stack.scenes, memory))
+
+    in_space = np.hypot(*(state.velocity - before.velocity).T) * system.interval
+    in_time = np.hypot(*state.velocity.T) * (speed_factor.leads - before.speed_factor.leads).std(0)
+    return state, float(np.hypot(in_space, in_time)[state.stack.cells.ice].mean())
 
 
-def _improve_registration(state: Solution, evidence: Evidence, system: System) -> Solution:
+def _improve_registration(state: Solution, evidence: Evidence) -> Registration:
+    """Take the step of the shifts and of the maps, if the evidence has any."""
+    if not evidence.offsets:
+        return state.registration
     shifts = state.registration.shifts + solve_shifts(state.stack.scenes, evidence.offsets)
     maps = solve_maps(state.registration.maps, evidence.maps, state.stack.cells)
-    if not state.stack.settings.view_maps:
-        maps[:] = np.median(maps, (1, 2), keepdims=True)
-    state = _remove_drift(replace(state, registration=Registration(shifts, maps)), evidence, system)
-    # The callers of the solver would otherwise keep two earlier copies of all scenes alive.
-    memory = state.registered.give_up()
-    return replace(state, registered=state.registration.apply(state.stack.scenes, memory))
+    return Registration(shifts, maps)
 
 
-def _improve_velocity(state: Solution, system: System) -> Solution:
+def _improve_velocity(state: Solution, evidence: Evidence) -> tuple[Solution, System]:
     """Take the step of the velocity, and let the images choose the weight of the prior."""
     stack, ice = state.stack, state.stack.cells.ice
+    system = System(state, [state.weigh(each, lag) for lag, each in enumerate(evidence.lags)])
     step = system.step
     if stack.settings.restored_speed:
         step = restore_speed(stack.cells, system.equations, state.velocity, step)
@@ -319,11 +324,9 @@ def _improve_velocity(state: Solution, system: System) -> Solution:
     factor = favoured_factor(equations, system.rows, system.solver, on_ice, state.stiffness)
     length = np.hypot(*step.T) * system.interval
     stride = np.clip(STEPS.longest / np.maximum(length, 1e-6), 1, STEPS.stride)
-    return replace(
-        state,
-        velocity=(state.velocity + stride[:, None] * step).astype(np.float32),
-        stiffness=float(np.clip(factor, *STEPS.stiffness)),
-    )
+    velocity = (state.velocity + stride[:, None] * step).astype(np.float32)
+    stiffness = float(np.clip(factor, *STEPS.stiffness))
+    return replace(state, velocity=velocity, stiffness=stiffness), system
 
 
 def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Solution:

@@ -219,7 +219,9 @@ class SpeedFactor:
         return float(np.sqrt(variance))
 
     def improved(self, gradients: dict[Pair, Gradient], has_ground: bool) -> Self:
-        """Take a Gauss-Newton step, from the largest scale to the smallest."""
+        """Take a Gauss-Newton step, from the largest scale to the smallest; none without pairs."""
+        if not gradients:
+            return self
         first, second = np.array([pair[:2] for pair in gradients]).T
         modes = self._modes[second] - self._modes[first]
         intervals = np.array([pair.interval for pair in gradients])

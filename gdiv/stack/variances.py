@@ -42,6 +42,9 @@ class Scales:
     #: Error of the direction, radians. The prior and the walls turn the flow by about a degree,
     #: however many scenes there are.
     turned: float = 0.02
+    #: Part of the speed that the profile removes at a wall. Ice may slide there, or be dead, and the
+    #: images cannot correct a profile that is pixels off.
+    wall: float = 0.3
     #: Path of the ice through all scenes below which no pair parts the two layers, pixels.
     short_path: float = 2.5
     #: Random fields with which the freedom that the prior leaves is sampled.
@@ -107,6 +110,8 @@ def fixed_variance(state: Solution, measured: Mask) -> Image:
     across = state.velocity[:, ::-1] / (np.sqrt(square)[:, None] + 1e-9)
     local = state.prior.local_speed(state.velocity, 0.0) * cells.ice
     variance += (ERRORS.turned * local[:, None] * across) ** 2
+    assumed = (1 / state.prior.valley.profile - 1)[:, None] * state.velocity
+    variance += (ERRORS.wall * assumed) ** 2
     if not stack.separable:
         variance += (ERRORS.orbit_error[not state.at_rest.any()] / stack.interval) ** 2
     return (variance + suspect_drift(state) ** 2).astype(np.float32)

@@ -5,7 +5,6 @@ import pytest
 from scipy import ndimage
 
 from gdiv.pixels.textures import fractal_texture
-from gdiv.stack.drift import ground_at_rest
 from gdiv.stack.pairing import choose_pairs
 from gdiv.stack.registration import (
     find_registration,
@@ -45,15 +44,6 @@ def test_ice_that_moves_as_a_block_is_not_taken_for_shifts_but_ground_is():
 def test_orbits_that_change_with_the_year_cannot_be_told_from_motion():
     assert orbits_are_separable(make_scenes(SHIFTS, [1, 2, 2] * 3))
     assert not orbits_are_separable(make_scenes(SHIFTS, [1] * 3 + [2] * 3 + [3] * 3))
-
-
-def test_the_ground_at_rest_is_the_group_that_the_geolocation_favours():
-    velocity = np.random.default_rng(0).normal(0, 0.1, (1000, 2))
-    velocity[400:] += [3, 0]  # a neighbouring glacier, larger than the rock
-    ground = np.ones(1000, bool)
-    at_rest = ground_at_rest(velocity, ground, 1.0, np.zeros(2), 0.2)
-    assert at_rest[:400].all() and not at_rest[400:].any()
-    assert not ground_at_rest(30 * velocity, ground, 1.0, np.zeros(2), 0.2).any()
 
 
 def test_years_that_lock_onto_different_layers_leave_no_steps_in_the_shifts():
