@@ -50,3 +50,20 @@ def make_cube(
         axes | {"time": ("scene", dates), "orbit": ("scene", orbits)},
         {"crs": "EPSG:32632"},
     )
+
+
+def render_flow(speed, ice, dates=DATES):
+    """One texture, of which each pixel moves east at its speed, m/yr; all else is stable ground."""
+    rng = np.random.default_rng(0)
+    rows, columns = np.indices(ice.shape, float)
+    images = []
+    for year in np.asarray((dates - dates.mean()).days) / 365.25:
+        dy, dx = rng.normal(0, 0.2, 2)
+        points = [rows + dy, columns + dx - year * speed / 10]
+        level = ndimage.map_coordinates(_texture(512, 0.8, 1), points, mode="grid-wrap")
+        images.append(0.4 * np.exp(0.1 * (level + 0.3 * rng.normal(size=ice.shape))))
+    return xr.Dataset(
+        {"reflectance": (("time", "y", "x"), np.float32(images)), "glacier": (("y", "x"), ice)},
+        {"time": dates, "y": 5_090_000 - 10 * rows[:, 0], "x": 500_000 + 10 * columns[0]},
+        {"crs": "EPSG:32632"},
+    )

@@ -29,7 +29,7 @@ class Drift:
     majority: float = 0.3
     #: Sigma of the window in which the noise of the ground averages out, pixels.
     window: float = 12.0
-    #: Smallest difference at which two such averages are told apart, pixels in the main interval.
+    #: Smallest difference at which two such averages are distinct, pixels in the main interval.
     resolved: float = 0.1
     #: Odds that the geolocation of the scenes has a trend far beyond its usual errors.
     misplaced: float = 0.1

@@ -13,7 +13,7 @@ from gdiv.stack.one_block import Findings
 from gdiv.stack.preparation import Problem
 from gdiv.stack.seasons import ENOUGH_SEASONS
 from gdiv.stack.variances import ERRORS
-from gdiv.stack.verdict import NO_DATA_CURE, name_lack_of_data, shows_motion
+from gdiv.stack.verdict import NO_DATA_REMEDY, name_lack_of_data, shows_motion
 from gdiv.velocity.derived.same_ice import LARGE_GAP, hidden_shares
 from gdiv.velocity.flags import HALF, has_flag, is_trusted, share_flagged
 from gdiv.velocity.speeds import format_speed
@@ -87,7 +87,7 @@ def name_moving_ground(share: float) -> list[str]:
 
 def name_hidden_ice(share: float) -> list[str]:
     """List the note on a share of the ice that fewer than two scenes show, if it is most."""
-    return [f"{name_lack_of_data(share)}; {NO_DATA_CURE}"] if share > HALF else []
+    return [f"{name_lack_of_data(share)}; {NO_DATA_REMEDY}"] if share > HALF else []
 
 
 def warn_of_notes(velocity: xr.Dataset) -> None:

@@ -1,8 +1,9 @@
 """Solve and assess one block of a stack; `_run_stages` has the stages of the method in order."""
 
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from scipy import ndimage
@@ -140,7 +141,7 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     # 5. Check the solution, measure its errors, and search each period for a surge. None of these
     # changes the solution, so they run side by side if the memory holds a second search.
     report("checking the solution with scenes that are held out, and searching each year")
-    jobs = (
+    jobs: tuple[Callable[[], Any], ...] = (
         partial(cross_validate, state, reach),
         partial(measure_solution, state),
         partial(find_events, state, limit) if settings.unsteady and settings.events else dict,

@@ -23,11 +23,11 @@ from gdiv.imagery.local.own_data import StackError
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.windows import Window
 from gdiv.stack.layout import place_blocks
-from gdiv.stack.verdict import NO_DATA_CURE
+from gdiv.stack.verdict import NO_DATA_REMEDY
 
 #: Scenes that are read at once. Their chunks may be much larger than the block.
 BATCH = 4
-COPIES_CURE = "use each scene once, with its own date, and leave its gaps empty"
+COPIES_REMEDY = "use each scene once, with its own date, and leave its gaps empty"
 
 
 class Losses(NamedTuple):
@@ -91,7 +91,7 @@ class ScreenedCube:
         partly = pd.DatetimeIndex(self.cube.time.values)[has_copies]
         return [
             f"{subject}{counted(len(dates), 'scene')} left out as copies, since another date has "
-            f"the same pixels or is interpolated to them: {_list_days(dates)}; {COPIES_CURE}"
+            f"the same pixels or is interpolated to them: {_list_days(dates)}; {COPIES_REMEDY}"
             for subject, dates in (("", self._copied), ("parts of ", partly))
             if dates.size
         ]
@@ -164,12 +164,12 @@ def _require_two_dates(used: pd.DatetimeIndex, copied: pd.DatetimeIndex) -> None
     if copied.size:
         raise StackError(
             f"fewer than two scenes are no copies: {_list_days(copied)} have the same pixels as "
-            f"another date, or are interpolated from others; {COPIES_CURE}"
+            f"another date, or are interpolated from others; {COPIES_REMEDY}"
         )
     dates = f"on all dates but {_list_days(used[:1])}" if used.size else "on all dates"
     raise StackError(
         f"no two scenes of different dates show the ice: it has no data, or only one value, "
-        f"{dates}; {NO_DATA_CURE}"
+        f"{dates}; {NO_DATA_REMEDY}"
     )
 
 

@@ -82,8 +82,7 @@ def measure_stillness(given: Brightness, state: Solution, stationary: Mask) -> S
     summers = _add_summers(state.registered)
     years = [_pair_of(summers, *ends) for ends in pairwise(range(len(summers.years)))]
     searcher = Searcher(summers, summers.ice, stationary=False)
-    images = Correlator(lambda n: summers.images[n] * summers.ice, searcher.patches)
-    creep = {year: _find_creep(state, images, searcher.patches, year) for year in years}
+    creep = {year: _find_creep(state, summers, searcher.patches, year) for year in years}
     slipping = [year for year in years if _slips(state, searcher, year, creep[year], stationary)]
     if slipping:
         return Stillness(False, tuple(int(summers.seasons[year.second]) for year in slipping))
@@ -130,11 +129,14 @@ def _slips(state: Solution, searcher: Searcher, year: Pair, creep: Image, statio
     return bool((CELL**2 * np.bincount(regions.ravel())[1:] > WINDOW_AREA).any())
 
 
-def _find_creep(state: Solution, images: Correlator, patches: Mask, year: Pair) -> Image:
+def _find_creep(state: Solution, summers: Scenes, patches: Mask, year: Pair) -> Image:
     """Locate the peak of a year that lies near zero, as a velocity (cells, 2)."""
+    images = Correlator(lambda n: summers.images[n], patches)
     shifts, heights = find_peaks(images.total([year], NEAR / year.interval, 0.0))
     grid = np.zeros((*patches.shape, 3), np.float32)
     grid[patches] = np.column_stack([shifts, heights])
     cells = state.stack.cells
     found = to_cells(grid, patches, cells)
-    return cells.smooth(found[:, :2], 2 * WINDOW, found[:, 2].clip(0) ** 2) / year.interval
+    motion = cells.smooth(found[:, :2], 2 * WINDOW, found[:, 2].clip(0) ** 2)
+    has_peak = correlate_in_place(state, [year], summers) > STAYING.lasts
+    return motion * has_peak[:, None] / year.interval

@@ -13,11 +13,11 @@ OTHER_PAIR = (
     "add clear scenes for a stack, or choose two under a similar sun: years apart for slow ice, "
     "days apart for fast ice"
 )
-NO_DATA_CURE = (
+NO_DATA_REMEDY = (
     "check that no mask of cloud or snow removes the ice, and check the no-data value, the band "
     "and the place of the outline"
 )
-#: Cause and cure where a flag takes most of the confirmed motion.
+#: Cause and remedy where a flag takes most of the confirmed motion.
 LATER_DOUBTS = {
     "against_slope": (
         "the ice moves, but uphill",
@@ -41,14 +41,14 @@ def shows_motion(velocity: xr.Dataset) -> bool:
 
 
 def give_verdict(velocity: xr.Dataset, limit: float | None, hidden: float = 0.0) -> str:
-    """Say why a map is no result, and its cure; empty if it shows motion or still ice.
+    """Say why a map is no result, and its remedy; empty if it shows motion or still ice.
 
     `hidden` is the part of the ice that fewer than two scenes show, if that is known.
     """
     if shows_motion(velocity) or velocity.attrs.get(STILL_KEY):
         return ""
-    cause, cure = _find_cause(velocity, limit, hidden)
-    return f"{cause}, so do not use the speeds; {cure}"
+    cause, remedy = _find_cause(velocity, limit, hidden)
+    return f"{cause}, so do not use the speeds; {remedy}"
 
 
 def name_lack_of_data(share: float) -> str:
@@ -57,14 +57,14 @@ def name_lack_of_data(share: float) -> str:
 
 
 def _find_cause(velocity: xr.Dataset, limit: float | None, hidden: float) -> tuple[str, str]:
-    """Name the first step at which the ice is lost, and its cure."""
+    """Name the first step at which the ice is lost, and its remedy."""
     flags = velocity["flags"]
     ice = ~has_flag(flags, "outside_outline")
 
     # 1. The scenes must show the ice.
     unseen = ice & has_flag(flags, "no_vector") & ~has_flag(flags, "filled")
     if (share := max(hidden, int(unseen.sum()) / max(int(ice.sum()), 1))) > HALF:
-        return name_lack_of_data(share), NO_DATA_CURE
+        return name_lack_of_data(share), NO_DATA_REMEDY
 
     # 2. A motion that the check confirms may have been doubted afterwards.
     confirmed = ice & velocity.vx.notnull()
@@ -75,12 +75,12 @@ def _find_cause(velocity: xr.Dataset, limit: float | None, hidden: float) -> tup
                 return finding
 
     # 3. Else the scenes do not show the motion.
-    cure = MORE_SCENES
+    remedy = MORE_SCENES
     if len(velocity.attrs.get("scene_dates", "").split()) == 2:
-        cure = OTHER_PAIR
+        remedy = OTHER_PAIR
     if limit is not None:
-        cure = f"leave out max_speed= or --max-speed, or {cure}"
-    return "these scenes show no motion that a check confirms", cure
+        remedy = f"leave out max_speed= or --max-speed, or {remedy}"
+    return "these scenes show no motion that a check confirms", remedy
 
 
 def state_stillness(velocity: xr.Dataset) -> dict[str, str | float]:

@@ -40,11 +40,13 @@ def test_the_motion_is_found_and_its_errors_hold(tongue, tolerance):
     assert silent.mean() < 0.05 and 0.5 < (abs(error) < sigma).mean() < 0.95
 
 
-def test_the_search_widens_by_itself_with_one_scene_per_year():
+@pytest.mark.parametrize("speed", [440, 480])
+def test_the_search_widens_by_itself_with_one_scene_per_year(speed):
     dates = pd.to_datetime([f"{year}-08-15" for year in range(2016, 2022)])
-    velocity = gdiv.velocity_from_stack(make_cube(480, 0.3, dates, width=256, masked=False))
-    assert middle_speed(velocity) == pytest.approx(480, rel=0.05)
-    assert velocity.max_speed > 480 and velocity.solved_pixel == 20
+    velocity = gdiv.velocity_from_stack(make_cube(speed, 0.3, dates, width=256, masked=False))
+    assert middle_speed(velocity) == pytest.approx(speed, rel=0.05)
+    assert velocity.max_speed > speed and velocity.solved_pixel == 20
+    assert "surge" not in velocity.notes
 
 
 def test_two_scenes_are_enough_for_clear_ice():
@@ -69,12 +71,14 @@ def test_slow_ice_in_few_summers_gives_a_note():
         gdiv.velocity_from_stack(cube)
 
 
-def test_a_year_under_cloud_has_no_value_and_is_named():
-    cube = make_cube(masked=False)
-    hidden = cube.reflectance.where((cube.time.dt.year < 2022) | ~cube.glacier)
-    with pytest.warns(UserWarning, match="no pair measures 2022"):
-        years = gdiv.annual_velocity(gdiv.velocity_from_stack(cube.assign(reflectance=hidden)))
-    seen, unseen = (years.sel(year=year).isel(MIDDLE) for year in (2021, 2022))
+def test_ice_under_cloud_has_no_value_in_that_year():
+    cube = make_cube(masked=False, width=200)
+    is_hidden = (cube.time.dt.year == 2022) & cube.glacier & (cube.x < cube.x[120])
+    cube["reflectance"] = cube.reflectance.where(~is_hidden)
+    with pytest.warns(UserWarning, match="of the trusted ice is hidden in 2022"):
+        velocity = gdiv.velocity_from_stack(cube)
+    years = gdiv.annual_velocity(velocity).isel(MIDDLE | {"x": slice(30, 80)})
+    seen, unseen = (years.sel(year=year) for year in (2021, 2022))
     assert float(seen.vx.mean()) == pytest.approx(40, abs=2) and (seen["count"] > 3).all()
     assert unseen.vx.isnull().all() and has_flag(unseen["flags"], "no_vector").all()
 

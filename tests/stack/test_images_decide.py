@@ -4,9 +4,10 @@ import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
+from passing_things import crowded_dates
 from real_sets import need_set
 from scipy import ndimage
-from two_layers import MIDDLE, make_cube
+from two_layers import MIDDLE, make_cube, render_flow
 
 import gdiv
 from gdiv.imagery.local.own_scenes import name_terrains
@@ -30,12 +31,30 @@ def test_a_rectangle_in_the_middle_of_the_ice_moves_up_to_its_edge(is_cropped):
     assert not velocity["flags"].values[cube.glacier].any()
 
 
-def test_one_side_is_free_while_the_other_is_sheared():
+def test_the_errors_cover_a_margin_that_is_free_instead_of_sheared():
     cube = make_cube(standing=0.5)
     cube.glacier[58:] = False
     cube["reflectance"] = cube.reflectance.where(cube.glacier)
-    across = gdiv.velocity_from_stack(cube).vx[:, 30:-30].mean("x").values
-    assert across[57] == pytest.approx(40, abs=4) and across[13] < 15
+    across = gdiv.velocity_from_stack(cube).isel(y=slice(40, 58), x=slice(30, -30)).mean("x")
+    assert (abs(across.vx - 40) < 2.5 * across.vx_error).all() and across.vx_error[0] < 3
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_ice_keeps_its_speed_up_to_a_front():
+    rows, columns = np.indices((96, 200))
+    ice = (abs(rows - 47.5) < 28) & (columns < 160)
+    cube = render_flow(60 * (1 - ((rows - 47.5) / 28) ** 4) * ice, ice)
+    centre = gdiv.velocity_from_stack(cube).vx[44:52].mean("y")
+    assert centre[150:160].values == pytest.approx(60, rel=0.12)
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_vectors_span_the_interval_of_the_fast_ice_although_most_is_slow():
+    cube, fast = (
+        make_cube(n, 0.5, crowded_dates(3), 240, masked=False, second=1) for n in (30, 900)
+    )
+    cube["reflectance"][..., 180:] = fast.reflectance[..., 180:]
+    assert gdiv.velocity_from_stack(cube).travel_years < 0.3
 
 
 def test_dark_ice_above_bright_ice_keeps_its_motion():
@@ -121,9 +140,21 @@ def test_only_a_snout_that_runs_against_the_glacier_is_counterflow():
     column = cells.places[:, 1]
     east = np.tile([1.0, 0], (cells.count, 1))
     snout = np.where(column > 55, -1, 1)[:, None]
-    assert not find_counterflow(cells, east).any()
-    assert not find_counterflow(cells, -snout * east).any(), "a divide"
-    np.testing.assert_array_equal(find_counterflow(cells, snout * east), column > 55)
+    assert not find_counterflow(cells, 5 * east, 1.0).flagged.any()
+    assert not find_counterflow(cells, -5 * snout * east, 1.0).flagged.any(), "a divide"
+    found = find_counterflow(cells, 5 * snout * east, 1.0)
+    np.testing.assert_array_equal(found.flagged, column > 55)
+
+
+@pytest.mark.parametrize(("speed", "is_flagged"), [(1, True), (4, False)], ids=["cliffs", "lobe"])
+def test_slow_motion_across_the_end_of_a_tongue_is_flagged(speed, is_flagged):
+    ice = np.pad(np.ones((40, 280), bool), 20)
+    cells = Cells(ice, ice)
+    column = cells.places[:, 1]
+    velocity = speed * np.where(column[:, None] > 66, [0.2, 1], [1.0, 0])
+    found = find_counterflow(cells, velocity, 1.0)
+    assert found.flagged[column > 68].all() == is_flagged and not found.flagged[column < 60].any()
+    assert (found.error[column > 68, 1].min() > 0.5) == is_flagged
 
 
 def test_a_new_terrain_model_does_not_hide_that_each_summer_has_its_own_orbit():

@@ -9,7 +9,6 @@ from two_layers import MIDDLE, make_cube
 import gdiv
 from gdiv.stack.product import solve_with
 from gdiv.stack.settings import Settings
-from gdiv.twin.tongues import Tongue
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 #: Speed of the ice, m/yr; less than a pixel per year.
@@ -75,15 +74,6 @@ def test_a_fast_patch_does_not_spoil_the_slow_ice_far_from_it():
     assert float(velocity.v_error.isel(far).median()) < SLOW / 2
 
 
-def test_lag_classes_that_contradict_each_other_are_flagged():
-    slow, fast = (make_cube(n, 0, crowded_dates(), masked=False, second=1) for n in (40, -700))
-    is_ice = slow.glacier.values
-    both = slow.reflectance * np.where(is_ice, fast.reflectance.values[:, ::-1] / 0.4, 1)
-    cube = slow.assign(reflectance=both)
-    assert (gdiv.velocity_from_stack(cube)["flags"].isel(MIDDLE) != 0).mean() > 0.9
-    assert (solve_with(cube, Settings(disputes=False))["flags"].isel(MIDDLE) == 0).mean() > 0.5
-
-
 @pytest.mark.parametrize("factor", [1, 1.8])
 def test_a_surge_within_one_season_is_named(factor):
     dates = pd.date_range("2021-06-01", periods=12, freq="10D")
@@ -91,15 +81,3 @@ def test_a_surge_within_one_season_is_named(factor):
     clock = dates[0] + pd.to_timedelta(days + (factor - 1) * (days - 55).clip(0), "D")
     cube = make_cube(900, 0.3, clock, masked=False, second=1).assign_coords(time=("scene", dates))
     assert ("not steady within 2021" in gdiv.velocity_from_stack(cube).notes) == (factor > 1)
-
-
-def test_a_short_icefall_is_fast_flagged_or_uncertain():
-    tongue = Tongue(icefall=3, snow=0, speed=3)
-    cube, truth = tongue.render(), np.hypot(*tongue.truth(1))
-
-    def share_silent(settings):
-        velocity = solve_with(cube, settings)
-        is_slow = (velocity.v + 3 * velocity.v_error < truth) & (velocity["flags"] == 0)
-        return is_slow.values[truth > 70].mean()
-
-    assert share_silent(Settings()) < 0.1 < share_silent(Settings(icefalls=False))

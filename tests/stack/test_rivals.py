@@ -65,7 +65,11 @@ def test_more_scenes_of_the_same_seasons_leave_their_drift():
     for scenes in (1, 10):
         seasons = np.repeat([0, 1], scenes)
         assert drift_of_seasons(1.0 * seasons, seasons) == pytest.approx(0.5 * 2**0.5)
-    assert drift_of_seasons(np.arange(3) / 50, np.zeros(3, int)) == 0
+
+
+def test_one_season_has_the_drift_of_its_two_halves():
+    years = np.array([0, 0.01, 0.2, 0.21])
+    assert drift_of_seasons(years, np.zeros(4, int)) == pytest.approx(0.5 * 2**0.5 / 0.2)
 
 
 def texture(seed, sigmas=(1.0, 1.0)):

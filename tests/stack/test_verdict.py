@@ -82,9 +82,9 @@ def test_a_result_on_a_part_of_the_ice_names_the_rest():
 
 
 @pytest.mark.parametrize(
-    ("flag", "cure"), [("against_slope", "elevation model"), ("uncertain", "further apart")]
+    ("flag", "remedy"), [("against_slope", "elevation model"), ("uncertain", "further apart")]
 )
-def test_a_confirmed_motion_that_is_doubted_later_has_its_own_cure(flag, cure):
+def test_a_confirmed_motion_that_is_doubted_later_has_its_own_cure(flag, remedy):
     flags = xr.DataArray(np.full(100, FLAGS[flag]))
     verdict = give_verdict(xr.Dataset({"flags": flags, "vx": 40.0 + 0 * flags}), None)
-    assert cure in verdict and "no motion" not in verdict and "add clear scenes" not in verdict
+    assert remedy in verdict and "no motion" not in verdict and "add clear scenes" not in verdict

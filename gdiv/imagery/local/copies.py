@@ -76,7 +76,7 @@ def _with_texture(places: Image) -> Image:
 
 
 def _has_noise(on_ice: Image, on_ground: Image) -> bool:
-    """Check that still terrain changes its numbers, which it does not in a plain simulation."""
+    """Check that stable ground changes its numbers, which it does not in a plain simulation."""
     for places, limit in ((on_ground, STILL_GROUND), (on_ice, STILL_ICE)):
         if not places.size:
             continue
