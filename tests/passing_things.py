@@ -29,6 +29,15 @@ def with_shadow(cube):
     return cube.assign(reflectance=cube.reflectance * light.astype(np.float32))
 
 
+def with_thin_shadows(cube):
+    """A pattern of shade that no mask removes crosses the ice in each autumn."""
+    pattern, (height, width) = fractal_texture(256, 1.0, 9), cube.glacier.shape
+    days = cube.time.dt.dayofyear.values - 215
+    shade = [ndimage.shift(pattern, (0.3 * day, 0), mode="wrap", order=1) for day in days]
+    light = np.exp(0.2 * np.array(shade)[:, :height, :width] * cube.glacier.values)
+    return cube.assign(reflectance=cube.reflectance * light.astype(np.float32))
+
+
 def with_front(cube, start, rate):
     """Dark rock replaces the ice from the east; the front retreats by pixels a year."""
     rows, columns = np.indices(cube.glacier.shape)

@@ -10,7 +10,6 @@ from places import ROOT
 from gdiv.base.files import read_record, write_json
 
 sys.path.insert(0, str(ROOT / "bench"))
-import ablation
 import code_identity
 import kept_results
 import site_scores
@@ -107,14 +106,3 @@ def test_a_row_follows_the_values_of_its_scorer_and_cannot_be_edited(empty, tmp_
     assert ask() == ask() == 1
     write_json(rows.target, {"stack": {"lang": 0}})
     assert ask() == read_record(rows.target)["stack"]["lang"] == 2
-
-
-def test_the_ablation_follows_its_data_and_its_scorer(empty, monkeypatch):
-    monkeypatch.setattr(ablation, "solve_with", lambda cube, _: cube)
-
-    def ask(speed, factor):
-        case = xr.Dataset({"v": (("y", "x"), [[speed]])}), lambda found: [factor * found.v.item()]
-        monkeypatch.setitem(ablation.CASES, "invented", lambda: case)
-        return ablation.score_case({"lakes": ["invented"]}, "invented")["lakes"]
-
-    assert [ask(1, 1), ask(1, 2), ask(3, 2)] == [[1], [2], [6]]

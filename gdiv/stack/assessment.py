@@ -112,12 +112,8 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
     # 2. It is measured if the scenes confirm its motion, and that motion is a flow of ice.
     measured = _is_supported(state, support, check) & ~is_slow
     counterflow = find_counterflow(cells, state.velocity, stack.interval)
-    if stack.settings.counterflow:
-        measured &= ~counterflow.flagged
-    if stack.settings.slow_edges:
-        measured &= ~find_slow_edges(given, state)
-    if stack.settings.islands:
-        measured &= ~find_islands(cells, measured, stationary, support.fitted)
+    measured &= ~counterflow.flagged & ~find_slow_edges(given, state)
+    measured &= ~find_islands(cells, measured, stationary, support.fitted)
     filled = (cells.ice & ~stationary & ~measured) | (count == 0)
 
     # 3. Scenes that would show a motion bound that of the still ice, also beside some that moves.

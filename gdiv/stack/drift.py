@@ -1,11 +1,12 @@
 """Find the uniform velocity that belongs to the shifts of the scenes, not to the ice.
 
 Ground fixes it, but only the ground that agrees with itself: a neighbouring glacier without an
-outline does not. Without such ground, the stationary layer and the slow walls take its place.
+outline does not. Without such ground, the stationary layer and the geolocation take its
+place.
 """
 
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -40,9 +41,6 @@ class Drift:
     #: Error of the drift from the stationary layer, pixels in the main interval. Shading follows
     #: the sun: on real stacks, snow and bare ice disagree by this much.
     still_error: float = 0.1
-    #: Error of the drift from the walls, whose profile is only a model, pixels in the main
-    #: interval.
-    wall_error: float = 0.15
 
 
 DRIFT = Drift()
@@ -118,23 +116,6 @@ def gradient_of_ground(velocity: Image, interval: float) -> Equations:
     return Equations(precision * np.array([1, 0, 1, *np.median(velocity, 0)]))
 
 
-def gradient_of_walls(
-    equations: Equations, penalty: Any, solver: Any, velocity: Image, interval: float
-) -> tuple[Equations, Image]:
-    """Form the equations by which the prior asks for a drift; add the response (cells, 2, 2).
-
-    Under a drift, the velocity follows where the images are strong, and elsewhere keeps its shape.
-    """
-    response = solver.solve(equations.matrix.reshape(-1, 2).astype(float))
-    uniform = penalty @ np.tile(np.eye(2), (len(velocity), 1))
-    matrix, right = uniform.T @ response, uniform.T @ velocity.ravel()
-    gradient = Equations(np.array([matrix[0, 0], matrix[0, 1], matrix[1, 1], *right]))
-    # A large gradient comes from a wrong start or a wrong profile, not from the shifts.
-    drift = np.linalg.solve(gradient.matrix + 1e-9 * np.eye(2), gradient.right) * interval
-    error = np.hypot(DRIFT.wall_error, np.hypot(*drift) / 2) / interval
-    return gradient.limited(error), response.reshape(-1, 2, 2)
-
-
 def gradient_of_layer(moving: Equations, staying: Equations, interval: float) -> Equations:
     """Form the equations by which a stationary layer asks for a drift, unless it is faint."""
     trust = min(staying.information / (DRIFT.faint * moving.information + 1e-9), 1) ** 2
@@ -142,10 +123,10 @@ def gradient_of_layer(moving: Equations, staying: Equations, interval: float) ->
     return still.weighted(trust)
 
 
-def drift_without_ground(total: Equations, trend: Series, trend_error: float) -> Series:
-    """Solve the equations of the layer and the walls, and keep the trend of the shifts small."""
-    matrix = total.matrix + np.eye(2) / trend_error**2
-    return np.linalg.solve(matrix, total.right - trend / trend_error**2)
+def drift_without_ground(anchors: Equations, trend: Series, trend_error: float) -> Series:
+    """Solve the equations of the `anchors`, and keep the trend of the shifts small."""
+    matrix = anchors.matrix + np.eye(2) / trend_error**2
+    return np.linalg.solve(matrix, anchors.right - trend / trend_error**2)
 
 
 def drift_of_seasons(years: Series, seasons: Integers) -> float:
@@ -162,6 +143,6 @@ def drift_of_seasons(years: Series, seasons: Integers) -> float:
 
 
 def error_of_drift(anchors: Equations, scenes: Scenes, trend_error: float) -> float:
-    """Find the sigma of the drift that the `anchors` leave. The walls are only a model."""
+    """Find the sigma of the drift that the `anchors` leave."""
     free = max(drift_of_seasons(scenes.years, scenes.seasons), trend_error)
     return free / float(1 + free**2 * np.linalg.eigvalsh(anchors.matrix)[0]) ** 0.5

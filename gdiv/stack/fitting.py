@@ -183,11 +183,10 @@ class Scores:
         floor /= 1 + (np.outer(stack.intervals, local) / LAGS.lasting) ** 4
         weights = np.maximum(shown, floor)
 
-        if stack.settings.short_pairs:
-            # The precision of a pair grows with the square of its interval, so even a small weight
-            # would let long pairs overrule short ones that show the motion more clearly.
-            within = (distinct * score)[:ANNUAL].max(0)
-            between = score[ANNUAL:].max(0).clip(1e-3)
-            lasts = 1 / (1 + (within / between) ** 4)
-            weights[ANNUAL:] *= lasts
+        # The precision of a pair grows with the square of its interval, so even a small weight
+        # would let long pairs overrule short ones that show the motion more clearly.
+        within = (distinct * score)[:ANNUAL].max(0)
+        between = score[ANNUAL:].max(0).clip(1e-3)
+        lasts = 1 / (1 + (within / between) ** 4)
+        weights[ANNUAL:] *= lasts
         return np.where(cells.ice, weights, 1)

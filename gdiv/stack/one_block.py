@@ -144,7 +144,7 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     jobs: tuple[Callable[[], Any], ...] = (
         partial(cross_validate, state, reach),
         partial(measure_solution, state),
-        partial(find_events, state, limit) if settings.unsteady and settings.events else dict,
+        partial(find_events, state, limit) if settings.unsteady else dict,
     )
     has_room = holds_second_search(scenes.ice, len(scenes.years))
     check, measures, events = side_by_side(*jobs) if has_room else [job() for job in jobs]

@@ -69,7 +69,7 @@ Pairs = Sequence[Pair]
 
 
 def choose_pairs(
-    years: Series, seed: int = 0, orbits: Labels | None = None, clear: Mask | None = None
+    years: Series, orbits: Labels | None = None, clear: Mask | None = None
 ) -> list[Pair]:
     """Pair each of some scenes, in order of time, with a few others on each lag class.
 
@@ -83,7 +83,7 @@ def choose_pairs(
     for lag in range(len(LAG_CLASSES)):
         scenes = np.arange(len(years)) if lag < ANNUAL or clear is None else np.flatnonzero(clear)
         chosen = sorted(_join(years[scenes], orbits[scenes], lag, limits[lag], limits[lag + 1]))
-        ranks = np.random.default_rng([seed, lag]).permutation(len(chosen))
+        ranks = np.random.default_rng([0, lag]).permutation(len(chosen))
         for rank, ends in zip(ranks, chosen, strict=True):
             # Half of the pairs look back in time, so that no direction is preferred.
             i, j = scenes[list(ends if rank % 2 else ends[::-1])].tolist()

@@ -10,7 +10,7 @@ from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.enlargement import measure_enlargement, whole_factor, without_blocks
 from gdiv.stack.covers import find_clear, mask_passing_edges, sample_places
 from gdiv.stack.drift import visible_ground
-from gdiv.stack.lakes import NEVER, find_lost_ice
+from gdiv.stack.lakes import find_lost_ice
 from gdiv.stack.neighbours import find_neighbours
 from gdiv.stack.pairing import (
     Pairs,
@@ -65,8 +65,6 @@ class Prepared(NamedTuple):
 def to_contrast(given: Brightness, pairs: Pairs, plan: Plan, settings: Settings) -> Scenes:
     """Convert scenes in the pixels of a plan; ice beside the outline is then no stable ground."""
     scenes = prepare_scenes(given)
-    if not settings.neighbours:
-        return scenes
     neighbours = find_neighbours(scenes, pairs, plan, settings)
     return prepare_scenes(given, neighbours) if neighbours.any() else scenes
 
@@ -85,14 +83,11 @@ def prepare_block(problem: Problem, loaded: Image, ice: Mask, stable: Mask) -> P
 
     # 2. Find what would match without being the texture of ice: lakes, repeated pixels, and the
     # edges of shadows and of snow.
-    lost = np.full(ice.shape, NEVER)
-    if settings.lakes:
-        water = images if problem.infrared is None else loaded[shown, problem.infrared]
-        lost = find_lost_ice(water, ice, seasons)
-        del water
+    water = images if problem.infrared is None else loaded[shown, problem.infrared]
+    lost = find_lost_ice(water, ice, seasons)
+    del water
     true_pixel = _smooth_enlarged(images)
-    if settings.edges:
-        mask_passing_edges(images)
+    mask_passing_edges(images)
 
     # 3. Pair the scenes, and let coarse copies show how far to search.
     given = Brightness(images, years, seasons, problem.views[shown], ice, stable, problem.spacing)
@@ -113,12 +108,9 @@ def _smooth_enlarged(images: Image) -> int:
 
 def _pair_scenes(problem: Problem, shown: Mask, given: Brightness) -> tuple[Pairs, Pairs]:
     """Choose the pairs that measure motion, and those that only register the `shown` scenes."""
-    settings = problem.settings
-    clear = np.ones(len(given.years), bool)
-    if settings.clear_scenes:
-        clear = find_clear(sample_places(given.images, given.ice), given.seasons)
-    orbits = problem.orbits[shown] * (settings.one_orbit and is_crowded(given.seasons))
-    chosen = choose_pairs(given.years, settings.seed, orbits, clear)
+    clear = find_clear(sample_places(given.images, given.ice), given.seasons)
+    orbits = problem.orbits[shown] * is_crowded(given.seasons)
+    chosen = choose_pairs(given.years, orbits, clear)
     pairs, of_terrains = split_by_terrain(chosen, problem.terrains[shown])
     pairs, of_orbits = split_by_orbit(pairs, given.years, orbits, clear)
     return pairs, [*of_terrains, *of_orbits]

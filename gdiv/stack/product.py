@@ -260,12 +260,6 @@ def with_crs_of(velocity: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
     return with_crs(velocity, cube.attrs["crs"]) if cube.attrs.get("crs") else velocity
 
 
-def solve_with(cube: xr.Dataset, settings: Settings) -> xr.Dataset:
-    """Solve a cube with other settings, in memory and without warnings; for ablations."""
-    cube = standardise_cube(cube, None, MIN_SIDE)
-    return with_crs_of(restore_order(solve_cube(cube, settings), cube), cube)
-
-
 def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
     """Select the velocity of each year from that of a stack.
 

@@ -87,7 +87,7 @@ def plan_searches(given: Brightness, pairs: Pairs, limit: float, settings: Setti
     fastest = min(REACH.margin * max(probed.values(), default=0), limit)
     able = [lag for lag, group in groups.items() if lag in probed or len(group) >= PROBES.enough]
     motion = fastest * min((intervals[lag] for lag in able), default=0)
-    factor = max(int(np.ceil(motion / REACH.widest)), 1) if settings.enlarged_pixels else 1
+    factor = max(int(np.ceil(motion / REACH.widest)), 1)
     if ANNUAL in usual and np.isfinite(limit):  # the user expects ice that is nearly as fast
         usual[ANNUAL] = limit
     plans = []
@@ -153,14 +153,14 @@ def find_start(stack: Stack, registered: Scenes, pairs: Pairs, reach: Reach, mos
     best = np.zeros((stack.cells.count, 2), np.float32)
     longer: list[Pair] = []
     for lag, group in searched_pairs(pairs).items():
-        if lag not in reach or (longer and not stack.settings.short_pairs):
+        if lag not in reach:
             continue
         short: list[Pair] = []
         if lag == ANNUAL:
             longest = max(REACH.joining / reach[lag], *(abs(pair.interval) for pair in group))
             between = [pair for pair in pairs if pair.lag >= ANNUAL]
             group = [pair for pair in between if abs(pair.interval) <= longest]
-            short = [pair for pair in pairs if pair.lag < ANNUAL and stack.settings.short_pairs]
+            short = [pair for pair in pairs if pair.lag < ANNUAL]
         group = at_most(group, most)
         found = searcher.search(group, reach[lag], at_most(short, most // 2))
         velocity = to_cells(found.velocity, searcher.patches, stack.cells)

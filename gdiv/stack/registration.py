@@ -87,9 +87,7 @@ def orbits_are_separable(scenes: Scenes) -> bool:
     return bool(within.var() >= PLACEMENT.separable * scenes.years.var())
 
 
-def find_registration(
-    scenes: Scenes, pairs: Pairs, ground: Mask | None, mapped: bool = True
-) -> Registration:
+def find_registration(scenes: Scenes, pairs: Pairs, ground: Mask | None) -> Registration:
     """Register the scenes of each orbit on the `ground`, or else on the ice; then the orbits."""
     maps = np.zeros((scenes.orbits.max() + 1, *pool(scenes.ice, PATCH).shape, 2), np.float32)
     within = [pair for pair in pairs if scenes.orbits[pair.first] == scenes.orbits[pair.second]]
@@ -100,8 +98,6 @@ def find_registration(
         registered = registration.apply(scenes)
         for known, orbit in _chain_orbits(scenes.orbits, pairs):
             maps[orbit] = maps[known] + _find_map(registered, pairs, known, orbit, target)
-    if not mapped:
-        maps[:] = np.median(maps, (1, 2), keepdims=True)
     return registration
 
 

@@ -53,10 +53,9 @@ def compare_lags(stack: Stack, registered: Scenes, longer: Proposal, shorter: Pr
 
     own = Support(stack, registered, *shorter, proposed).fitted
     other = Support(stack, registered, *longer, proposed).fitted
-    if stack.settings.season_control:
-        controls = across_years(registered, shorter.pairs)
-        recurring = Support(stack, registered, controls, shorter.velocity, proposed).fitted
-        own -= CONTEST.recurring * recurring.clip(0)
+    controls = across_years(registered, shorter.pairs)
+    recurring = Support(stack, registered, controls, shorter.velocity, proposed).fitted
+    own -= CONTEST.recurring * recurring.clip(0)
 
     better = proposed & (own > other)
     regions = cells.pick(ndimage.label(cells.to_grid(better))[0])

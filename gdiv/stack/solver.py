@@ -128,7 +128,7 @@ class Solution:
         wall, the images therefore give only the motion along it.
         """
         valley = self.prior.valley
-        if not (self.stack.settings.physics and self.stack.settings.rims):
+        if not self.stack.settings.physics:
             return equations
         free = RIM * valley.rim
         return equations.without(valley.normal, free)
@@ -165,8 +165,7 @@ class System:
         self.lags = lags
         self.equations = sum(lags[1:], lags[0])
         self.rows = state.prior.rows(state.local_speed())
-        self.penalty = self.rows.T @ self.rows
-        self.solver = Subspace(self.equations, self.penalty, state.prior.basis)
+        self.solver = Subspace(self.equations, self.rows.T @ self.rows, state.prior.basis)
         #: Mean interval of the pairs of each cell, weighted by their information, years.
         self.interval = state.stack.carrying_interval(lags)
         at_rest = self.equations.after(-state.velocity)
@@ -220,7 +219,7 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
     ground = drift.visible_ground(scenes)
     known = stack.settings.known_shift if ground is None else None
     pairs = [] if known else [*stack.pairs, *stack.ties]
-    registration = find_registration(scenes, pairs, ground, stack.settings.view_maps)
+    registration = find_registration(scenes, pairs, ground)
     if known:
         shifts = np.outer([-0.5, 0.5], [known.right, known.down]) / scenes.spacing
         registration = replace(registration, shifts=shifts)
@@ -258,7 +257,7 @@ def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
     if valley is not state.prior.valley:
         state = replace(state, prior=Prior(cells, valley, stack.settings.physics))
     start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
-    if stack.settings.warm_start and judges:
+    if judges:
         new = Support(stack, state.registered, judges, start, cells.ice).fitted
         old = Support(stack, state.registered, judges, state.velocity, cells.ice).fitted
         is_better = cells.smooth(new - old, STEPS.flow_window / 2) > STEPS.better
@@ -317,9 +316,7 @@ def _improve_velocity(state: Solution, evidence: Evidence) -> tuple[Solution, Sy
     """Take the step of the velocity, and let the images choose the weight of the prior."""
     stack, ice = state.stack, state.stack.cells.ice
     system = System(state, [state.weigh(each, lag) for lag, each in enumerate(evidence.lags)])
-    step = system.step
-    if stack.settings.restored_speed:
-        step = restore_speed(stack.cells, system.equations, state.velocity, step)
+    step = restore_speed(stack.cells, system.equations, state.velocity, system.step)
     equations, on_ice = system.equations.weighted(ice), system.optimum * ice[:, None]
     factor = favoured_factor(equations, system.rows, system.solver, on_ice, state.stiffness)
     length = np.hypot(*step.T) * system.interval
@@ -343,16 +340,14 @@ def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Soluti
     if at_rest.any():
         velocity = (velocity - uniform).astype(np.float32)
     else:
-        walls, response = drift.gradient_of_walls(
-            system.equations, system.penalty, system.solver, system.optimum, stack.interval
-        )
         anchors = drift.gradient_of_layer(evidence.moving, evidence.staying, stack.interval)
         if not state.had_ground and (still := state.still_ground).any():
             anchors += drift.gradient_of_ground(velocity[still], stack.interval)
         error = drift.error_of_drift(anchors, stack.scenes, trend_error)
-        total = anchors + walls.weighted(stack.settings.wall_drift)
-        uniform = drift.drift_without_ground(total, trend, trend_error)
-        velocity = (velocity - response @ uniform).astype(np.float32)
+        uniform = drift.drift_without_ground(anchors, trend, trend_error)
+        # The velocity follows a drift where the images are strong, and elsewhere keeps its shape.
+        pulled = system.equations.matrix @ uniform
+        velocity = (velocity - system.solver.solve(pulled.ravel()).reshape(-1, 2)).astype("f4")
     years = stack.scenes.years - stack.scenes.years.mean()
     registration = replace(registration, shifts=registration.shifts + np.outer(years, uniform))
     return replace(

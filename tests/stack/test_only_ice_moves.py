@@ -3,12 +3,10 @@
 import numpy as np
 import pandas as pd
 import pytest
-from passing_things import crowded_dates, with_front, with_parallax, with_shadow
+from passing_things import crowded_dates, with_front, with_parallax, with_shadow, with_thin_shadows
 from two_layers import MIDDLE, make_cube
 
 import gdiv
-from gdiv.stack.product import solve_with
-from gdiv.stack.settings import Settings
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 #: Speed of the ice, m/yr; less than a pixel per year.
@@ -25,16 +23,15 @@ def largest_error(velocity, truth, window=MIDDLE):
 
 
 def test_the_shadow_of_a_ridge_is_no_ice():
-    cube = with_shadow(archive(SLOW))
-    velocity = gdiv.velocity_from_stack(cube)
+    velocity = gdiv.velocity_from_stack(with_shadow(archive(SLOW)))
     assert largest_error(velocity, SLOW) < 2 and not velocity["flags"].isel(MIDDLE).any()
-    unprotected = solve_with(cube, Settings(edges=False, season_control=False))
-    assert largest_error(unprotected, SLOW) > 100
 
 
-def test_a_shadow_that_is_too_faint_for_the_mask_fails_the_control_between_years():
-    cube = with_shadow(archive(SLOW))
-    assert float(solve_with(cube, Settings(edges=False)).v.max()) < 3 * SLOW
+def test_thin_shadows_that_return_in_each_year_are_no_fast_ice(monkeypatch):
+    cube = with_thin_shadows(archive(SLOW))
+    assert gdiv.velocity_from_stack(cube).v.isel(MIDDLE).max() < 3 * SLOW
+    monkeypatch.setattr("gdiv.stack.short_pairs.across_years", lambda *_: [])
+    assert gdiv.velocity_from_stack(cube).v.isel(MIDDLE).max() > 100
 
 
 @pytest.mark.parametrize("speed", [0, SLOW])
@@ -45,25 +42,28 @@ def test_parallax_between_orbits_moves_neither_rock_nor_ice(speed):
     assert np.nanpercentile(velocity.v.values[cube.stable], 95) < 2
 
 
-def test_a_retreating_front_does_not_flow_up_the_glacier():
+def test_a_retreating_front_does_not_flow_up_the_glacier(monkeypatch):
     cube = with_front(archive(SLOW), start=100, rate=4)
     velocity, above = gdiv.velocity_from_stack(cube), MIDDLE | {"x": slice(30, 84)}
     assert largest_error(velocity, SLOW, above) < 2
     assert (velocity["flags"].isel(above) == 0).mean() > 0.8
     assert velocity.vx.where(velocity["flags"] == 0).min() > -1
-    assert solve_with(cube, Settings(edges=False)).vx.min() < -20
+    monkeypatch.setattr("gdiv.stack.preparation.mask_passing_edges", lambda _: None)
+    assert gdiv.velocity_from_stack(cube).vx.min() < -20
 
 
-def test_a_faint_front_that_creeps_for_decades_is_flagged():
+def test_a_faint_front_that_creeps_for_decades_is_flagged(monkeypatch):
     dates = pd.to_datetime([f"{year}-08-20" for year in range(2000, 2024)])
     cube = make_cube(0, 0.5, dates, masked=False, second=1)
     noise = np.random.default_rng(0).normal(0.4, 0.002, cube.reflectance.shape)
     cube["reflectance"] = cube.reflectance.where(~cube.glacier, noise)
     cube = with_front(cube, start=70, rate=0.3)
-    rules = {"edges": False, "counterflow": False, "slow_edges": False}
-    assert (solve_with(cube, Settings(**rules))["flags"] == 0).any()
-    flagged = solve_with(cube, Settings(**rules | {"slow_edges": True}))
-    assert (flagged["flags"] != 0).all()
+    monkeypatch.setattr("gdiv.stack.preparation.mask_passing_edges", lambda _: None)
+    monkeypatch.setattr("gdiv.stack.false_motion.OPPOSED", -2)
+    monkeypatch.setattr("gdiv.stack.false_motion.MELT", 0)
+    assert (gdiv.velocity_from_stack(cube)["flags"] != 0).all()
+    monkeypatch.setattr("gdiv.stack.assessment.find_slow_edges", lambda *_: np.False_)
+    assert (gdiv.velocity_from_stack(cube)["flags"] == 0).any()
 
 
 def test_a_fast_patch_does_not_spoil_the_slow_ice_far_from_it():

@@ -75,7 +75,7 @@ def test_only_clear_scenes_join_the_seasons():
 @pytest.mark.parametrize("count", [2, 7])
 def test_short_pairs_across_orbits_only_tie_them(count):
     years, orbits, clear = summers(3, 28), np.arange(84) % count, np.ones(84, bool)
-    pairs, ties = split_by_orbit(choose_pairs(years, 0, orbits), years, orbits, clear)
+    pairs, ties = split_by_orbit(choose_pairs(years, orbits), years, orbits, clear)
     assert all(orbits[pair.first] == orbits[pair.second] for pair in pairs if pair.lag < 2)
     assert all(orbits[pair.first] != orbits[pair.second] for pair in ties)
     assert {orbits[scene] for pair in ties for scene in pair[:2]} == set(range(count))
@@ -83,5 +83,5 @@ def test_short_pairs_across_orbits_only_tie_them(count):
 
 def test_too_few_short_pairs_within_orbits_keep_those_across():
     years, orbits = summers(1, 10), np.arange(10) % 7
-    chosen = choose_pairs(years, 0, orbits)
+    chosen = choose_pairs(years, orbits)
     assert split_by_orbit(chosen, years, orbits, np.ones(10, bool))[0] == chosen
