@@ -9,7 +9,7 @@ from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL
 from gdiv.pixels.equations import Equations
 from gdiv.stack.cross_validation import Check
-from gdiv.stack.false_motion import find_counterflow, find_islands, find_slow_edges
+from gdiv.stack.false_motion import find_counterflow, find_slow_edges
 from gdiv.stack.pairing import ANNUAL, LAG_CLASSES
 from gdiv.stack.rivals import may_be_misplaced, rival_variance
 from gdiv.stack.scenes import Brightness
@@ -113,7 +113,6 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
     measured = _is_supported(state, support, check) & ~is_slow
     counterflow = find_counterflow(cells, state.velocity, stack.interval)
     measured &= ~counterflow.flagged & ~find_slow_edges(given, state)
-    measured &= ~find_islands(cells, measured, stationary, support.fitted)
     filled = (cells.ice & ~stationary & ~measured) | (count == 0)
 
     # 3. Scenes that would show a motion bound that of the still ice, also beside some that moves.

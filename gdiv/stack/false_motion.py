@@ -5,8 +5,6 @@
 - The edges of a wasting tongue creep inwards. They are too slow to leave their place, so
   `covers.py` does not mask them. But along the motion, texture gets brighter as often as darker,
   while an edge does only one of the two.
-- If a pond drains or a gap opens, all scenes of the next summer share that change. Held-out scenes
-  then confirm whichever motion fits it by chance, as a small island within still ice.
 """
 
 from dataclasses import dataclass
@@ -16,13 +14,11 @@ import numpy as np
 from scipy import ndimage
 
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.pixels.cells import CELL, ICE, WINDOW, Cells, Numbers
+from gdiv.pixels.cells import ICE, WINDOW, Cells, Numbers
 from gdiv.pixels.contrast import log_brightness
 from gdiv.stack.prior import CROSSING
 from gdiv.stack.scenes import Brightness
 from gdiv.stack.solver import Solution
-from gdiv.stack.support import WINDOW_AREA
-from gdiv.velocity.flags import HALF
 
 #: Step of a path, cells; rounding would bend a shorter one.
 STEP = 2.5
@@ -118,22 +114,3 @@ def find_slow_edges(given: Brightness, state: Solution) -> Mask:
     signed, total = (cells.smooth(cells.average(each), WINDOW) for each in (signed, total))
     stays = cells.smooth(speed, WINDOW) * state.stack.interval < SLOW_EDGES.motion
     return cells.ice & stays & (np.abs(signed) > SLOW_EDGES.one_sided * total)
-
-
-#: Area over which the windows spread one change, pixels.
-SMALL = 2 * WINDOW_AREA
-#: Support that many pairs of one or two years do not reach at the best of all false motions.
-BEYOND_CHANCE = 8.0
-
-
-def find_islands(cells: Cells, measured: Mask, stationary: Mask, support: Image) -> Mask:
-    """Find the small, weakly supported groups of `measured` cells among `stationary` ones."""
-    groups = cells.pick(ndimage.label(cells.to_grid(measured & cells.ice), np.ones((3, 3)))[0])
-    sizes = np.bincount(groups)[1:]
-    is_small = (CELL**2 * sizes < SMALL) & (sizes < HALF * cells.ice.sum())
-    still_around = cells.smooth(stationary, WINDOW, ~measured)
-    flagged = np.zeros(cells.count, bool)
-    for number in 1 + np.flatnonzero(is_small):
-        own = groups == number
-        flagged[own] = still_around[own].mean() > HALF and np.median(support[own]) < BEYOND_CHANCE
-    return flagged

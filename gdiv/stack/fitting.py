@@ -56,12 +56,11 @@ class Stack:
     def __init__(self, scenes: Scenes, pairs: Pairs, settings: Settings, ties: Pairs = ()) -> None:
         self.scenes = scenes  # as they were given
         self.pairs = pairs
-        self.ties = ties  # further pairs, which only register their scenes
+        self.ties = ties  # pairs across a change of the terrain model, which only register
         self.settings = settings
         self.cells = Cells(scenes.ice, scenes.seen)
         self.penalty = stationary_penalty(self.cells, settings.stationary)
         self.main = main_pairs(pairs)
-        #: Those of them that span a change of the terrain model between two seasons.
         self.annual_ties = [pair for pair in ties if pair.lag >= ANNUAL]
         # Beside such ties, the dates say nothing: a new terrain model always comes with new years.
         in_one_view = [

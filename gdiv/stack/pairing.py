@@ -1,6 +1,6 @@
 """Choose the pairs of a stack, with intervals from days to decades."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -9,7 +9,7 @@ import numpy.typing as npt
 
 from gdiv.pixels.arrays import Mask, Series
 
-#: Number of the orbit or the terrain model of each scene.
+#: Number of the season or the terrain model of each scene.
 Labels = npt.NDArray[np.int64]
 
 
@@ -44,13 +44,12 @@ class Pairing:
 
     weeks: float = 0.2  # preferred interval within a season, years: long, but under a similar sun
     skew: float = 0.25  # years beside a whole one, of half of the annual pairs in a crowd
-    # Scenes of a season beyond which there is a choice: each gets fewer partners, from its own
-    # orbit if possible. Twice as many for the partners of days, which are all that fast ice has.
+    # Scenes of a season beyond which there is a choice: each gets fewer partners. Twice as many
+    # for the partners of days, which are all that fast ice has.
     crowded: int = 9
     # Multiple of that from which a scene with a partner takes only later ones, for days and for
     # one year. Pairs that share their scenes add little.
     dense: int = 2
-    enough: int = 12  # pairs within orbits that carry a short lag class alone
 
 
 PAIRING = Pairing()
@@ -68,21 +67,18 @@ class Pair(NamedTuple):
 Pairs = Sequence[Pair]
 
 
-def choose_pairs(
-    years: Series, orbits: Labels | None = None, clear: Mask | None = None
-) -> list[Pair]:
+def choose_pairs(years: Series, clear: Mask | None = None) -> list[Pair]:
     """Pair each of some scenes, in order of time, with a few others on each lag class.
 
-    A scene prefers partners of its own orbit. Only the `clear` scenes join different seasons.
+    Only the `clear` scenes join different seasons.
     """
-    orbits = np.zeros(len(years), np.int64) if orbits is None else orbits
     limits = [0.0, *(each.longest for each in LAG_CLASSES)]
     # A stack of a few weeks must use its longest intervals too.
     limits[1] = min(limits[1], float(np.ptp(years)) / 2 if len(years) else 0)
     pairs = []
     for lag in range(len(LAG_CLASSES)):
         scenes = np.arange(len(years)) if lag < ANNUAL or clear is None else np.flatnonzero(clear)
-        chosen = sorted(_join(years[scenes], orbits[scenes], lag, limits[lag], limits[lag + 1]))
+        chosen = sorted(_join(years[scenes], lag, limits[lag], limits[lag + 1]))
         ranks = np.random.default_rng([0, lag]).permutation(len(chosen))
         for rank, ends in zip(ranks, chosen, strict=True):
             # Half of the pairs look back in time, so that no direction is preferred.
@@ -92,30 +88,8 @@ def choose_pairs(
 
 
 def is_crowded(seasons: Labels) -> bool:
-    """Check that the usual season has enough scenes for pairs within each orbit."""
+    """Check that the usual season has more scenes than the pairs need."""
     return bool(np.median(np.unique(seasons, return_counts=True)[1]) > PAIRING.crowded)
-
-
-def split_by_orbit(pairs: Pairs, years: Series, orbits: Labels, clear: Mask) -> tuple[Pairs, Pairs]:
-    """Separate the pairs that measure motion from short ones that only tie two orbits.
-
-    One pixel of parallax in three days is over a hundred pixels per year. Short pairs across
-    orbits therefore measure only if their lag class has too few others.
-    """
-    ties = []
-    for lag in range(ANNUAL):
-        own = [pair for pair in pairs if pair.lag == lag]
-        across = [pair for pair in own if orbits[pair.first] != orbits[pair.second]]
-        ties += across * (len(own) - len(across) >= PAIRING.enough)
-    # Each clear scene is also tied to the nearest one of another orbit.
-    joined = {frozenset(pair[:2]) for pair in pairs}
-    for scene in np.flatnonzero(clear).tolist():
-        apart = np.where(clear & (orbits != orbits[scene]), np.abs(years - years[scene]), np.inf)
-        other = int(apart.argmin())
-        if apart[other] < SEASON and (ends := frozenset((scene, other))) not in joined:
-            joined.add(ends)
-            ties.append(Pair(scene, other, float(years[other] - years[scene]), 0))
-    return _without(pairs, ties), ties
 
 
 def split_by_terrain(pairs: Pairs, terrains: Labels) -> tuple[Pairs, Pairs]:
@@ -127,17 +101,10 @@ def split_by_terrain(pairs: Pairs, terrains: Labels) -> tuple[Pairs, Pairs]:
     ties = {pair for pair in pairs if terrains[pair.first] != terrains[pair.second]}
     if ties.issuperset(main_pairs(pairs)):
         return pairs, []
-    return _without(pairs, ties), sorted(ties)
+    return [pair for pair in pairs if pair not in ties], sorted(ties)
 
 
-def _without(pairs: Pairs, others: Iterable[Pair]) -> list[Pair]:
-    left_out = set(others)
-    return [pair for pair in pairs if pair not in left_out]
-
-
-def _join(
-    years: Series, orbits: Labels, lag: int, shortest: float, longest: float
-) -> set[tuple[int, int]]:
+def _join(years: Series, lag: int, shortest: float, longest: float) -> set[tuple[int, int]]:
     """Find the earlier and the later scene of each pair of a lag class."""
     partners = LAG_CLASSES[lag].partners
     chosen: set[tuple[int, int]] = set()
@@ -152,17 +119,16 @@ def _join(
             fitting = np.flatnonzero((apart > shortest) & (apart <= longest))
             # Pairs of whole years hide the seasons; few scenes give others by themselves.
             skewed = (count + scene % 2) // 2 * (lag == ANNUAL and len(fitting) >= PAIRING.crowded)
-            is_other = orbits[fitting] != orbits[scene]
-            best = fitting[_select(_misfit(apart[fitting], lag), is_other, count, skewed)].tolist()
+            best = fitting[_select(_misfit(apart[fitting], lag), count, skewed)].tolist()
             chosen |= {(min(scene, each), max(scene, each)) for each in best}
             paired.update(best)
     return chosen
 
 
-def _select(misfit: Series, is_other: Mask, count: int, skewed: int) -> Any:
-    """Select the partners with the least misfit, or that of the skew; other orbits come last."""
-    plain, rest = np.split(np.lexsort([misfit, is_other]), [count - skewed])
-    rest = rest[np.lexsort([np.abs(misfit[rest] - PAIRING.skew), is_other[rest]])]
+def _select(misfit: Series, count: int, skewed: int) -> Any:
+    """Select the partners with the least misfit, and some that are nearest to the skew."""
+    plain, rest = np.split(np.argsort(misfit, stable=True), [count - skewed])
+    rest = rest[np.argsort(np.abs(misfit[rest] - PAIRING.skew), stable=True)]
     return np.append(plain, rest[:skewed])
 
 

@@ -15,8 +15,6 @@ from gdiv.stack.neighbours import find_neighbours
 from gdiv.stack.pairing import (
     Pairs,
     choose_pairs,
-    is_crowded,
-    split_by_orbit,
     split_by_terrain,
 )
 from gdiv.stack.reach import Plan, plan_searches
@@ -91,7 +89,8 @@ def prepare_block(problem: Problem, loaded: Image, ice: Mask, stable: Mask) -> P
 
     # 3. Pair the scenes, and let coarse copies show how far to search.
     given = Brightness(images, years, seasons, problem.views[shown], ice, stable, problem.spacing)
-    pairs, ties = _pair_scenes(problem, shown, given)
+    clear = find_clear(sample_places(images, ice), seasons)
+    pairs, ties = split_by_terrain(choose_pairs(years, clear), problem.terrains[shown])
     plans = plan_searches(given.coarsened(true_pixel), pairs, problem.limit / true_pixel, settings)
     plans = [plan._replace(factor=true_pixel * plan.factor) for plan in plans]
     return Prepared(given, shown, bands, true_pixel, lost, pairs, ties, plans)
@@ -104,16 +103,6 @@ def _smooth_enlarged(images: Image) -> int:
         if factor > 1:
             image[:] = without_blocks(image, factor)
     return whole_factor(float(np.median(factors)))
-
-
-def _pair_scenes(problem: Problem, shown: Mask, given: Brightness) -> tuple[Pairs, Pairs]:
-    """Choose the pairs that measure motion, and those that only register the `shown` scenes."""
-    clear = find_clear(sample_places(given.images, given.ice), given.seasons)
-    orbits = problem.orbits[shown] * is_crowded(given.seasons)
-    chosen = choose_pairs(given.years, orbits, clear)
-    pairs, of_terrains = split_by_terrain(chosen, problem.terrains[shown])
-    pairs, of_orbits = split_by_orbit(pairs, given.years, orbits, clear)
-    return pairs, [*of_terrains, *of_orbits]
 
 
 def register_scenes(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> Scenes | None:

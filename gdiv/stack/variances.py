@@ -42,8 +42,8 @@ class Scales:
     #: Error of the direction, radians. The prior and the walls turn the flow by about a degree,
     #: however many scenes there are.
     turned: float = 0.02
-    #: Part of the speed that the profile removes at a wall. Ice may slide there, or be dead, and the
-    #: images cannot correct a profile that is pixels off.
+    #: Part of the speed that the profile removes at a wall. Ice may slide there, or be dead, and
+    #: the images cannot correct a profile that is pixels off.
     wall: float = 0.3
     #: Path of the ice through all scenes below which no pair parts the two layers, pixels.
     short_path: float = 2.5

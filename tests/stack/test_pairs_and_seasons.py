@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from gdiv.stack.pairing import choose_pairs, main_pairs, split_by_orbit
+from gdiv.stack.pairing import choose_pairs, main_pairs
 from gdiv.stack.seasons import name_seasons
 
 
@@ -70,18 +70,3 @@ def test_only_clear_scenes_join_the_seasons():
     assert all(clear[list(pair[:2])].all() for pair in pairs if pair.lag >= 2)
     assert {scene for pair in pairs for scene in pair[:2]} == set(range(60))
     assert all(pair.interval == years[pair.second] - years[pair.first] for pair in pairs)
-
-
-@pytest.mark.parametrize("count", [2, 7])
-def test_short_pairs_across_orbits_only_tie_them(count):
-    years, orbits, clear = summers(3, 28), np.arange(84) % count, np.ones(84, bool)
-    pairs, ties = split_by_orbit(choose_pairs(years, orbits), years, orbits, clear)
-    assert all(orbits[pair.first] == orbits[pair.second] for pair in pairs if pair.lag < 2)
-    assert all(orbits[pair.first] != orbits[pair.second] for pair in ties)
-    assert {orbits[scene] for pair in ties for scene in pair[:2]} == set(range(count))
-
-
-def test_too_few_short_pairs_within_orbits_keep_those_across():
-    years, orbits = summers(1, 10), np.arange(10) % 7
-    chosen = choose_pairs(years, orbits)
-    assert split_by_orbit(chosen, years, orbits, np.ones(10, bool))[0] == chosen

@@ -44,3 +44,12 @@ def test_a_snowy_summer_between_two_that_match_leaves_the_ice_still():
     is_covered = (cube.time.dt.year == 2021) & cube.glacier
     cube["reflectance"] = cube.reflectance.where(~is_covered, snow)
     assert gdiv.velocity_from_stack(cube).still_below < 5
+
+
+def test_still_ice_beside_moving_ice_has_a_small_error():
+    cube, moving = (
+        make_cube(n, 0.5, crowded_dates(), 240, masked=False, second=1) for n in (0, 30)
+    )
+    cube["reflectance"][..., 210:] = moving.reflectance[..., 210:]
+    still = gdiv.velocity_from_stack(cube).isel(y=slice(36, 60), x=slice(20, 70))
+    assert still.v.median() < 1 and still.vx_error.median() < 5
