@@ -49,7 +49,7 @@ class Equations:
 
     def chain(self, derivative: float) -> "Equations":
         """Change to an unknown by which the present one has this derivative."""
-        return Equations(self.values * np.array([derivative**2] * 3 + [derivative] * 2, "f4"))
+        return Equations(self.values @ np.diag(np.float32([derivative**2] * 3 + [derivative] * 2)))
 
     def weighted(self, weights: Any) -> "Equations":
         """Multiply each set by its weight."""

@@ -14,6 +14,7 @@ from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL
 from gdiv.stack.pairing import ANNUAL, at_most
 from gdiv.stack.reach import Reach, find_start
+from gdiv.stack.search import SEARCH
 from gdiv.stack.solver import Solution
 from gdiv.stack.support import CHECK_WINDOW, WINDOW_AREA
 
@@ -101,5 +102,5 @@ def _search_with(state: Solution, reach: Reach, kept: Mask) -> Image:
         return state.velocity
     pairs = [pair for pair in stack.pairs if kept[pair.first] and kept[pair.second]]
     scenes = registered.averaging(kept)
-    found = find_start(stack, scenes, pairs, reach, FOLDS.pairs)
+    found = find_start(stack, scenes, pairs, reach, FOLDS.pairs, SEARCH.rough_step)
     return stack.cells.smooth(found, FOLDS.smoothing) * state.prior.valley.profile[:, None]

@@ -48,6 +48,7 @@ class Probes:
     pairs: int = 32  # most of a lag class; a start needs no more
     full: int = 4  # pairs whose cost at the usual reach any probe may have
     area: float = 0.03  # part of the ice that must show a speed
+    cells: int = 12  # and its fewest cells
     enough: int = 3  # pairs with which a lag class will show what a longer one has seen
 
 
@@ -103,12 +104,17 @@ def _probe(
     given: Brightness, groups: dict[int, list[Pair]], usual: Reach, limit: float, settings: Settings
 ) -> Reach:
     """Speeds beyond the usual reach that each lag class shows on coarse images, pixels per year."""
-    found: Reach = {}
+    factors = []
     factor = PROBES.factor
     while (
         min(given.ice.shape) >= PROBES.side * factor
         and min(usual.values()) * factor / PROBES.factor < limit
     ):
+        factors.append(factor)
+        factor *= PROBES.factor
+
+    def probe(factor: int) -> Reach:
+        found: Reach = {}
         scenes = prepare_scenes(given.coarsened(factor))
         searcher = Searcher(scenes, scenes.ice, settings.stationary)
         for lag, own in groups.items():
@@ -118,13 +124,16 @@ def _probe(
             velocity, score = (to_cells(each, searcher.patches, stack.cells) for each in result)
             speed = factor * np.abs(velocity).max(-1)
             beyond = stack.cells.ice & (speed > 0.8 * usual[lag]) & (score > SUPPORT.certain)
-            # Streaks and shadows match by chance, but in single pairs.
-            support = Support(stack, scenes, group, velocity, stack.cells.ice).fitted
-            beyond &= support > min(SUPPORT.certain, 3 * len(group) ** 0.5)
-            if beyond.sum() >= max(PROBES.area * stack.cells.ice.sum(), 12):
-                found[lag] = max(found.get(lag, 0), float(np.percentile(speed[beyond], 90)))
-        factor *= PROBES.factor
-    return found
+            needed = max(PROBES.area * stack.cells.ice.sum(), PROBES.cells)
+            if beyond.sum() >= needed:  # streaks and shadows match by chance, but in single pairs
+                support = Support(stack, scenes, group, velocity, stack.cells.ice).fitted
+                beyond &= support > min(SUPPORT.certain, 3 * len(group) ** 0.5)
+            if beyond.sum() >= needed:
+                found[lag] = float(np.percentile(speed[beyond], 90))
+        return found
+
+    probed = [probe(factor) for factor in factors]
+    return {lag: max(each.get(lag, 0) for each in probed) for lag in set().union(*probed)}
 
 
 def _widened(reach: float, pairs: Pairs) -> float:
@@ -147,9 +156,16 @@ def adapted(reach: Reach, stack: Stack, velocity: Image, limit: float) -> Reach:
     return result
 
 
-def find_start(stack: Stack, registered: Scenes, pairs: Pairs, reach: Reach, most: int) -> Image:
+def find_start(
+    stack: Stack,
+    registered: Scenes,
+    pairs: Pairs,
+    reach: Reach,
+    most: int,
+    step: float = SEARCH.step,
+) -> Image:
     """Search at `most` so many pairs per lag class in `reach`, from the longest to the shortest."""
-    searcher = Searcher(registered, registered.ice, stack.settings.stationary)
+    searcher = Searcher(registered, registered.ice, stack.settings.stationary, step)
     best = np.zeros((stack.cells.count, 2), np.float32)
     longer: list[Pair] = []
     for lag, group in searched_pairs(pairs).items():

@@ -185,11 +185,14 @@ def _find_map(scenes: Scenes, pairs: Pairs, known: int, orbit: int, target: Mask
     """False motion of an orbit against a `known` one, from errors of the elevation model."""
     patches = pool(target, PATCH) > 0
     images = Correlator(lambda n: scenes.images[n] * target, patches)
-    total = np.zeros((*patches.shape, len(SHIFTS), len(SHIFTS)), np.float32)
     joining = [pair for pair in pairs if {*scenes.orbits[list(pair[:2])]} == {known, orbit}]
-    for pair in sorted(joining, key=_trust)[-PLACEMENT.map_pairs :]:
+
+    def weigh(pair: Pair) -> Image:
         i, j = sorted(pair[:2], key=lambda scene: scenes.orbits[scene] == orbit)
-        total[patches] += _trust(pair) * np.maximum(_correlate(images, i, j, patches), 0) ** 2
+        return _trust(pair) * np.maximum(_correlate(images, i, j, patches), 0) ** 2
+
+    total = np.zeros((*patches.shape, len(SHIFTS), len(SHIFTS)), np.float32)
+    total[patches] = sum(in_parallel(weigh, sorted(joining, key=_trust)[-PLACEMENT.map_pairs :]))
     shifts, heights = find_peaks(np.sqrt(blur(total, PLACEMENT.map_window).clip(0)))
     weight = np.maximum(heights, 0)[..., None] ** 2 * patches[..., None]
     mean = (weight * shifts).sum((0, 1)) / max(weight.sum(), 1e-9)

@@ -71,7 +71,7 @@ class Scenes:
     @cached_property
     def splines(self) -> list[Image]:
         """Spline of each image, for its interpolation."""
-        return [spline_coefficients(image) for image in self.images]
+        return list(in_parallel(spline_coefficients, list(self.images)))
 
     @cached_property
     def seen(self) -> Mask:

@@ -31,6 +31,7 @@ class Search:
     """
 
     step: float = 0.75  # between candidates, pixels; the peak of a correlation is twice as wide
+    rough_step: float = 1.0  # the same where a search is repeated, or only checks a solution
     steps: int = 36  # most candidates on either side of zero, which bounds the memory
     square: float = 4.0  # weight of the squared correlation, which favours the clear pairs
     reverse: float = 0.5  # part of the evidence for the reverse velocity that is subtracted
@@ -65,7 +66,10 @@ class Found(NamedTuple):
 class Searcher:
     """Searches of one zone of some registered scenes."""
 
-    def __init__(self, scenes: Scenes, zone: Mask, stationary: bool) -> None:
+    def __init__(
+        self, scenes: Scenes, zone: Mask, stationary: bool, step: float = SEARCH.step
+    ) -> None:
+        self._step = step
         self.patches = pool(zone, PATCH) > 0
         self._numbers = number_cells(self.patches)
         self._plain = self._moving = Correlator(lambda n: scenes.images[n] * zone, self.patches)
@@ -76,7 +80,7 @@ class Searcher:
     def search(self, pairs: Pairs, fastest: float, short: Pairs = ()) -> Found:
         """Search up to `fastest` pixels per year; `short` pairs help to choose between peaks."""
         intervals = [abs(pair.interval) for pair in pairs]
-        count = min(int(fastest * np.quantile(intervals, 0.8) / SEARCH.step) + 1, SEARCH.steps)
+        count = min(int(fastest * np.quantile(intervals, 0.8) / self._step) + 1, SEARCH.steps)
         count = max(count, 6)  # fewer candidates do not show the noise
         speeds = np.linspace(-fastest, fastest, 2 * count + 1)
         interval = typical_interval(pairs)

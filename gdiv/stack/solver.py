@@ -57,11 +57,13 @@ class Stepping:
     #: Mean step at which the solver stops, pixels: a fraction of the error of a clear stack.
     tolerance: float = 0.03
     #: Most steps of one call, since ice without texture wanders with its noise.
-    most: int = 6
+    most: int = 5
     #: The same for two scenes, whose single pair has more noise to follow.
     most_of_pair: int = 3
     #: Factor of a step, which falls short because noise adds to the gradients.
     stride: float = 1.3
+    #: Added to it where a step continues the last one. A right step would not settle at two.
+    longer: float = 0.6
     #: Longest step in the pairs that carry a cell, pixels; the linearisation holds no farther.
     longest: float = 0.8
     #: Motion from which the two layers are separated with certainty, pixels.
@@ -99,6 +101,7 @@ class Solution:
     stiffness: float = 1.0  # factor of the prior on the ice
     misplaced: float = 0.0  # uniform velocity that the shifts of the scenes may hide
     is_placed: bool = False  # the shifts were given, and stay
+    heading: Image | float = 0.0  # (cells, 2); unit vector of the last step
 
     @cached_property
     def still_ground(self) -> Mask:
@@ -208,7 +211,12 @@ def refine(state: Solution, scenes: Scenes, pairs: Pairs, start: Image) -> Image
     stack = Stack(state.stack.scenes, pairs, state.stack.settings)
     speed_factor = SpeedFactor.steady(state.speed_factor.timeline, scenes, state.speed_factor.nodes)
     state = replace(
-        state, stack=stack, registered=scenes, velocity=start, speed_factor=speed_factor
+        state,
+        stack=stack,
+        registered=scenes,
+        velocity=start,
+        speed_factor=speed_factor,
+        heading=0.0,
     )
     return converge(state, pairs, registers=False).velocity
 
@@ -264,7 +272,7 @@ def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
         start = np.where(is_better[:, None], start, state.velocity)
     speed_factor = SpeedFactor.steady(state.speed_factor.timeline, stack.scenes, Nodes(cells, flow))
     velocity = np.where(cells.ice[:, None], start, state.velocity).astype(np.float32)
-    return replace(state, velocity=velocity, speed_factor=speed_factor)
+    return replace(state, velocity=velocity, speed_factor=speed_factor, heading=0.0)
 
 
 def take_step(
@@ -319,11 +327,13 @@ def _improve_velocity(state: Solution, evidence: Evidence) -> tuple[Solution, Sy
     step = restore_speed(stack.cells, system.equations, state.velocity, system.step)
     equations, on_ice = system.equations.weighted(ice), system.optimum * ice[:, None]
     factor = favoured_factor(equations, system.rows, system.solver, on_ice, state.stiffness)
-    length = np.hypot(*step.T) * system.interval
-    stride = np.clip(STEPS.longest / np.maximum(length, 1e-6), 1, STEPS.stride)
+    length = np.hypot(*step.T) + 1e-9
+    heading = step / length[:, None]
+    wanted = STEPS.stride + STEPS.longer * (heading * state.heading).sum(1).clip(0)
+    stride = np.clip(STEPS.longest / (length * system.interval), 1, wanted)
     velocity = (state.velocity + stride[:, None] * step).astype(np.float32)
     stiffness = float(np.clip(factor, *STEPS.stiffness))
-    return replace(state, velocity=velocity, stiffness=stiffness), system
+    return replace(state, velocity=velocity, stiffness=stiffness, heading=heading), system
 
 
 def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Solution:
