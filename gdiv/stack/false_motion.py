@@ -28,6 +28,8 @@ DOUBLINGS = 9
 APPROACH = 4 * WINDOW
 #: Cosine between two headings below which they oppose each other; tributaries join at less.
 OPPOSED = -0.5
+#: Paths that end on a snout, relative to the most that end in any place.
+SNOUT = 0.25
 #: Part of a window that must cross the flow for its middle to be flagged too.
 MIXED = 0.2
 #: Motion up to which melting cliffs can set the direction, pixels in the main interval. Those of
@@ -49,7 +51,8 @@ def find_counterflow(cells: Cells, velocity: Image, interval: float) -> Counterf
     speed = np.hypot(*velocity.T)
     heading = velocity / (speed[:, None] + 1e-9)
     following = _next_cells(cells, heading)
-    is_end = np.bincount(_path_ends(following), minlength=cells.count) > 0
+    ending = np.bincount(_path_ends(following), speed[ice] + 1e-9, cells.count)
+    is_end = ending > 0
     is_near = ice & (cells.distance_from(is_end) < APPROACH)
     arrivals = _path_ends(np.where(is_near[ice], np.arange(len(following)), following))
 
@@ -60,8 +63,11 @@ def find_counterflow(cells: Cells, velocity: Image, interval: float) -> Counterf
     cosine = (heading * main).sum(1)
 
     # 3. A path that arrives against that flow is false wherever it does not follow it. Slow motion
-    # across the flow is false only near the end, since a faster lobe may spread.
-    may_be_melt = is_near & (speed * interval < MELT) & main.any(1)
+    # across the flow is false only on a snout: elsewhere it is a tributary, and a faster lobe may
+    # spread.
+    ending = cells.smooth(ending, APPROACH / 2)
+    on_snout = cells.distance_from(is_end & (ending > SNOUT * ending.max())) < 2 * APPROACH
+    may_be_melt = ice & on_snout & (speed * interval < MELT) & main.any(1)
     flagged = cells.smooth(may_be_melt & (cosine < CROSSING), WINDOW) > MIXED
     is_astray = (heading[ice] * main[arrivals]).sum(1) < CROSSING
     flagged[ice] |= is_astray & (cosine < OPPOSED)[arrivals]

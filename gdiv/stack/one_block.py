@@ -29,7 +29,6 @@ from gdiv.stack.reach import (
     find_start,
 )
 from gdiv.stack.scenes import Integers, Scenes
-from gdiv.stack.search import SEARCH
 from gdiv.stack.seasons import Span, Timeline, find_spans
 from gdiv.stack.solver import (
     Solution,
@@ -122,15 +121,13 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     state = register(stack, Timeline(problem.years, problem.seasons))
     report("searching")
     early = [pair for pair in pairs if pair.lag <= stack.main[-1].lag]
-    is_pair = len(scenes.years) == 2
-    step = SEARCH.step if is_pair else SEARCH.rough_step
-    found = find_start(stack, state.registered, early, plan.reach, REACH.pairs[0], step)
+    found = find_start(stack, state.registered, early, plan.reach, REACH.pairs[0])
     state = start_from(state, found)
 
     # 3. The scenes are then registered well enough to show faint texture. Two scenes have only one
     # shift, which the rough solution does not improve.
     reach = plan.reach
-    if not is_pair:
+    if len(scenes.years) > 2:
         state = converge(state, early, ROUGH)
         report("searching again")
         reach = adapted(plan.reach, stack, state.velocity, limit)

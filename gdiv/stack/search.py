@@ -31,7 +31,7 @@ class Search:
     """
 
     step: float = 0.75  # between candidates, pixels; the peak of a correlation is twice as wide
-    rough_step: float = 1.0  # the same where a search is repeated, or only checks a solution
+    rough_step: float = 1.0  # the same where a search only checks a solution
     steps: int = 36  # most candidates on either side of zero, which bounds the memory
     square: float = 4.0  # weight of the squared correlation, which favours the clear pairs
     reverse: float = 0.5  # part of the evidence for the reverse velocity that is subtracted

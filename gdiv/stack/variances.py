@@ -34,7 +34,7 @@ class Scales:
 
     #: Weight of the prior at which these factors hold. Images that ask for less, as real ones do,
     #: have a rougher flow or errors that their scenes share.
-    usual_stiffness: float = 1.7
+    usual_stiffness: float = 1.4
     #: Error across the flow relative to that along it, where the support is weak.
     across: float = 0.5
     #: Error relative to the speed, since real ice is not steady and pairs sample its time unevenly.
@@ -44,7 +44,7 @@ class Scales:
     turned: float = 0.02
     #: Part of the speed that the profile removes at a wall. Ice may slide there, or be dead, and
     #: the images cannot correct a profile that is pixels off.
-    wall: float = 0.3
+    wall: float = 0.2
     #: Path of the ice through all scenes below which no pair parts the two layers, pixels.
     short_path: float = 2.5
     #: Random fields with which the freedom that the prior leaves is sampled.
