@@ -429,7 +429,7 @@ class GdivAccessor:
         """
         from gdiv.figures import plot_velocity
 
-        return self._draw(plot_velocity, max_speed, image)
+        return self._draw(plot_velocity, max_speed, image, "v_error")
 
     def plot_map(self, max_speed: float | None = None, image: Any = None) -> Any:
         """Plot the speed of the ice as one large map with coordinates.
@@ -450,12 +450,12 @@ class GdivAccessor:
 
         return self._draw(plot_speed_map, max_speed, image)
 
-    def _draw(self, plot: Any, max_speed: float | None, image: Any) -> Any:
+    def _draw(self, plot: Any, max_speed: float | None, image: Any, *needed: str) -> Any:
         import matplotlib.pyplot as plt
 
         from gdiv.velocity.periods import with_own_period
 
-        dataset = with_own_period(self._require_map("vx", "vy", "v_error"))
+        dataset = with_own_period(self._require_map("vx", "vy", *needed))
         figure = plot(dataset, max_speed, image)
         figure.suptitle(escape_figure(dataset.attrs.get("title", "")), x=0.01, ha="left")
         if "inline" in plt.get_backend():  # a notebook would show an open figure twice

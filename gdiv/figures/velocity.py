@@ -125,8 +125,8 @@ def plot_speed_map(
     Parameters
     ----------
     velocity : xarray.Dataset
-        ``v``, ``vx``, ``vy`` and ``v_error`` (m/yr), each ``(y, x)``. If it has ``flags``, only the
-        speed inside the outline is shown, and vectors in doubt are hatched.
+        ``v``, ``vx``, ``vy`` and perhaps ``v_error`` (m/yr), each ``(y, x)``. If it has ``flags``,
+        only the speed inside the outline is shown, and vectors in doubt are hatched.
     max_speed : float, optional
         Upper colour limit in m/yr; by default it includes all but outliers.
     image : ndarray, shape (H, W), optional
@@ -137,7 +137,7 @@ def plot_speed_map(
     matplotlib.figure.Figure
         The map.
     """
-    shown = velocity[["v", "vx", "vy", "v_error"]]
+    shown = velocity[[name for name in ("v", "vx", "vy", "v_error") if name in velocity]]
     if "flags" in velocity:
         shown = shown.where(~has_flag(velocity["flags"], "outside_outline"))
     speed = thin_image(shown.v.values)
@@ -211,11 +211,12 @@ def _draw_arrows(
     """Draw equal-length arrows along the flow, where the speed exceeds `min_speed` and 2 sigma."""
     step = max(product.sizes["x"] // per_row, 1)
     every = slice(step // 2, None, step)
-    thinned = product[["vx", "vy", "v_error"]].isel(x=every, y=every).transpose("y", "x", ...)
+    names = [name for name in ("vx", "vy", "v_error") if name in product]
+    thinned = product[names].isel(x=every, y=every).transpose("y", "x", ...)
     x, y = np.meshgrid(thinned.x / METRES_PER_KM, thinned.y / METRES_PER_KM)
     vx, vy = thinned.vx.values, thinned.vy.values
     length = np.hypot(vx, vy)
-    moving = length > np.fmax(min_speed, 2 * thinned.v_error.values)
+    moving = length > np.fmax(min_speed, 2 * np.asarray(thinned.get("v_error", 0)))
     axis.quiver(
         x[moving],
         y[moving],

@@ -25,7 +25,7 @@ from gdiv.velocity import tiled
 from gdiv.velocity.export import STORE
 from gdiv.velocity.flags import flag_pixels, has_flag
 from gdiv.velocity.pair_summary import format_dates
-from gdiv.velocity.periods import PERIODS, STATEMENTS
+from gdiv.velocity.periods import PART_OF_YEAR, PERIODS, STATEMENTS, name_part_in
 
 #: Variables of a pair; the years and the rates of change of a stack need more scenes.
 LAYERS = ["v", "vx", "vy", "v_error", "vx_error", "vy_error", "flags", "resolution"]
@@ -126,7 +126,9 @@ def velocity_from_pair(
     velocity["flags"] = _flag_pair(velocity, doubts)
     notes += [ALL_FLAGGED.format(flag=name) for name, applies in doubts.items() if applies]
 
-    velocity.attrs |= _describe_period(cube) | {"notes": "\n".join(notes)}
+    velocity.attrs |= _describe_period(cube, velocity.attrs.get(PART_OF_YEAR, "")) | {
+        "notes": "\n".join(notes)
+    }
     warn_of_notes(velocity)
     return with_crs_of(restore_order(velocity, cube), cube)
 
@@ -211,9 +213,9 @@ def _flag_pair(velocity: xr.Dataset, doubts: dict[str, bool]) -> xr.DataArray:
     return flag_pixels(velocity, None, **known)
 
 
-def _describe_period(cube: xr.Dataset) -> dict[str, str]:
+def _describe_period(cube: xr.Dataset, part: str) -> dict[str, str]:
     """State the dates with their time, since a pair may span only hours."""
     start, end = (date.isoformat() for date in pd.DatetimeIndex(cube.time.values))
     kind = " (synthetic images)" if SYNTHETIC_MARK in cube.attrs else ""
     title = f"Surface velocity from two images, {format_dates(start, end)}{kind}"
-    return {"title": title, "date_start": start, "date_end": end}
+    return {"title": name_part_in(title, part), "date_start": start, "date_end": end}

@@ -87,6 +87,7 @@ def test_the_map_is_on_the_ice_of_the_given_grid_and_can_be_exported(exact, tmp_
     assert median(velocity) == pytest.approx([20, -10], abs=0.3)
     assert velocity.rio.crs == 32632 and np.array_equal(velocity.y, cube.y)
     assert velocity["count"].max() == 2 and velocity.v.isnull().values[~ICE].all()
+    assert velocity.gdiv.plot_map().axes[0].images
     velocity.gdiv.to_geotiff(tmp_path / "map")
     with xr.open_dataarray(tmp_path / "map" / "vx.tif") as written:
         assert float(written.median()) == pytest.approx(20, abs=0.3)
