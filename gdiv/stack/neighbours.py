@@ -14,10 +14,11 @@ from gdiv.pixels.cells import CELL, WINDOW
 from gdiv.stack.fitting import Stack
 from gdiv.stack.pairing import Pairs, at_most, typical_interval
 from gdiv.stack.reach import PROBES, Plan, searched_pairs, to_cells
-from gdiv.stack.registration import find_registration, trend_of
+from gdiv.stack.registration import Registration, find_registration, trend_of
 from gdiv.stack.scenes import Scenes
 from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.settings import Settings
+from gdiv.stack.solver import place_scenes
 from gdiv.stack.support import SUPPORT, WINDOW_AREA, Support
 
 #: Mean support that a region needs in the earlier and in the later half of the scenes. A jump of
@@ -27,19 +28,21 @@ STEADY = 1.0
 
 def find_neighbours(scenes: Scenes, pairs: Pairs, plan: Plan, settings: Settings) -> Mask:
     """Find the pixels outside the outline that move steadily against the scenes' geolocation."""
-    outside = scenes.seen & ~scenes.ice
+    # Two scenes cannot show that a motion is steady, but their stable ground was checked before.
+    is_pair = len(scenes.years) == 2
+    outside = scenes.seen & ~scenes.ice & ~(scenes.stable & is_pair)
     if outside.sum() < WINDOW_AREA:
         return np.zeros_like(outside)
+    searched = at_most(searched_pairs(pairs)[plan.lag], PROBES.pairs)
+    interval = typical_interval(searched)
+    if is_pair:
+        registration = place_scenes(scenes, pairs, settings.known_shift)
+    else:
+        registration = _register_outside(replace(scenes, ice=outside), pairs, interval)
     scenes = replace(scenes, ice=outside)
     stack = Stack(scenes, pairs, settings)
     cells = stack.cells
-    searched = at_most(searched_pairs(pairs)[plan.lag], PROBES.pairs)
-    interval = typical_interval(searched)
-    registration = find_registration(scenes, pairs, outside)
     drift, _ = trend_of(scenes, registration.shifts)
-    if np.hypot(*drift) * interval > SEARCH.clear / 2:  # the scenes may have been registered on ice
-        registration = find_registration(scenes, pairs, None)
-        drift, _ = trend_of(scenes, registration.shifts)
     registered = registration.apply(scenes)
     searcher = Searcher(registered, outside, settings.stationary)
     found = searcher.search(searched, plan.reach[plan.lag])
@@ -60,7 +63,7 @@ def find_neighbours(scenes: Scenes, pairs: Pairs, plan: Plan, settings: Settings
     middle = len(scenes.years) // 2
     earlier = [pair for pair in judges if max(pair[:2]) <= middle]
     later = [pair for pair in judges if min(pair[:2]) >= middle]
-    for half in (earlier, later):
+    for half in () if is_pair else (earlier, later):
         is_ice &= np.bincount(regions, support.score(half)) > STEADY * sizes
     share = cells.smooth(moves & is_ice[regions], WINDOW)
     neighbours = outside & (cells.to_pixels(share) > 0.5)
@@ -68,3 +71,12 @@ def find_neighbours(scenes: Scenes, pairs: Pairs, plan: Plan, settings: Settings
     gaps = ndimage.label(outside & ~neighbours)[0]
     is_small = (np.bincount(gaps.ravel()) < WINDOW_AREA)[gaps] & outside
     return ndimage.binary_propagation(neighbours, mask=is_small)
+
+
+def _register_outside(scenes: Scenes, pairs: Pairs, interval: float) -> Registration:
+    """Register on the zone of the scenes; by their geolocation, if that zone may be ice."""
+    registration = find_registration(scenes, pairs, scenes.ice)
+    drift, _ = trend_of(scenes, registration.shifts)
+    if np.hypot(*drift) * interval > SEARCH.clear / 2:
+        return find_registration(scenes, pairs, None)
+    return registration

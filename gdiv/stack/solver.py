@@ -41,6 +41,7 @@ from gdiv.stack.registration import (
 )
 from gdiv.stack.scenes import Scenes
 from gdiv.stack.seasons import Span, Timeline
+from gdiv.stack.settings import KnownShift
 from gdiv.stack.speed_in_time import Gradient, Nodes, SpeedFactor, measure_gradient
 from gdiv.stack.support import Support
 from gdiv.stack.two_layers import STILL_X, TERMS, Fit
@@ -221,16 +222,21 @@ def refine(state: Solution, scenes: Scenes, pairs: Pairs, start: Image) -> Image
     return converge(state, pairs, registers=False).velocity
 
 
+def place_scenes(scenes: Scenes, pairs: Pairs, known: KnownShift | None) -> Registration:
+    """Register on the stable ground; without enough of it, by the `known` shift or on the ice."""
+    ground = drift.visible_ground(scenes)
+    if ground is not None or known is None:
+        return find_registration(scenes, pairs, ground)
+    shifts = np.outer([-0.5, 0.5], [known.right, known.down]) / scenes.spacing
+    return replace(find_registration(scenes, [], None), shifts=shifts)
+
+
 def register(stack: Stack, timeline: Timeline) -> Solution:
     """Begin with registered scenes and no motion."""
     scenes, cells = stack.scenes, stack.cells
     ground = drift.visible_ground(scenes)
     known = stack.settings.known_shift if ground is None else None
-    pairs = [] if known else [*stack.pairs, *stack.ties]
-    registration = find_registration(scenes, pairs, ground)
-    if known:
-        shifts = np.outer([-0.5, 0.5], [known.right, known.down]) / scenes.spacing
-        registration = replace(registration, shifts=shifts)
+    registration = place_scenes(scenes, [*stack.pairs, *stack.ties], stack.settings.known_shift)
     registered = registration.apply(scenes)
     velocity = np.zeros((cells.count, 2), np.float32)
     at_rest = stable_cells(stack) & (ground is not None)
