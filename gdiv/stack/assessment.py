@@ -15,8 +15,8 @@ from gdiv.stack.rivals import may_be_misplaced, rival_variance
 from gdiv.stack.scenes import Brightness
 from gdiv.stack.seasons import Span
 from gdiv.stack.solver import Solution, System
-from gdiv.stack.stillness import STAYING, correlate_in_place, measure_stillness
-from gdiv.stack.support import SUPPORT, Support
+from gdiv.stack.stillness import STAYING, measure_stillness
+from gdiv.stack.support import SUPPORT, Support, correlate_in_place
 from gdiv.stack.two_layers import STILL_X
 from gdiv.stack.variances import (
     drift_error,
@@ -81,7 +81,8 @@ def measure_solution(state: Solution) -> Measures:
     rivals = rival_variance(state)  # before the equations take their memory
     system, gradients, counts = _gather(state)
     longest = max(pair.lag for pair in stack.pairs)
-    staying = correlate_in_place(state, [pair for pair in stack.pairs if pair.lag == longest])
+    long_pairs = [pair for pair in stack.pairs if pair.lag == longest]
+    staying = correlate_in_place(stack.cells, state.registered, long_pairs)
     parts = variance_parts(state, system, gradients, support)
     information = np.array([lag.information for lag in system.lags])
     return Measures(
@@ -107,7 +108,8 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
     slowest = np.maximum(unseen, FLAGGING.drifts * drift_error(state))
     is_slow = cells.ice & (middle < slowest)
     is_slow |= cells.ice & may_be_misplaced(state)
-    stationary = is_slow & (correlate_in_place(state, stack.main) > STAYING.lasts)
+    staying = correlate_in_place(cells, state.registered, stack.main)
+    stationary = is_slow & (staying > STAYING.lasts)
 
     # 2. It is measured if the scenes confirm its motion, and that motion is a flow of ice.
     measured = _is_supported(state, support, check) & ~is_slow

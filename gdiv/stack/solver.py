@@ -40,10 +40,11 @@ from gdiv.stack.registration import (
     trend_of,
 )
 from gdiv.stack.scenes import Scenes
+from gdiv.stack.search import SEARCH
 from gdiv.stack.seasons import Span, Timeline
 from gdiv.stack.settings import KnownShift
 from gdiv.stack.speed_in_time import Gradient, Nodes, SpeedFactor, measure_gradient
-from gdiv.stack.support import Support
+from gdiv.stack.support import SUPPORT, Support, correlate_in_place
 from gdiv.stack.two_layers import STILL_X, TERMS, Fit
 
 #: Part of the information across a wall that is dropped; the rest keeps a solution.
@@ -77,6 +78,8 @@ class Stepping:
     #: Support by which a search must exceed a solution to replace it; on still ice, neither has
     #: any.
     better: float = 0.5
+    #: Correlation in place above that of moving ice, which reaches 0.45 under debris.
+    same: float = 0.6
     #: Range of the factor of the prior. Real scenes share errors that the images would take for
     #: detail of the flow, so they always ask for less. Clear scenes of a uniform flow ask for about
     #: seven.
@@ -276,9 +279,22 @@ def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
         old = Support(stack, state.registered, judges, state.velocity, cells.ice).fitted
         is_better = cells.smooth(new - old, STEPS.flow_window / 2) > STEPS.better
         start = np.where(is_better[:, None], start, state.velocity)
+        start *= ~_is_chance(state, start, np.maximum(new, old))[:, None]
     speed_factor = SpeedFactor.steady(state.speed_factor.timeline, stack.scenes, Nodes(cells, flow))
     velocity = np.where(cells.ice[:, None], start, state.velocity).astype(np.float32)
     return replace(state, velocity=velocity, speed_factor=speed_factor, heading=0.0)
+
+
+def _is_chance(state: Solution, start: Image, support: Image) -> Mask:
+    """Find a clear motion without support on ice that matches in place.
+
+    Without its stationary layer, still ice has only noise, in which a search always finds a peak.
+    """
+    stack, cells = state.stack, state.stack.cells
+    is_far = np.hypot(*start.T) * stack.interval > SEARCH.distinct
+    is_unsupported = cells.smooth(support, STEPS.flow_window) < SUPPORT.likely
+    in_place = correlate_in_place(cells, state.registered, stack.main)
+    return is_far & is_unsupported & (in_place > STEPS.same)
 
 
 def take_step(

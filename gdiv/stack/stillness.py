@@ -20,13 +20,13 @@ from gdiv.pixels.cells import CELL, WINDOW
 from gdiv.pixels.contrast import VARIANCE
 from gdiv.pixels.correlation import Correlator, find_peaks
 from gdiv.stack.covers import is_snowy
-from gdiv.stack.pairing import ANNUAL, Pair, Pairs, at_most, is_crowded
+from gdiv.stack.pairing import ANNUAL, Pair, is_crowded
 from gdiv.stack.reach import to_cells
 from gdiv.stack.scenes import Brightness, Scenes
 from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.seasons import ENOUGH_SEASONS
 from gdiv.stack.solver import Solution
-from gdiv.stack.support import SUPPORT, WINDOW_AREA
+from gdiv.stack.support import SUPPORT, WINDOW_AREA, correlate_in_place
 from gdiv.velocity.flags import HALF
 
 
@@ -36,7 +36,6 @@ class Staying:
 
     motion: float = 0.5  # below which ice counts as still, pixels in its pairs
     lasts: float = 0.2  # correlation in place of still ice; cloud and fresh snow have none
-    pairs: int = 24  # that measure it
     reach: float = 30.0  # of the search for a slip, pixels
     bridge: int = 3  # most summers between two that stand in for a snowy one between them
 
@@ -52,18 +51,6 @@ class Stillness(NamedTuple):
     is_measured: bool  # most of the ice stays in place in every year
     slips: tuple[int, ...] = ()  # seasons before which some of it has moved
     variance: Image | float = 0.0  # (cells, 2) of the small motions of single years
-
-
-def correlate_in_place(state: Solution, pairs: Pairs, scenes: Scenes | None = None) -> Image:
-    """Correlate some pairs without any motion, around each cell."""
-    cells, images = state.stack.cells, (scenes or state.registered).images
-    product, energy = np.zeros((2, *images.shape[1:]), np.float32)
-    for pair in at_most(pairs, STAYING.pairs):
-        own = images[pair.first] * images[pair.second]
-        product += own
-        energy += images[pair.first] ** 2 * (own != 0)
-    product, energy = (cells.smooth(cells.average(each), WINDOW) for each in (product, energy))
-    return product / (energy + 1e-6)
 
 
 def measure_stillness(given: Brightness, state: Solution, stationary: Mask) -> Stillness:
@@ -91,7 +78,7 @@ def measure_stillness(given: Brightness, state: Solution, stationary: Mask) -> S
     stays = np.zeros((len(years), cells.count), bool)
     for first, last in combinations(range(len(summers.years)), 2):
         if last - first <= STAYING.bridge:
-            correlation = correlate_in_place(state, [_pair_of(summers, first, last)], summers)
+            correlation = correlate_in_place(cells, summers, [_pair_of(summers, first, last)])
             stays[first:last] |= correlation > STAYING.lasts
     if (stationary & stays.all(0))[cells.ice].mean() <= HALF:
         return Stillness(False)
@@ -138,5 +125,5 @@ def _find_creep(state: Solution, summers: Scenes, patches: Mask, year: Pair) -> 
     cells = state.stack.cells
     found = to_cells(grid, patches, cells)
     motion = cells.smooth(found[:, :2], 2 * WINDOW, found[:, 2].clip(0) ** 2)
-    has_peak = correlate_in_place(state, [year], summers) > STAYING.lasts
+    has_peak = correlate_in_place(cells, summers, [year]) > STAYING.lasts
     return motion * has_peak[:, None] / year.interval

@@ -12,9 +12,9 @@ from functools import cached_property
 import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask, Series
-from gdiv.pixels.cells import WINDOW
+from gdiv.pixels.cells import WINDOW, Cells
 from gdiv.stack.fitting import Stack
-from gdiv.stack.pairing import ANNUAL, LAG_CLASSES, Pair, Pairs
+from gdiv.stack.pairing import ANNUAL, LAG_CLASSES, Pair, Pairs, at_most
 from gdiv.stack.scenes import Scenes
 from gdiv.stack.two_layers import FITTED
 
@@ -35,6 +35,8 @@ SUPPORT = Levels()
 WINDOW_AREA = 4 * np.pi * WINDOW**2
 #: Sigma of the window of the check, pixels; its searches are coarser than the solution.
 CHECK_WINDOW = 14.0
+#: Most pairs that are correlated in place.
+IN_PLACE = 24
 
 
 class Support:
@@ -103,3 +105,15 @@ class Support:
         """Add other pairs, which may have judged another velocity."""
         self._gains |= other._gains
         self._weights |= other._weights
+
+
+def correlate_in_place(cells: Cells, scenes: Scenes, pairs: Pairs) -> Image:
+    """Correlate some pairs without any motion, around each cell."""
+    images = scenes.images
+    product, energy = np.zeros((2, *images.shape[1:]), np.float32)
+    for pair in at_most(pairs, IN_PLACE):
+        own = images[pair.first] * images[pair.second]
+        product += own
+        energy += images[pair.first] ** 2 * (own != 0)
+    product, energy = (cells.smooth(cells.average(each), WINDOW) for each in (product, energy))
+    return product / (energy + 1e-6)

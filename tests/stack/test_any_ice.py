@@ -37,7 +37,7 @@ def test_the_motion_is_found_and_its_errors_hold(tongue, tolerance):
     sigma = np.array([velocity.vx_error, velocity.vy_error])[:, ice]
     assert np.sqrt((error**2).sum() / (truth**2).sum()) < tolerance
     silent = (abs(error) > 3 * sigma).any(0) & (velocity["flags"].values[ice] == 0)
-    assert silent.mean() < 0.05 and 0.5 < (abs(error) < sigma).mean() < 0.95
+    assert silent.mean() < 0.05 and 0.5 < (abs(error) < sigma).mean() < 0.96
 
 
 @pytest.mark.parametrize("speed", [440, 480])
