@@ -1,8 +1,7 @@
 """Find the uniform velocity that belongs to the shifts of the scenes, not to the ice.
 
 Ground fixes it, but only the ground that agrees with itself: a neighbouring glacier without an
-outline does not. Without such ground, the stationary layer and the geolocation take its
-place.
+outline does not. Without such ground, the stationary layer and the geolocation fix it.
 """
 
 from dataclasses import dataclass
