@@ -49,7 +49,8 @@ class Equations:
 
     def chain(self, derivative: float) -> "Equations":
         """Change to an unknown by which the present one has this derivative."""
-        return Equations(self.values @ np.diag(np.float32([derivative**2] * 3 + [derivative] * 2)))
+        factors = np.array([derivative**2] * 3 + [derivative] * 2, np.float32)
+        return Equations(self.values @ np.diag(factors))  # faster than broadcasting
 
     def weighted(self, weights: Any) -> "Equations":
         """Multiply each set by its weight."""

@@ -65,8 +65,8 @@ def find_counterflow(cells: Cells, velocity: Image, interval: float) -> Counterf
     # 3. A path that arrives against that flow is false wherever it does not follow it. Slow motion
     # across the flow is false only on a snout: elsewhere it is a tributary, and a faster lobe may
     # spread.
-    ending = cells.smooth(ending, APPROACH / 2)
-    on_snout = cells.distance_from(is_end & (ending > SNOUT * ending.max())) < 2 * APPROACH
+    around = cells.smooth(ending, APPROACH / 2)
+    on_snout = cells.distance_from(is_end & (around > SNOUT * around.max())) < 2 * APPROACH
     may_be_melt = ice & on_snout & (speed * interval < MELT) & main.any(1)
     flagged = cells.smooth(may_be_melt & (cosine < CROSSING), WINDOW) > MIXED
     is_astray = (heading[ice] * main[arrivals]).sum(1) < CROSSING
