@@ -23,7 +23,7 @@ from gdiv.base.files import read_record
 from gdiv.base.parallel import VARIABLES
 from gdiv.catalog import Glacier
 from gdiv.command.stake_report import TABLE
-from gdiv.imagery.stac.assets import SCL_SNOW
+from gdiv.scenes.stac.assets import SCL_SNOW
 from gdiv.study.by_name import open_glacier
 from gdiv.study.stored.cluster import environment
 

@@ -13,7 +13,7 @@ import rasterio
 import shapely
 
 from gdiv.catalog import Glacier, Profile
-from gdiv.imagery.grid import study_grid
+from gdiv.scenes.grid import study_grid
 from gdiv.twin.scenes import render_twin
 
 __all__ = ["describe_collection", "write_outline", "write_real_scenes", "write_twin_scenes"]

@@ -14,11 +14,11 @@ from method_rows import Ends, clear_scenes, stack_pairs, years_of
 from summer_means import Peer, match_summers
 
 import gdiv
-from gdiv.imagery.local.own_data import restore_order, standardise_cube
 from gdiv.pixels.arrays import Flow, Image
 from gdiv.pixels.contrast import local_contrast, merge_bands
 from gdiv.pixels.matching import to_bytes
 from gdiv.pixels.statistics import NORMAL_CONSISTENCY
+from gdiv.scenes.local.own_data import restore_order, standardise_cube
 from gdiv.stack.pairing import SEASON
 
 __all__ = ["METHODS", "Method", "annual_pairs"]

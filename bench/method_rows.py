@@ -9,8 +9,8 @@ from kept_results import kept_map
 import gdiv
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import Glacier
-from gdiv.imagery.judging.pixels import judge_appearance, sample_glacier
-from gdiv.imagery.judging.verdicts import COARSENING
+from gdiv.scenes.judging.pixels import judge_appearance, sample_glacier
+from gdiv.scenes.judging.verdicts import COARSENING
 from gdiv.stack.pairing import choose_pairs
 from gdiv.validation.real_data.sets import fetch_stack
 

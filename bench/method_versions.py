@@ -49,13 +49,13 @@ METHODS = {
     # tests/study/runner/test_steps.py guards these versions.
     "study": Method(
         " ".join(VERSIONS.values()),
-        """imagery/fetching/* imagery/stac/* imagery/inventory/* validation/* study/annual.py
+        """scenes/fetching/* scenes/stac/* scenes/inventory/* validation/* study/annual.py
         study/job.py study/bases/* study/story/* velocity/derived/* velocity/ex*""",
         "stack paper joint twin stakes loading",
     ),
     "maps": Method("", "velocity/*"),
-    "images": Method("", "pixels/* base/conventions.py imagery/ground_agreement.py", ""),
-    "loading": Method("3", "imagery/*"),
+    "images": Method("", "pixels/* base/conventions.py scenes/ground_agreement.py", ""),
+    "loading": Method("3", "scenes/*"),
     # The peers. OpenCV's version counts among the libraries; autoRIFT has its own environment.
     "dis": Method("", ""),
     "autorift": Method(_hash_scripts("autorift.yml", "autorift_process.py"), ""),

@@ -30,10 +30,10 @@ from gdiv import paper
 from gdiv.base.files import read_record, write_json
 from gdiv.base.installation import versions
 from gdiv.catalog import Chain
-from gdiv.imagery.grid import study_grid
 from gdiv.raft.pair_samples import cut_tiles
 from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import Training, sequence_loss, training_config, valid_pixels
+from gdiv.scenes.grid import study_grid
 from gdiv.twin.sample_pair import ACQUISITIONS, GLACIER
 from gdiv.twin.scenes import render_acquisitions
 from gdiv.twin.tongues import Tongue

@@ -12,11 +12,11 @@ from typing import NamedTuple
 import numpy as np
 import xarray as xr
 
-from gdiv.imagery.local.own_data import restore_order, standardise_cube
 from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.pixels.cells import WINDOW
 from gdiv.pixels.contrast import Neighbourhoods
 from gdiv.pixels.matching import warp_back
+from gdiv.scenes.local.own_data import restore_order, standardise_cube
 from gdiv.stack.preparation import register_scenes
 from gdiv.stack.product import describe_problem
 from gdiv.stack.scenes import Scenes

@@ -16,7 +16,7 @@ Arrows = dict[str, set[str]]
 
 #: From the ground up. A room imports only rooms before it.
 ORDER = (
-    "base", "catalog", "pixels", "imagery", "twin", "velocity", "stack", "paper", "raft",
+    "base", "catalog", "pixels", "scenes", "twin", "velocity", "stack", "paper", "raft",
     "validation", "figures", "accessor", "study", "command",
 )  # fmt: skip
 

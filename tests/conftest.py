@@ -18,11 +18,11 @@ from gdiv.base import files
 from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.command.entry import COLLECTIONS
-from gdiv.imagery import outlines
-from gdiv.imagery.cube import load_cube
-from gdiv.imagery.grid import grid_of_items, study_grid
-from gdiv.imagery.masks import make_masks
-from gdiv.imagery.stac import archive, readers
+from gdiv.scenes import outlines
+from gdiv.scenes.cube import load_cube
+from gdiv.scenes.grid import grid_of_items, study_grid
+from gdiv.scenes.masks import make_masks
+from gdiv.scenes.stac import archive, readers
 from gdiv.twin.scenes import render_twin
 
 # pytest-socket stops this process from using the network; these stop GDAL and the kernels.

@@ -5,7 +5,7 @@ import pandas as pd
 import shapely
 import xarray as xr
 
-from gdiv.imagery.grid import with_crs
+from gdiv.scenes.grid import with_crs
 from gdiv.velocity.flags import flag_pixels
 from gdiv.velocity.products import layer_attributes
 

@@ -5,10 +5,10 @@ import json
 from stac_server import StacServer
 
 from gdiv.catalog import load_catalog
-from gdiv.imagery import cube
-from gdiv.imagery.fetching.archive_stack import ArchiveStack
-from gdiv.imagery.judging import verdicts
-from gdiv.imagery.stac import archive
+from gdiv.scenes import cube
+from gdiv.scenes.fetching.archive_stack import ArchiveStack
+from gdiv.scenes.judging import verdicts
+from gdiv.scenes.stac import archive
 
 
 def make_source(server, key="earth-search"):

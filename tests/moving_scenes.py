@@ -12,13 +12,13 @@ from places import file_source
 from rasters import write_geotiff
 
 from gdiv.catalog import Glacier
-from gdiv.imagery.files import reprojection
-from gdiv.imagery.grid import grid_of_items
-from gdiv.imagery.local import folder_items
-from gdiv.imagery.local.folder import describe_files
-from gdiv.imagery.stac import archive, assets
-from gdiv.imagery.stac.collections import adapt_to_items
-from gdiv.imagery.stac.items import RESAMPLED
+from gdiv.scenes.files import reprojection
+from gdiv.scenes.grid import grid_of_items
+from gdiv.scenes.local import folder_items
+from gdiv.scenes.local.folder import describe_files
+from gdiv.scenes.stac import archive, assets
+from gdiv.scenes.stac.collections import adapt_to_items
+from gdiv.scenes.stac.items import RESAMPLED
 from gdiv.study.own_glacier import describe_glacier
 
 LEFT, TOP = 339000.0, 5087000.0

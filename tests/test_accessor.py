@@ -8,7 +8,7 @@ import xarray as xr
 from figure_data import EPSG, make_velocity
 
 import gdiv  # noqa: F401  (registers .gdiv)
-from gdiv.imagery.grid import with_crs
+from gdiv.scenes.grid import with_crs
 
 
 @pytest.fixture

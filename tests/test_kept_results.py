@@ -49,7 +49,7 @@ def test_every_declared_version_has_a_case_and_every_numerical_file_a_method():
     files = [path.relative_to(ROOT / "gdiv").as_posix() for path in (ROOT / "gdiv").rglob("*.*")]
     rooms = (
         "pixels/",
-        "imagery/",
+        "scenes/",
         "stack/",
         "paper/",
         "raft/",

@@ -15,9 +15,9 @@ import yaml
 from gdiv.base.errors import StudyError
 from gdiv.catalog import CatalogError
 from gdiv.catalog.loading import CATALOG_FILE, _validate
-from gdiv.imagery.grid import grid_of_items
-from gdiv.imagery.judging.verdicts import screen_scenes
-from gdiv.imagery.outlines import read_outline
+from gdiv.scenes.grid import grid_of_items
+from gdiv.scenes.judging.verdicts import screen_scenes
+from gdiv.scenes.outlines import read_outline
 from gdiv.study.runner.run import check_parameters, notebooks
 from gdiv.validation.stakes import read_stakes
 

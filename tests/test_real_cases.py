@@ -8,9 +8,9 @@ from real_sets import need_set
 
 import gdiv
 from gdiv.catalog import load_catalog
-from gdiv.imagery.grid import grid_of_items
-from gdiv.imagery.local.folder_items import write_items
-from gdiv.imagery.outlines import read_vector
+from gdiv.scenes.grid import grid_of_items
+from gdiv.scenes.local.folder_items import write_items
+from gdiv.scenes.outlines import read_vector
 from gdiv.study.opening import resolve_source
 
 

@@ -6,9 +6,9 @@ from affine import Affine
 from rasters import write_geotiff
 
 from gdiv.catalog import load_catalog
-from gdiv.imagery.judging import metadata
-from gdiv.imagery.stac import assets
-from gdiv.imagery.stac.items import PARTS, parse_item
+from gdiv.scenes.judging import metadata
+from gdiv.scenes.stac import assets
+from gdiv.scenes.stac.items import PARTS, parse_item
 
 #: Change of the texture by cubic resampling in digital numbers, for an amplitude of 800.
 TEXTURE_ERROR = 6

@@ -7,8 +7,8 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import load_catalog
-from gdiv.imagery.grid import study_grid
 from gdiv.pixels.sampling import pixel_grid
+from gdiv.scenes.grid import study_grid
 from gdiv.twin.acquisitions import SHIFT_KEY, draw_distortion, plan_acquisitions
 from gdiv.twin.ice import advect
 from gdiv.twin.imaging import image_world

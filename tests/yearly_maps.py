@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.imagery.grid import with_crs
+from gdiv.scenes.grid import with_crs
 from gdiv.velocity.flags import FLAGS
 from gdiv.velocity.products import CF_ATTRIBUTES, layer_attributes
 

@@ -5,9 +5,9 @@ import shlex
 from pathlib import Path
 
 from gdiv.command.notes import collecting_notes
-from gdiv.imagery.files.rasters import PairError
-from gdiv.imagery.local.folder import folder_of, read_folder
-from gdiv.imagery.local.folder_items import format_fates, format_files, write_items
+from gdiv.scenes.files.rasters import PairError
+from gdiv.scenes.local.folder import folder_of, read_folder
+from gdiv.scenes.local.folder_items import format_fates, format_files, write_items
 from gdiv.study.stored.outputs import Context, holding, list_written, save_velocity
 from gdiv.study.stored.replaced import Replaced
 

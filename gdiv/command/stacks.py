@@ -15,10 +15,10 @@ from gdiv.catalog.loading import services_of
 from gdiv.command import stake_report
 from gdiv.command.notes import collecting_notes
 from gdiv.command.step_reports import show_progress
-from gdiv.imagery.grid import grid_crs, with_crs
-from gdiv.imagery.local.folder import folder_of, read_folder
-from gdiv.imagery.local.folder_items import format_fates
-from gdiv.imagery.local.names import OTHER_BAND
+from gdiv.scenes.grid import grid_crs, with_crs
+from gdiv.scenes.local.folder import folder_of, read_folder
+from gdiv.scenes.local.folder_items import format_fates
+from gdiv.scenes.local.names import OTHER_BAND
 from gdiv.stack.summary import format_stack
 from gdiv.study.by_name import (
     describe_cube,

@@ -10,7 +10,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import counted
-from gdiv.imagery.files.locations import find_companion
+from gdiv.scenes.files.locations import find_companion
 from gdiv.stack.product import annual_velocity
 from gdiv.validation.stake_files import StakeError, has_vectors, read_stake_file
 from gdiv.validation.stakes import COMPARED, STAKES, compare_with_stakes, score_stakes

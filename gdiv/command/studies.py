@@ -11,9 +11,9 @@ from gdiv.base.files import hash_parts, locked
 from gdiv.base.formats import FORMAT_KEY
 from gdiv.base.installation import checkout
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
-from gdiv.imagery.files.locations import find_companion
-from gdiv.imagery.local.folder import read_folder
-from gdiv.imagery.local.folder_items import format_fates, format_files, write_items
+from gdiv.scenes.files.locations import find_companion
+from gdiv.scenes.local.folder import read_folder
+from gdiv.scenes.local.folder_items import format_fates, format_files, write_items
 from gdiv.study.answer import state_answer
 from gdiv.study.claims import read_claims
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog

@@ -17,7 +17,6 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.base.parallel import stream_tasks, without_nested_threads
-from gdiv.imagery.local.own_data import restore_order
 from gdiv.pixels.arrays import Flow, Image
 from gdiv.pixels.cells import PATCH, local_mean, spread
 from gdiv.pixels.windows import Window, overlap, whole_of, within
@@ -27,6 +26,7 @@ from gdiv.raft.joint_labels import Labels, Lesson
 from gdiv.raft.joint_network import Costs, JointRaft
 from gdiv.raft.joint_tiles import Volume
 from gdiv.raft.weights import check_runnable
+from gdiv.scenes.local.own_data import restore_order
 from gdiv.stack.assembly import UNCERTAIN, along_paths
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blending import fade_frame

@@ -7,7 +7,6 @@ from typing import NamedTuple
 import numpy as np
 import torch
 
-from gdiv.imagery.local.own_data import StackError
 from gdiv.pixels.arrays import Flow, Mask
 from gdiv.pixels.cells import PATCH, pool
 from gdiv.raft.joint_costs import Frames
@@ -15,6 +14,7 @@ from gdiv.raft.joint_labels import Labels, Lesson
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.joint_tiles import Tiles
 from gdiv.raft.training import TrainConfig, Training, sequence_loss
+from gdiv.scenes.local.own_data import StackError
 
 #: Steps, tiles per step, learning rate, and weight of a refinement relative to the next. Chosen on
 #: whole maps; twice the steps gain less than another seed changes.

@@ -13,11 +13,6 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.formats import STATED_CHAIN
 from gdiv.catalog import Chain
 from gdiv.catalog.retired import read_stored_chain
-from gdiv.imagery.files.bands import find_band
-from gdiv.imagery.grid import with_crs
-from gdiv.imagery.local.own_data import StackError, restore_order, standardise_cube
-from gdiv.imagery.local.own_masks import Masks
-from gdiv.imagery.registration import register_pairs
 from gdiv.paper import average_pairs, prepare_images, screen_pairs
 from gdiv.paper.displacement import MIN_SIDE, match_pairs
 from gdiv.pixels.arrays import Flow, Image
@@ -25,6 +20,11 @@ from gdiv.raft.device import on_fastest_device, one_thread_on_mps
 from gdiv.raft.pair_prediction import predict_flow
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
+from gdiv.scenes.files.bands import find_band
+from gdiv.scenes.grid import with_crs
+from gdiv.scenes.local.own_data import StackError, restore_order, standardise_cube
+from gdiv.scenes.local.own_masks import Masks
+from gdiv.scenes.registration import register_pairs
 
 #: Side of the paper's tiles, pixels.
 TILE = 256

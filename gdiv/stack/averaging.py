@@ -6,8 +6,8 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from gdiv.imagery.local.own_data import StackError
 from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.scenes.local.own_data import StackError
 from gdiv.stack.blocks import Blocks
 from gdiv.stack.history import History, Period
 from gdiv.stack.one_block import Block, Findings

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from gdiv.base.parallel import single_blas_thread, stream_tasks
 from gdiv.base.startup import return_freed_memory
-from gdiv.imagery.local.own_data import StackError
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.windows import Window, meet
+from gdiv.scenes.local.own_data import StackError
 from gdiv.stack.checkpoints import list_blocks, name_block, read_block, write_block
 from gdiv.stack.layout import Place, place_blocks
 from gdiv.stack.one_block import Block, solve_block

@@ -15,14 +15,14 @@ from gdiv.base.files import replacing
 from gdiv.base.home import expand_home
 from gdiv.base.installation import __version__
 from gdiv.base.parallel import single_blas_thread
-from gdiv.imagery.files.bands import find_band
-from gdiv.imagery.grid import with_crs
-from gdiv.imagery.local.image import SYNTHETIC_MARK
-from gdiv.imagery.local.own_data import StackError, restore_order, standardise_cube
-from gdiv.imagery.local.own_masks import Masks
-from gdiv.imagery.stac.items import MARKS
 from gdiv.pixels.contrast import describe_weights
 from gdiv.pixels.windows import Window, meet, whole_of
+from gdiv.scenes.files.bands import find_band
+from gdiv.scenes.grid import with_crs
+from gdiv.scenes.local.image import SYNTHETIC_MARK
+from gdiv.scenes.local.own_data import StackError, restore_order, standardise_cube
+from gdiv.scenes.local.own_masks import Masks
+from gdiv.scenes.stac.items import MARKS
 from gdiv.stack import STACK
 from gdiv.stack.assembly import ANNUAL, Layers
 from gdiv.stack.averaging import Periods

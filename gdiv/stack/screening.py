@@ -17,11 +17,11 @@ from dask.base import optimize
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import counted, listed
 from gdiv.base.parallel import has_cluster, load_in_task
-from gdiv.imagery.acquisitions import complete_orbits
-from gdiv.imagery.local.copies import find_copies
-from gdiv.imagery.local.own_data import StackError
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.windows import Window
+from gdiv.scenes.acquisitions import complete_orbits
+from gdiv.scenes.local.copies import find_copies
+from gdiv.scenes.local.own_data import StackError
 from gdiv.stack.layout import place_blocks
 from gdiv.stack.verdict import NO_DATA_REMEDY
 

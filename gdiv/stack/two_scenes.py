@@ -7,15 +7,15 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.imagery.files.rasters import PairError
-from gdiv.imagery.ground_agreement import Registration, describe_moving_ground, register_quickly
-from gdiv.imagery.local.image import SYNTHETIC_MARK
-from gdiv.imagery.local.own_data import ROLES, restore_order, standardise_pair
-from gdiv.imagery.local.own_masks import Masks
-from gdiv.imagery.shifts import MAX_SHIFT, MAX_SPREAD, MIN_BLOCKS
 from gdiv.pixels.arrays import Image
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.enlargement import measure_enlargement, without_blocks
+from gdiv.scenes.files.rasters import PairError
+from gdiv.scenes.ground_agreement import Registration, describe_moving_ground, register_quickly
+from gdiv.scenes.local.image import SYNTHETIC_MARK
+from gdiv.scenes.local.own_data import ROLES, restore_order, standardise_pair
+from gdiv.scenes.local.own_masks import Masks
+from gdiv.scenes.shifts import MAX_SHIFT, MAX_SPREAD, MIN_BLOCKS
 from gdiv.stack.notes import CYCLE, FEW_SUMMERS, NO_GROUND, NO_ORBITS, warn_of_notes
 from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import solve_cube, with_crs_of

@@ -3,9 +3,9 @@
 import numpy as np
 import xarray as xr
 
-from gdiv.imagery.grid import GRID_MAPPING, with_crs
 from gdiv.pixels.arrays import Mask
 from gdiv.raft.joint_labels import Labels, label_frames
+from gdiv.scenes.grid import GRID_MAPPING, with_crs
 from gdiv.stack import STACK
 from gdiv.stack.checkpoints import CHECKPOINTS
 from gdiv.stack.notes import warn_of_notes

@@ -11,17 +11,17 @@ from gdiv.base.errors import StudyError, counted
 from gdiv.base.files import hash_parts
 from gdiv.base.home import expanding_home
 from gdiv.catalog import services_of
-from gdiv.imagery.clouds import with_masks
-from gdiv.imagery.elevation import ElevationError, read_elevation
-from gdiv.imagery.fetching.cached import FOLDER
-from gdiv.imagery.fetching.stack_cube import MAX_SCENES
-from gdiv.imagery.files.cache import read_array, write_arrays
-from gdiv.imagery.files.locations import cache_folder
-from gdiv.imagery.inventory.finding import FoundGlacier, Place
-from gdiv.imagery.local.polygons import check_margin, draw_masks
-from gdiv.imagery.outlines import middle_of_years
-from gdiv.imagery.stac.items import MARKS, is_synthetic
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.clouds import with_masks
+from gdiv.scenes.elevation import ElevationError, read_elevation
+from gdiv.scenes.fetching.cached import FOLDER
+from gdiv.scenes.fetching.stack_cube import MAX_SCENES
+from gdiv.scenes.files.cache import read_array, write_arrays
+from gdiv.scenes.files.locations import cache_folder
+from gdiv.scenes.inventory.finding import FoundGlacier, Place
+from gdiv.scenes.local.polygons import check_margin, draw_masks
+from gdiv.scenes.outlines import middle_of_years
+from gdiv.scenes.stac.items import MARKS, is_synthetic
 from gdiv.stack.product import velocity_from_stack
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.study.job import Solved, with_images, write_stack
@@ -31,7 +31,7 @@ from gdiv.study.stored.replaced import Replaced
 from gdiv.velocity.periods import is_stack
 
 #: Attributes of a cube that its velocity keeps.
-PROVENANCE = ("glacier_name", "rgi_id", "outline", "imagery", "scenes", "preview")
+PROVENANCE = ("glacier_name", "rgi_id", "outline", "scenes", "scenes", "preview")
 
 
 def velocity_of_glacier(
@@ -201,7 +201,7 @@ def provenance_of(cube: xr.Dataset) -> dict[str, str]:
 
 def describe_cube(cube: xr.Dataset) -> Context:
     """Collect the facts of a cube from `open_glacier` for its report."""
-    credits = [f"{kind.title()}: {cube.attrs[kind]}" for kind in ("imagery", "outline")]
+    credits = [f"{kind.title()}: {cube.attrs[kind]}" for kind in ("scenes", "outline")]
     left_out = [(name, reason) for name, reason in json.loads(cube.attrs["left_out"])]
     return Context(name=cube.attrs["title"], left_out=left_out, credits=credits)
 

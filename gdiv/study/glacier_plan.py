@@ -13,29 +13,29 @@ from pydantic import ValidationError
 
 from gdiv.base.errors import StudyError, counted
 from gdiv.catalog import Glacier, Season, Source, load_catalog, services_of
-from gdiv.imagery.fetching.archive_stack import ArchiveStack
-from gdiv.imagery.fetching.by_place import (
+from gdiv.scenes.fetching.archive_stack import ArchiveStack
+from gdiv.scenes.fetching.by_place import (
     choose_projection,
     find_climate,
     grid_around,
     recent_years,
 )
-from gdiv.imagery.fetching.cached import FOLDER
-from gdiv.imagery.fetching.stack_cube import MAX_SCENES, PREVIEW_SCENES
-from gdiv.imagery.files.cache import require_room
-from gdiv.imagery.files.locations import cache_folder
-from gdiv.imagery.inventory.finding import (
+from gdiv.scenes.fetching.cached import FOLDER
+from gdiv.scenes.fetching.stack_cube import MAX_SCENES, PREVIEW_SCENES
+from gdiv.scenes.files.cache import require_room
+from gdiv.scenes.files.locations import cache_folder
+from gdiv.scenes.inventory.finding import (
     FoundGlacier,
     Place,
     find_glacier,
     is_outline,
     read_own_glacier,
 )
-from gdiv.imagery.inventory.tables import box_around
-from gdiv.imagery.local.polygons import draw_masks
-from gdiv.imagery.outlines import middle_of_years
-from gdiv.imagery.stac.archive import SceneError, find_items
-from gdiv.imagery.stac.items import is_synthetic
+from gdiv.scenes.inventory.tables import box_around
+from gdiv.scenes.local.polygons import draw_masks
+from gdiv.scenes.outlines import middle_of_years
+from gdiv.scenes.stac.archive import SceneError, find_items
+from gdiv.scenes.stac.items import is_synthetic
 from gdiv.study import costs
 from gdiv.study.opening import resolve_source
 

@@ -9,14 +9,14 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.catalog import Glacier, Profile, Source
-from gdiv.imagery.elevation import TERRAIN_FILE
-from gdiv.imagery.fetching.local_copy import copy_scenes, write_layer
-from gdiv.imagery.inventory.finding import FoundGlacier
-from gdiv.imagery.judging.verdicts import judge_scenes
-from gdiv.imagery.local.polygons import UNSTABLE_FILE
-from gdiv.imagery.pairs import choose_pairs
-from gdiv.imagery.stac.archive import find_items
-from gdiv.imagery.stac.items import MARKS, is_synthetic
+from gdiv.scenes.elevation import TERRAIN_FILE
+from gdiv.scenes.fetching.local_copy import copy_scenes, write_layer
+from gdiv.scenes.inventory.finding import FoundGlacier
+from gdiv.scenes.judging.verdicts import judge_scenes
+from gdiv.scenes.local.polygons import UNSTABLE_FILE
+from gdiv.scenes.pairs import choose_pairs
+from gdiv.scenes.stac.archive import find_items
+from gdiv.scenes.stac.items import MARKS, is_synthetic
 from gdiv.study import glacier_plan
 from gdiv.study.by_name import mask_planned
 from gdiv.study.costs import Cost, on_this_machine

@@ -17,10 +17,10 @@ from gdiv.base.escaping import escape_file_name
 from gdiv.base.files import hash_parts, read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.catalog import Season
-from gdiv.imagery.grid import grid_crs, utm_half
-from gdiv.imagery.local.folder import SceneFile
-from gdiv.imagery.masks import SURROUNDINGS
-from gdiv.imagery.outlines import VectorError, middle_of_years, read_polygons
+from gdiv.scenes.grid import grid_crs, utm_half
+from gdiv.scenes.local.folder import SceneFile
+from gdiv.scenes.masks import SURROUNDINGS
+from gdiv.scenes.outlines import VectorError, middle_of_years, read_polygons
 
 #: Maximum time between the first and last scene of one season, days.
 ONE_SEASON = 200

@@ -3,8 +3,8 @@
 import xarray as xr
 
 from gdiv.base.errors import counted
-from gdiv.imagery.clouds import with_masks
-from gdiv.imagery.useful import to_reflectance
+from gdiv.scenes.clouds import with_masks
+from gdiv.scenes.useful import to_reflectance
 from gdiv.study.study import Study
 
 

@@ -14,7 +14,7 @@ import rioxarray  # noqa: F401  (registers .rio)
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError
 from gdiv.catalog import load_catalog
-from gdiv.imagery.grid import study_grid
+from gdiv.scenes.grid import study_grid
 from gdiv.twin.acquisitions import Acquisition
 from gdiv.twin.items import TAGS
 from gdiv.twin.scenes import render_acquisitions

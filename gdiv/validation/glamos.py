@@ -14,8 +14,8 @@ import numpy as np
 import pandas as pd
 
 from gdiv.base.errors import listed
-from gdiv.imagery.files.tables import Table, TableError, read_rows, table_of_frame
-from gdiv.imagery.grid import Box, box_polygon
+from gdiv.scenes.grid import Box, box_polygon
+from gdiv.scenes.tables import Table, TableError, read_rows, table_of_frame
 
 #: Headings of GLAMOS, and their meaning.
 HEADINGS = {

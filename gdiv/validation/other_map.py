@@ -13,10 +13,10 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.files import redacted, short_message
 from gdiv.catalog.models import ItsLive
-from gdiv.imagery.files.quantities import SPEED, MapError, read_map
-from gdiv.imagery.files.rasters import open_raster
-from gdiv.imagery.grid import pixel_centres
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.files.quantities import SPEED, MapError, read_map
+from gdiv.scenes.files.rasters import open_raster
+from gdiv.scenes.grid import pixel_centres
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import format_value
 

@@ -22,12 +22,12 @@ import pyproj
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError, listed
-from gdiv.imagery.files.dates import DateError, day_comes_first, parse_date
-from gdiv.imagery.files.locations import TABLE_SUFFIXES
-from gdiv.imagery.files.tables import Table, TableError, open_table, table_of_frame
-from gdiv.imagery.grid import Box, box_polygon
-from gdiv.imagery.outlines import VectorError, read_shapes
 from gdiv.pixels.arrays import Series
+from gdiv.scenes.dates import DateError, day_comes_first, parse_date
+from gdiv.scenes.files.locations import TABLE_SUFFIXES
+from gdiv.scenes.grid import Box, box_polygon
+from gdiv.scenes.outlines import VectorError, read_shapes
+from gdiv.scenes.tables import Table, TableError, open_table, table_of_frame
 from gdiv.validation.glamos import open_glamos
 
 #: Pairs of columns that may give the motion, in order of preference: velocity towards true east and

@@ -8,7 +8,7 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import counted
-from gdiv.imagery.local.image import ORBIT_ADVICE
+from gdiv.scenes.local.image import ORBIT_ADVICE
 from gdiv.velocity.derived.headline import Headline
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
 from gdiv.velocity.speeds import (

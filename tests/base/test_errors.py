@@ -12,8 +12,8 @@ from moving_scenes import study_images, write
 from places import ROOT
 
 from gdiv.base.errors import LIMITS, LimitError, counted, listed
-from gdiv.imagery.local import folder
-from gdiv.imagery.stac import archive, collections
+from gdiv.scenes.local import folder
+from gdiv.scenes.stac import archive, collections
 
 
 def run_core(code):

@@ -9,11 +9,11 @@ from distributed import Client, LocalCluster
 from velocity_fields import make_pair_table
 
 from gdiv.catalog import Chain
-from gdiv.imagery import pairs, registration
 from gdiv.paper import displacement, solve_horn_schunck
 from gdiv.paper.displacement import match_pairs
 from gdiv.paper.procedure import _match_quickly as match_quickly
 from gdiv.pixels.textures import fractal_texture
+from gdiv.scenes import pairs, registration
 from gdiv.twin.truth import read_truth, with_true_motion
 
 REGISTERED = Chain(registration=True)

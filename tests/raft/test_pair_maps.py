@@ -12,12 +12,12 @@ from velocity_fields import make_pair_table
 import gdiv
 from gdiv import paper
 from gdiv.catalog import Chain, load_catalog
-from gdiv.imagery.local.own_data import StackError, standardise_cube
 from gdiv.raft import pair_maps
 from gdiv.raft.pair_maps import MAX_PAIRS, list_annual_pairs, map_with_pairs
 from gdiv.raft.pair_samples import cut_tiles
 from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import training_config
+from gdiv.scenes.local.own_data import StackError, standardise_cube
 
 pytestmark = pytest.mark.filterwarnings("ignore:a map from single pairs")
 

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 from gdiv.catalog import load_catalog
-from gdiv.imagery.grid import study_grid
 from gdiv.raft import pair_tiles as tiles
+from gdiv.scenes.grid import study_grid
 from gdiv.twin.ice import Ice
 
 

@@ -10,8 +10,8 @@ from scipy import ndimage
 from two_layers import MIDDLE, make_cube, render_flow
 
 import gdiv
-from gdiv.imagery.local.own_scenes import name_terrains
 from gdiv.pixels.cells import Cells
+from gdiv.scenes.local.own_scenes import name_terrains
 from gdiv.stack.cross_validation import FOLDS, score_against_chance
 from gdiv.stack.false_motion import find_counterflow
 from gdiv.twin.tongues import Tongue

@@ -11,7 +11,7 @@ from shapely import box
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
-from gdiv.imagery.local.own_data import StackError, standardise_cube
+from gdiv.scenes.local.own_data import StackError, standardise_cube
 from gdiv.stack.screening import ScreenedCube
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")

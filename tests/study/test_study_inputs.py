@@ -12,8 +12,8 @@ from rasters import write_geotiff
 from stac_server import StacServer
 
 from gdiv.base.errors import StudyError
-from gdiv.imagery.grid import study_grid
-from gdiv.imagery.outlines import VectorError
+from gdiv.scenes.grid import study_grid
+from gdiv.scenes.outlines import VectorError
 from gdiv.study.opening import open_study
 from gdiv.study.runner.freshness import signatures
 

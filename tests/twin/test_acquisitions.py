@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from gdiv.catalog import TwinConditions, load_catalog
-from gdiv.imagery.grid import study_grid
+from gdiv.scenes.grid import study_grid
 from gdiv.twin.acquisitions import Acquisition, Clock, draw_distortion, plan_acquisitions
 from gdiv.twin.scenes import render_twin
 

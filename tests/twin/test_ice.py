@@ -6,7 +6,7 @@ import shapely
 from pyproj import Transformer
 
 from gdiv.catalog import Branch, TwinDescription, load_catalog
-from gdiv.imagery.grid import study_grid
+from gdiv.scenes.grid import study_grid
 from gdiv.twin.ice import DEPTH_FACTOR, SMOOTHING, Ice, advect, join_streams, mass_balance
 
 EPSG = 32632

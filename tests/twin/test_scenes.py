@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from twin_scenes import read_asset
 
-from gdiv.imagery.grid import study_grid
+from gdiv.scenes.grid import study_grid
 from gdiv.twin import scenes
 from gdiv.twin.acquisitions import plan_acquisitions
 from gdiv.twin.items import write_scene

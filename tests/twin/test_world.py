@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from gdiv.catalog import Front
-from gdiv.imagery.grid import study_grid
 from gdiv.pixels.sampling import pixel_grid
+from gdiv.scenes.grid import study_grid
 from gdiv.twin.world import CalvingFront, World
 
 

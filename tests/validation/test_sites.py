@@ -8,7 +8,7 @@ import shapely
 import xarray as xr
 
 from gdiv import load_catalog
-from gdiv.imagery.grid import study_grid
+from gdiv.scenes.grid import study_grid
 from gdiv.validation.real_data import gps
 from gdiv.validation.sites import (
     average_residuals,

@@ -11,7 +11,7 @@ import pytest
 import rioxarray
 import xarray as xr
 
-from gdiv.imagery.grid import with_crs
+from gdiv.scenes.grid import with_crs
 from gdiv.velocity import export, products
 from gdiv.velocity.flags import FLAGS, flag_pixels
 

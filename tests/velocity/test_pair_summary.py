@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import xarray as xr
 
-from gdiv.imagery.grid import with_crs
+from gdiv.scenes.grid import with_crs
 from gdiv.velocity.flags import FLAGS
 from gdiv.velocity.pair_summary import format_summary, summarise_pair
 

@@ -3,7 +3,7 @@
 import numpy as np
 import xarray as xr
 
-from gdiv.imagery.grid import with_crs
+from gdiv.scenes.grid import with_crs
 
 
 def test_adding_a_crs_neither_copies_pixels_nor_changes_the_input():

@@ -5,7 +5,7 @@ import pytest
 import xarray as xr
 from pyproj import Geod, Transformer
 
-from gdiv.imagery.grid import with_crs
+from gdiv.scenes.grid import with_crs
 from gdiv.velocity.products import reproject_velocity, rotate_to_true_north
 
 GEOD = Geod(ellps="WGS84")

@@ -15,8 +15,8 @@ from gdiv.figures.along_flow import plot_course, plot_profile_in_time, plot_spee
 from gdiv.figures.change import has_trend, plot_speed_in_time, plot_trend
 from gdiv.figures.panels import styled
 from gdiv.figures.report.context import Context
-from gdiv.imagery.stac.items import NOTICE
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.stac.items import NOTICE
 from gdiv.velocity.derived.along_line import sample_profile
 from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.derived.main_branch import find_centreline

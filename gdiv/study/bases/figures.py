@@ -9,8 +9,8 @@ import numpy as np
 from gdiv.base.escaping import escape_figure
 from gdiv.base.files import replacing
 from gdiv.base.startup import return_freed_memory
-from gdiv.imagery.stac.items import NOTICE
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.stac.items import NOTICE
 from gdiv.study.bases.claims import StudyClaims
 from gdiv.study.published import JOINT
 from gdiv.study.stored.workspace import EMBEDDED_PAGE

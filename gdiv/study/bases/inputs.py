@@ -17,12 +17,12 @@ from tqdm import tqdm
 from gdiv.base.errors import StudyError, counted
 from gdiv.base.files import read_text, redacted, swap
 from gdiv.catalog import Source, built_in_catalog
-from gdiv.imagery import outlines
-from gdiv.imagery.elevation import TERRAIN_FILE, ElevationError, read_elevation
-from gdiv.imagery.files.locations import find_companions
-from gdiv.imagery.grid import grid_of_items, study_grid
-from gdiv.imagery.local.polygons import UNSTABLE_FILE
 from gdiv.pixels.arrays import Image
+from gdiv.scenes import outlines
+from gdiv.scenes.elevation import TERRAIN_FILE, ElevationError, read_elevation
+from gdiv.scenes.files.locations import find_companions
+from gdiv.scenes.grid import grid_of_items, study_grid
+from gdiv.scenes.local.polygons import UNSTABLE_FILE
 from gdiv.study.bases.storage import StoredStudy
 from gdiv.study.stored.results import result_path
 from gdiv.study.stored.uses import PIXELS

@@ -11,11 +11,11 @@ import shapely
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError
 from gdiv.catalog import Profile, load_catalog
-from gdiv.imagery.fetching.archive_stack import ArchiveStack
-from gdiv.imagery.grid import box_polygon, read_box, study_grid
-from gdiv.imagery.stac.archive import UnreachableError
-from gdiv.imagery.stac.assets import typical_bytes
-from gdiv.imagery.stac.items import parts_of
+from gdiv.scenes.fetching.archive_stack import ArchiveStack
+from gdiv.scenes.grid import box_polygon, read_box, study_grid
+from gdiv.scenes.stac.archive import UnreachableError
+from gdiv.scenes.stac.assets import typical_bytes
+from gdiv.scenes.stac.items import parts_of
 from gdiv.stack.pairing import choose_pairs
 from gdiv.study.costs import Cost, estimate_stack
 from gdiv.study.opening import resolve_study

@@ -14,12 +14,12 @@ from scipy.sparse.csgraph import connected_components
 
 from gdiv.base.errors import FixableError
 from gdiv.catalog import Glacier, Source, load_catalog
-from gdiv.imagery.fetching.archive_stack import ArchiveStack
-from gdiv.imagery.fetching.stack_cube import most_scenes_of
-from gdiv.imagery.files.reprojection import Window, cover
-from gdiv.imagery.grid import grid_of_items, study_grid
-from gdiv.imagery.masks import make_masks
-from gdiv.imagery.stac.archive import SceneError, find_items
+from gdiv.scenes.fetching.archive_stack import ArchiveStack
+from gdiv.scenes.fetching.stack_cube import most_scenes_of
+from gdiv.scenes.files.reprojection import Window, cover
+from gdiv.scenes.grid import grid_of_items, study_grid
+from gdiv.scenes.masks import make_masks
+from gdiv.scenes.stac.archive import SceneError, find_items
 from gdiv.study.opening import resolve_source
 from gdiv.study.study import Study
 

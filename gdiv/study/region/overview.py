@@ -17,7 +17,7 @@ from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 from gdiv.base.escaping import escape_figure, write_csv
 from gdiv.base.files import replacing, write_json
 from gdiv.figures.panels import QUANTITY, SPEED, styled
-from gdiv.imagery.grid import box_polygon
+from gdiv.scenes.grid import box_polygon
 from gdiv.study.region.plan import OUTLINE, PRODUCTS, TABLE
 from gdiv.velocity.export import write_shapes
 

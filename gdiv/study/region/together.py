@@ -11,12 +11,12 @@ import xarray as xr
 
 from gdiv.base.errors import listed
 from gdiv.base.parallel import load_in_task
-from gdiv.imagery.clouds import with_masks
-from gdiv.imagery.fetching.archive_stack import NO_ICE
-from gdiv.imagery.local.own_data import standardise_cube
-from gdiv.imagery.masks import make_masks
-from gdiv.imagery.stac.archive import SceneError
 from gdiv.pixels.windows import within
+from gdiv.scenes.clouds import with_masks
+from gdiv.scenes.fetching.archive_stack import NO_ICE
+from gdiv.scenes.local.own_data import standardise_cube
+from gdiv.scenes.masks import make_masks
+from gdiv.scenes.stac.archive import SceneError
 from gdiv.stack.product import describe_problem
 from gdiv.stack.seasons import Timeline
 from gdiv.study.job import remove_checkpoints, solve_into, with_background

@@ -16,9 +16,9 @@ from tqdm import tqdm
 from gdiv.base.contents import hash_with_parts, list_folder
 from gdiv.base.files import hash_file, hash_parts
 from gdiv.base.installation import shipped_path
-from gdiv.imagery.files.locations import stored_file
-from gdiv.imagery.grid import dictionary
-from gdiv.imagery.stac.collections import make_links_absolute, read_collection
+from gdiv.scenes.files.locations import stored_file
+from gdiv.scenes.grid import dictionary
+from gdiv.scenes.stac.collections import make_links_absolute, read_collection
 from gdiv.study.bases.inputs import COMPANIONS
 from gdiv.study.claims import read_claims
 from gdiv.study.settings import NAMES

@@ -11,14 +11,14 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import StudyError, counted, requires
 from gdiv.base.parallel import count_cores
 from gdiv.catalog import CatalogError, Glacier, Profile, Source
-from gdiv.imagery.cube import COLOURS, SEPARATOR
-from gdiv.imagery.fetching.stack_cube import further_assets
-from gdiv.imagery.files.locations import access_note
-from gdiv.imagery.grid import dictionary, grid_of_items
-from gdiv.imagery.judging.verdicts import screen_scenes
-from gdiv.imagery.pairs import choose_pairs, terrain_note
-from gdiv.imagery.stac.archive import SceneError, find_items, suggest_sources
-from gdiv.imagery.stac.assets import asset_bytes
+from gdiv.scenes.cube import COLOURS, SEPARATOR
+from gdiv.scenes.fetching.stack_cube import further_assets
+from gdiv.scenes.files.locations import access_note
+from gdiv.scenes.grid import dictionary, grid_of_items
+from gdiv.scenes.judging.verdicts import screen_scenes
+from gdiv.scenes.pairs import choose_pairs, terrain_note
+from gdiv.scenes.stac.archive import SceneError, find_items, suggest_sources
+from gdiv.scenes.stac.assets import asset_bytes
 from gdiv.study.costs import SCENE_BYTES, estimate_size
 from gdiv.study.footprint import (
     count_study_threads,
@@ -39,7 +39,7 @@ MAX_CPU_SECONDS = 3600.0
 class Plan(NamedTuple):
     """Plan of a run. Bytes are approximate, and so are seconds, which are those of one core."""
 
-    #: From `gdiv.imagery.judging.verdicts.screen_scenes`.
+    #: From `gdiv.scenes.judging.verdicts.screen_scenes`.
     scenes: pd.DataFrame
     #: Training and validation pairs, or the reason why there are none.
     pairs: dict[str, pd.DataFrame | str]

@@ -16,10 +16,10 @@ from gdiv.base.contents import hash_once
 from gdiv.base.errors import StudyError
 from gdiv.base.files import locked, read_record, remove
 from gdiv.catalog import CatalogError, load_catalog
-from gdiv.imagery.files.locations import find_companion
-from gdiv.imagery.grid import box_polygon
-from gdiv.imagery.inventory.tables import InventoryError
-from gdiv.imagery.outlines import read_inventory
+from gdiv.scenes.files.locations import find_companion
+from gdiv.scenes.grid import box_polygon
+from gdiv.scenes.inventory.tables import InventoryError
+from gdiv.scenes.outlines import read_inventory
 from gdiv.study.opening import hash_outline, is_same_glacier
 from gdiv.study.stored.download import (
     ASIDE,
@@ -35,7 +35,7 @@ from gdiv.study.stored.workspace import default_workspace, prepare, split_source
 from gdiv.study.study import Study
 
 if TYPE_CHECKING:
-    from gdiv.imagery.inventory.finding import FoundGlacier
+    from gdiv.scenes.inventory.finding import FoundGlacier
     from gdiv.study.glacier_plan import GlacierPlan
 
 #: Notebook that chooses the scenes; the others follow it.

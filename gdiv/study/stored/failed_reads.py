@@ -6,9 +6,9 @@ from typing import Any
 import pandas as pd
 
 from gdiv.base.errors import listed
-from gdiv.imagery.fetching.archive_stack import MAX_UNREADABLE
-from gdiv.imagery.stac.archive import SceneError
-from gdiv.imagery.stac.items import read_id
+from gdiv.scenes.fetching.archive_stack import MAX_UNREADABLE
+from gdiv.scenes.stac.archive import SceneError
+from gdiv.scenes.stac.items import read_id
 
 #: Key of such scenes in the record of a result's inputs.
 UNREAD = "unread"

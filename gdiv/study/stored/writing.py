@@ -55,7 +55,7 @@ from gdiv.base.parallel import (
     single_blas_thread,
 )
 from gdiv.base.startup import return_freed_memory
-from gdiv.imagery.grid import dictionary, with_crs
+from gdiv.scenes.grid import dictionary, with_crs
 from gdiv.study.stored.cluster import connect
 from gdiv.study.stored.results import Kind, describe_damage, measure_size
 from gdiv.study.stored.run_record import zarr_target

@@ -14,7 +14,7 @@ from gdiv.base.files import short_message
 from gdiv.base.methods import method_label
 from gdiv.catalog import Source
 from gdiv.figures.rows import plot_scene_row, plot_speed_row
-from gdiv.imagery.stac.assets import load_asset
+from gdiv.scenes.stac.assets import load_asset
 from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
 

@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from gdiv.imagery.grid import GRID_MAPPING, with_crs
+from gdiv.scenes.grid import GRID_MAPPING, with_crs
 from gdiv.stack.product import annual_velocity
 from gdiv.study.costs import LARGE
 from gdiv.study.published import JOINT

@@ -4,7 +4,7 @@ import math
 
 import xarray as xr
 
-from gdiv.imagery.masks import ice_window
+from gdiv.scenes.masks import ice_window
 from gdiv.study.costs import LARGE, SAMPLE_SIDE
 from gdiv.study.study import Study
 

@@ -16,8 +16,8 @@ from urllib3.exceptions import InvalidHeader
 
 from gdiv.base.errors import FixableError
 from gdiv.base.files import read_text, redacted, retry
-from gdiv.imagery.files.cache import ADVICE, CacheError
-from gdiv.imagery.files.locations import cache_folder
+from gdiv.scenes.files.cache import ADVICE, CacheError
+from gdiv.scenes.files.locations import cache_folder
 
 REGISTRY = Path(__file__).with_name("originals.csv")
 HOST = "https://raw.githubusercontent.com"

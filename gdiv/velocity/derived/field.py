@@ -11,8 +11,8 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError
-from gdiv.imagery.grid import require_crs
 from gdiv.pixels.arrays import Image, Mask
+from gdiv.scenes.grid import require_crs
 from gdiv.velocity.export import north_up
 from gdiv.velocity.flags import has_flag, is_doubted
 from gdiv.velocity.periods import complete_years

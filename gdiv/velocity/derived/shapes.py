@@ -9,8 +9,8 @@ import pandas as pd
 import shapely
 
 from gdiv.base.errors import listed
-from gdiv.imagery.outlines import Shapes, read_shapes
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.outlines import Shapes, read_shapes
 from gdiv.velocity.derived.field import Points, ProductError
 
 #: A file or a GeoDataFrame in any CRS, or one shape in the coordinates of the map.

@@ -10,8 +10,8 @@ import cv2
 import numpy as np
 import xarray as xr
 
-from gdiv.imagery.grid import with_crs
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.grid import with_crs
 from gdiv.velocity.derived.field import Field, Points, ProductError
 from gdiv.velocity.periods import with_own_period
 from gdiv.velocity.standard_errors import median_resolution

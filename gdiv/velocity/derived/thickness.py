@@ -10,9 +10,9 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import listed
 from gdiv.base.files import redacted
-from gdiv.imagery.files.quantities import THICKNESS, THICKNESS_ERROR, VOIDS, read_map, resample_map
-from gdiv.imagery.local.visibility import unpack
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.files.quantities import THICKNESS, THICKNESS_ERROR, VOIDS, read_map, resample_map
+from gdiv.scenes.local.visibility import unpack
 from gdiv.velocity.derived.field import Field, ProductError
 
 #: Metres: one number, a raster file, or a map with a CRS.

@@ -2,8 +2,8 @@
 
 import xarray as xr
 
-from gdiv.imagery.files.quantities import VOIDS, unit_factor
-from gdiv.imagery.local.visibility import NODATA_KEYS, unpack
+from gdiv.scenes.files.quantities import VOIDS, unit_factor
+from gdiv.scenes.local.visibility import NODATA_KEYS, unpack
 
 LAYERS = ("v", "vx", "vy", "v_error", "vx_error", "vy_error")
 #: Attributes that describe the numbers of a file.

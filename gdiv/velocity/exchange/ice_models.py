@@ -8,9 +8,9 @@ import numpy as np
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
-from gdiv.imagery.elevation import read_elevation
-from gdiv.imagery.grid import grid_crs, pixel_centres, with_crs
 from gdiv.pixels.arrays import Image, Mask
+from gdiv.scenes.elevation import read_elevation
+from gdiv.scenes.grid import grid_crs, pixel_centres, with_crs
 from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.exchange.model_grid import PROJECTION
 from gdiv.velocity.export import REPEATED_ATTRIBUTES

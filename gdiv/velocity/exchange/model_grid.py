@@ -11,9 +11,9 @@ from affine import Affine
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import listed
-from gdiv.imagery.files.quantities import read_numbers
-from gdiv.imagery.files.rasters import open_raster
-from gdiv.imagery.grid import pixel_centres
+from gdiv.scenes.files.quantities import read_numbers
+from gdiv.scenes.files.rasters import open_raster
+from gdiv.scenes.grid import pixel_centres
 from gdiv.velocity.derived.field import SQUARE, ProductError
 
 #: Attribute in which OGGM and IGM state their projection.

@@ -10,7 +10,7 @@ from affine import Affine
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import check_limit, listed
-from gdiv.imagery.grid import grid_crs, require_crs, without_cf_notes
+from gdiv.scenes.grid import grid_crs, require_crs, without_cf_notes
 from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.exchange import TARGETS
 from gdiv.velocity.exchange.ice_models import arrange_for_igm, arrange_for_oggm, place_on_grid

@@ -2,7 +2,7 @@
 
 import xarray as xr
 
-from gdiv.imagery.grid import ITSLIVE_MAPPING, require_crs, with_crs
+from gdiv.scenes.grid import ITSLIVE_MAPPING, require_crs, with_crs
 from gdiv.velocity.periods import ANNUAL_PREFIX, complete_years
 from gdiv.velocity.products import layer_attributes
 

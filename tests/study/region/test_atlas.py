@@ -17,7 +17,7 @@ from two_layers import make_cube
 import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
-from gdiv.imagery.fetching.cached import CachedAsset
+from gdiv.scenes.fetching.cached import CachedAsset
 from gdiv.stack.months import describe_months
 from gdiv.study.region import groups, member, running
 

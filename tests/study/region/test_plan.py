@@ -3,7 +3,7 @@
 import yaml
 
 from gdiv.catalog import CATALOG_FILE, load_catalog
-from gdiv.imagery.stac.archive import UnreachableError
+from gdiv.scenes.stac.archive import UnreachableError
 from gdiv.study.region import groups
 from gdiv.study.region.plan import plan_region, summarise_plan
 

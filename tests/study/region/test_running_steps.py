@@ -7,7 +7,7 @@ import pytest
 import xarray as xr
 
 from gdiv.command import main
-from gdiv.imagery.stac.archive import SceneError
+from gdiv.scenes.stac.archive import SceneError
 from gdiv.stack import blocks
 from gdiv.study.opening import open_study
 from gdiv.study.region import glacier, together

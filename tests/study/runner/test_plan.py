@@ -13,7 +13,7 @@ from stac_server import StacServer
 
 from gdiv.catalog import CatalogError
 from gdiv.command import main
-from gdiv.imagery.cube import load_cube, load_picture, scene_items
+from gdiv.scenes.cube import load_cube, load_picture, scene_items
 from gdiv.study.runner.plan import format_plan, plan_run
 
 

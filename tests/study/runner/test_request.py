@@ -8,7 +8,7 @@ from small_world import write_scenes
 
 from gdiv.base.errors import FixableError, StudyError
 from gdiv.command.parser import make_parser
-from gdiv.imagery.grid import study_grid
+from gdiv.scenes.grid import study_grid
 from gdiv.study import story
 from gdiv.study.stored import download
 from gdiv.study.stored.results import measure_size

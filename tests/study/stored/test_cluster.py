@@ -19,9 +19,9 @@ from gdiv.base.errors import StudyError
 from gdiv.base.parallel import CLUSTER_FAILURES, count_threads, map_tasks
 from gdiv.catalog import Chain
 from gdiv.command import main
-from gdiv.imagery.grid import study_grid
-from gdiv.imagery.outlines import read_outline
 from gdiv.paper import average_pairs, label_pairs, prepare_images
+from gdiv.scenes.grid import study_grid
+from gdiv.scenes.outlines import read_outline
 from gdiv.study.opening import open_study
 from gdiv.study.stored import cluster
 from gdiv.study.stored.cluster import ADDRESS, connect, use_cluster

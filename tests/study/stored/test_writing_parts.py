@@ -8,7 +8,7 @@ from local_archive import load_lazily
 from stac_server import StacServer
 
 from gdiv.base.files import read_record, write_json
-from gdiv.imagery.judging import verdicts
+from gdiv.scenes.judging import verdicts
 from gdiv.study.stored.writing import ATTEMPT, write_dataset
 
 pytestmark = pytest.mark.usefixtures("short_waits")

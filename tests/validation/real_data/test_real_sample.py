@@ -15,7 +15,7 @@ from real_sets import REQUIRED, need_set
 import gdiv
 from gdiv.base.files import hash_file
 from gdiv.command import main
-from gdiv.imagery.grid import grid_of_items
+from gdiv.scenes.grid import grid_of_items
 from gdiv.validation.real_data import millan, originals, sets, swiss
 
 CROP = swiss.Crop(453000, 5162000, 48, 40)
@@ -130,7 +130,7 @@ def test_missing_data_fail_where_they_are_required(host, monkeypatch, required, 
 
 
 def test_the_items_of_make_real_give_the_same_pixels_through_stackstac(host, tmp_path, monkeypatch):
-    from gdiv.imagery.stac.assets import load_asset
+    from gdiv.scenes.stac.assets import load_asset
 
     monkeypatch.syspath_prepend(ROOT / "archive")
     real = runpy.run_path(ROOT / "archive" / "real.py")

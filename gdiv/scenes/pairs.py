@@ -1,0 +1,247 @@
+"""Choose pairs of scenes by the glacier's rule, and read their images."""
+
+from collections.abc import Iterable
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.errors import check_limit
+from gdiv.base.formats import with_scene_ids
+from gdiv.catalog import Glacier, Pairing
+from gdiv.pixels.arrays import Image
+
+#: First processing baseline of Sentinel-2 with the Copernicus elevation model, of 30 March 2021.
+TERRAIN_BASELINE = "03.00"
+#: First baseline of ESA's reprocessed Collection 1, and later ones that are not part of it
+#: (Element84/earth-search, issue 68). Their terrain is not documented.
+COLLECTION_BASELINE = "05.00"
+OUTSIDE_COLLECTION = ("05.09",)
+#: Names of the terrain before Collection 1, and within it.
+COARSE_TERRAIN, FINE_TERRAIN = "Copernicus DEM of 90 m", "Collection 1"
+#: Effect of mixed elevation models, and the fix.
+TERRAIN_ADVICE = (
+    "slopes and thinned ice can appear to move. Use the source copernicus, which is processed "
+    "uniformly, or earth-search-c1 for 2020, 2021 and from 2024."
+)
+
+
+def choose_pairs(
+    scenes: pd.DataFrame, glacier: Glacier, years: list[int], max_pairs: int | None = None
+) -> pd.DataFrame:
+    """Choose pairs of usable scenes by the glacier's rule.
+
+    Parameters
+    ----------
+    scenes : pandas.DataFrame
+        Scene table from `gdiv.judge_scenes`.
+    glacier : gdiv.catalog.Glacier
+        Glacier whose pairing rule determines which scenes are compared.
+    years : list of int
+        Annual and paper rule: season year of the reference and of the secondary. Interval rule:
+        season years within which scenes are paired.
+    max_pairs : int, optional
+        Maximum number of pairs; no limit by default. Annual and paper rule: those with the smallest
+        difference in day of year and the clearest sky are kept; of scenes without a classification,
+        those with the least snow, cloud and shadow. Interval rule: those with the largest product
+        of clear fraction and squared time, because long pairs have smaller errors.
+
+    Returns
+    -------
+    pandas.DataFrame
+        One row per pair in order of dates: ``reference`` and ``secondary`` (identifiers),
+        ``reference_date``, ``secondary_date``, ``days``, ``years`` (days / 365.25), ``orbit``,
+        ``season_difference`` (days from a whole year; NaN under the interval rule),
+        ``sun_difference`` (degrees of azimuth), ``clear`` (of the less clear scene) and
+        ``mixed_terrain``, True if the scenes of Sentinel-2 were rectified with different terrain
+        models, which causes apparent motion of slopes and thinned ice.
+
+    Raises
+    ------
+    ValueError
+        If no pair fits the rule; the message lists the number of usable scenes by season year.
+    LimitError
+        If more than 500,000 pairs fit it.
+
+    Examples
+    --------
+    >>> from gdiv.catalog import load_catalog
+    >>> scenes = pd.DataFrame(
+    ...     {
+    ...         "id": ["a", "b", "c"],
+    ...         "date": pd.to_datetime(["2020-08-01", "2021-08-04", "2021-09-30"]),
+    ...         "season_year": [2020, 2021, 2021],
+    ...         "verdict": "use",
+    ...         "orbit": 108,
+    ...         "sun_azimuth": [150.0, 151.0, 165.0],
+    ...         "clear": 1.0,
+    ...     }
+    ... )
+    >>> pairs = choose_pairs(scenes, load_catalog().glaciers["mer-de-glace"], [2020, 2021])
+    >>> pairs[["reference", "secondary", "days", "sun_difference"]]
+      reference secondary   days  sun_difference
+    0         a         b  368.0             1.0
+    """
+    # Scenes of sources without orbits count as one orbit.
+    usable = scenes[scenes.verdict == "use"].fillna({"orbit": 0})
+    ordered = usable.sort_values("date")
+    in_order = ordered.to_dict("records")
+    columns: dict[Any, Any] = {name: column.to_numpy() for name, column in ordered.items()}
+    columns["date"] = pd.DatetimeIndex(ordered.date).array
+    fits = [can_pair(reference, columns, glacier.pairing, years) for reference in in_order]
+    chosen = np.triu(np.reshape(fits, (len(fits), len(fits))), 1)
+    check_limit("pairs", int(chosen.sum()), "the study")
+    rows = [
+        describe_pair(in_order[reference], in_order[secondary], glacier.pairing)
+        for reference, secondary in np.argwhere(chosen)
+    ]
+    if not rows:
+        sizes = usable.groupby("season_year").size()
+        counts = {int(year): int(count) for year, count in sizes.items()}
+        raise ValueError(
+            f"no pair for season years {list(years)} under the {glacier.pairing.rule} rule of "
+            f"{glacier.label}; usable scenes by season year: {counts}; choose other years, or "
+            "widen the season"
+        )
+    table = pd.DataFrame(rows)
+    if glacier.pairing.rule == "interval":
+        weight = table.clear.fillna(1) * table.days**2
+        best_first = table.loc[weight.sort_values(ascending=False, kind="stable").index]
+    elif "fresh_snow" in usable and usable.fresh_snow.notna().any():
+        # Snow and cloud stay in these images, and cost more than a different time of year.
+        clear = usable.set_index("id").clear
+        weight = table.reference.map(clear) * table.secondary.map(clear)
+        best_first = table.loc[weight.sort_values(ascending=False, kind="stable").index]
+    else:
+        best_first = table.sort_values(
+            ["season_difference", "clear", "days"], ascending=[True, False, True], kind="stable"
+        )
+    kept = best_first.head(max_pairs or len(best_first))
+    return kept.sort_values(["reference_date", "secondary_date"]).reset_index(drop=True)
+
+
+def can_pair(
+    reference: dict[Any, Any], secondary: dict[Any, Any], pairing: Pairing, years: list[int]
+) -> Any:
+    """Check whether a rule compares an earlier and a later scene, or arrays of later ones.
+
+    Scenes have ``date``, ``season_year``, ``orbit`` and ``sun_azimuth``.
+    """
+    season, later_season = reference["season_year"], secondary["season_year"]
+    consecutive = (later_season == years[-1]) & ([season, years[-1]] == list(years))
+    if pairing.rule == "paper":  # regardless of orbit and sun
+        return consecutive
+    # Acquisitions from one orbit deviate by seconds from whole days.
+    days = np.round(_days_between(reference, secondary))
+    if pairing.rule == "annual":
+        fits = consecutive & (_season_difference(days) <= pairing.day_of_year_difference)
+    else:
+        shortest, longest = pairing.days or (0, 0)  # the catalog requires days for this rule
+        fits = (later_season == season) & (season in years) & (shortest <= days) & (days <= longest)
+    # A missing sun azimuth is NaN and does not exclude the pair.
+    sun_moved = np.greater(_sun_difference(reference, secondary), pairing.sun_difference)
+    return fits & (reference["orbit"] == secondary["orbit"]) & ~sun_moved
+
+
+def describe_pair(
+    reference: dict[Any, Any], secondary: dict[Any, Any], pairing: Pairing
+) -> dict[str, Any]:
+    """Make the row of a pair from the rows of its scenes."""
+    days = _days_between(reference, secondary)
+    return {
+        "reference": reference["id"],
+        "secondary": secondary["id"],
+        "reference_date": reference["date"],
+        "secondary_date": secondary["date"],
+        "days": days,
+        "years": days / DAYS_PER_YEAR,
+        "orbit": reference["orbit"],
+        "season_difference": np.nan if pairing.rule == "interval" else _season_difference(days),
+        "sun_difference": _sun_difference(reference, secondary),
+        "clear": min(reference["clear"], secondary["clear"]),
+        "mixed_terrain": _mixed_terrain(reference, secondary),
+    }
+
+
+def _mixed_terrain(reference: dict[Any, Any], secondary: dict[Any, Any]) -> bool:
+    """Check whether ESA rectified two scenes of Sentinel-2 with different elevation models."""
+    return len(terrain_models(scene.get("baseline") for scene in (reference, secondary))) > 1
+
+
+def terrain_models(baselines: Iterable[Any]) -> set[str]:
+    """Group the known processing baselines of Sentinel-2 by the terrain of their rectification."""
+    models = set()
+    for baseline in baselines:
+        if not (isinstance(baseline, str) and baseline):  # NaN in a table read from a file
+            continue
+        if baseline < TERRAIN_BASELINE:
+            models.add("PlanetDEM")
+        elif baseline < COLLECTION_BASELINE or baseline in OUTSIDE_COLLECTION:
+            models.add(COARSE_TERRAIN)
+        else:
+            models.add(FINE_TERRAIN)
+    return models
+
+
+def _days_between(reference: dict[Any, Any], secondary: dict[Any, Any]) -> float:
+    return (secondary["date"] - reference["date"]) / pd.Timedelta(days=1)
+
+
+def _season_difference(days: Any) -> Any:
+    """Difference from the nearest whole number of years, in days."""
+    # Acquisitions from one orbit deviate by seconds from whole days.
+    return abs(np.round(days) - DAYS_PER_YEAR * np.round(days / DAYS_PER_YEAR))
+
+
+def _sun_difference(reference: dict[Any, Any], secondary: dict[Any, Any]) -> float:
+    """Angle between two azimuths of the sun in degrees, at most 180; NaN where one is missing."""
+    return abs((reference["sun_azimuth"] - secondary["sun_azimuth"] + 180) % 360 - 180)
+
+
+def label_sets(**tables: pd.DataFrame) -> pd.DataFrame:
+    """Combine pair tables into one, with their names in the column ``set``."""
+    labelled = [table.assign(set=name) for name, table in tables.items()]
+    return pd.concat(labelled, ignore_index=True)
+
+
+def read_pair(cube: xr.Dataset, pair: Any) -> tuple[Image, Image]:
+    """Read the two images of a pair from the store of the cube.
+
+    Parameters
+    ----------
+    cube : xarray.Dataset
+        Cube with the coordinate ``scene``, from `gdiv.scenes.cube.load_cube`.
+    pair : Series or named tuple
+        Row of the pair table, with ``reference`` and ``secondary``.
+
+    Returns
+    -------
+    reference, secondary : ndarray of float32, shape (H, W)
+        Reflectance; NaN where there is no data.
+    """
+    images = with_scene_ids(cube).reflectance
+    return images.sel(scene=pair.reference).values, images.sel(scene=pair.secondary).values
+
+
+def terrain_note(pairs: pd.DataFrame) -> str:
+    """Describe the pairs whose scenes were rectified with different elevation models.
+
+    Parameters
+    ----------
+    pairs : pandas.DataFrame
+        Pair table from `choose_pairs`.
+
+    Returns
+    -------
+    str
+        Their number and the fix; empty if there are none.
+    """
+    count = int(pairs.mixed_terrain.sum())
+    if not count:
+        return ""
+    return (
+        f"{count} of {len(pairs)} pairs compare scenes that ESA rectified differently (before "
+        f"processing baseline {TERRAIN_BASELINE}, after it, or in Collection 1): {TERRAIN_ADVICE}"
+    )

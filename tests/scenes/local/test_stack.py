@@ -1,0 +1,216 @@
+"""``gdiv stack`` and `gdiv.open_stack`: folders as people have them, and real ice."""
+
+import json
+
+import geopandas as gpd
+import numpy as np
+import pytest
+import rasterio.shutil
+import rioxarray
+import shapely
+import xarray as xr
+from moving_scenes import GRID, ICE, write
+from real_sets import need_set
+from two_layers import MIDDLE, make_cube
+
+import gdiv
+from gdiv.command import main
+from gdiv.scenes.local.folder import FolderError, read_folder
+
+
+@pytest.fixture
+def folder(tmp_path):
+    """Scenes of two bands, their orbits and their outline."""
+    cube, folder = make_cube(masked=False), tmp_path / "scenes"
+    folder.mkdir()
+    rows = ["file,orbit"]
+    for image in cube.reflectance:
+        name = f"scene_{image.time.dt.strftime('%Y%m%d').item()}.tif"
+        bands = xr.concat([8000 * image, 10000 * image], "band").astype("uint16")
+        bands.assign_attrs(long_name=("B02", "B08")).rio.write_crs(32632).rio.to_raster(
+            folder / name
+        )
+        rows.append(f"{name},{int(image.orbit)}")
+    (folder / "scenes.csv").write_text("\n".join(rows))
+    ice = shapely.box(499_000, 5_089_160, 502_000, 5_089_880)
+    gpd.GeoSeries([ice], crs=32632).to_file(folder / "outline.geojson")
+    return folder
+
+
+@pytest.mark.core
+@pytest.mark.slow
+def test_the_command_writes_the_files_of_a_pair_and_every_year(folder, tmp_path, capsys):
+    (folder / "notes.txt").write_text("not a scene")
+    before, out = sorted(folder.iterdir()), tmp_path / "out"
+    assert main(["stack", str(folder), "--max-speed", "80", "-o", str(out)]) == 0
+    printed = capsys.readouterr().out
+    assert "9 scenes" in printed and "notes.txt" in printed and sorted(folder.iterdir()) == before
+    with rioxarray.open_rasterio(out / "vx.tif") as vx:
+        assert float(vx.isel(MIDDLE).mean()) == pytest.approx(40, abs=2) and vx.rio.crs == 32632
+    assert {"flags.tif", "vy_error.tif", "map.png"} <= {path.name for path in out.iterdir()}
+    summary = json.loads((out / "summary.json").read_text())
+    assert list(summary["annual_speed"]) == ["2021", "2022"] and "B02" in summary["bands"]
+    store = xr.open_zarr(out / "velocity.zarr", decode_coords="all")
+    assert store.annual_vx.dims == ("time", "y", "x") and store.time.dtype.kind == "M"
+    assert main(["check", str(out)]) == 0
+
+
+def test_tiles_are_joined_and_cloud_masks_are_applied(folder):
+    whole = gdiv.open_stack(folder).load()
+    path = folder / "scene_20200720.tif"
+    with rioxarray.open_rasterio(path) as file:
+        image = file.load()
+    path.unlink()
+    (folder / "scenes.csv").unlink()
+    image.isel(x=slice(60)).rio.to_raster(folder / "west_20200720.tif")
+    image.isel(x=slice(50, None)).rio.to_raster(folder / "east_20200720.tif")
+    classes = xr.full_like(image[0], 11, "uint8").drop_attrs()
+    classes[:20] = 9
+    classes.rio.write_crs(32632).rio.to_raster(folder / "scene_20210815_SCL.tif")
+    cube = gdiv.open_stack(folder, bands="nir")
+    assert cube.reflectance.chunks and cube.sizes["scene"] == 9
+    np.testing.assert_array_equal(cube.reflectance[0, 0], whole.reflectance[0, 0])
+    assert cube.reflectance[4, 0].isnull().sum("x").values.tolist() == [112] * 20 + [0] * 76
+
+
+@pytest.mark.slow
+def test_unstable_ground_is_read_from_the_folder_or_an_argument(folder):
+    files = folder / "scene_20200720.tif", folder / "scene_20210720.tif"
+    options = {"outline": folder / "outline.geojson", "margin": 20}
+    south = gpd.GeoSeries([shapely.box(499_000, 5_089_000, 502_000, 5_089_160)], crs=32632)
+
+    def stable_rows(**given):
+        opened = (
+            gdiv.open_stack(folder, **options, **given),
+            gdiv.open_pair(*files, **options, **given),
+        )
+        return [int(each.stable.any("x").sum()) for each in opened]
+
+    assert stable_rows() == [20, 20] and stable_rows(unstable=south) == [10, 10]
+    south.to_crs(4326).to_file(folder / "Unstable.gpkg")
+    assert stable_rows() == [10, 10] and stable_rows(unstable=south.translate(1e5)) == [20, 20]
+
+
+def damage(path, kind):
+    copy = path.parent.parent / "copy.tif"
+    rasterio.shutil.copy(path, copy, driver="GTiff", compress="deflate", blockysize=8)
+    whole = copy.read_bytes()
+    third = len(whole) // 3  # neither in the corners nor in the centre, which a folder inspects
+    contents = {
+        "empty": b"",
+        "error page": b"<html>503</html>",
+        "cut in the header": whole[:300],
+        "cut": whole[: 2 * third],
+        "corrupt": whole[:third] + bytes(500) + whole[third + 500 :],
+    }
+    path.write_bytes(contents[kind])
+
+
+@pytest.mark.filterwarnings("ignore::rasterio.errors.NotGeoreferencedWarning")
+@pytest.mark.parametrize("kind", ["empty", "error page", "cut in the header", "cut", "corrupt"])
+def test_a_damaged_scene_is_named_and_left_out_unless_too_few_remain(folder, kind):
+    (folder / "scenes.csv").unlink()
+    first, second, *others = sorted(folder.glob("*.tif"))
+    for path in others[1:]:
+        path.unlink()
+    damage(second, kind)
+    with pytest.warns(UserWarning, match=f"left out 1 damaged file.*\n  {second.name} cannot be"):
+        cube = gdiv.open_stack(folder).load()
+    assert cube.reflectance.shape[:2] == (2, 2) and cube.reflectance.notnull().all()
+    assert read_folder(folder)
+    first.unlink()
+    with pytest.raises(FolderError, match=f"fewer than two dates remain.*\n  {second.name}"):
+        gdiv.open_stack(folder)
+
+
+def test_a_damaged_cloud_mask_archive_or_further_band_is_named(tmp_path):
+    for day in ("20200803", "20210803", "20220803"):
+        for band in ("B08", "B04"):
+            write(tmp_path / f"scene_{day}_{band}.tif")
+    damaged = ("scene_20200803_SCL.tif", "S2A_MSIL2A_20190731.zip", "scene_20210803_B04.tif")
+    for name in damaged:
+        (tmp_path / name).write_bytes(b"")
+    with pytest.warns(UserWarning, match="left out 3 damaged files") as caught:
+        cube = gdiv.open_stack(tmp_path, outline=ICE)
+    assert all(name in "".join(str(each.message) for each in caught) for name in damaged)
+    assert cube.reflectance.notnull().any(("y", "x")).values.tolist() == [[1, 0], [1, 1]]
+
+
+@pytest.mark.parametrize(("fine", "spacing"), [(2, 10), (1, 30)])
+def test_landsat_goes_onto_the_pixels_of_two_or_more_sentinel_scenes(tmp_path, fine, spacing):
+    for year in (2014, 2015, 2016):
+        write(tmp_path / f"landsat_{year}0803.tif", grid=GRID.zoom_out(3))
+    for year in (2017, 2018)[:fine]:
+        write(tmp_path / f"sentinel_{year}0803.tif")
+    cube = gdiv.open_stack(tmp_path, outline=ICE)
+    assert cube.attrs["spacing"] == spacing
+    assert cube.resolution.values.tolist() == [30] * 3 + [10] * fine
+    notes = {10: "3 scenes (pixels of 30 m, interpolated to 10 m)", 30: "1 scene (pixels of 10 m)"}
+    assert cube.attrs["resampled"] == notes[spacing]
+    assert float(xr.corr(cube.reflectance[0], cube.reflectance[-1])) > 0.95
+
+
+def test_a_pair_merges_several_bands(folder):
+    files = folder / "scene_20200720.tif", folder / "scene_20210720.tif"
+    merged, single = (gdiv.open_pair(*files, band=band) for band in ("nir,blue", "nir"))
+    assert merged.attrs["bands"] == "nir 0.50, blue 0.50"
+    assert float(xr.corr(merged.secondary, single.secondary)) > 0.99
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        (["--bands", "swir1"], "has no band swir1"),
+        (["--max-speed", "0"], "must be above 0"),
+        (["--dem", "absent.tif"], "elevation model absent.tif could not be read"),
+        (["--outline", "absent.gpkg"], "absent.gpkg"),
+    ],
+)
+def test_a_wrong_option_ends_with_one_message(folder, tmp_path, capsys, options, message):
+    assert main(["stack", str(folder), "-o", str(tmp_path / "out"), *options]) == 1
+    assert message in capsys.readouterr().err
+
+
+def test_a_folder_without_an_outline_names_the_option(folder, capsys):
+    (folder / "outline.geojson").unlink()
+    assert main(["stack", str(folder)]) == 1 and "--outline FILE" in capsys.readouterr().err
+
+
+@pytest.mark.core
+@pytest.mark.run
+def test_the_rhone_glacier_agrees_with_gps():
+    velocity = gdiv.velocity_from_stack(gdiv.open_stack(need_set("swiss/rhone")))
+    table = gdiv.compare_with_stakes(
+        gdiv.annual_velocity(velocity), need_set("swiss/rhone-gps.csv")
+    )
+    assert table.vector_difference.count() == 18 and table.vector_difference.mean() < 3.3
+    assert abs(table.difference.sum() / table.measured.sum()) < 0.08
+    assert velocity.vx[808:818, 68:78].isnull().all(), "the lake at the snout is no ice"
+
+
+@pytest.mark.slow
+def test_the_silvretta_glacier_has_no_result_and_errors_that_cover_gps():
+    cube = gdiv.open_stack(need_set("more-ice/silvretta"))
+    surveys = need_set("more-ice/silvretta-gps.csv")
+    with pytest.warns(UserWarning, match=r"no motion .*add clear scenes"):
+        velocity = gdiv.velocity_from_stack(cube)
+    assert velocity["flags"].values[cube.glacier].all()
+    with pytest.warns(UserWarning, match="listed twice"):
+        table = gdiv.compare_with_stakes(velocity, surveys)
+    assert (table.vector_difference / table.error).max() < 2
+
+
+def test_orbits_and_baselines_come_from_the_items_beside_the_scenes(folder):
+    (folder / "scenes.csv").unlink(missing_ok=True)
+    properties = {"sat:relative_orbit": 22, "s2:processing_baseline": "05.09"}
+    items = [
+        {"id": path.stem, "properties": properties, "assets": {"nir": {"href": f"./{path.name}"}}}
+        for path in folder.glob("*.tif")
+    ]
+    (folder / "items.json").write_text(json.dumps({"features": items}), encoding="utf-8")
+    cube = gdiv.open_stack(folder)
+    assert (cube.orbit == 22).all() and (cube.baseline == 5.09).all()
+    (folder / "items.json").write_text("[", encoding="utf-8")
+    with pytest.warns(UserWarning, match="gdiv items"):
+        assert gdiv.open_stack(folder).baseline.isnull().all()

@@ -1,0 +1,80 @@
+"""Elevation from files of any grid, and from the tiles of a STAC collection."""
+
+import json
+from pathlib import Path
+
+import numpy as np
+import pytest
+import shapely
+from affine import Affine
+from odc.geo.geobox import GeoBox
+from rasters import write_geotiff
+from stac_server import StacServer
+from tiles import make_item
+
+from gdiv.scenes import elevation as terrain
+from gdiv.scenes.elevation import NO_ELEVATION, ElevationError, read_elevation
+from gdiv.scenes.grid import study_grid
+
+
+def write(path, west, columns=90):
+    """Write an elevation model in degrees that rises by 1000 m per degree to the east."""
+    step, top = 1 / 1800, 45.92
+    east = west + step * (np.arange(columns) + 0.5)
+    heights = np.tile(1000 + 1000 * (east - 6.9), (90, 1)).astype(np.float32)
+    return write_geotiff(path, heights, "EPSG:4326", Affine(step, 0, west, 0, -step, top))
+
+
+def expected(grid: GeoBox):
+    longitude = grid.to_crs(4326).extent.boundingbox
+    return 1000 + 1000 * (longitude.left - 6.9), 1000 + 1000 * (longitude.right - 6.9)
+
+
+def test_a_terrain_model_in_degrees_is_resampled_to_the_grid(glacier, tmp_path):
+    grid = study_grid(glacier.bbox, glacier.epsg)
+    path = write(tmp_path / "dem.tif", 6.92)
+    elevation = read_elevation(path, glacier, grid)
+    low, high = expected(grid)
+    assert elevation.shape == tuple(grid.shape) and np.isfinite(elevation).all()
+    assert np.nanmin(elevation) == pytest.approx(low, abs=1)
+    assert np.nanmax(elevation) == pytest.approx(high, abs=1)
+
+
+def test_the_tiles_of_a_collection_are_joined(glacier, tmp_path, monkeypatch):
+    features = []
+    for name, west in (("a", 6.915), ("b", 6.94)):
+        write(tmp_path / f"{name}.tif", west, 46)
+        tile = make_item(Path(f"{name}.tif"), 4326, 1 / 1800, (west, 45.92), (90, 46))
+        covered = shapely.box(west, 45.87, west + 0.03, 45.92)
+        tile |= {"collection": "cop-dem-glo-30", "geometry": shapely.geometry.mapping(covered)}
+        features.append(tile | {"assets": {"data": tile["assets"]["nir"]}})
+    (tmp_path / "items.json").write_text(
+        json.dumps({"type": "FeatureCollection", "features": features})
+    )
+    grid = study_grid(glacier.bbox, glacier.epsg)
+    with StacServer(tmp_path) as server:
+        elevation = read_elevation(f"{server.url}/collections/cop-dem-glo-30", glacier, grid)
+        with pytest.raises(ElevationError, match=r"no elevation .*Mer de Glace; .*GeoTIFF"):
+            read_elevation(f"{server.url}/collections/none", glacier, grid)
+        monkeypatch.setattr(terrain, "MAX_TILES", 1)
+        with pytest.raises(ElevationError, match=r"1 tiles .*Mer de Glace; .*GeoTIFF"):
+            read_elevation(f"{server.url}/collections/cop-dem-glo-30", glacier, grid)
+    assert np.isfinite(elevation[20:-20, 20:-20]).all()
+    assert elevation[100, 150] > elevation[100, 50]
+
+
+def test_a_missing_or_distant_terrain_model_is_named(glacier, tmp_path):
+    grid = study_grid(glacier.bbox, glacier.epsg)
+    with pytest.raises(ElevationError, match=r"dem.tif could not be read"):
+        read_elevation(tmp_path / "dem.tif", glacier, grid)
+    with pytest.raises(ElevationError, match="no data over"):
+        read_elevation(write(tmp_path / "far.tif", 10.0), glacier, grid)
+
+
+def test_without_a_declared_value_sea_level_is_not_a_gap(glacier, tmp_path):
+    grid = study_grid(glacier.bbox, glacier.epsg)
+    heights = np.zeros(grid.shape, np.float32)
+    heights[:100] = NO_ELEVATION
+    path = write_geotiff(tmp_path / "dem.tif", heights, glacier.epsg, grid.affine)
+    elevation = read_elevation(path, glacier, grid)
+    assert np.isnan(elevation[:100]).all() and (elevation[100:] == 0).all()
