@@ -10,8 +10,11 @@ dependencies:
   - aiohttp>=3.11
   - bokeh>=3.8
   - cartopy>=0.24
+  - charset-normalizer>=3.4
   - dask>=2025.1
   - distributed>=2025.1
+  - filelock>=3.16
+  - fsspec>=2025.1
   - geopandas>=1.0
   - holoviews>=1.20
   - hvplot>=0.11.2
