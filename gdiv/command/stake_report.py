@@ -12,8 +12,9 @@ import xarray as xr
 from gdiv.base.errors import counted
 from gdiv.scenes.files.locations import find_companion
 from gdiv.stack.product import annual_velocity
-from gdiv.validation.stake_files import StakeError, has_vectors, read_stake_file
-from gdiv.validation.stakes import COMPARED, STAKES, compare_with_stakes, score_stakes
+from gdiv.validation.stake_files import read_stake_table
+from gdiv.validation.stakes import COMPARED, STAKES, compare_with_surveys, score_stakes
+from gdiv.validation.surveys import StakeError, has_vectors
 from gdiv.velocity.derived.headline import format_value
 
 #: File of the comparison. Under the name of the stakes, it could replace them or be read as them.
@@ -38,7 +39,7 @@ def find_stakes(
     crs = cube.attrs["crs"]
     box = cube.glacier.rio.write_crs(crs).rio.transform_bounds(4326)
     try:
-        return path, read_stake_file(path, box, crs)
+        return path, read_stake_table(path, box, crs)
     except StakeError as error:
         if named:
             raise
@@ -49,7 +50,7 @@ def find_stakes(
 def compare_years(velocity: xr.Dataset, stakes: gpd.GeoDataFrame) -> pd.DataFrame:
     """Compare each survey with the years of a stack; every survey gets a row with a ``status``."""
     annual = annual_velocity(velocity)
-    table = compare_with_stakes(annual, stakes)
+    table = compare_with_surveys(annual, stakes)
     if has_vectors(stakes):
         return table
     # Stakes with only a speed have a row only in the years of the stack, and on its map.

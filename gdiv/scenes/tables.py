@@ -1,4 +1,9 @@
-"""Read tables that were typed by hand or saved by a spreadsheet, as text or xlsx, cell by cell."""
+"""Read tables as people keep them: as text, as a workbook or as a DataFrame.
+
+`read_sheet` turns each source into numbered rows. From there on, all follow the same rules: a
+`Table` names the columns, leaves out totals and remarks, and converts cell by cell, so that an
+error can name its cell.
+"""
 
 import csv
 import io
@@ -8,90 +13,164 @@ import unicodedata
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
-from itertools import islice
+from functools import partial
+from itertools import chain, islice
 from pathlib import Path
 from string import ascii_uppercase
-from typing import Any
+from typing import Any, NamedTuple
 
+import charset_normalizer
 import pandas as pd
+import shapely
 
 from gdiv.base.errors import FixableError, listed
-from gdiv.base.files import read_text
-from gdiv.scenes.dates import DateError, day_comes_first, parse_date
+from gdiv.scenes.dates import DateError, day_comes_first, parse_date, plain_text
 
+#: Encodings, of which the first valid one is taken. Judged by a sample (``chunk_size``), a short
+#: table of numbers with a degree sign or a minus is often misread.
+ENCODINGS = ["utf_8", "utf_16", "cp1252", "latin_1"]
 #: Separators of columns, in order of preference.
 SEPARATORS = ",;\t| "
-#: Number of rows with content among which the column names are searched.
+#: Number of rows with content among which the headings are searched.
 HEADER_ROWS = 100
 #: Limits on a table. Daily positions of 50 stakes over ten years take 180,000 rows.
 MAX_ROWS = 200_000
 MAX_COLUMNS = 256
 MAX_BYTES = 50_000_000
-#: Cells of each row with content, by the number of the row in a spreadsheet.
-Rows = dict[int, list[object]]
-#: Cells that stand for a missing number or date.
-MISSING = re.compile(r"[-–—−?./]*|#?n[./]? ?[ad]\.?|nan|nat|null|none|k\. ?a\.|lost|-9999+(\.0*)?")
-#: A number with marks between its digits, and the text after it.
-NUMBER = re.compile(r"([+-]?[.,]?\d(?:[\d.,]|['’ ]\d{3}(?!\d))*(?:e[+-]?\d+)?) ?(.*)")
-#: A number whose only mark may separate decimals or thousands.
-EITHER_MARK = re.compile(r"[+-]?[1-9]\d{0,2}([.,])\d{3}")
-#: A number with points or commas between thousands.
-GROUPED = re.compile(r"[+-]?[1-9]\d{0,2}([.,])\d{3}(?:\1\d{3})*(?:(?!\1)[.,]\d*)?")
-#: First cell of a row that summarises the others.
+
+#: Unit in a heading: in brackets, or at its end.
+UNIT = re.compile(r"[(\[](.*)[)\]]|(?:,|[ _]in)?[ _]([cdkm]?m(?:[ _/].*|a|yr?|d)?|deg\w*|dd|utc)$")
+#: Cell in a row of units below the headings.
+UNIT_CELL = re.compile(r"[(\[].*[)\]]|[cdkm]?m([ /].*)?|°.?|deg\w*|y{4}.*|dd\W.*|units?")
+#: First word of a row that summarises the others.
 TOTAL = re.compile(
     r"(grand |sub)?totale?s?|sum(me|s)?|sommes?|gesamt\w*|mean|average|avg|median|mittelwert"
     r"|durchschnitt|moyenne|std|min|max"
 )
-#: Unit in a heading: in brackets, or at its end.
-UNIT = re.compile(r"[(\[](.*)[)\]]|(?:,|[ _]in)?[ _]([cdkm]?m(?:[ _/].*|a|yr?|d)?|deg\w*|dd|utc)$")
-#: Cell in a row of units below the column names.
-UNIT_CELL = re.compile(r"[(\[].*[)\]]|[cdkm]?m([ /].*)?|°.?|deg\w*|y{4}.*|dd\W.*|-|units?")
+#: Cells that stand for a missing number or date.
+MISSING = re.compile(r"[-–—−?./]*|#?n[./]? ?[ad]\.?|nan|nat|null|none|k\. ?a\.|lost|-9999+(\.0*)?")
+#: A number with marks between its digits, and the text after it.
+NUMBER = re.compile(r"([+-]?[.,]?\d(?:[\d.,]|['’ ]\d{3}(?!\d))*(?:e[+-]?\d+)?) ?(.*)")
+#: A number with points or commas between thousands; one whose only mark may also be decimal.
+GROUPED = re.compile(r"[+-]?[1-9]\d{0,2}([.,])\d{3}(?:\1\d{3})*(?:(?!\1)[.,]\d*)?")
+EITHER_MARK = re.compile(r"[+-]?[1-9]\d{0,2}([.,])\d{3}")
+
+#: For each column, patterns of its usual headings, best first and separated by spaces. They match
+#: the letters and digits of a heading, in lower case. The first column identifies a row.
+Headings = Mapping[str, str]
+SCENE_HEADINGS = {
+    "file": "file file(name|path)?s? (image|scene)(file|name|id)? path datei(name)? fichier name",
+    "date": "date date(time|utc) (acq|acquisition|sensing|image|scene)date(time)? "
+    "date(of)?acqui.* (aufnahme)?datum acquired timestamp (acquisition|sensing)time day time",
+    "orbit": "orbit (rel|relative)orbit(number|no)? orbit(number|no|nr|e) track wrspath",
+}
+#: Number of a row, as in a spreadsheet, and its cells.
+Row = tuple[int, list[Any]]
 
 
 class TableError(FixableError, ValueError):
     """A table cannot be used; the message names the cell and the fix."""
 
 
-@dataclass
-class Table:
-    """Cells of a table, and their places for messages."""
+class Sheet(NamedTuple):
+    """Headings of a table, and the rows below them that have content."""
 
     name: str
-    #: Cells as they were written, by number of the row; empty text for an empty cell.
-    cells: pd.DataFrame
-    #: Heading of each column as it was written, and the unit in or below it.
-    headings: dict[str, str]
-    units: dict[str, str]
-    #: Letter of each column in a spreadsheet; none for other sources.
-    letters: dict[str, str] = field(default_factory=dict)
-    separator: str = ""
-    #: Words for the thing that a row describes, from the number of the row.
-    subject: Callable[[int], str] = lambda _: "the row"
+    header: list[str]
+    rows: list[Row]
+    separator: str = ""  # only in text
+    has_letters: bool = True  # whether a spreadsheet would show the cells
 
-    def fault(self, row: int, column: str, problem: str) -> TableError:
-        """Make an error that names a cell; `problem` follows "which" and states the fix."""
-        cell = f"cell {self.letters[column]}{row}" if self.letters else f"row {row}"
-        content = f"{self.subject(row)} has the {self.headings[column]} '{self.cells[column][row]}'"
-        return TableError(f"{self.name}, {cell}: {content}, which {problem}")
+
+class Table:
+    """Cells of a sheet under the names of `columns`; other columns keep their heading.
+
+    `noun`, such as "stake", is the thing that a row describes.
+    """
+
+    def __init__(self, sheet: Sheet, columns: Headings, noun: str) -> None:
+        self.sheet, self.name, self.noun = sheet, sheet.name, noun
+        self.key = next(iter(columns))
+
+        # 1. Name the columns. Two of one meaning are a fault only if they are read.
+        self.candidates = _recognise(sheet.header, columns)
+        taken = {places[0] for places in self.candidates.values()}
+        for place, heading in enumerate(sheet.header):
+            if heading and place not in taken:
+                self.candidates.setdefault(heading.lower(), [place])
+        names = sorted(self.candidates, key=self.candidates.__getitem__)
+        places = [self.candidates[name][0] for name in names]
+
+        # 2. Take the cells of these columns, without the headings of further pages.
+        rows = {}
+        for number, row in sheet.rows:
+            if sheet.separator and any(row[len(sheet.header) :]) and not row[0].startswith("#"):
+                raise TableError(
+                    f"{self.name}, row {number} has {len(row)} cells for {len(sheet.header)} "
+                    f"columns; decimals need a point, or semicolons between columns"
+                )
+            if row != sheet.header:
+                rows[number] = [row[place] if place < len(row) else "" for place in places]
+
+        # 3. Read the unit in or below each heading.
+        below = rows.pop(min(rows)) if rows and _are_units(rows[min(rows)]) else [""] * len(names)
+        self.units = {
+            name: _unit_in(self.heading(name)) or str(cell).lower().strip("()[]-")
+            for name, cell in zip(names, below, strict=True)
+        }
+
+        # 4. Leave out totals and remarks. An empty cell is an empty text.
+        rows = _without_remarks(rows, self.name)
+        self.cells = pd.DataFrame(list(rows.values()), list(rows), names, object)
+
+    def heading(self, column: str) -> str:
+        """Return the heading of a column as it was written."""
+        return self.sheet.header[self.candidates[column][0]]
+
+    def list_headings(self) -> str:
+        """List the headings for a message."""
+        return "its column names are: " + ", ".join(filter(None, self.sheet.header))
 
     def rename(self, names: Mapping[str, str]) -> None:
         """Rename columns, given the new names by the old ones."""
         self.cells = self.cells.rename(columns=names)
-        self.headings, self.units, self.letters = (
-            {names.get(name, name): value for name, value in values.items()}
-            for values in (self.headings, self.units, self.letters)
-        )
+        self.units = {names.get(name, name): unit for name, unit in self.units.items()}
+        self.candidates = {names.get(name, name): each for name, each in self.candidates.items()}
+
+    def fault(self, row: int, column: str, problem: str) -> TableError:
+        """Make an error that names a cell; `problem` follows "which" and states the fix."""
+        rounds, last = divmod(self.candidates[column][0], len(ascii_uppercase))
+        letter = ["", *ascii_uppercase][rounds] + ascii_uppercase[last]
+        cell = f"cell {letter}{row}" if self.sheet.has_letters else f"row {row}"
+        subject = f"the {self.noun} {self.cells.loc[row].get(self.key, '')}".strip()
+        content = f"{subject} has the {self.heading(column)} '{self.cells[column][row]}'"
+        return TableError(f"{self.name}, {cell}: {content}, which {problem}")
+
+    def column(self, name: str) -> pd.Series:
+        """Return the cells of a column as they were written."""
+        first, *others = self.candidates[name]
+        if others:
+            raise TableError(
+                f"{self.name} has two columns for {name}, '{self.heading(name)}' (column "
+                f"{first + 1}) and '{self.sheet.header[others[0]]}' (column {others[0] + 1}); "
+                f"rename or remove one"
+            )
+        return self.cells[name]
 
     def parse(self, column: str, read: Callable[[Any], Any]) -> pd.Series:
         """Convert a column with `read`, whose ValueError states a `fault`; None for `MISSING`."""
         values = []
-        for row, cell in self.cells[column].items():
+        for row, cell in self.column(column).items():
             try:
                 values.append(None if MISSING.fullmatch(str(cell).lower()) else read(cell))
             except ValueError as error:
                 raise self.fault(row, column, str(error)) from None
         return pd.Series(values, self.cells.index, object)
+
+    def dates(self, column: str) -> pd.Series:
+        """Read dates in UTC; NaT where one is missing."""
+        day_first = day_comes_first(self.cells.to_numpy().ravel())
+        return self.parse(column, partial(_read_date, day_first=day_first)).astype("datetime64[ns]")
 
     def numbers(self, column: str, factor: Callable[[str], float] | None = None) -> pd.Series:
         """Read floats with a decimal point or comma, and marks between thousands; NaN if missing.
@@ -99,33 +178,18 @@ class Table:
         `factor` converts a unit or raises a ValueError. Without it, units are rejected.
         """
         # The comma of 1,234 is a decimal mark if it is one in this column, or else in others.
-        others = self.cells.drop(columns="name", errors="ignore").head(1000).to_numpy().ravel()
-        decimals = _decimal_marks(self.cells[column]) or _decimal_marks(others)
-        decimals = decimals or {".", "," if self.separator == ";" else "."}
-        grouped = [GROUPED.fullmatch(_split_number(cell)[0]) for cell in self.cells[column]]
-        groups = {match[1] for match in grouped if match and not EITHER_MARK.fullmatch(match[0])}
+        decimals, thousands = _find_marks(self.cells[column])
+        others = self.cells.head(1000).drop(columns=self.key, errors="ignore").to_numpy().ravel()
+        usual = {".", ","} if self.sheet.separator == ";" else {"."}
+        decimals = decimals or _find_marks(others)[0] or usual
 
         def read(cell: object) -> float:
-            number, unit = _read_number(cell, decimals - groups, groups)
-            if factor:
-                return number * factor(unit or self.units[column])
-            if unit:
+            number, unit = _read_number(cell, decimals, thousands)
+            if unit and not factor:
                 raise ValueError("is not a number")
-            return number
+            return number * factor(unit or self.units[column]) if factor else number
 
         return self.parse(column, read).astype(float)
-
-    def dates(self, column: str) -> pd.Series:
-        """Read a column of dates in UTC, as `parse_date` does; NaT where one is missing."""
-        day_first = day_comes_first(self.cells.to_numpy().ravel())
-
-        def read(cell: object) -> object:
-            try:
-                return parse_date(str(cell).removesuffix(".0"), day_first)
-            except DateError as error:
-                raise ValueError(f"{error}; write it as YYYY-MM-DD") from None
-
-        return self.parse(column, read).astype("datetime64[ns]")
 
     def infer(self, column: str) -> pd.Series:
         """Read a column of unknown meaning: as numbers if all cells are; NaN for empty ones."""
@@ -135,241 +199,244 @@ class Table:
         return self.cells[column].where(self.cells[column] != "").infer_objects()
 
 
-def open_table(path: Path, columns: Mapping[str, str]) -> Table:
-    """Open a table, without the titles above it and the totals and remarks within it.
+def read_scene_list(source: Path | pd.DataFrame) -> pd.DataFrame:
+    """Read a table such as ``scenes.csv``, indexed by the numbers of its rows.
 
-    `columns` gives patterns of the usual headings of each, best first and separated by spaces.
-    They match letters and digits in lower case. Other columns keep their heading, in lower case.
+    Each ``file`` has one row, with the ``time`` in UTC and the relative ``orbit``, if known.
     """
-
-    def score(row: list[object]) -> int:
-        filled = [str(cell) for cell in row if cell != ""]
-        if columns:
-            return len(_recognise(filled, columns))
-        return min(sum(not re.fullmatch(r"[\d.,]+", text) for text in filled), 2)
-
-    rows, separator = read_rows(path, score)
-    header = rows.pop(min(rows))
-    table, places = _name_columns(path.name, [str(cell) for cell in header], columns)
-    table.separator = separator
-    table.letters = {name: _column_letters(place) for name, place in places.items()}
-    for number, row in rows.items():
-        if separator and any(row[len(header) :]) and not str(row[0]).startswith("#"):
-            raise TableError(
-                f"{path.name}, row {number} has {len(row)} cells for {len(header)} columns; "
-                f"decimals need a point, or semicolons between columns"
-            )
-        row += [""] * (len(header) - len(row))
-    cells = {
-        n: [row[place] for place in places.values()] for n, row in rows.items() if row != header
+    table = Table(read_sheet(source, SCENE_HEADINGS), SCENE_HEADINGS, "scene")
+    if "file" not in table.cells:
+        raise TableError(
+            f"{table.name} has no column file; {table.list_headings()}; add one with the scenes' "
+            f"files"
+        )
+    if not {"date", "orbit"} & set(table.cells):
+        message = f"{table.name} has no column date or orbit; {table.list_headings()}"
+        warnings.warn(message, stacklevel=2)
+    files = [as_text(cell).replace("\\", "/").removeprefix("./") for cell in table.column("file")]
+    columns = {
+        "file": files,
+        "time": table.dates("date") if "date" in table.cells else pd.NaT,
+        "orbit": table.parse("orbit", parse_orbit) if "orbit" in table.cells else pd.NA,
     }
-    if cells and _are_units(cells[min(cells)]):
-        for name, unit in zip(places, cells.pop(min(cells)), strict=True):
-            table.units[name] = table.units[name] or str(unit).lower().strip("()[]-")
-    cells = _without_remarks(cells, path.name)
-    table.cells = pd.DataFrame(list(cells.values()), list(cells), list(places), object)
-    return table
+    types = {"file": object, "time": "datetime64[ns]", "orbit": "Int64"}
+    scenes = pd.DataFrame(columns, table.cells.index).astype(types).drop_duplicates()
+    for row in scenes.index[scenes.file == ""]:
+        raise table.fault(row, "file", "is empty; name the file, or remove the row")
+    for row in scenes.index[scenes.file.duplicated()]:
+        raise table.fault(row, "file", "an earlier row lists with other values; remove one")
+    return scenes
 
 
-def _column_letters(place: int) -> str:
-    """Name a column as a spreadsheet does.
+def parse_orbit(value: object) -> int:
+    """Read a relative orbit such as 65, 65.0 or "R065", or raise a ValueError."""
+    if match := re.fullmatch(r"[Rr]?(\d{1,9})([.,]0*)?", str(value).strip()):
+        return int(match[1])
+    raise ValueError("is not an integer")
 
-    >>> [_column_letters(place) for place in (0, 25, 26, 701, 702)]
-    ['A', 'Z', 'AA', 'ZZ', 'AAA']
+
+def as_text(cell: object) -> str:
+    """Write a cell as text, and a whole number without decimals."""
+    return f"{cell:.15g}" if isinstance(cell, float) else str(cell)
+
+
+def read_sheet(source: Path | pd.DataFrame, columns: Headings, name: str = "the table") -> Sheet:
+    """Read a file, or a DataFrame with some `name`, from the row of its headings on.
+
+    That row has the most headings of `columns`; it also selects the separator or the worksheet.
     """
-    rounds, last = divmod(place, len(ascii_uppercase))
-    return (_column_letters(rounds - 1) if rounds else "") + ascii_uppercase[last]
-
-
-def table_of_frame(frame: pd.DataFrame, name: str, columns: Mapping[str, str]) -> Table:
-    """Treat a DataFrame, such as the attributes of a vector file, as a table with rows from 1."""
-    table, places = _name_columns(name, [str(heading) for heading in frame], columns)
-    cells = frame.iloc[:, list(places.values())].astype(object)
-    values = [list(map(clean_cell, row)) for row in cells.where(cells.notna(), "").to_numpy()]
-    table.cells = pd.DataFrame(values, range(1, len(frame) + 1), list(places), object)
-    return table
-
-
-def read_rows(path: Path, score: Callable[[list[object]], int]) -> tuple[Rows, str]:
-    """Read the rows from the column names on, and the separator, which is empty for a workbook.
-
-    `score` counts the column names in a row; it selects that row, the separator and the sheet.
-    """
+    if isinstance(source, pd.DataFrame):
+        if len(source) > MAX_ROWS:
+            raise TableError(f"{name} has more than {MAX_ROWS:,} rows; keep those that you need")
+        # The headings have the number 0, so that the rows count from 1.
+        parts = {"": _with_content(_frame_rows(source), start=1 - source.columns.nlevels)}
+        return _choose_part(parts, columns, name)._replace(has_letters=False)
     try:
-        if path.stat().st_size > MAX_BYTES:
-            raise ValueError(f"it is larger than {MAX_BYTES // 10**6} MB")
-        is_workbook = path.is_file() and _is_workbook(path)
-        sheets = _read_workbook(path) if is_workbook else _split_text(read_text(path))
-        tops = {name: dict(islice(rows, HEADER_ROWS)) for name, rows in sheets.items()}
-        headers = {
-            name: max((score(row), -number) for number, row in top.items())
-            for name, top in tops.items()
-            if top
-        }
-        if not headers:
-            raise ValueError("it is empty")
-        # Among equals, the first sheet wins, or the separator that finds the names sooner.
-        rank = {
-            name: (n, name != " ", 0 if is_workbook else up) for name, (n, up) in headers.items()
-        }
-        best = max(rank, key=rank.__getitem__)
-        rows = tops[best] | dict(islice(sheets[best], MAX_ROWS))
-        if len(rows) > MAX_ROWS:
-            raise ValueError(f"it has more than {MAX_ROWS:,} rows")
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", module="openpyxl")  # of styles and extensions
+            parts, is_text = _split_file(source)
+            return _choose_part(parts, columns, source.name, is_text)
+    except TableError:
+        raise
     except Exception as error:  # openpyxl raises errors of many kinds
         raise TableError(
-            f"{path.name} could not be read ({error}); save the table as CSV or xlsx"
+            f"{source.name} could not be read ({error}); save the table as CSV or xlsx"
         ) from None
-    count, header = headers[best]
-    others = [name for name in headers if name != best and headers[name][0] > count / 2]
-    if is_workbook and others:
-        warnings.warn(
-            f"{path.name}: the sheet {best} is read, but not {', '.join(others)}; put all rows "
-            f"into one sheet",
-            stacklevel=2,
-        )
-    return {n: row for n, row in rows.items() if n >= -header}, "" if is_workbook else best
 
 
-def clean_cell(cell: object) -> object:
-    """Remove invisible differences: text gets one line, single spaces and composed accents."""
-    if not isinstance(cell, str):
-        return "" if cell is None else cell
-    visible = re.sub(r"[\x00-\x08\x0e-\x1b\u200b\ufeff]", "", cell)
-    return unicodedata.normalize("NFC", " ".join(visible.split()))
+def _frame_rows(frame: pd.DataFrame) -> Iterator[Sequence[Any]]:
+    """Rows of a DataFrame as in its file: the headings, and then the named index and the cells."""
+    levels = [name for name in frame.index.names if name is not None and name not in frame.columns]
+    frame = pd.DataFrame(frame).reset_index(levels) if levels else pd.DataFrame(frame)
+    headings = frame.columns.to_frame().astype(str).replace(r"^Unnamed: \d.*", "", regex=True)
+    cells = frame.astype(object).where(frame.notna(), "")
+    return chain(headings.to_numpy().T, cells.to_numpy())
 
 
-def _is_workbook(path: Path) -> bool:
-    """Check the content, since the suffix of a file may be wrong."""
-    with path.open("rb") as file:
-        start = file.read(80)
-    if start.startswith(b"\xd0\xcf\x11\xe0") or b"vnd.oasis" in start:
+def _split_file(path: Path) -> tuple[dict[str, Iterator[Row]], bool]:
+    """Rows of each worksheet, or of a text for each separator; and whether the file is text."""
+    if path.stat().st_size > MAX_BYTES:
+        raise ValueError(f"it is larger than {MAX_BYTES // 10**6} MB")
+    if not path.is_file():  # reading a pipe would block forever
+        raise ValueError("it is not a regular file")
+    content = path.read_bytes()
+
+    # The content shows the format, since the suffix may be wrong.
+    if content.startswith(b"\xd0\xcf\x11\xe0") or b"vnd.oasis" in content[:80]:
         raise ValueError("it is an xls or ods file, or has a password")
-    return start.startswith(b"PK\x03\x04")
+    if content.startswith(b"PK\x03\x04"):
+        import openpyxl  # takes a moment, and most tables are text
+
+        book = openpyxl.load_workbook(io.BytesIO(content), read_only=True, data_only=True)
+        visible = [sheet for sheet in book.worksheets if sheet.sheet_state == "visible"]
+        for sheet in visible:
+            sheet.reset_dimensions()  # some programs write wrong ones
+        return {sheet.title: _with_content(sheet.values) for sheet in visible}, False
+
+    decoded = charset_normalizer.from_bytes(content, steps=1, chunk_size=0, cp_isolation=ENCODINGS)
+    text = str(decoded.best()).replace("\0", "")
+    text = re.sub(r"(?i)\A(\s*)sep=[^\r\n]*", r"\1", text)  # a line for Excel
+    return {each: _with_content(_split_text(text, each)) for each in SEPARATORS}, True
 
 
-def _read_workbook(path: Path) -> dict[str, Iterator[tuple[int, list[object]]]]:
-    import openpyxl  # takes a moment, and most tables are text
-
-    with warnings.catch_warnings(action="ignore"):  # of unsupported styles and extensions
-        book = openpyxl.load_workbook(io.BytesIO(path.read_bytes()), read_only=True, data_only=True)
-        sheets = {}
-        for sheet in book.worksheets:
-            if sheet.sheet_state == "visible":
-                sheet.reset_dimensions()  # some programs write wrong ones
-                rows = _with_content(row[:MAX_COLUMNS] for row in sheet.values)
-                sheets[sheet.title] = iter(list(islice(rows, MAX_ROWS + 1)))
-    return dict(sheets)
+def _split_text(text: str, separator: str) -> Iterator[list[str]]:
+    lines = (line[0] for line in re.finditer(r"[^\r\n]*(\r\n?|\n|$)", text))
+    return csv.reader(lines, delimiter=separator, skipinitialspace=True)
 
 
-def _split_text(text: str) -> dict[str, Iterator[tuple[int, list[object]]]]:
-    # UTF-16 without a byte order mark has a zero beside each letter.
-    text = re.sub(r"\r\n?", "\n", text.replace("\0", ""))
-    text = re.sub(r"\A(\s*)sep=.*", r"\1", text, flags=re.IGNORECASE)  # a line for Excel
-    return {
-        separator: _with_content(
-            csv.reader(io.StringIO(text), delimiter=separator, skipinitialspace=True)
-        )
-        for separator in SEPARATORS
-    }
-
-
-def _with_content(rows: Iterable[Sequence[object]]) -> Iterator[tuple[int, list[object]]]:
+def _with_content(rows: Iterable[Sequence[Any]], start: int = 1) -> Iterator[Row]:
     """Number and cells of each row that has more than separators and rules."""
-    for number, row in enumerate(rows, 1):
-        cells = [clean_cell(cell) for cell in row]
-        if any(str(cell).strip("-=:") for cell in cells):
+    for number, row in enumerate(rows, start):
+        cells = list(row[:MAX_COLUMNS])
+        if any(cell is not None and str(cell).strip("-=: \t\xa0\x1a") for cell in cells):
             yield number, cells
 
 
-def _recognise(headings: Sequence[str], columns: Mapping[str, str]) -> dict[str, list[int]]:
-    """Places of the headings that fit each column best."""
+def _choose_part(
+    parts: dict[str, Iterator[Row]], columns: Headings, name: str, is_text: bool = False
+) -> Sheet:
+    """Read the worksheet, or the text with the separator, that has the most headings."""
+    # 1. Find the best of the first rows of each part.
+    tops, counts, starts = {}, {}, {}
+    for key, rows in parts.items():
+        if top := [(number, _clean(row)) for number, row in islice(rows, HEADER_ROWS)]:
+            found = [len(_recognise(list(map(str, row)), columns)) for _, row in top]
+            counts[key] = max(found)
+            tops[key] = top[found.index(counts[key]) :]
+            starts[key] = tops[key][0][0] if is_text else 0
+    if not tops:
+        raise TableError(f"{name} could not be read (it is empty); add headings and rows")
+
+    # 2. Among equals, the first worksheet wins, or the separator that finds the headings sooner.
+    best = max(tops, key=lambda key: (counts[key], key != " ", -starts[key]))
+    others = [key for key in tops if key != best and counts[key] > counts[best] / 2]
+    if others and not is_text:
+        message = f"the sheet {best} is read, but not {', '.join(others)}"
+        warnings.warn(f"{name}: {message}; put all rows into one sheet", stacklevel=3)
+
+    # 3. Read the remaining rows of that part.
+    (_, header), *first_rows = tops[best]
+    later_rows = list(islice(parts[best], MAX_ROWS + 1))
+    if len(first_rows) + len(later_rows) > MAX_ROWS:
+        raise TableError(f"{name} has more than {MAX_ROWS:,} rows; keep those that you need")
+    first_rows += [(number, _clean(row)) for number, row in later_rows]
+    return Sheet(name, list(map(str, header)), first_rows, best if is_text else "")
+
+
+def _clean(row: list[Any]) -> list[Any]:
+    """Remove invisible differences: text gets one line, single spaces and composed accents."""
+    cells = []
+    for cell in row:
+        if not (pd.api.types.is_scalar(cell) or isinstance(cell, shapely.Geometry)):
+            cell = str(cell)
+        if isinstance(cell, str):
+            visible = re.sub(r"[\x00-\x08\x0e-\x1b\u200b\ufeff]", "", cell)
+            cell = unicodedata.normalize("NFC", " ".join(visible.split()))
+        cells.append("" if cell is None else cell)
+    return cells
+
+
+def _recognise(header: list[str], columns: Headings) -> dict[str, list[int]]:
+    """Places of the headings that fit each column best; only that of its very name, if present."""
     places: dict[str, list[int]] = {}
-    # Brackets may hold a unit, as in "x (m)", or part of the name, as in "x (end)".
-    plain = [unicodedata.normalize("NFKD", heading.lower()) for heading in headings[:256]]
-    for keys in (plain, [UNIT.sub("", heading[:100]) for heading in plain]):
-        taken = {place for found in places.values() for place in found}
-        letters = {n: re.sub(r"[\W_]", "", key) for n, key in enumerate(keys) if n not in taken}
+    whole = {place: plain_text(heading[:100]) for place, heading in enumerate(header)}
+    # Brackets may hold part of the name, as in "x (end)", or a unit, as in "x (m)".
+    for texts in (whole, {n: UNIT.sub("", text) for n, text in whole.items()}):
+        taken = set(chain(*places.values()))
+        keys = {n: re.sub(r"[\W_]", "", text) for n, text in texts.items() if n not in taken}
         for name, patterns in columns.items():
-            for pattern in (name.replace("_", ""), *patterns.split()):
-                found = [n for n, key in letters.items() if re.fullmatch(pattern, key)]
-                if found:
-                    places.setdefault(name, found)
+            for pattern in map(re.compile, patterns.split()):
+                if found := [n for n, key in keys.items() if pattern.fullmatch(key)]:
+                    places.setdefault(name, [n for n in found if header[n] == name] or found)
     return places
 
 
-def _name_columns(
-    file: str, headings: list[str], columns: Mapping[str, str]
-) -> tuple[Table, dict[str, int]]:
-    """A table without cells, and the place of each of its columns."""
-    places = {}
-    for name, (place, *others) in _recognise(headings, columns).items():
-        if others:
-            raise TableError(
-                f"{file} has two columns for {name}, '{headings[place]}' (column {place + 1}) and "
-                f"'{headings[others[0]]}' (column {others[0] + 1}); rename or remove one"
-            )
-        places[name] = place
-    for place, heading in enumerate(headings[:256]):
-        if heading and place not in places.values():
-            places.setdefault(heading.lower(), place)
-    places = dict(sorted(places.items(), key=lambda item: item[1]))
-    written = {name: headings[place] for name, place in places.items()}
-    found = {name: UNIT.search(heading[:100].lower()) for name, heading in written.items()}
-    units = {name: unit[1] or unit[2] or "" if unit else "" for name, unit in found.items()}
-    return Table(file, pd.DataFrame(), written, units), places
+def _unit_in(heading: str) -> str:
+    match = UNIT.search(heading[:100].lower())
+    return match[1] or match[2] or "" if match else ""
 
 
-def _are_units(row: list[object]) -> bool:
+def _are_units(row: list[Any]) -> bool:
     texts = [str(cell).lower() for cell in row]
     has_values = any(re.match(r"[+-]?\d", text) for text in texts)
-    return not has_values and any(UNIT_CELL.fullmatch(text) for text in texts if text != "-")
+    return not has_values and any(UNIT_CELL.fullmatch(text) for text in texts)
 
 
-def _without_remarks(rows: Rows, file: str) -> Rows:
+def _without_remarks(rows: dict[int, list[Any]], name: str) -> dict[int, list[Any]]:
     """Rows other than totals and lines of text, which are named in a warning."""
-    kept: Rows = {}
+    kept: dict[int, list[Any]] = {}
     remarks = []
     for number, row in reversed(rows.items()):
         filled = [str(cell) for cell in row if cell != ""] or [""]
         is_short = len(filled) < len(row)
-        words = [text.lower().strip(":") for text in filled if text[:1].isalpha()] or [""]
-        label = words[0].partition(" ")[0] if is_short else words[0]
+        words = next((text.lower().strip(":") for text in filled if text[:1].isalpha()), "")
+        label = words.partition(" ")[0] if is_short else words
         is_total = (TOTAL.fullmatch(label) and not kept) or (label.endswith("total") and is_short)
-        is_file = re.search(r"\.[a-z]\w\w+$", filled[0], re.IGNORECASE)
-        is_text = is_short and len(filled) == 1 and not is_file
-        if is_total or is_text or filled[0].startswith("# "):
+        is_text = is_short and len(filled) == 1 and not re.search(r"(?i)\.[a-z]\w\w+$", filled[0])
+        has_shape = any(isinstance(cell, shapely.Geometry) for cell in row)
+        if (is_total or is_text or filled[0].startswith("# ")) and not has_shape:
             remarks.append(f"{number} ({filled[0][:40]})")
         else:
             kept[number] = row
     if remarks:
-        message = f"{file}: left out as a total or a remark: row {listed(remarks[::-1])}"
+        message = f"{name}: left out as a total or a remark: row {listed(remarks[::-1])}"
         warnings.warn(message, stacklevel=3)
     return dict(reversed(kept.items()))
 
 
+def _read_date(cell: object, day_first: bool | None) -> pd.Timestamp:
+    try:
+        return parse_date(str(cell).removesuffix(".0"), day_first)
+    except DateError as error:
+        raise ValueError(f"{error}; write it as YYYY-MM-DD") from None
+
+
 def _split_number(cell: object) -> tuple[str, str]:
     """Digits with their points and commas, and the text after them."""
-    text = re.sub(r"[−–]", "-", unicodedata.normalize("NFKC", str(cell)).lower())
+    text = plain_text(str(cell))
     match = NUMBER.fullmatch(text)
     return (re.sub(r"['’ ]", "", match[1]), match[2]) if match else ("", text)
 
 
-def _decimal_marks(cells: Iterable[object]) -> set[str]:
-    """Decimal marks of the numbers that can be read in one way only."""
-    marks = set()
-    for digits, rest in (_split_number(cell) for cell in cells if isinstance(cell, str)):
-        last = re.findall(r"[.,]", digits)[-1:]
-        if last and digits.count(last[0]) == 1 and not EITHER_MARK.fullmatch(digits) and not rest:
-            marks.add(last[0])
-    return marks
+def _find_marks(cells: Iterable[object]) -> tuple[set[str], set[str]]:
+    """Marks of decimals and of thousands, in the numbers that can be read in one way only."""
+    decimals, thousands = set(), set()
+    for digits, unit in (_split_number(cell) for cell in cells if isinstance(cell, str)):
+        if EITHER_MARK.fullmatch(digits):
+            continue
+        if grouped := GROUPED.fullmatch(digits):
+            thousands.add(grouped[1])
+        marks = re.findall(r"[.,]", digits)
+        if marks and marks.count(marks[-1]) == 1 and not unit:
+            decimals.add(marks[-1])
+    return decimals, thousands
 
 
-def _read_number(cell: object, decimals: set[str], groups: set[str]) -> tuple[float, str]:
-    """Number of a cell and its unit, given the marks of decimals and of thousands in the table."""
+def _read_number(cell: object, decimals: set[str], thousands: set[str]) -> tuple[float, str]:
+    """Number of a cell and its unit, given the marks that the table uses."""
     digits, unit = _split_number(cell)
     grouped = GROUPED.fullmatch(digits) if isinstance(cell, str) else None
-    if grouped and (grouped[1] in groups or not EITHER_MARK.fullmatch(digits)):
+    if grouped and grouped[1] in thousands:
         digits = digits.replace(grouped[1], "")
     elif grouped and grouped[1] not in decimals:
         whole, decimal = digits.replace(grouped[1], ""), digits.replace(",", ".")

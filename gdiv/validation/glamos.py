@@ -5,9 +5,7 @@ Its headings mislead: ``latitude_from`` is the easting, and ``longitude_from`` t
 therefore taken from ``d_x`` and ``d_y``, and never from the column called ``velocity_xy``.
 """
 
-import re
 import warnings
-from pathlib import Path
 
 import geopandas as gpd
 import numpy as np
@@ -15,20 +13,19 @@ import pandas as pd
 
 from gdiv.base.errors import listed
 from gdiv.scenes.grid import Box, box_polygon
-from gdiv.scenes.tables import Table, TableError, read_rows, table_of_frame
+from gdiv.scenes.tables import Sheet, Table, TableError
 
-#: Headings of GLAMOS, and their meaning.
+#: Headings of GLAMOS. ``glacier`` is the number in the Swiss inventory.
 HEADINGS = {
-    "stake name": "name",
-    "date_from": "start",
-    "date_to": "end",
-    "latitude_from": "x",
-    "longitude_from": "y",
-    "d_x": "dx",
-    "d_y": "dy",
+    "name": "stakename",
+    "glacier": "sgiid",
+    "start": "datefrom",
+    "end": "dateto",
+    "x": "latitudefrom",
+    "y": "longitudefrom",
+    "dx": "dx",
+    "dy": "dy",
 }
-#: Heading that no other table of stakes has beside these: the number in the Swiss inventory.
-MARK = "SGI-ID"
 #: System of the release of 2025, for a copy without the row of units.
 LV03 = "EPSG:21781"
 #: Longest survey of one year: the visits in autumn fall between August and November.
@@ -37,35 +34,42 @@ ONE_YEAR = pd.Timedelta(days=365 + 120)
 RESET = 100
 
 
-def open_glamos(path: Path, box: Box) -> Table | None:
-    """Open the surveys within a box in degrees; None if the table is not that of GLAMOS."""
-    with warnings.catch_warnings(action="ignore"):  # another table is read again
-        rows, separator = read_rows(path, lambda row: len(HEADINGS.keys() & set(row)))
-    header = rows.pop(min(rows))
-    if not rows or not {MARK, *HEADINGS} <= set(header):
-        return None
-    places = [header.index(heading) for heading in HEADINGS]
-    every_column = pd.DataFrame(list(rows.values()), list(rows), dtype=object)
-    cells = every_column.reindex(columns=places).set_axis(list(HEADINGS.values()), axis=1)
-    crs = LV03
-    if re.fullmatch(r"EPSG:\d+", str(cells.x.iloc[0])):
-        crs, cells = cells.x.iloc[0], cells.iloc[1:]
-    table = table_of_frame(cells.assign(crs=crs), path.name, {})
-    table.cells.index = cells.index
-    table.separator = separator
+def is_glamos(sheet: Sheet) -> bool:
+    """Check whether a sheet has the headings of GLAMOS."""
+    return all(_meanings(sheet).count(name) == 1 for name in HEADINGS)
 
-    points = gpd.GeoSeries.from_xy(table.numbers("x"), table.numbers("y"), crs=crs)
-    is_on_map = points.to_crs(4326).intersects(box_polygon(box))
-    is_placed = (table.numbers("x") > 0) & (table.numbers("y") > 0)
+
+def _meanings(sheet: Sheet) -> list[str]:
+    """Name of each column that is read, and an empty text for the others."""
+    names = {heading: name for name, heading in HEADINGS.items()}
+    return [names.get("".join(filter(str.isalpha, each.lower())), "") for each in sheet.header]
+
+
+def open_glamos(sheet: Sheet, box: Box) -> Table:
+    """Open the usable surveys within a box in degrees; warnings name those that are left out."""
+    # 1. Take only the columns that are read, and the CRS from the row of units.
+    header = [
+        text if name else "" for text, name in zip(sheet.header, _meanings(sheet), strict=True)
+    ]
+    table = Table(sheet._replace(header=[*header, "crs"], separator=""), HEADINGS, "stake")
+    crs = table.units["x"] if table.units["x"].startswith("epsg:") else LV03
+    table.cells["crs"] = crs
+
+    # 2. Select the surveys on the map.
+    x, y = table.numbers("x"), table.numbers("y")
+    is_on_map = gpd.GeoSeries.from_xy(x, y, crs=crs).to_crs(4326).intersects(box_polygon(box))
+    is_placed = (x > 0) & (y > 0)
     if not is_on_map.any():
         unplaced = "" if is_placed.all() else f" (rows without a position: {(~is_placed).sum()})"
         raise TableError(
-            f"{path.name} has no survey on this map{unplaced}; GLAMOS surveys few glaciers"
+            f"{table.name} has no survey on this map{unplaced}; GLAMOS surveys few glaciers"
         )
-    glacier = every_column.loc[cells.index, header.index(MARK)]
+    glacier = table.cells.pop("glacier")
     is_unplaced = ~is_placed & glacier.isin(glacier[is_on_map])
     _leave_out(table, is_unplaced, "without a position")
     table.cells = table.cells[is_on_map[~is_unplaced]]
+
+    # 3. Leave out those without two dates, and the parts of longer ones.
     dates = table.cells[["start", "end"]].astype(str)
     _leave_out(table, (dates.start + dates.end).str.contains("-00"), "without a known day")
     _leave_out(table, ~(table.dates("end") > table.dates("start")), "without an interval")

@@ -16,8 +16,8 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import listed
 from gdiv.catalog import Glacier
-from gdiv.validation.stake_files import has_vectors, surveyed_ends
 from gdiv.validation.stakes import MIN_OVERLAP, MIN_SITES, to_pixels
+from gdiv.validation.surveys import has_vectors, surveyed_ends
 from gdiv.velocity.products import REPEATS_LABEL
 
 YEAR = pd.Timedelta(days=DAYS_PER_YEAR)

@@ -14,7 +14,7 @@ import pandas as pd
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import listed
 from gdiv.pixels.statistics import nmad
-from gdiv.validation.stake_files import survey_year
+from gdiv.validation.surveys import YEAR, survey_year
 
 #: Steps from which their scatter can be measured.
 MIN_STEPS = 6
@@ -28,7 +28,6 @@ END = 0.1
 #: the error of a handheld receiver, m.
 SHORT_DAYS = 14
 HANDHELD = 5.0
-YEAR = pd.Timedelta(days=DAYS_PER_YEAR)
 MOTION = ["v_east", "v_north"]
 
 

@@ -1,18 +1,18 @@
 """Dates as people write them, and as providers write them in the names of files."""
 
-import random
 from contextlib import suppress
-from datetime import datetime, timedelta
+from datetime import datetime
 
 import numpy as np
 import pandas as pd
 import pytest
+from hypothesis import given, settings, strategies as st
 
 from gdiv.scenes.dates import (
+    AmbiguousNameError,
     DateError,
     date_in_name,
     day_comes_first,
-    describe_undated,
     parse_date,
 )
 
@@ -29,13 +29,10 @@ NAMES = [
     "%Y%m%dT%H%M%S_20310804T011523_T32TLR", "%Y-%m-%d-00_00_%Y-%m-%d-23_59_Sentinel-2_L2A_B08",
     "AST_L1T_003%m%d%Y%H%M%S_20310804120000_123", "IMG_PHR1A_P_%Y%m%d%H%M%S3_ORT",
 ]  # fmt: skip
-
-
-def moments(count):
-    rng = random.Random(0)
-    return [
-        datetime(2000, 1, 1) + timedelta(seconds=rng.randrange(900_000_000)) for _ in range(count)
-    ]
+MOMENTS = st.datetimes(datetime(2000, 1, 1), datetime(2029, 1, 1)).map(
+    lambda moment: moment.replace(microsecond=0)
+)
+seeded = settings(derandomize=True, database=None, deadline=None)
 
 
 @pytest.mark.parametrize(
@@ -50,6 +47,7 @@ def moments(count):
         ("20200731_142233_1003_3B_AnalyticMS_SR", "2020-07-31T14:22:33"),
         ("20200803_102559_ssc1_u0001_analytic", "2020-08-03T10:25:59"),
         ("10AUG03102559-P2AS-052903564010_01_P001", "2010-08-03T10:25:59"),
+        ("15AUG20100305-P2AS-052903564010_01_P001", "2015-08-20T10:03:05"),
         ("WV02_20150612103011_103001004", "2015-06-12T10:30:11"),
         ("IMG_SPOT6_MS_202008031025123_ORT_1", "2020-08-03T10:25:12"),
         ("IMG_PHR1A_P_202008031025599_ORT", "2020-08-03T10:25:59"),
@@ -61,6 +59,7 @@ def moments(count):
         ),
         ("LM02_L1TP_209028_19750803_20200908_02_T2_B7", "1975-08-03T00:00:00"),
         ("ortho_19560801_scanned_20100305", "1956-08-01T00:00:00"),
+        ("HLSL30.020_B05_doy2020228_aid0001", "2020-08-15T00:00:00"),
         ("mine-2020-07-31", "2020-07-31T00:00:00"),
         ("mine.2020.07.31", "2020-07-31T00:00:00"),
         ("x_20200731_320045", "2020-07-31T00:00:00"),
@@ -72,8 +71,11 @@ def test_dates_of_providers_are_found(name, date):
 
 
 @pytest.mark.parametrize(
-    "name", ["scene", "scene_20201345", "scene_197012", "LC08_L2SP_197012", "A2021366", "19711301"]
-)
+    "name",
+    ["scene", "scene_20201345", "scene_197012", "LC08_L2SP_197012", "A2021366", "19711301",
+     "scene_03Aug20", "B08_Aug_2020", "scene_2020_08_10m", "global_monthly_2020_08_mosaic",
+     "mosaic_2020070120200930"],
+)  # fmt: skip
 def test_other_numbers_are_not_dates(name):
     assert date_in_name(name) is None
 
@@ -84,7 +86,6 @@ def test_other_numbers_are_not_dates(name):
         "2021-05-08-00_00_2021-08-08-23_59_Sentinel-2_L2A_B08_(Raw)",
         "median_20200701_20200930",
         "2020-07-01_to_2020-09-30",
-        "mosaic_2020070120200930",
         "T32TLR_20200701T100000_20200930T235959",
         "export_20211001_scene_20200803",
         "A2020183_A2020274",
@@ -93,20 +94,13 @@ def test_other_numbers_are_not_dates(name):
         "1-15 Aug 2020",
         "scene_03-08-2020",
         "scene_03_08_2020_10_25",
-        "scene_03Aug20",
-        "B08_Aug_2020",
-        "scene_2020_08_10m",
         "2020-07-01_to_09-30",
         "S2_monthly_20200801",
-        "global_monthly_2020_08_mosaic",
     ],
 )
-def test_spans_and_ambiguous_days_in_a_name_are_not_dates(name):
-    assert date_in_name(name) is None
-
-
-def test_both_days_of_a_span_are_named():
-    assert "may be 2020-07-01, 2020-09-30 or" in describe_undated("median_20200701_20200930")
+def test_spans_and_ambiguous_days_in_a_name_are_refused(name):
+    with pytest.raises(AmbiguousNameError, match=r"scenes\.csv"):
+        date_in_name(name)
 
 
 @pytest.mark.parametrize(
@@ -136,34 +130,34 @@ def test_the_order_of_day_and_month_follows_from_other_dates():
     assert day_comes_first(["13/08/2020", "8/13/2020"]) is None
 
 
-def test_random_dates_read_back_equal_in_every_form():
-    for moment in moments(100):
-        for form in DAYS:
-            day = moment.strftime(form.format(D=moment.day, M=moment.month))
-            assert parse_date(day) == datetime(*moment.timetuple()[:3]), day
-            assert {parse_date(day + moment.strftime(time)) for time in TIMES} == {moment}, day
-        for form in NAMES:
-            expected = moment if "%H" in form else datetime(*moment.timetuple()[:3])
-            assert date_in_name(moment.strftime(form)) == expected, moment.strftime(form)
+@seeded
+@given(MOMENTS, st.sampled_from(DAYS), st.sampled_from(TIMES))
+def test_any_date_reads_back_equal(moment, form, time):
+    day = moment.strftime(form.format(D=moment.day, M=moment.month))
+    assert parse_date(day) == pd.Timestamp(moment.date())
+    assert parse_date(day + moment.strftime(time)) == moment
 
 
-def test_damaged_dates_and_names_raise_no_other_error():
-    rng = random.Random(0)
-    for moment in moments(3000):
-        form = rng.choice([*NAMES, *DAYS, *(DAYS[0] + time for time in TIMES)])
-        text = list(moment.strftime(form))
-        for _ in range(rng.randint(1, 3)):
-            text[rng.randrange(len(text))] = rng.choice([*"0123456789-_./:+ TZé٣²\0", "", "99"])
-        damaged = "".join(text)
-        assert date_in_name(damaged) or "no date" in describe_undated(damaged)
+@seeded
+@given(MOMENTS)
+def test_any_date_in_a_name_reads_back_equal(moment):
+    for form in NAMES:
+        expected = moment if "%H" in form else pd.Timestamp(moment.date())
+        assert date_in_name(moment.strftime(form)) == expected, form
+
+
+@seeded
+@given(MOMENTS, st.integers(0, 60), st.text("0123456789-_./:+ TZé٣²\0", max_size=3))
+def test_damaged_dates_and_names_raise_no_other_error(moment, place, damage):
+    for form in (*NAMES, *DAYS, *(DAYS[0] + time for time in TIMES)):
+        text = moment.strftime(form)
+        damaged = text[: place % len(text)] + damage + text[place % len(text) + 1 :]
+        with suppress(AmbiguousNameError):
+            found = date_in_name(damaged)
+            assert found is None or 1809 <= found.year <= 2100
         with suppress(DateError):
             assert 1809 <= parse_date(damaged).year <= 2100
 
 
 def test_a_time_zone_is_converted_to_utc():
     assert parse_date("3 août 2020 12:30+02:00").isoformat() == "2020-08-03T10:30:00"
-
-
-def test_a_name_gives_a_time_but_a_span_gives_none():
-    assert date_in_name("20200731_142233_1003").isoformat() == "2020-07-31T14:22:33"
-    assert date_in_name("median_20200701_20200930") is None

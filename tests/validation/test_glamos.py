@@ -1,9 +1,10 @@
 """The table of GLAMOS is read as it is published; the rows here are invented."""
 
+import pandas as pd
 import pytest
 from real_sets import need_set
 
-from gdiv.validation.stake_files import StakeError, read_stake_file
+from gdiv.validation.stake_files import StakeError, read_stake_table
 
 BOX = (8.36, 46.57, 8.436, 46.663)
 HEAD = """A title, with a comma
@@ -17,7 +18,7 @@ ELSEWHERE = ROW.replace("672600", "800000").replace("2020-09-01", "unknown")
 
 def read(folder, rows, encoding="utf-8", separator=","):
     (folder / "table.csv").write_text((HEAD + rows).replace(",", separator), encoding)
-    return read_stake_file(folder / "table.csv", BOX, 32632)
+    return read_stake_table(folder / "table.csv", BOX, 32632)
 
 
 @pytest.mark.parametrize("form", [("utf-8", ","), ("cp1252", ","), ("utf-8-sig", ";")])
@@ -25,6 +26,13 @@ def test_only_the_surveys_on_the_map_are_read(tmp_path, form):
     (survey,) = read(tmp_path, ELSEWHERE + ROW, *form).itertuples()
     assert (survey.name, survey.year, survey.geometry.x) == ("A", 2021, 672600.5)
     assert (survey.v_east, survey.v_north) == pytest.approx((29.5, -40.4), abs=0.1)
+
+
+@pytest.mark.parametrize("skipped", [[0, 1], [0, 1, 3]], ids=["with units", "without"])
+def test_the_table_may_be_a_dataframe(tmp_path, skipped):
+    expected = read(tmp_path, ELSEWHERE + ROW)
+    frame = pd.read_csv(tmp_path / "table.csv", skiprows=skipped, usecols=range(10))
+    pd.testing.assert_frame_equal(read_stake_table(frame, BOX, 32632), expected)
 
 
 def test_a_survey_without_a_thinning_still_has_its_motion(tmp_path):
@@ -45,8 +53,8 @@ def test_a_glacier_without_surveys_is_an_error(tmp_path):
 def test_the_real_table_agrees_with_the_converted_surveys():
     (table,) = need_set("sources/mirror").rglob("flowvelocity_*.csv")
     with pytest.warns(UserWarning, match="within a longer one"):
-        found = read_stake_file(table, BOX, 32632)
-    expected = read_stake_file(need_set("swiss/rhone-gps.csv"), BOX, 32632)
+        found = read_stake_table(table, BOX, 32632)
+    expected = read_stake_table(need_set("swiss/rhone-gps.csv"), BOX, 32632)
     for column in ("v_east", "v_north"):
         assert sorted(found[column]) == pytest.approx(sorted(expected[column]), abs=0.05)
 

@@ -16,7 +16,7 @@ from gdiv.validation.sites import (
     compare_with_sites,
     select_stakes,
 )
-from gdiv.validation.stake_files import standardise_surveys
+from gdiv.validation.surveys import standardise_surveys
 
 RHONE = load_catalog().glaciers["rhone"]
 EAST, NORTH = 453_000, 5_162_000
@@ -29,7 +29,9 @@ def at_one_place(**columns):
 
 
 def survey(vx, days=("2015-09-01", "2016-09-01")):
-    stakes = at_one_place(start=days[:-1], end=days[1:], vx=vx, vy=0.0)
+    stakes = at_one_place(
+        start=pd.to_datetime(days[:-1]), end=pd.to_datetime(days[1:]), vx=vx, vy=0.0
+    )
     return average_surveys(standardise_surveys(stakes, RHONE.crs), RHONE)
 
 
@@ -85,7 +87,8 @@ def test_a_stake_counts_only_if_its_path_is_on_the_outline():
     ice = shapely.box(west + 1000, south + 1000, west + 2000, south + 2000)
     starts = {"on": 1500, "below": 2500, "entering": 980, "off the grid": -500}
     x = west + np.array(list(starts.values()))
-    columns = {"name": list(starts), "start": "2016-09-01", "end": "2017-09-01", "vx": 60, "vy": 0}
+    columns = {"name": list(starts), "vx": 60, "vy": 0}
+    columns |= {"start": pd.Timestamp("2016-09-01"), "end": pd.Timestamp("2017-09-01")}
     places = gpd.points_from_xy(x, np.full(len(x), south + 1500), crs=RHONE.crs)
     table = gpd.GeoDataFrame(columns, geometry=places)
     surveys, sites, notes = select_stakes(standardise_surveys(table, RHONE.crs), RHONE, ice, grid)

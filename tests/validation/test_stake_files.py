@@ -13,8 +13,8 @@ import pyproj
 import pytest
 import xarray as xr
 
-from gdiv.validation.stake_files import StakeError
 from gdiv.validation.stakes import compare_with_stakes, read_stakes
+from gdiv.validation.surveys import StakeError
 
 HEADER = "name,year,speed,lon,lat\n"
 EARTH = pyproj.Geod(ellps="WGS84")
@@ -75,7 +75,7 @@ def test_a_fault_in_one_row_names_its_cell(row, message, read):
         ("Mean speed,,31.5,,", "total or a remark: row 3", 1),
         ("Source: our survey", "total or a remark: row 3", 1),
         ("B,2021,-,,", r"incomplete and left out: B \(row 3\)", 1),
-        ("B,2021,30,7.94,45.9", r"outside the study's box .*: B \(row 3\)", 2),
+        ("B,2021,30,7.94,45.9", r"outside the map .*: B \(row 3\)", 2),
         ("A,2021,30,6.94,45.9", r"listed twice for one period: A \(row 3\)", 2),
     ],
 )

@@ -6,8 +6,8 @@ import pandas as pd
 import pyproj
 import pytest
 
-from gdiv.validation.stake_files import StakeError, surveyed_ends
 from gdiv.validation.stakes import read_stakes
+from gdiv.validation.surveys import StakeError, surveyed_ends
 
 #: One stake that moves 30 m to the east and 40 m to the south in two years.
 LON, LAT = 6.94, 45.9

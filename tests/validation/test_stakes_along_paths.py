@@ -71,6 +71,7 @@ def test_each_part_of_a_survey_is_compared_with_its_own_year():
     assert by_year.to_dict() == {2020: 20, 2021: 40}
 
 
+@pytest.mark.filterwarnings("ignore:.*outside the map")
 def test_no_survey_is_dropped():
     velocity = make_velocity(np.where(X < 500_500, 30, np.nan))
     stakes = make_stakes(x=[500_200, 500_700, 600_000, 500_200], vx=[30, 30, 30, np.nan], vy=0)

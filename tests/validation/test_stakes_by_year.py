@@ -6,7 +6,7 @@ import pandas as pd
 import pytest
 from yearly_maps import NORTH, SPEEDS, SUMMERS, WEST, make_stack, make_years
 
-from gdiv.validation.stake_files import StakeError, read_stake_file
+from gdiv.validation.stake_files import StakeError, read_stake_table
 from gdiv.validation.stakes import compare_with_stakes
 from gdiv.velocity.flags import FLAGS
 from gdiv.velocity.periods import without_period
@@ -62,7 +62,7 @@ def test_a_survey_takes_the_interval_that_contains_it():
     dates = pd.to_datetime(["2020-08-15", "2022-08-15", "2022-09-15"])
     series = make_years().isel(year=[0, 1]).rename(year="interval").drop_vars("interval")
     series = series.assign_coords(start=("interval", dates[:-1]), end=("interval", dates[1:]))
-    stakes = make_stakes(start="2022-05-01", end="2022-08-01", vx=30.0, vy=0.0)
+    stakes = make_stakes(start="2022-05-01", end="2022-08-01", vx=30.0, vy=0.0)[:1]
     assert compare_with_stakes(series, stakes).estimated.tolist() == [30]
     with pytest.raises(StakeError, match=r"several maps.*isel\(interval=0\)"):
         compare_with_stakes(series, speeds())
@@ -82,7 +82,8 @@ def test_the_flags_and_gaps_of_a_year_decide_the_status(make):
 @pytest.mark.parametrize("make", [surveys, speeds])
 def test_a_repeated_row_counts_once(make, tmp_path):
     twice = pd.concat([make(), make()[:1].assign(remark="copied")])
-    assert len(compare_with_stakes(make_years(), twice)) == 3
+    with pytest.warns(UserWarning, match=r"repeated and counted once: A \(row 4\)"):
+        assert len(compare_with_stakes(make_years(), twice)) == 3
     path = tmp_path / "stakes.csv"
     twice.assign(x=WEST + 200, y=NORTH - 200, crs=32632).drop(columns="geometry").to_csv(
         path, index=False
@@ -107,13 +108,13 @@ def test_a_repeated_row_counts_once(make, tmp_path):
 def test_a_southern_summer_has_one_year(latitude, column, cell, year, tmp_path):
     path = tmp_path / "stakes.csv"
     path.write_text(f"name,lon,lat,{column},speed\nA,-73,{latitude},{cell},34\n")
-    assert read_stake_file(path, (-74, -50, -72, 50), 32718).year.tolist() == [year]
+    assert read_stake_table(path, (-74, -50, -72, 50), 32718).year.tolist() == [year]
 
 
 def test_southern_surveys_with_vectors_and_ambiguous_dates(tmp_path):
     path, box = tmp_path / "stakes.csv", (-74, -50, -72, -48)
     path.write_text("name,lon,lat,start,end,v_east,v_north\nA,-73,-49,2020-01-05,2020-12-20,3,4\n")
-    assert read_stake_file(path, box, 32718).year.tolist() == [2021]
+    assert read_stake_table(path, box, 32718).year.tolist() == [2021]
     path.write_text("name,lon,lat,date,speed\nA,-73,-49,03/12/2020,34\n")
     with pytest.raises(StakeError, match="either of two summers"):
-        read_stake_file(path, box, 32718)
+        read_stake_table(path, box, 32718)

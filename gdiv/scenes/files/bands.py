@@ -21,7 +21,7 @@ from rasterio.io import DatasetReader
 
 from gdiv.base.files import short_message
 from gdiv.pixels.enlargement import ENLARGED, SIDE, measure_enlargement
-from gdiv.scenes.dates import date_in_name
+from gdiv.scenes.dates import AmbiguousNameError, date_in_name
 from gdiv.scenes.files.rasters import GridError, check_values, open_raster
 
 #: Common names of bands, and other words for them.
@@ -110,7 +110,10 @@ def open_band(link: str, name: str, band: str, any_format: bool = False) -> Iter
 def _choose(file: DatasetReader, name: str, band: str) -> FileBand:
     by_time: dict[datetime | None, list[int]] = {}
     # Earth Engine exports a collection as bands with dates; a number or a full name selects one.
-    dated = [date_in_name(text or "") for text in file.descriptions]
+    try:
+        dated = [date_in_name(text or "") for text in file.descriptions]
+    except AmbiguousNameError:
+        dated = []
     is_series = (
         all(dated) and len(set(dated)) > 1 and not (band.isdecimal() or band in file.descriptions)
     )

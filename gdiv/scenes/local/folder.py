@@ -12,7 +12,6 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import FixableError, check_limit, counted
 from gdiv.base.formats import FORMAT_KEY
-from gdiv.scenes.dates import date_in_name, date_of_folder, describe_undated
 from gdiv.scenes.files.bands import (
     DamageError,
     FileBand,
@@ -34,6 +33,9 @@ from gdiv.scenes.local.names import (
     SCENE_LIST,
     SUFFIXES,
     Listed,
+    date_in_name,
+    date_of_folder,
+    describe_undated,
     mask_kind,
     rank,
     read_date,

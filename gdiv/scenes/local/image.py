@@ -26,13 +26,13 @@ from gdiv.scenes.local.names import (
     SUFFIXES,
     find_images,
     look_up,
-    parse_orbit,
     rank,
     read_date,
 )
 from gdiv.scenes.local.own_grid import check_scale, place
 from gdiv.scenes.local.visibility import declared_voids, without_voids
 from gdiv.scenes.stac.items import orbit_in_path, read_orbit
+from gdiv.scenes.tables import parse_orbit
 
 #: Attribute of an image from a file of several bands: whether a description chose the band.
 NEAR_INFRARED = "near_infrared"

@@ -5,18 +5,19 @@ import re
 import unicodedata
 import warnings
 from collections.abc import Iterator
+from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 from typing import NamedTuple
 
 import pandas as pd
 
-from gdiv.scenes.dates import date_in_name
+from gdiv.scenes.dates import AmbiguousNameError, date_in_name as find_date
 from gdiv.scenes.elevation import TERRAIN_FILE
 from gdiv.scenes.files.bands import band_names, has_name
 from gdiv.scenes.files.locations import find_companion, list_members, stored_file
 from gdiv.scenes.files.rasters import OTHER_DRIVERS
-from gdiv.scenes.tables import TableError, open_table
+from gdiv.scenes.tables import TableError, read_scene_list as read_table
 
 #: Endings of images: GeoTIFF, and the JPEG 2000 of Sentinel-2 products.
 SUFFIXES = (".tif", ".tiff", ".jp2")
@@ -61,13 +62,6 @@ OTHER_FILE = (
 )
 #: Usual name of the table.
 SCENE_LIST = "scenes.csv"
-#: Usual headings of its columns.
-COLUMNS = {
-    "file": "file(name|path)?s? (image|scene)(file|name|id)? path datei(name)? fichier name",
-    "date": "date(time|utc) (acq|acquisition|sensing|image|scene)date(time)? date(of)?acqui.* "
-    "(aufnahme)?datum acquired timestamp (acquisition|sensing)time day",
-    "orbit": "(rel|relative)orbit(number|no)? orbit(number|no|nr|e) track wrspath",
-}
 
 
 class Listed(NamedTuple):
@@ -226,31 +220,39 @@ def read_scene_list(folder: Path) -> dict[str, Listed]:
     path = find_companion(folder, SCENE_LIST)
     if path is None:
         return {}
-    table = open_table(path, COLUMNS)
-    headings = ", ".join(table.headings.values())
-    if "file" not in table.cells:
-        raise TableError(
-            f"{path.name} has no column file; it has {headings}; add one with the scenes' files"
-        )
-    if not {"date", "orbit"} & set(table.cells):
-        warnings.warn(f"{path.name} has no column date or orbit; it has {headings}", stacklevel=2)
-    table.subject = lambda row: str(table.cells.file[row]) or "the row"
-    dates = table.dates("date") if "date" in table.cells else {}
-    orbits = table.parse("orbit", parse_orbit) if "orbit" in table.cells else {}
-    files = {} if table.cells.empty else _files_by_name(folder)
+    table = read_table(path)
+    files = {} if table.empty else _files_by_name(folder)
     entries: dict[str, Listed] = {}
-    for row, cell in table.cells.file.items():
-        name = str(cell).replace("\\", "/").removeprefix("./")
-        if not name:
-            raise table.fault(row, "file", "is empty; name the file, or remove the row")
+    for row, name, time, orbit in table.itertuples():
         found = files.get(_key(name)) or files.get(_key(name.rpartition("/")[2]), [])
-        if len(found) == 1 and name not in found:
-            name = found[0]
-        date = dates.get(row, pd.NaT)
-        entry = Listed(None if pd.isna(date) else date.to_pydatetime(), orbits.get(row))
-        if entries.setdefault(name, entry) != entry:
-            raise table.fault(row, "file", "an earlier row lists with other values; remove one")
+        key = found[0] if len(found) == 1 and name not in found else name
+        entry = Listed(None if pd.isna(time) else time, None if pd.isna(orbit) else int(orbit))
+        if entries.setdefault(key, entry) != entry:
+            raise TableError(f"{path.name}, row {row}: an earlier row lists {key}; remove one")
     return entries
+
+
+def date_in_name(stem: str) -> datetime | None:
+    """Find the acquisition date in a name; None if there is no certain one."""
+    with suppress(AmbiguousNameError):
+        return find_date(stem)
+    return None
+
+
+def date_of_folder(path: Path) -> datetime | None:
+    """Find the date of the nearest folder of a file, unless a name on the way is in doubt."""
+    with suppress(AmbiguousNameError):
+        return next(filter(None, map(find_date, reversed(path.with_suffix("").parts))), None)
+    return None
+
+
+def describe_undated(stem: str) -> str:
+    """State why `date_in_name` finds no date, in words that follow the name of the file."""
+    try:
+        find_date(stem)
+    except AmbiguousNameError as error:
+        return f"has no date in its name that is certain ({str(error).partition(';')[0]})"
+    return "has no date in its name"
 
 
 def look_up(image: Path) -> Listed:
@@ -263,13 +265,6 @@ def look_up(image: Path) -> Listed:
         except TableError as error:
             warnings.warn(f"dates and orbits in {folder} are not used: {error}", stacklevel=2)
     return Listed()
-
-
-def parse_orbit(value: object) -> int:
-    """Read a relative orbit such as 65, 65.0 or "R065", or raise a ValueError."""
-    if match := re.fullmatch(r"[Rr]?(\d{1,9})([.,]0*)?", str(value).strip()):
-        return int(match[1])
-    raise ValueError("is not an integer")
 
 
 def _files_by_name(folder: Path) -> dict[str, list[str]]:

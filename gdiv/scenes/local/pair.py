@@ -17,13 +17,7 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.home import expanding_home
 from gdiv.pixels.contrast import describe_weights, merge_bands
 from gdiv.scenes.clouds import with_masks
-from gdiv.scenes.dates import (
-    DateError,
-    date_of_folder,
-    day_comes_first,
-    describe_undated,
-    parse_date,
-)
+from gdiv.scenes.dates import DateError, day_comes_first, parse_date
 from gdiv.scenes.files.bands import FIRST_BAND
 from gdiv.scenes.files.locations import find_companion
 from gdiv.scenes.files.rasters import PairError, crs_name, is_metric, metric_grid, utm_code
@@ -37,7 +31,13 @@ from gdiv.scenes.local.image import (
     Picture,
     open_lazily,
 )
-from gdiv.scenes.local.names import find_images, look_up, read_date
+from gdiv.scenes.local.names import (
+    date_of_folder,
+    describe_undated,
+    find_images,
+    look_up,
+    read_date,
+)
 from gdiv.scenes.local.polygons import UNSTABLE_FILE, check_margin, draw_masks, read_within
 from gdiv.scenes.masks import MARGIN, SURROUNDINGS
 

@@ -10,7 +10,7 @@ import xarray as xr
 from gdiv.study.bases.figures import StudyFigures
 from gdiv.study.stored.outputs import CHECKSUMS, REPORT, Context
 from gdiv.study.stored.replaced import Replaced
-from gdiv.validation.stakes import compare_with_stakes
+from gdiv.validation.stakes import compare_with_surveys
 from gdiv.velocity.export import STORE, write_zarr
 
 
@@ -53,7 +53,9 @@ class StudyProducts(StudyFigures):
         from gdiv.study.job import JOINED, Solved, remove_checkpoints, write_stack  # loads Numba
         from gdiv.velocity.tiled import StoredMap
 
-        surveys = compare_with_stakes(annual_velocity(product), self.stakes(), crs=self.glacier.crs)
+        surveys = compare_with_surveys(
+            annual_velocity(product), self.stakes(), crs=self.glacier.crs
+        )
         stakes = None if surveys.empty else surveys
         folder = self.folder / "products" / "stack"
         folder.mkdir(parents=True, exist_ok=True)

@@ -23,7 +23,7 @@ from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
 from gdiv.study.summary import list_warnings
 from gdiv.study.tables import HEADINGS, join_intervals
-from gdiv.validation.stakes import compare_with_stakes
+from gdiv.validation.stakes import compare_with_surveys
 
 SCORED = (
     "Each map is the mean of the years that it has. Flagged vectors count, and a gap counts as no "
@@ -57,7 +57,7 @@ def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
     # The verdict states the notes of its own map.
     own = tuple(shown.attrs.get("notes", "").splitlines())
     others = [each for each in list_warnings(study.folder) if not each.endswith(own)]
-    surveys = compare_with_stakes(annual_velocity(stack), study.stakes(), crs=study.glacier.crs)
+    surveys = compare_with_surveys(annual_velocity(stack), study.stakes(), crs=study.glacier.crs)
     credits = f"Scenes: {study.source.label}.", study.note
     context = Context(image=scene.values, stakes=surveys, credits=credits)
     contents = Contents(shown, context)

@@ -12,7 +12,7 @@ from gdiv.study.published import CHAIN
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
 from gdiv.validation.mosaics import compare_with_truth, score_intervals, true_mosaic
-from gdiv.validation.stakes import compare_with_stakes, score_matchers
+from gdiv.validation.stakes import compare_with_surveys, score_matchers
 from gdiv.velocity.flags import is_trusted
 from gdiv.velocity.products import REPEATS_LABEL
 
@@ -75,7 +75,7 @@ def score_maps(study: Study, maps: Mapping[str, xr.Dataset]) -> pd.DataFrame:
     surveys = study._select_stakes().surveys
     year, crs = study.glacier.years.validation[-1], study.glacier.crs
     at_stakes = pd.concat(
-        compare_with_stakes(_select_scored(each), surveys, year, crs).assign(matcher=name)
+        compare_with_surveys(_select_scored(each), surveys, year, crs).assign(matcher=name)
         for name, each in whole.items()
     )
     scores = score_matchers(at_stakes).reindex(index=list(whole), columns=SCORES).astype(float)
