@@ -482,28 +482,6 @@ services:
     glaciers: # an unofficial mirror of RGI 7.0 (CC BY 4.0); it is rewritten at times, so it has no checksum
       - https://data.source.coop/lqgentner/rgi/v7.0/glaciers/rgi7.0-glaciers.parquet
     names: https://data.source.coop/lqgentner/rgi/v7.0/glaciers/rgi7.0-glacier-names.parquet # 0.2 MB
-    attributes: https://cluster.klima.uni-bremen.de/~oggm/rgi/RGI2000-v7.0-G-global-attributes.csv # 75 MB
-    regions:
-      - 00_rgi60_regions.zip
-      - 01_rgi60_Alaska.zip
-      - 02_rgi60_WesternCanadaUS.zip
-      - 03_rgi60_ArcticCanadaNorth.zip
-      - 04_rgi60_ArcticCanadaSouth.zip
-      - 05_rgi60_GreenlandPeriphery.zip
-      - 06_rgi60_Iceland.zip
-      - 07_rgi60_Svalbard.zip
-      - 08_rgi60_Scandinavia.zip
-      - 09_rgi60_RussianArctic.zip
-      - 10_rgi60_NorthAsia.zip
-      - 11_rgi60_CentralEurope.zip
-      - 12_rgi60_CaucasusMiddleEast.zip
-      - 13_rgi60_CentralAsia.zip
-      - 14_rgi60_SouthAsiaWest.zip
-      - 15_rgi60_SouthAsiaEast.zip
-      - 16_rgi60_LowLatitudes.zip
-      - 17_rgi60_SouthernAndes.zip
-      - 18_rgi60_NewZealand.zip
-      - 19_rgi60_AntarcticSubantarctic.zip
     gazetteer: https://photon.komoot.io/api # names of OpenStreetMap (ODbL); the inventory has usable ones for 3 % of its glaciers
     countries: https://naciscdn.org/naturalearth/10m/cultural/ne_10m_admin_0_countries.zip # public domain
     aliases: # beside the labels under glaciers; the identifiers are those of OGGM's demo glaciers

@@ -24,7 +24,7 @@ import gdiv
 from gdiv.base.files import redacted
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.scenes.elevation import read_elevation
-from gdiv.scenes.inventory.finding import FoundGlacier
+from gdiv.scenes.inventory import FoundGlacier
 from gdiv.study.by_name import load_planned
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.validation.other_map import fetch_mosaic

@@ -18,7 +18,7 @@ from gdiv.base import files
 from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.command.entry import COLLECTIONS
-from gdiv.scenes import outlines
+from gdiv.scenes import downloads, outlines, regridding
 from gdiv.scenes.cube import load_cube
 from gdiv.scenes.grid import grid_of_items, study_grid
 from gdiv.scenes.masks import make_masks
@@ -203,6 +203,8 @@ def short_waits(monkeypatch, request):
     seconds = 1 if "slow" in request.node.name else 30
     monkeypatch.setattr(archive, "BACKOFF", 0)
     monkeypatch.setattr(files, "PAUSE", 0)
+    monkeypatch.setattr(downloads, "BACKOFF", 0)
+    monkeypatch.setitem(regridding.REMOTE, "GDAL_HTTP_RETRY_DELAY", "0.01")
     monkeypatch.setattr(archive, "TIMEOUT", seconds)
     options = {
         "GDAL_HTTP_MAX_RETRY": "1",

@@ -2,7 +2,6 @@
 
 import json
 import runpy
-import shutil
 
 import geopandas as gpd
 import numpy as np
@@ -66,33 +65,14 @@ def write_world(server):
     ice[["ADMIN", "geometry"]].to_file(folder / "countries.geojson")
     places = ice[ice.ADMIN == "Nepal"].representative_point().to_frame("geometry")
     (folder / "photon").write_text(places.assign(name="Khumbu Glacier").to_json())
-    inventory = built_in_catalog().services.inventory.model_dump(include={"aliases", "regions"})
+    inventory = built_in_catalog().services.inventory.model_dump(include={"aliases"})
     inventory |= write_inventory(ice, folder, url)
     inventory |= {"countries": f"{url}/countries.geojson", "gazetteer": f"{url}/photon"}
-    inventory |= {"attributes": f"{url}/attributes.csv"}
     source = built_in_catalog().sources["earth-search"].model_dump() | {"url": server.url}
     sources = {"empty": source | {"collection": "none"}, "test": source | {"label": "test archive"}}
     sources["empty"]["first_year"] = 2021
     services = {"inventory": inventory, "outlines": [url], "scenes": list(sources)}
     return yaml.safe_dump({"sources": sources, "services": services})
-
-
-def write_regions(folder):
-    """Write the Alps in the form of RGI 6, and the attributes of RGI 7."""
-    ice = make_ice().rename(columns={"rgi6_id": "RGIId", "name": "Name", "surge_type": "Surging"})
-    alps = ice[ice.RGIId.str.contains("-11")].drop(columns="rgi_id").assign(BgnDate="20030799")
-    borders = gpd.GeoDataFrame({"RGI_CODE": [11]}, geometry=[shapely.box(-6, 40, 20, 50)], crs=4326)
-    archives = {
-        "00_rgi60_regions": [borders, borders.assign(RGI_CODE="11-01")],
-        "11_rgi60_CentralEurope": [alps],
-    }
-    for name, layers in archives.items():
-        (folder / name).mkdir()
-        for number, layer in enumerate(layers):
-            layer.to_file(folder / name / f"{number}.shp", encoding="ISO-8859-1")
-        shutil.make_archive(folder / name, "zip", folder / name)
-    columns = ["rgi_id", "glac_name", "cenlon", "cenlat", "area_km2"]
-    pd.read_parquet(folder / "glaciers.parquet", columns=columns).to_csv(folder / "attributes.csv")
 
 
 def write_scene(folder, key, day, image, classes, orbit=108):

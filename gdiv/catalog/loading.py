@@ -106,7 +106,7 @@ def _load_merged(own: Path | None, edited: int) -> Catalog:
         _anchor_paths(glacier, ("outline", "dem"), own.parent)
     _anchor_paths(added.get("services"), ("elevation",), own.parent)
     inventory = added.get("services", {}).get("inventory")
-    _anchor_paths(inventory, ("glaciers", "names", "attributes", "countries"), own.parent)
+    _anchor_paths(inventory, ("glaciers", "names", "countries"), own.parent)
     merged: dict[str, Any] = dict(built_in)
     for kind, entries in added.items():
         merged[kind] = merged.get(kind, {}) | entries

@@ -44,17 +44,9 @@ class Inventory(Entry):
     """Addresses at which a glacier is looked up by its name, identifier or position."""
 
     glaciers: list[str] = Field(
-        [], description="GeoParquet files or URLs of RGI 7, read by parts and tried in turn"
+        [], description="GeoParquet files or URLs of RGI 7, read by parts; the first that exists"
     )
     names: str | None = Field(None, description="Parquet table of only their names, to save time")
-    attributes: str | None = Field(
-        None, description="CSV of RGI 7 with names and centres, used if no GeoParquet can be read"
-    )
-    regions: list[str] = Field(
-        [],
-        description="files of RGI 6 in services.outlines, used in that case: the borders of the "
-        "regions, and then each region in order",
-    )
     gazetteer: _Url | None = Field(
         None, description="search of a Photon server, for names that the inventory lacks"
     )

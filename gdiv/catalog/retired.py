@@ -17,7 +17,10 @@ OF_CHAIN = {
 }
 OF_CATALOG = {
     "profiles": {ANY: {"matchers": ANY, "chain": OF_CHAIN}},
-    "services": {"itslive": {"stac": ANY, "catalog": ANY}},
+    "services": {
+        "itslive": {"stac": ANY, "catalog": ANY},
+        "inventory": {"attributes": ANY, "regions": ANY},
+    },
 }
 
 

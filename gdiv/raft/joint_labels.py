@@ -17,7 +17,7 @@ from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.pixels.cells import PATCH, distance_from, local_mean
 from gdiv.raft.joint_costs import MAIN, SHORT, Frames, find_stationary, list_pairs, plan_frames
 from gdiv.scenes.local.own_data import restore_order, standardise_cube
-from gdiv.scenes.local.own_masks import Masks
+from gdiv.scenes.own_masks import Masks
 from gdiv.stack.averaging import Periods
 from gdiv.stack.one_block import Block
 from gdiv.stack.preparation import MIN_SIDE

@@ -8,7 +8,7 @@ import xarray as xr
 
 from gdiv.base.errors import require_installed
 from gdiv.raft.joint_labels import label_frames
-from gdiv.scenes.local.own_masks import Masks
+from gdiv.scenes.own_masks import Masks
 
 if TYPE_CHECKING:
     from torch.nn import Module

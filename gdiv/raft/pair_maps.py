@@ -23,7 +23,7 @@ from gdiv.raft.weights import check_runnable
 from gdiv.scenes.files.bands import find_band
 from gdiv.scenes.grid import with_crs
 from gdiv.scenes.local.own_data import StackError, restore_order, standardise_cube
-from gdiv.scenes.local.own_masks import Masks
+from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.registration import register_pairs
 
 #: Side of the paper's tiles, pixels.

@@ -9,27 +9,36 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import FixableError
 from gdiv.base.files import redacted
-from gdiv.catalog import Glacier, Source
+from gdiv.catalog import Glacier
 from gdiv.pixels.arrays import Image
-from gdiv.scenes.files.quantities import ELEVATION, read_map
+from gdiv.scenes.downloads import is_url, refuse_password
+from gdiv.scenes.files.signing import sign_link
 from gdiv.scenes.grid import EAGER_PIXELS, LAYER_CHUNK, lazy_if_large
+from gdiv.scenes.regridding import Map, interpolate, metres_per, read_part
 from gdiv.scenes.stac.archive import open_service
-from gdiv.scenes.stac.assets import load_asset
-from gdiv.scenes.stac.items import PARTS, RESAMPLED
 
 #: Optional file beside the scenes with the elevation of the ground, m.
 TERRAIN_FILE = "dem.tif"
+#: Pattern of the variables or bands that hold an elevation, and its range on Earth, m.
+NAMES = "usurf|topo|surface|elevation|dem|z"
+POSSIBLE = (-500, 9000)
 #: Part of the URL of a collection of a STAC service.
 COLLECTIONS = "/collections/"
-#: Value for no data in elevation models whose file does not define one.
-NO_ELEVATION = -32768
 #: Maximum number of tiles of an elevation model over one glacier. The largest box covers about 110
 #: tiles of one degree at 80 degrees north.
 MAX_TILES = 200
+AFTER_FAILED_REQUEST = (
+    "repeat the command later, give a GeoTIFF with --dem, or switch the model off in your catalog: "
+    "services: {elevation: null}"
+)
 
 
 class ElevationError(FixableError, ValueError):
-    """An elevation model cannot be read; the message names it."""
+    """An elevation model cannot be read; the message names it and the fix."""
+
+
+class NoElevationError(ElevationError):
+    """An elevation model was read, but does not cover the place."""
 
 
 def read_elevation(location: str | Path, glacier: Glacier | None, grid: GeoBox) -> Image:
@@ -37,21 +46,20 @@ def read_elevation(location: str | Path, glacier: Glacier | None, grid: GeoBox) 
 
     A collection is searched in the box of `glacier`, which may be None for a file.
     """
-    name = redacted(str(location))
+    address = str(location)
+    name = f"elevation model {redacted(address)}"
     try:
-        if glacier and COLLECTIONS in str(location) and str(location).startswith("http"):
-            elevation = _read_collection(str(location), glacier, grid)
-        else:
-            elevation = read_map(location, ELEVATION, grid)
-    except ElevationError:
-        raise
+        is_collection = is_url(address) and COLLECTIONS in address
+        files = _search_tiles(address, glacier) if glacier and is_collection else [address]
+        elevation = np.full(grid.shape.yx, np.nan, np.float32)
+        for file in files:
+            np.copyto(elevation, _read_file(file, grid), where=np.isnan(elevation))
     except Exception as error:  # the service, its client or any file may fail
-        raise ElevationError(
-            f"elevation model {name} could not be read ({redacted(str(error))})"
-        ) from None
+        cure = f"; {AFTER_FAILED_REQUEST}" if "://" in address else ""
+        raise ElevationError(f"{name} could not be read ({redacted(str(error))}){cure}") from None
     if np.isnan(elevation).all():
         place = glacier.label if glacier else "the outline"
-        raise ElevationError(f"elevation model {name} has no data over {place}")
+        raise NoElevationError(f"{name} has no data over {place}; use a GeoTIFF of that area")
     return elevation
 
 
@@ -60,33 +68,29 @@ def open_elevation(file: str | Path, grid: GeoBox) -> Any:
     if grid.width * grid.height <= EAGER_PIXELS:
         return read_elevation(file, None, grid)
     read_elevation(file, None, grid.zoom_to(LAYER_CHUNK))
-    return lazy_if_large(partial(read_map, file, ELEVATION), grid)
+    return lazy_if_large(partial(_read_file, file), grid)
 
 
-def _read_collection(location: str, glacier: Glacier, grid: GeoBox) -> Image:
-    service, _, collection = location.partition(COLLECTIONS)
+def to_elevation(heights: Map, grid: GeoBox) -> Image:
+    """Convert a map to metres on a grid."""
+    return interpolate(heights, metres_per(heights.unit), POSSIBLE, grid)
+
+
+def _read_file(location: str | Path, grid: GeoBox) -> Image:
+    return to_elevation(read_part(location, NAMES, grid), grid)
+
+
+def _search_tiles(url: str, glacier: Glacier) -> list[str]:
+    """Links to the tiles of a collection over a glacier."""
+    refuse_password(url)
+    service, _, collection = url.partition(COLLECTIONS)
     search = open_service(service).search(
         collections=[collection.strip("/")], bbox=glacier.bbox, max_items=MAX_TILES + 1
     )
-    tiles = list(search.items_as_dicts())
-    if not 0 < len(tiles) <= MAX_TILES:
-        found = f"more than {MAX_TILES} tiles" if tiles else "no elevation model"
-        raise ElevationError(
-            f"{redacted(location)} has {found} over {glacier.label}; use a GeoTIFF of the "
-            "whole area"
-        )
-    assets = tiles[0]["assets"]
-    source = Source(
-        label="elevation model",
-        kind="stac",
-        url=service,
-        collection=collection.strip("/"),
-        image="data" if "data" in assets else next(iter(assets)),
-        nodata=NO_ELEVATION,
-        signing="planetary-computer" if "planetarycomputer" in service else "none",
-        licence="",
-    )
-    first, *others = [tile | {RESAMPLED: True} for tile in tiles]
-    joined = load_asset([first | {PARTS: others}], source, "image", grid)
-    elevation: Image = joined[0].compute().values
-    return elevation
+    tiles = [tile["assets"] for tile in search.items_as_dicts()]
+    if len(tiles) > MAX_TILES:
+        raise ValueError(f"it has more than {MAX_TILES} tiles over {glacier.label}")
+    links = [(assets.get("data") or next(iter(assets.values())))["href"] for assets in tiles]
+    if not all(is_url(link) or link.startswith("s3://") for link in links):
+        raise ValueError("a link of its tiles is not http, https or s3")
+    return [sign_link(link) for link in links]

@@ -1,19 +1,28 @@
-"""Make masks of ice and of stable ground."""
+"""Make masks of ice and of stable ground, for a study, a folder, an archive and a cube alike.
+
+glacier = pixels whose centre lies within an outline
+stable  = ground - (ice + margin) - (other moving terrain + margin) - water
+"""
 
 from collections.abc import Callable
-from functools import reduce
+from datetime import datetime
 
 import cv2
 import geopandas as gpd
 import numpy as np
+import pandas as pd
 import shapely
 import xarray as xr
 from odc.geo.geobox import GeoBox
 from rasterio import features
 
+from gdiv.base.errors import FixableError
 from gdiv.pixels.arrays import Mask
 from gdiv.scenes.grid import grid_crs, pixel_centres
+from gdiv.scenes.outlines import Shapes, read_area, read_polygons
 
+#: Optional file beside the images with polygons of other moving terrain.
+UNSTABLE_FILE = "unstable.geojson"
 #: Distance from the ice at which stable ground begins, in metres (ten pixels of Sentinel-2). Ice
 #: beyond an old outline, shaded rims and mixed pixels are not stable.
 MARGIN = 100.0
@@ -31,6 +40,41 @@ NEAR, ENOUGH_GROUND = 100, 50_000
 MAX_PLAIN = 5000
 #: Pixels that are drawn at once; GDAL holds two further copies of them.
 STRIP = 2**24
+
+
+class MaskError(FixableError, ValueError):
+    """A mask cannot be made; the message states the problem and the fix."""
+
+
+def check_margin(margin: float | None) -> None:
+    """Raise a `MaskError` for a margin that no ground can have."""
+    if margin is not None and not margin >= 0:
+        raise MaskError(f"the margin must be at least 0 m, got {margin:g}")
+
+
+def draw_masks(
+    ice: gpd.GeoDataFrame | None,
+    grid: GeoBox,
+    when: datetime,
+    margin: float | None = None,
+    stable: Shapes | None = None,
+    unstable: Shapes | None = None,
+    neighbours: gpd.GeoDataFrame | None = None,
+) -> xr.Dataset:
+    """Make ``stable``, and ``glacier`` if there is `ice`, which `read_area` has read and selected.
+
+    `stable` and `unstable` are files or shapes of the user; `when` chooses among their surveys.
+    """
+    ground = None if stable is None else read_area(stable, "stable ground", grid, when)
+    moving = [] if unstable is None else [read_polygons(unstable, "unstable ground", grid)]
+    moving += [] if neighbours is None else [neighbours.to_crs(grid_crs(grid).to_wkt())]
+    others = pd.concat([each[["geometry"]] for each in moving]) if moving else None
+    if ice is None:
+        return make_masks(gpd.GeoDataFrame(geometry=[]), grid, margin, ground, others)[["stable"]]
+    masks = make_masks(ice, grid, margin, ground, others)
+    if not masks.glacier.any():
+        raise MaskError("the outline contains no pixel centre; check its size and CRS")
+    return masks
 
 
 def make_masks(
@@ -74,6 +118,7 @@ def make_masks(
     >>> grid.width, int(masks.glacier[0].sum()), int(masks.stable[0].sum())
     (84, 20, 54)
     """
+    check_margin(margin)
     ice = _merge(outlines, grid)
     allowed = np.ones(grid.shape, bool)
     if ground is not None:
@@ -81,9 +126,10 @@ def make_masks(
     bodies = [ice] if moving is None else [ice, _merge(moving, grid)]
 
     def beyond_ice(margin: float) -> Mask:
-        return reduce(
-            np.logical_and, (~_rasterize(_widen(b, margin), grid) for b in bodies), allowed
-        )
+        distant = allowed
+        for body in bodies:
+            distant = distant & ~_rasterize(_widen(body, margin), grid)
+        return distant
 
     if margin is None:
         margin, stable = _choose_margin(beyond_ice, abs(grid.resolution.x))
@@ -102,7 +148,8 @@ def make_masks(
 
 def _choose_margin(beyond_ice: Callable[[float], Mask], spacing: float) -> tuple[float, Mask]:
     """The default margin in metres, and the ground beyond it."""
-    stable, narrow = beyond_ice(MARGIN), MARGIN_PIXELS * spacing
+    stable = beyond_ice(MARGIN)
+    narrow = MARGIN_PIXELS * spacing
     if narrow < MARGIN and np.count_nonzero(stable) < LITTLE_GROUND:
         return narrow, beyond_ice(narrow)
     return MARGIN, stable
@@ -111,9 +158,8 @@ def _choose_margin(beyond_ice: Callable[[float], Mask], spacing: float) -> tuple
 def ground_beyond(ice: Mask, spacing: float) -> Mask:
     """Find the pixels beyond the default margin of a mask of ice with pixels of `spacing` m."""
     to_centres = cv2.distanceTransform((~ice).astype(np.uint8), cv2.DIST_L2, cv2.DIST_MASK_PRECISE)
-    return _choose_margin(lambda margin: np.asarray(to_centres > margin / spacing + 0.5), spacing)[
-        1
-    ]
+    _, ground = _choose_margin(lambda margin: to_centres > margin / spacing + 0.5, spacing)
+    return ground
 
 
 def leave_out_water(masks: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:

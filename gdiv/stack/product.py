@@ -21,7 +21,7 @@ from gdiv.scenes.files.bands import find_band
 from gdiv.scenes.grid import with_crs
 from gdiv.scenes.local.image import SYNTHETIC_MARK
 from gdiv.scenes.local.own_data import StackError, restore_order, standardise_cube
-from gdiv.scenes.local.own_masks import Masks
+from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.stac.items import MARKS
 from gdiv.stack import STACK
 from gdiv.stack.assembly import ANNUAL, Layers

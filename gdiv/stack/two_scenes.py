@@ -14,7 +14,7 @@ from gdiv.scenes.files.rasters import PairError
 from gdiv.scenes.ground_agreement import Registration, describe_moving_ground, register_quickly
 from gdiv.scenes.local.image import SYNTHETIC_MARK
 from gdiv.scenes.local.own_data import ROLES, restore_order, standardise_pair
-from gdiv.scenes.local.own_masks import Masks
+from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.shifts import MAX_SHIFT, MAX_SPREAD, MIN_BLOCKS
 from gdiv.stack.notes import CYCLE, FEW_SUMMERS, NO_GROUND, NO_ORBITS, warn_of_notes
 from gdiv.stack.preparation import MIN_SIDE

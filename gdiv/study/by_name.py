@@ -5,21 +5,19 @@ import warnings
 from collections.abc import Sequence
 from pathlib import Path
 
+import numpy as np
 import xarray as xr
 
-from gdiv.base.errors import StudyError, counted
-from gdiv.base.files import hash_parts
+from gdiv.base.errors import counted
 from gdiv.base.home import expanding_home
 from gdiv.catalog import services_of
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.clouds import with_masks
-from gdiv.scenes.elevation import ElevationError, read_elevation
-from gdiv.scenes.fetching.cached import FOLDER
+from gdiv.scenes.downloads import cached_reply
+from gdiv.scenes.elevation import NoElevationError, read_elevation
 from gdiv.scenes.fetching.stack_cube import MAX_SCENES
-from gdiv.scenes.files.cache import read_array, write_arrays
-from gdiv.scenes.files.locations import cache_folder
-from gdiv.scenes.inventory.finding import FoundGlacier, Place
-from gdiv.scenes.local.polygons import check_margin, draw_masks
+from gdiv.scenes.inventory import FoundGlacier, Place
+from gdiv.scenes.masks import check_margin, draw_masks
 from gdiv.scenes.outlines import middle_of_years
 from gdiv.scenes.stac.items import MARKS, is_synthetic
 from gdiv.stack.product import velocity_from_stack
@@ -185,7 +183,7 @@ def mask_planned(
     margin: float | None = None,
 ) -> xr.Dataset:
     """Make ``glacier``, ``stable`` without the neighbours, and perhaps ``elevation``."""
-    check_margin(margin, StudyError)
+    check_margin(margin)
     grid, glacier = plan.scenes.grid, plan.glacier
     when = middle_of_years(plan.entry.years.seasons)
     given = stable or None, unstable or None
@@ -212,13 +210,13 @@ def _default_elevation(plan: GlacierPlan) -> Image | None:
     location = services_of("", plan.scenes.source).elevation
     if not location:
         return None
-    file = cache_folder(FOLDER) / f"{hash_parts(location, repr(grid))[:32]}.npz"
-    if "://" in location and (stored := read_array(file, "elevation")) is not None:
-        return stored
     try:
-        elevation = read_elevation(location, plan.entry, grid)
-    except ElevationError as error:  # the velocities do not depend on it
+        if "://" not in location:
+            return read_elevation(location, plan.entry, grid)
+        reply = cached_reply(
+            f"{location} {grid!r}", lambda: read_elevation(location, plan.entry, grid).tobytes()
+        )
+    except NoElevationError as error:  # the velocities do not depend on it
         warnings.warn(f"motion against the slope is not flagged: {error}", stacklevel=2)
         return None
-    write_arrays(file, {"elevation": elevation})
-    return elevation
+    return np.frombuffer(reply, np.float32).reshape(grid.shape.yx).copy()

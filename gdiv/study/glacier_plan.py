@@ -24,16 +24,16 @@ from gdiv.scenes.fetching.cached import FOLDER
 from gdiv.scenes.fetching.stack_cube import MAX_SCENES, PREVIEW_SCENES
 from gdiv.scenes.files.cache import require_room
 from gdiv.scenes.files.locations import cache_folder
-from gdiv.scenes.inventory.finding import (
+from gdiv.scenes.inventory import (
     FoundGlacier,
     Place,
     find_glacier,
     is_outline,
     read_own_glacier,
 )
-from gdiv.scenes.inventory.tables import box_around
-from gdiv.scenes.local.polygons import draw_masks
+from gdiv.scenes.masks import draw_masks
 from gdiv.scenes.outlines import middle_of_years
+from gdiv.scenes.rgi import box_around
 from gdiv.scenes.stac.archive import SceneError, find_items
 from gdiv.scenes.stac.items import is_synthetic
 from gdiv.study import costs

@@ -11,9 +11,9 @@ import xarray as xr
 from gdiv.catalog import Glacier, Profile, Source
 from gdiv.scenes.elevation import TERRAIN_FILE
 from gdiv.scenes.fetching.local_copy import copy_scenes, write_layer
-from gdiv.scenes.inventory.finding import FoundGlacier
+from gdiv.scenes.inventory import FoundGlacier
 from gdiv.scenes.judging.verdicts import judge_scenes
-from gdiv.scenes.local.polygons import UNSTABLE_FILE
+from gdiv.scenes.masks import UNSTABLE_FILE
 from gdiv.scenes.pairs import choose_pairs
 from gdiv.scenes.stac.archive import find_items
 from gdiv.scenes.stac.items import MARKS, is_synthetic

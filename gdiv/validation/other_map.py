@@ -14,11 +14,11 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.files import redacted, short_message
 from gdiv.catalog.models import ItsLive
 from gdiv.pixels.arrays import Image
-from gdiv.scenes.files.quantities import SPEED, MapError, read_map
-from gdiv.scenes.files.rasters import open_raster
 from gdiv.scenes.grid import pixel_centres
+from gdiv.scenes.regridding import MapError, open_map
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import format_value
+from gdiv.velocity.quantities import SPEED, read_map
 
 #: Most pixels along a side on which a map is kept; published maps are coarser than the scenes.
 MAX_SIDE = 1500
@@ -78,7 +78,7 @@ def read_other_map(
 
 def _scale_of(location: str, grid: GeoBox) -> float:
     """Map distance per ground distance of a file, at the centre of a grid."""
-    with open_raster(location) as file:
+    with open_map(location) as file:
         projection = pyproj.Proj(file.crs)
     return float(projection.get_factors(*_centre_of(grid)).areal_scale ** 0.5)
 

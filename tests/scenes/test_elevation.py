@@ -13,7 +13,7 @@ from stac_server import StacServer
 from tiles import make_item
 
 from gdiv.scenes import elevation as terrain
-from gdiv.scenes.elevation import NO_ELEVATION, ElevationError, read_elevation
+from gdiv.scenes.elevation import ElevationError, NoElevationError, read_elevation
 from gdiv.scenes.grid import study_grid
 
 
@@ -40,7 +40,9 @@ def test_a_terrain_model_in_degrees_is_resampled_to_the_grid(glacier, tmp_path):
     assert np.nanmax(elevation) == pytest.approx(high, abs=1)
 
 
-def test_the_tiles_of_a_collection_are_joined(glacier, tmp_path, monkeypatch):
+@pytest.fixture
+def tiles(tmp_path):
+    """Write two tiles of a collection, which meet on the glacier."""
     features = []
     for name, west in (("a", 6.915), ("b", 6.94)):
         write(tmp_path / f"{name}.tif", west, 46)
@@ -51,16 +53,35 @@ def test_the_tiles_of_a_collection_are_joined(glacier, tmp_path, monkeypatch):
     (tmp_path / "items.json").write_text(
         json.dumps({"type": "FeatureCollection", "features": features})
     )
+    return tmp_path
+
+
+def test_the_tiles_of_a_collection_are_joined(glacier, tiles, monkeypatch):
     grid = study_grid(glacier.bbox, glacier.epsg)
-    with StacServer(tmp_path) as server:
+    with StacServer(tiles) as server:
         elevation = read_elevation(f"{server.url}/collections/cop-dem-glo-30", glacier, grid)
-        with pytest.raises(ElevationError, match=r"no elevation .*Mer de Glace; .*GeoTIFF"):
+        with pytest.raises(NoElevationError, match=r"no data .*Mer de Glace; .*GeoTIFF"):
             read_elevation(f"{server.url}/collections/none", glacier, grid)
         monkeypatch.setattr(terrain, "MAX_TILES", 1)
-        with pytest.raises(ElevationError, match=r"1 tiles .*Mer de Glace; .*GeoTIFF"):
+        with pytest.raises(ElevationError, match=r"1 tiles .*Mer de Glace.; .*GeoTIFF"):
             read_elevation(f"{server.url}/collections/cop-dem-glo-30", glacier, grid)
-    assert np.isfinite(elevation[20:-20, 20:-20]).all()
-    assert elevation[100, 150] > elevation[100, 50]
+    whole = read_elevation(write(tiles / "whole.tif", 6.92), glacier, grid)
+    np.testing.assert_allclose(elevation, whole, atol=0.3)
+
+
+@pytest.mark.usefixtures("short_waits")
+def test_a_failed_tile_or_a_local_link_is_an_error_and_no_gap(glacier, tiles, monkeypatch):
+    grid = study_grid(glacier.bbox, glacier.epsg)
+    with StacServer(tiles) as server:
+        collection = f"{server.url}/collections/cop-dem-glo-30"
+        server.broken = {"b.tif": 503}
+        with pytest.raises(ElevationError, match="could not be read.*elevation: null") as error:
+            read_elevation(collection, glacier, grid)
+        assert not isinstance(error.value, NoElevationError)
+        local = {"assets": {"data": {"href": str(tiles / "a.tif")}}}
+        monkeypatch.setattr(server, "absolute", lambda item: item | local)
+        with pytest.raises(ElevationError, match="not http, https or s3"):
+            read_elevation(collection, glacier, grid)
 
 
 def test_a_missing_or_distant_terrain_model_is_named(glacier, tmp_path):
@@ -74,7 +95,7 @@ def test_a_missing_or_distant_terrain_model_is_named(glacier, tmp_path):
 def test_without_a_declared_value_sea_level_is_not_a_gap(glacier, tmp_path):
     grid = study_grid(glacier.bbox, glacier.epsg)
     heights = np.zeros(grid.shape, np.float32)
-    heights[:100] = NO_ELEVATION
+    heights[:100] = -32768
     path = write_geotiff(tmp_path / "dem.tif", heights, glacier.epsg, grid.affine)
     elevation = read_elevation(path, glacier, grid)
     assert np.isnan(elevation[:100]).all() and (elevation[100:] == 0).all()

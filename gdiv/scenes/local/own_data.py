@@ -39,7 +39,6 @@ from gdiv.scenes.local.own_grid import (
     upright,
     with_yx,
 )
-from gdiv.scenes.local.own_masks import Masks, Target, align_masks
 from gdiv.scenes.local.own_scenes import (
     HOW_TO_MAKE,
     find_baselines,
@@ -51,7 +50,10 @@ from gdiv.scenes.local.own_scenes import (
 )
 from gdiv.scenes.local.pair import find_dates
 from gdiv.scenes.local.visibility import NODATA_KEYS
-from gdiv.scenes.masks import ground_beyond
+from gdiv.scenes.masks import MaskError
+from gdiv.scenes.outlines import VectorError
+from gdiv.scenes.own_masks import Masks, align_masks
+from gdiv.scenes.regridding import MapError
 from gdiv.scenes.terrain import number_terrains
 
 #: The two images of a pair.
@@ -76,7 +78,7 @@ def standardise_cube(cube: Any, masks: Masks | None = None, min_side: int = 2) -
     """
     try:
         standard = _read_cube(cube, masks)
-    except (PairError, ElevationError) as error:
+    except (PairError, ElevationError, MapError, MaskError, VectorError) as error:
         raise StackError(str(error)) from None
     if min(standard.sizes["y"], standard.sizes["x"]) < min_side:
         raise StackError(f"each side of the scenes needs at least {min_side} pixels")
@@ -85,9 +87,6 @@ def standardise_cube(cube: Any, masks: Masks | None = None, min_side: int = 2) -
         standard["glacier"] = seen & ~standard.stable if "stable" in standard else seen
         if seen.any() and not standard.glacier.any():
             raise StackError("the stable ground covers all pixels; leave the moving area out of it")
-    elif "stable" not in standard:
-        ground = ground_beyond(standard.glacier.values, standard.attrs["spacing"])
-        standard["stable"] = (("y", "x"), ground)
     if not standard.glacier.any():
         raise StackError("the outline contains no pixel with data; check its size and CRS")
     standard = _without_water(standard)
@@ -209,7 +208,7 @@ def _assemble(
             image.data, stored, grid, Resampling.nearest if is_mask else Resampling.cubic
         )
         standard[key] = (image.dims, values == 1 if is_mask else values)
-    for key, layer in align_masks(masks, Target(placed, grid, when)).items():
+    for key, layer in align_masks(masks, grid, when, data, stored, placed.shift).items():
         standard[key] = (("y", "x"), layer)
     if new_grid is None and "map_scale" in data.variables:
         given = data.map_scale.variable.set_dims({axis: data.sizes[axis] for axis in ("y", "x")})

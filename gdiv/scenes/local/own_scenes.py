@@ -18,8 +18,8 @@ from gdiv.scenes.files.bands import COLOURS, find_band
 from gdiv.scenes.files.rasters import PairError
 from gdiv.scenes.local.image import ORBIT_TAGS, PRODUCT_TAGS
 from gdiv.scenes.local.names import CLEANED, MASK_NAME, mask_kind
-from gdiv.scenes.local.own_masks import layer_role
 from gdiv.scenes.local.visibility import read_view, unpack, unpack_images, without_blank_areas
+from gdiv.scenes.own_masks import layer_role
 from gdiv.scenes.pairs import terrain_models
 from gdiv.scenes.stac.items import BASELINE_IN_NAME, read_orbit
 from gdiv.scenes.tables import parse_orbit

@@ -38,8 +38,8 @@ from gdiv.scenes.local.names import (
     look_up,
     read_date,
 )
-from gdiv.scenes.local.polygons import UNSTABLE_FILE, check_margin, draw_masks, read_within
-from gdiv.scenes.masks import MARGIN, SURROUNDINGS
+from gdiv.scenes.local.polygons import draw_masks, raised_as, read_within
+from gdiv.scenes.masks import MARGIN, SURROUNDINGS, UNSTABLE_FILE, check_margin
 
 #: Hint for error messages about dates.
 HINT = 'give dates=("2020-08-03", "2021-08-08"), or --dates 2020-08-03 2021-08-08'
@@ -132,7 +132,8 @@ def open_pair(
     >>> pair.sizes["x"], pair.attrs["spacing"]
     (64, 10.0)
     """
-    check_margin(margin)
+    with raised_as(PairError):
+        check_margin(margin)
     if isinstance(band, str) and "," in band:
         shapes = {"outline": outline, "stable": stable, "unstable": unstable}
         options: dict[str, Any] = shapes | {"dates": dates, "margin": margin}
@@ -149,7 +150,7 @@ def open_pair(
         names = [image.name for image in images]
         start, end = find_dates((one.dated, other.dated), dates)
         middle = start + (end - start) / 2
-        ice = None if outline is None else read_within(outline, grids[0], "outline", middle)
+        ice = None if outline is None else read_within(outline, "outline", grids[0], middle)
         grid = common_grid(grids, names, ice)
         first, second = (image.to_xarray(grid) for image in images)
     orbits = [image.attrs[ORBIT] for image in images]

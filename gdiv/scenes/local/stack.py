@@ -53,9 +53,9 @@ from gdiv.scenes.local.image import SYNTHETIC_MARK
 from gdiv.scenes.local.item_facts import read_geometries
 from gdiv.scenes.local.names import mask_kind
 from gdiv.scenes.local.pair import SIMILAR
-from gdiv.scenes.local.polygons import UNSTABLE_FILE, check_margin, draw_masks, read_within
+from gdiv.scenes.local.polygons import draw_masks, raised_as, read_within
 from gdiv.scenes.local.visibility import classification_band
-from gdiv.scenes.masks import SURROUNDINGS
+from gdiv.scenes.masks import SURROUNDINGS, UNSTABLE_FILE, check_margin
 from gdiv.scenes.stac.assets import read_classes
 
 #: Bands that are added to the first by default, where all scenes have them at its resolution.
@@ -131,10 +131,11 @@ def open_stack(
     outline = find_companion(folder, "outline.geojson") if outline is None else outline
     if outline is None:
         raise FolderError(f"{folder} has no file named outline; name one: --outline FILE")
-    check_margin(margin, FolderError)
+    with raised_as(FolderError):
+        check_margin(margin)
     when = scenes[len(scenes) // 2].moment
     whole = spanning_grid(_finest_common_grid(scenes), {scene.grid for scene in scenes})
-    ice = read_within(outline, whole, "outline", when)
+    ice = read_within(outline, "outline", whole, when)
     grid = _around(ice, whole)
     check_limit("pixels", grid.width * grid.height, "the outline with its surroundings")
     count = len(_by_acquisition({"": scenes}))

@@ -19,10 +19,11 @@ from gdiv.base.files import read_text, redacted, swap
 from gdiv.catalog import Source, built_in_catalog
 from gdiv.pixels.arrays import Image
 from gdiv.scenes import outlines
-from gdiv.scenes.elevation import TERRAIN_FILE, ElevationError, read_elevation
+from gdiv.scenes.downloads import fetch_file
+from gdiv.scenes.elevation import TERRAIN_FILE, NoElevationError, read_elevation
 from gdiv.scenes.files.locations import find_companions
 from gdiv.scenes.grid import grid_of_items, study_grid
-from gdiv.scenes.local.polygons import UNSTABLE_FILE
+from gdiv.scenes.masks import UNSTABLE_FILE
 from gdiv.study.bases.storage import StoredStudy
 from gdiv.study.stored.results import result_path
 from gdiv.study.stored.uses import PIXELS
@@ -140,7 +141,7 @@ class StudyInputs(StoredStudy):
         if isinstance(location, Path):
             return location
         try:
-            return outlines.fetch_outlines(location, self.glacier.outline_sha256)
+            return fetch_file(location, self.glacier.outline_sha256)
         except OSError as error:
             raise outlines.VectorError(
                 f"the outline of {self.glacier.label} could not be read from {error}; "
@@ -267,7 +268,7 @@ class StudyInputs(StoredStudy):
             return None
         try:
             return read_elevation(location, self.glacier, grid)
-        except ElevationError as error:  # the velocities do not depend on the elevation
+        except NoElevationError as error:  # the velocities do not depend on the elevation
             print(f"motion against the slope is not flagged: {error}")
             return None
 

@@ -15,9 +15,9 @@ from gdiv.base.files import remove_parts
 from gdiv.catalog import Glacier, Profile, load_catalog
 from gdiv.scenes.fetching.by_place import choose_projection, find_climate
 from gdiv.scenes.grid import box_polygon, study_grid
-from gdiv.scenes.inventory.spelling import match_names, suggest_names
 from gdiv.scenes.masks import SURROUNDINGS
 from gdiv.scenes.outlines import RGI_COLUMNS, VectorError, middle_of_years, read_inventory
+from gdiv.scenes.spelling import match_names, suggest_names
 from gdiv.study.opening import resolve_source
 from gdiv.study.own_glacier import key_of
 from gdiv.study.region.costs import Estimate, estimate_rendered, estimate_stacks

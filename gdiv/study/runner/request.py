@@ -18,8 +18,8 @@ from gdiv.base.files import locked, read_record, remove
 from gdiv.catalog import CatalogError, load_catalog
 from gdiv.scenes.files.locations import find_companion
 from gdiv.scenes.grid import box_polygon
-from gdiv.scenes.inventory.tables import InventoryError
 from gdiv.scenes.outlines import read_inventory
+from gdiv.scenes.rgi import InventoryError, UnreadInventoryError
 from gdiv.study.opening import hash_outline, is_same_glacier
 from gdiv.study.stored.download import (
     ASIDE,
@@ -35,7 +35,7 @@ from gdiv.study.stored.workspace import default_workspace, prepare, split_source
 from gdiv.study.study import Study
 
 if TYPE_CHECKING:
-    from gdiv.scenes.inventory.finding import FoundGlacier
+    from gdiv.scenes.inventory import FoundGlacier
     from gdiv.study.glacier_plan import GlacierPlan
 
 #: Notebook that chooses the scenes; the others follow it.
@@ -141,6 +141,8 @@ def plan_request(request: Request, found: "FoundGlacier | None" = None) -> "Glac
     try:
         choices = request.years, request.season, request.source
         return plan_study(found or request.glacier, *choices, profile)
+    except UnreadInventoryError:
+        raise
     except InventoryError as error:
         raise _unknown_glacier(request.glacier, error) from None
 

@@ -11,9 +11,9 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import listed
 from gdiv.base.files import redacted
 from gdiv.pixels.arrays import Image
-from gdiv.scenes.files.quantities import THICKNESS, THICKNESS_ERROR, VOIDS, read_map, resample_map
-from gdiv.scenes.local.visibility import unpack
+from gdiv.scenes.regridding import Map, decode
 from gdiv.velocity.derived.field import Field, ProductError
+from gdiv.velocity.quantities import THICKNESS, THICKNESS_ERROR, convert_map, read_map
 
 #: Metres: one number, a raster file, or a map with a CRS.
 Thickness: TypeAlias = float | str | Path | xr.DataArray | xr.Dataset
@@ -38,8 +38,8 @@ def read_thickness(source: Thickness, field: Field, name: str) -> Image:
             raise ProductError(f"{name} must be one map with a CRS; see .rio.write_crs")
         source = source.transpose(source.rio.y_dim, source.rio.x_dim)
         own = GeoBox(source.rio.shape, source.rio.transform(recalc=True), source.rio.crs)
-        numbers = unpack(source, tuple(VOIDS)).values
-        values = resample_map(numbers, source.attrs.get("units"), own, quantity, grid)
+        unit = str(source.attrs.get("units", ""))
+        values = convert_map(Map(decode(source).values, own, unit), quantity, grid)
     elif (
         np.ndim(source) == 0
         and np.asarray(source).dtype.kind in "iuf"

@@ -2,8 +2,8 @@
 
 import xarray as xr
 
-from gdiv.scenes.files.quantities import VOIDS, unit_factor
-from gdiv.scenes.local.visibility import NODATA_KEYS, unpack
+from gdiv.scenes.regridding import NODATA_KEYS, decode
+from gdiv.velocity.quantities import metres_per_year
 
 LAYERS = ("v", "vx", "vy", "v_error", "vx_error", "vy_error")
 #: Attributes that describe the numbers of a file.
@@ -19,7 +19,7 @@ def in_metres_per_year(velocity: xr.Dataset) -> xr.Dataset:
         unit = layer.attrs.get("units") or velocity.get("vx", layer).attrs.get("units")
         if unit == UNIT and layer.dtype.kind == "f" and PACKING.isdisjoint(layer.attrs):
             continue
-        numbers = unpack(layer, tuple(VOIDS)).data * unit_factor(unit, True)
+        numbers = decode(layer).data * metres_per_year(str(unit or ""))
         labels = {key: text for key, text in layer.attrs.items() if key not in PACKING}
         mapping = {key: text for key, text in layer.encoding.items() if key == "grid_mapping"}
         converted[name] = xr.Variable(layer.dims, numbers, labels | {"units": UNIT}, mapping)

@@ -11,9 +11,8 @@ from affine import Affine
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import listed
-from gdiv.scenes.files.quantities import read_numbers
-from gdiv.scenes.files.rasters import open_raster
 from gdiv.scenes.grid import pixel_centres
+from gdiv.scenes.regridding import open_map, read_numbers
 from gdiv.velocity.derived.field import SQUARE, ProductError
 
 #: Attribute in which OGGM and IGM state their projection.
@@ -44,7 +43,7 @@ def read_model_file(path: Path, crs: int | str | None) -> tuple[GeoBox, xr.Datas
 
 
 def _read_raster(path: Path) -> tuple[xr.Dataset, Any]:
-    with open_raster(path) as file:
+    with open_map(path) as file:
         grid = GeoBox(file.shape, file.transform, file.crs)
         return xr.Dataset(coords=pixel_centres(grid)), file.crs
 
@@ -54,17 +53,17 @@ def _read_netcdf(path: Path) -> tuple[xr.Dataset, Any]:
     dropped: list[str] = []
     # Rows must keep the order of the coordinate y, whatever GDAL takes that to be.
     with rasterio.Env(GDAL_NETCDF_BOTTOMUP="NO"):
-        with open_raster(path) as file:
+        with open_map(path) as file:
             names = [each.rpartition(":")[2] for each in file.subdatasets]
             names = names or [file.tags(band)["NETCDF_VARNAME"] for band in file.indexes[:1]]
             tags = {key: text for key, text in file.tags().items() if key.startswith(GLOBAL)}
         maps = xr.Dataset(attrs={key.removeprefix(GLOBAL): text for key, text in tags.items()})
         for axis in "xy":
-            with open_raster(path / axis) as file:
+            with open_map(path / axis) as file:
                 maps.coords[axis] = file.read(1).ravel()
         crs = maps.attrs.get(PROJECTION)
         for name in names:
-            with open_raster(path / name) as file:
+            with open_map(path / name) as file:
                 crs = crs or file.crs
                 if file.shape != (maps.y.size, maps.x.size):
                     dropped += [] if name.endswith(("bounds", "bnds")) else [name]

@@ -1,10 +1,12 @@
 """A name, an identifier, a position or an outline leads to one glacier, or to a clear error."""
 
+import pandas as pd
 import pytest
-from small_world import RGI7, make_ice, write_inventory, write_regions
+from small_world import RGI7, make_ice, write_inventory
 
-from gdiv.scenes.inventory.finding import find_glacier
-from gdiv.scenes.inventory.tables import InventoryError
+from gdiv.scenes.inventory import find_glacier, is_outline
+from gdiv.scenes.outlines import VectorError
+from gdiv.scenes.rgi import InventoryError
 
 pytestmark = pytest.mark.slow
 FOUND = {
@@ -74,32 +76,75 @@ def test_one_glacier_costs_a_part_of_the_file_which_may_be_rewritten(small_world
 
 def test_a_damaged_cache_is_read_again(small_world, tmp_path):
     before = repr(find_glacier("Zongo"))
-    for file in tmp_path.glob("cache/gdiv/inventory/*/*-*"):
-        file.write_bytes(file.read_bytes().replace(b"\0", b"\1"))
-    assert repr(find_glacier("Zongo")) == before
+    for file in tmp_path.glob("cache/gdiv/replies/*"):
+        content = bytearray(file.read_bytes())
+        content[len(content) // 2] ^= 1
+        file.write_bytes(content)
+    small_world.requested.clear()
+    assert repr(find_glacier("Zongo")) == before and "glaciers.parquet" in small_world.requested
 
 
-@pytest.mark.filterwarnings("ignore:left out")
-def test_the_regions_of_rgi_6_replace_a_lost_mirror(small_world):
-    write_regions(small_world.folder)
-    small_world.broken = {".parquet": 404}
-    for text in ("Mont Mine", "RGI60-11.00907", f"{RGI7}11-00907", "7.555,46.016"):
-        with pytest.warns(UserWarning, match="HTTP 404.*trying the regions of RGI 6"):
-            glacier = find_glacier(text)
-        assert glacier.label.lower() == "glacier du mont miné (rgi60-11.00907)"
-        assert len(glacier.neighbours) == 1 and "mapped in 2003" in glacier.credit
+@pytest.mark.parametrize(
+    ("file", "glacier", "cure"),
+    [
+        ("glaciers.parquet", "Zongo", "another copy.*a file with the outline"),
+        ("names.parquet", "Zongo", "another copy"),
+        ("glaciers.parquet", make_ice()[-1:], "inventory: null"),  # only its neighbours are read
+        ("photon", "Columbia, Canada", "LON,LAT"),
+        ("countries", "Columbia, Canada", "LON,LAT"),
+    ],
+)
+def test_a_failed_request_ends_the_run_with_its_cure(file, glacier, cure, small_world):
+    small_world.broken = {file: 503}
+    with pytest.raises(InventoryError, match=f"{file}.*HTTP 503.*{cure}"):
+        find_glacier(glacier)
+    small_world.broken = {file: [503, "reset", "truncated" if "parquet" in file else 429]}
+    assert len(find_glacier(glacier).outline) == 1
 
 
-@pytest.mark.filterwarnings("ignore:cannot read")
-def test_only_an_outline_works_without_any_inventory(small_world):
+def test_a_missing_table_of_names_or_a_missing_label_changes_no_result(small_world):
+    small_world.broken = {"names.parquet": 404, "countries": 503}
+    with pytest.warns(UserWarning, match="countries cannot be read"):
+        assert find_glacier("Zongo").identifier == f"{RGI7}16-00001"
+
+
+def test_an_outline_has_neighbours_unless_the_inventory_is_switched_off(small_world, use_catalog):
     outline = make_ice()[-1:].to_crs(32718)
-    small_world.broken = {"": 503}
-    with pytest.raises(InventoryError, match="cannot be read.*give a file with the outline"):
-        find_glacier("Zongo")
+    assert len(find_glacier(outline).neighbours) == 2
+    use_catalog("services: {inventory: null}")
     with pytest.warns(UserWarning, match="neighbouring ice counts as stable"):
         assert find_glacier(outline).neighbours.empty
-    small_world.broken = {}
-    assert len(find_glacier(outline).neighbours) == 2
+    with pytest.raises(InventoryError, match="switched off"):
+        find_glacier("Zongo")
+
+
+def test_a_catalog_with_the_regions_of_rgi_6_still_opens(small_world, use_catalog):
+    copy = small_world.folder / "glaciers.parquet"
+    use_catalog(f"services: {{inventory: {{glaciers: ['{copy}'], regions: [a], attributes: b}}}}")
+    with pytest.warns(UserWarning, match="no longer have an effect"):
+        assert find_glacier("Zongo").identifier == f"{RGI7}16-00001"
+
+
+def test_a_mistyped_path_is_sent_to_no_server(small_world, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "my outlines").mkdir()
+    paths = ["tongue.gpk", "TONGUE.GPK", "my tongue.geojsn", "outlines/tongue", "glacier/Zongo"]
+    for path in [*paths, "~/x.shp", "../a tongue", "my outlines/tongue", r"C:\\ice\\tongue"]:
+        with pytest.raises(VectorError, match="does not exist; check its path"):
+            find_glacier(path)
+    assert not small_world.requested
+
+
+def test_names_with_dots_and_slashes_are_no_paths(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "zongo").mkdir()  # the results of an earlier run
+    names = ["St. Anna", "st.anna", "M.Fort", "Glacier de Tré-la-Tête", "Vadret da/Morteratsch"]
+    assert not any(map(is_outline, [*names, "zongo", "RGI60-11.01238", "50.5S,73.1W"]))
+
+
+def test_no_published_name_is_a_path(real):
+    names = pd.read_csv(real / "rgi7-alps-names.csv").glac_name.dropna()
+    assert len(names) > 2000 and not list(filter(is_outline, names))
 
 
 @pytest.mark.parametrize("text", ["G291855E16274S", "16.274S 68.145W", "68.145° W, 16.274° S"])
@@ -115,9 +160,8 @@ def test_a_stem_in_another_language_does_not_hide_a_larger_glacier(small_world):
         find_glacier("Zongojökull")
 
 
-@pytest.mark.filterwarnings("ignore:cannot read")
 def test_an_old_pyarrow_is_named_with_its_cure(small_world, monkeypatch):
-    monkeypatch.setattr("gdiv.scenes.inventory.by_parts.version", lambda _: "18.1.0")
+    monkeypatch.setattr("gdiv.scenes.rgi.version", lambda _: "18.1.0")
     (small_world.folder / "glaciers.parquet").write_text("a type that it does not know")
     with pytest.raises(InventoryError, match=r"install gdiv\[glacier\]"):
         find_glacier("Zongo")

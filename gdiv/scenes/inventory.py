@@ -1,36 +1,25 @@
 """Find a glacier and its neighbours by a name, an identifier, a position or an outline."""
 
+import os
 import re
 import warnings
-from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
+from importlib.util import find_spec
 from pathlib import Path
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias
 
 import geopandas as gpd
 
-from gdiv.base.files import redacted, short_message
-from gdiv.base.home import expanding_home
+from gdiv.base.files import redacted
 from gdiv.catalog import Inventory, Services, load_catalog
+from gdiv.scenes import rgi
 from gdiv.scenes.files.locations import VECTOR_SUFFIXES
-from gdiv.scenes.inventory.by_parts import ParquetReader, advise_on_pyarrow
-from gdiv.scenes.inventory.by_regions import RegionReader
-from gdiv.scenes.inventory.gazetteer import name_countries
-from gdiv.scenes.inventory.namesakes import select_named
-from gdiv.scenes.inventory.tables import (
-    NEAR,
-    InventoryError,
-    Reader,
-    box_around,
-    measure_area,
-    nearest_outline,
-    parse_identifier,
-)
 from gdiv.scenes.masks import SURROUNDINGS
-from gdiv.scenes.outlines import Shapes, read_inventory
+from gdiv.scenes.namesakes import name_countries, select_named
+from gdiv.scenes.outlines import Shapes, VectorError, read_inventory
+from gdiv.scenes.rgi import NEAR, InventoryError, box_around, measure_area, parse_identifier
 
-Result = TypeVar("Result")
 #: A name, an identifier, a longitude and a latitude, or an outline.
 Place: TypeAlias = Shapes | tuple[float, float]
 POSITION = re.compile(r"([-+]?\d+(?:\.\d*)?)[,\s]+([-+]?\d+(?:\.\d*)?)")
@@ -38,6 +27,16 @@ POSITION = re.compile(r"([-+]?\d+(?:\.\d*)?)[,\s]+([-+]?\d+(?:\.\d*)?)")
 GLIMS = re.compile(r"G(\d{6})E(\d{5})([NS])", re.I)
 DEGREES = r"(\d+(?:\.\d*)?)[°\s]*([NSEWnsew])"
 HEMISPHERES = re.compile(rf"{DEGREES}[,\s]*{DEGREES}")
+#: Signs of a path that no name has. A name may hold a dot, as in "St. Anna" or "M.Fort", and a
+#: slash, as in "Vadret da/Morteratsch".
+PATH = re.compile(
+    r"""
+    ^[~./] | \\ | ://                                    # a root, Windows, or a URL
+    | ^\S*/\S*$ | /$                                     # a slash without any space, or at the end
+    | (?<!\b[Ss][Tt]) \. (?![A-Z][a-z]{3}) [A-Za-z]\w*$  # an ending, but no word after a short form
+    """,
+    re.VERBOSE,
+)
 #: Distance within which a glacier is suggested for a position beside the ice, m; about a valley.
 SUGGESTED = 20_000
 #: Part of an outline along other ice from which it is a sector; valley glaciers touch only at cols.
@@ -77,7 +76,6 @@ class FoundGlacier:
         return ", ".join(filter(None, parts))
 
 
-@expanding_home
 def find_glacier(glacier: Place) -> FoundGlacier:
     """Find the outline of a glacier and of its neighbours in the Randolph Glacier Inventory.
 
@@ -97,7 +95,8 @@ def find_glacier(glacier: Place) -> FoundGlacier:
     Raises
     ------
     InventoryError
-        If no glacier fits, or several do; the message lists the candidates.
+        If no glacier fits, or several do; the message lists the candidates. Also if a request
+        fails.
 
     Examples
     --------
@@ -110,34 +109,49 @@ def find_glacier(glacier: Place) -> FoundGlacier:
         return read_own_glacier(glacier, services, datetime.now())
     text = _as_position(str(glacier).strip())
     _check_request(text)
-    inventory = services.inventory or Inventory.model_construct()
-    return _from_any_copy(lambda reader: _look_up(text, reader, inventory), services)
+    if not (services.inventory and services.inventory.glaciers):
+        raise InventoryError(
+            "the inventory is switched off; name a copy of RGI 7 under services.inventory.glaciers "
+            "in the catalog, or give a file with the outline"
+        )
+    return _look_up(text, services.inventory)
 
 
 def is_outline(glacier: object) -> bool:
-    """Check whether a glacier is given by shapes or their file, and not by a name or a position."""
-    if isinstance(glacier, str | int):  # papermill converts digits
-        return str(glacier).lower().endswith((*VECTOR_SUFFIXES, ".gdb"))
-    return not isinstance(glacier, tuple | list)
+    """Check whether a glacier is given by shapes or a path, even a wrong one, and not by a name."""
+    if not isinstance(glacier, str | int):  # papermill converts digits
+        return not isinstance(glacier, tuple | list)
+    text = str(glacier).strip()
+    folder, slash, _ = text.partition("/")
+    # Unlike the method of Path, this accepts a text of any length.
+    is_in_folder = bool(slash) and os.path.isdir(folder)  # noqa: PTH112
+    return text.lower().endswith(VECTOR_SUFFIXES) or is_in_folder or bool(PATH.search(text))
 
 
 def read_own_glacier(shapes: Shapes, services: Services, when: datetime) -> FoundGlacier:
     """Read the user's outline nearest to a date; all ice of the inventory is its neighbour."""
+    is_local = isinstance(shapes, str) and "://" not in shapes and not shapes.startswith("/vsi")
+    if is_local and not os.path.exists(os.path.expanduser(shapes)):  # noqa: PTH110, PTH111
+        raise VectorError(
+            f"the outline {redacted(str(shapes))} does not exist; check its path. In the name of a "
+            f"glacier, write a space after a dot or a slash"
+        )
     outline = read_inventory(shapes, when).to_crs(4326)[["geometry"]]
     if outline.empty:
         raise InventoryError("the outline has no polygon; give one, or the name of the glacier")
-    name = Path(shapes).stem if isinstance(shapes, str | Path) else "glacier"
-    glacier = FoundGlacier(name, outline, outline[:0])
-    box = box_around(outline.geometry, SURROUNDINGS)
-    try:
-        return replace(glacier, neighbours=_from_any_copy(lambda each: each.within(box), services))
-    except (InventoryError, ModuleNotFoundError):
-        warnings.warn(
-            "no inventory was read, so neighbouring ice counts as stable ground; exclude it with "
-            "--unstable FILE",
-            stacklevel=2,
-        )
-        return glacier
+    name = Path(str(shapes).partition("?")[0]).stem if isinstance(shapes, str | Path) else "glacier"
+    if services.inventory and services.inventory.glaciers and find_spec("pyarrow"):
+        return FoundGlacier(name, outline, _read_around(outline, services.inventory))
+    warnings.warn(
+        "no inventory was read, so neighbouring ice counts as stable ground; exclude it with "
+        "--unstable FILE",
+        stacklevel=2,
+    )
+    return FoundGlacier(name, outline, outline[:0])
+
+
+def _read_around(outline: gpd.GeoDataFrame, inventory: Inventory) -> gpd.GeoDataFrame:
+    return rgi.read_within(inventory, box_around(outline.geometry, SURROUNDINGS))
 
 
 def _as_position(text: str) -> str:
@@ -167,36 +181,13 @@ def _check_request(text: str) -> None:
         )
 
 
-def _from_any_copy(read: Callable[[Reader], Result], services: Services) -> Result:
-    """Read from the first copy of the inventory that works."""
-    readers: dict[str, Reader] = {}
-    if inventory := services.inventory:
-        readers |= {each: ParquetReader(each, inventory.names) for each in inventory.glaciers}
-        if inventory.regions and services.outlines:
-            readers["the regions of RGI 6"] = RegionReader(inventory, services.outlines)
-    faults: list[str] = []
-    for address, reader in readers.items():
-        if faults:
-            warnings.warn(f"cannot read {faults[-1]}; trying {redacted(address)}", stacklevel=3)
-        try:
-            return read(reader)
-        except (OSError, ValueError, RuntimeError) as error:
-            faults.append(f"{redacted(address)} ({short_message(error)})")
-            if isinstance(reader, ParquetReader):
-                faults[-1] += advise_on_pyarrow()
-    raise InventoryError(
-        f"the inventory cannot be read: {'; '.join(faults) or 'it is switched off'}. Check the "
-        f"network and services.inventory in the catalog, or give a file with the outline"
-    )
-
-
-def _look_up(text: str, reader: Reader, inventory: Inventory) -> FoundGlacier:
+def _look_up(text: str, inventory: Inventory) -> FoundGlacier:
     if match := POSITION.fullmatch(text):
-        outline = _select_at(reader, float(match[1]), float(match[2]))
+        outline = _select_at(inventory, float(match[1]), float(match[2]))
     elif identifier := parse_identifier(text):
-        outline = reader.select(identifier)
+        outline = rgi.read_glacier(inventory, identifier)
     else:
-        outline = select_named(text, reader, inventory)
+        outline = select_named(text, inventory)
     if outline.empty:
         raise InventoryError(f"the inventory has no outline of {text}; check it, or give LON,LAT")
     row = outline.iloc[0]
@@ -206,17 +197,18 @@ def _look_up(text: str, reader: Reader, inventory: Inventory) -> FoundGlacier:
             f"pattern of flow; choose --years without a surge",
             stacklevel=2,
         )
-    around = reader.within(box_around(outline.geometry, SURROUNDINGS))
-    _warn_of_sector(outline, around[around.rgi_id != row.rgi_id])
+    around = _read_around(outline, inventory)
+    neighbours = around[around.rgi_id != row.rgi_id]
+    _warn_of_sector(outline, neighbours)
     year = str(row.src_date)[:4]
     columns = ["rgi_id", "name", "geometry"]
     return FoundGlacier(
         name=_name_of(outline),
         outline=outline[columns],
-        neighbours=around.loc[around.rgi_id != row.rgi_id, columns],
+        neighbours=neighbours[columns],
         identifier=row.rgi_id,
         country=name_countries(outline.representative_point(), inventory.countries)[0],
-        credit=f"mapped in {year}, {reader.credit}" if year.isdigit() else reader.credit,
+        credit=f"mapped in {year}, {rgi.CREDIT}" if year.isdigit() else rgi.CREDIT,
     )
 
 
@@ -227,8 +219,7 @@ def _warn_of_sector(outline: gpd.GeoDataFrame, others: gpd.GeoDataFrame) -> None
     if sum(shared) > DIVIDED * edge.length:
         warnings.warn(
             f"this outline of {measure_area(outline):.1f} km² is one basin of a larger body of "
-            f"ice; "
-            "for a whole ice cap, give a file with all its outlines, or use gdiv region",
+            "ice; for a whole ice cap, give a file with all its outlines, or use gdiv region",
             stacklevel=3,
         )
 
@@ -237,8 +228,8 @@ def _name_of(outline: gpd.GeoDataFrame) -> str:
     return " ".join("".join(outline["name"].dropna()).split()) or outline.rgi_id.iloc[0]
 
 
-def _select_at(reader: Reader, longitude: float, latitude: float) -> gpd.GeoDataFrame:
-    outline = nearest_outline(reader, longitude, latitude, SUGGESTED)
+def _select_at(inventory: Inventory, longitude: float, latitude: float) -> gpd.GeoDataFrame:
+    outline = rgi.read_nearest(inventory, longitude, latitude, SUGGESTED)
     hint = "the inventory lacks the ice sheets, which need a file with an outline"
     if len(outline):
         metres = outline.metres.iloc[0]
@@ -247,6 +238,6 @@ def _select_at(reader: Reader, longitude: float, latitude: float) -> gpd.GeoData
             warnings.warn(f"the position is on no glacier; {hint}", stacklevel=2)
         if metres <= NEAR:
             return outline
-    elif abs(longitude) <= 90 and len(nearest_outline(reader, latitude, longitude)):
+    elif abs(longitude) <= 90 and len(rgi.read_nearest(inventory, latitude, longitude)):
         hint = f"the longitude comes first: {latitude:g},{longitude:g}"
     raise InventoryError(f"no glacier at longitude {longitude:g}, latitude {latitude:g}; {hint}")

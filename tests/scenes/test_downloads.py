@@ -6,11 +6,13 @@ import shutil
 from pathlib import Path
 
 import geopandas as gpd
+import pooch
 import pytest
 from stac_server import StacServer
 
 from gdiv.catalog import load_catalog
-from gdiv.scenes.outlines import fetch_outlines, outline_addresses, read_outline
+from gdiv.scenes.downloads import fetch_file
+from gdiv.scenes.outlines import outline_addresses, read_outline
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 NAME = "11_rgi60_CentralEurope.zip"
@@ -48,19 +50,45 @@ def test_every_built_in_outline_has_several_addresses():
 def test_a_stated_checksum_is_verified_also_in_the_cache(server, tmp_path):
     address = f"{server.url}/files/good/{NAME}"
     checksum = hashlib.sha256((tmp_path / "good" / NAME).read_bytes()).hexdigest()
-    path = fetch_outlines([address], checksum)
+    path = fetch_file([address], checksum)
     for location in (address, path):
         with pytest.raises(OSError, match=f"its SHA-256 is {checksum}, not the outline_sha256"):
-            fetch_outlines([location], "0" * 64)
+            fetch_file([location], "0" * 64)
 
 
 def test_interrupted_downloads_and_damaged_caches_are_downloaded_again(server, tmp_path):
     addresses = [f"{server.url}/files/good/{NAME}"]
-    server.broken[NAME] = ["truncated"]
-    cached = Path(fetch_outlines(addresses))
+    server.broken[NAME] = ["truncated", 503]
+    with pytest.raises(OSError, match=NAME):
+        fetch_file(addresses)
+    cached = Path(fetch_file(addresses))
     cached.write_bytes(cached.read_bytes()[:-1])
-    assert Path(fetch_outlines(addresses)).read_bytes() == (tmp_path / "good" / NAME).read_bytes()
-    assert len(server.requested) == 3
+    assert Path(fetch_file(addresses)).read_bytes() == (tmp_path / "good" / NAME).read_bytes()
+    assert len(server.requested) == 4
+
+
+def test_a_failed_request_leads_to_a_mirror_but_not_to_another_file(server, tmp_path):
+    shutil.copy(tmp_path / "good" / NAME, tmp_path / "good" / "older.zip")
+    busy, older = f"{server.url}/files/busy/{NAME}", f"{server.url}/files/good/older.zip"
+    server.broken["busy"] = 503
+    with pytest.raises(OSError, match="HTTP 503"):
+        fetch_file([busy, older])
+    assert fetch_file([busy, older, busy.replace("busy", "good")]).endswith(NAME)
+    assert fetch_file([busy.replace("busy", "gone"), older]).endswith("older.zip")
+
+
+def test_a_password_is_refused_and_no_secret_is_shown(server, caplog):
+    address = f"{server.url}/files/gone/{NAME}"
+    with pytest.raises(OSError, match="netrc") as error:
+        fetch_file([address.replace("://", "://me:secret@")])
+    assert not server.requested and "secret" not in str(error.value)
+    pooch.get_logger().addHandler(caplog.handler)
+    try:
+        with pytest.raises(OSError, match="HTTP 404") as error:
+            fetch_file([f"{address}?token=secret"])
+    finally:
+        pooch.get_logger().removeHandler(caplog.handler)
+    assert NAME in caplog.text and "secret" not in f"{error.value} {caplog.text}"
 
 
 def test_a_list_of_a_user_catalog_may_mix_files_and_urls(server, tmp_path, use_catalog):
@@ -68,5 +96,5 @@ def test_a_list_of_a_user_catalog_may_mix_files_and_urls(server, tmp_path, use_c
     entry["outline"] = ["absent.gpkg", f"{server.url}/files/gone/{NAME}", f"good/{NAME}"]
     use_catalog(json.dumps({"glaciers": {"mine": entry}}))
     outline = load_catalog().glaciers["mine"].outline
-    assert fetch_outlines(outline) == str(tmp_path / "good" / NAME)
+    assert fetch_file(outline) == str(tmp_path / "good" / NAME)
     assert not server.requested

@@ -1,1 +1,0 @@
-"""From the name, the identifier or the position of a glacier to its outline."""
