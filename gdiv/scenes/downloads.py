@@ -18,8 +18,6 @@ from pathlib import Path, PurePosixPath
 from typing import BinaryIO, TypeVar
 from urllib.parse import urlsplit
 
-import aiohttp
-import fsspec
 import pooch
 import requests
 from requests.adapters import HTTPAdapter
@@ -45,6 +43,14 @@ PIECE = 2**16
 
 class AddressError(OSError):
     """No address gave its file; the message has the reason for each, without secrets."""
+
+
+class StatusError(OSError):
+    """A server has refused a request."""
+
+    def __init__(self, status: int) -> None:
+        super().__init__(f"HTTP {status}")
+        self.status = status
 
 
 def open_session() -> requests.Session:
@@ -78,7 +84,7 @@ def read_first(addresses: Sequence[str], read: Callable[[str], Content]) -> Cont
         try:
             refuse_password(address)
             return read(address)
-        except (OSError, ValueError, aiohttp.ClientError) as error:
+        except (OSError, ValueError) as error:
             faults.append(f"{redacted(address)} ({describe_failure(error)})")
             if not _is_missing(error):
                 failed_name = _file_name(address)
@@ -87,27 +93,21 @@ def read_first(addresses: Sequence[str], read: Callable[[str], Content]) -> Cont
 
 def describe_failure(error: Exception) -> str:
     """State in a few words why a request failed."""
-    cause = _cause_of(error)
-    if status := _status_of(cause):
-        return f"HTTP {status}"
-    return redacted(str(cause)) if type(cause) is ValueError else short_message(cause)
+    if isinstance(error, StatusError) or type(error) is ValueError:
+        return redacted(str(error))
+    return short_message(error)
 
 
-def _cause_of(error: Exception) -> Exception:
-    """The failed request behind an error; fsspec reports every one as a missing file."""
-    is_wrapped = isinstance(error, FileNotFoundError)
-    return error.__cause__ if is_wrapped and isinstance(error.__cause__, Exception) else error
-
-
-def _status_of(error: Exception) -> int | None:
-    if isinstance(error, requests.HTTPError):
-        return error.response.status_code
-    return error.status if isinstance(error, aiohttp.ClientResponseError) else None
+def check_status(response: requests.Response) -> None:
+    """Raise a `StatusError` unless a request has succeeded."""
+    if not response.ok:
+        raise StatusError(response.status_code)
 
 
 def _is_missing(error: Exception) -> bool:
-    cause = _cause_of(error)
-    return _status_of(cause) in MISSING or isinstance(cause, FileNotFoundError)
+    if isinstance(error, StatusError):
+        return error.status in MISSING
+    return isinstance(error, FileNotFoundError)
 
 
 def _file_name(address: str) -> str:
@@ -116,7 +116,10 @@ def _file_name(address: str) -> str:
 
 def read_remote(url: str, read: Callable[[BinaryIO], Content]) -> Content:
     """Call `read` with a URL as a file, of which only the bytes that it reads are requested."""
-    certificates = os.environ.get("REQUESTS_CA_BUNDLE") or requests.certs.where()
+    import aiohttp  # slow to import, and local scenes do not need it
+    import fsspec
+
+    certificates = os.environ.get("REQUESTS_CA_BUNDLE") or requests.utils.DEFAULT_CA_BUNDLE_PATH
     patience = aiohttp.ClientTimeout(sock_connect=TIMEOUT, sock_read=TIMEOUT)
     server = fsspec.filesystem(
         "http",
@@ -126,14 +129,21 @@ def read_remote(url: str, read: Callable[[BinaryIO], Content]) -> Content:
     )
 
     def attempt() -> Content:
-        with server.open(url, cache_type="none") as file:
-            return read(file)
+        try:
+            with server.open(url, cache_type="none") as file:
+                return read(file)
+        except (FileNotFoundError, aiohttp.ClientError) as error:
+            # While it opens a file, fsspec reports every failure as a missing file.
+            cause = error.__cause__ if isinstance(error, FileNotFoundError) else error
+            if isinstance(cause, aiohttp.ClientResponseError):
+                raise StatusError(cause.status) from None
+            raise ConnectionError(type(cause).__name__) from cause
 
     for number in range(RETRIES):  # fsspec repeats no request
         try:
             return attempt()
-        except (OSError, aiohttp.ClientError) as error:
-            if _status_of(_cause_of(error)) not in (None, *BUSY):
+        except (StatusError, ConnectionError) as error:
+            if isinstance(error, StatusError) and error.status not in BUSY:
                 raise
             time.sleep(BACKOFF * 2**number)
     return attempt()
@@ -186,7 +196,7 @@ def _download(url: str, sha256: str | None) -> str:
 
 def _transfer(url: str, target: Path) -> None:
     with open_session() as session, session.get(url, stream=True, timeout=TIMEOUT) as response:
-        response.raise_for_status()
+        check_status(response)
         size = int(response.headers.get("Content-Length", 0)) or None
         bar = tqdm(total=size, unit="B", unit_scale=True, file=sys.stdout, delay=1)
         with bar, target.open("wb") as file:

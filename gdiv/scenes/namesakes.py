@@ -21,6 +21,7 @@ from gdiv.scenes import rgi
 from gdiv.scenes.downloads import (
     TIMEOUT,
     cached_reply,
+    check_status,
     describe_failure,
     fetch_file,
     open_session,
@@ -209,7 +210,7 @@ def _ask_photon(url: str, query: dict[str, str]) -> list[dict[str, Any]]:
             response = session.get(url, params=query | only_glaciers, timeout=TIMEOUT)
             if response.status_code != requests.codes.bad_request:
                 break
-    response.raise_for_status()
+    check_status(response)
     return response.json()["features"]
 
 

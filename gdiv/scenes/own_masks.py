@@ -270,7 +270,7 @@ def _array_on_grid(layer: xr.DataArray, own: GeoBox, role: str, grid: GeoBox) ->
     mask = layer.values if layer.dtype.kind == "b" else _to_mask(decode(layer).values, role)
     if others:
         repeats = mask.reshape(-1, *mask.shape[-2:])
-        mask = repeats.all(0) if role == "stable" else repeats.any(0)
+        mask = np.asarray(repeats.all(0) if role == "stable" else repeats.any(0))
     mask = regrid(mask, own, grid, Resampling.nearest)
     return mask if mask.dtype.kind == "b" else mask == 1
 
