@@ -45,7 +45,7 @@ METHODS = {
     "training": Method("", "raft/*"),
     "tongues": Method("1", "twin/tongues.py"),
     "twin": Method("1", "twin/*"),
-    "stakes": Method("1", "validation/stake* validation/tracks.py"),
+    "stakes": Method("1", "validation/stake* validation/surveys.py validation/tracks.py"),
     # tests/study/runner/test_steps.py guards these versions.
     "study": Method(
         " ".join(VERSIONS.values()),

@@ -37,6 +37,8 @@ HEADER_ROWS = 100
 MAX_ROWS = 200_000
 MAX_COLUMNS = 256
 MAX_BYTES = 50_000_000
+#: Last row of a spreadsheet, up to which an export may have empty rows.
+LAST_ROW = 2**20
 
 #: Unit in a heading: in brackets, or at its end.
 UNIT = re.compile(r"[(\[](.*)[)\]]|(?:,|[ _]in)?[ _]([cdkm]?m(?:[ _/].*|a|yr?|d)?|deg\w*|dd|utc)$")
@@ -307,6 +309,8 @@ def _split_text(text: str, separator: str) -> Iterator[list[str]]:
 def _with_content(rows: Iterable[Sequence[Any]], start: int = 1) -> Iterator[Row]:
     """Number and cells of each row that has more than separators and rules."""
     for number, row in enumerate(rows, start):
+        if number > LAST_ROW:
+            raise ValueError(f"it has more than {LAST_ROW:,} lines")
         cells = list(row[:MAX_COLUMNS])
         if any(cell is not None and str(cell).strip("-=: \t\xa0\x1a") for cell in cells):
             yield number, cells

@@ -96,6 +96,9 @@ def test_a_table_beyond_a_limit_is_refused(read, monkeypatch):
         read("name,x\n" + "A,1\n" * 151)
     with pytest.raises(TableError, match="150 rows"):
         open_table(pd.DataFrame({"x": range(151)}))
+    monkeypatch.setattr(tables, "LAST_ROW", 500)
+    with pytest.raises(TableError, match="500 lines"):
+        read("name,x" + "\n" * 600)
     monkeypatch.setattr(tables, "MAX_BYTES", 5)
     with pytest.raises(TableError, match="larger than"):
         read("name,x\nA,1")

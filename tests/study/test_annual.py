@@ -114,7 +114,7 @@ def test_each_year_of_the_stack_is_published_and_compared_with_its_surveys(study
     study = copy_study(study, tmp_path)
     study.save("stack", solve_stack(study))
     product = stack_product(study)
-    with pytest.warns(UserWarning, match="outside the study's box .* beside it"):
+    with pytest.warns(UserWarning, match="outside the map .* beside it"):
         study.publish_stack(product)
         surveys = gdiv.compare_with_stakes(gdiv.annual_velocity(product), study.stakes())
     stored = xr.open_zarr(study.folder / "products" / "stack" / "velocity.zarr").load()
