@@ -13,7 +13,8 @@ import pandas as pd
 
 from gdiv.base.errors import listed
 from gdiv.scenes.grid import Box, box_polygon
-from gdiv.scenes.tables import Sheet, Table, TableError
+from gdiv.scenes.sheets import Sheet, TableError
+from gdiv.scenes.tables import Table
 
 #: Headings of GLAMOS. ``glacier`` is the number in the Swiss inventory.
 HEADINGS = {

@@ -22,7 +22,8 @@ from gdiv.scenes.dates import DateError, day_comes_first, parse_date, plain_text
 from gdiv.scenes.files.locations import TABLE_SUFFIXES
 from gdiv.scenes.grid import Box, box_polygon
 from gdiv.scenes.outlines import VectorError, read_shapes
-from gdiv.scenes.tables import Table, TableError, as_text, read_sheet
+from gdiv.scenes.sheets import TableError, read_sheet
+from gdiv.scenes.tables import Table, as_text
 from gdiv.validation.glamos import is_glamos, open_glamos
 from gdiv.validation.surveys import (
     MAX_SPEED,
@@ -46,7 +47,7 @@ AXES = {
 }
 FIRST = "(start|begin|first|from|initial|von|debut|1)"
 SECOND = "(ende?|second|to|final|bis|fin|2)"  # codespell:ignore
-#: Usual headings of each column, as `gdiv.scenes.tables.Headings`.
+#: Usual headings of each column, as `gdiv.scenes.sheets.Headings`.
 HEADINGS = {
     "name": f"name {STAKE}name {STAKE} {STAKE}(id|no|nr|number|nummer) nom(e|bre)? id label",
     "year": "year jahr annee ann?o yr (survey|end)year year(end|2)",

@@ -5,7 +5,8 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from gdiv.scenes.tables import TableError, read_scene_list
+from gdiv.scenes.sheets import TableError
+from gdiv.scenes.tables import read_scene_list
 
 EXPECTED = pd.DataFrame(
     {

@@ -44,8 +44,8 @@ from gdiv.scenes.local.names import (
     sort_files,
 )
 from gdiv.scenes.local.visibility import file_void
+from gdiv.scenes.sheets import TableError
 from gdiv.scenes.stac.items import read_orbit, read_track
-from gdiv.scenes.tables import TableError
 
 #: Attributes, variables and units that only the files of a velocity have.
 VELOCITY_TRACES = {"date_start", "first_date", "flag_masks", "vx", "uvelsurfobs", "meter/year"}

@@ -17,7 +17,8 @@ from gdiv.scenes.elevation import TERRAIN_FILE
 from gdiv.scenes.files.bands import band_names, has_name
 from gdiv.scenes.files.locations import find_companion, list_members, stored_file
 from gdiv.scenes.files.rasters import OTHER_DRIVERS
-from gdiv.scenes.tables import TableError, read_scene_list as read_table
+from gdiv.scenes.sheets import TableError
+from gdiv.scenes.tables import read_scene_list as read_table
 
 #: Endings of images: GeoTIFF, and the JPEG 2000 of Sentinel-2 products.
 SUFFIXES = (".tif", ".tiff", ".jp2")
