@@ -19,8 +19,8 @@ from odc.geo.crs import CRS
 from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
 from rasterio.errors import NotGeoreferencedWarning
-from rasterio.io import DatasetReader
-from rasterio.warp import reproject
+from rasterio.io import DatasetReader, MemoryFile
+from rasterio.vrt import WarpedVRT
 from rasterio.windows import Window
 
 from gdiv.base.errors import FixableError, listed
@@ -67,6 +67,8 @@ LENGTHS = {
 AXES = {"y": r"y|lat(itude)?|north(ing)?|.*_y_.*", "x": r"x|lon(gitude)?|east(ing)?|.*_x_.*"}
 #: Largest deviation of a coordinate from even spacing, pixels; a missing row causes about half.
 UNEVEN = 0.1
+#: Largest error of a resampled position, pixels. By default, GDAL errs by an eighth of a pixel.
+TOLERANCE = 0.001
 #: Points along a side of a grid that locate it in a map.
 NODES = 21
 #: Most pixels along a side that are read from a file, unless the grid has more: 64 MB in all.
@@ -263,21 +265,22 @@ def regrid(values: Any, own: GeoBox, grid: GeoBox, resampling: Resampling) -> An
         own, grid = (GeoBox(each.shape, each.affine, ANY_PLANE) for each in (own, grid))
     if steps := _find_order(own, grid):
         return values[:: steps[0], :: steps[1]]
-    result = np.full(grid.shape.yx, np.nan, np.float32)
     window = _find_window(own, grid)
-    if not own[window].is_empty():
-        reproject(
-            np.asarray(values[window], np.float32),
-            result,
-            src_transform=own[window].affine,
-            src_crs=grid_crs(own).to_wkt(),
-            src_nodata=np.nan,
-            dst_transform=grid.affine,
-            dst_crs=grid_crs(grid).to_wkt(),
-            dst_nodata=np.nan,
-            resampling=resampling,
-        )
-    return result
+    if own[window].is_empty():
+        return np.full(grid.shape.yx, np.nan, np.float32)
+    # Only a virtual file takes a tolerance; `rasterio.warp.reproject` does not.
+    with MemoryFile() as memory:
+        layout = {"count": 1, "dtype": "float32", "nodata": np.nan} | _position(own[window])
+        with memory.open("GTiff", **layout) as file:
+            file.write(np.asarray(values[window], np.float32), 1)
+        options = {"resampling": resampling, "tolerance": TOLERANCE} | _position(grid)
+        with memory.open() as file, WarpedVRT(file, **options) as warped:
+            return warped.read(1)
+
+
+def _position(grid: GeoBox) -> dict[str, Any]:
+    size = {"width": grid.width, "height": grid.height}
+    return {"crs": grid_crs(grid).to_wkt(), "transform": grid.affine} | size
 
 
 def _find_order(own: GeoBox, grid: GeoBox) -> tuple[int, int] | None:

@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 
 import numpy as np
+import pyproj
 import pytest
 import shapely
 from affine import Affine
@@ -99,3 +100,25 @@ def test_without_a_declared_value_sea_level_is_not_a_gap(glacier, tmp_path):
     path = write_geotiff(tmp_path / "dem.tif", heights, glacier.epsg, grid.affine)
     elevation = read_elevation(path, glacier, grid)
     assert np.isnan(elevation[:100]).all() and (elevation[100:] == 0).all()
+
+
+def test_a_slope_in_degrees_keeps_its_position_on_a_wide_polar_grid(tmp_path):
+    """Heights rise by 1 m per pixel to the north, so that an error in metres is one in pixels."""
+    step = 1 / 3600
+    heights = np.tile(np.arange(3600, 0, -1, dtype=np.float32)[:, None], 600)
+    path = write_geotiff(
+        tmp_path / "dem.tif", heights, 4326, Affine(9 * step, 0, -46, 0, -step, 70)
+    )
+    grid = study_grid((-45.6, 69.49, -45.0, 69.5), 3413, 10)
+    centres = np.meshgrid(grid.coordinates["x"].values, grid.coordinates["y"].values)
+    _, latitude = pyproj.Transformer.from_crs(3413, 4326, always_xy=True).transform(*centres)
+    error = read_elevation(path, None, grid) - ((latitude - 69) / step + 0.5)
+    assert np.abs(error).max() < 0.02
+
+
+def test_a_model_in_a_foreign_bucket_is_read_without_agreeing_to_pay(glacier, tiles, monkeypatch):
+    with StacServer(tiles) as server:
+        server.buckets.append("foreign")
+        monkeypatch.setenv("AWS_S3_ENDPOINT", server.url.removeprefix("http://"))
+        read_elevation("s3://foreign/a.tif", glacier, study_grid(glacier.bbox, glacier.epsg))
+    assert server.headers and not any("x-amz-request-payer" in each for each in server.headers)

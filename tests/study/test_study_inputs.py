@@ -12,6 +12,7 @@ from rasters import write_geotiff
 from stac_server import StacServer
 
 from gdiv.base.errors import StudyError
+from gdiv.scenes.elevation import ElevationError
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.outlines import VectorError
 from gdiv.study.opening import open_study
@@ -191,6 +192,17 @@ def test_stakes_elevation_and_note_are_found_beside_the_items_of_a_run(
     assert (service_study.elevation_on(grid) == 2000).all()
     changed = {name for name, value in signatures(service_study).items() if value != before[name]}
     assert changed == {"stakes.geojson", "NOTE.md", "dem.tif"}
+
+
+@pytest.mark.usefixtures("short_waits")
+def test_a_study_goes_on_without_elevation_only_after_an_empty_reply(twin, tmp_path, use_catalog):
+    with StacServer(tmp_path, items=[]) as server:
+        use_catalog(f"services: {{elevation: '{server.url}/collections/dem'}}")
+        study = open_study("mer-de-glace", "smoke", server.url, tmp_path / "run")
+        assert study.elevation_on(twin["grid"]) is None
+        server.faults = [503] * 20
+        with pytest.raises(ElevationError, match="repeat the command"):
+            study.elevation_on(twin["grid"])
 
 
 def test_a_stored_comparison_with_stakes_is_not_read_as_stakes(tmp_path):
