@@ -55,8 +55,8 @@ def read_elevation(location: str | Path, glacier: Glacier | None, grid: GeoBox) 
         for file in files:
             np.copyto(elevation, _read_file(file, grid), where=np.isnan(elevation))
     except Exception as error:  # the service, its client or any file may fail
-        cure = f"; {AFTER_FAILED_REQUEST}" if "://" in address else ""
-        raise ElevationError(f"{name} could not be read ({redacted(str(error))}){cure}") from None
+        remedy = f"; {AFTER_FAILED_REQUEST}" if "://" in address else ""
+        raise ElevationError(f"{name} could not be read ({redacted(str(error))}){remedy}") from None
     if np.isnan(elevation).all():
         place = glacier.label if glacier else "the outline"
         raise NoElevationError(f"{name} has no data over {place}; use a GeoTIFF of that area")

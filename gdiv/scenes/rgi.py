@@ -51,7 +51,7 @@ class InventoryError(FixableError, LookupError):
 
 
 class UnreadInventoryError(InventoryError):
-    """A request for the inventory or for names failed; the message states the cures."""
+    """A request for the inventory or for names failed; the message states the remedies."""
 
 
 def parse_identifier(text: str) -> str | None:

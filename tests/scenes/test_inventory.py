@@ -85,7 +85,7 @@ def test_a_damaged_cache_is_read_again(small_world, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("file", "glacier", "cure"),
+    ("file", "glacier", "remedy"),
     [
         ("glaciers.parquet", "Zongo", "another copy.*a file with the outline"),
         ("names.parquet", "Zongo", "another copy"),
@@ -94,9 +94,9 @@ def test_a_damaged_cache_is_read_again(small_world, tmp_path):
         ("countries", "Columbia, Canada", "LON,LAT"),
     ],
 )
-def test_a_failed_request_ends_the_run_with_its_cure(file, glacier, cure, small_world):
+def test_a_failed_request_ends_the_run_with_its_remedy(file, glacier, remedy, small_world):
     small_world.broken = {file: 503}
-    with pytest.raises(InventoryError, match=f"{file}.*HTTP 503.*{cure}"):
+    with pytest.raises(InventoryError, match=f"{file}.*HTTP 503.*{remedy}"):
         find_glacier(glacier)
     small_world.broken = {file: [503, "reset", "truncated" if "parquet" in file else 429]}
     assert len(find_glacier(glacier).outline) == 1
@@ -160,7 +160,7 @@ def test_a_stem_in_another_language_does_not_hide_a_larger_glacier(small_world):
         find_glacier("Zongojökull")
 
 
-def test_an_old_pyarrow_is_named_with_its_cure(small_world, monkeypatch):
+def test_an_old_pyarrow_is_named_with_its_remedy(small_world, monkeypatch):
     monkeypatch.setattr("gdiv.scenes.rgi.version", lambda _: "18.1.0")
     (small_world.folder / "glaciers.parquet").write_text("a type that it does not know")
     with pytest.raises(InventoryError, match=r"install gdiv\[glacier\]"):

@@ -20,7 +20,7 @@ from gdiv.scenes.spelling import match_names, suggest_names
 NAMES = {
     "Bøyabreen": ["Boyabreen", "Boeyabreen", "Bøya"],
     "Breiðamerkurjökull": ["Breidamerkurjokull", "Breidamerkurjoekull", "Breiðamerkur Jökull"],
-    "Glacier de Tré-la-Tête": ["Tre la Tete", "Tré-la-Tête"],
+    "Glacier de Tré-la-Tête": ["Tre la Tete", "Tré-la-Tête"],  # codespell:ignore
     "Glacier d'Argentière": ["Argentiere", "Glacier d’Argentière"],
     "Hüfifirn": ["Huefifirn", "Hufi", "Hüfi-Firn"],
     "St. Annafirn": ["St Annafirn", "St. Anna"],
